@@ -16,6 +16,13 @@ groups:
         annotations:
           summary: "{{ $labels.pinyon_node }} cannot reach a member. That member's keys can be missing or stale."
 
+      - alert: PinyonMemberSlow
+        expr: pinyon_links_slow > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.pinyon_node }} has a slow link to a member. 'pinyon doctor' names the slow member."
+
       - alert: PinyonMembersDisagree
         expr: rate(pinyon_peer_ring_mismatches_total[2m]) > 0
         for: 10m

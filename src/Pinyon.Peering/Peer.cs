@@ -58,6 +58,10 @@ internal sealed class Peer(
     public bool IsClientFor(GossipPeer receiver) =>
         member.Name == receiver.Name && member.Address == receiver.Address && member.RunId == receiver.RunId;
 
+    public Task? TryEcho() => UsableConnection is { Version: > 0, Multiplexer: { IsAwaitingReader: false } open }
+        ? open.WhenReadAsync()
+        : null;
+
     /// <inheritdoc cref="ClientConnection.SendGossip"/>
     public void SendGossip(ReadOnlyMemory<byte> gossip) => Connection.SendGossip(gossip);
 

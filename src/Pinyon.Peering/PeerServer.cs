@@ -46,6 +46,9 @@ internal sealed class PeerServer : IAsyncDisposable
     {
         Members = () => node.Members;
         node.ReadPeerPortStatistics = () => Statistics;
+        bool dependsOnOpenFiles = _options.MaxClients < new PeeringOptions().MaxClients;
+        _context.OnClientRefused = () => node.Refusals.OnDotnetClientRefused(_options.MaxClients, dependsOnOpenFiles);
+        _context.ClientLoads = node.Reporter.ClientLoads;
         node.ForeignNodes = _options.Verifier.ForeignNodes;
     }
 

@@ -68,7 +68,9 @@ internal static class ServerHost
         WebApplication app = builder.Build();
         app.Lifetime.ApplicationStarted.Register(startupFilter.OnStarted);
         var reportSource = new ServerReportSource(options, app.Services.GetService<HttpsCertificateProvider>());
-        app.Services.GetRequiredService<PinyonNode>().Reporter.AddSource(reportSource);
+        var node = app.Services.GetRequiredService<PinyonNode>();
+        node.Reporter.AddSource(reportSource);
+        connections.OnRejected = node.Refusals.OnConnectionRefused;
         RequestDelegate http = CreateRequestHandler(app.Services, options);
         app.Run(options.Grpc is null ? http : GrpcSetup.CreateHandler(app.Services, http));
         return app;
@@ -117,7 +119,10 @@ internal static class ServerHost
             logger,
             access,
             HostFilter.Create(listener.Address, access.IsEnabled, options.HttpSecurity.AllowedHosts),
-            options.Otlp is null ? routes : [.. routes.Select(RequestTracing.Wrap)]);
+            options.Otlp is null ? routes : [.. routes.Select(RequestTracing.Wrap)])
+        {
+            ClientLoads = services.GetRequiredService<PinyonNode>().Reporter.ClientLoads,
+        };
 
         static bool IsAcceptedBy(BindAddress listener, ConnectionInfo connection) =>
             listener.CollidesWith(new BindAddress(connection.LocalIpAddress!, connection.LocalPort));

@@ -77,6 +77,9 @@ public readonly record struct NodeStatistics
     /// <summary>The number of members that this node could not reach with its most recent request.</summary>
     public long LinksDown { get; init; }
 
+    /// <summary>The number of members that have answered most of this node's recent pings slowly.</summary>
+    internal long LinksSlow { get; init; }
+
     /// <summary>The number of members that this node has not contacted yet.</summary>
     public long LinksUnused { get; init; }
 

@@ -171,6 +171,7 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
             Array.ForEach(declared, KeyEvents.Add);
             Reporter = new MemberReporter(options, _localGroups, _views, _slots, _node);
             Reports = new ReportCollector(Reporter, _views, _node);
+            Refusals = new RefusalMonitor(_node.Time);
             Confirmer = new ReplicaConfirmer(_localGroups, _views, _slots, _node);
             Handler = new PeerRequestHandler(_localGroups, _views, _slots, Budgets.RepliesSent, _node)
             {
@@ -241,6 +242,7 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
         ClocksAhead = _node.Clock.TimesAhead,
         LinksOpen = View.CountLinks(LinkState.Open),
         LinksDown = View.CountLinks(LinkState.Down),
+        LinksSlow = Reporter.LinkMonitor.SlowLinks.Count,
         LinksUnused = View.CountLinks(LinkState.New),
         MembershipErrors = _node.Counters.MembershipErrors.Value,
         Messages = Budgets.Statistics,
@@ -305,6 +307,9 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
 
     /// <summary>Collects the reports of all members.</summary>
     internal ReportCollector Reports { get; }
+
+    /// <summary>Receives the refusals of the front ends' connection limits.</summary>
+    internal RefusalMonitor Refusals { get; }
 
     internal ReplicaConfirmer Confirmer { get; }
 
@@ -607,6 +612,7 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
         _monitor.Check(now, RingChecksum, View.TakeRingMismatch(), _node.Time.Now);
         _membershipMonitor.Check();
         _replicaMonitor.Check();
+        Reporter.ClientLoads.Tick();
         KeyEvents.Notifier.RepeatSetting();
         if (_node.StartGate.IsOpen && now.Migration.SlotsImporting == 0) _hasImportedSlots = true;
         if (_slots.HasStarted && !IsLeaving) _monitor.LogImportProgress(now.Migration.SlotsImporting);

@@ -75,6 +75,7 @@ internal static class NodeFactory
         var created = new PinyonNode(node);
         var health = new NodeHealthCheck(created, services.GetService<IHostApplicationLifetime>());
         created.Reporter.AddSource(new HostReportSource(health, identity));
+        if (!options.IsClient && NeedsPeerPort(options)) created.Reporter.LinkMonitor.Start();
         return created;
     }
 

@@ -77,6 +77,8 @@ internal sealed class NodeHealthCheck(PinyonNode node, IHostApplicationLifetime?
         if (node.GroupProblem is { } groups) yield return new(HealthProblem.Groups, groups);
         if (node.UnstoredCopyProblem is { } copies) yield return new(HealthProblem.UnstoredCopies, copies);
         if (node.FullGroupProblem is { } fullGroup) yield return new(HealthProblem.FullGroup, fullGroup);
+        if (node.Reporter.LinkMonitor.Problem is { } slow) yield return new(HealthProblem.SlowMember, slow);
+        foreach (string limit in node.Refusals.Problems) yield return new(HealthProblem.ConnectionLimit, limit);
     }
 
     /// <summary>Returns why the node has the given <see cref="Status"/>, or null if the status is ready.</summary>

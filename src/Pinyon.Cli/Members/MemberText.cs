@@ -20,7 +20,7 @@ internal static class MemberText
     {
         { Report: null } => Unreachable,
         { Report.Status: "draining" } => Leaving,
-        { Report.Status: Ready, State: "suspect" } => "suspect",
+        { Report.Status: Ready, State: "suspect" or "slow" } => member.State,
         { Report: var report } => report.Status,
     };
 

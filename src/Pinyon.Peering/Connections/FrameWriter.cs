@@ -84,6 +84,9 @@ internal sealed class FrameWriter(Action<Exception> onError, TimeProvider time) 
     /// <summary>The total size in bytes of the buffered frames, including the write in progress.</summary>
     public long BufferedBytes => (long)QueuedBytes + Volatile.Read(ref _sending).Length;
 
+    /// <summary>The number of bytes whose writing to the stream has begun.</summary>
+    public long BytesSent { get; private set; }
+
     /// <summary>
     /// Queues <paramref name="flush"/> behind the thread pool's pending work, which may add more requests. Returns
     /// false if the caller is not on the thread pool or no work is pending, so an idle node delays nothing.
@@ -288,6 +291,7 @@ internal sealed class FrameWriter(Action<Exception> onError, TimeProvider time) 
                 for (int i = 0; i < buffer.BlockCount; i++)
                 {
                     ReadOnlyMemory<byte> block = buffer[i];
+                    BytesSent += block.Length;
                     for (int offset = 0; offset < block.Length; offset += MaxWriteBytes)
                     {
                         await new InlineAwaiter(WriteWithTimeoutAsync(block[offset..]));

@@ -1,3 +1,5 @@
+using System.Net;
+using Pinyon.Analysis;
 using Pinyon.Resp.Codec;
 
 namespace Pinyon.Resp.Connections;
@@ -119,6 +121,7 @@ internal sealed class RespConnection : IDisposable
     /// <summary>Serves the client until the connection closes. The task never fails.</summary>
     public async Task RunAsync()
     {
+        using IDisposable tracking = _server.Node.Reporter.ClientLoads.Track("redis", GetClientName, GetUsage);
         try
         {
             Transport.Start(_signal);
@@ -267,6 +270,15 @@ internal sealed class RespConnection : IDisposable
         _closed.Cancel();
 #pragma warning restore CA1849, MA0042
         _closed.Dispose();
+    }
+
+    private string? GetClientName() =>
+        Session.Grant?.TokenName ?? Session.Name ?? (Session.RemoteEndPoint as IPEndPoint)?.Address.ToString();
+
+    private ClientUsage GetUsage()
+    {
+        bool isProbe = Session is { CommandCount: 1, LastCommand.Name: "ping" };
+        return new(isProbe ? 0 : Session.CommandCount, BytesReceived, BytesSent);
     }
 
     private void CloseSlowSubscriber()

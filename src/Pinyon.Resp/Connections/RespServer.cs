@@ -248,6 +248,7 @@ internal sealed class RespServer : IAsyncDisposable
         if (!_isStopping)
         {
             ConnectionLog.Refused(Logger);
+            Node.Refusals.OnConnectionRefused();
             transport.Send("-ERR max number of clients reached\r\n"u8);
         }
 

@@ -39,6 +39,12 @@ internal sealed class ClientGrant
     /// <summary>The empty grant of a client whose token is not in the token file.</summary>
     public static ClientGrant UnknownToken { get; } = new([]);
 
+    /// <summary>The token's name in the token file, or null if the client has no valid token.</summary>
+    public string? TokenName { get; init; }
+
+    /// <summary>Returns the name under which an analysis lists the sender of a request.</summary>
+    public string? GetClientName(HttpContext request) => TokenName ?? request.Connection.RemoteIpAddress?.ToString();
+
     /// <summary>Returns true if the client has the permissions for the whole node.</summary>
     public bool AllowsNode(ClientPermissions required) => Includes(_nodePermissions, required);
 

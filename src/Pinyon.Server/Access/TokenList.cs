@@ -38,12 +38,14 @@ internal sealed class TokenList
 
     private readonly (byte[] Hash, ClientGrant Grant)[] _tokens;
 
-    private TokenList(List<(string Hash, TokenScope Scope)> lines)
+    private TokenList(List<(string Name, string Hash, TokenScope Scope)> lines)
     {
         _tokens =
         [
-            .. lines.GroupBy(line => line.Hash, line => line.Scope, StringComparer.OrdinalIgnoreCase)
-                .Select(token => (Convert.FromHexString(token.Key), new ClientGrant(token))),
+            .. lines.GroupBy(line => line.Hash, StringComparer.OrdinalIgnoreCase)
+                .Select(token => (
+                    Convert.FromHexString(token.Key),
+                    new ClientGrant(token.Select(line => line.Scope)) { TokenName = token.First().Name })),
         ];
         Groups = [.. lines.SelectMany(line => line.Scope.Groups).Distinct(StringComparer.Ordinal)];
     }
@@ -56,7 +58,7 @@ internal sealed class TokenList
     public static TokenList Parse(byte[] file)
     {
         string[] lines = Encoding.UTF8.GetString(file).Split('\n');
-        List<(string Hash, TokenScope Scope)> tokens = [];
+        List<(string Name, string Hash, TokenScope Scope)> tokens = [];
         for (int i = 0; i < lines.Length; i++)
         {
             string[] fields = lines[i].Split('#')[0].Split((char[]?)null, StringSplitOptions.RemoveEmptyEntries);
@@ -106,7 +108,7 @@ internal sealed class TokenList
         }
     }
 
-    private static (string Hash, TokenScope Scope) ParseLine(string[] fields, int lineNumber)
+    private static (string Name, string Hash, TokenScope Scope) ParseLine(string[] fields, int lineNumber)
     {
         if (fields is not [_, { } scopeText, { } hash]) throw Malformed("a line has three fields, separated by spaces");
         if (hash.Length != 2 * SHA256.HashSizeInBytes || !hash.All(char.IsAsciiHexDigit))
@@ -115,7 +117,7 @@ internal sealed class TokenList
         }
 
         Parsed<TokenScope> scope = TokenScope.Parse(scopeText);
-        return scope.IsValid ? (hash, scope.Value) : throw Malformed(scope.Errors[0]);
+        return scope.IsValid ? (fields[0], hash, scope.Value) : throw Malformed(scope.Errors[0]);
 
         InvalidDataException Malformed(string rule) => new($"line {lineNumber} is not {ExpectedFormat}; {rule}");
     }

@@ -18,6 +18,7 @@ namespace Pinyon.Server.Grpc;
 /// <param name="requests">Reads requests within the memory budgets.</param>
 /// <param name="tokens">Determines the permissions of each call.</param>
 /// <param name="errors">Converts exceptions to statuses.</param>
+/// <param name="node">Counts the calls of each client.</param>
 /// <param name="maxCalls">The maximum number of concurrent calls on all connections.</param>
 /// <param name="time">The clock for timeouts.</param>
 internal sealed class GrpcFrontEnd(
@@ -25,6 +26,7 @@ internal sealed class GrpcFrontEnd(
     GrpcRequestReader requests,
     TokenAuthenticator tokens,
     GrpcErrorMapper errors,
+    PinyonNode node,
     int maxCalls,
     TimeProvider time)
 {
@@ -62,6 +64,12 @@ internal sealed class GrpcFrontEnd(
         }
         finally
         {
+            if (call.RequiredPermissions is ClientPermissions.Read or ClientPermissions.Write)
+            {
+                string? client = call.Grant.GetClientName(context);
+                node.Reporter.ClientLoads.Record("grpc", client, new(1, call.RequestBytes, call.ResponseBytes));
+            }
+
             call.Finish(context.RequestAborted.IsCancellationRequested);
         }
     }

@@ -1,5 +1,6 @@
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Http.Features;
+using Pinyon.Analysis;
 using Pinyon.AspNetCore.Dashboard;
 using Pinyon.Server.Access;
 using Pinyon.Server.Api;
@@ -32,6 +33,9 @@ internal sealed partial class HttpFrontEnd(
         "This request changes data, and another web site may have caused it. Send it with a program such as curl, "
         + "without a Referer header, or from a browser over HTTPS or to localhost.";
 
+    /// <summary>Counts each client's requests for cached data.</summary>
+    public ClientLoadTable? ClientLoads { get; init; }
+
     /// <summary>Handles one HTTP request, including any exception that its handler throws.</summary>
     public async Task HandleAsync(HttpContext context)
     {
@@ -40,11 +44,15 @@ internal sealed partial class HttpFrontEnd(
         // the whole body has arrived.
         var permit = context.Features.Get<ClientConnectionLimiter.Permit>();
         if (context.Features.Get<IHttpRequestBodyDetectionFeature>()?.CanHaveBody is not true) permit?.MarkActive();
+        permit?.BodyBytes = 0;
+        long sentBefore = permit?.BytesSent ?? 0;
+        string target = context.Features.GetRequiredFeature<IHttpRequestFeature>().RawTarget;
+        string? client = null;
         try
         {
             ClientGrant grant = access.Authenticate(context.Request.Headers.Authorization);
             using CancellationTokenRegistration withdrawal = grant.AbortIfWithdrawn(context);
-            await RouteAsync(context, grant);
+            await RouteAsync(context, target, grant, ref client);
         }
         catch (Exception exception)
         {
@@ -53,17 +61,23 @@ internal sealed partial class HttpFrontEnd(
         finally
         {
             permit?.MarkIdle();
+            if (client is not null && permit is not null)
+            {
+                var usage = new ClientUsage(1, target.Length + permit.BodyBytes, permit.BytesSent - sentBefore);
+                ClientLoads?.Record("http", client, usage);
+            }
         }
     }
 
-    private Task RouteAsync(HttpContext context, ClientGrant grant)
+    // Sets the client's name if the request counts as load, even if the handler then throws.
+    private Task RouteAsync(HttpContext context, string target, ClientGrant grant, ref string? client)
     {
-        string target = context.Features.GetRequiredFeature<IHttpRequestFeature>().RawTarget;
         ReadOnlySpan<char> path = KeyPathParser.GetPath(target);
         int i = 0;
         while (!routes[i].Matches(path)) i++;
 
         HttpRoute route = routes[i];
+        if (route.IsForData(path)) client = grant.GetClientName(context);
         bool isRead = HttpMethods.IsGet(context.Request.Method) || HttpMethods.IsHead(context.Request.Method);
         ClientPermissions requiredPermissions = route.GetRequiredPermission(isRead);
         if (FindSourceError(context.Request.Headers, requiredPermissions, isRead) is { } reason)

@@ -39,6 +39,11 @@ internal sealed record HttpRoute(string Path, HttpHandler Handler)
     public bool Matches(ReadOnlySpan<char> path) =>
         Path.Length == 0 || Path[^1] == '/' ? path.StartsWith(Path) : path.SequenceEqual(Path);
 
+    /// <summary>Returns whether a request concerns cached data, unlike probes, metrics and reports.</summary>
+    public bool IsForData(ReadOnlySpan<char> path) => Access is RouteAccess.PerOperation
+        ? path.StartsWith("v1/groups/") && path.Count('/') > 2
+        : Access is not (RouteAccess.Anonymous or RouteAccess.Admin);
+
     /// <summary>Returns the permission that a client needs for a request to this route.</summary>
     /// <param name="isRead">True if the request's method is GET or HEAD.</param>
     public ClientPermissions GetRequiredPermission(bool isRead) => Access switch

@@ -17,6 +17,8 @@ internal sealed class RespAuthenticator(TokenAuthenticator tokens) : IRespAuthen
     // The two enums of permissions have the same values.
     private sealed class Grant(ClientGrant grant) : IRespGrant
     {
+        public string? TokenName => grant.TokenName;
+
         public bool AllowsNode(RespPermissions required) => grant.AllowsNode((ClientPermissions)required);
 
         public bool AllowsGroup(string group, RespPermissions required) =>

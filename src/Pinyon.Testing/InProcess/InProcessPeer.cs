@@ -37,6 +37,17 @@ internal sealed class InProcessPeer(
         EndSession();
     }
 
+    public Task? TryEcho()
+    {
+        return transport.GetLinkState(sender, member) is InProcessLinkState.Refused ? null : EchoAsync();
+
+        async Task EchoAsync()
+        {
+            await transport.TransmitAsync(sender, member);
+            await transport.TransmitAsync(member, sender);
+        }
+    }
+
     public async ValueTask<PeerReply> SendAsync(
         PeerRequest request, TimeSpan timeout, CancellationToken cancellationToken)
     {

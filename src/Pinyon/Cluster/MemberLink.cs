@@ -155,6 +155,9 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
     /// <summary>Starts <see cref="ProbeAsync"/> in the background.</summary>
     public void StartProbe() => _node.Tasks.Observe(ProbeAsync());
 
+    /// <inheritdoc cref="IPeer.TryEcho"/>
+    public Task? TryEcho() => CanAcceptSlots ? _peer.TryEcho() : null;
+
     /// <summary>
     /// Sends a request to the member and waits for the reply. Fails immediately while the member is marked as down.
     /// </summary>

@@ -92,6 +92,8 @@ internal sealed class NodeInstruments : IDisposable
         AddUpDownCounter("pinyon.replication.slots.under_replicated", "{slot}",
             "Slots that this node serves, and that have too few complete, reachable replicas.",
             node => node.UnderReplicatedSlots);
+        AddUpDownCounter("pinyon.links.slow", "{link}",
+            "Links to other members on which most recent pings took more than 50 ms.", node => node.LinksSlow);
         _meter.CreateObservableUpDownCounter(LinksName, ReadLinks, "{link}",
             "Links to other members, by state: open, down (unreachable) or unused.");
     }

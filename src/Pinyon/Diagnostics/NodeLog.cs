@@ -171,6 +171,12 @@ internal static partial class NodeLog
     [LoggerMessage(64, LogLevel.Error, "A background task threw an unexpected exception.")]
     public static partial void BackgroundTaskFailed(ILogger logger, Exception exception);
 
+    [LoggerMessage(70, LogLevel.Warning, "A slow member delays requests. {Problem}")]
+    public static partial void SlowMember(ILogger logger, string problem);
+
+    [LoggerMessage(71, LogLevel.Information, "No reachable member is slow any more.")]
+    public static partial void NoSlowMember(ILogger logger);
+
     [LoggerMessage(17, LogLevel.Warning,
         "The membership provider did not stop within {Limit} of being cancelled. This node continues to shut down "
         + "without waiting for the provider.")]

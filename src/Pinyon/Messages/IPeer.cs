@@ -19,6 +19,12 @@ internal interface IPeer : IDisposable
     ValueTask<PeerReply> SendAsync(PeerRequest request, TimeSpan timeout, CancellationToken cancellationToken);
 
     /// <summary>
+    /// Sends a ping frame on an open connection. Unlike a request, it changes no statistics and notifies no observer.
+    /// </summary>
+    /// <returns>A task without a timeout that completes with the reply, or null if no ping can be sent now.</returns>
+    Task? TryEcho() => null;
+
+    /// <summary>
     /// Closes the connections and fails pending requests as <see cref="PeerFailure.Unreachable"/>. The default
     /// implementation does nothing, which suits peers that have no connections.
     /// </summary>

@@ -7,6 +7,9 @@ namespace Pinyon.Reports;
 /// <param name="Members">One row for each member that is alive or suspect, sorted by name.</param>
 internal sealed record ClusterReport(string Self, IReadOnlyList<MemberStatus> Members)
 {
+    /// <summary>The number of clients that an analysis names.</summary>
+    public const int MaxClients = 10;
+
     /// <summary>Builds the analysis from the members' observations.</summary>
     public AnalysisReport Analyze(Func<string, bool> seesGroup, bool seesNodes, DateTimeOffset now)
     {
@@ -15,7 +18,12 @@ internal sealed record ClusterReport(string Self, IReadOnlyList<MemberStatus> Me
         {
             MissingMembers = [.. Members.Where(member => member.Report is null).Select(member => member.Member.Name)],
         };
-        return seesNodes ? report : report with { DotnetClients = 0, MissingDotnetClients = 0 };
+        if (!seesNodes) return report with { DotnetClients = 0, MissingDotnetClients = 0 };
+        return report with
+        {
+            Findings = [.. FindMemberProblems(), .. report.Findings],
+            Clients = ClientLoadTable.Merge(Members.SelectMany(member => member.Report?.ClientLoads ?? []), MaxClients),
+        };
     }
 
     /// <summary>Adds up the statistics and merges the hot keys that the members reported for a group.</summary>
@@ -28,5 +36,30 @@ internal sealed record ClusterReport(string Self, IReadOnlyList<MemberStatus> Me
             GroupTotals.Sum(parts.Select(part => part.Totals)),
             HotKeyReport.Merge(parts.SelectMany(part => part.HotKeys)),
             [.. missing.Select(member => member.Member.Name)]);
+    }
+
+    // Returns one finding for each missing member, and one for each problem however many members have it.
+    private IEnumerable<AnalysisFinding> FindMemberProblems()
+    {
+        MemberStatus[] missing = [.. Members.Where(member => member.Report is null)];
+        foreach (MemberStatus member in missing)
+        {
+            string message = $"{member.Error?.TrimEnd('.')}. The analysis omits {member.Member.Name}.";
+            yield return CreateFinding(HealthProblem.UnreachableMembers, member.Member.Name, message);
+        }
+
+        var problems = Members
+            .SelectMany(member => member.Report?.Problems ?? [], (member, problem) => (member.Member.Name, problem))
+            .Where(each => missing.Length == 0 || each.problem.Code is not HealthProblem.UnreachableMembers)
+            .GroupBy(each => each.problem, each => each.Name);
+        foreach (IGrouping<HealthProblem, string> names in problems)
+        {
+            (string code, string message) = names.Key;
+            if (code is not HealthProblem.SlowMember) message = $"On {string.Join(", ", names)}: {message}";
+            yield return CreateFinding(code, names.ToArray() is [var only] ? only : null, message);
+        }
+
+        static AnalysisFinding CreateFinding(string code, string? member, string message) =>
+            new() { Code = code, Subject = member, Message = message, NextStep = HealthProblem.GetFix(code) };
     }
 }

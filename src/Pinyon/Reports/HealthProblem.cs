@@ -1,5 +1,7 @@
 namespace Pinyon.Reports;
 
+// The pinyon command compiles this file too.
+
 /// <summary>A degraded state of a member that an operator should investigate.</summary>
 /// <param name="Code">The kind of problem. Newer versions may add codes to the constants of this type.</param>
 /// <param name="Message">A description of the problem.</param>
@@ -31,4 +33,29 @@ internal sealed record HealthProblem(string Code, string Message)
 
     /// <summary>The member rejects writes, because a group is full of entries that may not be evicted.</summary>
     public const string FullGroup = "full_group";
+
+    /// <summary>A member, or the network between members, has delayed most pings for several seconds.</summary>
+    public const string SlowMember = "slow_member";
+
+    /// <summary>A connection limit of the member has refused a client within the last minute.</summary>
+    public const string ConnectionLimit = "connection_limit";
+
+    /// <summary>Returns what an operator should do about a kind of problem.</summary>
+    public static string GetFix(string code) => code switch
+    {
+        ForeignNode => "Correct the address in the member list, or give all members the same --cluster.",
+        Membership => "Start the missing members, or correct --min-members and the settings that find members.",
+        RingMismatch =>
+            "If a member is joining or leaving, run the command again. Otherwise give every node the same members, weights "
+            + "and zones; 'pinyon members --node URL' shows a node's list.",
+        MissingReplicas => "Start the members that are down, and stop no other member until the replicas are back.",
+        Origin => "Check the origin and the members' logs. If it has spare capacity, raise max-concurrent-loads.",
+        Groups => "Give all members the same group settings, and restart the members that have old ones.",
+        UnstoredCopies => "Raise --memory, or add members if they are full, and write the lost entries again.",
+        FullGroup => "Delete keys, add members or raise their --memory, or change --eviction-scope.",
+        UnreachableMembers => "Start the members that are down, or check the network between the peer ports.",
+        SlowMember => "Check the member's CPU limit, swapping and network, or remove it with 'pinyon leave'.",
+        ConnectionLimit => "Look for clients that leak connections, or raise the limit that the message names.",
+        _ => "See the log of the affected members.",
+    };
 }

@@ -111,6 +111,12 @@ internal sealed record MemberReport
     /// <summary>The names of the members that did not answer this member's ping. Set only in a diagnosis.</summary>
     public IReadOnlyList<string>? UnreachableMembers { get; init; }
 
+    /// <inheritdoc cref="SlowLinkMonitor.SlowLinks"/>
+    public IReadOnlyList<string>? SlowLinks { get; init; }
+
+    /// <summary>The requests of the member's most active clients. Set only for an analysis.</summary>
+    public IReadOnlyList<ClientLoad>? ClientLoads { get; init; }
+
     /// <summary>The member's observations of keys and requests. Set only for an analysis.</summary>
     public NodeSnapshot? Analysis { get; init; }
 }

@@ -42,6 +42,12 @@ internal sealed class MemberReporter(
     private ImmutableArray<IReportSource> _sources = [];
     private int _activeRequests;
 
+    /// <summary>Finds slow members, once the node's host has started it.</summary>
+    public SlowLinkMonitor LinkMonitor { get; } = new(views, node);
+
+    /// <summary>The table in which the front ends count the requests of their clients.</summary>
+    public ClientLoadTable ClientLoads { get; } = new(node.Clock);
+
     /// <summary>Adds a source that completes all later reports.</summary>
     public void AddSource(IReportSource source) => ImmutableInterlocked.Update(ref _sources, all => all.Add(source));
 
@@ -49,7 +55,8 @@ internal sealed class MemberReporter(
     /// <param name="unreachableMembers">
     /// The result of <see cref="FindUnreachableMembersAsync"/> for a diagnosis, or null for a plain report.
     /// </param>
-    public MemberReport CreateReport(IReadOnlyList<string>? unreachableMembers = null)
+    /// <param name="analysis">The result of <see cref="AnalyzeAsync"/>.</param>
+    public MemberReport CreateReport(IReadOnlyList<string>? unreachableMembers = null, NodeSnapshot? analysis = null)
     {
         bool diagnose = unreachableMembers is not null;
         ClusterView view = views.Current;
@@ -79,6 +86,9 @@ internal sealed class MemberReporter(
             },
             Groups = groupReports,
             UnreachableMembers = unreachableMembers,
+            SlowLinks = LinkMonitor.SlowLinks,
+            Analysis = analysis,
+            ClientLoads = analysis is null ? null : ClientLoads.GetRows(),
         };
         foreach (IReportSource source in _sources) report = source.AddTo(report, diagnose);
         return report with { Time = node.TimeProvider.GetUtcNow() };
@@ -130,9 +140,9 @@ internal sealed class MemberReporter(
             ReportKind kind = ((ReportRequest)request.Items[0].Detail!).Kind;
             NodeSnapshot? analysis = await AnalyzeAsync(kind);
             MemberReport report =
-                CreateReport(kind is ReportKind.Diagnosis ? await FindUnreachableMembersAsync() : null);
+                CreateReport(kind is ReportKind.Diagnosis ? await FindUnreachableMembersAsync() : null, analysis);
             int processingMs = (int)node.TimeProvider.GetElapsedTime(receivedAt).TotalMilliseconds;
-            byte[] json = ReportCodec.Encode(report with { ProcessingMs = processingMs, Analysis = analysis });
+            byte[] json = ReportCodec.Encode(report with { ProcessingMs = processingMs });
             if (json.Length > ReportCodec.MaxReportBytes) return Refuse(PeerStatus.TooLarge);
 
             BudgetReservation? share = await budget.ReserveAsync(json.Length, request.BudgetTimeout, cancellationToken);

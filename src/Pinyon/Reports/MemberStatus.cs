@@ -5,7 +5,7 @@ namespace Pinyon.Reports;
 
 /// <summary>One member as the node that collects reports sees it, together with the member's own report.</summary>
 /// <param name="Member">The member's entry in the member list.</param>
-/// <param name="State">The result of <see cref="DescribeState"/>.</param>
+/// <param name="State">The result of <see cref="DescribeState"/>, or <c>slow</c>.</param>
 /// <param name="AssignedSlots">The number of slots that the collecting node's slot table assigns to the member.</param>
 internal sealed record MemberStatus(Member Member, string State, int AssignedSlots)
 {

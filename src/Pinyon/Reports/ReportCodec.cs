@@ -70,6 +70,8 @@ internal static class ReportCodec
         && HasNoNull(report.Problems)
         && HasNoNull(report.Settings.Values)
         && HasNoNull(report.UnreachableMembers)
+        && HasNoNull(report.SlowLinks)
+        && ClientLoadTable.IsValid(report.ClientLoads ?? [])
         && report.Groups.All(IsValid)
         && (report.Analysis?.Groups ?? []).All(GroupSnapshot.IsValid);
 

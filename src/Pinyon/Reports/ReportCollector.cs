@@ -100,10 +100,10 @@ internal sealed class ReportCollector(MemberReporter reporter, ViewPublisher vie
             if (node.IsClient) state = "client";
             var ownRow = new MemberStatus(view.Self, state, view.AssignedSlots.Count)
             {
-                Report = reporter.CreateReport(unreachable) with { Analysis = analysis },
+                Report = reporter.CreateReport(unreachable, analysis),
             };
-            return new ClusterReport(
-                view.Self.Name, [.. otherRows.Append(ownRow).OrderBy(row => row.Member.Name, StringComparer.Ordinal)]);
+            MemberStatus[] all = [.. otherRows.Append(ownRow).OrderBy(row => row.Member.Name, StringComparer.Ordinal)];
+            return new ClusterReport(view.Self.Name, SlowMemberJudge.Combine(all));
         }
         finally
         {

@@ -38,6 +38,14 @@ internal static class ReportRows
         },
         new()
         {
+            Resource = "Clients whose requests a node counts",
+            Bound = "{ClientLoadTable.MaxRows} in a minute, with names of {ClientLoadTable.MaxNameLength} characters; "
+                + "an analysis names {ClusterReport.MaxClients}",
+            WhenFull = "The least active clients are combined under the name `*`",
+            Test = "ClientLoadTests.FloodOfNames_HidesNoHeavyClientAndLosesNoRequest",
+        },
+        new()
+        {
             Resource = "Size of a member's report",
             Bound = "{ReportCodec.MaxReportBytes:bytes}",
             WhenFull = "The member is listed with an error",

@@ -95,6 +95,7 @@ public sealed class ClientHostingTests : IDisposable
             (await CheckHealthAsync(clients[9])).Description!.ShouldContain("at most 9 clients");
             await Wait.UntilAsync(() => clients[9].Node.Statistics.LinksDown == 1);
             server.Node.Statistics.PeerPort.ClientConnections.ShouldBe(9);
+            server.Node.Reports.CreateLocalReport().Problems.ShouldHaveSingleItem().Message.ShouldContain("ulimit -n");
             clients[0].Dispose();
             await Wait.UntilAsync(() => clients[9].Node.MembershipProblem is null);
         }
@@ -102,6 +103,23 @@ public sealed class ClientHostingTests : IDisposable
         {
             clients.ForEach(client => client.Dispose());
         }
+    }
+
+    [Fact]
+    public async Task Requests_OfAClient_AreCountedUnderItsName()
+    {
+        using var server = new Application(_ => { }, $"Pinyon:PeerEndpoint={_address}");
+        await server.StartAsync();
+        using Application idle = await StartClientAsync();
+        using Application client = await StartClientAsync();
+
+        await client.Node.GetGroup("default").SetAsync("key", new CacheValue(new byte[100_000]), Token);
+        await client.Node.GetGroup("default").GetAsync("key", Token);
+
+        var load = server.Node.Reporter.ClientLoads.GetRows().ShouldHaveSingleItem();
+        (load.Protocol, load.Name, load.Requests).ShouldBe(("dotnet", client.Node.Self.Name, 2));
+        load.BytesReceived.ShouldBeInRange(100_000, 110_000);
+        load.BytesSent.ShouldBeInRange(100_000, 110_000);
     }
 
     public void Dispose() => _folder.Delete(recursive: true);

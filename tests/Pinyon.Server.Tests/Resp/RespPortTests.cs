@@ -91,6 +91,7 @@ public sealed class RespPortTests : IDisposable
 
         (await http.GetStringAsync("metrics", _timeout.Token)).ShouldMatch(@"pinyon_resp_commands_total\{.*\} 1\b");
         (await http.GetStringAsync("statz", _timeout.Token)).ShouldContain("\"connectionsRejected\": 1");
+        (await http.GetStringAsync("healthz", _timeout.Token)).ShouldContain("Raise --max-connections");
         app.Lifetime.StopApplication();
         (await CallAsync(client, "PING")).ShouldBe("+PONG", "a draining node still serves");
         await app.StopAsync(_timeout.Token);

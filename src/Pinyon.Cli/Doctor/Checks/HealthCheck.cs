@@ -1,5 +1,6 @@
 using Pinyon.Cli.Members;
 using Pinyon.Cli.Output;
+using Pinyon.Reports;
 using Pinyon.Server.Rest.Contracts;
 
 namespace Pinyon.Cli.Doctor.Checks;
@@ -32,7 +33,7 @@ internal static class HealthCheck
         {
             NodeProblem problem = members.Key;
             yield return new Finding(
-                Severity.Warning, $"On {Format.Names(members)}: {problem.Message}", GetFix(problem.Code));
+                Severity.Warning, $"On {Format.Names(members)}: {problem.Message}", HealthProblem.GetFix(problem.Code));
         }
     }
 
@@ -42,17 +43,4 @@ internal static class HealthCheck
         if (MemberListCheck.Run(cluster).Any()) yield return "ring_mismatch";
         if (GroupSettingsCheck.Run(cluster).Any()) yield return "groups";
     }
-
-    private static string GetFix(string code) => code switch
-    {
-        "foreign_node" => "Correct the address in the member list, or give all members the same --cluster.",
-        "membership" => "Start the missing members, or correct --min-members and the settings that find members.",
-        "ring_mismatch" => MemberListCheck.Fix,
-        "missing_replicas" => "Start the members that are down, and stop no other member until the replicas are back.",
-        "origin" => "Check the origin and the members' logs. If it has spare capacity, raise max-concurrent-loads.",
-        "groups" => "Give all members the same group settings, and restart the members that have old ones.",
-        "unstored_copies" => "Raise --memory, or add members if they are full, and write the lost entries again.",
-        "full_group" => "Delete keys, add members or raise their --memory, or change --eviction-scope.",
-        _ => "See the log of the affected members.",
-    };
 }

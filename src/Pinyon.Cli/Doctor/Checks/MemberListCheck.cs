@@ -1,3 +1,4 @@
+using Pinyon.Reports;
 using Pinyon.Server.Rest.Contracts;
 
 namespace Pinyon.Cli.Doctor.Checks;
@@ -5,9 +6,7 @@ namespace Pinyon.Cli.Doctor.Checks;
 /// <summary>Checks that all members have the same member list, and therefore agree on the owner of every key.</summary>
 internal static class MemberListCheck
 {
-    public const string Fix =
-        "If a member is joining or leaving, run the command again. Otherwise give every node the same members, weights "
-        + "and zones; 'pinyon members --node URL' shows a node's list.";
+    private static readonly string Fix = HealthProblem.GetFix(HealthProblem.RingMismatch);
 
     public static IEnumerable<Finding> Run(ClusterInfo cluster)
     {

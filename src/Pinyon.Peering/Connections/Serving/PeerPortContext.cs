@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Logging;
+using Pinyon.Analysis;
 using Pinyon.Budgets;
 using Pinyon.Diagnostics;
 using Pinyon.Messages;
@@ -29,6 +30,12 @@ internal sealed record PeerPortContext(IPeerHandler Handler, ILogger Logger, Tim
 
     /// <summary>One permit for each application that may be connected as a client.</summary>
     public MemoryBudget ClientPermits { get; init; } = new(int.MaxValue);
+
+    /// <summary>Called when a client is refused because <see cref="ClientPermits"/> are used up.</summary>
+    public Action? OnClientRefused { get; set; }
+
+    /// <summary>Counts the requests of clients, or null if the port belongs to no node.</summary>
+    public ClientLoadTable? ClientLoads { get; set; }
 
     /// <summary>Logs the failures of the tasks that no caller awaits.</summary>
     public BackgroundTasks Tasks { get; } = new(Logger);

@@ -38,6 +38,9 @@ internal sealed class RequestServer(Multiplexer connection, PeerPortContext cont
 
     public InlineRequestRunner Runner { get; } = new(context.Handler);
 
+    /// <summary>The number of admitted requests for keys, groups and channels, which excludes heartbeats.</summary>
+    public long DataRequests { get; private set; }
+
     /// <summary>Called when <see cref="BufferedBytes"/> may have changed.</summary>
     public Action? OnBuffered { get; init; }
 
@@ -71,6 +74,7 @@ internal sealed class RequestServer(Multiplexer connection, PeerPortContext cont
         }
 
         // 3. Run the handler. Most requests complete synchronously and are answered here.
+        Count(operation);
         request.BudgetTimeout = GetBudgetTimeout(request.Header);
         CancellationTokenSource? cancellation = operation.WaitsForLoads() ? RentCancellationSource() : null;
         CancellationToken token = cancellation?.Token ?? closing;
@@ -107,6 +111,7 @@ internal sealed class RequestServer(Multiplexer connection, PeerPortContext cont
         int bytes = transfer.Start.Head.Length + (transfer.MayStream ? 0 : 2 * transfer.Start.BodyLength);
         CancellationTokenSource cancellation = RentCancellationSource();
         transfer.IsReadByHandler = true;
+        Count(operation);
         ValueTask<PeerReply> reply = HandleLargeAsync(transfer, operation, header, bytes, cancellation.Token);
         _ = ReplyWhenCompletedAsync(transfer.Id, operation, bytes, reply, cancellation);
     }
@@ -267,6 +272,11 @@ internal sealed class RequestServer(Multiplexer connection, PeerPortContext cont
         AddTransferBytes(-bytes);
         if (transfer.UnsentBytes == 0) return;
         connection.Reject(requestId, RejectionCode.ReplyLost, "The value was replaced, or was read too slowly.");
+    }
+
+    private void Count(PeerOperation operation)
+    {
+        if (operation.IsForOwner() || operation.IsBroadcast()) DataRequests++;
     }
 
     private void AddTransferBytes(long bytes)

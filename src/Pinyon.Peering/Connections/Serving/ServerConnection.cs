@@ -23,6 +23,8 @@ internal sealed class ServerConnection : IPeer
     private readonly Action<ICompletion> _complete;
     private readonly CancellationTokenSource _closing = new();
     private IClientSession? _session;
+    private IDisposable? _loadTracking;
+    private long _bytesReceived;
     private long _reportedBytes;
     private int _isClosed;
 
@@ -77,6 +79,7 @@ internal sealed class ServerConnection : IPeer
     public bool Receive(int count)
     {
         _reader.Advance(count);
+        _bytesReceived += count;
         if (count > 0) return ProcessReceived();
         Dispose();
         return false;
@@ -181,6 +184,7 @@ internal sealed class ServerConnection : IPeer
         if (!_context.ClientPermits.TryReserve(1))
         {
             long limit = _context.ClientPermits.MaxBytes;
+            _context.OnClientRefused?.Invoke();
             Reject($"This server accepts at most {limit} clients, depending on its limit on open files (ulimit -n).");
             return false;
         }
@@ -189,6 +193,8 @@ internal sealed class ServerConnection : IPeer
         Multiplexer.Client = new(Multiplexer, Member.ForClient(name), options, observer: null, hasAccepted: true);
         IClientSession session = _context.Handler.AcceptClient(name, this);
         Runner.Handler = session;
+        _loadTracking = _context.ClientLoads?.Track(
+            "dotnet", () => name, () => new(_server.DataRequests, _bytesReceived, _writer.BytesSent));
         Interlocked.Exchange(ref _session, session);
         if (Volatile.Read(ref _isClosed) != 0) EndSession();
         return true;
@@ -198,6 +204,7 @@ internal sealed class ServerConnection : IPeer
     {
         if (Interlocked.Exchange(ref _session, null) is not { } session) return;
         session.Dispose();
+        _loadTracking?.Dispose();
         _context.ClientPermits.Release(1);
     }
 

@@ -69,6 +69,9 @@ internal sealed class GrpcCall
     /// <summary>The permit for a response that is built from members' reports. The call disposes the permit.</summary>
     public IDisposable? ReportPermit { get; set; }
 
+    /// <summary>The size of the request's messages, once they have been read.</summary>
+    public long RequestBytes { get; set; }
+
     /// <summary>The size that was passed to <see cref="BeginSending"/>.</summary>
     public long ResponseBytes { get; private set; }
 

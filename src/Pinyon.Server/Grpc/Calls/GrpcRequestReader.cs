@@ -48,6 +48,7 @@ internal sealed class GrpcRequestReader(RequestBodyReader bodies, BatchLimiter b
         try
         {
             call.Body = await bodies.ReadUpToAsync(context, maxBytes, yieldsWhenStalled: true);
+            call.RequestBytes = call.Body.Bytes.Length;
         }
         catch (BadHttpRequestException exception) when (exception.StatusCode is StatusCodes.Status413PayloadTooLarge)
         {

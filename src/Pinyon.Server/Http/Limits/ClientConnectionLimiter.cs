@@ -30,6 +30,9 @@ internal sealed class ClientConnectionLimiter(int maxConnections)
     /// </summary>
     public long Rejected => Interlocked.Read(ref _rejected);
 
+    /// <summary>Called for each rejected connection. It must not block.</summary>
+    public Action? OnRejected { get; set; }
+
     /// <summary>
     /// Admits a new connection, which starts out idle. If the limit has been reached, first evicts the connection that
     /// has been idle the longest.
@@ -55,6 +58,7 @@ internal sealed class ClientConnectionLimiter(int maxConnections)
                 if (victim is null)
                 {
                     _rejected++;
+                    OnRejected?.Invoke();
                     return null;
                 }
 
@@ -98,6 +102,12 @@ internal sealed class ClientConnectionLimiter(int maxConnections)
         internal LinkedListNode<Permit> Node { get; }
 
         internal bool IsHeld { get; set; }
+
+        /// <summary>The size of the body of the connection's current HTTP/1.1 request, once it has been read.</summary>
+        internal long BodyBytes { get; set; }
+
+        /// <summary>The bytes that have been written to the connection.</summary>
+        internal long BytesSent { get; set; }
 
         /// <summary>
         /// Marks the connection as active because a complete request has arrived. The connection cannot be evicted

@@ -93,7 +93,9 @@ internal sealed class RequestBodyReader(
         try
         {
             await FillAsync(context, body, yieldsWhenStalled);
-            context.Features.Get<ClientConnectionLimiter.Permit>()?.MarkActive();
+            var permit = context.Features.Get<ClientConnectionLimiter.Permit>();
+            permit?.MarkActive();
+            permit?.BodyBytes = body.Bytes.Length;
             return body;
         }
         catch (IOException exception) when (exception is not (BadHttpRequestException or ConnectionResetException))

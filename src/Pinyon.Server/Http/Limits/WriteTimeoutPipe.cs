@@ -48,7 +48,11 @@ internal sealed class WriteTimeoutPipe(
 
     public override Span<byte> GetSpan(int sizeHint = 0) => _output.GetSpan(sizeHint);
 
-    public override void Advance(int bytes) => _output.Advance(bytes);
+    public override void Advance(int bytes)
+    {
+        permit?.BytesSent += bytes;
+        _output.Advance(bytes);
+    }
 
     public override void CancelPendingFlush() => _output.CancelPendingFlush();
 

@@ -17,7 +17,7 @@ internal sealed record MemberInfo
     [Description("The member's relative share of the slots.")]
     public required int Weight { get; init; }
 
-    [Description("One of alive, suspect, leaving and unreachable.")]
+    [Description("One of alive, slow, suspect, leaving and unreachable.")]
     public required string State { get; init; }
 
     [Description("The number of slots that the slot table assigns to the member, out of 16,384.")]

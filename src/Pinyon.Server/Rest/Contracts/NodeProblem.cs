@@ -6,7 +6,7 @@ namespace Pinyon.Server.Rest.Contracts;
 internal sealed record NodeProblem
 {
     [Description("One of foreign_node, membership, ring_mismatch, unreachable_members, missing_replicas, groups, "
-        + "unstored_copies and full_group. Later versions can add codes.")]
+        + "origin, unstored_copies, full_group, slow_member and connection_limit. Later versions can add codes.")]
     public required string Code { get; init; }
 
     [Description("A description of the problem.")]

@@ -1,0 +1,114 @@
+using System.Numerics;
+using Pinyon.Blocking;
+using Pinyon.Cluster;
+using Pinyon.Diagnostics;
+using Pinyon.Timing;
+
+namespace Pinyon.Reports;
+
+/// <summary>Finds the members whose replies to this node's pings are slow for several seconds.</summary>
+/// <remarks>
+/// Requests are no evidence, because they also wait for loaders and replicas. Instead, each round pings one member in
+/// turn. After a slow ping, the rounds include every member until it has been fast several times in a row, so that
+/// this node can tell a slow member from being slow itself. A round waits for its replies, so a single pause of any
+/// length counts once. Pings are timed from when they were due, so this node also notices its own pauses.
+/// </remarks>
+internal sealed class SlowLinkMonitor(ViewPublisher views, NodeContext node)
+{
+    /// <summary>A ping that takes longer is slow.</summary>
+    public static readonly TimeSpan Threshold = TimeSpan.FromMilliseconds(50);
+
+    /// <summary>The number of recent pings by which a link is judged.</summary>
+    private const int WindowPings = 14;
+
+    private const int FastPingsToRecover = 6;
+
+    /// <summary>The number of calls to members during one round from which this node is not idle.</summary>
+    private const int MinBusyCalls = 20;
+
+    // The fractional parts of its multiples are evenly spread, so rounds do not synchronize with periodic pauses.
+    private const double GoldenRatio = 1.618033988749895;
+
+    private static readonly TimeSpan MinInterval = TimeSpan.FromMilliseconds(200);
+    private static readonly TimeSpan PingTimeout = TimeSpan.FromSeconds(2);
+
+    // Long enough for the threads of idle connections to exit.
+    private static readonly TimeSpan IdleDelay = TimeSpan.FromSeconds(2.5);
+
+    // Each bit is one ping, the latest in the lowest bit, and is set if the ping was slow.
+    private readonly Dictionary<MemberLink, (uint Pings, int FastInARow)> _watched = [];
+    private volatile string[] _slowLinks = [];
+
+    /// <summary>The sorted names of the members whose pings are slow. The cause may be this node.</summary>
+    public IReadOnlyList<string> SlowLinks => _slowLinks;
+
+    /// <summary>A description of the slow links, or null if there are none.</summary>
+    public string? Problem => _slowLinks is { Length: > 0 } names
+        ? SlowMemberJudge.DescribeOwnView(views.Current.Self.Name, names, views.Current.Links.Length)
+        : null;
+
+    /// <summary>Pings the members in the background until the node is disposed.</summary>
+    public void Start()
+    {
+        using var scope = CallerContext.Leave();
+        using AsyncFlowControl suppressedFlow = ExecutionContext.SuppressFlow();
+        node.Tasks.Run(RunAsync);
+    }
+
+    private async Task RunAsync()
+    {
+        long previousCalls = 0;
+        for (long round = 0; !node.IsLeaving; round++)
+        {
+            long calls = node.Counters.PeerCalls.Value;
+            TimeSpan delay = MinInterval * (1 + (round * GoldenRatio % 1));
+            if (_watched.Count == 0 && calls - previousCalls < MinBusyCalls) delay += IdleDelay;
+            previousCalls = calls;
+
+            TimeSpan dueAt = node.Time.PreciseNow + delay;
+            await Task.Delay(delay, node.TimeProvider, node.Tasks.Stopping);
+            await RunRoundAsync(round, dueAt);
+            UpdateSlowLinks();
+        }
+
+        _slowLinks = [];
+    }
+
+    private async Task RunRoundAsync(long round, TimeSpan dueAt)
+    {
+        MemberLink[] watched = [.. _watched.Keys];
+        MemberLink[] others = [.. views.Current.Links.Except(watched)];
+        Task<bool?>? routinePing = others.Length > 0 ? IsSlowAsync(others[round % others.Length], dueAt) : null;
+        bool?[] results = await Task.WhenAll(watched.Select(link => IsSlowAsync(link, dueAt)));
+        foreach ((MemberLink link, bool? isSlow) in watched.Zip(results))
+        {
+            (uint pings, int fastInARow) = _watched[link];
+            fastInARow = isSlow is true ? 0 : fastInARow + 1;
+            _watched[link] = (((pings << 1) | (isSlow is true ? 1u : 0u)) % (1u << WindowPings), fastInARow);
+            if (isSlow is null || fastInARow == FastPingsToRecover) _watched.Remove(link);
+        }
+
+        if (routinePing is null || await routinePing is not true) return;
+        foreach (MemberLink link in others) _watched[link] = default;
+    }
+
+    // Returns null without a reply. Such a member is unreachable rather than slow, which requests find out.
+    private async Task<bool?> IsSlowAsync(MemberLink link, TimeSpan dueAt)
+    {
+        if (link.TryEcho() is not { } echo) return null;
+        await Task.WhenAny(echo).CompletesWithinAsync(PingTimeout, node.TimeProvider, CancellationToken.None);
+        return echo.IsCompletedSuccessfully ? node.Time.PreciseNow - dueAt > Threshold : null;
+    }
+
+    private void UpdateSlowLinks()
+    {
+        string[] previous = _slowLinks;
+        _slowLinks = [.. _watched.Keys.Where(IsSlow).Select(link => link.Member.Name).Order(StringComparer.Ordinal)];
+        if (_slowLinks.Length > previous.Length && Problem is { } problem) NodeLog.SlowMember(node.Logger, problem);
+        if (_slowLinks.Length == 0 && previous.Length > 0) NodeLog.NoSlowMember(node.Logger);
+
+        // A link needs fewer slow pings to stay slow than to become slow, so that the result does not flap.
+        bool IsSlow(MemberLink link) => BitOperations.PopCount(_watched[link].Pings)
+            > (previous.Contains(link.Member.Name, StringComparer.Ordinal) ? WindowPings / 4 : WindowPings / 2);
+    }
+}

@@ -1,0 +1,56 @@
+namespace Pinyon.Reports;
+
+/// <summary>Decides which end of a slow link is the cause: a member is slow if most of its links are.</summary>
+internal static class SlowMemberJudge
+{
+    private static readonly string Symptom = $"take more than {SlowLinkMonitor.Threshold.TotalMilliseconds} ms";
+
+    /// <summary>Describes a node's slow links without knowing the views of other members.</summary>
+    public static string DescribeOwnView(string self, string[] slowLinks, int links)
+    {
+        if (links == 1) return DescribeUndecided([self, .. slowLinks]);
+        return IsMajority(slowLinks.Length, links)
+            ? DescribeMember(self)
+            : $"Most pings from this node to {string.Join(", ", slowLinks)} {Symptom}.";
+    }
+
+    /// <summary>Replaces each member's own view of slow links with the result of all views.</summary>
+    public static MemberStatus[] Combine(MemberStatus[] rows)
+    {
+        // A link is slow if either end says so.
+        string[] members = [.. rows.Where(row => row.State is not "client").Select(row => row.Member.Name)];
+        ILookup<string, string> slowLinks = rows
+            .SelectMany(
+                row => (row.Report?.SlowLinks ?? []).Intersect(members, StringComparer.Ordinal),
+                (row, other) => (From: row.Member.Name, To: other))
+            .SelectMany(link => new[] { link, (From: link.To, To: link.From) })
+            .Distinct()
+            .ToLookup(link => link.From, link => link.To, StringComparer.Ordinal);
+        return Array.ConvertAll(rows, Judge);
+
+        bool IsSlow(string name) => IsMajority(slowLinks[name].Count(), members.Length - 1);
+
+        bool IsUndecided(string name) => !IsSlow(name) && !slowLinks[name].All(IsSlow);
+
+        MemberStatus Judge(MemberStatus row)
+        {
+            if (row.Report is not { } report) return row;
+            const string Code = HealthProblem.SlowMember;
+            string name = row.Member.Name;
+            List<HealthProblem> problems = [.. report.Problems.Where(problem => problem.Code is not Code)];
+            if (IsSlow(name)) problems.Add(new(Code, DescribeMember(name)));
+            if (IsUndecided(name)) problems.Add(new(Code, DescribeUndecided(members.Where(IsUndecided))));
+            string state = IsSlow(name) && row.State is "alive" ? "slow" : row.State;
+            return row with { State = state, Report = report with { Problems = problems } };
+        }
+    }
+
+    private static bool IsMajority(int slowLinks, int links) => slowLinks > Math.Max(1, links / 2);
+
+    private static string DescribeMember(string name) =>
+        $"{name} is slow: most pings between it and the other members {Symptom}.";
+
+    private static string DescribeUndecided(IEnumerable<string> names) =>
+        $"Most pings between {string.Join(" and ", names.Order(StringComparer.Ordinal))} {Symptom}. One of them is "
+        + "slow, or the network between them.";
+}

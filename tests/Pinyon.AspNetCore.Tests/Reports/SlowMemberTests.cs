@@ -1,0 +1,112 @@
+using Pinyon.Analysis;
+using Pinyon.Reports;
+using Pinyon.Testing;
+
+namespace Pinyon.AspNetCore.Tests.Reports;
+
+/// <summary>Tests how slow members and other problems of members appear in health and in the analysis.</summary>
+public sealed class SlowMemberTests
+{
+    private static readonly TimeSpan Distance = TimeSpan.FromMilliseconds(400);
+    private static readonly TimeSpan DetectionTime = TimeSpan.FromSeconds(15);
+
+    [Theory]
+    [InlineData(3)]
+    [InlineData(12)]
+    public void DistantMember_OfAnIdleCluster_IsNamedByEveryNodeUntilItRecovers(int size) => Run(size, async cluster =>
+    {
+        cluster.Delay(cluster.Nodes[1], Distance);
+        await cluster.AdvanceAsync(DetectionTime);
+
+        foreach (VirtualNode node in cluster.Nodes)
+        {
+            AnalysisFinding finding = (await AnalyzeAsync(node)).ShouldHaveSingleItem();
+            (finding.Code, finding.Subject).ShouldBe(("slow_member", "node2"));
+            node.Node.Reports.CreateLocalReport().Status.ShouldBe("ready");
+        }
+
+        GetProblems(cluster.Nodes[1]).ShouldHaveSingleItem().Message.ShouldStartWith("node2 is slow");
+        cluster.Nodes[1].Node.Statistics.LinksSlow.ShouldBe(size - 1);
+        (await AnalyzeAsync(cluster.Nodes[0], seesNodes: false)).ShouldBeEmpty();
+        await cluster.HealAsync();
+        cluster.Nodes.SelectMany(GetProblems).ShouldBeEmpty();
+    });
+
+    [Fact]
+    public void DistantMember_OfTwo_CannotBeToldFromTheOther() => Run(2, async cluster =>
+    {
+        cluster.Delay(cluster.Nodes[1], Distance);
+        await cluster.AdvanceAsync(DetectionTime);
+
+        AnalysisFinding finding = (await AnalyzeAsync(cluster.Nodes[1])).ShouldHaveSingleItem();
+
+        finding.Subject.ShouldBeNull();
+        finding.Message.ShouldMatch("node1 and node2 .* One of them is slow, or the network");
+        cluster.Nodes.SelectMany(GetProblems).Select(each => each.Message).ShouldBe([finding.Message, finding.Message]);
+    });
+
+    [Fact]
+    public void TwoDistantMembers_OfFive_AreBothNamed() => Run(5, async cluster =>
+    {
+        cluster.Delay(cluster.Nodes[1], Distance / 4);
+        cluster.Delay(cluster.Nodes[3], Distance / 4);
+        await cluster.AdvanceAsync(DetectionTime);
+
+        (await AnalyzeAsync(cluster.Nodes[1])).Select(finding => finding.Subject).ShouldBe(["node2", "node4"]);
+    });
+
+    [Fact]
+    public void ShortDelays_ThatRecur_AreNeverReported() => Run(3, async cluster =>
+    {
+        for (int second = 0; second < 120; second++)
+        {
+            cluster.Delay(cluster.Nodes[1], second % 7 < 2 ? Distance / 4 : TimeSpan.Zero);
+            await cluster.AdvanceAsync(TimeSpan.FromSeconds(1));
+
+            cluster.Nodes.SelectMany(GetProblems).ShouldBeEmpty();
+        }
+    });
+
+    [Fact]
+    public void Pings_ToASlowAndAFrozenMember_ChangeNoLinkAndNoCallStatistics() => Run(3, async cluster =>
+    {
+        await cluster.AdvanceAsync(DetectionTime);
+        NodeStatistics before = cluster.Nodes[0].Node.Statistics;
+
+        cluster.Delay(cluster.Nodes[1], Distance);
+        cluster.Freeze(cluster.Nodes[2]);
+        await cluster.AdvanceAsync(TimeSpan.FromMinutes(1));
+
+        cluster.Nodes[0].Node.Statistics.ShouldBe(before with { LinksSlow = 1 });
+        GetProblems(cluster.Nodes[0]).ShouldHaveSingleItem().Message.ShouldContain("to node2 take");
+    });
+
+    [Fact]
+    public void KilledMember_ThatAllOthersMiss_IsOneFinding() => Run(3, async cluster =>
+    {
+        cluster.Kill(cluster.Nodes[2]);
+
+        AnalysisFinding finding = (await AnalyzeAsync(cluster.Nodes[0])).ShouldHaveSingleItem();
+
+        (finding.Code, finding.Subject).ShouldBe(("unreachable_members", "node3"));
+    });
+
+    [Fact]
+    public void RefusedConnections_OnTwoMembers_AreOneFindingForAMinute() => Run(3, async cluster =>
+    {
+        foreach (VirtualNode node in cluster.Nodes.Skip(1)) node.Node.Refusals.OnConnectionRefused();
+        await cluster.AdvanceAsync(TimeSpan.FromSeconds(59));
+
+        (await AnalyzeAsync(cluster.Nodes[0])).ShouldHaveSingleItem().Message.ShouldStartWith("On node2, node3: ");
+        await cluster.AdvanceAsync(TimeSpan.FromSeconds(1));
+        (await AnalyzeAsync(cluster.Nodes[0])).ShouldBeEmpty();
+    });
+
+    private static void Run(int size, Func<VirtualCluster, Task> test) => VirtualCluster.Run(size, _ => { }, test);
+
+    private static IReadOnlyList<HealthProblem> GetProblems(VirtualNode node) =>
+        node.Node.Reports.CreateLocalReport().Problems;
+
+    private static async Task<IReadOnlyList<AnalysisFinding>> AnalyzeAsync(VirtualNode node, bool seesNodes = true) =>
+        (await node.Node.Reports.AnalyzeAsync(_ => true, seesNodes, CancellationToken.None)).Findings;
+}
