@@ -64,7 +64,7 @@ internal sealed class LeaveCommand : CliCommand
 
     private static bool CanAcceptSlots(MemberInfo member) => member switch
     {
-        { Report: null } => member.State is "alive", // A busy member's report can be late.
+        { Report: null } => member.State is "alive" or "slow", // A busy member's report can be late.
         _ => MemberText.GetState(member) is not MemberText.Leaving,
     };
 

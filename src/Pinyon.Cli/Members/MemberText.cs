@@ -18,7 +18,7 @@ internal static class MemberText
     /// </summary>
     public static string GetState(MemberInfo member) => member switch
     {
-        { Report: null } => Unreachable,
+        { Report: null } => member.State is "slow" ? member.State : Unreachable,
         { Report.Status: "draining" } => Leaving,
         { Report.Status: Ready, State: "suspect" or "slow" } => member.State,
         { Report: var report } => report.Status,

@@ -45,7 +45,8 @@ internal sealed record ClusterReport(string Self, IReadOnlyList<MemberStatus> Me
         foreach (MemberStatus member in missing)
         {
             string message = $"{member.Error?.TrimEnd('.')}. The analysis omits {member.Member.Name}.";
-            yield return CreateFinding(HealthProblem.UnreachableMembers, member.Member.Name, message);
+            string code = member.State is "slow" ? HealthProblem.SlowMember : HealthProblem.UnreachableMembers;
+            yield return CreateFinding(code, member.Member.Name, message);
         }
 
         var problems = Members

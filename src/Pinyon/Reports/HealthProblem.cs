@@ -46,8 +46,8 @@ internal sealed record HealthProblem(string Code, string Message)
         ForeignNode => "Correct the address in the member list, or give all members the same --cluster.",
         Membership => "Start the missing members, or correct --min-members and the settings that find members.",
         RingMismatch =>
-            "If a member is joining or leaving, run the command again. Otherwise give every node the same members, weights "
-            + "and zones; 'pinyon members --node URL' shows a node's list.",
+            "If a member is joining or leaving, run the command again. Otherwise give every node the same members, "
+            + "weights and zones; 'pinyon members --node URL' shows a node's list.",
         MissingReplicas => "Start the members that are down, and stop no other member until the replicas are back.",
         Origin => "Check the origin and the members' logs. If it has spare capacity, raise max-concurrent-loads.",
         Groups => "Give all members the same group settings, and restart the members that have old ones.",

@@ -38,13 +38,14 @@ internal sealed class SlowLinkMonitor(ViewPublisher views, NodeContext node)
     // Each bit is one ping, the latest in the lowest bit, and is set if the ping was slow.
     private readonly Dictionary<MemberLink, (uint Pings, int FastInARow)> _watched = [];
     private volatile string[] _slowLinks = [];
+    private volatile int _nearlySlowLinks;
 
     /// <summary>The sorted names of the members whose pings are slow. The cause may be this node.</summary>
     public IReadOnlyList<string> SlowLinks => _slowLinks;
 
     /// <summary>A description of the slow links, or null if there are none.</summary>
     public string? Problem => _slowLinks is { Length: > 0 } names
-        ? SlowMemberJudge.DescribeOwnView(views.Current.Self.Name, names, views.Current.Links.Length)
+        ? SlowMemberJudge.DescribeOwnView(views.Current.Self.Name, names, _nearlySlowLinks, views.Current.Links.Length)
         : null;
 
     /// <summary>Pings the members in the background until the node is disposed.</summary>
@@ -103,6 +104,7 @@ internal sealed class SlowLinkMonitor(ViewPublisher views, NodeContext node)
     private void UpdateSlowLinks()
     {
         string[] previous = _slowLinks;
+        _nearlySlowLinks = _watched.Values.Count(link => BitOperations.PopCount(link.Pings) > WindowPings / 3);
         _slowLinks = [.. _watched.Keys.Where(IsSlow).Select(link => link.Member.Name).Order(StringComparer.Ordinal)];
         if (_slowLinks.Length > previous.Length && Problem is { } problem) NodeLog.SlowMember(node.Logger, problem);
         if (_slowLinks.Length == 0 && previous.Length > 0) NodeLog.NoSlowMember(node.Logger);

@@ -6,10 +6,11 @@ internal static class SlowMemberJudge
     private static readonly string Symptom = $"take more than {SlowLinkMonitor.Threshold.TotalMilliseconds} ms";
 
     /// <summary>Describes a node's slow links without knowing the views of other members.</summary>
-    public static string DescribeOwnView(string self, string[] slowLinks, int links)
+    /// <remarks>Nearly slow links count, because the links of a slow node do not all become slow at once.</remarks>
+    public static string DescribeOwnView(string self, string[] slowLinks, int nearlySlowLinks, int links)
     {
         if (links == 1) return DescribeUndecided([self, .. slowLinks]);
-        return IsMajority(slowLinks.Length, links)
+        return IsMajority(Math.Max(slowLinks.Length, nearlySlowLinks), links)
             ? DescribeMember(self)
             : $"Most pings from this node to {string.Join(", ", slowLinks)} {Symptom}.";
     }
@@ -34,14 +35,18 @@ internal static class SlowMemberJudge
 
         MemberStatus Judge(MemberStatus row)
         {
-            if (row.Report is not { } report) return row;
             const string Code = HealthProblem.SlowMember;
             string name = row.Member.Name;
+            if (IsSlow(name) && row.State is "alive") row = row with { State = "slow" };
+            if (row.Report is not { } report)
+            {
+                return row.State is "slow" ? row with { Error = $"{DescribeMember(name)} {row.Error}" } : row;
+            }
+
             List<HealthProblem> problems = [.. report.Problems.Where(problem => problem.Code is not Code)];
             if (IsSlow(name)) problems.Add(new(Code, DescribeMember(name)));
             if (IsUndecided(name)) problems.Add(new(Code, DescribeUndecided(members.Where(IsUndecided))));
-            string state = IsSlow(name) && row.State is "alive" ? "slow" : row.State;
-            return row with { State = state, Report = report with { Problems = problems } };
+            return row with { Report = report with { Problems = problems } };
         }
     }
 

@@ -113,8 +113,8 @@ public sealed class ClientHostingTests : IDisposable
         using Application idle = await StartClientAsync();
         using Application client = await StartClientAsync();
 
-        await client.Node.GetGroup("default").SetAsync("key", new CacheValue(new byte[100_000]), Token);
-        await client.Node.GetGroup("default").GetAsync("key", Token);
+        await client.Node.GetGroup("hybrid").SetAsync("key", new CacheValue(new byte[100_000]), Token);
+        await client.Node.GetGroup("hybrid").GetAsync("key", Token);
 
         var load = server.Node.Reporter.ClientLoads.GetRows().ShouldHaveSingleItem();
         (load.Protocol, load.Name, load.Requests).ShouldBe(("dotnet", client.Node.Self.Name, 2));

@@ -46,6 +46,19 @@ public sealed class SlowMemberTests
     });
 
     [Fact]
+    public void SlowMember_WhoseReportFails_IsStillNamedAsSlow() => Run(3, async cluster =>
+    {
+        cluster.Delay(cluster.Nodes[1], Distance / 4);
+        await cluster.AdvanceAsync(DetectionTime);
+        cluster.Nodes[1].Node.Reporter.AddSource(new OversizedSource());
+
+        AnalysisFinding finding = (await AnalyzeAsync(cluster.Nodes[0])).ShouldHaveSingleItem();
+
+        finding.Code.ShouldBe("slow_member");
+        finding.Message.ShouldMatch("^node2 is slow.* omits node2");
+    });
+
+    [Fact]
     public void TwoDistantMembers_OfFive_AreBothNamed() => Run(5, async cluster =>
     {
         cluster.Delay(cluster.Nodes[1], Distance / 4);
@@ -109,4 +122,10 @@ public sealed class SlowMemberTests
 
     private static async Task<IReadOnlyList<AnalysisFinding>> AnalyzeAsync(VirtualNode node, bool seesNodes = true) =>
         (await node.Node.Reports.AnalyzeAsync(_ => true, seesNodes, CancellationToken.None)).Findings;
+
+    private sealed class OversizedSource : IReportSource
+    {
+        public MemberReport AddTo(MemberReport report, bool diagnose) =>
+            report with { NotReadyReason = new string('x', ReportCodec.MaxReportBytes) };
+    }
 }
