@@ -10,6 +10,7 @@ import sys
 import traceback
 from pathlib import Path
 
+import analysis
 import builds
 import clients
 import command
@@ -45,6 +46,7 @@ SECTIONS = {
     "idle": (idle.measure, []),
     "hybrid": (speed.measure_hybrid, []),
     "clients": (clients.measure, ["redis-server"]),
+    "analysis": (analysis.measure, ["redis-benchmark", "taskset"]),
     "local": (speed.measure_local, ["go"]),
     "eviction": (eviction.measure, []),
     "failover": (failover.measure, []),
@@ -97,7 +99,7 @@ def measure(names, plan, results_directory, build):
         names = [name for name in names if name != "eviction"]
     if build:
         builds.build_current()
-        if {"clients", "join", "proxy", "scripts"} & set(names):
+        if {"analysis", "clients", "join", "proxy", "scripts"} & set(names):
             builds.build_native()
         elif {"command", "dump"} & set(names):
             builds.build_command()

@@ -23,7 +23,7 @@ def measure(plan):
         redis, port = processes.start_redis()
         microsoft = processes.start_worker(CURRENT, "microsoft", f"127.0.0.1:{port}")
         hits = {CLIENT: client.in_process("hybrid-string"), EMBEDDED: embedded.in_process("hybrid-string")}
-        results = {"l1": interleave(plan, "L1 hit", hits, warmup=10, seconds=1), "l2": {}}
+        results = {"l1": interleave(plan, "L1 hit", hits, warmup=6, seconds=1, turns=30), "l2": {}}
         for operation in ("get", "set"):
             for callers in (32, 1):
                 case = f"L2 {operation}, {callers} concurrent"

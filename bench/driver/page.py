@@ -5,6 +5,7 @@ import itertools
 import statistics
 import textwrap
 
+import analysis
 import charts
 import clients
 import command
@@ -300,6 +301,23 @@ def render_clients(page, data):
         page.size_aim(f"Server memory per idle client, {name}", row["bytes"], 100 << 10)
 
 
+def render_analysis(page, data):
+    page.prose("""
+        A client overfills a native server with keys whose fate it knows, reads each key once, and asks for one report.
+        Reads are sampled at this rate, and most removals are older than the history of all keys.""")
+    page.table(["Share", "True", "Reported"],
+               [[name, f"{true:.1%}", f"{reported:.1%}"] for name, true, reported in data["shares"]])
+    error = max(abs(true - reported) for _, true, reported in data["shares"])
+    page.share_aim("Largest error of a share in the analysis", [error], 0.05)
+
+    page.prose(f"""
+        A server with {analysis.ENTRIES:,} entries serves GETs on one core, with and without one report per second.""")
+    page.table(["Server", "GETs", "p99"], [[name, rate(median(samples, "rate")), duration(median(samples, "p99"))]
+                                           for name, samples in data["reads"].items()])
+    page.aim("p99 of GET during a report ÷ without one", data["reads"][analysis.ANALYZED],
+             data["reads"][analysis.QUIET], "p99", 2)
+
+
 def render_collections(page, data):
     render_small_collections(page, data["pipelined"])
     render_large_collections(page, data["replicated"])
@@ -567,6 +585,7 @@ SECTIONS = {
     "idle": ("An idle cluster", render_idle),
     "hybrid": ("HybridCache and FusionCache", render_hybrid),
     "clients": ("Applications as clients", render_clients),
+    "analysis": ("Analysis", render_analysis),
     "local": ("Local operations", render_local),
     "eviction": ("Eviction policies", render_eviction),
     "failover": ("Node failure", render_failover),

@@ -43,8 +43,8 @@ def compare(plan, baseline, output):
 
 def measure(plan, builds):
     """Starts new processes for both builds, and yields the name and the samples of each case."""
-    def run(case, subjects, warmup, seconds):
-        return case, interleave(plan, case, subjects, warmup, seconds)
+    def run(case, subjects, warmup, seconds, turns=1):
+        return case, interleave(plan, case, subjects, warmup, seconds, turns)
 
     with Processes() as processes:
         start = start_rest_gets if builds["baseline"].has_rest_api else start_sdcs_gets
@@ -59,7 +59,7 @@ def measure(plan, builds):
             yield run(case, subjects, warmup, seconds=0.5)
         for case, workload in (("HybridCache hit", "hybrid-string"), ("local get", "local-get")):
             subjects = {name: caller.in_process(workload) for name, (caller, _) in pairs.items()}
-            yield run(case, subjects, warmup=1.4, seconds=0.2)
+            yield run(case, subjects, warmup=4, seconds=0.6, turns=20)
 
     for case, workload in (("store get", "store-get"), ("store insert with eviction", "store-insert")):
         with Processes() as processes:

@@ -74,7 +74,7 @@ class Processes:
 
     def start_node(self, build, name, http_port, peer_port, *flags):
         return self.start(*build.launch_command, "--name", name, "--http", http_port, "--peer-listen", peer_port,
-                          "--memory", "1GB", *flags)
+                          *(() if "--memory" in flags else ("--memory", "1GB")), *flags)
 
     def start_cluster(self, build, count, *flags, grpc_ports=(), resp_ports=()):
         """Starts pinyon-server processes with a static member list, and returns them and their HTTP ports."""

@@ -30,8 +30,10 @@ def progress(text):
     print(f"[{minutes}:{seconds:02}] {text}", file=sys.stderr, flush=True)
 
 
-def interleave(plan, case, subjects, warmup, seconds):
-    """Returns the samples of each subject. `subjects` maps a name to a function that measures for some seconds."""
+def interleave(plan, case, subjects, warmup, seconds, turns=1):
+    """Returns the samples of each subject. `subjects` maps a name to a function that measures for some seconds.
+
+    Many short `turns` per round resolve small differences on a machine whose speed changes from second to second."""
     progress(f"  {case}")
     for _ in range(1 if plan.quick else 2):  # The break between two passes lets the JIT compiler catch up.
         for run in subjects.values():
@@ -39,9 +41,9 @@ def interleave(plan, case, subjects, warmup, seconds):
 
     samples = {name: [] for name in subjects}
     order = list(subjects)
-    for _ in range(plan.rounds):
+    for _ in range(plan.rounds * turns):
         for name in order:
-            samples[name].append(subjects[name](plan.seconds(seconds)))
+            samples[name].append(subjects[name](plan.seconds(seconds / turns)))
         order.reverse()
 
     for name in subjects:

@@ -116,9 +116,13 @@ public static class PinyonEndpointRouteBuilderExtensions
         TimeProvider time = services.GetTimeProvider();
         var api = new DashboardApi(node, GetHealthCheck(services, key), time, DashboardKeyApi.BaseUrl);
         var keys = new DashboardKeyApi(node);
+
+        // Other applications can share the cluster, and their keys may be secret, like the IDs of sessions.
+        Task AnalyzeAsync(HttpContext context, DashboardPermissions user) =>
+            api.HandleAnalysisAsync(context, user with { SeesGroup = node.IsDeclared });
+
         ui.MapMethods("api/state", ReadMethods, DashboardAccess.RequireApiAccess(api.HandleStateAsync, removePolicy));
-        ui.MapMethods(
-            "api/analysis", ReadMethods, DashboardAccess.RequireApiAccess(api.HandleAnalysisAsync, removePolicy: null));
+        ui.MapMethods("api/analysis", ReadMethods, DashboardAccess.RequireApiAccess(AnalyzeAsync, removePolicy: null));
         ui.MapMethods(
             DashboardKeyApi.ExplainPattern,
             ReadMethods,

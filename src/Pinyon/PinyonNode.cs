@@ -127,6 +127,7 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
             };
             UnixClock = new UnixClock(_node.EntryTime!, options.TimeProvider);
             SnapshotProcedures.Register(_node.Procedures, UnixClock);
+            AuditClient.Register(_node.Procedures);
             Replication = new ReplicationContext(_node);
             var log = new ClusterEventLogger(_node);
             _views = _components.Add(new ViewPublisher(options, _node, log));
@@ -517,6 +518,9 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
     /// <summary>Returns a declared group or a database that some member uses, or null.</summary>
     internal CacheGroup? FindGroup(string name) =>
         _groups.ContainsKey(name) || _localGroups.IsKnown(name) ? OpenGroup(name) : null;
+
+    /// <summary>Returns whether this node's own options name a group.</summary>
+    internal bool IsDeclared(string group) => _groups.ContainsKey(group);
 
     /// <summary>
     /// Returns whether this node has received the slots that were assigned to it when it joined. Once true, the result

@@ -47,10 +47,9 @@ internal sealed class DashboardApi(PinyonNode node, NodeHealthCheck health, Time
     public Task HandleAnalysisAsync(HttpContext context, DashboardPermissions user) =>
         _analysisLimiter.SendAsync(context, JsonContentType, async aborted =>
         {
-            Task<AnalysisReport> analysis = node.Reports.AnalyzeAsync(user.SeesGroup, user.SeesNode, aborted);
-            Task<ClusterReport> cluster = node.Reports.CollectAsync(diagnose: false, aborted);
-            await Task.WhenAll(analysis, cluster);
-            return DashboardReports.ToJson(await analysis, await cluster, user).ToJsonString();
+            ClusterReport cluster = await node.Reports.CollectObservationsAsync(aborted);
+            AnalysisReport analysis = cluster.Analyze(user.SeesGroup, user.SeesNode, time.GetUtcNow());
+            return DashboardReports.ToJson(analysis, cluster, user).ToJsonString();
         });
 
     public static Task WriteErrorAsync(HttpContext context, int status, string reason)

@@ -26,7 +26,7 @@ internal sealed class ClientLoadTable(HybridClock clock)
     private readonly HashSet<TrackedConnection> _connections = [];
     private Dictionary<(string Protocol, string Name), (ClientUsage Usage, long Rank)> _current = [];
     private ClientLoad[] _previous = [];
-    private long _minute = GetMinute(clock);
+    private long _minute = GroupAnalyzer.GetMinuteNumber(clock);
     private long _removedRank;
 
     /// <summary>Adds up rows by client, and combines all but the <paramref name="count"/> most active ones.</summary>
@@ -81,7 +81,7 @@ internal sealed class ClientLoadTable(HybridClock clock)
         lock (_lock)
         {
             foreach (TrackedConnection connection in _connections) connection.PollLocked();
-            long minute = GetMinute(clock);
+            long minute = GroupAnalyzer.GetMinuteNumber(clock);
             if (minute == _minute) return;
 
             _previous = minute == _minute + 1 ? [.. GetCurrentLocked()] : [];
@@ -97,8 +97,6 @@ internal sealed class ClientLoadTable(HybridClock clock)
         Tick();
         lock (_lock) return Merge([.. _previous, .. GetCurrentLocked()], MaxRows / 2);
     }
-
-    private static long GetMinute(HybridClock clock) => (long)HybridClock.Between(0, clock.Now).TotalMinutes;
 
     // A socket that accepts both IP versions reports an IPv4 address with this prefix.
     private static string TrimAddress(string name) =>

@@ -43,7 +43,7 @@ internal sealed class GroupAnalyzer(
 
     private Minute Current => _current ??= new Minute(patterns);
 
-    /// <summary>Returns the seconds since the previous minute began, which is the time that the counters cover.</summary>
+    /// <summary>Returns the time that the counters cover: the seconds since the previous minute began.</summary>
     public static uint GetWindowSeconds(HybridClock clock) => 60 + (uint)HybridClock.Between(0, clock.Now).Seconds;
 
     /// <summary>Counts a hit in this node's store.</summary>
@@ -165,7 +165,8 @@ internal sealed class GroupAnalyzer(
         }
     }
 
-    private static long GetMinuteNumber(HybridClock clock) => (long)HybridClock.Between(0, clock.Now).TotalMinutes;
+    /// <summary>Returns the number of the current minute, on which all nodes agree.</summary>
+    public static long GetMinuteNumber(HybridClock clock) => (long)HybridClock.Between(0, clock.Now).TotalMinutes;
 
     private static PatternRow[] Copy(IEnumerable<PatternRow> rows) =>
         [.. rows.Select(row => row with { Counts = [.. row.Counts] })];

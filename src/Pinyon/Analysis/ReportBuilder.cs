@@ -7,7 +7,7 @@ internal static class ReportBuilder
     public const int MaxPatterns = 20;
 
     // With fewer tracked entries, the share of entries that were never read is mostly noise.
-    private const int MinTrackedEntries = 5;
+    private const int MinTrackedEntries = 10;
 
     /// <summary>Creates the parts of a report that concern keys. The caller adds members and clients.</summary>
     /// <param name="nodes">The snapshots of the members that replied.</param>
@@ -100,6 +100,7 @@ internal static class ReportBuilder
     private static long CountAvoidedLoads(PatternRow row) =>
         row[Tally.Loads] == 0 ? row.Hits : Math.Max(row.Reads - row[Tally.Loads], 0);
 
-    private static double? GetLoadMs(PatternRow row) =>
-        row[Tally.TimedLoads] == 0 ? null : Math.Round(row[Tally.LoadMicroseconds] / 1000.0 / row[Tally.TimedLoads], 3);
+    private static double? GetLoadMs(PatternRow row) => row[Tally.TimedLoads] == 0
+        ? null
+        : Math.Round(row[Tally.LoadMicroseconds] / 1000.0 / row[Tally.TimedLoads], 3);
 }

@@ -84,7 +84,7 @@ internal sealed class WorkloadAdvisor(GroupSnapshot group, uint historySeconds, 
     private AnalysisFinding DescribeAbsentKey(MissedKey key) => Create(
         "hot_absent_key",
         key.Key,
-        $"The key '{key.Key}' gets {Percent(key.Misses, _reads)} of the reads, but is never stored.",
+        $"The key '{key.Key}' gets {Percent(key.Misses, _reads)} of its group's reads, but is never stored.",
         "Cache its absence as an empty value or with the group's not-found time to live, or stop asking for it. If it "
             + "should exist, find out why loading or storing it fails.");
 

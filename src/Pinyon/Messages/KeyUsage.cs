@@ -20,7 +20,7 @@ internal sealed record KeyUsage(bool IsHot, IReadOnlyList<string> LeaseHolders) 
     /// <summary>Why a missing key is missing.</summary>
     public MissCause MissCause { get; init; }
 
-    /// <summary>The time since a missing key's removal or, without a record, the time that the history covers.</summary>
+    /// <summary>The time since the key's removal or, without a record, the time that the history covers.</summary>
     public uint MissingSeconds { get; init; }
 
     public override long Bytes =>

@@ -59,9 +59,13 @@ internal sealed class ReportCollector(MemberReporter reporter, ViewPublisher vie
     public async Task<AnalysisReport> AnalyzeAsync(
         Func<string, bool> seesGroup, bool seesNodes, CancellationToken cancellationToken)
     {
-        ClusterReport cluster = await JoinCollectionAsync(ReportKind.Analysis).WaitAsync(cancellationToken);
+        ClusterReport cluster = await CollectObservationsAsync(cancellationToken);
         return cluster.Analyze(seesGroup, seesNodes, node.TimeProvider.GetUtcNow());
     }
+
+    /// <summary>Asks every member for a report that has the input of <see cref="ClusterReport.Analyze"/>.</summary>
+    public Task<ClusterReport> CollectObservationsAsync(CancellationToken cancellationToken) =>
+        JoinCollectionAsync(ReportKind.Analysis).WaitAsync(cancellationToken);
 
     /// <summary>Asks one other member for its plain report. Returns null if the member fails or is slow.</summary>
     public async Task<MemberReport?> RequestAsync(Member member) =>

@@ -1,12 +1,17 @@
+using System.Buffers.Binary;
+using System.Security.Cryptography;
 using Pinyon.Analysis;
 using Pinyon.Cluster;
 using Pinyon.Messages;
+using Pinyon.Transactions;
 
 namespace Pinyon.Requests;
 
 /// <summary>Sends the requests of a group's staleness audit, and audits the group's loader in the background.</summary>
 internal sealed class AuditClient
 {
+    private const string DigestProcedure = "digest";
+
     private readonly RequestRouter _router;
     private readonly NodeContext _node;
 
@@ -20,10 +25,27 @@ internal sealed class AuditClient
 
     public StalenessAuditor Auditor { get; }
 
+    public static void Register(ProcedureTable procedures) => procedures.Register(DigestProcedure, Digest);
+
     /// <summary>Starts to compare a key's entry with the result of the loader, if an audit is due.</summary>
     public void Offer(ReadOnlySpan<byte> key, long weight)
     {
         if (_router.LocalGroup.HasLoader && Auditor.Selects(weight)) Start(new CacheKey(key.ToArray()));
+    }
+
+    // Returns an entry's version and the hash of its value, or nothing. Unlike a get, this does not count as a hit.
+    private static ReadOnlyMemory<byte> Digest(ITransactionView view, ReadOnlyMemory<byte> key)
+    {
+        bool exists = view.TryPeek(key.Span, out TransactionEntry entry);
+        if (!exists || entry.Length > StalenessAuditor.MaxValueBytes) return default;
+
+        byte[] value = new byte[entry.Length];
+        if (!view.TryCopy(key.Span, entry.Version, offset: 0, value)) return default;
+
+        byte[] digest = new byte[sizeof(ulong) + SHA256.HashSizeInBytes];
+        BinaryPrimitives.WriteUInt64LittleEndian(digest, entry.Version);
+        SHA256.HashData(value, digest.AsSpan(sizeof(ulong)));
+        return digest;
     }
 
     private void Start(CacheKey key) =>
@@ -31,11 +53,10 @@ internal sealed class AuditClient
 
     private async Task<(ulong, byte[]?)> ReadAsync(CacheKey key)
     {
-        var item = new PeerItem(key) { ReadOptions = new() { MaxLength = StalenessAuditor.MaxValueBytes } };
-        _router.LocalGroup.Counters.Gets.Add(1);
-        PeerResult entry = await _router.ExecuteAsync(PeerOperation.Get, item, _node.Tasks.Stopping);
-        return entry is { Status: PeerStatus.Found, OmittedLength: 0, CacheStatus.IsStale: false }
-            ? (entry.Version, entry.Value.ToArray())
+        PeerItem item = new ProcedureCall(DigestProcedure, TransactionKind.ReadOnly, [key], key.Bytes).ToItem();
+        PeerResult result = await _router.ExecuteAsync(PeerOperation.ReadTransaction, item, _node.Tasks.Stopping);
+        return BinaryPrimitives.TryReadUInt64LittleEndian(result.Value.Span, out ulong version)
+            ? (version, result.Value[sizeof(ulong)..].ToArray())
             : default;
     }
 
@@ -43,7 +64,7 @@ internal sealed class AuditClient
     {
         LoadResult result = await _router.LocalGroup.InvokeLoaderAsync(key, _router.CreateDeadline().Remaining);
         if (result.IsFailure) throw new CacheException(CacheFailure.LoadFailed, result.Message);
-        return result.Status is LoadStatus.Found ? result.Bytes.ToArray() : null;
+        return result.Status is LoadStatus.Found ? SHA256.HashData(result.Bytes.Span) : null;
     }
 
     private async ValueTask<ulong> GetVersionAsync(CacheKey key, CancellationToken cancellationToken)

@@ -8,10 +8,46 @@ internal static class ReportRows
         new()
         {
             Resource = "Collections of the members' reports, for `/v1/members` and `/v1/groups`",
-            Bound = "One at a time, and one diagnosis",
-            Time = "{ReportCollector.ReportTimeout} for all members; {MemberReporter.ProbeTimeout} more in a diagnosis",
+            Bound = "One at a time, one diagnosis and one analysis",
+            Time = "{ReportCollector.ReportTimeout} for all members; {MemberReporter.ProbeTimeout} more for the others",
             WhenFull = "Further requests share the result; a slow member is listed with an error",
             Test = "MemberReportTests.Collect_ByManyCallers_AsksEachMemberOnce",
+        },
+        new()
+        {
+            Resource = "The history of removals, and the counters of the analysis",
+            Bound = "1/{KeyHistory.MemoryDivisor} of `--memory`; a group's counters take up to about 150 KB",
+            WhenFull = "The oldest removals are forgotten",
+            Test = "AnalysisTests.FullHistory_SaysHowFarBackItReaches",
+        },
+        new()
+        {
+            Resource = "Key patterns that a node counts for a group",
+            Bound = "{PatternTable.MaxRows} detected and {ConfiguredPatterns.MaxCount} configured",
+            WhenFull = "The least important patterns count as other keys",
+            Test = "PatternTableTests.FloodOfPatterns_StaysBounded_AndHidesNoFrequentPattern",
+        },
+        new()
+        {
+            Resource = "Detected patterns in one node's part of an analysis",
+            Bound = "{NodeSnapshot.MaxRows} for all groups",
+            WhenFull = "Each group has fewer patterns and keys",
+            Test = "AnalysisTests.ManyGroupsWithLongBinaryKeys_FitIntoAReport",
+        },
+        new()
+        {
+            Resource = "Entries that an analysis scans",
+            Bound = "{MemoryProfiler.EntriesPerStep} of each group in 100 ms",
+            WhenFull = "The report extrapolates, and the scan continues",
+            Test = "AnalysisTests.LargeStore_IsEstimatedAtOnce_AndSearchedInTheBackground",
+        },
+        new()
+        {
+            Resource = "Audits of a group on a node",
+            Bound = "One at a time, of up to {StalenessAuditor.MaxValueBytes:bytes}",
+            Time = "At least {StalenessAuditor.IntervalMilliseconds:ms} apart",
+            WhenFull = "Further hits are not audited",
+            Test = "AuditTests.AuditsFollowTheRatio_UpToTwoPerSecond",
         },
         new()
         {

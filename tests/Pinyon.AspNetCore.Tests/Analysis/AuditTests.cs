@@ -89,7 +89,7 @@ public sealed class AuditTests
             }
 
             AnalysisReport report = await cluster.AnalyzeAsync();
-            (report.Row("price:*").StaleAudits, report.Groups[0].Audited).ShouldBe((2, true));
+            (report.Row("price:*").StaleAudits, report.Groups[0].Audited, report.Traffic.Reads).ShouldBe((2, true, 3));
             report.Findings.ShouldHaveSingleItem().Message.ShouldContain("'price:1'");
         });
 

@@ -273,6 +273,29 @@ public sealed class DashboardTests(Chromium chromium)
     }
 
     [Fact]
+    public async Task ApplicationsDashboard_HidesTheKeysOfOtherApplications()
+    {
+        await using var node = ServerNode.WithFreePorts("node1");
+        await node.StartAsync("--memory", "64MB", "--join", node.Peer);
+        await using var web = new WebNode(pinyon => pinyon.Configure(options => options.Servers = node.Peer));
+        await using var other = new WebNode(pinyon => pinyon.AddGroup("other").Configure(options =>
+        {
+            options.Name = "web2";
+            options.Servers = node.Peer;
+        }));
+        web.App.MapPinyonDashboard().AllowAnonymous();
+        await Task.WhenAll(web.StartAsync(), other.StartAsync());
+        await web.Group.SetAsync("mine", Nut, Cancellation);
+        CacheGroup theirs = other.App.Services.GetRequiredService<PinyonNode>().GetGroup("other");
+        await theirs.SetAsync("theirs", Nut, Cancellation);
+
+        string analysis = (await web.RequestAsync(Analysis)).Text;
+
+        analysis.ShouldContain("mine");
+        analysis.ShouldNotContain("theirs");
+    }
+
+    [Fact]
     [Trait("Tier", "full")]
     public async Task Page_OfAClient_ShowsTheClusterWithoutListingTheClientAsAMember()
     {
