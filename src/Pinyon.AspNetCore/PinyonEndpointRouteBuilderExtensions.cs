@@ -84,7 +84,7 @@ public static class PinyonEndpointRouteBuilderExtensions
     }
 
     /// <summary>
-    /// Maps the web dashboard, which shows members, slots, traffic, memory, hot keys and the state of individual keys.
+    /// Maps the web dashboard, which shows the cluster's findings, hit ratio, misses, key patterns and members.
     /// </summary>
     /// <param name="endpoints">The application's route builder.</param>
     /// <param name="prefix">The path of the dashboard.</param>
@@ -116,7 +116,13 @@ public static class PinyonEndpointRouteBuilderExtensions
         TimeProvider time = services.GetTimeProvider();
         var api = new DashboardApi(node, GetHealthCheck(services, key), time, DashboardKeyApi.BaseUrl);
         var keys = new DashboardKeyApi(node);
+
+        // Other applications can share the cluster, and their keys may be secret, like the IDs of sessions.
+        Task AnalyzeAsync(HttpContext context, DashboardPermissions user) =>
+            api.HandleAnalysisAsync(context, user with { SeesGroup = node.IsDeclared });
+
         ui.MapMethods("api/state", ReadMethods, DashboardAccess.RequireApiAccess(api.HandleStateAsync, removePolicy));
+        ui.MapMethods("api/analysis", ReadMethods, DashboardAccess.RequireApiAccess(AnalyzeAsync, removePolicy: null));
         ui.MapMethods(
             DashboardKeyApi.ExplainPattern,
             ReadMethods,

@@ -2,6 +2,7 @@ using System.Collections.Frozen;
 using System.Collections.Immutable;
 using System.Runtime.CompilerServices;
 using Microsoft.Extensions.Logging;
+using Pinyon.Analysis;
 using Pinyon.Blocking;
 using Pinyon.Budgets;
 using Pinyon.Clients;
@@ -111,6 +112,8 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
             {
                 Tasks = tasks,
                 MemoryPlan = options.MemoryPlan,
+                KeyHistory = new KeyHistory(options.MemoryBytes),
+                KeyPatterns = new ConfiguredPatterns([.. options.KeyPatterns]),
                 MigrationRateLimiter = new ByteRateLimiter(options.MigrationBytesPerSecond, options.TimeProvider),
                 EntryTime = applicationClock == options.TimeProvider
                     ? null
@@ -124,6 +127,7 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
             };
             UnixClock = new UnixClock(_node.EntryTime!, options.TimeProvider);
             SnapshotProcedures.Register(_node.Procedures, UnixClock);
+            AuditClient.Register(_node.Procedures);
             Replication = new ReplicationContext(_node);
             var log = new ClusterEventLogger(_node);
             _views = _components.Add(new ViewPublisher(options, _node, log));
@@ -168,6 +172,7 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
             Array.ForEach(declared, KeyEvents.Add);
             Reporter = new MemberReporter(options, _localGroups, _views, _slots, _node);
             Reports = new ReportCollector(Reporter, _views, _node);
+            Refusals = new RefusalMonitor(_node.Time);
             Confirmer = new ReplicaConfirmer(_localGroups, _views, _slots, _node);
             Handler = new PeerRequestHandler(_localGroups, _views, _slots, Budgets.RepliesSent, _node)
             {
@@ -238,6 +243,7 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
         ClocksAhead = _node.Clock.TimesAhead,
         LinksOpen = View.CountLinks(LinkState.Open),
         LinksDown = View.CountLinks(LinkState.Down),
+        LinksSlow = Reporter.LinkMonitor.SlowLinks.Count,
         LinksUnused = View.CountLinks(LinkState.New),
         MembershipErrors = _node.Counters.MembershipErrors.Value,
         Messages = Budgets.Statistics,
@@ -250,6 +256,10 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
     /// <inheritdoc/>
     IEnumerable<KeyValuePair<string, GroupStatistics>> INodeStatisticsSource.Groups =>
         _localGroups.All.Select(localGroup => KeyValuePair.Create(localGroup.Name, localGroup.Statistics));
+
+    /// <inheritdoc/>
+    IEnumerable<PatternCount> INodeStatisticsSource.PatternCounts =>
+        _localGroups.All.SelectMany(localGroup => PatternMetrics.Read(localGroup.Name, localGroup.Analyzer));
 
     /// <inheritdoc cref="GroupRegistry.Problem"/>
     internal string? GroupProblem => _localGroups.Problem;
@@ -302,6 +312,9 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
 
     /// <summary>Collects the reports of all members.</summary>
     internal ReportCollector Reports { get; }
+
+    /// <summary>Receives the refusals of the front ends' connection limits.</summary>
+    internal RefusalMonitor Refusals { get; }
 
     internal ReplicaConfirmer Confirmer { get; }
 
@@ -506,6 +519,9 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
     internal CacheGroup? FindGroup(string name) =>
         _groups.ContainsKey(name) || _localGroups.IsKnown(name) ? OpenGroup(name) : null;
 
+    /// <summary>Returns whether this node's own options name a group.</summary>
+    internal bool IsDeclared(string group) => _groups.ContainsKey(group);
+
     /// <summary>
     /// Returns whether this node has received the slots that were assigned to it when it joined. Once true, the result
     /// stays true during the imports that later membership changes cause.
@@ -554,7 +570,11 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
     {
         var discovery = new ServerDiscovery(options, _views, _node);
         var connector = new ClusterConnector(discovery, (MutableMembership)Membership, _views, _node);
-        connector.Handler = new ClientRequestHandler(connector, _localGroups, Channels, _node);
+        connector.Handler = new ClientRequestHandler(connector, _localGroups, Channels, _node)
+        {
+            Reporter = Reporter,
+            Budget = Budgets.RepliesSent,
+        };
         return connector;
     }
 
@@ -567,6 +587,8 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
         {
             LeaseWaiters = _leaseWaiters,
         };
+        if (localGroup.Options.AuditRatio > 0) router.Audits = new AuditClient(router, _node);
+
         var scanner = new ClusterScanner(router, _scanPasses, _views);
         return new CacheGroup(
             router,
@@ -598,6 +620,7 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
         _monitor.Check(now, RingChecksum, View.TakeRingMismatch(), _node.Time.Now);
         _membershipMonitor.Check();
         _replicaMonitor.Check();
+        Reporter.ClientLoads.Tick();
         KeyEvents.Notifier.RepeatSetting();
         if (_node.StartGate.IsOpen && now.Migration.SlotsImporting == 0) _hasImportedSlots = true;
         if (_slots.HasStarted && !IsLeaving) _monitor.LogImportProgress(now.Migration.SlotsImporting);
@@ -607,6 +630,7 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
     {
         try
         {
+            _node.KeyHistory.Tick(_node.EntryTime.Now);
             _slots.Tick();
             _views.Tick();
             _views.Clients.Tick();

@@ -9,6 +9,7 @@ namespace Pinyon.AspNetCore.Tests.Reports;
 public sealed class MemberReportTests
 {
     private const string Group = "default";
+    private const string Counts = """ "windowSeconds":1,"historySeconds":1,"clients":0,"missingClients":0 """;
 
     private static readonly CacheValue Value = new(new byte[1_000]);
 
@@ -150,7 +151,7 @@ public sealed class MemberReportTests
         (await RequestAsync()).Results[0].Status.ShouldBe(PeerStatus.Found);
 
         Task<PeerReply> RequestAsync() => cluster.Nodes[0].Node.Handler
-            .HandleAsync(ReportCodec.CreateRequest(diagnose: true, clock: 0), CancellationToken.None).AsTask();
+            .HandleAsync(ReportCodec.CreateRequest(ReportKind.Diagnosis, clock: 0), CancellationToken.None).AsTask();
     });
 
     [Fact]
@@ -200,7 +201,15 @@ public sealed class MemberReportTests
     [InlineData("problems", "[{}]")]
     [InlineData("settings", """{"a":null}""")]
     [InlineData("unreachableMembers", "[null]")]
+    [InlineData("slowLinks", "[null]")]
+    [InlineData("clientLoads", "[null]")]
+    [InlineData("clientLoads", """[{"name":"a","protocol":"http","requests":-1,"bytesReceived":0,"bytesSent":0}]""")]
+    [InlineData("clientLoads", """[{"name":"a","protocol":"ftp","requests":1,"bytesReceived":0,"bytesSent":0}]""")]
     [InlineData("groups", "[null]")]
+    [InlineData("analysis", $$"""{ {{Counts}}, "groups":[null]}""")]
+    [InlineData("analysis", $$"""{ {{Counts}}, "groups":[{"name":"g","rows":[null]}]}""")]
+    [InlineData("analysis", $$"""{ {{Counts}}, "groups":[{"name":"g","rows":[{"pattern":"*","counts":[-1]}]}]}""")]
+    [InlineData("analysis", $$"""{ {{Counts}}, "groups":[{"name":"g","configured":[null]}]}""")]
     [InlineData("groups", """[{"name":"g","isDeclared":true,"totals":{},"hotKeys":null}]""")]
     [InlineData("groups", """[{"name":"g","isDeclared":true,"totals":{},"hotKeys":[null]}]""")]
     public void Decode_DamagedReport_IsRejected(string property, string value)
