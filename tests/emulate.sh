@@ -6,7 +6,7 @@ tools=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)/artifacts/test-tools/emul
 export DOTNET_EnableWriteXorExecute=0 DOTNET_EnableDiagnostics=0
 export DOTNET_GCHeapHardLimit=0x80000000 # Both emulators keep a record of each page that the heap reserves.
 case ${1-} in
-    win-x64) WINEPREFIX=$tools/wine WINEDEBUG=-all exec wine "$tools/$1/dotnet.exe" "${@:2}" ;;
+    win-x64) WINEPREFIX=$HOME/.cache/pinyon-wine WINEDEBUG=-all exec wine "$tools/$1/dotnet.exe" "${@:2}" ;;
     linux-arm64)
         exec qemu-aarch64 -cpu cortex-a72 -L /usr/aarch64-linux-gnu -E "LD_LIBRARY_PATH=$tools/openssl/lib" \
             "$tools/$1/dotnet" "${@:2}"

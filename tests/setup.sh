@@ -139,8 +139,11 @@ install_emulators() {
         dotnet publish tests/Pinyon.Launcher -r $runtime --self-contained -v quiet --disable-build-servers \
             --artifacts-path "$prefix/build" -o "$prefix/$runtime"
     done
-    [[ -f $prefix/wine/system.reg ]] ||
-        WINEPREFIX=$prefix/wine WINEDEBUG=-all WINEDLLOVERRIDES=mscoree,mshtml,winemenubuilder.exe= wineboot --init
+    # Wine's folder has a link to "/", which tools that search the checkout would follow.
+    local wine=$HOME/.cache/pinyon-wine
+    mkdir -p "$wine"
+    [[ -f $wine/system.reg ]] ||
+        WINEPREFIX=$wine WINEDEBUG=-all WINEDLLOVERRIDES=mscoree,mshtml,winemenubuilder.exe= wineboot --init
 }
 
 packages=(curl iproute2 openssl tmux python3 python3-grpcio python3-grpc-tools etcd-server etcd-client redis-server

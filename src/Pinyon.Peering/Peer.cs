@@ -58,9 +58,13 @@ internal sealed class Peer(
     public bool IsClientFor(GossipPeer receiver) =>
         member.Name == receiver.Name && member.Address == receiver.Address && member.RunId == receiver.RunId;
 
-    public Task? TryEcho() => UsableConnection is { Version: > 0, Multiplexer: { IsAwaitingReader: false } open }
-        ? open.WhenReadAsync()
-        : null;
+    public async Task<bool> TryEchoAsync()
+    {
+        if (UsableConnection is not { Version: > 0, Multiplexer: { IsAwaitingReader: false } open }) return false;
+
+        Task reply = await Task.WhenAny(open.WhenReadAsync());
+        return reply.IsCompletedSuccessfully;
+    }
 
     /// <inheritdoc cref="ClientConnection.SendGossip"/>
     public void SendGossip(ReadOnlyMemory<byte> gossip) => Connection.SendGossip(gossip);

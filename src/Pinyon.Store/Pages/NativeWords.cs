@@ -31,7 +31,7 @@ internal sealed unsafe class NativeWords(long length)
 
     private ulong* GetAddress(long index)
     {
-        ArgumentOutOfRangeException.ThrowIfGreaterThanOrEqual((ulong)index, (ulong)Length);
+        ArgumentOutOfRangeException.ThrowIfGreaterThanOrEqual((ulong)index, (ulong)Length, nameof(index));
         return (ulong*)_memory.Start + index;
     }
 }

@@ -37,15 +37,13 @@ internal sealed class InProcessPeer(
         EndSession();
     }
 
-    public Task? TryEcho()
+    public async Task<bool> TryEchoAsync()
     {
-        return transport.GetLinkState(sender, member) is InProcessLinkState.Refused ? null : EchoAsync();
+        if (transport.GetLinkState(sender, member) is InProcessLinkState.Refused) return false;
 
-        async Task EchoAsync()
-        {
-            await transport.TransmitAsync(sender, member);
-            await transport.TransmitAsync(member, sender);
-        }
+        await transport.TransmitAsync(sender, member);
+        await transport.TransmitAsync(member, sender);
+        return true;
     }
 
     public async ValueTask<PeerReply> SendAsync(

@@ -19,7 +19,7 @@ internal sealed class PatternDetector
     public const int MaxSuccessors = 32;
 
     private const int MaxVariablePrefixes = 32;
-    private const int MaxSegments = 6;
+    private const int MaxSegments = 8;
     private const int MaxWordLength = 32;
     private const int MaxExaminedBytes = 256;
 

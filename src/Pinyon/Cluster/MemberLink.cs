@@ -155,8 +155,8 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
     /// <summary>Starts <see cref="ProbeAsync"/> in the background.</summary>
     public void StartProbe() => _node.Tasks.Observe(ProbeAsync());
 
-    /// <inheritdoc cref="IPeer.TryEcho"/>
-    public Task? TryEcho() => CanAcceptSlots ? _peer.TryEcho() : null;
+    /// <inheritdoc cref="IPeer.TryEchoAsync"/>
+    public async Task<bool> TryEchoAsync() => CanAcceptSlots && await _peer.TryEchoAsync();
 
     /// <summary>
     /// Sends a request to the member and waits for the reply. Fails immediately while the member is marked as down.

@@ -21,8 +21,8 @@ internal interface IPeer : IDisposable
     /// <summary>
     /// Sends a ping frame on an open connection. Unlike a request, it changes no statistics and notifies no observer.
     /// </summary>
-    /// <returns>A task without a timeout that completes with the reply, or null if no ping can be sent now.</returns>
-    Task? TryEcho() => null;
+    /// <returns>True after the reply, without a timeout. False at once if no ping can be sent now.</returns>
+    Task<bool> TryEchoAsync() => Task.FromResult(false);
 
     /// <summary>
     /// Closes the connections and fails pending requests as <see cref="PeerFailure.Unreachable"/>. The default

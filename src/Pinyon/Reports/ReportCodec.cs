@@ -58,9 +58,9 @@ internal static class ReportCodec
             if (reply.IsStreamed) result = await result.ReadToEndAsync(timeout);
             return Decode(result.Value.Span) ?? throw new IOException($"{sender} sent an invalid report");
         }
-        catch (OperationCanceledException)
+        catch (OperationCanceledException exception)
         {
-            throw new IOException($"{sender} did not send its whole report in time");
+            throw new IOException($"{sender} did not send its whole report in time", exception);
         }
     }
 

@@ -96,9 +96,9 @@ internal sealed class SlowLinkMonitor(ViewPublisher views, NodeContext node)
     // Returns null without a reply. Such a member is unreachable rather than slow, which requests find out.
     private async Task<bool?> IsSlowAsync(MemberLink link, TimeSpan dueAt)
     {
-        if (link.TryEcho() is not { } echo) return null;
-        await Task.WhenAny(echo).CompletesWithinAsync(PingTimeout, node.TimeProvider, CancellationToken.None);
-        return echo.IsCompletedSuccessfully ? node.Time.PreciseNow - dueAt > Threshold : null;
+        Task<bool> echo = link.TryEchoAsync();
+        bool isCompleted = await echo.CompletesWithinAsync(PingTimeout, node.TimeProvider, CancellationToken.None);
+        return isCompleted && await echo ? node.Time.PreciseNow - dueAt > Threshold : null;
     }
 
     private void UpdateSlowLinks()

@@ -79,7 +79,8 @@ public sealed class AuditTests
     [InlineData(false)]
     [InlineData(true)]
     public void Loader_IsAuditedInTheBackground(bool isOnlyInClient) =>
-        VirtualCluster.Run(2, isOnlyInClient ? _ => { } : AddLoader, async cluster =>
+        VirtualCluster.Run(2, isOnlyInClient ? _ => { }
+    : AddLoader, async cluster =>
         {
             VirtualNode node = isOnlyInClient ? await cluster.AddClientAsync(AddLoader) : cluster.Nodes[0];
             for (int i = 0; i < 3; i++, _origin = 2)

@@ -1,5 +1,4 @@
 using Microsoft.Extensions.Caching.Hybrid;
-using Pinyon.Analysis;
 using Pinyon.Testing;
 
 namespace Pinyon.AspNetCore.Tests.Analysis;

@@ -70,7 +70,7 @@ public sealed class NewApplication : IAsyncLifetime
     {
         var shell = RunningProcess.Start(
             "env", "--chdir", Folder, "--unset", "NUGET_PACKAGES", $"XDG_DATA_HOME={_root}", "DOTNET_NOLOGO=1",
-            "UseSharedCompilation=false", "MSBUILDDISABLENODEREUSE=1", "Pinyon__RequestTimeout=00:01:00",
+            "UseSharedCompilation=false", "MSBUILDDISABLENODEREUSE=1", "Pinyon__RequestTimeout=30s",
             "bash", "-ec", commands);
         shell.WaitTimeout = TimeSpan.FromMinutes(5);
         _started.Add(shell);

@@ -17,7 +17,7 @@ public sealed class PatternTableTests
     [InlineData("price_17_eur", "price_*_eur")]
     [InlineData("key42", "key*")]
     [InlineData("GET\u001eHTTP\u001e17", "GET?HTTP?*")]
-    [InlineData("a:b:c:d:e:f:g:h", "a:b:c:d:e:*")]
+    [InlineData("a:b:c:d:e:f:g:h:i", "a:b:c:d:e:f:g:*")]
     [InlineData("homepage", "*")]
     [InlineData("17:18", "*")]
     [InlineData("42", "*")]
