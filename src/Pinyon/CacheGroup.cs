@@ -1,4 +1,5 @@
 using System.Buffers;
+using Pinyon.Analysis;
 using Pinyon.Blocking;
 using Pinyon.Messages;
 using Pinyon.Requests;
@@ -495,6 +496,8 @@ public sealed class CacheGroup : ICacheGroup
         return _explainer.ExplainAsync(key, cancellationToken);
     }
 
+    internal GroupAnalyzer Analyzer => _router.LocalGroup.Analyzer;
+
     /// <summary>Creates a transaction that runs synchronously if this node owns its keys.</summary>
     internal Transaction CreateTransaction(TransactionKind kind) =>
         Transaction.Create(_router.LocalGroup.Transactions, isReadOnly: kind is TransactionKind.ReadOnly);
@@ -522,8 +525,8 @@ public sealed class CacheGroup : ICacheGroup
         transaction.LockAsync(_router, keys);
 
     /// <inheritdoc cref="RequestRouter.LoadAtOwnerAsync"/>
-    internal ValueTask<ItemOutcome> LoadAtOwnerAsync(CacheKey key, CancellationToken cancellationToken) =>
-        _router.LoadAtOwnerAsync(key, cancellationToken);
+    internal ValueTask<ItemOutcome> LoadAtOwnerAsync(CacheKey key, bool isRepeated, CancellationToken token) =>
+        _router.LoadAtOwnerAsync(key, isRepeated, token);
 
     /// <summary>Returns the slot that <paramref name="key"/> has in this group.</summary>
     internal int GetSlot(in CacheKey key) => key.WithHashTags(_router.LocalGroup.UsesHashTags).Slot;

@@ -59,8 +59,8 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
     private readonly LeaseWaiterLimiter _leaseWaiters;
     private readonly ScanPassCache _scanPasses = new();
     private readonly FrozenDictionary<string, CacheGroup> _groups;
-    private readonly ConditionalWeakTable<LocalGroup, CacheGroup> _databaseGroups = new();
-    private readonly ConditionalWeakTable<LocalGroup, CacheGroup>.CreateValueCallback _createDatabaseGroup;
+    private readonly ConditionalWeakTable<LocalGroup, CacheGroup> _undeclaredGroups = new();
+    private readonly ConditionalWeakTable<LocalGroup, CacheGroup>.CreateValueCallback _createUndeclaredGroup;
     private readonly NodeHealthLogger _monitor;
     private readonly MembershipMonitor _membershipMonitor;
     private readonly JoinCondition _joinCondition;
@@ -155,7 +155,7 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
                 localGroup => localGroup.Name,
                 localGroup => CreateCacheGroup(localGroup, options.RequestTimeout),
                 StringComparer.Ordinal);
-            _createDatabaseGroup = localGroup => CreateCacheGroup(localGroup, options.RequestTimeout);
+            _createUndeclaredGroup = localGroup => CreateCacheGroup(localGroup, options.RequestTimeout);
             _slots = _components.Add(new SlotCoordinator(_views, _localGroups.SlotScanners, Replication, _node));
             _views.Initialize(_slots, isClient ? new SlotStates(SlotSet.Empty, SlotSet.Empty) : View.States);
             if (!isClient && !options.WaitForJoin) _slots.StartAsFounder();
@@ -511,13 +511,18 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
         if (_groups.TryGetValue(name, out CacheGroup? declared)) return declared;
         using var scope = CallerContext.Leave();
         return _localGroups.OpenDatabase(name) is { } database
-            ? _databaseGroups.GetValue(database, _createDatabaseGroup)
+            ? _undeclaredGroups.GetValue(database, _createUndeclaredGroup)
             : null;
     }
 
     /// <summary>Returns a declared group or a database that some member uses, or null.</summary>
     internal CacheGroup? FindGroup(string name) =>
         _groups.ContainsKey(name) || _localGroups.IsKnown(name) ? OpenGroup(name) : null;
+
+    /// <summary>Returns a group that only other members or clients declare, or null.</summary>
+    internal CacheGroup? OpenUndeclaredGroup(string name) => _localGroups.FindOrCreate(name) is { } group
+        ? _undeclaredGroups.GetValue(group, _createUndeclaredGroup)
+        : null;
 
     /// <summary>Returns whether this node's own options name a group.</summary>
     internal bool IsDeclared(string group) => _groups.ContainsKey(group);

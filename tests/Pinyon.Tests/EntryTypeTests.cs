@@ -32,7 +32,8 @@ public sealed class EntryTypeTests
                 await ShouldBeWrongTypeAsync(group.OpenReadAsync("k"));
                 await ShouldBeWrongTypeAsync(group.CopyToAsync("k", new ArrayBufferWriter<byte>()));
                 await ShouldBeWrongTypeAsync(group.GetOrLeaseAsync("k", TimeSpan.FromSeconds(1)));
-                await ShouldBeWrongTypeAsync(group.AsL2Cache().ReadAsync("k", null, isForL1: false, null, default));
+                await ShouldBeWrongTypeAsync(
+                    group.AsL2Cache().ReadAsync("k", null, isForL1: false, isRepeated: false, null, default));
                 await ShouldBeWrongTypeAsync(group.IncrementAsync("k"));
                 ((await group.GetManyAsync(["k", "other"]))[0].Error?.Failure).ShouldBe(CacheFailure.WrongType);
                 (await group.TouchAsync("k")).ShouldBe(before);

@@ -136,7 +136,7 @@ internal sealed class AnalysisPrinter(IAnsiConsole console)
             : "off; set the group's audit-ratio to find stale values");
         if (group.ScannedPercent < 100)
         {
-            PrintField("Scan", $"{group.ScannedPercent}% done, so large keys may be missing; run this again later");
+            PrintField("Scan", $"{group.ScannedPercent}% done, so large keys may be missing; repeat in a minute");
         }
 
         PrintPatterns(group);

@@ -42,7 +42,8 @@ internal static class ItemCodec
         Type = 1 << 9,
         Detail = 1 << 10,
         ForL1 = 1 << 11,
-        All = (ForL1 << 1) - 1,
+        Repeated = 1 << 12,
+        All = (Repeated << 1) - 1,
     }
 
     /// <summary>Returns the encoded size of an item in bytes, excluding its value.</summary>
@@ -122,6 +123,7 @@ internal static class ItemCodec
             Tags = fields.HasFlag(Fields.Tags) ? TagsCodec.Read(ref message, out error) : default,
             IsHot = fields.HasFlag(Fields.Hot),
             IsForL1 = fields.HasFlag(Fields.ForL1),
+            IsRepeated = fields.HasFlag(Fields.Repeated),
             ContentType = fields.HasFlag(Fields.ContentType) ? message.ReadContentType() : null,
             Type = fields.HasFlag(Fields.Type) ? (EntryType)message.ReadByte() : EntryType.String,
         };
@@ -149,6 +151,7 @@ internal static class ItemCodec
         | (item.Tags.IsDefaultOrEmpty ? Fields.None : Fields.Tags)
         | (item.IsHot ? Fields.Hot : Fields.None)
         | (item.IsForL1 ? Fields.ForL1 : Fields.None)
+        | (item.IsRepeated ? Fields.Repeated : Fields.None)
         | (item.ContentType is null ? Fields.None : Fields.ContentType)
         | (item.Type is EntryType.String ? Fields.None : Fields.Type)
         | (item.Detail is null ? Fields.None : Fields.Detail);

@@ -2,7 +2,10 @@ using Pinyon.Messages;
 
 namespace Pinyon.Peering.Codecs;
 
-/// <summary>Wire format: is hot u8 | number of lease holders u32 | the name of each (string).</summary>
+/// <summary>
+/// Wire format: is hot u8 | number of lease holders u32 | the name of each (string) | length u32 | tags |
+/// is negative u8 | miss cause u8 | seconds missing u32.
+/// </summary>
 internal sealed class KeyUsageCodec : DetailCodec<KeyUsage>
 {
     public override KeyUsage? Read(ref MessageReader message)

@@ -2,7 +2,7 @@ using Pinyon.Messages;
 
 namespace Pinyon.Peering.Codecs;
 
-/// <summary>Wire format: diagnoses u8.</summary>
+/// <summary>Wire format: kind u8. An unknown kind gets a plain report.</summary>
 internal sealed class ReportRequestCodec : DetailCodec<ReportRequest>
 {
     public override ReportRequest? Read(ref MessageReader message) => new((ReportKind)message.ReadByte());

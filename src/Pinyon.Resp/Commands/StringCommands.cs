@@ -146,10 +146,16 @@ internal static class StringCommands
     private static void GetMany(CommandArguments arguments, Keyspace keyspace, RespWriter reply)
     {
         reply.WriteArrayHeader(arguments.Count - 1);
+        Span<bool> isHit = arguments.Count <= 1024 ? stackalloc bool[arguments.Count] : new bool[arguments.Count];
         for (int i = 1; i < arguments.Count; i++)
         {
-            if (keyspace.CopyString(arguments[i], reply) is not StringLookup.Found) reply.WriteNull();
+            StringLookup lookup = keyspace.CopyUncounted(arguments[i], reply, offset: 0, int.MaxValue);
+            if (lookup is not StringLookup.Found) reply.WriteNull();
+            isHit[i] = lookup is not StringLookup.Missing;
         }
+
+        // Count the reads only now, because a command whose reply becomes too large is executed again.
+        for (int i = 1; i < arguments.Count; i++) keyspace.View.CountRead(arguments[i], isHit[i]);
     }
 
     private static void GetAndDelete(CommandArguments arguments, Keyspace keyspace, RespWriter reply)

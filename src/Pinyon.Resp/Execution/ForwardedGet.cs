@@ -45,7 +45,7 @@ internal sealed class ForwardedGet(DataCommand row, StoredCommand stored, bool i
 
             if (outcome is { Error: null, IsFound: false } && await WaitForValueAsync(pipeline))
             {
-                outcome = await ReadAloneAsync(pipeline);
+                outcome = await ReadAloneAsync(pipeline, isRepeated: true);
             }
 
             await ValueReplies.WriteAsync(pipeline, outcome, isOtherTypeAnError: true, output);
@@ -56,8 +56,8 @@ internal sealed class ForwardedGet(DataCommand row, StoredCommand stored, bool i
         }
     }
 
-    private ValueTask<ItemOutcome> ReadAloneAsync(Pipeline pipeline) =>
-        pipeline.Group.LoadAtOwnerAsync(_key, pipeline.Session.Closed);
+    private ValueTask<ItemOutcome> ReadAloneAsync(Pipeline pipeline, bool isRepeated = false) =>
+        pipeline.Group.LoadAtOwnerAsync(_key, isRepeated, pipeline.Session.Closed);
 
     private ValueTask<bool> WaitForValueAsync(Pipeline pipeline) => pipeline.WaitsForMissingKeys
         ? pipeline.Session.Features.GetOrAdd<StampedeGuard>()

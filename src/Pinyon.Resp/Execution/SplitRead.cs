@@ -74,7 +74,7 @@ internal sealed class SplitRead(DataCommand row, StoredCommand stored) : SplitCo
             }
 
             outcome = part.IsTransaction
-                ? await pipeline.Group.LoadAtOwnerAsync(key, pipeline.Session.Closed)
+                ? await pipeline.Group.LoadAtOwnerAsync(key, isRepeated: false, pipeline.Session.Closed)
                 : await pipeline.GetOutcomeAsync(part.Index);
         }
         catch (CacheException exception)

@@ -64,17 +64,23 @@ internal readonly struct Keyspace(
     /// <exception cref="CacheException">The reply would become too large.</exception>
     public StringLookup CopyString(ReadOnlySpan<byte> key, RespWriter reply, long offset = 0, int length = int.MaxValue)
     {
+        StringLookup lookup = CopyUncounted(key, reply, offset, length);
+        view.CountRead(key, isHit: lookup is not StringLookup.Missing);
+        return lookup;
+    }
+
+    /// <summary>Does the same as <see cref="CopyString"/>, but leaves the counting to its caller.</summary>
+    public StringLookup CopyUncounted(ReadOnlySpan<byte> key, RespWriter reply, long offset, int length)
+    {
         while (view.TryTouch(key, out TransactionEntry entry))
         {
             StringLookup lookup = Classify(exists: true, entry);
             int count = (int)Math.Clamp(entry.Length - offset, 0, length);
             if (lookup is StringLookup.Found && !TryWriteRange(key, entry.Version, offset, count, reply)) continue;
 
-            view.CountRead(key, isHit: true);
             return lookup;
         }
 
-        view.CountRead(key, isHit: false);
         return StringLookup.Missing;
     }
 

@@ -1,3 +1,4 @@
+using Pinyon.Analysis;
 using Pinyon.Store;
 using Pinyon.Transactions;
 using Pinyon.Transactions.Snapshots;
@@ -13,6 +14,7 @@ internal sealed class SnapshotView : ITransactionView, IKeyspaceObserver
     private readonly Dictionary<CacheKey, KeySnapshot> _keys;
     private readonly EntryAttributes _defaults;
     private readonly long _maxCopiedBytes;
+    private readonly GroupAnalyzer _analyzer;
 
     /// <summary>The range that <see cref="TryRead"/> has returned last, which is stored without a copy.</summary>
     private ReadOnlyMemory<byte> _lastRead;
@@ -20,6 +22,7 @@ internal sealed class SnapshotView : ITransactionView, IKeyspaceObserver
     /// <summary>Creates a view of <paramref name="keys"/> with the limits and defaults of the local group.</summary>
     public SnapshotView(CacheGroup group, IEnumerable<KeySnapshot> keys, long now, long maxCopiedBytes)
     {
+        _analyzer = group.Analyzer;
         _maxCopiedBytes = maxCopiedBytes;
         _keys = keys.ToDictionary(static snapshot => snapshot.Key);
         ITransactionHost host = group.TransactionHost;
@@ -83,9 +86,11 @@ internal sealed class SnapshotView : ITransactionView, IKeyspaceObserver
         return true;
     }
 
-    // Hits and misses are statistics of a key's owner, and this node is not the owner.
+    // The key's owner does not know whether a snapshot is for a read, so this node counts it.
     public void CountRead(ReadOnlySpan<byte> key, bool isHit)
     {
+        if (isHit) _analyzer.RecordCopyHit(key);
+        else _analyzer.RecordMiss(new EntryKey(key), MissCause.NoRecord);
     }
 
     public EntryAttributes CreateAttributes() => _defaults;

@@ -39,6 +39,10 @@ internal sealed class KeyspaceDirectory(PinyonNode node, CancellationToken shutd
         .Where(name => grant.AllowsGroup(name, ClientPermissions.None))
         .ToDictionary(name => name, name => Find(name)!, StringComparer.Ordinal);
 
+    /// <summary>Returns a group that only others declare, or null. <see cref="Open"/> must have allowed it.</summary>
+    public Keyspace? FindUndeclared(string group) =>
+        node.OpenUndeclaredGroup(group) is { } found ? new Keyspace(found, shutdown) : null;
+
     private Keyspace? Find(ReadOnlySpan<char> group)
     {
         if (_keyspaces.TryGetValue(group, out Keyspace? declared)) return declared;

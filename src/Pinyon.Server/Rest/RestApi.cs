@@ -57,6 +57,7 @@ internal sealed class RestApi(IEnumerable<IRestEndpoints> endpoints, KeyspaceDir
             return HttpResponses.WriteErrorAsync(context, RequestError.Denied(denial));
         }
 
+        if (operation.ServesUndeclaredGroups) keyspace ??= keyspaces.FindUndeclared(group.ToString());
         if (operation.Template.HasGroup && keyspace is null)
         {
             throw new ApiException(ApiError.GroupNotFound, $"The node has no group '{group}'. /v1/groups lists them.");

@@ -25,6 +25,9 @@ internal sealed record RestOperation(
     /// </summary>
     public bool IsPerGroup { get; init; }
 
+    /// <summary>Whether the operation also serves groups that only other members or clients declare.</summary>
+    public bool ServesUndeclaredGroups { get; init; }
+
     /// <summary>Whether the operation needs no token.</summary>
     public bool IsAnonymous => Permission is ClientPermissions.None && !Template.HasGroup && !IsPerGroup;
 

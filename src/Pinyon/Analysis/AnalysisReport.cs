@@ -1,5 +1,4 @@
 using System.ComponentModel;
-using System.Text.Json.Serialization;
 
 namespace Pinyon.Analysis;
 
@@ -221,10 +220,3 @@ internal sealed record ClientLoad
     [Description("The bytes that members sent to the client.")]
     public required long BytesSent { get; init; }
 }
-
-[JsonSourceGenerationOptions(
-    PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
-    DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull,
-    RespectNullableAnnotations = true)]
-[JsonSerializable(typeof(AnalysisReport))]
-internal sealed partial class AnalysisJsonContext : JsonSerializerContext;

@@ -78,9 +78,16 @@ internal sealed class ClientLoadTable(HybridClock clock)
     /// <summary>Polls the tracked connections, and starts a new minute if it is due. Call it every second.</summary>
     public void Tick()
     {
+        // Take the lock for one connection at a time, because HTTP and gRPC requests need it too.
+        TrackedConnection[] connections;
+        lock (_lock) connections = [.. _connections];
+        foreach (TrackedConnection connection in connections)
+        {
+            lock (_lock) connection.PollLocked();
+        }
+
         lock (_lock)
         {
-            foreach (TrackedConnection connection in _connections) connection.PollLocked();
             long minute = GroupAnalyzer.GetMinuteNumber(clock);
             if (minute == _minute) return;
 

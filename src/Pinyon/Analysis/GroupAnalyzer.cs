@@ -25,7 +25,7 @@ internal sealed class GroupAnalyzer(
     private readonly Sampler _misses = new();
     private readonly Sampler _loads = new();
     private readonly Sampler _requests = new();
-    private readonly StripedCounter _nearCacheHitCount = new();
+    private readonly StripedCounter _copyHitCount = new();
     private readonly StripedCounter _missCount = new();
     private readonly StripedCounter _loadCount = new();
     private readonly StripedCounter _requestCount = new();
@@ -54,30 +54,26 @@ internal sealed class GroupAnalyzer(
         if (KeyHistory.IsTracked(key.Hash ^ _salt)) history.RecordRead(key.Hash ^ _salt);
     }
 
-    public void RecordNearCacheHit(ReadOnlySpan<byte> key)
+    /// <summary>Counts a hit on a copy of an entry: in the near cache, or in a transaction's snapshot.</summary>
+    public void RecordCopyHit(ReadOnlySpan<byte> key)
     {
-        if (_hits.Selects(_nearCacheHitCount.Increment())) SampleHit(key);
+        if (_hits.Selects(_copyHitCount.Increment())) SampleHit(key);
     }
 
-    /// <summary>Observes an L1 hit, whose number <see cref="GroupCounters.L1Hits"/> has returned.</summary>
+    /// <summary>Samples an L1 hit. <paramref name="number"/> is the result of incrementing its counter.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public void RecordL1Hit(string key, long number)
     {
         if (_hits.Selects(number)) SampleHit(key);
     }
 
-    /// <summary>Counts a miss in this node's store.</summary>
+    /// <summary>Counts a miss.</summary>
     /// <param name="key">The key.</param>
-    /// <param name="knownCause">The cause, if the store still has an expired or invalidated entry.</param>
-    public void RecordMiss(scoped EntryKey key, MissCause? knownCause)
+    /// <param name="knownCause">The cause, or null to look it up in the history.</param>
+    /// <param name="wasCountedAsHit">Whether the key's owner has returned an entry that the caller cannot use.</param>
+    public void RecordMiss(scoped EntryKey key, MissCause? knownCause, bool wasCountedAsHit = false)
     {
-        if (_misses.Selects(_missCount.Increment())) SampleMiss(key, knownCause, wasCountedAsHit: false);
-    }
-
-    /// <summary>Counts a miss of a caller that was given an entry that only fail-safe may use.</summary>
-    public void RecordExpiredHit(scoped EntryKey key, bool wasCountedAsHit)
-    {
-        if (_misses.Selects(_missCount.Increment())) SampleMiss(key, MissCause.Expired, wasCountedAsHit);
+        if (_misses.Selects(_missCount.Increment())) SampleMiss(key, knownCause, wasCountedAsHit);
     }
 
     /// <summary>Remembers why a key was removed. Takes no lock.</summary>
@@ -135,7 +131,8 @@ internal sealed class GroupAnalyzer(
     }
 
     /// <summary>Returns one snapshot for each of the last two minutes that had requests.</summary>
-    public GroupSnapshot[] GetSnapshots()
+    /// <param name="isMissing">Returns whether this node's store lacks a key now.</param>
+    public GroupSnapshot[] GetSnapshots(Func<ReadOnlySpan<byte>, bool> isMissing)
     {
         lock (_lock)
         {
@@ -146,7 +143,7 @@ internal sealed class GroupAnalyzer(
                 Rows = Copy(minute.Table.Rows),
                 Configured = patterns.Texts,
                 VariablePrefixes = [.. minute.Table.VariablePrefixes],
-                MissedKeys = [.. minute.MissedKeys.Keys],
+                MissedKeys = [.. minute.MissedKeys.GetKeys(isMissing)],
                 RequestDurations = minute.RequestDurations.Counts,
                 LoadDurations = minute.LoadDurations.Counts,
                 AreReadsEstimated = minute.IsSampled,
@@ -221,45 +218,34 @@ internal sealed class GroupAnalyzer(
 
     private void SampleMiss(scoped EntryKey key, MissCause? knownCause, bool wasCountedAsHit)
     {
-        // 1. Find the key's removal, and renew its record, so that a key that keeps missing keeps its cause.
+        // 1. Find the key's removal, and renew a recent record, so that a key that keeps missing keeps its cause.
         ulong hash = key.Hash ^ _salt;
         Removal? recent = knownCause is { } known ? new Removal(known, history.Now) : history.AllKeys.Find(hash);
-        Removal? old = recent is null && KeyHistory.IsTracked(hash) ? history.TrackedKeys.Find(hash) : null;
-        Removal removal = recent ?? old ?? default;
-        if (knownCause is null && removal.Time != 0) history.AllKeys.Add(hash, removal);
+        if (knownCause is null && recent is { } found) history.AllKeys.Add(hash, found);
+        bool isTracked = KeyHistory.IsTracked(hash);
+        Removal removal = recent ?? (isTracked ? history.TrackedKeys.Find(hash) : null) ?? default;
 
         lock (_lock)
         {
             long weight = _misses.TakeWeight();
             PatternRow row = Current.Table.GetRow(key.Bytes);
-            Current.MissedKeys.Add(key, removal, weight, history.Now);
-            if (removal.Cause is MissCause.NoRecord) row.NewKey ??= KeyText.Format(key.Bytes);
-            if (wasCountedAsHit) AddLocked(row, Tally.ExpiredHits, weight);
+            bool isFrequent = Current.MissedKeys.Add(key, removal, weight, history.Now);
 
-            // 2. An old removal of a tracked key stands for 15 forgotten removals of other keys. Give its cause to as
-            //    many later misses without a record. The causes then add up to the misses, and no counter decreases.
+            // 2. Without a recent record, only a tracked key's cause is known. Assume the same cause for the next
+            //    keys of its pattern. A frequently missed key is not typical of its pattern, so it stays out of this.
             MissCause cause = removal.Cause;
-            if (old is not null)
+            if (recent is null && !isFrequent)
             {
-                row.ExtrapolatedMisses[(int)cause] += weight * (KeyHistory.KeysPerTrackedKey - 1);
-            }
-            else if (recent is null && !KeyHistory.IsTracked(hash))
-            {
-                cause = TakeExtrapolatedCauseLocked(row.ExtrapolatedMisses, weight);
+                if (isTracked) row.LastTrackedCause = cause;
+                cause = row.LastTrackedCause;
+                Current.IsSampled |= cause != removal.Cause;
             }
 
-            AddLocked(row, (Tally)cause, weight);
+            // 3. Count the miss. The totals for metrics have each read once, as they cannot take the owner's hit back.
+            if (cause is MissCause.NoRecord) row.NewKey ??= KeyText.Format(key.Bytes);
+            if (wasCountedAsHit) row[(Tally)cause] += weight;
+            AddLocked(row, wasCountedAsHit ? Tally.UnusableHits : (Tally)cause, weight);
         }
-    }
-
-    private MissCause TakeExtrapolatedCauseLocked(long[] extrapolated, long weight)
-    {
-        int cause = Array.IndexOf(extrapolated, extrapolated.Max());
-        if (extrapolated[cause] <= 0) return MissCause.NoRecord;
-
-        extrapolated[cause] -= weight;
-        Current.IsSampled = true;
-        return (MissCause)cause;
     }
 
     private void AddLocked(PatternRow row, Tally tally, long weight)

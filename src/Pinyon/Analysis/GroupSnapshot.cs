@@ -63,6 +63,13 @@ internal sealed record GroupSnapshot
 
     private static bool IsCount(long count) => count is >= 0 and < MaxCount;
 
+    // Shortened keys that look the same can be different keys.
+    private static MissedKey Merge(IGrouping<string, MissedKey> same)
+    {
+        MissedKey most = same.MaxBy(key => key.Misses)!;
+        return same.Key.EndsWith('…') ? most : most with { Misses = same.Sum(key => key.Misses) };
+    }
+
     private static GroupSnapshot Merge(string name, GroupSnapshot[] parts, int maxRows)
     {
         string[] configured =
@@ -76,8 +83,7 @@ internal sealed record GroupSnapshot
 
         table.Trim(maxRows);
         int maxKeys = Math.Min(MaxKeys, maxRows / 2);
-        IEnumerable<MissedKey> missed = parts.SelectMany(part => part.MissedKeys).GroupBy(key => key.Key, (_, same) =>
-            same.MaxBy(key => key.Misses)! with { Misses = same.Sum(key => key.Misses) });
+        IEnumerable<MissedKey> missed = parts.SelectMany(part => part.MissedKeys).GroupBy(key => key.Key).Select(Merge);
         IEnumerable<LargeKey> large = parts.SelectMany(part => part.LargestKeys).DistinctBy(key => key.Key);
         return new GroupSnapshot
         {

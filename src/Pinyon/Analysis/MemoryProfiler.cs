@@ -1,3 +1,4 @@
+using Pinyon.Diagnostics;
 using Pinyon.Store;
 using Pinyon.Timing;
 
@@ -5,8 +6,8 @@ namespace Pinyon.Analysis;
 
 /// <summary>Finds out which key patterns use a group's memory, and which keys are the largest.</summary>
 /// <remarks>
-/// The store is scanned only when a report asks for it. The first step covers a small store exactly. A larger store is
-/// scanned in the background, a little in each tick, and only its large entries and tracked keys are examined. A scan
+/// The store is scanned only when a report asks for it. A small store is scanned at once. A larger store is
+/// scanned in the background, in short steps, and only its large entries and tracked keys are examined. A scan
 /// runs in hash order, so the finished part is a uniform sample from which the whole is extrapolated.
 /// </remarks>
 /// <param name="group">The name of the group.</param>
@@ -17,10 +18,14 @@ namespace Pinyon.Analysis;
 internal sealed class MemoryProfiler(
     string group, EntryStore store, GroupAnalyzer analyzer, Func<ScannedEntry, bool> isServed, MonotonicTime time)
 {
-    /// <summary>The number of entries that are scanned when a scan starts, and in each tick of 100 ms.</summary>
-    public const int EntriesPerStep = 20_000;
+    /// <summary>The number of entries that are scanned at once when a scan starts.</summary>
+    public const int InitialEntries = 20_000;
 
-    private const int EntriesPerTrim = 500;
+    /// <summary>The number of entries in each further step, which is short because it can delay requests.</summary>
+    public const int EntriesPerStep = 1_000;
+
+    public static readonly TimeSpan StepInterval = TimeSpan.FromMilliseconds(4);
+
     private const long MaxResultAgeMilliseconds = 120_000;
 
     /// <summary>The usual size of an entry's header, expiration time and share of the index.</summary>
@@ -33,6 +38,10 @@ internal sealed class MemoryProfiler(
     private Scan? _running;
     private Scan? _finished;
 
+    public required BackgroundTasks Tasks { private get; init; }
+
+    public required TimeProvider Timers { private get; init; }
+
     /// <summary>Returns the best result so far, or null for an empty store. Starts a scan if one is due.</summary>
     public GroupSnapshot? GetSnapshot()
     {
@@ -40,51 +49,64 @@ internal sealed class MemoryProfiler(
         {
             StoreStatistics now = store.Statistics;
             if (now.Entries == 0) return null;
-            if (_finished?.Describes(now, time.Now) is false) _finished = null;
-            if (_running?.Describes(now, time.Now) is false) _running = null;
+            if (_finished?.Describes(now, time.Now, maxChange: 0.05) is false) _finished = null;
+            if (_running?.Describes(now, time.Now, maxChange: 0.2) is false) _running = null;
 
             // Pause between two scans for as long as the last one took.
             bool isDue = _finished is not { } last || time.Now - last.UpdatedAt >= last.UpdatedAt - last.StartedAt;
-            if (_running is null && isDue)
-            {
-                _running = new Scan(analyzer, isServed, now, time.Now);
-                StepLocked(_running);
-            }
-
+            if (_running is null && isDue) StartLocked(new Scan(analyzer, isServed, now, time.Now));
             return (_finished ?? _running)!.ToSnapshot(group);
         }
     }
 
-    /// <summary>Advances the running scan, if there is one.</summary>
-    public void Tick()
+    /// <summary>Ends the running scan. Call it before the store is disposed.</summary>
+    public void Stop()
     {
-        lock (_lock)
-        {
-            if (_running is { } scan) StepLocked(scan);
-        }
+        lock (_lock) _running = null;
     }
 
-    private void StepLocked(Scan scan)
+    private void StartLocked(Scan scan)
     {
-        scan.UpdatedAt = time.Now;
-        for (int count = 0; count < EntriesPerStep; count += EntriesPerTrim)
+        _running = scan;
+        for (int count = 0; count < InitialEntries; count += EntriesPerStep)
         {
-            scan.Table.TrimIfFull();
-            scan.Cursor = store.Scan(scan.Cursor, EntriesPerTrim, time.Now, ref scan, ref scan);
-            if (scan.Cursor != 0) continue;
-
-            _finished = scan;
-            _running = null;
-            return;
+            if (!Advance(scan)) return;
         }
 
         scan.IsSampling = true;
+        Tasks.Run(async () =>
+        {
+            do await Task.Delay(StepInterval, Timers, Tasks.Stopping);
+            while (Advance(scan));
+        });
+    }
+
+    // Returns false when the scan has ended, or another scan has replaced it.
+    private bool Advance(Scan scan)
+    {
+        lock (_lock)
+        {
+            if (scan != _running) return false;
+
+            scan.UpdatedAt = time.Now;
+            scan.Table.TrimIfFull();
+            scan.Cursor = store.Scan(scan.Cursor, EntriesPerStep, time.Now, ref scan, ref scan);
+            if (scan.Cursor != 0) return true;
+
+            _finished = scan;
+            _running = null;
+            return false;
+        }
     }
 
     private sealed class Scan(
         GroupAnalyzer analyzer, Func<ScannedEntry, bool> isServed, StoreStatistics atStart, long startedAt)
         : IEntryFilter, IScanSink
     {
+        // The consumers of an entry: the exact count, or the count in which a tracked key stands for others.
+        private const uint Exact = 1;
+        private const uint Sampled = 2;
+
         private readonly PriorityQueue<LargeKey, long> _largest = new();
         private readonly long _largeBytes = LargeFactor * atStart.Bytes / atStart.Entries;
         private long _smallestListedBytes;
@@ -99,26 +121,32 @@ internal sealed class MemoryProfiler(
 
         public bool IsSampling { get; set; }
 
-        /// <summary>Returns whether the scan is recent, and the store's size has changed by at most 5 %.</summary>
-        public bool Describes(in StoreStatistics store, long now) =>
-            now - UpdatedAt < MaxResultAgeMilliseconds && Math.Abs(store.Bytes - atStart.Bytes) <= atStart.Bytes / 20;
+        /// <summary>Returns whether the scan is recent, and at most the given share of the store has changed.</summary>
+        public bool Describes(in StoreStatistics store, long now, double maxChange)
+        {
+            double growth = Math.Abs(store.Bytes - atStart.Bytes) / (double)atStart.Bytes;
+            double turnover = (CountRemovals(store) - CountRemovals(atStart)) / (double)atStart.Entries;
+            return now - UpdatedAt < MaxResultAgeMilliseconds && Math.Max(growth, turnover) <= maxChange;
 
-        // The mask is the number of entries for which the entry stands.
+            static long CountRemovals(in StoreStatistics store) => store.Evicted + store.Expired + store.Removed;
+        }
+
         public uint GetConsumerMask(scoped ReadOnlySpan<byte> key, scoped in EntryInfo info)
         {
             if (info.IsTombstone) return 0;
-            if (!IsSampling || key.Length + info.Length > Math.Min(_largeBytes, _smallestListedBytes)) return 1;
-            return analyzer.WasRead(KeyHash.Compute(key)) is null ? 0u : KeyHistory.KeysPerTrackedKey;
+            if (!IsSampling || key.Length + info.Length > Math.Min(_largeBytes, _smallestListedBytes)) return Exact;
+            return analyzer.WasRead(KeyHash.Compute(key)) is null ? 0 : Sampled;
         }
 
         public void Visit(scoped in ScannedEntry entry)
         {
+            int weight = entry.ConsumerMask is Sampled ? KeyHistory.KeysPerTrackedKey : 1;
             long bytes = entry.Key.Length + entry.Info.Length;
             PatternRow row = Table.GetRow(entry.Key);
-            row[Tally.Bytes] += entry.ConsumerMask * (bytes + EntryOverheadBytes);
+            row[Tally.Bytes] += weight * (bytes + EntryOverheadBytes);
             if (!isServed(entry)) return;
 
-            row[Tally.Entries] += entry.ConsumerMask;
+            row[Tally.Entries] += weight;
             if (analyzer.WasRead(KeyHash.Compute(entry.Key)) is { } wasRead)
             {
                 row[Tally.TrackedEntries]++;

@@ -6,24 +6,26 @@ namespace Pinyon.Analysis;
 /// <summary>Finds the most frequently missed keys. Not thread-safe.</summary>
 /// <remarks>
 /// This is Space-Saving (Metwally et al., 2005): a new key replaces the key with the lowest rank, and inherits that
-/// rank. Every key with more than 1/32 of the misses is found. Only the misses since a key's arrival are reported.
+/// rank. Every key with more than 1/128 of the misses is found. Only the misses since a key's arrival are reported.
 /// </remarks>
 internal sealed class MissedKeySketch
 {
-    private const int Capacity = 32;
+    private const int Capacity = 128;
 
     private readonly Candidate[] _candidates = [.. Enumerable.Range(0, Capacity).Select(_ => new Candidate())];
 
-    /// <summary>The keys that were seen to miss more than once.</summary>
-    public IEnumerable<MissedKey> Keys => _candidates.Where(each => each.Samples > 1).Select(each => new MissedKey
-    {
-        Key = KeyText.Format(each.Key.AsSpan(0, each.KeyLength)),
-        Misses = each.Misses,
-        Cause = SnakeCase<MissCause>.Of(each.Removal.Cause),
-        AbsentSeconds = each.LastMissAt - each.AbsentSince,
-    });
+    /// <summary>Returns the keys that were seen to miss more than once.</summary>
+    public IEnumerable<MissedKey> GetKeys(Func<ReadOnlySpan<byte>, bool> isMissing) =>
+        _candidates.Where(each => each.Samples > 1).Select(each => new MissedKey
+        {
+            Key = KeyText.Format(each.Key.AsSpan(0, each.KeyLength)),
+            Misses = each.Misses,
+            Cause = SnakeCase<MissCause>.Of(each.Removal.Cause),
+            AbsentSeconds = isMissing(each.Key.AsSpan(0, each.KeyLength)) ? each.LastMissAt - each.AbsentSince : 0,
+        });
 
-    public void Add(scoped EntryKey key, Removal removal, long weight, uint now)
+    /// <summary>Counts a miss, and returns whether the key was already among the most frequently missed.</summary>
+    public bool Add(scoped EntryKey key, Removal removal, long weight, uint now)
     {
         Candidate candidate = FindOrReplace(key);
 
@@ -34,6 +36,7 @@ internal sealed class MissedKeySketch
         candidate.Samples++;
         candidate.Misses += weight;
         candidate.Rank += weight;
+        return candidate.Samples > 1;
     }
 
     private Candidate FindOrReplace(scoped EntryKey key)

@@ -13,15 +13,15 @@ namespace Pinyon.Analysis;
 internal sealed class PatternDetector
 {
     /// <summary>The size of a buffer that holds any pattern.</summary>
-    public const int MaxLength = MaxSegments * (MaxWordLength + 1);
+    public const int MaxLength = MaxExaminedBytes + MaxSegments;
 
     /// <summary>The number of different successors with which a prefix becomes variable.</summary>
-    public const int MaxSuccessors = 32;
+    public const int MaxSuccessors = 64;
 
     private const int MaxVariablePrefixes = 32;
     private const int MaxSegments = 8;
-    private const int MaxWordLength = 32;
-    private const int MaxExaminedBytes = 256;
+    private const int MaxWordLength = 48;
+    private const int MaxExaminedBytes = 128;
 
     // The output cache of ASP.NET Core separates segments with the byte 1E.
     private static readonly SearchValues<byte> Separators = SearchValues.Create(":/|#?&=;,\u001e"u8);
@@ -31,6 +31,8 @@ internal sealed class PatternDetector
 
     private static readonly SearchValues<byte> WordBytes =
         SearchValues.Create("abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ_-. {}"u8);
+
+    private static readonly SearchValues<byte> Digits = SearchValues.Create("0123456789"u8);
 
     private readonly HashSet<string> _variablePrefixes = new(StringComparer.Ordinal);
 
@@ -55,18 +57,17 @@ internal sealed class PatternDetector
             int end = number < MaxSegments ? key.IndexOfAny(separators) : -1;
             ReadOnlySpan<byte> segment = end < 0 ? key : key[..end];
             bool mayBeWord = end >= 0 || (hasStar && number < MaxSegments);
-            if (mayBeWord && IsWord(segment) && !variablePrefixes.Contains(buffer[..length]))
-            {
-                foreach (byte letter in segment) buffer[length++] = (char)letter;
-                hasWord |= !segment.IsEmpty;
-            }
-            else
-            {
-                buffer[length++] = '*';
-                hasStar = true;
-            }
+            bool isVariable = variablePrefixes.Contains(buffer[..length]);
+            bool isWord = mayBeWord && !isVariable && IsWord(segment, isFirst: number == 1);
+            ReadOnlySpan<byte> kept = isWord ? segment : GetLeadingName(isVariable ? [] : segment);
+            foreach (byte letter in kept) buffer[length++] = (char)letter;
+            if (!isWord) buffer[length++] = '*';
+            hasWord |= !kept.IsEmpty;
+            hasStar |= !isWord;
 
-            if (end < 0) return hasWord ? buffer[..length] : PatternTable.OtherKeys;
+            // After a star, a weak separator is probably part of the identifier.
+            bool isComplete = end < 0 || (hasStar && separators == WeakSeparators);
+            if (isComplete) return hasWord ? buffer[..length] : PatternTable.OtherKeys;
             buffer[length++] = key[end] < ' ' ? '?' : (char)key[end];
             key = key[(end + 1)..];
         }
@@ -94,9 +95,21 @@ internal sealed class PatternDetector
         return false;
     }
 
-    // A version, such as "v2", counts as a word.
-    private static bool IsWord(ReadOnlySpan<byte> segment) => segment is [(byte)'v', >= (byte)'0' and <= (byte)'9']
-        || (segment.Length <= MaxWordLength && !segment.ContainsAnyExcept(WordBytes));
+    // A version, such as "v2", counts as a word. So does a first segment with few digits, such as "oauth2".
+    private static bool IsWord(ReadOnlySpan<byte> segment, bool isFirst = false)
+    {
+        int digits = segment.CountAny(Digits);
+        if (segment.Length > MaxWordLength || segment.CountAny(WordBytes) + digits < segment.Length) return false;
+        if (digits == 0 || segment is [(byte)'v', _]) return true;
+        return isFirst && digits <= 2 && !Digits.Contains(segment[0]) && GetLeadingName(segment).IsEmpty;
+    }
+
+    // Returns "user_" for "user_42", and nothing for a segment that does not start with such a name.
+    private static ReadOnlySpan<byte> GetLeadingName(ReadOnlySpan<byte> segment)
+    {
+        int letters = Math.Clamp(segment.IndexOfAnyExcept(WordBytes), 0, MaxWordLength);
+        return segment[..(segment[..letters].LastIndexOfAny("_."u8) + 1)];
+    }
 
     // Turns "key42" into "key*".
     private static ReadOnlySpan<char> DetectNumberedName(scoped ReadOnlySpan<byte> key, Span<char> buffer)

@@ -10,17 +10,17 @@ internal static class PatternMetrics
         .DistinctBy(row => row.Pattern, StringComparer.Ordinal)
         .SelectMany(row => ToCounts(group, row));
 
-    // An expired hit is a hit at the key's owner and a miss at its caller. The caller cannot decrease the owner's
+    // An unusable hit is a hit at the key's owner and a miss at its caller. The caller cannot decrease the owner's
     // counter, so it reports the miss in a metric of its own. The sum of all reads then includes each read once.
     private static PatternCount[] ToCounts(string group, PatternRow row) =>
     [
         new(PatternCount.Reads, group, row.Pattern, "hit", row[Tally.Hits]),
-        new(PatternCount.Reads, group, row.Pattern, "expired", row[Tally.Expired] - row[Tally.ExpiredHits]),
+        new(PatternCount.Reads, group, row.Pattern, "expired", row[Tally.Expired]),
         new(PatternCount.Reads, group, row.Pattern, "evicted", row[Tally.Evicted]),
         new(PatternCount.Reads, group, row.Pattern, "deleted", row[Tally.Deleted]),
         new(PatternCount.Reads, group, row.Pattern, "invalidated", row[Tally.Invalidated]),
         new(PatternCount.Reads, group, row.Pattern, "no_record", row[Tally.NoRecord]),
-        new(PatternCount.ExpiredHits, group, row.Pattern, "expired", row[Tally.ExpiredHits]),
+        new(PatternCount.UnusableHits, group, row.Pattern, "unusable", row[Tally.UnusableHits]),
         new(PatternCount.Audits, group, row.Pattern, "fresh", row[Tally.Audits] - row[Tally.StaleAudits]),
         new(PatternCount.Audits, group, row.Pattern, "stale", row[Tally.StaleAudits]),
     ];

@@ -20,7 +20,7 @@ internal sealed record PatternRow(string Pattern, long[] Counts)
     public string? StaleKey { get; set; }
 
     [JsonIgnore]
-    public long Hits => Math.Max(this[Tally.Hits] - this[Tally.ExpiredHits], 0);
+    public long Hits => Math.Max(this[Tally.Hits] - this[Tally.UnusableHits], 0);
 
     [JsonIgnore]
     public long Misses => Counts.Take(MissTallies.Length).Sum();
@@ -28,8 +28,8 @@ internal sealed record PatternRow(string Pattern, long[] Counts)
     [JsonIgnore]
     public long Reads => Hits + Misses;
 
-    /// <summary>Misses that are extrapolated from tracked keys and are not in the counters yet, by cause.</summary>
-    internal long[] ExtrapolatedMisses { get; } = new long[MissTallies.Length];
+    /// <summary>The cause of the last miss of a tracked key whose removal, if any, was not recent.</summary>
+    internal MissCause LastTrackedCause { get; set; }
 
     public ref long this[Tally tally] => ref Counts[(int)tally];
 
@@ -53,8 +53,8 @@ internal enum Tally
     Invalidated = MissCause.Invalidated,
     Hits,
 
-    /// <summary>Hits at an owner that were misses for the caller, because only fail-safe may use the entry.</summary>
-    ExpiredHits,
+    /// <summary>Hits at an owner that were misses for the caller, such as entries kept for fail-safe.</summary>
+    UnusableHits,
     Loads,
 
     /// <summary>The loads in <see cref="LoadMicroseconds"/>. One of them is the average of earlier minutes.</summary>

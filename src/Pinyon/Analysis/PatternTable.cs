@@ -11,7 +11,7 @@ internal sealed class PatternTable(ConfiguredPatterns configured, int maxRows = 
     public const string OtherKeys = "*";
 
     /// <summary>The number of detected patterns that a node counts for one group.</summary>
-    public const int MaxRows = 64;
+    public const int MaxRows = 96;
 
     private readonly Dictionary<string, PatternRow> _rows = new(StringComparer.Ordinal);
     private readonly PatternDetector _detector = new();

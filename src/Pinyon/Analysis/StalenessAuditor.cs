@@ -9,13 +9,13 @@ namespace Pinyon.Analysis;
 /// same a little later. The second load rules out values that differ on every load. The delay rules out a writer that
 /// has changed the origin and is about to invalidate the key. Values are only compared, never stored or logged.
 /// </remarks>
-/// <param name="options">Provides the share of hits to audit.</param>
+/// <param name="ratio">The share of hits to audit.</param>
 /// <param name="analyzer">Counts the results.</param>
 /// <param name="getVersion">Asks the owner for the version of a key's entry. Returns 0 if that fails.</param>
 /// <param name="tasks">Owns the last step of an audit.</param>
 /// <param name="time">The node's clock.</param>
 internal sealed class StalenessAuditor(
-    GroupOptions options,
+    double ratio,
     GroupAnalyzer analyzer,
     Func<CacheKey, CancellationToken, ValueTask<ulong>> getVersion,
     BackgroundTasks tasks,
@@ -45,7 +45,7 @@ internal sealed class StalenessAuditor(
         if (now < allowedAt || _isRunning) return false;
 
         double draw = ++_offers * Sampler.GoldenRatio / (double)ulong.MaxValue;
-        return draw <= options.AuditRatio * weight
+        return draw <= ratio * weight
             && Interlocked.CompareExchange(ref _allowedAt, now + IntervalMilliseconds, allowedAt) == allowedAt;
     }
 

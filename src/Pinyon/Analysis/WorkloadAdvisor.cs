@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Text;
+using System.Text.RegularExpressions;
 using Pinyon.Diagnostics;
 
 namespace Pinyon.Analysis;
@@ -8,7 +9,7 @@ namespace Pinyon.Analysis;
 /// <param name="group">The observations of the group.</param>
 /// <param name="historySeconds">How far back all members remember removals.</param>
 /// <param name="now">The wall clock.</param>
-internal sealed class WorkloadAdvisor(GroupSnapshot group, uint historySeconds, DateTimeOffset now)
+internal sealed partial class WorkloadAdvisor(GroupSnapshot group, uint historySeconds, DateTimeOffset now)
 {
     // Fewer misses than this, in one to two minutes, cost too little to be worth a finding.
     private const int MinMisses = 50;
@@ -26,7 +27,7 @@ internal sealed class WorkloadAdvisor(GroupSnapshot group, uint historySeconds, 
     // A key that misses for a shorter time may just be loading.
     private const int MinAbsentSeconds = 5;
 
-    // Until then, all keys are new to a member that has just started.
+    // All keys are new to a member that has been running for less than this time.
     private const int WarmUpSeconds = 30;
 
     private readonly long _reads = group.Rows.Sum(row => row.Reads);
@@ -51,7 +52,7 @@ internal sealed class WorkloadAdvisor(GroupSnapshot group, uint historySeconds, 
     private static bool IsCostly(long misses, long reads, double minShare) =>
         misses >= MinMisses && misses >= reads * minShare;
 
-    private static string Percent(double part, double whole) => $"{Math.Round(100 * part / Math.Max(whole, 1))} %";
+    private static string Percent(double part, double whole) => $"{Math.Round(100 * part / Math.Max(whole, 1))}%";
 
     private static string Name(PatternRow row) =>
         row.Pattern is PatternTable.OtherKeys ? "keys without a pattern" : $"'{row.Pattern}'";
@@ -85,15 +86,18 @@ internal sealed class WorkloadAdvisor(GroupSnapshot group, uint historySeconds, 
         "hot_absent_key",
         key.Key,
         $"The key '{key.Key}' gets {Percent(key.Misses, _reads)} of its group's reads, but is never stored.",
-        "Cache its absence as an empty value or with the group's not-found time to live, or stop asking for it. If it "
-            + "should exist, find out why loading or storing it fails.");
+        "If these misses reach the origin, cache the key's absence as an empty value or with the group's not-found "
+            + "time to live. If it should exist, find out why it is not stored. An empty queue needs no change.");
 
     private AnalysisFinding? FindUniqueKeys(PatternRow row)
     {
         long misses = row[Tally.NoRecord];
         bool hasTimestamp = row.NewKey is { } key && HasTimestamp(key);
         if (!IsCostly(misses, row.Reads, hasTimestamp ? MinTimestampedShare : MinNewShare)) return null;
-        if (!hasTimestamp && historySeconds < WarmUpSeconds) return null;
+
+        // Misses after which nothing is stored are lookups in a set, such as a list of revoked tokens.
+        bool storesMissedKeys = row[Tally.Loads] > 0 || row[Tally.Entries] >= MinMisses;
+        if (!hasTimestamp && (historySeconds < WarmUpSeconds || !storesMissedKeys)) return null;
 
         return Create(
             "unique_keys",
@@ -135,7 +139,7 @@ internal sealed class WorkloadAdvisor(GroupSnapshot group, uint historySeconds, 
             row.Pattern,
             $"{Percent(misses, row.Misses)} of the misses of {Name(row)} follow an expiration.",
             $"A longer lifetime would turn up to {Percent(misses, row.Reads)} of their reads into hits. Raise the time "
-                + "to live, and remove a key when its data changes.");
+                + "to live or Expiration, and remove a key when its data changes.");
     }
 
     private AnalysisFinding? FindFrequentRemovals(PatternRow row)
@@ -149,13 +153,21 @@ internal sealed class WorkloadAdvisor(GroupSnapshot group, uint historySeconds, 
             "If that is not intended, use narrower tags, or write the new value instead of removing the key.");
     }
 
-    // Looks for the leading digits of the Unix time or of .NET ticks, or for today's date followed by a time.
+    [GeneratedRegex(@"\d[T _]\d\d?[:.-]\d\d\b", RegexOptions.None, matchTimeoutMilliseconds: 60_000)]
+    private static partial Regex TimeAfterDate();
+
+    // Looks for this year with a time of day, or for the leading digits of the current time in three numeric formats.
     private bool HasTimestamp(string key)
     {
-        string compact = string.Concat(key.Where(c => c is not ('-' or ':' or '/' or 'T' or ' ')));
+        if (key.Contains($"{now.Year}", StringComparison.Ordinal) && TimeAfterDate().IsMatch(key)) return true;
+
+        string compact = key.Replace("T", "", StringComparison.Ordinal);
+        long thousands = now.ToUnixTimeSeconds() / 1000;
+        if (ContainsNumber(key, $"{thousands}", 3) || ContainsNumber(key, $"{thousands - 1}", 3)) return true;
+
+        // Ticks and dates can be in any time zone.
         DateTimeOffset[] days = [now.AddDays(-1), now, now.AddDays(1)];
-        return days.Any(day => ContainsNumber(key, $"{day.ToUnixTimeSeconds() / 100_000}", furtherDigits: 5)
-            || ContainsNumber(key, $"{day.UtcTicks / 1_000_000_000_000}", furtherDigits: 12)
+        return days.Any(day => ContainsNumber(key, $"{day.UtcTicks / 1_000_000_000_000}", furtherDigits: 12)
             || ContainsNumber(compact, day.ToString("yyyyMMdd", CultureInfo.InvariantCulture), furtherDigits: 4));
 
         static bool ContainsNumber(string text, string start, int furtherDigits) =>

@@ -27,6 +27,9 @@ internal sealed class ClientLink(IPeer peer, GrantedLease lease, NodeContext nod
     /// <summary>False from a request that the client did not answer until its next reply or heartbeat.</summary>
     public bool IsResponsive => _isResponsive;
 
+    /// <summary>Sends requests whose failure does not make the client count as unresponsive.</summary>
+    public IPeer Peer => peer;
+
     /// <summary>Whether the client has a near cache or L1, and must therefore learn of removals.</summary>
     public bool HasLocalCache => _hasLocalCache;
 

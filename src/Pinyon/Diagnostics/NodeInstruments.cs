@@ -102,8 +102,8 @@ internal sealed class NodeInstruments : IDisposable
     {
         AddPatternCounter(PatternCount.Reads, "{key}",
             "Reads that this node answered from its store, near cache or L1 cache, as hits or by miss cause.");
-        AddPatternCounter(PatternCount.ExpiredHits, "{key}",
-            "Reads that the key's owner counted as hits, but whose entry HybridCache may use only for fail-safe.");
+        AddPatternCounter(PatternCount.UnusableHits, "{key}",
+            "Hits at a key's owner that were misses for HybridCache: unreadable, or kept only for fail-safe.");
         AddPatternCounter(PatternCount.Audits, "{audit}", "Hits whose value was compared with the origin.");
         AddGroupCounter("pinyon.loads.started", "{load}",
             "Loads that this node started, after concurrent requests for a key were merged.",

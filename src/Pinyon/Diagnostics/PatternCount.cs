@@ -4,6 +4,6 @@ namespace Pinyon.Diagnostics;
 internal sealed record PatternCount(string Instrument, string Group, string Pattern, string Result, long Value)
 {
     public const string Reads = "pinyon.reads";
-    public const string ExpiredHits = "pinyon.reads.expired_hits";
+    public const string UnusableHits = "pinyon.reads.unusable_hits";
     public const string Audits = "pinyon.audits";
 }

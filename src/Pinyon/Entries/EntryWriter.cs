@@ -123,7 +123,10 @@ internal sealed class EntryWriter(EntryStore store, KeyLockTable locks)
     public WriteResult Remove(in CacheKey key, in WriteOptions options)
     {
         WriteResult result = store.Remove(key.StoreKey, options, locks.GetTime(key.Hash));
-        if (result.Status is WriteStatus.Removed) Analyzer?.RecordRemoval(key.Hash, MissCause.Deleted);
+
+        // Only a caller's delete leaves a tombstone. Other removals drop a value whose successor was not stored.
+        MissCause cause = options.ExpiresAt == 0 ? MissCause.NoRecord : MissCause.Deleted;
+        if (result.Status is WriteStatus.Removed) Analyzer?.RecordRemoval(key.Hash, cause);
         return result;
     }
 

@@ -52,6 +52,7 @@ internal static class SettingsComparer
         string[] differences =
         [
             .. from setting in settings
+            where setting.Name is not nameof(GroupOptions.AuditRatio) // Each node may audit as much as it likes.
             where setting.Get(options) != other.GetValue(setting)
             let here = setting.Format(setting.Get(options))
             let there = setting.Format(other.GetValue(setting))

@@ -124,7 +124,7 @@ internal sealed class ReadThroughLoader(
     /// Calls the loader for a key that another member owns, and returns the result without storing it. The call counts
     /// against the limit on concurrent loads, and waits for a permit for at most <paramref name="timeout"/>.
     /// </summary>
-    public async Task<LoadResult> InvokeAsync(CacheKey key, TimeSpan timeout)
+    public async Task<LoadResult> InvokeAsync(CacheKey key, TimeSpan timeout, bool isAudit)
     {
         var completion = new TaskCompletionSource<LoadResult>();
         counters.Loads.Add(1);
@@ -137,7 +137,7 @@ internal sealed class ReadThroughLoader(
 
         void OnCompleted(LoaderInvocation completed, LoadResult[] results)
         {
-            RecordHealth(flight, results[0]);
+            if (!isAudit) RecordHealth(flight, results[0]); // An audit must not change how reads are served.
             (results[0].IsFailure ? counters.LocalLoadErrors : counters.LocalLoads).Add(1);
             completion.SetResult(results[0]);
             Forget(completed);

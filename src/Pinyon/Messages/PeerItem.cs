@@ -122,4 +122,7 @@ internal readonly record struct PeerItem(
 
     /// <summary>Whether the reader wants to store the entry in its in-process (L1) cache.</summary>
     public bool IsForL1 { get; init; }
+
+    /// <summary>Whether this read continues one that the analysis has counted, for example after a load.</summary>
+    public bool IsRepeated { get; init; }
 }

@@ -105,7 +105,7 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
         LocalReadStatus status = owner.HeldLeases.GetValidLease(view.RingChecksum, now) is { } lease
             ? Cache.Read(key, lease, now, _node.GetEntryTime(now), maxBytes, ref sink, out entry)
             : LocalReadStatus.NeedsRequest;
-        if (status is not LocalReadStatus.NeedsRequest) _analyzer.RecordNearCacheHit(key.Bytes);
+        if (status is not LocalReadStatus.NeedsRequest) _analyzer.RecordCopyHit(key.Bytes);
         return status;
     }
 

@@ -101,7 +101,11 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
         _store.RetainsExpired = (hash, expiredAt) => KeyLocks.IsLiveInTransaction(hash, expiredAt)
             || Locks.Retains(hash, expiredAt);
         _store.EntryDropped = OnEntryDropped;
-        _memoryProfiler = new MemoryProfiler(Name, _store, Analyzer, IsServed, node.EntryTime);
+        _memoryProfiler = new MemoryProfiler(Name, _store, Analyzer, IsServed, node.EntryTime)
+        {
+            Tasks = node.Tasks,
+            Timers = node.TimeProvider,
+        };
         _oversizedSlots = new OversizedSlotDetector(options, _store, node);
         _largeValues = new LargeValueStore(
             new LargeValueReader(_reader, node.TimeProvider),
@@ -319,7 +323,7 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
         + (budget / KeyHistory.MemoryDivisor);
 
     /// <summary>Returns this node's observations of the group's requests and memory.</summary>
-    public IEnumerable<GroupSnapshot> Analyze() => Analyzer.GetSnapshots()
+    public IEnumerable<GroupSnapshot> Analyze() => Analyzer.GetSnapshots(IsMissing)
         .Append(_memoryProfiler.GetSnapshot())
         .OfType<GroupSnapshot>()
         .Select(snapshot => snapshot with { IsAudited = Options.AuditRatio > 0 });
@@ -342,10 +346,11 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
     /// <param name="maxBytes">
     /// The maximum number of bytes to copy. A larger entry is reported as <see cref="EntryState.TooLarge"/>.
     /// </param>
-    public EntryLookupResult Lookup(in CacheKey key, int maxBytes = int.MaxValue)
+    /// <param name="isRepeated">See <see cref="PeerItem.IsRepeated"/>.</param>
+    public EntryLookupResult Lookup(in CacheKey key, int maxBytes = int.MaxValue, bool isRepeated = false)
     {
         EntryLookupResult lookup = _reader.Lookup(key, maxBytes, servesStale: true);
-        RecordHit(key, lookup);
+        RecordHit(key.StoreKey, lookup, isRepeated);
         return lookup;
     }
 
@@ -358,7 +363,7 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
         where TSink : IValueSink, allows ref struct
     {
         EntryLookupResult lookup = _reader.Read(key, slot, maxBytes, ref sink, servesStale: true);
-        RecordHit(key, lookup);
+        RecordHit(key, lookup, isRepeated: false);
         return lookup;
     }
 
@@ -368,9 +373,12 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
     /// </summary>
     public EntryLookupResult LookupWithinLimit(in PeerItem item, int maxBytes = int.MaxValue)
     {
-        if (item.ReadOptions is not { HasMaxLength: true, MaxLength: int maxLength }) return Lookup(item.Key, maxBytes);
+        if (item.ReadOptions is not { HasMaxLength: true, MaxLength: int maxLength })
+        {
+            return Lookup(item.Key, maxBytes, item.IsRepeated);
+        }
 
-        EntryLookupResult lookup = Lookup(item.Key, Math.Min(maxBytes, maxLength));
+        EntryLookupResult lookup = Lookup(item.Key, Math.Min(maxBytes, maxLength), item.IsRepeated);
         if (lookup.State is not EntryState.TooLarge) return lookup;
 
         lookup = _reader.Lookup(item.Key, Math.Min(maxBytes, maxLength), out EntryMetadata metadata);
@@ -380,7 +388,7 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
             return new EntryLookupResult(EntryState.TooLarge, Version: lookup.Version);
         }
 
-        RecordHit(item.Key, lookup);
+        RecordHit(item.Key.StoreKey, lookup, item.IsRepeated);
         return isOmitted ? lookup with { OmittedLength = (int)metadata.Length } : lookup;
     }
 
@@ -398,7 +406,7 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
         if (item.Detail is not CachedCopy { Version: > 0 } copy) return null;
         EntryLookupResult lookup = _reader.Touch(item.Key, out _);
         if (lookup.VisibleVersion != copy.Version || lookup.Flags != copy.Flags) return null;
-        RecordHit(item.Key, lookup);
+        RecordHit(item.Key.StoreKey, lookup, item.IsRepeated);
         return PeerResultMapper.ToResult(lookup) with { Status = PeerStatus.Unchanged };
     }
 
@@ -428,8 +436,8 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
             cancellationToken);
 
     /// <inheritdoc cref="ReadThroughLoader.InvokeAsync"/>
-    public Task<LoadResult> InvokeLoaderAsync(CacheKey key, TimeSpan timeout) =>
-        _readThrough!.InvokeAsync(key, timeout);
+    public Task<LoadResult> InvokeLoaderAsync(CacheKey key, TimeSpan timeout, bool isAudit = false) =>
+        _readThrough!.InvokeAsync(key, timeout, isAudit);
 
     /// <summary>
     /// Looks up a large value and returns it as a stream that reads directly from the store, from the item's
@@ -439,7 +447,7 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
     {
         Index start = item.ReadOptions?.Start ?? Index.Start;
         EntryLookupResult lookup = await _largeValues.Reader.OpenAsync(item.Key, start, cancellationToken);
-        RecordHit(item.Key, lookup);
+        RecordHit(item.Key.StoreKey, lookup, item.IsRepeated);
         if (lookup.Stream is not { Length: 0 }) return lookup;
 
         await lookup.Stream.DisposeAsync();
@@ -521,12 +529,11 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
 
     private long GetWatermarkBytes(long budget) => (budget / WatermarkMemoryDivisor) + _node.MemoryPlan.WatermarkBytes;
 
-    private void RecordHit(in CacheKey key, in EntryLookupResult lookup) => RecordHit(key.StoreKey, lookup);
-
-    private void RecordHit(scoped EntryKey key, in EntryLookupResult lookup)
+    private void RecordHit(scoped EntryKey key, in EntryLookupResult lookup, bool isRepeated)
     {
         if (lookup.State is not (EntryState.Found or EntryState.NegativeHit)) return;
-        Analyzer.RecordHit(key);
+        if (isRepeated) Counters.Hits.Add(1);
+        else Analyzer.RecordHit(key);
         if (lookup.IsRefreshDue) _readThrough?.Refresh(_reader.CreateKey(key.Bytes));
     }
 
@@ -610,6 +617,8 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
         observer.OnChanged(key.Bytes, hasExpired ? KeyChange.Expired : KeyChange.Evicted);
     }
 
+    private bool IsMissing(ReadOnlySpan<byte> key) => _reader.Peek(_reader.CreateKey(key), out _).IsMissing;
+
     private bool IsServed(ScannedEntry entry)
     {
         int slot = _reader.GetSlot(entry.Key);
@@ -641,7 +650,6 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
             FullGroupMonitor.Tick();
             _dropper.Tick();
             Analyzer.Tick();
-            _memoryProfiler.Tick();
         }
         finally
         {
@@ -657,6 +665,7 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
         using EntryStore store = _store;
         await using NearCacheCoordinator? nearCache = NearCache;
         using GroupReplicator replicas = Replicas;
+        _memoryProfiler.Stop();
         Participants.Dispose();
         if (_readThrough is not null) await _readThrough.DisposeAsync();
     }

@@ -84,7 +84,7 @@ internal sealed class ReadHandler(LocalGroup group, ViewPublisher views, NodeCon
                 // The slot can have migrated, and lost its entries here, while the read waited for a pin.
                 CacheKey key = request.Items[0].Key;
                 bool isLost = views.Current.ShouldRedirect(key.Slot, request.Header, out var moved) && lookup.IsMissing;
-                reply.SetFirst(isLost ? moved : ToResult(caller, request, key, lookup, isGranted));
+                reply.SetFirst(isLost ? moved : ToResult(caller, request, request.Items[0], lookup, isGranted));
             }
 
             // 3. Load the missing keys. Count the loaded values against the memory budget for replies until this reply
@@ -148,7 +148,7 @@ internal sealed class ReadHandler(LocalGroup group, ViewPublisher views, NodeCon
         // to find the record and invalidate the requester's copy (see TrackingTable).
         bool isGranted = TryGrant(caller, item);
         if (group.CheckUnchanged(item) is { } unchanged) return WithGrant(caller, key, unchanged, isGranted);
-        return ToResult(caller, request, key, group.LookupWithinLimit(item, maxValueBytes), isGranted);
+        return ToResult(caller, request, item, group.LookupWithinLimit(item, maxValueBytes), isGranted);
     }
 
     private bool TryGrant(Caller caller, in PeerItem item) =>
@@ -164,12 +164,12 @@ internal sealed class ReadHandler(LocalGroup group, ViewPublisher views, NodeCon
 
     /// <summary>Returns the result of a lookup, or null if this node must load the key.</summary>
     private PeerResult? ToResult(
-        Caller caller, PeerRequest request, in CacheKey key, in EntryLookupResult lookup, bool isGranted)
+        Caller caller, PeerRequest request, in PeerItem item, in EntryLookupResult lookup, bool isGranted)
     {
-        if (lookup.IsMissing) group.Analyzer.RecordMiss(key.StoreKey, lookup.KnownMissCause);
+        if (lookup.IsMissing && !item.IsRepeated) group.Analyzer.RecordMiss(item.Key.StoreKey, lookup.KnownMissCause);
 
         bool needsLoad = lookup.IsMissing && request.Operation is PeerOperation.Load;
-        if (!needsLoad) return WithGrant(caller, key, PeerResultMapper.ToResult(lookup), isGranted);
+        if (!needsLoad) return WithGrant(caller, item.Key, PeerResultMapper.ToResult(lookup), isGranted);
         return group.HasLoader ? null : new PeerResult(PeerStatus.NotFound) { IsNotLoaded = true };
     }
 

@@ -54,7 +54,7 @@ internal sealed record HealthProblem(string Code, string Message)
         UnstoredCopies => "Raise --memory, or add members if they are full, and write the lost entries again.",
         FullGroup => "Delete keys, add members or raise their --memory, or change --eviction-scope.",
         UnreachableMembers => "Start the members that are down, or check the network between the peer ports.",
-        SlowMember => "Check the member's CPU limit, swapping and network, or remove it with 'pinyon leave'.",
+        SlowMember => "Check CPU load and limit, swapping and network. Replace a single member that stays slow.",
         ConnectionLimit => "Look for clients that leak connections, or raise the limit that the message names.",
         _ => "See the log of the affected members.",
     };

@@ -165,7 +165,7 @@ internal sealed class MemberReporter(
         {
             using var timeout = new CancellationTokenSource(ProbeTimeout, node.TimeProvider);
             PeerRequest request = ReportCodec.CreateRequest(ReportKind.Analysis, node.Clock.Now);
-            using PeerReply reply = await client.SendAsync(request, ProbeTimeout, CancellationToken.None);
+            using PeerReply reply = await client.Peer.SendAsync(request, ProbeTimeout, CancellationToken.None);
             return (await ReportCodec.ReadAsync(reply, "A client", timeout.Token)).Analysis;
         }
         catch (IOException)

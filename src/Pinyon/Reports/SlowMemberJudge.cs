@@ -27,9 +27,14 @@ internal static class SlowMemberJudge
             .SelectMany(link => new[] { link, (From: link.To, To: link.From) })
             .Distinct()
             .ToLookup(link => link.From, link => link.To, StringComparer.Ordinal);
+
+        // If most members seem slow, the cause is their common load or network.
+        bool areMostSlow = members.Count(HasMostlySlowLinks) > members.Length / 2;
         return Array.ConvertAll(rows, Judge);
 
-        bool IsSlow(string name) => IsMajority(slowLinks[name].Count(), members.Length - 1);
+        bool IsSlow(string name) => !areMostSlow && HasMostlySlowLinks(name);
+
+        bool HasMostlySlowLinks(string name) => IsMajority(slowLinks[name].Count(), members.Length - 1);
 
         bool IsUndecided(string name) => !IsSlow(name) && !slowLinks[name].All(IsSlow);
 
@@ -56,6 +61,6 @@ internal static class SlowMemberJudge
         $"{name} is slow: most pings between it and the other members {Symptom}.";
 
     private static string DescribeUndecided(IEnumerable<string> names) =>
-        $"Most pings between {string.Join(" and ", names.Order(StringComparer.Ordinal))} {Symptom}. One of them is "
-        + "slow, or the network between them.";
+        $"Most pings between {string.Join(" and ", names.Order(StringComparer.Ordinal))} {Symptom}. At least one "
+        + "is slow, or the network between them.";
 }

@@ -3,6 +3,7 @@ using System.Security.Cryptography;
 using Pinyon.Analysis;
 using Pinyon.Cluster;
 using Pinyon.Messages;
+using Pinyon.Operations;
 using Pinyon.Transactions;
 
 namespace Pinyon.Requests;
@@ -19,8 +20,9 @@ internal sealed class AuditClient
     {
         _router = router;
         _node = node;
-        Auditor = new(router.LocalGroup.Options, router.LocalGroup.Analyzer, GetVersionAsync, node.Tasks, node.Time);
-        router.LocalGroup.Analyzer.HitSampled = Offer;
+        LocalGroup group = router.LocalGroup;
+        Auditor = new(group.Options.AuditRatio, group.Analyzer, GetVersionAsync, node.Tasks, node.Time);
+        group.Analyzer.HitSampled = Offer;
     }
 
     public StalenessAuditor Auditor { get; }
@@ -62,7 +64,8 @@ internal sealed class AuditClient
 
     private async Task<byte[]?> LoadAsync(CacheKey key)
     {
-        LoadResult result = await _router.LocalGroup.InvokeLoaderAsync(key, _router.CreateDeadline().Remaining);
+        LoadResult result =
+            await _router.LocalGroup.InvokeLoaderAsync(key, _router.CreateDeadline().Remaining, isAudit: true);
         if (result.IsFailure) throw new CacheException(CacheFailure.LoadFailed, result.Message);
         return result.Status is LoadStatus.Found ? SHA256.HashData(result.Bytes.Span) : null;
     }

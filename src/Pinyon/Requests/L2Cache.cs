@@ -57,6 +57,7 @@ internal sealed class L2Cache(RequestRouter router, NodeContext node)
     /// <param name="key">The key to read.</param>
     /// <param name="copy">The version and flags of the entry that the caller already has, if any.</param>
     /// <param name="isForL1">Whether to request permission to cache the entry, even if the key is rarely read.</param>
+    /// <param name="isRepeated">Whether the caller has already looked the key up during the same call.</param>
     /// <param name="batch">Combines the read with those of other keys. Null for a single key.</param>
     /// <param name="cancellationToken">Cancels waiting for the result.</param>
     /// <exception cref="CacheException">The request to the key's owner failed.</exception>
@@ -64,11 +65,12 @@ internal sealed class L2Cache(RequestRouter router, NodeContext node)
         CacheKey key,
         (ulong Version, uint Flags)? copy,
         bool isForL1,
+        bool isRepeated,
         BatchMember? batch,
         CancellationToken cancellationToken)
     {
         CachedCopy? detail = copy is { } known ? new CachedCopy(known.Version, known.Flags) : null;
-        var item = new PeerItem(key) { Detail = detail, IsForL1 = isForL1 };
+        var item = new PeerItem(key) { Detail = detail, IsForL1 = isForL1, IsRepeated = isRepeated };
         return batch is null ? ReadOneAsync(item, cancellationToken) : ReadInBatchAsync(batch, item, cancellationToken);
     }
 

@@ -71,7 +71,8 @@ internal sealed class LeasedLoader(RequestRouter router, ViewPublisher views, No
         {
             if (!hasEntry) return false; // The wait has used up the deadline.
 
-            var read = new RoutedRequest(views.Current, PeerOperation.Load, [missing], call.Deadline)
+            PeerItem repeated = missing with { IsRepeated = true };
+            var read = new RoutedRequest(views.Current, PeerOperation.Load, [repeated], call.Deadline)
             {
                 StreamsLargeValue = call.StreamsLargeValue,
                 LoadsOnlyAtOwner = true,

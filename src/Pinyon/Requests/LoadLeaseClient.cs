@@ -188,7 +188,12 @@ internal sealed class LoadLeaseClient(RequestRouter router, LeaseWaiterLimiter w
 
         async ValueTask<bool> ShouldRetryAsync(bool hasEntry)
         {
-            if (hasEntry) entry = await router.ReadAsync(key, load: false, streamLargeValue, cancellationToken);
+            var item = new PeerItem(key.WithHashTags(router.LocalGroup.UsesHashTags)) { IsRepeated = true };
+            if (hasEntry)
+            {
+                entry = await router.RequestEntryAsync(item, load: false, streamLargeValue, cancellationToken);
+            }
+
             return entry is null && deadline.Remaining > TimeSpan.Zero;
         }
     }

@@ -152,8 +152,8 @@ internal sealed class OrderedBatch(RequestRouter router, int capacity)
         if (Entries[index].IsWrite || !Entries[index].FitsOutsideBatch) return this[index];
 
         PeerOperation read = Entries[index].Operation;
-        RoutedRequest call =
-            router.CreateRequest(read, [Entries[index].Item]) with { StreamsLargeValue = read.IsNearCacheable() };
+        PeerItem item = Entries[index].Item with { IsRepeated = true };
+        RoutedRequest call = router.CreateRequest(read, [item]) with { StreamsLargeValue = read.IsNearCacheable() };
         return (await SendAsync(call, cancellationToken))[0];
     }
 
@@ -286,7 +286,7 @@ internal sealed class OrderedBatch(RequestRouter router, int capacity)
             }
 
             if (options?.MaxLength != maxLength) options = new PeerReadOptions(MaxLength: maxLength);
-            items[i] = entry.Item with { ReadOptions = options };
+            items[i] = entry.Item with { ReadOptions = options, IsRepeated = entry.OmittedLength > 0 };
         }
 
         return items;

@@ -126,7 +126,7 @@ internal sealed class RequestRouter(
             LocalReadStatus.Miss => new(false),
             LocalReadStatus.WrongType => ValueTask.FromException<bool>(FailureMapper.CreateWrongTypeException()),
             _ => ValueCopier.CopyAsync(
-                RequestEntryAsync(key, load: true, streamLargeValue: true, options: null, cancellationToken),
+                RequestEntryAsync(new PeerItem(key), load: true, streamLargeValue: true, cancellationToken),
                 destination,
                 cancellationToken),
         };
@@ -142,16 +142,16 @@ internal sealed class RequestRouter(
             LocalReadStatus.Hit => new(ItemMapper.ToEntry(entry, sink.Value)),
             LocalReadStatus.Miss => new((CacheEntry?)null),
             LocalReadStatus.WrongType => ValueTask.FromException<CacheEntry?>(FailureMapper.CreateWrongTypeException()),
-            _ => RequestEntryAsync(key, load, streamLargeValue, options, cancellationToken),
+            _ => RequestEntryAsync(new(key) { ReadOptions = options }, load, streamLargeValue, cancellationToken),
         };
     }
 
-    private ValueTask<CacheEntry?> RequestEntryAsync(
-        CacheKey key, bool load, bool streamLargeValue, PeerReadOptions? options, CancellationToken cancellationToken)
+    public ValueTask<CacheEntry?> RequestEntryAsync(
+        in PeerItem item, bool load, bool streamLargeValue, CancellationToken cancellationToken)
     {
         LocalGroup.Counters.Gets.Add(1);
         PeerOperation operation = load ? PeerOperation.Load : PeerOperation.Get;
-        PeerItem[] items = [new PeerItem(key) { ReadOptions = options }];
+        PeerItem[] items = [item];
         var call = new RoutedRequest(views.Current, operation, items, CreateDeadline())
         {
             StreamsLargeValue = streamLargeValue,
@@ -175,10 +175,10 @@ internal sealed class RequestRouter(
     /// stream.
     /// </summary>
     /// <exception cref="CacheException">The operation failed.</exception>
-    public ValueTask<ItemOutcome> LoadAtOwnerAsync(CacheKey key, CancellationToken cancellationToken)
+    public ValueTask<ItemOutcome> LoadAtOwnerAsync(CacheKey key, bool isRepeated, CancellationToken cancellationToken)
     {
         LocalGroup.Counters.Gets.Add(1);
-        PeerItem[] items = [new PeerItem(key.WithHashTags(LocalGroup.UsesHashTags))];
+        PeerItem[] items = [new PeerItem(key.WithHashTags(LocalGroup.UsesHashTags)) { IsRepeated = isRepeated }];
         var call = new RoutedRequest(views.Current, PeerOperation.Load, items, CreateDeadline())
         {
             StreamsLargeValue = true,
@@ -257,7 +257,9 @@ internal sealed class RequestRouter(
         LocalGroup.ThrowIfDisabled();
 
         // 1. Serve the keys that are in the near cache, and send all other items to their owners in parallel.
-        await SendBatchesAsync(call, PlanFirstAttempt(call), cancellationToken);
+        ValueTask sending = SendBatchesAsync(call, PlanFirstAttempt(call), cancellationToken);
+        bool hasWaited = !sending.IsCompleted;
+        await sending;
 
         // 2. Retry the items that were redirected to another member, or whose member was unreachable.
         if (!call.IsAnsweredByOwners(LocalGroup.HasLoader))
@@ -266,7 +268,7 @@ internal sealed class RequestRouter(
             LocalGroup.Replicas.FallbackReads.Add(call.Outcomes.Count(each => each.IsFallbackRead(call.Operation)));
         }
 
-        Observe(call);
+        if (hasWaited) Observe(call);
         return call.Outcomes;
     }
 
@@ -295,6 +297,7 @@ internal sealed class RequestRouter(
         }
 
         LocalGroup.ThrowIfDisabled();
+        bool hasWaited = true;
         RequestTarget target = call.GetTarget(0);
         if (target.Link is { } link)
         {
@@ -320,11 +323,14 @@ internal sealed class RequestRouter(
         }
         else
         {
-            await _localHandler.HandleAsync(call, RoutedRequest.CreateSingleBatch(target), cancellationToken);
+            ValueTask handling =
+                _localHandler.HandleAsync(call, RoutedRequest.CreateSingleBatch(target), cancellationToken);
+            hasWaited = !handling.IsCompleted;
+            await handling;
         }
 
         if (!call.IsAnsweredByOwners(LocalGroup.HasLoader)) await ResolveRemainingAsync(call, cancellationToken);
-        Observe(call);
+        if (hasWaited) Observe(call);
         ItemOutcome outcome = call.Outcomes[0];
         if (outcome.IsFallbackRead(call.Operation)) LocalGroup.Replicas.FallbackReads.Add(1);
         return outcome.Error is { } error ? throw error : convertResult(outcome.Result);
@@ -442,8 +448,9 @@ internal sealed class RequestRouter(
         if (call.Outcomes[index].Result.Status is not PeerStatus.NotShared) return null;
         PeerReadOptions options = call.Items[index].ReadOptions ?? new();
         if (options.IsPrivate) return null;
+        options = options with { IsPrivate = true };
 
-        call.Items[index] = call.Items[index] with { ReadOptions = options with { IsPrivate = true } };
+        call.Items[index] = call.Items[index] with { ReadOptions = options, IsRepeated = true };
         return call.GetTarget(index);
     });
 

@@ -16,7 +16,7 @@ internal static class ReportRows
         new()
         {
             Resource = "The history of removals, and the counters of the analysis",
-            Bound = "1/{KeyHistory.MemoryDivisor} of `--memory`; a group's counters take up to about 150 KB",
+            Bound = "1/{KeyHistory.MemoryDivisor} of `--memory`; a group's counters take up to about 300 KB",
             WhenFull = "The oldest removals are forgotten",
             Test = "AnalysisTests.FullHistory_SaysHowFarBackItReaches",
         },
@@ -37,7 +37,8 @@ internal static class ReportRows
         new()
         {
             Resource = "Entries that an analysis scans",
-            Bound = "{MemoryProfiler.EntriesPerStep} of each group in 100 ms",
+            Bound = "{MemoryProfiler.InitialEntries} of each group, then {MemoryProfiler.EntriesPerStep} in each step",
+            Time = "{MemoryProfiler.StepInterval} between steps",
             WhenFull = "The report extrapolates, and the scan continues",
             Test = "AnalysisTests.LargeStore_IsEstimatedAtOnce_AndSearchedInTheBackground",
         },

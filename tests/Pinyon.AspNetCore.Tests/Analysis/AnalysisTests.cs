@@ -1,3 +1,5 @@
+using System.Globalization;
+using Microsoft.Extensions.Caching.Hybrid;
 using Pinyon.Analysis;
 using Pinyon.Testing;
 
@@ -96,6 +98,53 @@ public sealed class AnalysisTests
         }
     });
 
+    [Theory]
+    [InlineData(HybridCacheEntryFlags.None, 1)]
+    [InlineData(HybridCacheEntryFlags.DisableDistributedCache, 3)]
+    public void WaitersOfALoad_MissOnceEach(HybridCacheEntryFlags flags, int loads) => RunHybrid(async cluster =>
+    {
+        var options = new HybridCacheEntryOptions { Flags = flags };
+        await Task.WhenAll(cluster.Nodes.Concat(cluster.Nodes)
+            .Select(node => node.Hybrid().GetOrCreateAsync("key", LoadAsync, options).AsTask()));
+
+        TrafficSummary traffic = (await cluster.AnalyzeAsync()).Traffic;
+
+        (traffic.Reads, traffic.Hits, traffic.Loads).ShouldBe((6, 0, loads));
+
+        async ValueTask<int> LoadAsync(CancellationToken token)
+        {
+            await cluster.PassAsync(0.1);
+            return 1;
+        }
+    });
+
+    [Fact]
+    public void KeyThatIsStoredAtLast_IsNoLongerAbsent() => Run(1, _ => { }, async cluster =>
+    {
+        for (int i = 0; i < 100; i++)
+        {
+            await cluster.Nodes[0].GetGroup().GetAsync("key");
+            await cluster.PassAsync(0.1);
+        }
+
+        (await cluster.AnalyzeAsync()).Findings.ShouldHaveSingleItem();
+        await cluster.Nodes[0].GetGroup().SetAsync("key", Value);
+        (await cluster.AnalyzeAsync()).Findings.ShouldBeEmpty();
+    });
+
+    [Theory]
+    [InlineData("MM/dd/yyyy HH:mm:ss", 1)]
+    [InlineData("O", 1)]
+    [InlineData("yyyyMMddHHmm", 1)]
+    [InlineData("yyyy-MM-dd", 0)]
+    public void TimeInAKey_IsRecognized_ButADateIsNot(string format, int findings) => Run(1, _ => { }, async cluster =>
+    {
+        string time = cluster.Time.GetUtcNow().ToString(format, CultureInfo.InvariantCulture);
+        for (int i = 0; i < 100; i++) await cluster.Nodes[0].GetGroup().GetAsync($"report:{time}:{10_000 + i}");
+
+        (await cluster.AnalyzeAsync()).Findings.Count.ShouldBe(findings);
+    });
+
     [Fact]
     public void FrozenNodes_AreReportedAsMissing() => RunHybrid(async cluster =>
     {
@@ -191,6 +240,35 @@ public sealed class AnalysisTests
     });
 
     [Fact]
+    public void FullStoreWhoseKeysWereReplaced_IsScannedAgain() => Run(1, LimitToManyEntries, async cluster =>
+    {
+        foreach (string name in new[] { "old", "new" })
+        {
+            for (int i = 0; i < 40_000; i++) await cluster.Nodes[0].GetGroup().SetAsync($"{name}:{i}", Value);
+
+            (await cluster.AnalyzeAsync()).Groups[0].Patterns[0].Pattern.ShouldBe($"{name}:*");
+            await cluster.PassAsync(5);
+        }
+    });
+
+    [Theory]
+    [InlineData(false, "hot_absent_key")]
+    [InlineData(true, "hot_absent_key unique_keys")]
+    public void UniqueKeys_MatterOnlyIfStored_AndHideNoAbsentKey(bool isStored, string codes) =>
+        Run(1, _ => { }, async cluster =>
+        {
+            CacheGroup group = cluster.Nodes[0].GetGroup();
+            for (int i = 0; i < 4_000; i++)
+            {
+                await group.GetAsync(i % 50 == 0 ? "flag:sale" : $"token:{i}");
+                if (isStored) await group.SetAsync($"token:{i}", Value);
+                await cluster.PassAsync(0.01);
+            }
+
+            (await cluster.AnalyzeAsync()).Findings.Select(finding => finding.Code).ShouldBe(codes.Split());
+        });
+
+    [Fact]
     public void HiddenGroup_CountsInNoTotal() => Run(1, options => AddGroups(options, 2), async cluster =>
     {
         await cluster.Nodes[0].GetGroup("g0").GetAsync("mine:1");
@@ -229,6 +307,12 @@ public sealed class AnalysisTests
 
     private static void LoadNothing(PinyonOptions options) =>
         options.GetOrAddGroup("default").Loader = (_, _, _) => new(LoadResult.NotFound);
+
+    private static void LimitToManyEntries(PinyonOptions options)
+    {
+        LimitEntries(options);
+        options.GetOrAddGroup("default").MaxEntries = 30_000;
+    }
 
     private static void LimitEntries(PinyonOptions options)
     {

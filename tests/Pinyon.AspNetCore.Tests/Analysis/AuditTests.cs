@@ -20,7 +20,8 @@ public sealed class AuditTests
             PinyonHybridCache cache = cluster.Nodes[0].Hybrid();
             await cache.SetAsync("price:1", 1, tags: ["tag"]);
 
-            (await cache.GetOrCreateAsync("price:1", LoadAsync)).ShouldBe(1);
+            var options = new PinyonEntryOptions { FactoryHardTimeout = TimeSpan.FromMilliseconds(15) };
+            (await cache.GetOrCreateAsync("price:1", LoadAsync, options)).ShouldBe(1);
             int loadsInCall = _loads;
             (await cache.TryGetAsync<int>("price:1")).Value.ShouldBe(1);
             await cluster.PassAsync(1);
@@ -33,6 +34,7 @@ public sealed class AuditTests
             async ValueTask<int> LoadAsync(CancellationToken token)
             {
                 await cluster.PassAsync(0.01);
+                token.ThrowIfCancellationRequested();
                 _loads++;
                 return origin switch
                 {
@@ -79,8 +81,7 @@ public sealed class AuditTests
     [InlineData(false)]
     [InlineData(true)]
     public void Loader_IsAuditedInTheBackground(bool isOnlyInClient) =>
-        VirtualCluster.Run(2, isOnlyInClient ? _ => { }
-    : AddLoader, async cluster =>
+        VirtualCluster.Run(2, isOnlyInClient ? pinyon => pinyon.AddGroup("other") : AddLoader, async cluster =>
         {
             VirtualNode node = isOnlyInClient ? await cluster.AddClientAsync(AddLoader) : cluster.Nodes[0];
             for (int i = 0; i < 3; i++, _origin = 2)
@@ -93,6 +94,15 @@ public sealed class AuditTests
             (report.Row("price:*").StaleAudits, report.Groups[0].Audited, report.Traffic.Reads).ShouldBe((2, true, 3));
             report.Findings.ShouldHaveSingleItem().Message.ShouldContain("'price:1'");
         });
+
+    [Fact]
+    public void AuditOnOneInstance_IsNoDifferenceOfSettings() => Run(ratio: 1, async cluster =>
+    {
+        await cluster.AddAsync(pinyon => pinyon.AddHybridCache());
+        await cluster.PassAsync(120);
+
+        cluster.Nodes.ShouldAllBe(node => node.Node.GroupProblem == null);
+    });
 
     private static void Run(double ratio, Func<VirtualCluster, Task> test) => VirtualCluster.Run(
         2,

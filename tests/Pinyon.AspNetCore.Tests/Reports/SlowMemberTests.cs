@@ -41,7 +41,7 @@ public sealed class SlowMemberTests
         AnalysisFinding finding = (await AnalyzeAsync(cluster.Nodes[1])).ShouldHaveSingleItem();
 
         finding.Subject.ShouldBeNull();
-        finding.Message.ShouldMatch("node1 and node2 .* One of them is slow, or the network");
+        finding.Message.ShouldMatch("node1 and node2 .* At least one is slow, or the network");
         cluster.Nodes.SelectMany(GetProblems).Select(each => each.Message).ShouldBe([finding.Message, finding.Message]);
     });
 
@@ -66,6 +66,15 @@ public sealed class SlowMemberTests
         await cluster.AdvanceAsync(DetectionTime);
 
         (await AnalyzeAsync(cluster.Nodes[1])).Select(finding => finding.Subject).ShouldBe(["node2", "node4"]);
+    });
+
+    [Fact]
+    public void AllMembersBeingSlow_IsOneFinding() => Run(3, async cluster =>
+    {
+        foreach (VirtualNode node in cluster.Nodes) cluster.Delay(node, Distance / 8);
+        await cluster.AdvanceAsync(DetectionTime);
+
+        (await AnalyzeAsync(cluster.Nodes[0])).ShouldHaveSingleItem().Subject.ShouldBeNull();
     });
 
     [Fact]

@@ -273,7 +273,7 @@ public sealed class DashboardTests(Chromium chromium)
     }
 
     [Fact]
-    public async Task ApplicationsDashboard_HidesTheKeysOfOtherApplications()
+    public async Task KeysOfAClient_AreExplainedByServers_ButHiddenFromOtherApplications()
     {
         await using var node = ServerNode.WithFreePorts("node1");
         await node.StartAsync("--memory", "64MB", "--join", node.Peer);
@@ -293,6 +293,10 @@ public sealed class DashboardTests(Chromium chromium)
 
         analysis.ShouldContain("mine");
         analysis.ShouldNotContain("theirs");
+        string explain = $"{node.Http}v1/groups/other/explain/theirs";
+        (await web.Client.GetStringAsync(explain, Cancellation)).ShouldContain("\"found\":true");
+        (await web.RequestAsync(explain.Replace("explain", "keys"))).Status.ShouldBe(HttpStatusCode.NotFound);
+        (await web.RequestAsync(explain.Replace("other", "unknown"))).Status.ShouldBe(HttpStatusCode.NotFound);
     }
 
     [Fact]

@@ -113,6 +113,7 @@ internal static class Messages
             Tags = IsYes(random) ? default : [.. AnyByteStrings(random, random.Next(1, 17))],
             IsHot = IsYes(random),
             IsForL1 = IsYes(random),
+            IsRepeated = IsYes(random),
             ContentType = AnyContentType(random),
         };
         return operation switch
@@ -198,7 +199,8 @@ internal static class Messages
     /// <summary>Formats the lists in a detail, for which its own text has only the name of the type.</summary>
     private static string ListsOf(PeerDetail? detail) => detail switch
     {
-        KeyUsage usage => $"{usage.IsHot} {string.Join(',', usage.LeaseHolders)}",
+        KeyUsage usage => $"{usage.IsHot} {string.Join(',', usage.LeaseHolders)} {usage.Length} {usage.IsNegative} "
+            + $"{usage.MissCause} {usage.MissingSeconds}",
         EntryTags tags => string.Join(',', tags.Tags.Select(HexOf)),
         InvalidationRound round => $"{round} {string.Join(',', round.Announcement?.Members ?? [])}",
         NameList names => HexOf(names.Encoded),

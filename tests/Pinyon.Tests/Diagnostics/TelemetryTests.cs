@@ -85,7 +85,7 @@ public sealed class TelemetryTests
     }
 
     [Fact]
-    public async Task Counters_OfExpiredHitsAndAudits_CountEachEventOnce()
+    public async Task Counters_OfUnusableHitsAndAudits_CountEachEventOnce()
     {
         await using var cluster = TestCluster.Of("auditing");
         CacheGroup group = cluster["auditing"].GetGroup("default");
@@ -93,14 +93,14 @@ public sealed class TelemetryTests
         CacheKey key = "user:1";
         await group.SetAsync(key, Value, Token);
         await group.GetAsync(key, Token);
-        analyzer.RecordExpiredHit(key.StoreKey, wasCountedAsHit: true);
-        analyzer.RecordExpiredHit(key.StoreKey, wasCountedAsHit: false);
+        analyzer.RecordMiss(key.StoreKey, MissCause.Expired, wasCountedAsHit: true);
+        analyzer.RecordMiss(key.StoreKey, MissCause.Expired, wasCountedAsHit: false);
         for (int i = 0; i < 3; i++) analyzer.RecordAudit("user:1"u8, isStale: i == 0);
         using var measured = new RecordedMeasurements("auditing");
 
         measured.Read("pinyon.reads").Values.Sum().ShouldBe(2);
         measured.Read("pinyon.reads")["group=default pattern=* result=hit"].ShouldBe(1);
-        measured.Read("pinyon.reads.expired_hits").Values.ShouldBe([1]);
+        measured.Read("pinyon.reads.unusable_hits").Values.ShouldBe([1]);
         measured.Read("pinyon.audits").ShouldBe(new Dictionary<string, double>
         {
             ["group=default pattern=* result=fresh"] = 2,

@@ -23,7 +23,8 @@ public sealed class NearCacheHitReporterTests
             {
                 if (token?.IsValid(l2.Time.Now, l2.EntryTime.Now) != true)
                 {
-                    token = (await l2.ReadAsync(key, null, isForL1: true, null, CancellationToken.None)).ChangeToken;
+                    token = (await l2.ReadAsync(key, null, isForL1: true, isRepeated: false, null, default))
+                        .ChangeToken;
                 }
 
                 await cluster.PassAsync(100);

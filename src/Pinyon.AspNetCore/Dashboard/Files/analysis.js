@@ -13,7 +13,6 @@ const CAUSES = [
 ];
 
 const estimate = (text, isEstimated = true) => isEstimated && text !== "–" ? `≈${text}` : text;
-const sentence = text => visible(text).replaceAll(" % ", "\u00a0% ");
 const totalOf = misses => sum(Object.values(misses));
 const number = (...children) => element("td", "number", ...children);
 const rowHead = (...children) => Object.assign(element("th", "", ...children), { scope: "row" });
@@ -36,8 +35,8 @@ function showFindings(report) {
             element("h3", "", code[0].toUpperCase() + code.slice(1).replaceAll("_", " ")),
             group ? element("p", "note", "in ", named(group)) : ""),
         element("div", "",
-            element("p", "message", sentence(message)),
-            element("p", "next", sentence(nextStep)))));
+            element("p", "message", visible(message)),
+            element("p", "next", visible(nextStep)))));
     show("findings", ...rows.length > 0 ? rows : [describeNoFindings(report)]);
 
     const unaudited = report.groups.filter(group => !group.audited).map(group => visible(group.name));

@@ -16,16 +16,18 @@ let currentQuery = null;
 let node = { restApi: "", groups: [] };
 
 /** Lists the groups to choose from. The selection stays when a group appears, as Redis databases do at first use. */
-function showGroupOptions(names) {
+function showGroupOptions(groups) {
+    const names = groups.map(({ name }) => name);
+    const largest = groups.filter(group => group.entries > 0).sort((a, b) => b.entries - a.entries)[0];
     const select = byId("group");
-    const selected = select.value || "default";
+    const selected = select.value || largest?.name || "default";
     show("group", ...names.map(name => new Option(visible(name), name)));
     if (select.value !== selected && names.includes(selected)) select.value = selected;
 }
 
 export function showLookup({ restApi, groups }) {
     node = { restApi, groups };
-    showGroupOptions(groups.map(({ name }) => name));
+    showGroupOptions(groups);
 }
 
 export function showKeyLists({ groups, hotKeys }) {

@@ -27,16 +27,14 @@ internal sealed class FactoryAuditor(
         if (call.Options.HasFlag(HybridCacheEntryFlags.DisableUnderlyingData) || !entry.TryRead(out T cached)) return;
 
         long maxTime = EntryLifetime.ToMilliseconds(components.MaxFactoryTime, 0);
-        long time = EntryLifetime.ToMilliseconds(
-            call.Options.FactorySoftTimeout ?? call.Options.FactoryHardTimeout, maxTime);
-        using var timeout =
-            new CancellationTokenSource(TimeSpan.FromMilliseconds(Math.Clamp(time, 0, maxTime)), components.Time);
-        using var linked = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, cancellationToken);
+        long time = Math.Clamp(EntryLifetime.ToMilliseconds(call.Options.FactoryHardTimeout, maxTime), 0, maxTime);
         await auditor.RunAsync(call.Key, () => Task.FromResult((entry.Version, Serialize(cached))), LoadAsync);
 
         async Task<byte[]?> LoadAsync()
         {
             await Task.Yield(); // The current thread may be serving a connection, and the factory may block.
+            using var timeout = new CancellationTokenSource(TimeSpan.FromMilliseconds(time), components.Time);
+            using var linked = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, cancellationToken);
             linked.Token.ThrowIfCancellationRequested();
             using var running = FactoryScope.Enter(components, call.KeyText);
             return Serialize(await factory(new PinyonEntryContext(call.Options), linked.Token));

@@ -18,7 +18,7 @@ internal sealed class HybridCacheReader(HybridCacheComponents components, Factor
     public async ValueTask<(bool Found, T? Value)> TryGetAsync<T>(HybridCall call, CancellationToken cancellationToken)
     {
         CallerContext.LeaveInAsyncMethod();
-        TieredLookupResult<T> lookup = await _tiers.LookupAsync<T>(call, cancellationToken);
+        TieredLookupResult<T> lookup = await _tiers.LookupAsync<T>(call, isRepeated: false, cancellationToken);
         ReportLookup(call, lookup);
         bool canReturnValue =
             lookup.IsHit || (call.Options.AllowStaleOnReadOnly is true && lookup.HasFailSafeValue(_tiers.Now));
@@ -51,7 +51,8 @@ internal sealed class HybridCacheReader(HybridCacheComponents components, Factor
 
                 // 1. Look up the key. Every caller does its own lookup, so that it sees all writes that completed
                 //    before its call began.
-                TieredLookupResult<T> lookup = await _tiers.LookupAsync<T>(call, cancellationToken);
+                TieredLookupResult<T> lookup =
+                    await _tiers.LookupAsync<T>(call, isRepeated: flight is not null, cancellationToken);
                 if (flight is null) ReportLookup(call, lookup);
                 if (lookup.IsHit)
                 {
@@ -183,10 +184,10 @@ internal sealed class HybridCacheReader(HybridCacheComponents components, Factor
     private void ReportLookup<T>(HybridCall call, in TieredLookupResult<T> lookup)
     {
         Report(lookup.IsHit ? lookup.Kind : HybridCacheEventKind.Miss, call);
-        if (lookup is { IsHit: false, Entry: not null })
-        {
-            _tiers.L2.Analyzer.RecordExpiredHit(call.Key.StoreKey, wasCountedAsHit: lookup.IsFromOwner);
-        }
+        if (lookup.IsHit || lookup.IsHitAtOwner is false) return;
+
+        MissCause cause = lookup.Entry is null ? MissCause.NoRecord : MissCause.Expired;
+        _tiers.L2.Analyzer.RecordMiss(call.Key.StoreKey, cause, wasCountedAsHit: lookup.IsHitAtOwner is true);
     }
 
     private void Report(HybridCacheEventKind kind, HybridCall call) =>

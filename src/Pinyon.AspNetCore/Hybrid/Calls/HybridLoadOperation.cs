@@ -166,7 +166,7 @@ internal sealed class HybridLoadOperation<T>(
     private async ValueTask<bool> LookupAgainAsync()
     {
         flight.ValidThroughSequence = components.Flights.LastSequence;
-        _lastLookup = await _tiers.LookupAsync<T>(_call, _cancellation);
+        _lastLookup = await _tiers.LookupAsync<T>(_call, isRepeated: true, _cancellation);
         return _lastLookup.IsHit;
     }
 
@@ -190,8 +190,13 @@ internal sealed class HybridLoadOperation<T>(
         _cancellation.ThrowIfCancellationRequested();
         using var running = FactoryScope.Enter(components, _call.KeyText);
         components.Events.Report(HybridCacheEventKind.Load, _call.KeyText, _call.Tags);
+        long startedAt = components.Time.GetTimestamp();
         T value = await factory(context, _cancellation);
         _tiers.L2.Counters.LocalLoads.Add(1);
+
+        // The key's owner counts the loads that have a lease.
+        TimeSpan duration = components.Time.GetElapsedTime(startedAt);
+        if (Lease.Token == 0) _tiers.L2.Analyzer.RecordLoad(_call.Key.Bytes.Span, duration, batchSize: 1);
         return value;
     }
 

@@ -14,8 +14,8 @@ namespace Pinyon.AspNetCore.Hybrid.Tiers;
 internal readonly record struct TieredLookupResult<T>(
     TypedL1Entry<T>? Entry, T Value, ulong Version, HybridCacheEventKind Kind)
 {
-    /// <summary>Whether the key's owner has sent or confirmed the entry for this lookup.</summary>
-    public bool IsFromOwner { get; init; }
+    /// <summary>Whether the key's owner has counted a hit or a miss. Null if it has counted nothing.</summary>
+    public bool? IsHitAtOwner { get; init; }
 
     public bool IsHit => Kind is HybridCacheEventKind.LocalHit or HybridCacheEventKind.Hit;
 

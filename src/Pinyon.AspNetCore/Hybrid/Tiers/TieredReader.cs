@@ -33,7 +33,8 @@ internal sealed class TieredReader(L1Cache l1, L2Cache l2, PayloadSerializer ser
     /// in the result instead of being thrown.
     /// </summary>
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
-    public async ValueTask<TieredLookupResult<T>> LookupAsync<T>(HybridCall call, CancellationToken cancellationToken)
+    public async ValueTask<TieredLookupResult<T>> LookupAsync<T>(
+        HybridCall call, bool isRepeated, CancellationToken cancellationToken)
     {
         // 1. Use the L1 entry if it is known to be up to date.
         long nodeTime = NodeTime;
@@ -59,8 +60,8 @@ internal sealed class TieredReader(L1Cache l1, L2Cache l2, PayloadSerializer ser
         bool isForL1 = (clusterEntry is not null || call.WritesL1) && l1.CanStore(0);
         try
         {
-            L2Result result = await l2.ReadAsync(call.Key, copy, isForL1, call.Batch, cancellationToken);
-            return ApplyReply(call, l1Entry, result, now);
+            L2Result result = await l2.ReadAsync(call.Key, copy, isForL1, isRepeated, call.Batch, cancellationToken);
+            return ApplyReply(call, l1Entry, result, now) with { IsHitAtOwner = result.Entry is not null };
         }
         catch (CacheException exception)
         {
@@ -158,8 +159,5 @@ internal sealed class TieredReader(L1Cache l1, L2Cache l2, PayloadSerializer ser
 
     private static TieredLookupResult<T> ToResult<T>(
         TypedL1Entry<T> entry, T value, HybridCacheEventKind kind, long now) =>
-        new(entry, value, entry.Version, now < entry.ExpiresAt ? kind : HybridCacheEventKind.Miss)
-        {
-            IsFromOwner = kind is HybridCacheEventKind.Hit,
-        };
+        new(entry, value, entry.Version, now < entry.ExpiresAt ? kind : HybridCacheEventKind.Miss);
 }

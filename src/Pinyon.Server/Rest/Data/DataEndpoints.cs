@@ -147,6 +147,7 @@ internal sealed class DataEndpoints(
         new("Explain", "GET", Group + "/explain/{key}", ClientPermissions.Admin, KeyReadHandler.ExplainAsync)
         {
             Summary = "Shows which members store a key, and the state of its entry.",
+            ServesUndeclaredGroups = true,
             Parameters = [RestKey.Encoding],
             Responses = [new(200, "The key's owner, replicas and state.", typeof(KeyReport))],
         },
