@@ -14,8 +14,7 @@ namespace Pinyon.Analysis;
 /// the previous minute of the hybrid logical clock. All nodes therefore count the same period, and one node's L1 hits
 /// can be compared with another node's misses.
 /// </remarks>
-internal sealed class GroupAnalyzer(
-    string group, GroupCounters counters, KeyHistory history, ConfiguredPatterns patterns, HybridClock clock)
+internal sealed class GroupAnalyzer(string group, KeyHistory history, ConfiguredPatterns patterns, HybridClock clock)
 {
     private readonly Lock _lock = new();
 
@@ -46,11 +45,11 @@ internal sealed class GroupAnalyzer(
     /// <summary>Returns the time that the counters cover: the seconds since the previous minute began.</summary>
     public static uint GetWindowSeconds(HybridClock clock) => 60 + (uint)HybridClock.Between(0, clock.Now).Seconds;
 
-    /// <summary>Counts a hit in this node's store.</summary>
+    /// <summary>Samples a store hit. <paramref name="number"/> is the result of incrementing its counter.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    public void RecordHit(scoped EntryKey key)
+    public void RecordHit(scoped EntryKey key, long number)
     {
-        if (_hits.Selects(counters.Hits.Increment())) SampleHit(key.Bytes);
+        if (_hits.Selects(number)) SampleHit(key.Bytes);
         if (KeyHistory.IsTracked(key.Hash ^ _salt)) history.RecordRead(key.Hash ^ _salt);
     }
 

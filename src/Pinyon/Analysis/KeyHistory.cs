@@ -21,9 +21,13 @@ internal sealed class KeyHistory(long budgetBytes)
 
     private const int TrackingShift = 29;
     private const int BitsPerWord = 64;
+    private const int RecentReadCount = 2048;
 
     // These three tables use 3/4 of the memory of the analysis. The rest is for the groups' counters.
     private readonly NativeWords _readBits = new(Math.Max(budgetBytes / MemoryDivisor / 8 / sizeof(ulong), 1));
+
+    // The hashes of recently read keys. A hit on a popular key then causes no CPU cache miss in the large bit table.
+    private readonly ulong[] _recentReads = new ulong[RecentReadCount];
 
     public RemovalTable AllKeys { get; } = new(budgetBytes / MemoryDivisor * 5 / 16);
 
@@ -46,12 +50,16 @@ internal sealed class KeyHistory(long budgetBytes)
         if (!IsTracked(hash)) return;
 
         TrackedKeys.Add(hash, new Removal(cause, Now));
+        _recentReads[hash % RecentReadCount] = 0;
         if (WasRead(hash)) _readBits[GetWord(hash)] &= ~GetBit(hash);
     }
 
     /// <summary>Records a hit on a tracked key.</summary>
     public void RecordRead(ulong hash)
     {
+        if (_recentReads[hash % RecentReadCount] == hash) return;
+
+        _recentReads[hash % RecentReadCount] = hash;
         if (!WasRead(hash)) _readBits[GetWord(hash)] |= GetBit(hash);
     }
 

@@ -11,6 +11,12 @@ internal sealed class GroupCounters
     public StripedCounter Hits { get; } = new();
 
     /// <summary>
+    /// The number of hits that were served without a request. The group's statistics count each as both a get and a
+    /// hit, so that such a read needs only one atomic increment.
+    /// </summary>
+    public StripedCounter DirectHits { get; } = new();
+
+    /// <summary>
     /// The number of reads that were served from the application's in-process object cache (L1). The group's statistics
     /// count each such read as both a get and a hit.
     /// </summary>

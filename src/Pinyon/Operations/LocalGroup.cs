@@ -84,7 +84,7 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
         UsesHashTags = options.UseHashTags;
         _node = node;
         _views = views;
-        Analyzer = new GroupAnalyzer(Name, Counters, node.KeyHistory, node.KeyPatterns, node.Clock);
+        Analyzer = new GroupAnalyzer(Name, node.KeyHistory, node.KeyPatterns, node.Clock);
         _share = memory.AddShare(options.CapacityShare, isActive: hasShare);
         long budgetBytes = _share.PlannedBytes;
         bool hasNearCache = options.EnableNearCache && NearCacheCoordinator.IsLargeEnough(budgetBytes, memory);
@@ -275,8 +275,8 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
 
     public GroupStatistics Statistics => new()
     {
-        Gets = Counters.Gets.Value + Counters.L1Hits.Value,
-        Hits = Counters.Hits.Value + Counters.L1Hits.Value,
+        Gets = Counters.Gets.Value + Counters.DirectHits.Value + Counters.L1Hits.Value,
+        Hits = Counters.Hits.Value + Counters.DirectHits.Value + Counters.L1Hits.Value,
         Loads = Counters.Loads.Value + Counters.FactoryCalls.Value,
         LoadsDeduplicated = Counters.LoadsDeduplicated.Value + Counters.FactoryCalls.Value,
         LocalLoads = Counters.LocalLoads.Value,
@@ -350,7 +350,7 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
     public EntryLookupResult Lookup(in CacheKey key, int maxBytes = int.MaxValue, bool isRepeated = false)
     {
         EntryLookupResult lookup = _reader.Lookup(key, maxBytes, servesStale: true);
-        RecordHit(key.StoreKey, lookup, isRepeated);
+        RecordHit(key.StoreKey, lookup, Counters.Hits, isRepeated);
         return lookup;
     }
 
@@ -363,7 +363,7 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
         where TSink : IValueSink, allows ref struct
     {
         EntryLookupResult lookup = _reader.Read(key, slot, maxBytes, ref sink, servesStale: true);
-        RecordHit(key, lookup, isRepeated: false);
+        RecordHit(key, lookup, Counters.DirectHits, isRepeated: false);
         return lookup;
     }
 
@@ -388,7 +388,7 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
             return new EntryLookupResult(EntryState.TooLarge, Version: lookup.Version);
         }
 
-        RecordHit(item.Key.StoreKey, lookup, item.IsRepeated);
+        RecordHit(item.Key.StoreKey, lookup, Counters.Hits, item.IsRepeated);
         return isOmitted ? lookup with { OmittedLength = (int)metadata.Length } : lookup;
     }
 
@@ -406,7 +406,7 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
         if (item.Detail is not CachedCopy { Version: > 0 } copy) return null;
         EntryLookupResult lookup = _reader.Touch(item.Key, out _);
         if (lookup.VisibleVersion != copy.Version || lookup.Flags != copy.Flags) return null;
-        RecordHit(item.Key.StoreKey, lookup, item.IsRepeated);
+        RecordHit(item.Key.StoreKey, lookup, Counters.Hits, item.IsRepeated);
         return PeerResultMapper.ToResult(lookup) with { Status = PeerStatus.Unchanged };
     }
 
@@ -447,7 +447,7 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
     {
         Index start = item.ReadOptions?.Start ?? Index.Start;
         EntryLookupResult lookup = await _largeValues.Reader.OpenAsync(item.Key, start, cancellationToken);
-        RecordHit(item.Key.StoreKey, lookup, item.IsRepeated);
+        RecordHit(item.Key.StoreKey, lookup, Counters.Hits, item.IsRepeated);
         if (lookup.Stream is not { Length: 0 }) return lookup;
 
         await lookup.Stream.DisposeAsync();
@@ -529,11 +529,11 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
 
     private long GetWatermarkBytes(long budget) => (budget / WatermarkMemoryDivisor) + _node.MemoryPlan.WatermarkBytes;
 
-    private void RecordHit(scoped EntryKey key, in EntryLookupResult lookup, bool isRepeated)
+    private void RecordHit(scoped EntryKey key, in EntryLookupResult lookup, StripedCounter counter, bool isRepeated)
     {
         if (lookup.State is not (EntryState.Found or EntryState.NegativeHit)) return;
-        if (isRepeated) Counters.Hits.Add(1);
-        else Analyzer.RecordHit(key);
+        long number = counter.Increment();
+        if (!isRepeated) Analyzer.RecordHit(key, number);
         if (lookup.IsRefreshDue) _readThrough?.Refresh(_reader.CreateKey(key.Bytes));
     }
 

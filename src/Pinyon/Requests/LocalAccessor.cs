@@ -76,12 +76,11 @@ internal sealed class LocalAccessor(LocalGroup group, ViewPublisher views, NodeC
         where TSink : IValueSink, allows ref struct
     {
         ClusterView view = views.Current;
-        LocalReadStatus status = view.IsServing(slot)
-            ? ReadStore(key, slot, load, maxLength, ref sink, out entry)
-            : ReadNearCache(view, key, slot, maxLength, ref sink, out entry);
+        if (view.IsServing(slot)) return ReadStore(key, slot, load, maxLength, ref sink, out entry);
 
         // A read that continues asynchronously is counted there.
-        if (status is not (LocalReadStatus.NeedsRequest or LocalReadStatus.TooLarge)) group.Counters.Gets.Add(1);
+        LocalReadStatus status = ReadNearCache(view, key, slot, maxLength, ref sink, out entry);
+        if (status is not LocalReadStatus.NeedsRequest) group.Counters.Gets.Add(1);
         return status;
     }
 
@@ -146,9 +145,12 @@ internal sealed class LocalAccessor(LocalGroup group, ViewPublisher views, NodeC
         }
 
         if (lookup.State is EntryState.TooLarge) return LocalReadStatus.TooLarge;
-        bool needsLoad = lookup.IsMissing && load && group.HasLoader;
-        if (lookup.IsMissing && !needsLoad) group.Analyzer.RecordMiss(key, lookup.KnownMissCause);
-        return needsLoad ? LocalReadStatus.NeedsRequest : LocalReadStatus.Miss;
+        if (lookup.State is EntryState.NegativeHit) return LocalReadStatus.Miss;
+        if (load && group.HasLoader) return LocalReadStatus.NeedsRequest;
+
+        group.Counters.Gets.Add(1);
+        group.Analyzer.RecordMiss(key, lookup.KnownMissCause);
+        return LocalReadStatus.Miss;
     }
 
     private LocalReadStatus ReadNearCache<TSink>(

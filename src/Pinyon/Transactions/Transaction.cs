@@ -232,7 +232,7 @@ internal sealed class Transaction : ITransactionView, IDisposable
     {
         Host.Counters.Gets.Add(1);
         var hashed = new EntryKey(key);
-        if (isHit) Host.Analyzer.RecordHit(hashed);
+        if (isHit) Host.Analyzer.RecordHit(hashed, Host.Counters.Hits.Increment());
         else Host.Analyzer.RecordMiss(hashed, Entries.Reader.FindMissCause(hashed));
     }
 
