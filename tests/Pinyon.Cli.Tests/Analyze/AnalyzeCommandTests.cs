@@ -50,7 +50,7 @@ public sealed class AnalyzeCommandTests
 
             == Group shop: ~2.0M reads, ~50.0% hits
             Audit     3 stale values in 120 audited hits
-            Scan      40% done, so large keys may be missing; run this again later
+            Scan      40% done, so large keys may be missing; repeat in a minute
 
             PATTERN          READS    HITS  EXPIRED  EVICTED  DELETED  INVAL.  NO RECORD
             product:*:price  ~2.0M  ~50.0%   ~30.0%   ~10.0%    ~5.0%   ~3.0%      ~2.0%
