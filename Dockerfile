@@ -1,6 +1,6 @@
 # The container image of a node: the native server, the pinyon command, libc, OpenSSL and SQLite, without a shell.
 # Build it from the repository root. The image has the CPU architecture of the SDK image (x86-64 or arm64).
-# See docs/guide/deploy.md.
+# See docs/operate/deploy.md.
 
 # The build image: either Ubuntu, whose packages include .NET, or a Debian image that already has the .NET 10 SDK,
 # a C compiler and the zlib headers.

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs the pinyon command from this clone, and builds it first if its sources have changed. See docs/guide/cli.md.
+# Runs the pinyon command from this clone, and builds it first if its sources have changed. See docs/server/cli.md.
 set -euo pipefail
 root=$(dirname "$(realpath "${BASH_SOURCE[0]}")")
 

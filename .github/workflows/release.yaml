@@ -1,4 +1,4 @@
-# Runs for a version tag such as v0.1.0. docs/releasing.md has the checklist.
+# Runs for a version tag such as v0.1.0. docs/internals/releasing.md has the checklist.
 name: Release
 
 on:

@@ -56,7 +56,7 @@ SECTIONS = {
 
 def parse_arguments():
     parser = argparse.ArgumentParser(
-        prog="bench/run.sh", description="Measures Pinyon beside other caches and writes docs/benchmarks.md.")
+        prog="bench/run.sh", description="Measures Pinyon beside other caches and writes docs/reference/benchmarks.md.")
     parser.add_argument("sections", nargs="*", metavar="SECTION",
                         help=f"measure only these, and reuse the stored results of the others: {', '.join(SECTIONS)}")
     parser.add_argument("--quick", action="store_true",
@@ -138,7 +138,7 @@ def main():
     if not arguments.render:
         failed = measure(arguments.sections or list(SECTIONS), plan, output / "results", not arguments.no_build)
     results = {file.stem: json.loads(file.read_text()) for file in (output / "results").glob("*.json")}
-    target = (output if arguments.quick else ROOT / "docs") / "benchmarks.md"
+    target = (output if arguments.quick else ROOT / "docs" / "reference") / "benchmarks.md"
     page.write(target, results)
     progress(f"Wrote {target.relative_to(ROOT)}")
     if failed:

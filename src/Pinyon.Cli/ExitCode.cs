@@ -1,6 +1,6 @@
 namespace Pinyon.Cli;
 
-/// <summary>The exit codes of the process. Scripts rely on the numbers, which docs/guide/cli.md lists.</summary>
+/// <summary>The exit codes of the process. Scripts rely on the numbers, which docs/server/cli.md lists.</summary>
 internal enum ExitCode
 {
     Success = 0,

@@ -29,7 +29,7 @@ internal sealed record MemoryPlan
     // The request memory is the parent MemoryBudget of the budgets for bodies, buffers, collections and messages. Their
     // sizes below are maximums, which they reach only while the parent has memory to lend.
     //
-    // docs/operations/memory.md lists the results for common container sizes.
+    // docs/operate/sizing.md lists the results for common container sizes.
 
     /// <summary>The least working memory with which a server can receive a value of 5 MB.</summary>
     public const long MinWorkingBytes = 24 * Megabyte;

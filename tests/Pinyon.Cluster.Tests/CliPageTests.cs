@@ -1,13 +1,13 @@
 namespace Pinyon.Cluster.Tests;
 
-/// <summary>Every command of docs/guide/cli.md does what the page shows, typed into one shell.</summary>
+/// <summary>Every command of docs/server/cli.md does what the page shows, typed into one shell.</summary>
 [Trait("Program", "native")]
 public sealed class CliPageTests
 {
     [Fact]
     public Task Page_EveryCommand_PrintsTheDocumentedOutput()
     {
-        var page = new GuidePage("cli.md") { ShowsErrors = true };
+        var page = new GuidePage("server/cli.md") { ShowsErrors = true };
         return page.TypeAsync(page.Titles);
     }
 }

@@ -1,9 +1,9 @@
 namespace Pinyon.Cluster.Tests;
 
-/// <summary>Runs every command of docs/guide/cluster.md unchanged, and checks the output that the page shows.</summary>
+/// <summary>Runs every command of docs/operate/cluster.md unchanged, and checks the output that the page shows.</summary>
 public sealed class ClusterPageTests
 {
-    private static readonly GuidePage Page = new("cluster.md");
+    private static readonly GuidePage Page = new("operate/cluster.md");
 
     public static TheoryData<string> Titles => [.. Page.Titles];
 

@@ -49,7 +49,7 @@ public sealed class GrpcClientTests
     {
         Tier.RequireProgram("grpcurl");
         await RequireGrpcioAsync();
-        var page = new GuidePage("../protocols/grpc.md")
+        var page = new GuidePage("reference/grpc.md")
         {
             Preparation = $"ln -s '{ProtoDirectory}' proto; ln -s {Python} .bin/python3",
         };

@@ -16,7 +16,7 @@ internal sealed partial class GuidePage(string name)
 
     private readonly string[] _sections =
     [
-        .. Headings().Split(File.ReadAllText(Path.Combine(RunScript.Root, "docs", "guide", name)))
+        .. Headings().Split(File.ReadAllText(Path.Combine(RunScript.Root, "docs", name)))
             .Where(section => ShownCommand.In(section).Length > 0),
     ];
 

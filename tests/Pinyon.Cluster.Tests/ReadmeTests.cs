@@ -35,7 +35,7 @@ public sealed class ReadmeTests(ITestOutputHelper output) : IAsyncDisposable
     [Fact]
     public void Tables_EveryCommandOfOurs_IsRunByATest()
     {
-        string[] pages = ["README.md", "docs/compatibility/coming-from.md", "docs/guide/deploy.md"];
+        string[] pages = ["README.md", "docs/reference/compatibility/coming-from.md", "docs/operate/deploy.md"];
         ShownCommand[] typed = [.. pages.SelectMany(page => ShownCommand.In(TextOf(page)))];
         string[] programs = ["curl", "pinyon-server", "docker", "docker-compose"];
         string[] quoted =

@@ -2,12 +2,12 @@ using Pinyon.TestKit;
 
 namespace Pinyon.Cluster.Tests;
 
-/// <summary>The commands of docs/operations/security.md make files that nodes and clients can use.</summary>
+/// <summary>The commands of docs/operate/security.md make files that nodes and clients can use.</summary>
 [Trait("Program", "native")]
 public sealed class SecurityPageTests : IAsyncDisposable
 {
     private static readonly string Page =
-        File.ReadAllText(Path.Combine(RunScript.Root, "docs", "operations", "security.md"));
+        File.ReadAllText(Path.Combine(RunScript.Root, "docs", "operate", "security.md"));
 
     private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("pinyon-security-");
     private readonly ServerNode _node = ServerNode.WithFreePorts("node1");

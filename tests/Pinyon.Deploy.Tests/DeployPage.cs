@@ -2,14 +2,14 @@ using Pinyon.Cluster.Tests;
 
 namespace Pinyon.Deploy.Tests;
 
-/// <summary>Runs the commands of docs/guide/deploy.md unchanged.</summary>
+/// <summary>Runs the commands of docs/operate/deploy.md unchanged.</summary>
 internal static class DeployPage
 {
     private const string Mark = "@@";
 
     /// <summary>The commands of each section that has any, by its title.</summary>
     public static Dictionary<string, ShownCommand[]> Sections { get; } =
-        File.ReadAllText(Path.Combine(Shell.Root, "docs", "guide", "deploy.md")).Split("\n##")
+        File.ReadAllText(Path.Combine(Shell.Root, "docs", "operate", "deploy.md")).Split("\n##")
             .Select(text => (Title: text.Split('\n')[0].TrimStart('#', ' '), Commands: ShownCommand.In(text)))
             .Where(section => section.Commands.Length > 0)
             .ToDictionary();

@@ -24,7 +24,7 @@ zone:
 # The name of a Secret that you create, which holds the cluster secret under the key "secret".
 secretName: pinyon
 
-# Node settings. Use any key from docs/operations/configuration.md, written in kebab case.
+# Node settings. Use any key from docs/reference/configuration.md, written in kebab case.
 settings:
   memory-bytes: 256MB
   # This value overrides the groups in a configuration file. Set it to "" to use the groups from the file.

@@ -20,7 +20,7 @@ internal sealed class DoctorCommand() : CliCommand("doctor", "Check the cluster,
         return diagnosis.Healthy ? ExitCode.Success : ExitCode.ProblemsFound;
     }
 
-    // To add a check, write a pure function in the folder Checks, and add a row here and in docs/guide/cli.md.
+    // To add a check, write a pure function in the folder Checks, and add a row here and in docs/server/cli.md.
     private static Diagnosis Diagnose(ClusterInfo cluster)
     {
         CheckResult[] checks =

@@ -5,7 +5,7 @@ namespace Pinyon.Server.Configuration;
 
 /// <summary>The table of the server's flags, in the order of <c>--help-all</c>.</summary>
 /// <remarks>
-/// The help texts and docs/operations/configuration.md are generated from this table. To add a setting, add a row here,
+/// The help texts and docs/reference/configuration.md are generated from this table. To add a setting, add a row here,
 /// and read it in <see cref="ServerOptionsReader"/> or, if applications have the setting too, in
 /// <see cref="AspNetCore.Configuration.PinyonOptionsBinder"/>.
 /// </remarks>

@@ -48,12 +48,12 @@ public sealed partial class NameTests
     // Decision records and the change log are excluded, because they use historical names.
     private static IEnumerable<SourceFile> Pages => SourceTree.Current.Files.Where(file =>
         file.HasExtension(".md") && (file.Folder.Length == 0 || file.IsUnder("docs"))
-        && !file.IsUnder("docs/decisions") && file.Name != "CHANGELOG.md");
+        && !file.IsUnder("docs/internals/decisions") && file.Name != "CHANGELOG.md");
 
     [Fact]
     [Trait("Tier", "integration")]
     public void Pages_EveryQuotedName_Exists() =>
-        Pages.Where(page => page.Path != "docs/operations/configuration.md")   // its keys are generated from the code
+        Pages.Where(page => page.Path != "docs/reference/configuration.md")   // its keys are generated from the code
             .SelectMany(page => FindViolations(page, Ours.Value))
             .ShouldBeOnly(KnownViolations.Read("Documentation/Known.txt"));
 

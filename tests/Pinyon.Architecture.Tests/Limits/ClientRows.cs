@@ -67,7 +67,7 @@ internal static class ClientRows
         new()
         {
             Resource = "Memory for bodies, batches, Redis clients and large messages together",
-            Bound = "The [request memory](memory.md#request-memory), apart from the overdrafts listed there",
+            Bound = "The [request memory](../operate/sizing.md#request-memory), apart from the overdrafts listed there",
             WhenFull = "Each use gets only its guaranteed share, and behaves as at its own limit",
             Test = "MemoryDefaultsTests.Budgets_OfAllFrontEndsAndMembers_ShareTheRequestMemory",
         },
@@ -75,7 +75,7 @@ internal static class ClientRows
         {
             Resource = "Memory for all batch requests and scans in flight: {BatchLimiter.BytesPerKey} bytes for each "
                 + "key, plus their values",
-            Bound = "At most an eighth of the [working memory](memory.md)",
+            Bound = "At most an eighth of the [working memory](../operate/sizing.md)",
             Time = "{RequestBodyReader.WaitTimeout}",
             WhenFull = "Further requests wait in a queue and fail with 503 at the timeout",
             Test = "MemoryLimitTests.Batches_OfManyClients_SucceedWithinTheLimit",
@@ -138,7 +138,7 @@ internal static class ClientRows
         new()
         {
             Resource = "Total size of all request bodies in flight",
-            Bound = "A quarter of the [working memory](memory.md), or `--max-body` if that is larger; "
+            Bound = "A quarter of the [working memory](../operate/sizing.md), or `--max-body` if that is larger; "
                 + "{RequestBodyReader.AlwaysAcceptedBytes:bytes} for each connection are always accepted",
             Time = "{RequestBodyReader.WaitTimeout}",
             WhenFull = "Further requests wait in a queue and fail with 503 at the timeout",

@@ -18,7 +18,7 @@ internal static class GrpcRows
         new()
         {
             Resource = "Concurrent gRPC calls, each with a flow-control window of {GrpcEndpoint.StreamWindow:bytes}",
-            Bound = "200 to 10,000, depending on the [working memory](memory.md); on one connection, half of that "
+            Bound = "200 to 10,000, depending on the [working memory](../operate/sizing.md); on one connection, half of that "
                 + "and at most {Http2CallLimiter.MaxCallsPerConnection}",
             Time = "{TransferTimeout.GracePeriod} to start the request, {GrpcFrontEnd.ReflectionTimeout} for a "
                 + "reflection call",

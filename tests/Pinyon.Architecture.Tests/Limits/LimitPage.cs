@@ -2,10 +2,10 @@ using System.Text;
 
 namespace Pinyon.Architecture.Tests.Limits;
 
-/// <summary>Writes docs/operations/limits.md from the table of limits.</summary>
+/// <summary>Writes docs/reference/limits.md from the table of limits.</summary>
 internal static class LimitPage
 {
-    public const string Path = "docs/operations/limits.md";
+    public const string Path = "docs/reference/limits.md";
 
     private const string Head = """
         # Limits

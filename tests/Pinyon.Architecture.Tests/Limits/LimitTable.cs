@@ -1,6 +1,6 @@
 namespace Pinyon.Architecture.Tests.Limits;
 
-/// <summary>The sections and rows of docs/operations/limits.md, which lists every limited resource.</summary>
+/// <summary>The sections and rows of docs/reference/limits.md, which lists every limited resource.</summary>
 internal static class LimitTable
 {
     private const string QueueBound =
@@ -218,7 +218,7 @@ internal static class LimitTable
         new()
         {
             Resource = "Received bytes of the messages on one peer connection that wait for the message budget",
-            Bound = "256 KB to 2 MB, depending on the [working memory](memory.md); "
+            Bound = "256 KB to 2 MB, depending on the [working memory](../operate/sizing.md); "
                 + "{SendFlowControl.MaxEarlyBytes:bytes} for each message",
             WhenFull = "The sender waits for credit",
             Shown = ["node.peerPort.bufferedBytes"],

@@ -47,7 +47,7 @@ internal static class RespConnectionRows
         {
             Resource = "Buffers of Redis clients above {ByteBuffer.MaxUncountedBytes:bytes}, and all buffers of a "
                 + "client that is not reading",
-            Bound = "A quarter of the [working memory](memory.md), at most {MemoryPlan.MaxRespBufferBytes:bytes}, plus "
+            Bound = "A quarter of the [working memory](../operate/sizing.md), at most {MemoryPlan.MaxRespBufferBytes:bytes}, plus "
                 + "one command of the largest size, plus as much again for buffers of at most "
                 + "{RespWriter.MaxOverdraftBytes:bytes}",
             Time = "While memory is short, {ConnectionWatchdog.ContendedTimeout} for each "

@@ -36,7 +36,7 @@ public sealed partial class TimeoutTableTests
         "GossipMembership.JoinTimeout", "LoadLeaseClient.MaxDuration", "ReplicationSender.TombstoneLifetime",
     ];
 
-    private static string PagePath => Path.Combine(SourceTree.Current.Root, "docs/protocols/peer.md");
+    private static string PagePath => Path.Combine(SourceTree.Current.Root, "docs/internals/peer-protocol.md");
 
     [Fact]
     public void Table_EachValue_MatchesTheCode()
@@ -66,7 +66,7 @@ public sealed partial class TimeoutTableTests
         durations.ShouldContain("PeerTransport.KeepAlive");
         durations.ShouldContain("ReadLeaseTimes.Duration");
         durations.Except(listed).Except(Omitted)
-            .Select(name => $"add a row for {name} to the timeouts in docs/protocols/peer.md, or omit it in this test")
+            .Select(name => $"add a row for {name} to the timeouts in docs/internals/peer-protocol.md, or omit it in this test")
             .ShouldBeNone();
     }
 

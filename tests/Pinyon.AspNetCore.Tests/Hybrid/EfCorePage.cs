@@ -9,7 +9,7 @@ using Microsoft.Extensions.Logging;
 
 namespace Pinyon.AspNetCore.Tests.Hybrid;
 
-/// <summary>The types of docs/guide/efcore.md.</summary>
+/// <summary>The types of docs/dotnet/efcore.md.</summary>
 internal static class EfCorePage
 {
     public interface ICacheTagged

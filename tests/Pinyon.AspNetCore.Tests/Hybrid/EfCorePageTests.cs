@@ -10,7 +10,7 @@ using static Pinyon.AspNetCore.Tests.Hybrid.EfCorePage;
 
 namespace Pinyon.AspNetCore.Tests.Hybrid;
 
-/// <summary>Runs docs/guide/efcore.md on SQLite. One instance writes, and both instances read.</summary>
+/// <summary>Runs docs/dotnet/efcore.md on SQLite. One instance writes, and both instances read.</summary>
 [Trait("Tier", "integration")]
 public sealed class EfCorePageTests : IAsyncLifetime
 {

@@ -4,7 +4,7 @@ using Microsoft.Extensions.Logging;
 
 namespace Pinyon.AspNetCore.Tests.Hybrid;
 
-/// <summary>The samples of docs/guide/hybridcache.md. The first one is a whole program, and runs as that.</summary>
+/// <summary>The samples of docs/dotnet/hybridcache.md. The first one is a whole program, and runs as that.</summary>
 public sealed class HybridPageTests
 {
     [Fact]

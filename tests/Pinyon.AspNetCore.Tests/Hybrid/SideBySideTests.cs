@@ -7,7 +7,7 @@ using ZiggyCreatures.Caching.Fusion;
 
 namespace Pinyon.AspNetCore.Tests.Hybrid;
 
-/// <summary>Checks the comparison table in docs/guide/hybridcache.md against the three implementations.</summary>
+/// <summary>Checks the comparison table in docs/dotnet/hybridcache.md against the three implementations.</summary>
 public sealed class SideBySideTests
 {
     public static TheoryData<string> Names => [.. Scenarios.All.Keys];

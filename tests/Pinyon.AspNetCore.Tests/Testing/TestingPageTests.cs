@@ -5,7 +5,7 @@ using Pinyon.Testing;
 
 namespace Pinyon.AspNetCore.Tests.Testing;
 
-/// <summary>The samples of docs/guide/testing.md.</summary>
+/// <summary>The samples of docs/dotnet/testing.md.</summary>
 public sealed class TestingPageTests
 {
     [Fact]

@@ -4,7 +4,7 @@ using System.Reflection;
 namespace Pinyon.Cluster.Tests.Applications;
 
 /// <summary>
-/// An application outside the repository that references Pinyon's packages, created as docs/guide/embedding.md
+/// An application outside the repository that references Pinyon's packages, created as docs/dotnet/embedding.md
 /// describes.
 /// </summary>
 /// <remarks>
@@ -24,7 +24,7 @@ public sealed class NewApplication : IAsyncLifetime
     /// <summary>The blocks of a page that are in one language.</summary>
     public static string[] BlocksOf(string page, string language) =>
     [
-        .. File.ReadAllText(Path.Combine(RunScript.Root, "docs", "guide", page))
+        .. File.ReadAllText(Path.Combine(RunScript.Root, "docs", page))
             .Split($"```{language}\n").Skip(1).Select(part => part.Split("\n```")[0]),
     ];
 
@@ -43,7 +43,7 @@ public sealed class NewApplication : IAsyncLifetime
             """,
             Token);
         string built = $"'{RunScript.Root}' --no-build -m:1 -c {SamplesTests.Configuration}";
-        await RunAsync(BlocksOf("embedding.md", "sh")[0].Replace("../pinyon", built));
+        await RunAsync(BlocksOf("dotnet/embedding.md", "sh")[0].Replace("../pinyon", built));
     }
 
     /// <summary>Runs commands in the application's folder, and returns their output.</summary>

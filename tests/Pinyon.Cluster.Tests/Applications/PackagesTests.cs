@@ -21,7 +21,7 @@ public sealed class PackagesTests(NewApplication application) : IClassFixture<Ne
     [Fact]
     public async Task Newcomer_FollowingTheGuideOfHybridCache_SeesOneLoadInTwoInstances()
     {
-        const string page = "hybridcache.md";
+        const string page = "dotnet/hybridcache.md";
         (string one, string two) = ($":{Ports.Next()}", $":{Ports.Next()}");
         string[] scripts =
             [.. NewApplication.BlocksOf(page, "sh").Select(text => text.Replace(":5001", one).Replace(":5002", two))];
@@ -45,8 +45,8 @@ public sealed class PackagesTests(NewApplication application) : IClassFixture<Ne
     {
         string url = $"http://127.0.0.1:{Ports.Next()}";
         string[] terminals =
-            NewApplication.BlocksOf("client.md", "sh")[0].Replace("7946", $"{Ports.Next()}").Split('\n');
-        string program = NewApplication.BlocksOf("hybridcache.md", "csharp")[0];
+            NewApplication.BlocksOf("dotnet/client.md", "sh")[0].Replace("7946", $"{Ports.Next()}").Split('\n');
+        string program = NewApplication.BlocksOf("dotnet/hybridcache.md", "csharp")[0];
         await File.WriteAllTextAsync(Path.Combine(application.Folder, "Program.cs"), program, Token);
         string command = $"'{string.Join("' '", ServerNode.Command)}' --http {Ports.Next()}";
         RunningProcess server = application.Start(terminals[0].Replace("pinyon-server", command));
@@ -63,7 +63,7 @@ public sealed class PackagesTests(NewApplication application) : IClassFixture<Ne
     public async Task Tool_InstalledAsTheGuideSays_IsCalledPinyonAndReadsAKey()
     {
         await using LocalCluster cluster = await LocalCluster.StartAsync(1);
-        string install = NewApplication.BlocksOf("cli.md", "sh")[0].Split('\n')[1]
+        string install = NewApplication.BlocksOf("server/cli.md", "sh")[0].Split('\n')[1]
             .Replace("--global", "--tool-path ../tools")
             .Replace("artifacts/packages", application.Feed);
 

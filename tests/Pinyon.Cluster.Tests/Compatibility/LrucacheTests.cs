@@ -9,7 +9,7 @@ public sealed class LrucacheTests(CompatibilityCluster nodes)
 {
     [Fact]
     public Task OriginalCommands_AsTheGuideHasThem_Work() =>
-        new GuidePage("../compatibility/coming-from.md").TypeAsync("LRUcache");
+        new GuidePage("reference/compatibility/coming-from.md").TypeAsync("LRUcache");
 
     [Theory]
     [MemberData(nameof(CompatibilityCluster.OddKeys), MemberType = typeof(CompatibilityCluster))]

@@ -6,7 +6,7 @@ public sealed class PythonCacheTests(CompatibilityCluster nodes)
 {
     [Fact]
     public Task OriginalCommands_AsTheGuideHasThem_Work() =>
-        new GuidePage("../compatibility/coming-from.md").TypeAsync("The Python cache");
+        new GuidePage("reference/compatibility/coming-from.md").TypeAsync("The Python cache");
 
     [Theory]
     [MemberData(nameof(CompatibilityCluster.OddKeys), MemberType = typeof(CompatibilityCluster))]

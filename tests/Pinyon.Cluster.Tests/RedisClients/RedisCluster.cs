@@ -6,7 +6,7 @@ using StackExchange.Redis;
 namespace Pinyon.Cluster.Tests.RedisClients;
 
 /// <summary>
-/// Server processes with both Redis ports, and the settings with which docs/guide/redis.md connects clients to them.
+/// Server processes with both Redis ports, and the settings with which docs/server/redis.md connects clients to them.
 /// Nodes are numbered from 0.
 /// </summary>
 internal sealed class RedisCluster(int size) : IAsyncDisposable

@@ -4,7 +4,7 @@ namespace Pinyon.Cluster.Tests.Soak;
 
 /// <summary>
 /// A gossip cluster of server processes, with its load balancer and its clients. Nodes are started and stopped as
-/// docs/guide/cluster.md tells an operator to.
+/// docs/operate/cluster.md tells an operator to.
 /// </summary>
 internal sealed class SoakCluster : IAsyncDisposable
 {

@@ -3,7 +3,7 @@ using Pinyon.TestKit;
 
 namespace Pinyon.Peering.Tests.Identity;
 
-/// <summary>Runs the commands of docs/operations/security.md unchanged.</summary>
+/// <summary>Runs the commands of docs/operate/security.md unchanged.</summary>
 [Trait("Tier", "integration")]
 public sealed class SecurityPageTests
 {
@@ -16,7 +16,7 @@ public sealed class SecurityPageTests
         DirectoryInfo directory = Directory.CreateTempSubdirectory("pinyon");
         try
         {
-            string page = await File.ReadAllTextAsync(Path.Combine(Root(), "docs/operations/security.md"), Token);
+            string page = await File.ReadAllTextAsync(Path.Combine(Root(), "docs/operate/security.md"), Token);
             string[] commands = [.. page.Split("```bash\n").Skip(1).Select(part => part.Split("```")[0])];
             await RunAsync(string.Concat(commands), directory.FullName);
 

@@ -2,7 +2,7 @@ using Pinyon.Resp.Connections;
 
 namespace Pinyon.Resp.Tests.Commands;
 
-/// <summary>Tests that the Redis commands give a token no more than docs/operations/security.md allows.</summary>
+/// <summary>Tests that the Redis commands give a token no more than docs/operate/security.md allows.</summary>
 public sealed class PermissionTests
 {
     private static RespOptions Options => new()

@@ -4,7 +4,7 @@ using Pinyon.Server.Configuration;
 
 namespace Pinyon.Server.Tests.Configuration;
 
-/// <summary>Generates docs/operations/configuration.md from the tables of settings and group options.</summary>
+/// <summary>Generates docs/reference/configuration.md from the tables of settings and group options.</summary>
 internal static class ConfigurationPage
 {
     private const int Width = 120;

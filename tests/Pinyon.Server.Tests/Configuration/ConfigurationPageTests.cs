@@ -4,5 +4,5 @@ public sealed class ConfigurationPageTests
 {
     [Fact]
     public void ConfigurationPage_Committed_IsWhatTheTableSays() =>
-        GeneratedPage.ShouldBeCurrent("operations/configuration.md", _ => ConfigurationPage.Write());
+        GeneratedPage.ShouldBeCurrent("reference/configuration.md", _ => ConfigurationPage.Write());
 }

@@ -153,7 +153,7 @@ public sealed class GrpcPortTests
     public void Page_ForEachErrorCode_ShowsTheStatusThatTheServerSends()
     {
         string[] httpOnly = ["path_not_found", "method_not_allowed", "lease_refused", "condition_failed"];
-        string[] rows = File.ReadAllLines(Path.Combine(GeneratedPage.Root(), "docs", "protocols", "grpc.md"));
+        string[] rows = File.ReadAllLines(Path.Combine(GeneratedPage.Root(), "docs", "reference", "grpc.md"));
 
         foreach (Api.ApiError error in Api.ApiError.All.Where(error => !httpOnly.Contains(error.Code)))
         {

@@ -3,13 +3,13 @@ using Pinyon.Resp.Connections;
 
 namespace Pinyon.Server.Tests.Resp;
 
-/// <summary>Generates the table of commands at the end of docs/protocols/resp.md.</summary>
+/// <summary>Generates the table of commands at the end of docs/reference/resp.md.</summary>
 public sealed class RespPageTests
 {
     private const string TableHeader = "| Command | Family | Permission | Description |\n|---|---|---|---|\n";
 
     [Fact]
-    public void Page_Committed_ListsEveryCommand() => GeneratedPage.ShouldBeCurrent("protocols/resp.md", page =>
+    public void Page_Committed_ListsEveryCommand() => GeneratedPage.ShouldBeCurrent("reference/resp.md", page =>
     {
         IEnumerable<string> rows = RespServerFactory.Commands.All
             .Where(command => !IsOnlyStructure(command))

@@ -104,7 +104,7 @@ public sealed class RestErrorTests(RestServer server) : IClassFixture<RestServer
         string rows = string.Concat(ApiError.All.Select(error =>
             $"| `{error.Code}` | {error.Status} | {(error.IsRetryable ? "yes" : "no")} | {error.Message} |\n"));
 
-        GeneratedPage.ShouldBeCurrent("protocols/rest.md", page =>
+        GeneratedPage.ShouldBeCurrent("reference/rest.md", page =>
             $"{page.Split("-->")[0]}-->\n\n| Code | Status | Retryable | Typical detail |\n|---|---|---|---|\n"
                 + $"{rows}\n<!-- End{page.Split("<!-- End")[1]}");
     }

@@ -5,7 +5,7 @@ using Pinyon.Diagnostics;
 
 namespace Pinyon.Tests.Diagnostics;
 
-/// <summary>Writes docs/operations/telemetry.md from a node's instruments and log events.</summary>
+/// <summary>Writes docs/reference/telemetry.md from a node's instruments and log events.</summary>
 internal static class TelemetryPage
 {
     private const string Metrics = """

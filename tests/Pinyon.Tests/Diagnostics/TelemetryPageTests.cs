@@ -9,7 +9,7 @@ public sealed class TelemetryPageTests
     {
         using var measured = new RecordedMeasurements("page");
         await using var cluster = TestCluster.Of("page");
-        string path = Path.Combine(Root(), "docs", "operations", "telemetry.md");
+        string path = Path.Combine(Root(), "docs", "reference", "telemetry.md");
         string made = TelemetryPage.Write(measured.Instruments);
         if (Environment.GetEnvironmentVariable("PINYON_APPROVE") == "1") File.WriteAllText(path, made);
 
