@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Builds the release artifacts: the native executables, the NuGet packages and the API reference.
+# Builds the release artifacts: the native executables, the NuGet packages and the documentation site.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")"
 
@@ -17,7 +17,7 @@ Usage: ./build.sh native [-p:PinyonSql=false] | native-cli | restore-native | pa
   native-cli      only pinyon, the command-line client
   restore-native  downloads the packages for "native", for a later offline build
   pack            the NuGet packages, in artifacts/packages
-  docs            the API reference, in artifacts/docs/site
+  docs            the guides and the API reference, in artifacts/docs/site
 TEXT
 }
 
@@ -67,8 +67,9 @@ docs() {
     dotnet build src/Libraries.slnf -v quiet -p:OutputPath="$PWD/artifacts/docs/assemblies" \
         -p:CopyLocalLockFileAssemblies=true
     dotnet tool restore
-    dotnet docfx docs/api/docfx.json --logLevel warning
-    echo "To read the API reference, run: dotnet docfx serve artifacts/docs/site"
+    dotnet docfx docs/site/docfx.json --logLevel warning --warningsAsErrors # such as a dead link or anchor
+    cp artifacts/docs/site/README.html artifacts/docs/site/index.html
+    echo "To read the documentation, run: dotnet docfx serve artifacts/docs/site"
 }
 
 case ${1-} in

@@ -8,7 +8,7 @@ x-node: &node
 services:
   node1:
     <<: *node
-    build: {context: ., dockerfile: deploy/Containerfile}
+    build: {context: ., dockerfile: Dockerfile}
     hostname: node1
     ports:
       - "${PINYON_PUBLISH:-127.0.0.1}:9527:8000"

@@ -1,7 +1,7 @@
 # A three-node cluster that serves HTTP on ports 9527 to 9529, gRPC on ports 9627 to 9629, and the Redis protocol on
 # ports 9727 to 9729. The profile selects the membership provider: "dns" (the default, set in .env), "gossip" or "etcd".
 # Run only one profile at a time. The node settings are in node.yaml. See docs/operate/deploy.md.
-x-build: &build {context: .., dockerfile: deploy/Containerfile}
+x-build: &build {context: .., dockerfile: Dockerfile}
 
 x-dns: &dns
   extends: {file: node.yaml, service: node}

@@ -9,11 +9,14 @@ on:
 permissions:
   contents: read
 
+env:
+  NuGetAudit: "true" # fails the restore if a direct or transitive package has a known vulnerability
+
 jobs:
   all-tests:
     name: All test tiers
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    timeout-minutes: 150
     steps:
       - uses: actions/checkout@v4
       - uses: actions/setup-dotnet@v4

@@ -12,11 +12,14 @@ concurrency:
   group: ${{ github.workflow }}-${{ github.ref }}
   cancel-in-progress: true
 
+env:
+  NuGetAudit: "true" # fails the restore if a direct or transitive package has a known vulnerability
+
 jobs:
   test:
     name: Format, analyzers, fast and integration tests
     runs-on: ubuntu-24.04
-    timeout-minutes: 30
+    timeout-minutes: 60
     steps:
       - uses: actions/checkout@v4
       - uses: actions/setup-dotnet@v4

@@ -8,12 +8,15 @@ on:
 permissions:
   contents: read
 
+env:
+  NuGetAudit: "true" # fails the restore if a direct or transitive package has a known vulnerability
+
 jobs:
   tests:
     uses: ./.github/workflows/nightly.yaml
 
   packages:
-    name: NuGet packages and API reference
+    name: NuGet packages and documentation
     runs-on: ubuntu-24.04
     timeout-minutes: 20
     steps:
@@ -25,7 +28,7 @@ jobs:
         run: test "v$(dotnet msbuild src/Pinyon -getProperty:Version)" = "$GITHUB_REF_NAME"
       - run: ./build.sh pack
       - run: ./build.sh docs
-      - run: tar --create --gzip --file artifacts/packages/api-reference.tar.gz --directory artifacts/docs site
+      - run: tar --create --gzip --file artifacts/packages/documentation.tar.gz --directory artifacts/docs site
       - uses: actions/upload-artifact@v4
         with:
           name: release-packages
@@ -54,7 +57,7 @@ jobs:
       - run: >-
           tar --create --gzip --file "pinyon-linux-$ARCH.tar.gz" LICENSE THIRD-PARTY-NOTICES
           --directory artifacts/native pinyon
-      - run: docker build --file deploy/Containerfile --tag "pinyon:$ARCH" .
+      - run: docker build --tag "pinyon:$ARCH" .
       - run: docker run --rm "pinyon:$ARCH" --version
       - run: docker save --output "image-$ARCH.tar" "pinyon:$ARCH"
       - uses: actions/upload-artifact@v4

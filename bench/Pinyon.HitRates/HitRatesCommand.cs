@@ -9,7 +9,7 @@ internal sealed class HitRatesCommand
 {
     private readonly Option<string> _traces = new("--traces")
     {
-        Description = "Folder with *.keys.zzd.gz, and reference.csv for sizes, LRU and the optimum",
+        Description = "Folder with *.keys.zzd.gz, which bench/traces/convert.py creates",
         HelpName = "DIR",
         Required = true,
     };

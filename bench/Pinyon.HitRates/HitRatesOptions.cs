@@ -5,7 +5,7 @@ namespace Pinyon.HitRates;
 /// <summary>The options of the command line.</summary>
 internal sealed record HitRatesOptions
 {
-    /// <summary>The folder of the traces and of reference.csv.</summary>
+    /// <summary>The folder of the traces.</summary>
     public required string Folder { get; init; }
 
     /// <summary>Names of policies; all if empty.</summary>

@@ -24,7 +24,7 @@ internal static class HitRatesProgram
         List<(string Policy, GapClosed? Sum)> sums = [];
         for (int i = 0; i < options.Runs; i++)
         {
-            var reference = ReferenceTable.Read(Path.Combine(options.Folder, "reference.csv"));
+            var reference = ReferenceTable.Read(Path.Combine(AppContext.BaseDirectory, "reference.csv"));
             results = RunOnce(options with { Seed = options.Seed + i }, reference);
             sums.AddRange(GapClosed.ByPolicy(results, reference));
         }

@@ -27,12 +27,14 @@ import resp
 import resp_collections
 import resp_servers
 import scripts
+import shop
 import speed
 from builds import ARTIFACTS, ROOT
 from rounds import Plan, progress
 
 # The function that measures each section, and the programs that it needs besides dotnet.
 SECTIONS = {
+    "shop": (shop.measure, ["redis-server"]),
     "http": (speed.measure_http, ["wrk"]),
     "command": (command.measure_get, ["curl"]),
     "dump": (command.measure_dump, ["time"]),
@@ -64,8 +66,8 @@ def parse_arguments():
     parser.add_argument("--render", action="store_true", help="only write the page from the stored results")
     parser.add_argument("--no-build", action="store_true", help="use the existing builds of this checkout")
     parser.add_argument("--traces", type=Path, metavar="DIR",
-                        default=os.environ.get("PINYON_TRACES") or ROOT.parent / "shared" / "traces",
-                        help="the request traces and their reference.csv (default: PINYON_TRACES or ../shared/traces)")
+                        default=os.environ.get("PINYON_TRACES") or ROOT / "artifacts" / "traces",
+                        help="the output of bench/traces/convert.py (default: PINYON_TRACES or artifacts/traces)")
     parser.add_argument("--resp-servers", metavar="PROGRAM:...", default=os.environ.get("PINYON_RESP_SERVERS"),
                         help="the Redis, Valkey and Garnet programs to compare with (default: "
                              f"PINYON_RESP_SERVERS, or {', '.join(resp_servers.DEFAULT_PROGRAMS)} if they are on PATH)")
@@ -94,12 +96,12 @@ def measure(names, plan, results_directory, build):
     """Measures the sections and returns the names of those that failed. A failure does not stop the others."""
     programs = [program for name in names for program in SECTIONS[name][1]]
     require(["dotnet", *programs])
-    if "eviction" in names and not (plan.traces / "reference.csv").exists():
-        print(f"Skipping the eviction section: {plan.traces} has no reference.csv. Use --traces.", file=sys.stderr)
+    if "eviction" in names and not eviction.find_traces(plan):
+        print(f"Skipping eviction: {plan.traces} has no traces. Run bench/traces/convert.py.", file=sys.stderr)
         names = [name for name in names if name != "eviction"]
     if build:
         builds.build_current()
-        if {"analysis", "clients", "join", "proxy", "scripts"} & set(names):
+        if {"analysis", "clients", "join", "proxy", "scripts", "shop"} & set(names):
             builds.build_native()
         elif {"command", "dump"} & set(names):
             builds.build_command()
@@ -139,10 +141,12 @@ def main():
         failed = measure(arguments.sections or list(SECTIONS), plan, output / "results", not arguments.no_build)
     results = {file.stem: json.loads(file.read_text()) for file in (output / "results").glob("*.json")}
     target = (output if arguments.quick else ROOT / "docs" / "reference") / "benchmarks.md"
-    page.write(target, results)
+    unrendered = page.write(target, results)
     progress(f"Wrote {target.relative_to(ROOT)}")
     if failed:
         sys.exit(f"Some sections failed. Repeat them with: bench/run.sh {' '.join(failed)}")
+    if unrendered:
+        sys.exit(f"The results of these sections are stored, but could not be rendered: {' '.join(unrendered)}")
 
 
 try:

@@ -32,10 +32,6 @@ class Build:
     def launch_command(self):
         return "dotnet", self.server
 
-    @property
-    def has_rest_api(self):
-        return (self.checkout / "src/Pinyon.Server/Rest").exists()
-
 
 class NativeBuild(Build):
     """A revision whose server is the native executable."""
@@ -50,7 +46,7 @@ NATIVE = NativeBuild(CURRENT.checkout, CURRENT.worker)
 
 
 def build_current():
-    for project in ("src/Pinyon.Server", "bench/Pinyon.Benchmarks", "bench/Pinyon.HitRates"):
+    for project in ("src/Pinyon.Server", "bench/Pinyon.Benchmarks", "bench/Pinyon.HitRates", "samples/Shop"):
         progress(f"Building {project}")
         dotnet_build(project)
 

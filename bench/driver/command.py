@@ -15,7 +15,6 @@ from processes import (GROUP_PATH, KEY_FORMAT, KEYS_PATH, TIMEOUT_SECONDS, VALUE
                        fill_over_http, free_ports, http_request, read_statistics, wait_until_ready)
 from rounds import interleave, progress
 
-DUMP_ROUNDS = 3
 OWNER_WEIGHT = 100  # The maximum. The other node has weight 1, because it must be able to take over the entries.
 DIRECT, FORWARDED = "at the owner", "through another node"
 
@@ -32,7 +31,7 @@ def measure_get(plan):
             "Pinyon": repeat([str(COMMAND), "get", key, "--node", node]),
             "curl": repeat([shutil.which("curl"), "--disable", "--silent", "--fail", node + KEYS_PATH + key]),
         }
-        return interleave(plan, "get", subjects, warmup=1, seconds=0.5)
+        return interleave(plan, "get", subjects, warmup=1, seconds=1, turns=5)
 
 
 def repeat(command):
@@ -61,7 +60,7 @@ def measure_dump(plan):
     """Returns the two entry counts, and {route: {operation: [sample per round]}} for each of them."""
     large = 20_000 if plan.quick else 1_000_000
     small = large // 4
-    rounds = min(plan.rounds, DUMP_ROUNDS)
+    rounds = plan.slow_rounds
     small_samples, large_samples = {DIRECT: {}}, {DIRECT: {}, FORWARDED: {}}
     with tempfile.TemporaryDirectory() as directory:
         file = Path(directory) / "entries.dump"
@@ -76,7 +75,7 @@ def measure_dump(plan):
             fill_over_http(port, large)
             transfer("dump", file, port, large)
 
-        for route in [DIRECT] * rounds + [FORWARDED]:
+        for route in [DIRECT, FORWARDED] * rounds:
             progress(f"  {large:,} entries, {route}")
             with Processes(OPTIMIZE_AT_ONCE) as processes:
                 owner, ports = start_unequal_pair(processes)

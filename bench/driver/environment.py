@@ -11,13 +11,14 @@ from pathlib import Path
 
 from builds import ROOT
 
+START_DATE = datetime.date.today().isoformat()
 PACKAGES = ("Microsoft.Extensions.Caching.Hybrid", "ZiggyCreatures.FusionCache",
             "Microsoft.Extensions.Caching.StackExchangeRedis", "StackExchange.Redis")
 
 
 def describe(plan):
     return {
-        "date": datetime.date.today().isoformat(),
+        "date": START_DATE,
         "revision": revision(ROOT),
         "machine": machine(),
         "versions": versions(),
@@ -26,6 +27,7 @@ def describe(plan):
     }
 
 
+@functools.cache
 def revision(checkout):
     git = ["git", "--no-optional-locks", "-C", checkout]
     commit = output(*git, "rev-parse", "--short", "HEAD") or "unknown"
@@ -51,6 +53,7 @@ def versions():
         "groupcache": output("dpkg-query", "-W", "-f", "${Version}", "golang-github-golang-groupcache-dev"),
         "Go": find(r" go(\d\S+)", output("go", "version")),
         "wrk": find(r"wrk \D*(\d[\d.]+)", output("wrk", "--version")),
+        "twemproxy": output("dpkg-query", "-W", "-f", "${Version}", "nutcracker"),
         "curl": find(r"^curl (\S+)", output("curl", "--version")),
         **{name: find(rf'"{re.escape(name)}" Version="\[(.*?)\]"', packages) for name in PACKAGES},
     }

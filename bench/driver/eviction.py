@@ -5,55 +5,50 @@ import subprocess
 import tempfile
 from pathlib import Path
 
-from builds import HIT_RATES
+from builds import HIT_RATES, ROOT
 from rounds import progress
 
+REFERENCE_FILE = ROOT / "bench" / "traces" / "reference.csv"
 DEFAULT_POLICY = "Pinyon w-tinylfu"
 LRU = "LRU"
-OPTIMUM = "Optimum"
-
-# The rows of reference.csv that the page shows: (source without its revision, policy) and the name on the page.
-REFERENCES = {
-    ("own-cpp-sim", "OPT"): OPTIMUM,
-    ("libCacheSim", "LRU"): LRU,
-    ("libCacheSim", "ARC"): "ARC",
-    ("libCacheSim", "LIRS"): "LIRS",
-    ("libCacheSim", "S3FIFO-1"): "S3-FIFO",
-    ("libCacheSim", "SIEVE"): "SIEVE",
-    ("Caffeine", "Caffeine"): "Caffeine",
-    ("BitFaster.Caching", "BF-ConcurrentLfu"): "BitFaster ConcurrentLfu",
-}
+OPTIMUM = "OPT"
+# The traces whose results guided the design and the parameters of the default policy.
+TUNING_TRACES = {"corda", "cpio", "mooncake-conv", "oltp", "orm-busy", "p3", "scarab", "web12"}
 
 
 def measure(plan):
-    """Returns the miss ratios as {policy: {trace: {cache size: ratio}}}, and the source of each reference policy."""
-    ratios, sources = {}, {}
-    for row in replay(plan):
-        add(ratios, f"Pinyon {row['policy']}", row)
-    for row in read_rows(plan.traces / "reference.csv"):
-        name = REFERENCES.get((row["source"].split("@")[0], row["policy"]))
-        if name and row["trace"] in ratios[DEFAULT_POLICY]:
-            add(ratios, name, row)
-            sources[name] = row["source"]
-    return {"miss_ratios": ratios, "sources": sources}
+    """Returns {policy: [{trace: {cache size: miss ratio}} per round]}, and the source of each cited policy."""
+    traces = find_traces(plan)[:3 if plan.quick else None]
+    cited = [row for row in read_rows(REFERENCE_FILE) if row["trace"] in traces]
+    results = {policy: [ratios] for policy, ratios in group_by_policy(cited).items()}
+    for seed in range(plan.slow_rounds):
+        progress(f"  Round {seed + 1}")
+        for policy, ratios in group_by_policy(replay(plan, traces, seed)).items():
+            results.setdefault(f"Pinyon {policy}", []).append(ratios)
+    return {"miss_ratios": results, "sources": {row["policy"]: row["source"] for row in cited}}
 
 
-def replay(plan):
-    traces = sorted(plan.traces.glob("*.keys.zzd.gz"), key=lambda file: file.stat().st_size)
-    if plan.quick:
-        traces = traces[:3]
+def find_traces(plan):
+    """Returns the names of the available traces, smallest first."""
+    files = sorted(plan.traces.glob("*.keys.zzd.gz"), key=lambda file: file.stat().st_size)
+    return [file.name.split(".")[0] for file in files]
+
+
+def replay(plan, traces, seed):
     with tempfile.TemporaryDirectory() as directory:
         output = Path(directory) / "ratios.csv"
-        for trace in (file.name.split(".")[0] for file in traces):
-            progress(f"  {trace}")
-            command = ["dotnet", HIT_RATES, "--traces", plan.traces, "--trace", trace, "--driver", "store"]
-            subprocess.run([*command, "--out", output], stdout=subprocess.DEVNULL, check=True)
-            yield from read_rows(output)
+        command = ["dotnet", HIT_RATES, "--traces", plan.traces, "--trace", ",".join(traces), "--driver", "store",
+                   "--seed", str(seed), "--jobs", "2", "--out", output]
+        subprocess.run(command, stdout=subprocess.DEVNULL, check=True)
+        return read_rows(output)
 
 
 def read_rows(file):
     return list(csv.DictReader(file.read_text().splitlines()))
 
 
-def add(ratios, policy, row):
-    ratios.setdefault(policy, {}).setdefault(row["trace"], {})[row["cache_size"]] = float(row["miss_ratio"])
+def group_by_policy(rows):
+    ratios = {}
+    for row in rows:
+        ratios.setdefault(row["policy"], {}).setdefault(row["trace"], {})[row["cache_size"]] = float(row["miss_ratio"])
+    return ratios

@@ -26,7 +26,7 @@ def measure(plan):
     """Returns {scenario: [requests per round]}. A request is [start relative to the failure, latency, outcome]."""
     results = {name: [] for name in SCENARIOS}
     before, after = (1, 2) if plan.quick else (3, 4)
-    for _ in range(min(plan.rounds, 2)):
+    for _ in range(plan.slow_rounds):
         for name, (failure, replicas) in SCENARIOS.items():
             progress(f"  {name}")
             with Processes() as processes:

@@ -18,7 +18,6 @@ from processes import KEY_FORMAT, TIMEOUT_SECONDS, Processes, free_ports, http_r
 from rounds import progress
 
 READS_PER_SECOND = 1000
-ROUNDS = 3
 WARMUP_SECONDS = 2
 SECONDS_BEFORE = 4
 FILL_BYTES = 256 << 10
@@ -33,7 +32,7 @@ def measure(plan):
 
 def measure_build(plan, build):
     results = {case: [] for case in CASES}
-    for _ in range(min(plan.rounds, ROUNDS)):
+    for _ in range(plan.slow_rounds):
         for case, (value_bytes, count) in CASES.items():
             sample = measure_join(build, value_bytes, count // 5 if plan.quick else count)
             progress(f"  {case}: p99 {sample['migrating']['p99'] / sample['before']['p99']:.2f} times that before")

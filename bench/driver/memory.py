@@ -12,6 +12,12 @@ TIME_TO_LIVE_SECONDS = 3600
 
 def measure(plan):
     entries, connections = (20_000, 200) if plan.quick else (4_000_000, 10_000)
+    rounds = [measure_round(plan, entries, connections) for _ in range(plan.slow_rounds)]
+    servers = {name: [results[name] for results in rounds] for name in rounds[0]}
+    return {"entries": entries, "connections": connections, "servers": servers}
+
+
+def measure_round(plan, entries, connections):
     key_format, value = KEY_FORMAT.encode(), VALUE.encode()
     payload = len(key_format % 0) + len(value)
     results = {}
@@ -39,7 +45,7 @@ def measure(plan):
     for name, result in results.items():
         progress(f"    {name}: {result['overhead']:.1f} B and {result['overhead_with_ttl']:.1f} B per entry, "
                  f"{result['connections'] / 2**20:.1f} MB for the connections")
-    return {"entries": entries, "connections": connections, "servers": results}
+    return results
 
 
 def start_servers(processes, plan):

@@ -7,7 +7,7 @@ import environment
 import speed
 from builds import CURRENT
 from markup import duration, table
-from processes import KEY_COUNT, KEY_FORMAT, VALUE, Processes, http_request
+from processes import Processes
 from rounds import interleave, median, progress
 
 # Two processes of the same program differ by several percent, because the JIT compiler and the memory layout vary.
@@ -47,8 +47,7 @@ def measure(plan, builds):
         return case, interleave(plan, case, subjects, warmup, seconds, turns)
 
     with Processes() as processes:
-        start = start_rest_gets if builds["baseline"].has_rest_api else start_sdcs_gets
-        subjects = {name: start(processes, build) for name, build in builds.items()}
+        subjects = {name: speed.wrk(*speed.start_filled_cluster(processes, build, 1)) for name, build in builds.items()}
         yield run("HTTP get", subjects, warmup=8, seconds=1)
 
     with Processes() as processes:
@@ -66,18 +65,6 @@ def measure(plan, builds):
             subjects = {
                 name: processes.start_worker(build, "local").in_process(workload) for name, build in builds.items()}
             yield run(case, subjects, warmup=1.4, seconds=0.2)
-
-
-def start_rest_gets(processes, build):
-    return speed.wrk(*speed.start_filled_cluster(processes, build, 1))
-
-
-def start_sdcs_gets(processes, build):
-    nodes, ports = processes.start_cluster(build, 1)
-    for first in range(0, KEY_COUNT, 500):
-        entries = {KEY_FORMAT % number: VALUE for number in range(first, first + 500)}
-        http_request(ports[0], "/", json.dumps(entries).encode())
-    return speed.wrk(nodes, ports, path="/")
 
 
 def summarize(case, samples):

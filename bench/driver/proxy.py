@@ -20,28 +20,27 @@ KEY = "key:__rand_int__"
 
 @dataclass(frozen=True)
 class Case:
-    """The arguments of redis-benchmark, and the aims: the highest CPU time relative to the respective reference."""
+    """The arguments of redis-benchmark, and the setups that are measured besides the two clusters."""
 
     command: tuple
     depth: int = 1
     value_bytes: int = VALUE_BYTES
-    cluster_aim: float = 1.0
-    replica_aim: float = None
-    one_node_aim: float = None
+    with_replica: bool = False
+    with_one_node: bool = False
 
 
 GET, SET = ("-t", "get"), ("-t", "set")
 HSET = ("hset", "hash:__rand_int__", "a", "1", "b", "2", "c", "__rand_int__")
 CASES = {
-    f"GET, pipeline {PIPELINE}": Case(GET, PIPELINE, cluster_aim=0.5),
-    f"SET, pipeline {PIPELINE}": Case(SET, PIPELINE, cluster_aim=0.5, replica_aim=1.8),
+    f"GET, pipeline {PIPELINE}": Case(GET, PIPELINE),
+    f"SET, pipeline {PIPELINE}": Case(SET, PIPELINE, with_replica=True),
     "GET, no pipeline": Case(GET),
-    "MGET of 20": Case(("mget", *[KEY] * 20), one_node_aim=1.1),
-    f"HSET of three fields, pipeline {PIPELINE}": Case(HSET, PIPELINE, one_node_aim=1.1),
+    "MGET of 20": Case(("mget", *[KEY] * 20), with_one_node=True),
+    f"HSET of three fields, pipeline {PIPELINE}": Case(HSET, PIPELINE, with_one_node=True),
     "GET of 8 KB": Case(GET, value_bytes=8 << 10),
     "SET of 8 KB": Case(SET, value_bytes=8 << 10),
-    "GET of 100 KB": Case(GET, value_bytes=100 << 10, one_node_aim=1.1),
-    "SET of 100 KB": Case(SET, value_bytes=100 << 10, replica_aim=1.8),
+    "GET of 100 KB": Case(GET, value_bytes=100 << 10, with_one_node=True),
+    "SET of 100 KB": Case(SET, value_bytes=100 << 10, with_replica=True),
     "GET of 1 MB": Case(GET, value_bytes=1 << 20),
     "SET of 1 MB": Case(SET, value_bytes=1 << 20),
 }
@@ -60,9 +59,9 @@ def measure(plan):
         single = {ONE_NODE: start_nodes(1, replicas=0), REDIS: start_other(processes, redis)}
         cases = {}
         for name, case in CASES.items():
-            servers = cluster | (replicated if case.replica_aim else {}) | (single if case.one_node_aim else {})
+            servers = cluster | (replicated if case.with_replica else {}) | (single if case.with_one_node else {})
             subjects = {label: prepare(server, case, cores[-1]) for label, server in servers.items()}
-            cases[name] = interleave(plan, name, subjects, warmup=0.4, seconds=0.5)
+            cases[name] = interleave(plan, name, subjects, warmup=0.4, seconds=0.8)
         return {"redis": read_name(redis), "cases": cases}
 
 

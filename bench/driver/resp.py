@@ -5,7 +5,7 @@ import os
 import subprocess
 
 from processes import TIMEOUT_SECONDS, Processes, cpu_seconds, read_statistics
-from resp_servers import PINYON, fill, start_other, start_pinyon
+from resp_servers import GARNET, PINYON, fill, read_name, start_other, start_pinyon
 from rounds import interleave
 
 CONNECTIONS = 50
@@ -16,6 +16,12 @@ PIPELINE = 16
 THREE_NODES = "Pinyon, three nodes"
 # On a single core, .NET waits ten times longer before it optimizes hot methods, which would only prolong the warm-up.
 USUAL_JIT_DELAY = {"DOTNET_TC_DelaySingleProcMultiplier": "1"}
+# By default, Garnet passes each request from a socket thread to the thread pool, whose idle threads spin. On one core,
+# these threads only delay each other. The index is sized for KEY_COUNT keys instead of the default 128 MB.
+GARNET_VARIABLES = {"DOTNET_SYSTEM_NET_SOCKETS_INLINE_COMPLETIONS": "1",
+                    "DOTNET_ThreadPool_UnfairSemaphoreSpinLimit": "0"}
+GARNET_FLAGS = ("--index", "4m", "--no-obj", "--no-pubsub")
+TUNED = ", tuned"
 # The command and the pipeline depth of each case.
 CASES = {
     f"GET, pipeline {PIPELINE}": ("get", PIPELINE),
@@ -28,10 +34,14 @@ CASES = {
 def measure(plan):
     cores = sorted(os.sched_getaffinity(0))
     server_core, client_core = cores[0], cores[-1]
-    with Processes(USUAL_JIT_DELAY, server_core) as processes:
+    with (Processes(USUAL_JIT_DELAY, server_core) as processes,
+          Processes(USUAL_JIT_DELAY | GARNET_VARIABLES, server_core) as tuned_processes):
         one_node, three_nodes = start_pinyon(processes, 1), start_pinyon(processes, 3)
         others = [start_other(processes, program) for program in plan.resp_servers]
         single_servers = {PINYON: one_node} | {server.name: server for server in others}
+        for program in plan.resp_servers:
+            if (name := read_name(program)).startswith(GARNET):
+                single_servers[name + TUNED] = start_other(tuned_processes, program, *GARNET_FLAGS)
         fill([three_nodes, *single_servers.values()], KEY_COUNT, KEY_FORMAT, b"x" * VALUE_BYTES)
 
         cases = {}
@@ -44,7 +54,8 @@ def measure(plan):
                 for name, server in servers.items():
                     if server.is_dotnet:
                         subjects[name](plan.seconds(2 + 4 * len(server.processes)))
-            cases[case] = interleave(plan, case, subjects, warmup=0.8, seconds=0.5)
+            # Each round opens new connections. In a shorter round, setting them up would distort the figures.
+            cases[case] = interleave(plan, case, subjects, warmup=1.5, seconds=1.5)
         return {"cases": cases, "near_cache_share": near_cache_share(three_nodes)}
 
 

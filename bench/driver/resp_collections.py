@@ -27,7 +27,7 @@ FIELD_VALUE = b"v" * 16
 SCRIPT_CASE = "EVALSHA, compare and delete"
 SCRIPT = b'if redis.call("get", KEYS[1]) == ARGV[1] then return redis.call("del", KEYS[1]) else return 0 end'
 ONE = rb":1\r\n"
-REPLICATION_SECONDS = 0.1  # Replication is asynchronous. This is the time that the replica gets to catch up.
+REPLICATION_SECONDS = 0.1  # The time that a replica gets to apply the commands that prepare a pass.
 
 
 def measure(plan):
@@ -149,7 +149,7 @@ def measure_pipelined(plan, programs):
         for case, prepare, commands in pipelined_cases():
             subjects = {server.name: repeat(server, own, prepare, commands) for server, own in zip(servers, sockets)}
             subjects[servers[0].name](plan.seconds(4 if cases else 8))  # For the JIT compiler.
-            cases[case] = interleave(plan, case, subjects, warmup=0.3, seconds=0.4)
+            cases[case] = interleave(plan, case, subjects, warmup=0.3, seconds=0.45, turns=3)
         return cases
 
 
@@ -215,21 +215,23 @@ def measure_replicated(plan):
 
 
 def measure_memory(plan):
-    """Returns {case: {server: growth of the resident memory}}."""
+    """Returns {case: {server: samples}} with the growth of the resident memory."""
     hashes, members = (20_000, 10 * FEW_MEMBERS) if plan.quick else (HASHES, MANY_MEMBERS)
     fields = (b"name", FIELD_VALUE, b"email", FIELD_VALUE, b"visits", b"12345")
     writes = (encode(b"HSET", key_name(number), *fields) for number in range(hashes))
     cases = {f"{hashes:,} hashes of three fields": Commands(writes, rb":3\r\n", FILL_BATCH),
              f"one set of {members:,} members": fill_command("SADD", b"set", members)}
-    results = {}
-    for case, commands in cases.items():
+    results = {case: {} for case in cases}
+    for case, commands in list(cases.items()) * plan.slow_rounds:
         with Processes() as processes:
             servers = start_servers(processes, plan)
             empty = read_resident_bytes(servers)
             for server in servers:
                 commands.send(server)
-            results[case] = {name: full - empty[name] for name, full in read_resident_bytes(servers).items()}
-        progress(f"  {case}: " + ", ".join(f"{name} {count / 2**20:.1f} MB" for name, count in results[case].items()))
+            growth = {name: full - empty[name] for name, full in read_resident_bytes(servers).items()}
+        progress(f"  {case}: " + ", ".join(f"{name} {count / 2**20:.1f} MB" for name, count in growth.items()))
+        for name, count in growth.items():
+            results[case].setdefault(name, []).append({"bytes": count})
     return results
 
 

@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 STARTED = time.monotonic()
+ROUNDS = 5
 
 
 @dataclass(frozen=True)
@@ -19,7 +20,12 @@ class Plan:
 
     @property
     def rounds(self):
-        return 1 if self.quick else 5
+        return 1 if self.quick else ROUNDS
+
+    @property
+    def slow_rounds(self):
+        """The number of rounds of a measurement that starts new processes for each round."""
+        return min(self.rounds, 3)
 
     def seconds(self, usual):
         return usual / 10 if self.quick else usual
@@ -50,6 +56,12 @@ def interleave(plan, case, subjects, warmup, seconds, turns=1):
         rate, cpu = median(samples[name], "rate"), median(samples[name], "cpu")
         progress(f"    {name}: {rate:,.0f}/s, {cpu * 1e6:.3f} µs of CPU each")
     return samples
+
+
+def per_round(samples, field):
+    """Returns one value for each round. A round of several turns counts with the median of its turns."""
+    turns = max(1, len(samples) // ROUNDS)
+    return [median(samples[first:first + turns], field) for first in range(0, len(samples), turns)]
 
 
 def median(samples, field):

@@ -102,7 +102,7 @@ def measure_redis(plan):
                 "Pinyon": caller.remote(workload, callers, owner.process),
                 "Redis": redis_client.remote(workload, callers, redis),
             }
-            results[case] = interleave(plan, case, subjects, warmup, seconds=0.8)
+            results[case] = interleave(plan, case, subjects, warmup, seconds=0.9, turns=3)
         return results
 
 
@@ -123,7 +123,7 @@ def measure_hybrid(plan):
         results = {}
         for case, workload in cases.items():
             subjects = {name: worker.in_process(workload) for name, worker in workers.items()}
-            results[case] = interleave(plan, case, subjects, warmup=1.6, seconds=0.2)
+            results[case] = interleave(plan, case, subjects, warmup=1.6, seconds=0.3, turns=5)
         return results
 
 
@@ -152,7 +152,8 @@ def measure_local(plan):
             "overwrite": {"Pinyon store alone": isolated("store-set"), "MemoryCache": isolated("memorycache-set")},
             "insert with eviction": {"Pinyon store alone": isolated("store-insert")},
         }
-        return {case: interleave(plan, case, subjects, warmup=1.6, seconds=0.2) for case, subjects in cases.items()}
+        return {case: interleave(plan, case, subjects, warmup=1.6, seconds=0.3, turns=5)
+                for case, subjects in cases.items()}
 
 
 def start_filled_cluster(processes, build, count):
@@ -166,9 +167,10 @@ def start_groupcache_pair(processes):
     return processes.start_workers([GROUPCACHE, caller, owner], [GROUPCACHE, owner, owner])
 
 
-def wrk(servers, ports, path=KEYS_PATH):
+def wrk(servers, ports):
     """Returns a function that runs wrk against the ports, and measures the CPU time of the servers."""
-    variables = {"PORTS": " ".join(map(str, ports)), "PATH_FORMAT": path + KEY_FORMAT, "KEY_COUNT": str(KEY_COUNT)}
+    variables = {"PORTS": " ".join(map(str, ports)), "PATH_FORMAT": KEYS_PATH + KEY_FORMAT,
+                 "KEY_COUNT": str(KEY_COUNT)}
 
     def measure(seconds):
         command = ["wrk", f"-t{WRK_THREADS}", f"-c{WRK_CONNECTIONS}", f"-d{max(1, round(seconds))}s",

@@ -1,4 +1,4 @@
-# Prometheus alert rules. docs/operate/troubleshooting.md describes the underlying failures and how to recover.
+# Prometheus alert rules. docs/operate/troubleshooting.md lists each alert with its cause and remedy.
 groups:
   - name: pinyon
     rules:

@@ -4,7 +4,7 @@ using Pinyon.Aspire;
 var builder = DistributedApplication.CreateBuilder(args);
 
 // The two replicas of the shop form a cache cluster with each other.
-builder.AddProject<Projects.ProductPage>("shop", launchProfileName: null)
+builder.AddProject<Projects.Shop>("shop", launchProfileName: null)
     .WithHttpEndpoint(builder.Configuration.GetValue("ShopPort", 5180))
     .WithReplicas(2)
     .WithPinyon();

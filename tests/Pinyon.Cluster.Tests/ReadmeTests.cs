@@ -2,13 +2,13 @@ using System.Diagnostics;
 
 namespace Pinyon.Cluster.Tests;
 
-/// <summary>Runs every command of the README unchanged, and checks the output that the README shows.</summary>
+/// <summary>Runs every command of the README and the server's quick start, and checks the output shown.</summary>
 public sealed class ReadmeTests(ITestOutputHelper output) : IAsyncDisposable
 {
     private RunScript? _cluster;
     private RunningProcess? _node;
 
-    /// <summary>The shell variables that the README's commands have set so far.</summary>
+    /// <summary>The shell variables that the page's commands have set so far.</summary>
     private string _variables = "";
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
@@ -20,11 +20,13 @@ public sealed class ReadmeTests(ITestOutputHelper output) : IAsyncDisposable
         (_node, _cluster) = (null, null);
     }
 
-    [Fact]
-    public async Task Readme_EveryCommand_PrintsTheDocumentedOutput()
+    [Theory]
+    [InlineData("README.md", 3)]
+    [InlineData("docs/start/server.md", 10)]
+    public async Task Readme_EveryCommand_PrintsTheDocumentedOutput(string page, int minCommands)
     {
-        ShownCommand[] commands = ShownCommand.In(TextOf("README.md"));
-        commands.Length.ShouldBeGreaterThanOrEqualTo(10);
+        ShownCommand[] commands = ShownCommand.In(TextOf(page));
+        commands.Length.ShouldBeGreaterThanOrEqualTo(minCommands);
         foreach (ShownCommand command in commands)
         {
             output.WriteLine($"$ {command.Line}");
@@ -35,12 +37,15 @@ public sealed class ReadmeTests(ITestOutputHelper output) : IAsyncDisposable
     [Fact]
     public void Tables_EveryCommandOfOurs_IsRunByATest()
     {
-        string[] pages = ["README.md", "docs/reference/compatibility/coming-from.md", "docs/operate/deploy.md"];
+        const string Folder = "docs/reference/compatibility";
+        string[] caches = ["sdcs", "geecache", "python-cache", "lrucache", "springcache"];
+        string[] pages = [.. caches.Select(cache => $"{Folder}/{cache}.md"), "docs/operate/deploy.md"];
         ShownCommand[] typed = [.. pages.SelectMany(page => ShownCommand.In(TextOf(page)))];
         string[] programs = ["curl", "pinyon-server", "docker", "docker-compose"];
         string[] quoted =
         [
-            .. TextOf("README.md").Split('\n').Where(line => line.StartsWith('|')).SelectMany(line => line.Split('`'))
+            .. TextOf($"{Folder}/README.md").Split('\n').Where(line => line.StartsWith('|'))
+                .SelectMany(line => line.Split('`'))
                 .Where(text => text.Split(' ')[..^1].Intersect(programs).Any()),
         ];
 

@@ -6,11 +6,22 @@ namespace Pinyon.Cluster.Tests;
 [Trait("Tier", "integration")]
 public sealed class RedisPageTests
 {
+    /// <summary>Starts the node with a token and TLS that the page expects its reader to have set up.</summary>
+    private const string StartSecuredNode = """
+        openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=cache \
+          -addext subjectAltName=DNS:localhost -keyout http.key -out http.pem 2>/dev/null
+        pinyon-server --new-token app:read,write 2>&1 >tokens | grep -oE '[0-9a-f]{64}' >app.token
+        pinyon-server --cluster secured --http 9540 --resp 6381 --peer-listen 7960 --memory 64MB \
+          --tokens tokens --http-cert http.pem --http-key http.key >secured.log 2>&1 &
+        until grep -qs ' is ready: ' secured.log || ! kill -0 $!; do sleep 0.2; done
+        """;
+
     [Fact]
     public Task Page_EveryCommand_PrintsTheDocumentedOutput()
     {
         Tier.RequireProgram("redis-cli");
-        var page = new GuidePage("server/redis.md");
+        Tier.RequireProgram("openssl");
+        var page = new GuidePage("server/redis.md") { Preparation = StartSecuredNode };
         return page.TypeAsync(page.Titles);
     }
 }

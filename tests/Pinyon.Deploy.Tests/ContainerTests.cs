@@ -19,17 +19,12 @@ public sealed class ContainerTests(Engine engine, ITestOutputHelper output) : IA
         if (_shell is null) return;
         output.WriteLine(await _shell.RunAsync("""
             [[ ! -e /run/terminal ]] || tail -n 20 /run/terminal
-            for name in $(podman ps --all --format '{{.Names}}' --filter 'name=node|etcd|NAME|^jay$'); do
+            for name in $(podman ps --all --format '{{.Names}}' --filter 'name=node|etcd|^cache$'); do
                 podman logs --names --tail 50 "$name"
                 podman rm --force --time 0 "$name"
             done
             """));
     }
-
-    // Not a link: git on Windows and some archives turn a link into a file that holds its target's name.
-    [Fact]
-    [Trait("Tier", "fast")]
-    public Task Dockerfile_IsACopyOfTheContainerfile() => Shell.Local.RunAsync("diff Dockerfile deploy/Containerfile");
 
     [Theory]
     [MemberData(nameof(Titles))]
@@ -70,6 +65,7 @@ public sealed class ContainerTests(Engine engine, ITestOutputHelper output) : IA
             openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=cache.example \
                 -keyout - | install -m 644 /dev/stdin /run/node.pem
             podman run --detach --network none --name node-here --read-only --volume /run/node.pem:/pem \
+                --env PINYON__HTTP=0.0.0.0:5000 \
                 --env PINYON__HTTP_CERT=/pem --env PINYON__HTTP_KEY=/pem --env https_proxy=http://127.0.0.1:1 built
             podman run --detach --network none --name node-elsewhere built --http 1234
             until podman healthcheck run node-here; do sleep 0.1; done

@@ -7,9 +7,11 @@ internal static class DeployPage
 {
     private const string Mark = "@@";
 
+    public static string Text { get; } = File.ReadAllText(Path.Combine(Shell.Root, "docs", "operate", "deploy.md"));
+
     /// <summary>The commands of each section that has any, by its title.</summary>
     public static Dictionary<string, ShownCommand[]> Sections { get; } =
-        File.ReadAllText(Path.Combine(Shell.Root, "docs", "operate", "deploy.md")).Split("\n##")
+        Text.Split("\n##")
             .Select(text => (Title: text.Split('\n')[0].TrimStart('#', ' '), Commands: ShownCommand.In(text)))
             .Where(section => section.Commands.Length > 0)
             .ToDictionary();

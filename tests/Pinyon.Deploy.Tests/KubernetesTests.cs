@@ -46,6 +46,22 @@ public sealed class KubernetesTests(Engine engine)
     }
 
     [Fact]
+    public async Task The_documented_values_turn_on_TLS_and_tokens()
+    {
+        Shell.Needs("helm");
+        string values = DeployPage.Text.Split("```yaml\n")[1].Split("```")[0];
+
+        string manifests = await Shell.Local.RunAsync($"{Template} -f - <<<{Shell.Quote(values)}");
+
+        manifests.ShouldContain("secretName: \"pinyon-files\"");
+        manifests.ShouldContain("mountPath: /etc/pinyon/files,");
+        manifests.ShouldContain("PINYON__HTTP_CERT, value: \"/etc/pinyon/files/http.pem\"");
+        manifests.ShouldContain("PINYON__HTTP_KEY, value: \"/etc/pinyon/files/http.key\"");
+        manifests.ShouldContain("PINYON__TOKENS, value: \"/etc/pinyon/files/tokens\"");
+        manifests.ShouldContain("scheme: HTTPS");
+    }
+
+    [Fact]
     public async Task Page_EveryCommand_InstallsPodsThatFormAClusterAndMigrateSlots()
     {
         Shell shell = await engine.EnterAsync("helm", "kubectl", "kube-apiserver", "etcd", "openssl", "curl");

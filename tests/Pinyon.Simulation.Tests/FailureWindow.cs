@@ -4,7 +4,7 @@ namespace Pinyon.Simulation.Tests;
 
 /// <summary>
 /// The faults and membership changes between two moments at which the cluster must be healthy, and the exceptions that
-/// <c>docs/concepts/guarantees.md</c> allows for them.
+/// <c>docs/reference/edge-cases.md</c> allows for them.
 /// </summary>
 /// <param name="scenario">The scenario of the world.</param>
 /// <param name="start">The start of the first fault or change, in each history.</param>
@@ -69,8 +69,8 @@ internal sealed class FailureWindow(Scenario scenario, Moment[] start)
         // An owner has no record of an entry that was evicted or has expired, so it accepts an older copy.
         bool forgetsWrites = scenario.IsFull || (group is World.DefaultGroup && scenario.Updates is Updates.Expiring);
 
-        // Without replicas, a write reaches the target of a migration in the background (exception 4). A near cache
-        // outlives an owner that has just been replaced (exception 6).
+        // Without replicas, a write reaches the target of a migration in the background. A near cache
+        // outlives an owner that has just been replaced.
         TimeSpan migrationLag = GetReplicas(group) == 0 ? MigrationLag : TimeSpan.Zero;
         TimeSpan nearCacheLag = group is World.DefaultGroup ? NearCacheLag : TimeSpan.Zero;
         return new Excuse

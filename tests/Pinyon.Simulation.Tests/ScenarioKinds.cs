@@ -271,7 +271,7 @@ internal static class ScenarioKinds
         MaxPause = TimeSpan.FromMilliseconds(700),
         LargeValueShare = 0,
 
-        // A node that starts and reaches no member has only its wall clock for versions (see migration.md).
+        // A node that starts and reaches no member has only its wall clock for versions.
         ClockError = scenario.ClockError / 100,
 
         // A loaded value that is not stored because its slot migrated is still returned to its callers, and a

@@ -2,7 +2,7 @@
 # Makes images within engine.sh, from the files of this machine, which has to be a Debian or Ubuntu.
 #
 #   images.sh machine           an almost empty system, which works when /usr is mounted into it
-#   images.sh node [FLAG]...    "built", by deploy/Containerfile, with "machine" instead of the SDK's image
+#   images.sh node [FLAG]...    "built", by the Dockerfile, with "machine" instead of the SDK's image
 #   images.sh etcd              "pinyon-etcd", with this machine's etcd
 #
 # A later `docker build` has no such mounts, and needs none: it finds the step that compiles in the cache.
@@ -34,11 +34,11 @@ node() {
     # Docker's clients send all files as owned by root, and the build cache key includes the owner.
     tar -c --owner 0 --group 0 --exclude={.git,artifacts,bin,obj,./bench,./tests} . | tar -C "$files" -x
     cd "$files"
-    podman tag machine "$(sed -n 's/^ARG SDK_IMAGE=//p' deploy/Containerfile)"
+    podman tag machine "$(sed -n 's/^ARG SDK_IMAGE=//p' Dockerfile)"
     podman build --format docker --layers --network host --volume /usr:/usr:ro \
         --volume "$(dirname "$(realpath "$(command -v dotnet)")"):/dotnet:ro" \
         --volume "$(dotnet nuget locals global-packages --list | cut -d ' ' -f 2-):/packages:ro" \
-        --file deploy/Containerfile --tag built "$@" .
+        --file Dockerfile --tag built "$@" .
 }
 
 etcd() {

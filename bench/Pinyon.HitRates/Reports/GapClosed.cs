@@ -16,7 +16,9 @@ internal sealed record GapClosed(double Share, double Worst, int NotWorse, int C
 {
     // If LRU's miss ratio is closer than this to the optimum, the closed fraction is mostly noise and is ignored.
     private const double MinGap = 0.02;
-    private const double Rounding = 1e-8;
+
+    // The miss ratios of LRU in reference.csv have four decimal places.
+    private const double Rounding = 5e-5;
 
     /// <summary>Returns the summary of each policy, best first.</summary>
     public static IReadOnlyList<(string Policy, GapClosed? Sum)> ByPolicy(

@@ -7,7 +7,7 @@ namespace Pinyon.HitRates.Reports;
 /// <summary>Formats results as text for the console.</summary>
 internal static class ResultText
 {
-    private static readonly string[] Others = [ReferenceTable.Lru, "ARC", "WTLFU-D50", ReferenceTable.Optimum];
+    private static readonly string[] Others = [ReferenceTable.Lru, "ARC", "Caffeine", ReferenceTable.Optimum];
 
     /// <summary>Formats the miss ratio for one trace and size, beside those of the reference policies.</summary>
     public static string Line(TraceResult result, ReferenceTable reference)

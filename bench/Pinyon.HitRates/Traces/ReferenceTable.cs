@@ -4,27 +4,22 @@ using System.Globalization;
 namespace Pinyon.HitRates.Traces;
 
 /// <summary>
-/// The reference miss ratios by trace, cache size and policy. They are read from reference.csv, or computed during a
-/// run with a byte budget.
+/// The reference miss ratios by trace, cache size and policy. They are read from bench/traces/reference.csv, or
+/// computed during a run with a byte budget.
 /// </summary>
 internal sealed class ReferenceTable
 {
     public const string Lru = "LRU";
     public const string Optimum = "OPT";
 
-    private const string Source = "own-cpp-sim";
-    private const int Columns = 7;
-
     private readonly ConcurrentDictionary<(string Trace, int Size, string Policy), double> _ratios = [];
 
     public static ReferenceTable Read(string file)
     {
         var table = new ReferenceTable();
-        if (!File.Exists(file)) return table;
         foreach (string line in File.ReadLines(file).Skip(1))
         {
             string[] columns = line.Split(',');
-            if (columns.Length != Columns || columns[6] != Source) continue;
             int size = int.Parse(columns[3], CultureInfo.InvariantCulture);
             table.Set(columns[0], size, columns[4], double.Parse(columns[5], CultureInfo.InvariantCulture));
         }

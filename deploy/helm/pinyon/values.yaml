@@ -1,4 +1,4 @@
-# The image built from deploy/Containerfile, in a registry that your cluster can pull from.
+# The image built from the repository's Dockerfile, in a registry that your cluster can pull from.
 image: pinyon:0.1.0
 imagePullSecrets: []
 

@@ -11,8 +11,8 @@ namespace Pinyon.AspNetCore.Hosting;
 
 /// <summary>
 /// Validates a node's options at startup. If the peer port is 0, or the whole cluster runs on this machine as during
-/// development, also fills in a free peer port, a unique node name and the seed addresses (see decisions 23 and 39 in
-/// docs/decisions).
+/// development, also fills in a free peer port, a unique node name and the seed addresses (see
+/// docs/internals/decisions/05-membership.md).
 /// </summary>
 internal sealed class NodeSetup : IDisposable
 {

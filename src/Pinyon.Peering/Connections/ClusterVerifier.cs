@@ -13,7 +13,7 @@ namespace Pinyon.Peering.Connections;
 /// </summary>
 /// <remarks>
 /// The checks prevent accidents, such as a reused address. Only a <see cref="PeerIdentity"/> stops an attacker. See
-/// docs/internals/decisions/0031-cluster-identity.md.
+/// docs/internals/decisions/06-cluster-identity.md.
 /// </remarks>
 /// <param name="clusterName">The name of this node's cluster.</param>
 /// <param name="foreignNodes">Records the refused connections.</param>

@@ -8,7 +8,8 @@ namespace Pinyon.Resp.Connections;
 /// <remarks>
 /// <para>
 /// One asynchronous loop owns both buffers, so they need no lock, and it releases them before it waits. Other threads
-/// only set a flag or queue a push message, and then wake the loop. See docs/internals/decisions/0051-resp-connections.md.
+/// only set a flag or queue a push message, and then wake the loop. See
+/// docs/internals/decisions/12-redis-connections.md.
 /// </para>
 /// <para>
 /// Some clients write a whole pipeline before they read any reply, so a server that stopped reading at a full output

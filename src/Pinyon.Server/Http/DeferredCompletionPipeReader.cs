@@ -7,7 +7,7 @@ namespace Pinyon.Server.Http;
 /// <summary>
 /// A <see cref="PipeReader"/> wrapper that reports the end of a connection's input only after the consumer has examined
 /// all of the data before it.
-/// See docs/internals/decisions/0030-kestrel-limits.md.
+/// See docs/internals/decisions/15-kestrel-limits.md.
 /// </summary>
 /// <remarks>
 /// A pipe normally reports its completion together with its last bytes. Kestrel then rejects a request body with a

@@ -9,7 +9,7 @@ namespace Pinyon.Server.Http;
 /// <summary>
 /// Connection middleware that lets the server respond to clients that half-close their TCP connection after sending a
 /// request.
-/// Kestrel alone treats a half-close as a disconnect. See docs/internals/decisions/0030-kestrel-limits.md.
+/// Kestrel alone treats a half-close as a disconnect. See docs/internals/decisions/15-kestrel-limits.md.
 /// </summary>
 internal static class HalfCloseMiddleware
 {

@@ -50,7 +50,7 @@ internal sealed class WTinyLfuPolicy : IEvictionPolicy
     // the shadow caches and the detector.
     //
     // Source: Einziger, Eytan, Friedman & Manes, "Adaptive Software Cache Management", Middleware 2018. For the
-    // differences from Caffeine's W-TinyLFU and their reasons, see docs/internals/decisions/0005-default-eviction-policy.md.
+    // differences from Caffeine's W-TinyLFU and their reasons, see docs/internals/decisions/09-eviction-policy.md.
 
     /// <summary>
     /// The maximum fraction of the main region (probation plus protected) that the protected queue may occupy.

@@ -6,7 +6,7 @@ namespace Pinyon.Blocking;
 /// </summary>
 /// <remarks>
 /// An instance is installed as the request's synchronization context, so every continuation runs on the blocked thread.
-/// See docs/internals/decisions/0025-synchronous-callers.md.
+/// See docs/internals/decisions/11-caller-threads.md.
 /// </remarks>
 internal sealed class BlockingCall : PinyonContext
 {

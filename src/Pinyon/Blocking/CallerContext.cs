@@ -6,7 +6,7 @@ namespace Pinyon.Blocking;
 /// </summary>
 /// <remarks>
 /// The call stays on its thread, with a context that posts to the thread pool. An <c>await</c> prefers that context to
-/// the current scheduler. See docs/internals/decisions/0003-no-configure-await.md.
+/// the current scheduler. See docs/internals/decisions/11-caller-threads.md.
 /// </remarks>
 internal readonly ref struct CallerContext
 {

@@ -23,7 +23,7 @@ internal sealed class KeyWatcher(ViewPublisher views, NodeContext node)
     //
     // The owner ends the lease if a report fails, if too many reports are queued, or if its slots change. This node
     // renews three times per second. When a request fails or a reply has another number, all watches count as lost.
-    // See docs/internals/decisions/0053-publish-subscribe-and-tracking.md for why near caches have leases of their own.
+    // See docs/internals/decisions/12-redis-connections.md for why near caches have leases of their own.
 
     /// <summary>The time between two renewals of a watch lease, in milliseconds.</summary>
     public const long RenewalInterval = ReadLeaseTimes.Duration / 3;

@@ -33,7 +33,7 @@ public sealed partial class NameTests
         "reference.csv",
 
         // Test runners, HTTP, sizes
-        "FullyQualifiedName", "Unit_Condition_Outcome", "Allow", "KiB",
+        "FullyQualifiedName", "A_missing_key_is_loaded_once", "Allow", "KiB",
 
         // Redis and its clients
         "Errorstats", "RedisCache", "avg_ttl", "execute_command", "set_many",
@@ -45,10 +45,10 @@ public sealed partial class NameTests
 
     private static readonly Lazy<RepositoryNames> Ours = new(() => new RepositoryNames(SourceTree.Current.Files));
 
-    // Decision records and the change log are excluded, because they use historical names.
+    // The change log is excluded, because it uses historical names.
     private static IEnumerable<SourceFile> Pages => SourceTree.Current.Files.Where(file =>
         file.HasExtension(".md") && (file.Folder.Length == 0 || file.IsUnder("docs"))
-        && !file.IsUnder("docs/internals/decisions") && file.Name != "CHANGELOG.md");
+        && file.Name != "CHANGELOG.md");
 
     [Fact]
     [Trait("Tier", "integration")]

@@ -7,16 +7,6 @@ internal static class ClientRows
     [
         new()
         {
-            Resource = "Client connections",
-            Bound = "{--max-connections}, or fewer if the memory limit or the open file limit is too low",
-            Time = "{ServerHost.IdleTimeout} while idle, {ServerHost.HeadersTimeout} to send the request headers",
-            WhenFull = "The connection that has been idle longest is closed; if none is idle, the new connection is "
-                + "closed",
-            Shown = ["clients.connections", "clients.connectionsEvicted", "clients.connectionsRejected"],
-            Test = "SlowClientsTests.TenThousandSlowClients_OnOneNode_AreBoundedAndDoNotAffectOthers",
-        },
-        new()
-        {
             Resource = "TLS handshakes, if the node has an HTTP certificate",
             Bound = "One for each connection",
             Time = "{HttpsCertificateProvider.HandshakeTimeout}",
@@ -25,6 +15,7 @@ internal static class ClientRows
         },
         new()
         {
+            Topic = LimitTopic.Cluster,
             Resource = "Open files and sockets",
             Bound = "`ulimit -n`, of which {FileDescriptorBudget.Reserved} are reserved for the process itself, and "
                 + "more for peer connections and loads",
@@ -33,31 +24,33 @@ internal static class ClientRows
         },
         new()
         {
+            Topic = LimitTopic.Http,
             Resource = "Length of the HTTP request line",
             Bound = "{ServerHost.MaxRequestLine:bytes}",
-            Time = "{ServerHost.HeadersTimeout}",
             WhenFull = "The request fails with 414",
             Test = "HttpRequestTests.RequestLine_LongerThanThatOfAnyKey_IsRefused",
         },
         new()
         {
+            Topic = LimitTopic.Http,
             Resource = "Size of a request body",
             Bound = "{--max-body}, or less in a small container",
-            Time = "{TransferTimeout.GracePeriod}, plus 1 s for each {TransferTimeout.MinBytesPerSecond:bytes} "
-                + "received",
+            Time = "It must arrive within {TransferTimeout.GracePeriod}, plus 1 s for each "
+                + "{TransferTimeout.MinBytesPerSecond:bytes}",
             WhenFull = "The request fails with 413, or with 408 if the body arrives too slowly",
             Test = "RequestBodyReaderTests.Read_BeyondTheLimit_IsRefusedAndHoldsNothing",
         },
         new()
         {
+            Topic = LimitTopic.Http,
             Resource = "Responses that a client has not read",
-            Bound = "{ServerHost.MaxResponseBuffer:bytes} plus one response; the connection counts as idle meanwhile",
-            Time = "{WriteTimeoutPipe.WriteTimeout}",
-            WhenFull = "The connection is closed",
+            Bound = "{ServerHost.MaxResponseBuffer:bytes} plus one response",
+            WhenFull = "The connection is closed after {WriteTimeoutPipe.WriteTimeout}",
             Test = "UnreadResponsesTests.Clients_ThatNeverRead_DoNotBlockOthersAndHoldNoSockets",
         },
         new()
         {
+            Topic = LimitTopic.Http,
             Resource = "Structure of a JSON body",
             Bound = "{JsonBodyParser.MaxDepth} levels of nesting; {BatchLimiter.MaxKeysLimit} keys in an SDCS "
                 + "request, or fewer in a small container",
@@ -67,28 +60,21 @@ internal static class ClientRows
         new()
         {
             Resource = "Memory for bodies, batches, Redis clients and large messages together",
-            Bound = "The [request memory](../operate/sizing.md#request-memory), apart from the overdrafts listed there",
+            Bound = "The [request memory](../operate/sizing.md#request-memory); most uses may exceed it by one request",
             WhenFull = "Each use gets only its guaranteed share, and behaves as at its own limit",
             Test = "MemoryDefaultsTests.Budgets_OfAllFrontEndsAndMembers_ShareTheRequestMemory",
         },
         new()
         {
-            Resource = "Memory for all batch requests and scans in flight: {BatchLimiter.BytesPerKey} bytes for each "
-                + "key, plus their values",
-            Bound = "At most an eighth of the [working memory](../operate/sizing.md)",
-            Time = "{RequestBodyReader.WaitTimeout}",
-            WhenFull = "Further requests wait in a queue and fail with 503 at the timeout",
+            Topic = LimitTopic.Http,
+            Resource = "Memory for all running batches and scans",
+            Bound = "An eighth of the working memory, at {BatchLimiter.BytesPerKey} bytes for each key plus its value",
+            WhenFull = "Further requests wait for up to {RequestBodyReader.WaitTimeout}, and then fail with 503",
             Test = "MemoryLimitTests.Batches_OfManyClients_SucceedWithinTheLimit",
         },
         new()
         {
-            Resource = "Size of a batch request to the REST or gRPC API",
-            Bound = "{ApiArguments.MaxBatchKeys} keys and {ApiArguments.MaxBatchBytes:bytes}",
-            WhenFull = "The request fails with 413",
-            Test = "RestBatchTests.Batch_AboveItsLimits_IsRefused",
-        },
-        new()
-        {
+            Topic = LimitTopic.Http,
             Resource = "Values in the response to one batch get",
             Bound = "{BatchLimiter.MaxReadBytes:bytes}, or less in a small container",
             WhenFull = "The other keys get the error `response_full`",
@@ -106,8 +92,9 @@ internal static class ClientRows
         },
         new()
         {
+            Topic = LimitTopic.Http,
             Resource = "Fields in a form or query string",
-            Bound = "{FormParser.MaxFields}; they are decoded within the request's own buffer",
+            Bound = "{FormParser.MaxFields}",
             WhenFull = "The request fails with 413",
             Test = "SpringcacheTests.Form_OfTooManyFields_IsRefused",
         },
@@ -137,11 +124,11 @@ internal static class ClientRows
         },
         new()
         {
+            Topic = LimitTopic.Http,
             Resource = "Total size of all request bodies in flight",
-            Bound = "A quarter of the [working memory](../operate/sizing.md), or `--max-body` if that is larger; "
-                + "{RequestBodyReader.AlwaysAcceptedBytes:bytes} for each connection are always accepted",
-            Time = "{RequestBodyReader.WaitTimeout}",
-            WhenFull = "Further requests wait in a queue and fail with 503 at the timeout",
+            Bound = "A quarter of the working memory, or `--max-body` if that is larger. Bodies of up to "
+                + "{RequestBodyReader.AlwaysAcceptedBytes:bytes} are always accepted",
+            WhenFull = "Further requests wait for up to {RequestBodyReader.WaitTimeout}, and then fail with 503",
             Shown = ["clients.bodyBytes"],
             Test = "RequestBodyReaderTests.Read_WhileOthersHoldTheWholeBudget_IsBusyAndThenServed",
         },
@@ -166,6 +153,7 @@ internal static class ClientRows
         },
         new()
         {
+            Topic = LimitTopic.Cluster,
             Resource = "Time series of one metric",
             Bound = "{MetricFamily.MaxSeries}",
             WhenFull = "New series are not recorded until a scrape has dropped the series that did not change",
@@ -191,9 +179,10 @@ internal static class ClientRows
     [
         new()
         {
+            Topic = LimitTopic.Loads,
             Resource = "Concurrent loads in a group",
-            Bound = "The group's `max-concurrent-loads` (default {GroupOptions.MaxConcurrentLoads})",
-            Time = "The group's `load-timeout` (default {GroupOptions.LoadTimeout})",
+            Bound = "`max-concurrent-loads` ({GroupOptions.MaxConcurrentLoads})",
+            Time = "Each may take `load-timeout` ({GroupOptions.LoadTimeout})",
             WhenFull = "Further loads wait in a queue if they can finish in time, and otherwise fail early with 503",
             Shown = ["groups.*.localLoads", "groups.*.localLoadErrors"],
             Test = "OverloadTests.NewKeys_BeyondCapacity_SucceedAtCapacityAndTheRestFailEarly",
@@ -216,7 +205,8 @@ internal static class ClientRows
         },
         new()
         {
-            Resource = "Background refreshes that wait for a free load",
+            Topic = LimitTopic.Loads,
+            Resource = "Queued background refreshes",
             Bound = "{ReadThroughLoader.MaxQueuedRefreshes} for each group",
             WhenFull = "The refresh is skipped, and a later read starts it",
             Test = "RetainedBufferTests.Refreshes_BeyondTheQueueLimit_AreSkipped",
@@ -239,28 +229,29 @@ internal static class ClientRows
         },
         new()
         {
+            Topic = LimitTopic.Loads,
             Resource = "Redirects that one load from an HTTP origin follows",
             Bound = "{HttpLoader.MaxRedirects}, all within the origin",
-            Time = "The group's `load-timeout`",
             WhenFull = "The load fails",
             Shown = ["groups.*.localLoadErrors"],
             Test = "HttpLoaderTests.Load_RedirectLoop_Fails",
         },
         new()
         {
+            Topic = LimitTopic.Loads,
             Resource = "Size of a response from an origin",
-            Bound = "The group's `max-value-size` (default {ConfiguredGroup.DefaultMaxValueBytes:bytes})",
-            Time = "The group's `load-timeout`",
+            Bound = "`max-value-size` ({ConfiguredGroup.DefaultMaxValueBytes:bytes})",
             WhenFull = "The load fails",
             Shown = ["groups.*.localLoadErrors"],
             Test = "HttpLoaderTests.Load_BodyWithoutLimit_FailsAtTheLimit",
         },
         new()
         {
+            Topic = LimitTopic.Loads,
             Resource = "Connections from a group to a database host",
-            Bound = "The group's `max-concurrent-loads` (default {ConfiguredGroup.DefaultSqlLoads}); each connection "
-                + "counts as {SqlLoaderOptions.FileDescriptorsPerLoad} open files",
-            Time = "{SqlLoader.ConnectTimeoutSeconds} s to connect, about {SqlLoader.IdleTimeoutSeconds} s while idle",
+            Bound = "`max-concurrent-loads` ({ConfiguredGroup.DefaultSqlLoads} for a database)",
+            Time = "Connecting may take {SqlLoader.ConnectTimeoutSeconds} s, and idle connections close after about "
+                + "{SqlLoader.IdleTimeoutSeconds} s",
             WhenFull = "Further loads wait in a queue",
             Shown = ["groups.*.localLoadErrors"],
             Test = "SqlLoaderTests.Load_ManyAtOnce_ShareTheGroupsConnections",
@@ -285,10 +276,9 @@ internal static class ClientRows
         },
         new()
         {
+            Topic = LimitTopic.Loads,
             Resource = "Size of a value returned by a SQL query",
-            Bound = "The group's `max-value-size` (default {ConfiguredGroup.DefaultMaxValueBytes:bytes}); converting "
-                + "the value temporarily uses several times that much",
-            Time = "The group's `load-timeout`",
+            Bound = "`max-value-size` ({ConfiguredGroup.DefaultMaxValueBytes:bytes})",
             WhenFull = "The load fails",
             Shown = ["groups.*.localLoadErrors"],
             Test = "SqlGroupTests.Get_DatabaseStartsAfterTheNodes_LoadsWithinBounds",

@@ -7,9 +7,10 @@ internal static class GroupRows
     [
         new()
         {
-            Resource = "Applications that are connected to a server as clients",
-            Bound = "Three quarters of the peer port's connections",
-            Time = "{ClientRegistry.HeartbeatTimeout} after the last heartbeat",
+            Topic = LimitTopic.DotNet,
+            Resource = ".NET clients of one server",
+            Bound = "Three quarters of the limit on peer connections",
+            Time = "A silent client counts for {ClientRegistry.HeartbeatTimeout}",
             WhenFull = "Further clients are refused, and keep trying",
             Test = "ClientHostingTests.ClientsBeyondTheLimit_AreRefused_UntilOneLeaves",
         },
@@ -22,22 +23,25 @@ internal static class GroupRows
         },
         new()
         {
-            Resource = "Groups that a node stores without declaring them",
+            Topic = LimitTopic.Cluster,
+            Resource = "Groups that only other nodes have configured",
             Bound = "{GroupRegistry.MaxUndeclaredGroups}",
-            Time = "{GroupRegistry.RetentionTime:ms} after the last declaration has gone",
+            Time = "Such a group is dropped {GroupRegistry.RetentionTime:ms} after the last of those nodes has gone",
             WhenFull = "Requests for further groups fail with `NoSuchGroup`, and the health check reports it",
             Test = "UndeclaredGroupTests.Groups_BeyondTheLimit_AreRefusedAndReported",
         },
         new()
         {
-            Resource = "Memory of entries that may not be evicted",
+            Topic = LimitTopic.Entries,
+            Resource = "Entries that may not be evicted",
             Bound = "3/4 of the group's guaranteed share, and 3/4 of the node's budget for all groups together",
-            WhenFull = "Writes fail with `OutOfMemory`. The health check reports replicated or migrated entries",
+            WhenFull = "Writes fail with `OutOfMemory`",
             Test = "EvictionScopeTests.Write_WithoutEviction_FillsTheLimitAndThenFailsUntilAKeyIsRemoved",
         },
         new()
         {
-            Resource = "Groups that a member announces",
+            Topic = LimitTopic.Cluster,
+            Resource = "Groups that a node configures",
             Bound = "{GroupAnnouncement.MaxGroups}",
             WhenFull = "Further groups work only if every member declares them with the same settings",
             Test = "AnnouncementCodecTests.Read_TooManyGroups_IsRefused",

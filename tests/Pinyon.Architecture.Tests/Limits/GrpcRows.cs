@@ -17,13 +17,14 @@ internal static class GrpcRows
         },
         new()
         {
-            Resource = "Concurrent gRPC calls, each with a flow-control window of {GrpcEndpoint.StreamWindow:bytes}",
-            Bound = "200 to 10,000, depending on the [working memory](../operate/sizing.md); on one connection, half of that "
+            Topic = LimitTopic.Http,
+            Resource = "Concurrent gRPC calls",
+            Bound = "200 to 10,000, depending on the working memory; on one connection, half of that "
                 + "and at most {Http2CallLimiter.MaxCallsPerConnection}",
-            Time = "{TransferTimeout.GracePeriod} to start the request, {GrpcFrontEnd.ReflectionTimeout} for a "
-                + "reflection call",
-            WhenFull = "The call that has waited longest for its client, for memory or for a lease is reset; if none "
-                + "is waiting, the new call fails with `UNAVAILABLE`",
+            Time = "A request must start within {TransferTimeout.GracePeriod}, and a reflection call may last "
+                + "{GrpcFrontEnd.ReflectionTimeout}",
+            WhenFull = "The call that has waited longest is reset; if none is waiting, the new call fails with "
+                + "`UNAVAILABLE`",
             Test = "GrpcLimitTests.StalledCalls_BeyondTheLimit_AreEvictedAndBlockNobody",
         },
         new()
@@ -35,6 +36,7 @@ internal static class GrpcRows
         },
         new()
         {
+            Topic = LimitTopic.Http,
             Resource = "Size of a gRPC request",
             Bound = "{GrpcMethod.MaxMessageBytes:bytes} for a message, or {GrpcMethod.MaxAnonymousMessageBytes:bytes} "
                 + "for health checks and reflection; {GrpcFrontEnd.MaxMetadataBytes:bytes} of metadata; {--max-body} "

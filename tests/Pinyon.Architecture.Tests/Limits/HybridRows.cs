@@ -7,33 +7,29 @@ internal static class HybridRows
     [
         new()
         {
-            Resource = "Objects in the L1 cache, on the managed heap (metric `pinyon.hybrid.local.usage`)",
-            Bound = "`MaxLocalEntries` and `MaxLocalBytes`",
-            Time = "The object's expiration, plus up to {ClusterHybridCache.SweepInterval}",
+            Topic = LimitTopic.DotNet,
+            Resource = "Objects in the L1 cache",
+            Bound = "`MaxLocalEntries` ({PinyonHybridCacheOptions.MaxLocalEntries}) and `MaxLocalBytes` (64 MB, or "
+                + "less in a small container)",
+            Time = "Expired objects are freed within {ClusterHybridCache.SweepInterval}",
             WhenFull = "Objects that are not being read are evicted",
             Test = "L1CacheTests.Objects_BeyondTheirNumberOrBytes_AreEvictedButNotTheOneThatIsRead",
         },
         new()
         {
-            Resource = "Size of a serialized value, before compression and after decompression",
-            Bound = "`MaxPayloadBytes`",
-            WhenFull = "The value is returned to the caller but is not cached",
-            Test = "PayloadSerializerTests.Value_ThatCannotBeCached_IsReturnedToAllAndReplacesTheOldOne",
-        },
-        new()
-        {
-            Resource = "Load leases at an owner",
+            Topic = LimitTopic.Loads,
+            Resource = "Memory for load leases",
             Bound = "{MemoryPlan.MaxQueueBytes:bytes} for each group, or less in a small container",
-            Time = "10 s after the lease has expired",
             WhenFull = "Factories for further keys run without a lease, and their results are not cached. Clients "
                 + "that request a lease get 503",
             Test = "LoadLeaseTests.LoadLeases_BeyondTheirMemoryLimit_AreRefusedAndTheirFactoriesRunUncached",
         },
         new()
         {
+            Topic = LimitTopic.DotNet,
             Resource = "Concurrent factory calls for one key",
-            Bound = "{LoadLease.MaxTokens} that hold the load lease",
-            Time = "`MaxFactoryTime`",
+            Bound = "One in the cluster, or {LoadLease.MaxTokens} if the first exceeds `LoadTimeout`",
+            Time = "Each may take `MaxFactoryTime` ({PinyonHybridCacheOptions.MaxFactoryTime})",
             WhenFull = "Other callers wait",
             Test = "LoadLeaseTests.Factories_ThatAreAllSlow_RunTwiceAndTheFirstResultIsStored",
         },

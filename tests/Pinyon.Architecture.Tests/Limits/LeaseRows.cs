@@ -7,38 +7,42 @@ internal static class LeaseRows
     [
         new()
         {
-            Resource = "Duration of a lease that a client requests",
+            Topic = LimitTopic.Loads,
+            Resource = "Duration of a load lease that a client requests",
             Bound = "100 ms to {LoadLease.MaxFixedDuration:ms}",
             WhenFull = "The request is rejected",
             Test = "GetOrLeaseTests.Duration_OutOfRange_Throws",
         },
         new()
         {
-            Resource = "Callers on one node that wait for another caller's lease",
-            Bound = "{MemoryPlan.MaxLeaseWaiters}, or less in a small container, and at most half of a server's client "
-                + "connections and gRPC calls; a caller counts once more for each "
-                + "{LeaseWaiterLimiter.KeyBytesPerPermit:bytes} of its key",
-            Time = "{LoadLeaseClient.WaitTimeout}, plus up to one request timeout",
+            Topic = LimitTopic.Loads,
+            Resource = "Callers that wait for another caller's load lease",
+            Bound = "{MemoryPlan.MaxLeaseWaiters}, or fewer in a small container or with keys above "
+                + "{LeaseWaiterLimiter.KeyBytesPerPermit:bytes}, and at most half of a server's connections and gRPC "
+                + "calls",
+            Time = "Each waits for up to about {LoadLeaseClient.WaitTimeout}",
             WhenFull = "Further callers that would have to wait fail as busy",
             Test = "GetOrLeaseTests.Waiters_BeyondTheLimit_FailAsBusyWhileOtherKeysAreLeased",
         },
         new()
         {
-            Resource = "Length of a removed key prefix",
+            Topic = LimitTopic.Entries,
+            Resource = "The prefix in a removal by prefix",
             Bound = "{CacheGroup.MaxPrefixLength} bytes",
             WhenFull = "The request is rejected",
             Test = "RemoveByPrefixTests.Prefix_EmptyOrTooLong_Throws",
         },
         new()
         {
-            Resource = "Invalidation watermarks of removed tags and key prefixes, on every member and in every group",
+            Topic = LimitTopic.Entries,
+            Resource = "A group's records of removed tags and prefixes",
             Bound = "1/{LocalGroup.WatermarkMemoryDivisor} of the group's memory plus up to "
                 + "{MemoryPlan.MaxWatermarkBytes:bytes}, at most {InvalidationWatermarks.MaxBytesLimit:bytes}. A tag "
                 + "takes {InvalidationWatermarks.BytesPerTag} bytes, and a prefix {PrefixTrie.BytesPerWatermark} bytes "
                 + "plus twice its length",
-            Time = "Ten minutes, or until the space is needed; longer while a member is unreachable",
-            WhenFull = "Removals wait, and fail as busy at their deadline. While a member is unreachable, old "
-                + "watermarks are merged instead, which also invalidates other old entries",
+            Time = "Records are kept for up to ten minutes, or longer while a member is unreachable",
+            WhenFull = "Removals wait, and then fail as busy. While a member is unreachable, unrelated old entries are "
+                + "invalidated instead",
             Test = "PreciseInvalidationTests.Removals_FasterThanMembersCanForgetThem_AreSlowedAndLoseNoEntry",
         },
         new()
@@ -51,18 +55,19 @@ internal static class LeaseRows
         },
         new()
         {
-            Resource = "Clears and removals by tag or prefix that one node runs, in every group",
-            Bound = "{GroupInvalidator.MaxBroadcasts}",
-            Time = "A further call waits for up to 10 s",
-            WhenFull = "The call fails as busy",
+            Topic = LimitTopic.Entries,
+            Resource = "Concurrent clears and removals by tag or prefix",
+            Bound = "{GroupInvalidator.MaxBroadcasts} for each group",
+            WhenFull = "A further call waits for up to 10 s, and then fails as busy",
             Test = "PreciseInvalidationTests.Removals_ManyAtOnce_LoseNoEntry",
         },
         new()
         {
-            Resource = "Removals by tag or prefix that are announced but not complete, in every group",
-            Bound = "{RemovalFilter.MaxAnnounced}",
-            Time = "30 s",
-            WhenFull = "A further removal invalidates all near-cache entries and L1 objects of the member",
+            Topic = LimitTopic.Entries,
+            Resource = "Unfinished removals by tag or prefix from all nodes",
+            Bound = "{RemovalFilter.MaxAnnounced} for each group",
+            Time = "Each counts for up to 30 s",
+            WhenFull = "The node invalidates all its near-cache entries and L1 objects",
             Test = "PreciseInvalidationTests.Announcements_BeyondTheLimit_AreRefusedUntilTheyExpire",
         },
     ];

@@ -4,14 +4,17 @@ namespace Pinyon.Architecture.Tests.Limits;
 /// <remarks>Texts may contain the placeholders that <see cref="LimitValues"/> describes.</remarks>
 internal sealed record Limit
 {
+    /// <summary>The <see cref="LimitTopic"/> of a limit that users can meet, or null for an internal limit.</summary>
+    public string? Topic { get; init; }
+
     /// <summary>The name of the resource.</summary>
     public required string Resource { get; init; }
 
     /// <summary>The maximum amount of the resource.</summary>
     public required string Bound { get; init; }
 
-    /// <summary>How long the resource can be held.</summary>
-    public string Time { get; init; } = "–";
+    /// <summary>How long the resource can be held. In a row with a topic, this is a sentence.</summary>
+    public string? Time { get; init; }
 
     /// <summary>The node's behavior when the limit is reached.</summary>
     public required string WhenFull { get; init; }

@@ -8,16 +8,19 @@ public sealed class LimitPageTests
     private static IEnumerable<Limit> All => LimitTable.All.SelectMany(section => section.Limits);
 
     [Fact]
-    public void LimitPage_Committed_MatchesTheTable()
-    {
-        string path = Path.Combine(SourceTree.Current.Root, LimitPage.Path);
-        string made = LimitPage.Write();
-        if (Environment.GetEnvironmentVariable("PINYON_APPROVE") == "1") File.WriteAllText(path, made);
+    public void LimitPage_Committed_MatchesTheTable() => ShouldBeCurrent(LimitPage.Path, LimitPage.Write());
 
-        string committed = File.Exists(path) ? File.ReadAllText(path) : "";
+    [Fact]
+    public void The_page_of_internal_limits_matches_the_table() =>
+        ShouldBeCurrent(LimitPage.InternalPath, LimitPage.WriteInternal());
 
-        committed.ShouldBe(made, "run this test with PINYON_APPROVE=1 in the environment to regenerate the page");
-    }
+    [Fact]
+    public void Every_topic_has_a_section_on_the_page() =>
+        All.Select(limit => limit.Topic).OfType<string>().Except(LimitTopic.All).ShouldBeNone();
+
+    [Fact]
+    public void Texts_that_no_page_prints_name_only_existing_constants() =>
+        Should.NotThrow(() => LimitValues.Fill(string.Concat(All.Select(limit => limit.Time + limit.WhenFull))));
 
     [Fact]
     [Trait("Tier", "integration")]
@@ -58,6 +61,16 @@ public sealed class LimitPageTests
     public void TestsOf_Class_ReturnsItsFactsAndTheories() =>
         TestsOf(new SourceFile("A.cs", "class A { [Fact] void B() {} [Theory, X] void C() {} void D() {} }"))
             .ShouldBe(["A.B", "A.C"]);
+
+    private static void ShouldBeCurrent(string page, string made)
+    {
+        string path = Path.Combine(SourceTree.Current.Root, page);
+        if (Environment.GetEnvironmentVariable("PINYON_APPROVE") == "1") File.WriteAllText(path, made);
+
+        string committed = File.Exists(path) ? File.ReadAllText(path) : "";
+
+        committed.ShouldBe(made, "run this test with PINYON_APPROVE=1 in the environment to regenerate the page");
+    }
 
     private static IEnumerable<string> TestsOf(SourceFile file) =>
         from method in file.Syntax.GetRoot().DescendantNodes().OfType<MethodDeclarationSyntax>()

@@ -1,6 +1,6 @@
 namespace Pinyon.Architecture.Tests.Limits;
 
-/// <summary>The sections and rows of docs/reference/limits.md, which lists every limited resource.</summary>
+/// <summary>Every limited resource, by component. <see cref="LimitPage"/> turns the rows into pages.</summary>
 internal static class LimitTable
 {
     private const string QueueBound =
@@ -8,6 +8,7 @@ internal static class LimitTable
 
     public static readonly (string Section, Limit[] Limits)[] All =
     [
+        ("Common limits", CommonRows.All),
         ("HTTP clients", ClientRows.Clients),
         ("gRPC clients", GrpcRows.All),
         ("Connections of Redis clients", RespConnectionRows.All),
@@ -43,11 +44,11 @@ internal static class LimitTable
         },
         new()
         {
-            Resource = "Peer connections. Each has a thread with a {ConnectionThread.StackBytes:bytes} stack until it "
-                + "has been idle for {ConnectionReader.IdleTimeout}, and a second while a request blocks the first",
+            Topic = LimitTopic.Cluster,
+            Resource = "Peer connections, from members and .NET clients",
             Bound = "{PeeringOptions.MaxConnections}, or 1/{FileDescriptorBudget.PeerDivisor} of the open file limit "
                 + "if that is lower; 1/8 of that for unauthenticated connections from unknown addresses",
-            Time = "{ServerConnection.HandshakeTimeout} to send the hello message",
+            Time = "The handshake may take {ServerConnection.HandshakeTimeout}",
             WhenFull = "The oldest connection is closed; connections from members are closed last",
             Shown = ["node.peerPort.peerConnections", "node.peerPort.closed"],
             Test = "PeerListenerTests.Connections_BeyondTheLimit_CloseTheOldest",
@@ -72,14 +73,6 @@ internal static class LimitTable
             WhenFull = "The message is dropped",
             Shown = ["node.gossip.dropped"],
             Test = "GossipCodecTests.Read_DamagedBytes_ThrowsNothing",
-        },
-        new()
-        {
-            Resource = "Members in the gossip member table, including dead members",
-            Bound = "{MemberTable.MaxMembers}",
-            Time = "{GossipParameters.DeadMemberRetention:ms} for a member that died or left",
-            WhenFull = "New members are ignored",
-            Test = "GossipLimitsTests.Receive_MoreThanTheMaxMembers_RetainsTheFirst",
         },
         new()
         {
@@ -218,7 +211,7 @@ internal static class LimitTable
         new()
         {
             Resource = "Received bytes of the messages on one peer connection that wait for the message budget",
-            Bound = "256 KB to 2 MB, depending on the [working memory](../operate/sizing.md); "
+            Bound = "256 KB to 2 MB, depending on the working memory; "
                 + "{SendFlowControl.MaxEarlyBytes:bytes} for each message",
             WhenFull = "The sender waits for credit",
             Shown = ["node.peerPort.bufferedBytes"],
@@ -281,18 +274,19 @@ internal static class LimitTable
     [
         new()
         {
+            Topic = LimitTopic.Entries,
             Resource = "Cache entries",
-            Bound = "`--memory` for all groups together; `share` sets each group's guaranteed part",
-            Time = "The entry's time to live",
+            Bound = "`--memory` for all groups together",
             WhenFull = "Other entries are evicted",
             Shown = ["groups.*.store.bytes", "groups.*.store.evicted"],
             Test = "BudgetKit.Write_MoreThanFits_EvictsUntilItFits",
         },
         new()
         {
+            Topic = LimitTopic.Entries,
             Resource = "Near-cache entries",
             Bound = "1/{NearCacheCoordinator.CacheMemoryDivisor} of the group's memory, plus unused memory",
-            Time = "{ExpirationPolicy.MaxNearCacheLifetime:ms}",
+            Time = "Each is kept for up to {ExpirationPolicy.MaxNearCacheLifetime:ms}",
             WhenFull = "Other near-cache entries are evicted",
             Shown = ["groups.*.nearCache.bytes", "groups.*.nearCache.evicted"],
             Test = "NearCacheTests.Store_MoreThanFits_StaysWithinTheMemoryLimit",
@@ -332,10 +326,10 @@ internal static class LimitTable
         },
         new()
         {
-            Resource = "Keys in the replication stream to one member: loads, background writes and missed writes",
+            Topic = LimitTopic.Cluster,
+            Resource = "Writes queued for a slow or unreachable member",
             Bound = QueueBound,
-            Time = "Until the member has accepted the keys or has exited, or {ExpirationPolicy.TombstoneLifetime:ms} "
-                + "after its removal from the member list",
+            Time = "They are kept for up to {ExpirationPolicy.TombstoneLifetime:ms} after the member is removed",
             WhenFull = "The keys are dropped, and the member receives a full resync",
             Shown = ["groups.*.replicas.skipped"],
             Test = "ReplicationStreamTests.Mark_MoreThanFits_DropsAllKeysAndReportsIt",
@@ -400,6 +394,7 @@ internal static class LimitTable
         },
         new()
         {
+            Topic = LimitTopic.Entries,
             Resource = "One page of a key scan",
             Bound = "{LocalKeyScanner.MaxListedPerPage} keys, {LocalKeyScanner.MaxPageKeyBytes:bytes}",
             WhenFull = "The remaining keys are returned in the next page",
@@ -414,6 +409,7 @@ internal static class LimitTable
         },
         new()
         {
+            Topic = LimitTopic.Entries,
             Resource = "One page of an entry scan",
             Bound = "{LocalKeyScanner.MaxListedPerPage} entries, {EntryScanPage.MaxBytes:bytes}",
             WhenFull = "The remaining entries are returned in the next page",
@@ -421,6 +417,7 @@ internal static class LimitTable
         },
         new()
         {
+            Topic = LimitTopic.Entries,
             Resource = "The content type of an entry",
             Bound = "{ContentTypes.MaxLength} characters",
             WhenFull = "The write is refused; an HTTP origin's value is stored without its content type",

@@ -24,7 +24,8 @@ internal static class PipelineRows
         },
         new()
         {
-            Resource = "Values that one `MGET` reads atomically",
+            Topic = LimitTopic.Redis,
+            Resource = "Values that one `MGET` reads atomically, which it does only within a slot",
             Bound = "{SplitRead.MaxAtomicBytes:bytes}",
             WhenFull = "The values are read and streamed one by one",
             Test = "LargeReplyTests.MultiGet_OfLargeValuesInOneSlot_StreamsThem",

@@ -7,17 +7,18 @@ internal static class PubSubRows
     [
         new()
         {
+            Topic = LimitTopic.Redis,
             Resource = "A published message",
             Bound = "{PubSubService.MaxPayloadBytes:bytes}, and {PubSubService.MaxChannelLength:bytes} for its channel",
-            Time = "The request timeout",
             WhenFull = "The command fails",
             Test = "PubSubTests.Publish_OfLargeMessages_WorksUpToTheLimit",
         },
         new()
         {
+            Topic = LimitTopic.Redis,
             Resource = "Subscriptions of all clients of a node",
-            Bound = "Half as much memory as the buffers of Redis clients, at {Subscriber.BytesPerSubscription} "
-                + "bytes plus the name each; {SubscriptionTable.MaxPatternBytes:bytes} of distinct patterns",
+            Bound = "Half the size of the buffer memory, at {Subscriber.BytesPerSubscription} bytes plus the name for "
+                + "each subscription; {SubscriptionTable.MaxPatternBytes:bytes} of distinct patterns",
             WhenFull = "The subscription gets an error",
             Test = "PubSubTests.Subscribe_BeyondALimit_FailsUntilAClientLeaves",
         },
@@ -32,22 +33,25 @@ internal static class PubSubRows
         },
         new()
         {
+            Topic = LimitTopic.Redis,
             Resource = "Keyspace notifications that wait for one member",
-            Bound = "As much memory as a replication stream, at most {MemoryPlan.MaxQueueBytes:bytes}",
-            Time = "The request timeout",
+            Bound = "{MemoryPlan.MaxQueueBytes:bytes}, or less in a small container",
             WhenFull = "The member misses further notifications, which are counted",
             Test = "KeyspaceNotificationTests.Events_BeyondAMembersQueue_AreDroppedAndCounted",
         },
         new()
         {
-            Resource = "Keys that a node's clients track, and keys that other members watch at a node",
-            Bound = "1/32 of the working memory each, at most 64 MB; also `tracking-table-max-keys`",
-            WhenFull = "Some keys are invalidated",
+            Topic = LimitTopic.Redis,
+            Resource = "Keys under `CLIENT TRACKING`",
+            Bound = "`tracking-table-max-keys`, and 1/32 of the working memory, at most 64 MB, both at the client's "
+                + "node and at the owner",
+            WhenFull = "Clients receive early invalidations",
             Test = "TrackingTests.Table_ThatIsFull_InvalidatesTheKeysThatItDrops",
         },
         new()
         {
-            Resource = "Distinct prefixes that a node's clients track",
+            Topic = LimitTopic.Redis,
+            Resource = "Prefixes under `CLIENT TRACKING`",
             Bound = "{KeyWatcher.MaxPrefixes} of {PeerItem.MaxPrefixLength} bytes",
             WhenFull = "`CLIENT TRACKING` fails",
             Test = "TrackingTests.Prefixes_BeyondTheLimit_AreRefused",

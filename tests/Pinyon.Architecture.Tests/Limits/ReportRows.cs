@@ -22,6 +22,7 @@ internal static class ReportRows
         },
         new()
         {
+            Topic = LimitTopic.Cluster,
             Resource = "Key patterns that a node counts for a group",
             Bound = "{PatternTable.MaxRows} detected and {ConfiguredPatterns.MaxCount} configured",
             WhenFull = "The least important patterns count as other keys",

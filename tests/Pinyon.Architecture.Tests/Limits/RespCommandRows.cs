@@ -7,45 +7,58 @@ internal static class RespCommandRows
     [
         new()
         {
+            Topic = LimitTopic.Transactions,
             Resource = "Commands and keys of one `MULTI`",
-            Bound = "One of each for every {RespOptions.BytesPerTransactionKey:bytes} of {--max-body}, but at least "
-                + "{RespOptions.MinTransactionKeys} and at most {PeerTransaction.MaxKeys}; together the size of one "
-                + "command",
+            Bound = "One for every {RespOptions.BytesPerTransactionKey:bytes} of `--max-body`, from "
+                + "{RespOptions.MinTransactionKeys} to {PeerTransaction.MaxKeys}. All commands together must fit in "
+                + "`--max-body`",
             WhenFull = "The command gets an error, and `EXEC` answers `EXECABORT`",
             Test = "TransactionCommandTests.Multi_BeyondItsLimits_IsAbortedAndFreesItsMemory",
         },
         new()
         {
-            Resource = "Running Lua scripts",
-            Bound = "{ScriptEngine.MaxRunning} long scripts at once, and a quarter as many of read-only clients; "
-                + "{LuaState.UnreservedBytes:bytes} for each, and "
-                + "together half as much as the buffers of Redis clients, at least {RespOptions.MinScriptBytes:bytes}; "
-                + "{LuaValues.MaxReplyValues} values in a reply; {LuaState.MaxPatternSteps} steps in a pattern search"
-                + "; {LuaState.MaxHashedKeys} keys of a table besides its sequence",
-            Time = "{RespOptions.DefaultScriptTimeout}, or up to {ScriptDriver.MaxTimeouts} times as long "
-                + "for a script that uses undeclared keys and keeps writing",
-            WhenFull = "The script gets an error. A further long script waits for up to "
-                + "{RespOptions.DefaultScriptTimeout}, and then gets `TRYAGAIN`",
+            Topic = LimitTopic.Transactions,
+            Resource = "One run of a Lua script",
+            Bound = "{LuaValues.MaxReplyValues} values in the reply, {LuaState.MaxPatternSteps} steps in a pattern "
+                + "search, and {LuaState.MaxHashedKeys} non-array keys in a table",
+            Time = "It may take {RespOptions.DefaultScriptTimeout}, or up to {ScriptDriver.MaxTimeouts} times as long "
+                + "if it uses undeclared keys and keeps writing",
+            WhenFull = "The script gets an error",
             Test = "SandboxTests.HostileScript_Fails_AndChangesNothing",
         },
         new()
         {
-            Resource = "Locks and buffered writes of all transactions that span several calls, at one owner",
+            Topic = LimitTopic.Transactions,
+            Resource = "All running Lua scripts",
+            Bound = "{ScriptEngine.MaxRunning} long-running scripts, or a quarter as many from read-only clients. "
+                + "Beyond {LuaState.UnreservedBytes:bytes} each, scripts share half the size of the buffer memory, at "
+                + "least {RespOptions.MinScriptBytes:bytes}",
+            WhenFull = "A further long script waits for up to {RespOptions.DefaultScriptTimeout}, and then gets "
+                + "`TRYAGAIN`. A script without memory fails",
+            Test = "ScriptCommandTests.LongScript_WithoutAPermit_GetsTryAgain",
+        },
+        new()
+        {
+            Topic = LimitTopic.Transactions,
+            Resource = "Locks and uncommitted writes of all transactions",
             Bound = "One and a half times the default of `--max-body`",
-            Time = "{TransactionParticipant.LeaseDuration} after the last message of the client's node",
-            WhenFull = "The transaction starts again. If it is too large by itself, `EXEC` fails and writes nothing, "
-                + "and a script becomes irrevocable",
+            Time = "They are dropped when the client's node has been silent for {TransactionParticipant.LeaseDuration}",
+            WhenFull = "The transaction restarts. If it is too large by itself, `EXEC` fails, and a script runs "
+                + "without rollback",
             Test = "IsolationTests.Exec_WhoseWritesExceedTheBuffers_AppliesNothingAndFreesThem",
         },
         new()
         {
-            Resource = "Undeclared keys and unsent publications of one script",
+            Topic = LimitTopic.Transactions,
+            Resource = "Undeclared keys and published messages of one script",
             Bound = "{ScriptDriver.MaxUndeclaredKeys} keys and {ScriptDriver.MaxDeferredBytes:bytes}",
-            WhenFull = "The script starts again, and becomes irrevocable",
+            WhenFull = "The script restarts and runs without rollback. Above the key limit, readers can see a part of "
+                + "its writes",
             Test = "IsolationTests.Purge_BesideWritersAndAJoin_LeavesNoUntaggedPage",
         },
         new()
         {
+            Topic = LimitTopic.Transactions,
             Resource = "Loaded Lua scripts",
             Bound = "{Script.MaxBytes:bytes} and {Script.MaxJumps} keywords such as `or` each, "
                 + "and together a quarter of the memory for running scripts",
@@ -54,6 +67,7 @@ internal static class RespCommandRows
         },
         new()
         {
+            Topic = LimitTopic.Transactions,
             Resource = "Keys that one connection watches",
             Bound = "As many as one `MULTI` can have, and at most {MultiState.MaxWatchedKeys}",
             WhenFull = "`WATCH` gets an error, and the next `EXEC` runs nothing",
@@ -61,14 +75,15 @@ internal static class RespCommandRows
         },
         new()
         {
-            Resource = "Requests that wait for a key that a transaction or script has locked",
-            Bound = "As many as the connections allow",
-            Time = "About {LockManager.DefaultTimeout}, or {TransactionCoordinator.Timeout} for another transaction",
+            Topic = LimitTopic.Transactions,
+            Resource = "Waiting for a key that a transaction has locked",
+            Bound = "About {LockManager.DefaultTimeout}, or {TransactionCoordinator.Timeout} for another transaction",
             WhenFull = "The request fails as busy (`TRYAGAIN`), and changes nothing",
             Test = "IsolationTests.Requests_BehindAnEndlessScript_FailInTime",
         },
         new()
         {
+            Topic = LimitTopic.Redis,
             Resource = "Items that a negative count of `SRANDMEMBER`, `HRANDFIELD` or `ZRANDMEMBER` asks for",
             Bound = "{RandomCount.MaxRepeatedItems}",
             WhenFull = "The command gets an error",
@@ -76,8 +91,9 @@ internal static class RespCommandRows
         },
         new()
         {
+            Topic = LimitTopic.Redis,
             Resource = "Reply to `KEYS`",
-            Bound = "A quarter of the memory for buffers",
+            Bound = "A quarter of the buffer memory",
             WhenFull = "The command gets an error that recommends `SCAN`",
             Test = "ScanCommandTests.Keys_BeyondTheLimits_AreRefused",
         },

@@ -7,10 +7,11 @@ internal static class RespConnectionRows
     [
         new()
         {
+            Topic = LimitTopic.Redis,
             Resource = "Connections of Redis clients",
             Bound = "{--max-connections}, shared with HTTP and gRPC clients, which get {RespHost.ExtraConnections} "
-                + "more. An idle connection holds no buffer and is never closed",
-            Time = "{StreamTransport.HandshakeTimeout} for the TLS handshake",
+                + "more. Idle connections stay open",
+            Time = "The TLS handshake may take {StreamTransport.HandshakeTimeout}",
             WhenFull = "The oldest connection without a token is closed; if there is none, the new client gets `ERR "
                 + "max number of clients reached`",
             Shown = ["resp.connectedClients", "resp.connectionsRejected"],
@@ -18,15 +19,17 @@ internal static class RespConnectionRows
         },
         new()
         {
-            Resource = "Redis clients that have not sent a token, with `--tokens`",
+            Topic = LimitTopic.Redis,
+            Resource = "Commands before authentication",
             Bound = "{CommandLimits.MaxUnauthenticatedArguments} arguments and "
                 + "{CommandLimits.MaxUnauthenticatedBytes:bytes} for a command",
-            Time = "{ConnectionWatchdog.AuthenticationTimeout}",
+            Time = "The client must authenticate within {ConnectionWatchdog.AuthenticationTimeout}",
             WhenFull = "The client gets an error, and the connection is closed",
             Test = "RespLimitTests.Clients_WithoutAToken_AreLimitedAndLockNobodyOut",
         },
         new()
         {
+            Topic = LimitTopic.Redis,
             Resource = "Size of a Redis command",
             Bound = "{--max-body}, and one argument for each {RespOptions.BytesPerArgument} bytes of that limit; "
                 + "{CommandParser.MaxInlineBytes:bytes} and {CommandParser.MaxInlineArguments} arguments for an inline "
@@ -45,39 +48,37 @@ internal static class RespConnectionRows
         },
         new()
         {
-            Resource = "Buffers of Redis clients above {ByteBuffer.MaxUncountedBytes:bytes}, and all buffers of a "
-                + "client that is not reading",
-            Bound = "A quarter of the [working memory](../operate/sizing.md), at most {MemoryPlan.MaxRespBufferBytes:bytes}, plus "
-                + "one command of the largest size, plus as much again for buffers of at most "
-                + "{RespWriter.MaxOverdraftBytes:bytes}",
-            Time = "While memory is short, {ConnectionWatchdog.ContendedTimeout} for each "
-                + "{ConnectionWatchdog.MinContendedBytes:bytes} that the client transfers",
-            WhenFull = "Large commands wait, large replies can fail with `OOM`, and slow clients that hold memory are "
-                + "closed, starting with the one that has not read for the longest time",
+            Topic = LimitTopic.Redis,
+            Resource = "Buffer memory of all Redis clients",
+            Bound = "A quarter of the working memory, at most {MemoryPlan.MaxRespBufferBytes:bytes}, plus one command "
+                + "of the largest size. Buffers of up to {RespWriter.MaxOverdraftBytes:bytes} may use as much again",
+            WhenFull = "Large commands wait, and large replies can fail with `OOM`. Clients that transfer less than "
+                + "{ConnectionWatchdog.MinContendedBytes:bytes} in {ConnectionWatchdog.ContendedTimeout} are closed",
             Shown = ["resp.bufferBytes"],
             Test = "RespLimitTests.SlowSenders_ThatHoldTheBudget_LoseItToAWaitingCommand",
         },
         new()
         {
             Resource = "Unused buffers of Redis clients above {ByteBuffer.MaxUncountedBytes:bytes}, kept for reuse",
-            Bound = "For each power of two, {ByteBuffer.MaxMediumArrays} up to {ByteBuffer.MaxMediumBytes:bytes}. Larger "
-                + "ones are reused only until the next full garbage collection",
+            Bound = "For each power of two, {ByteBuffer.MaxMediumArrays} up to {ByteBuffer.MaxMediumBytes:bytes}. "
+                + "Larger ones are reused only until the next full garbage collection",
             WhenFull = "Further buffers are left to the garbage collector",
             Test = "RespWriterTests.Buffers_AfterABurst_AreMostlyNotRetained",
         },
         new()
         {
+            Topic = LimitTopic.Redis,
             Resource = "A Redis pipeline whose replies the client does not read",
-            Bound = "About a third of the buffers of Redis clients for its commands, and as much for its replies",
-            Time = "{ConnectionWatchdog.StallTimeout} without progress",
-            WhenFull = "The node stops reading, and then closes the connection",
+            Bound = "About a third of the buffer memory each for commands and replies",
+            WhenFull = "The node stops reading, and closes the connection after {ConnectionWatchdog.StallTimeout}",
             Test = "RespLimitTests.Pipeline_WhoseRepliesAreNeverRead_IsBoundedAndClosed",
         },
         new()
         {
-            Resource = "Published messages and invalidations that wait for one Redis client",
-            Bound = "A quarter of the buffers of Redis clients, at most {RespOptions.MaxDefaultPushBytes:bytes}",
-            Time = "{ConnectionWatchdog.StallTimeout} without progress",
+            Topic = LimitTopic.Redis,
+            Resource = "Messages that one subscriber has not read",
+            Bound = "A quarter of the buffer memory, at most {RespOptions.MaxDefaultPushBytes:bytes}",
+            Time = "The subscriber may stall for {ConnectionWatchdog.StallTimeout}",
             WhenFull = "The connection is closed",
             Test = "RespLimitTests.Subscriber_ThatDoesNotRead_IsClosedAtItsLimit",
         },

@@ -16,20 +16,21 @@ internal static class StoreRows
         },
         new()
         {
-            Resource = "Backplane notifications of writes that a member has missed",
-            Bound = "{NotificationRetryQueue.MaxBytes:bytes} for each cache; only the latest notification for a key "
-                + "is retained",
-            Time = "Until all members have replied; retried every {NotificationRetryQueue.RetryInterval}",
+            Topic = LimitTopic.DotNet,
+            Resource = "FusionCache notifications that a member has missed",
+            Bound = "{NotificationRetryQueue.MaxBytes:bytes} for each cache",
+            Time = "They are retried every {NotificationRetryQueue.RetryInterval}",
             WhenFull = "Further notifications are not retried, so the member that missed them serves old values until "
                 + "they expire",
             Test = "NotificationRetryQueueTests.Sets_BeyondTheLimit_AreNotKept",
         },
         new()
         {
+            Topic = LimitTopic.DotNet,
             Resource = "FusionCache distributed locks",
             Bound = "One cache entry for each lock, within the group's memory",
-            Time = "{ClusterLock.LockTimeToLive} without a renewal, and by default "
-                + "{PinyonFusionCacheBuilderExtensions.DefaultMaxLockTime} in total",
+            Time = "By default a lock lasts up to {PinyonFusionCacheBuilderExtensions.DefaultMaxLockTime}, or "
+                + "{ClusterLock.LockTimeToLive} if its holder fails",
             WhenFull = "A lock can be evicted, in which case its factory can run twice",
             Test = "ClusterLockerTests.Lock_ThatIsNeverReleased_IsRenewedUntilItsLimit",
         },

@@ -66,7 +66,7 @@ public sealed partial class TimeoutTableTests
         durations.ShouldContain("PeerTransport.KeepAlive");
         durations.ShouldContain("ReadLeaseTimes.Duration");
         durations.Except(listed).Except(Omitted)
-            .Select(name => $"add a row for {name} to the timeouts in docs/internals/peer-protocol.md, or omit it in this test")
+            .Select(name => $"list {name} in docs/internals/peer-protocol.md, or omit it in this test")
             .ShouldBeNone();
     }
 

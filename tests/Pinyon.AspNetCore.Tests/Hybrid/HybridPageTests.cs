@@ -1,23 +1,28 @@
+using Microsoft.Extensions.Caching.Hybrid;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
-using Microsoft.Extensions.Logging;
 
 namespace Pinyon.AspNetCore.Tests.Hybrid;
 
-/// <summary>The samples of docs/dotnet/hybridcache.md. The first one is a whole program, and runs as that.</summary>
+/// <summary>Runs the samples of the pages in docs/dotnet that cache objects.</summary>
 public sealed class HybridPageTests
 {
     [Fact]
     public async Task Samples_InAHost_Work()
     {
         HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(new() { EnvironmentName = "Production" });
+        builder.AddPinyon().AddHybridCache();
+        builder.AddPinyon().AddHybridCache(options =>
+        {
+            options.EntryOptionsByPrefix["product:"] = new() { SchemaVersion = 2 };
+            options.CompressAboveBytes = 1024;   // Optional.
+        });
         builder.AddPinyon()
             .AddHybridCache(options =>
             {
                 options.DefaultEntryOptions = new() { Expiration = TimeSpan.FromMinutes(10) };
                 options.EntryOptionsByPrefix["user:"] =
                     new() { Expiration = TimeSpan.FromMinutes(1), SchemaVersion = 2 };
-                options.LogLevels[HybridCacheEventKind.FactoryFailed] = LogLevel.Error;
             })
             .AddKeyedHybridCache("pages", options => options.MaxPayloadBytes = 8 << 20)
             .AddGroup("hybrid", group => group.ReplicaCount = 1);
@@ -25,6 +30,16 @@ public sealed class HybridPageTests
         using IHost host = builder.Build();
         await host.StartAsync();
         PinyonHybridCache hybrid = host.Services.GetRequiredService<PinyonHybridCache>();
+
+        User ada = await hybrid.GetOrCreateAsync(
+            "user:7",
+            token => ValueTask.FromResult(new User("Ada")),   // The factory: query your database here.
+            new HybridCacheEntryOptions { Expiration = TimeSpan.FromMinutes(10) },
+            tags: ["team:3"]);
+
+        await hybrid.RemoveByTagAsync("team:3");
+        ada.Name.ShouldBe("Ada");
+        (await hybrid.TryGetAsync<User>("user:7")).Found.ShouldBeFalse();
 
         var resilient = new PinyonEntryOptions
         {
@@ -79,10 +94,14 @@ public sealed class HybridPageTests
         }
     }
 
-    [Fact]
-    public void Page_EveryOtherSample_IsInThisFile()
+    [Theory]
+    [InlineData("hybridcache")]
+    [InlineData("fail-safe")]
+    [InlineData("serialization")]
+    [InlineData("typed-groups")]
+    public void Page_EveryOtherSample_IsInThisFile(string page)
     {
-        string[] samples = [.. Read("hybridcache").Split("```csharp").Skip(2).Select(part => part.Split("```")[0])];
+        string[] samples = [.. Read(page).Split("```csharp").Skip(1).Select(part => part.Split("```")[0])];
 
         samples.ShouldNotBeEmpty();
         foreach (string sample in samples) Bare(Read(nameof(HybridPageTests))).ShouldContain(Bare(sample));

@@ -4,7 +4,7 @@ using System.Reflection;
 namespace Pinyon.Cluster.Tests.Applications;
 
 /// <summary>
-/// An application outside the repository that references Pinyon's packages, created as docs/dotnet/embedding.md
+/// An application outside the repository that references Pinyon's packages, created as docs/start/dotnet.md
 /// describes.
 /// </summary>
 /// <remarks>
@@ -43,7 +43,7 @@ public sealed class NewApplication : IAsyncLifetime
             """,
             Token);
         string built = $"'{RunScript.Root}' --no-build -m:1 -c {SamplesTests.Configuration}";
-        await RunAsync(BlocksOf("dotnet/embedding.md", "sh")[0].Replace("../pinyon", built));
+        await RunAsync(BlocksOf("start/dotnet.md", "sh")[0].Replace("../pinyon", built));
     }
 
     /// <summary>Runs commands in the application's folder, and returns their output.</summary>

@@ -21,23 +21,61 @@ public sealed class PackagesTests(NewApplication application) : IClassFixture<Ne
     [Fact]
     public async Task Newcomer_FollowingTheGuideOfHybridCache_SeesOneLoadInTwoInstances()
     {
-        const string page = "dotnet/hybridcache.md";
+        const string page = "start/dotnet.md";
         (string one, string two) = ($":{Ports.Next()}", $":{Ports.Next()}");
         string[] scripts =
             [.. NewApplication.BlocksOf(page, "sh").Select(text => text.Replace(":5001", one).Replace(":5002", two))];
         await File.WriteAllTextAsync(
             Path.Combine(application.Folder, "Program.cs"), NewApplication.BlocksOf(page, "csharp")[0], Token);
-        string[] terminals = scripts[0].Split('\n');
+        string[] terminals = scripts[1].Split('\n');
         RunningProcess first = application.Start(terminals[0]);
         await first.LineAsync("Application started", Token);
         await application.Start(terminals[1]).LineAsync("Application started", Token);
         await first.LineAsync("Finished migrating to", Token);
 
-        string[] answers = (await application.RunAsync($"exec 2>/dev/null\n{scripts[1]}")).Split('\n');
+        string[] answers = (await application.RunAsync($"exec 2>/dev/null\n{scripts[2]}")).Split('\n');
 
         answers.ShouldAllBe(answer => answer.StartsWith("pine was loaded by process "));
         answers.ShouldBe([answers[0], answers[0], answers[2], answers[2]]);
         answers[2].ShouldNotBe(answers[0]);
+    }
+
+    [Fact]
+    public async Task The_embedding_guide_connects_three_instances_in_production()
+    {
+        string[] shownPorts = [":5001", ":5002", ":5003", ":7946", ":7947", ":7948"];
+        var ports = shownPorts.ToDictionary(port => port, _ => $":{Ports.Next()}");
+        await File.WriteAllTextAsync(Path.Combine(application.Folder, "Program.cs"), Blocks("csharp")[0], Token);
+        await File.WriteAllTextAsync(
+            Path.Combine(application.Folder, "appsettings.Production.json"), Blocks("json")[0], Token);
+        string[] scripts = Blocks("sh");
+        await application.RunAsync(scripts[0]);
+        foreach (string terminal in scripts[1].Split('\n'))
+        {
+            await application.Start(terminal).LineAsync("Hosting environment: Production", Token);
+        }
+
+        // Repeat each check until it prints the documented output, because the cluster takes a moment to form.
+        ShownCommand[] checks = ShownCommand.In($"```console\n{Blocks("console")[0]}\n```");
+        checks.ShouldNotBeEmpty();
+        foreach (ShownCommand check in checks)
+        {
+            check.ShouldHavePrinted(await application.RunAsync($"""
+                until answer=$({check.Line} -s); [ "$answer" = '{check.Output[0]}' ] || ((SECONDS > 60))
+                do sleep 0.2; done
+                echo "$answer"
+                """));
+        }
+
+        string[] answers = (await application.RunAsync($"{scripts[2]} -s")).Split('\n');
+        answers[0].ShouldStartWith("pine was loaded by process ");
+        answers.ShouldBe([answers[0], answers[0], answers[0]]);
+
+        string[] Blocks(string language) =>
+        [
+            .. NewApplication.BlocksOf("dotnet/embedding.md", language)
+                .Select(block => ports.Aggregate(block, (text, port) => text.Replace(port.Key, port.Value))),
+        ];
     }
 
     [Fact]
@@ -46,7 +84,7 @@ public sealed class PackagesTests(NewApplication application) : IClassFixture<Ne
         string url = $"http://127.0.0.1:{Ports.Next()}";
         string[] terminals =
             NewApplication.BlocksOf("dotnet/client.md", "sh")[0].Replace("7946", $"{Ports.Next()}").Split('\n');
-        string program = NewApplication.BlocksOf("dotnet/hybridcache.md", "csharp")[0];
+        string program = NewApplication.BlocksOf("start/dotnet.md", "csharp")[0];
         await File.WriteAllTextAsync(Path.Combine(application.Folder, "Program.cs"), program, Token);
         string command = $"'{string.Join("' '", ServerNode.Command)}' --http {Ports.Next()}";
         RunningProcess server = application.Start(terminals[0].Replace("pinyon-server", command));

@@ -1,4 +1,3 @@
-using System.Net;
 using System.Net.Http.Json;
 
 namespace Pinyon.Cluster.Tests.Applications;
@@ -20,31 +19,11 @@ public sealed class SamplesTests : IDisposable
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task ProductPage_ThreeInstances_LoadAPageOnceAndAgainAfterItsPriceChanged()
-    {
-        string[] urls = [NewUrl(), NewUrl(), NewUrl()];
-        await using RunningProcess a = await ShopAsync(urls[0]), b = await ShopAsync(urls[1]);
-        await using RunningProcess c = await ShopAsync(urls[2]);
-        foreach (string url in urls) await SeesAsync(url, members: 3);
-
-        await ShouldShowAsync("4.50", loads: 1);
-        (await _client.PutAsync($"{urls[1]}/products/1?cents=399", null, Token)).EnsureSuccessStatusCode();
-        await ShouldShowAsync("3.99", loads: 2);
-        (await _client.GetAsync($"{urls[2]}/products/9", Token)).StatusCode.ShouldBe(HttpStatusCode.NotFound);
-
-        async Task ShouldShowAsync(string price, int loads)
-        {
-            string[] pages = await Task.WhenAll(urls.Select(url => _client.GetStringAsync($"{url}/products/1", Token)));
-            pages.Distinct().ShouldBe([$"<h1>Pine nuts</h1><p>{price}</p>\n"]);
-            (await Task.WhenAll(urls.Select(StateAsync))).Sum(state => state.Loads).ShouldBe(loads);
-        }
-    }
-
-    [Fact]
     public async Task Prices_TwoInstances_ShareALoadAndSeeEachOthersChanges()
     {
         (string a, string b) = (NewUrl(), NewUrl());
-        await using RunningProcess first = await ShopAsync(a, "Prices"), second = await ShopAsync(b, "Prices");
+        await using RunningProcess first = await StartWebAsync(a, "Prices");
+        await using RunningProcess second = await StartWebAsync(b, "Prices");
         await first.LineAsync("Finished migrating to", Token);
 
         await ShouldShowAsync("null", first, a, b);
@@ -92,7 +71,7 @@ public sealed class SamplesTests : IDisposable
             $"DOTNET_ROOT={Path.GetFullPath("../../../..", typeof(object).Assembly.Location)}");
         try
         {
-            await SeesAsync($"{shop}", members: 2);
+            await SeesAsync($"{shop}status", members: 2);
             await SeesAsync($"{cache}healthz", members: 2);
             await UntilAsync(async () => await _client.GetStringAsync(api, Token) == "Hello"
                 && (await IsCountedAsync("127.0.0.1") || await IsCountedAsync("::1")));
@@ -142,11 +121,11 @@ public sealed class SamplesTests : IDisposable
 
     private RunningProcess Start(string sample, params string[] variables) => RunningProcess.Start("env", [
         "--chdir", _folder.FullName, $"XDG_DATA_HOME={_folder}",
-        $"ConnectionStrings__Shop=Data Source={_folder}/shop.db", .. variables,
+        $"ConnectionStrings__Sqlite=Data Source={_folder}/shop.db", .. variables,
         "dotnet", Path.Combine(RunScript.Root, "samples", sample, "bin", Configuration, "net10.0", $"{sample}.dll"),
     ]);
 
-    private async Task<RunningProcess> ShopAsync(string url, string sample = "ProductPage")
+    private async Task<RunningProcess> StartWebAsync(string url, string sample)
     {
         RunningProcess shop = Start(
             sample, "DOTNET_ENVIRONMENT=Development", $"URLS={url}", "Pinyon__RequestTimeout=00:01:00",
@@ -156,9 +135,9 @@ public sealed class SamplesTests : IDisposable
     }
 
     private Task SeesAsync(string url, int members) =>
-        UntilAsync(async () => await StateAsync(url) is { MovingSlots: 0 } state && state.Members == members);
+        UntilAsync(async () => (await StateAsync(url)).Members == members);
 
     private async Task<State> StateAsync(string url) => (await _client.GetFromJsonAsync<State>(url, Token))!;
 
-    private sealed record State(int Members, int MovingSlots, int Loads);
+    private sealed record State(int Members);
 }

@@ -8,7 +8,7 @@ public sealed class GeecacheTests(CompatibilityCluster nodes)
 {
     [Fact]
     public Task OriginalCommands_AsTheGuideHasThem_Work() =>
-        new GuidePage("reference/compatibility/coming-from.md").TypeAsync("GeeCache");
+        new GuidePage("reference/compatibility/geecache.md").TypeAsync();
 
     [Theory]
     [MemberData(nameof(CompatibilityCluster.OddKeys), MemberType = typeof(CompatibilityCluster))]

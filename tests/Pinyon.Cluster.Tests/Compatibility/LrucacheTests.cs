@@ -9,7 +9,7 @@ public sealed class LrucacheTests(CompatibilityCluster nodes)
 {
     [Fact]
     public Task OriginalCommands_AsTheGuideHasThem_Work() =>
-        new GuidePage("reference/compatibility/coming-from.md").TypeAsync("LRUcache");
+        new GuidePage("reference/compatibility/lrucache.md").TypeAsync("The shell");
 
     [Theory]
     [MemberData(nameof(CompatibilityCluster.OddKeys), MemberType = typeof(CompatibilityCluster))]

@@ -6,7 +6,7 @@ public sealed class PythonCacheTests(CompatibilityCluster nodes)
 {
     [Fact]
     public Task OriginalCommands_AsTheGuideHasThem_Work() =>
-        new GuidePage("reference/compatibility/coming-from.md").TypeAsync("The Python cache");
+        new GuidePage("reference/compatibility/python-cache.md").TypeAsync();
 
     [Theory]
     [MemberData(nameof(CompatibilityCluster.OddKeys), MemberType = typeof(CompatibilityCluster))]

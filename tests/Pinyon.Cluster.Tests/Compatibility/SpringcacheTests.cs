@@ -11,7 +11,7 @@ public sealed class SpringcacheTests(CompatibilityCluster nodes)
 {
     [Fact]
     public Task OriginalCommands_AsTheGuideHasThem_Work() =>
-        new GuidePage("reference/compatibility/coming-from.md").TypeAsync("springcache");
+        new GuidePage("reference/compatibility/springcache.md").TypeAsync();
 
     [Theory]
     [MemberData(nameof(CompatibilityCluster.OddKeys), MemberType = typeof(CompatibilityCluster))]

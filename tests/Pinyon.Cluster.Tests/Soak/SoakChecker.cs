@@ -3,7 +3,7 @@ namespace Pinyon.Cluster.Tests.Soak;
 /// <summary>Judges the values that one cluster returns, using only the client's own writes. Thread-safe.</summary>
 /// <remarks>
 /// The writes and deletes of a key are numbered and never overlap. A read is stale if it returns a lower number than
-/// the latest one that was acknowledged before the read began. Of the exceptions in docs/concepts/guarantees.md, the checker
+/// the latest one that was acknowledged before the read began. Of the documented edge cases, the checker
 /// grants two: any read can be stale while a failed owner is unreachable, and a near cache can be stale for one second
 /// during a membership change.
 /// </remarks>

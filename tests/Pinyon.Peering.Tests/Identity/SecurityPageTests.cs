@@ -3,7 +3,7 @@ using Pinyon.TestKit;
 
 namespace Pinyon.Peering.Tests.Identity;
 
-/// <summary>Runs the commands of docs/operate/security.md unchanged.</summary>
+/// <summary>Runs the commands of the two security pages that create and rotate credentials.</summary>
 [Trait("Tier", "integration")]
 public sealed class SecurityPageTests
 {
@@ -16,9 +16,18 @@ public sealed class SecurityPageTests
         DirectoryInfo directory = Directory.CreateTempSubdirectory("pinyon");
         try
         {
-            string page = await File.ReadAllTextAsync(Path.Combine(Root(), "docs/operate/security.md"), Token);
-            string[] commands = [.. page.Split("```bash\n").Skip(1).Select(part => part.Split("```")[0])];
-            await RunAsync(string.Concat(commands), directory.FullName);
+            string guide = await File.ReadAllTextAsync(Path.Combine(Root(), "docs/operate/security.md"), Token);
+            string reference = await File.ReadAllTextAsync(Path.Combine(Root(), "docs/reference/security.md"), Token);
+
+            // The commands that need a server run in Pinyon.Cluster.Tests.
+            IEnumerable<string> commands =
+                from part in (guide + reference).Split("```bash\n").Skip(1)
+                let script = part.Split("```")[0]
+                where script.Contains("openssl", StringComparison.Ordinal)
+                from line in script.Split('\n')
+                where !line.StartsWith("pinyon-server", StringComparison.Ordinal)
+                select line;
+            await RunAsync(string.Join('\n', commands), directory.FullName);
 
             string PathOf(string file) => Path.Combine(directory.FullName, file);
             PeerIdentity.FromSecret("node1", PathOf("pinyon.secret")).Dispose();

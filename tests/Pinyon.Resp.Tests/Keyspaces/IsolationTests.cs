@@ -559,6 +559,19 @@ public sealed class IsolationTests
     });
 
     [Fact]
+    public void A_read_only_transaction_that_cannot_be_isolated_is_refused() => RunWithTokens(async cluster =>
+    {
+        TestClient reader = await LogInAsync(cluster, "reader");
+        await reader.CallAsync("MULTI");
+        await reader.CallAsync("GET", "a");
+        await reader.CallAsync("DBSIZE");
+        await reader.CallAsync("GET", "b");
+
+        (await reader.CallAsync("EXEC")).ShouldContain("EXECABORT");
+        (await reader.CallAsync("SINTER", "a", "b")).ShouldBe("[]");
+    });
+
+    [Fact]
     public void Leave_DuringAnIrrevocableScript_WaitsBeyondItsTimeout() => Run(2, async cluster =>
     {
         const string Script = "redis.call('set', KEYS[1], 1) redis.call('dbsize')" + Wait;

@@ -75,6 +75,7 @@ public sealed class CredentialsTests
     [InlineData($"a;passwd:{Secret}")]
     [InlineData($"a;passwd {Secret}")]
     [InlineData($"a=http://127.0.0.1/{{key}}?token=x;{Secret}")]
+    [InlineData($"a=http://127.0.0.1/{{key}}?token=x,{Secret}")]
     [InlineData($"db:6379,password={Secret}")]
     [InlineData($"jay:{Secret}@db")]
     [InlineData($"jay:{Secret}@db;ttl=x")]

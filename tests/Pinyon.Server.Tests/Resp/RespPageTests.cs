@@ -3,10 +3,10 @@ using Pinyon.Resp.Connections;
 
 namespace Pinyon.Server.Tests.Resp;
 
-/// <summary>Generates the table of commands at the end of docs/reference/resp.md.</summary>
+/// <summary>Generates the table of commands in docs/reference/resp.md.</summary>
 public sealed class RespPageTests
 {
-    private const string TableHeader = "| Command | Family | Permission | Description |\n|---|---|---|---|\n";
+    private const string TableHeader = "| Family | Permission | Commands |\n|---|---|---|\n";
 
     [Fact]
     public void Page_Committed_ListsEveryCommand() => GeneratedPage.ShouldBeCurrent("reference/resp.md", page =>
@@ -14,20 +14,22 @@ public sealed class RespPageTests
         IEnumerable<string> rows = RespServerFactory.Commands.All
             .Where(command => !IsOnlyStructure(command))
             .OrderBy(command => command.Family, StringComparer.Ordinal)
-            .Select(FormatRow);
-        return page[..page.IndexOf(TableHeader, StringComparison.Ordinal)] + TableHeader + string.Concat(rows);
+            .ThenBy(FormatPermissions, StringComparer.Ordinal)
+            .GroupBy(command => (command.Family, Permissions: FormatPermissions(command)), FormatName)
+            .Select(names => $"| {names.Key.Family} | {names.Key.Permissions} | {string.Join(", ", names)} |\n");
+        return $"{page.Split("-->")[0]}-->\n\n{TableHeader}{string.Concat(rows)}\n<!-- End{page.Split("<!-- End")[1]}";
     });
 
     private static bool IsOnlyStructure(Command command) =>
         command.Name.EndsWith("|help", StringComparison.Ordinal)
         || (command.Subcommands.Count > 0 && !command.Accepts(1));
 
-    private static string FormatRow(Command command)
+    private static string FormatName(Command command) => $"`{command.Name.Replace('|', ' ').ToUpperInvariant()}`";
+
+    private static string FormatPermissions(Command command)
     {
-        string name = command.Name.Replace('|', ' ').ToUpperInvariant();
-        string permissions = $"{command.Permissions}".ToLowerInvariant() + (command.IsNodeWide ? " (node)" : "");
         bool needsOnlyAToken = command.Permissions is RespPermissions.None && !command.Has(CommandFlags.NoAuth);
-        if (needsOnlyAToken) permissions = "any";
-        return $"| `{name}` | {command.Family} | {permissions} | {command.Summary} |\n";
+        if (needsOnlyAToken) return "any";
+        return $"{command.Permissions}".ToLowerInvariant() + (command.IsNodeWide ? " (node)" : "");
     }
 }

@@ -2,7 +2,7 @@ namespace Pinyon.Server.Grpc.Calls;
 
 /// <summary>
 /// Limits the total number of concurrent gRPC calls across all HTTP/2 connections, and shares the limit fairly.
-/// Kestrel limits calls only per connection. See docs/internals/decisions/0030-kestrel-limits.md.
+/// Kestrel limits calls only per connection. See docs/internals/decisions/15-kestrel-limits.md.
 /// </summary>
 /// <remarks>
 /// When the limit is reached, a connection that already has its fair share cannot start another call until one of its

@@ -5,7 +5,7 @@ namespace Pinyon.Server.Grpc.Calls;
 /// <summary>
 /// Scans the frame headers that an HTTP/2 client sends (RFC 9113), to detect where streams start and which ones are
 /// reset.
-/// Kestrel has no hook for individual frames. See docs/internals/decisions/0030-kestrel-limits.md.
+/// Kestrel has no hook for individual frames. See docs/internals/decisions/15-kestrel-limits.md.
 /// </summary>
 /// <param name="resetGuard">Notified of each HEADERS, DATA and RST_STREAM frame.</param>
 internal sealed class Http2FrameScanner(RapidResetGuard resetGuard)

@@ -6,7 +6,7 @@ namespace Pinyon.Server.Grpc.Calls;
 /// <summary>
 /// Wraps the output of an HTTP/2 connection, and reports the last frame of each stream (RFC 9113). Kestrel reports a
 /// response as complete as soon as it is buffered, although a client that does not read keeps it in memory. See
-/// docs/internals/decisions/0030-kestrel-limits.md.
+/// docs/internals/decisions/15-kestrel-limits.md.
 /// </summary>
 /// <param name="transport">The underlying connection.</param>
 /// <param name="onStreamEnded">Receives the ID of a stream that has ended or was reset. It must not block.</param>

@@ -5,7 +5,7 @@ namespace Pinyon.Server.Grpc.Calls;
 /// <summary>
 /// Defends against the HTTP/2 rapid reset attack, by closing a connection that starts calls only to cancel them. Each
 /// such call costs the client 200 bytes, but costs this node 5 KB and a thread-pool work item. Kestrel's own defense
-/// starts only at thousands of streams on one connection. See docs/internals/decisions/0030-kestrel-limits.md.
+/// starts only at thousands of streams on one connection. See docs/internals/decisions/15-kestrel-limits.md.
 /// </summary>
 /// <remarks>
 /// Only calls that are cancelled before they send any data count as an attack. Clients also cancel calls, sometimes

@@ -6,7 +6,7 @@ namespace Pinyon.Server.Grpc.Calls;
 
 /// <summary>
 /// Wraps an HTTP/2 connection's input so that Kestrel sees new calls one at a time, and sees no more data once a rapid
-/// reset attack is detected. See docs/internals/decisions/0030-kestrel-limits.md.
+/// reset attack is detected. See docs/internals/decisions/15-kestrel-limits.md.
 /// </summary>
 /// <remarks>
 /// Kestrel queues every call to the thread pool as soon as it reads the call, and one read can contain a thousand

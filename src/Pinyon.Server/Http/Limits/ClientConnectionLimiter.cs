@@ -3,7 +3,7 @@ namespace Pinyon.Server.Http.Limits;
 /// <summary>
 /// Limits the number of client connections. At the limit, a new connection evicts the connection that has been idle the
 /// longest.
-/// Kestrel's own limit would reject the new connection instead. See docs/internals/decisions/0030-kestrel-limits.md.
+/// Kestrel's own limit would reject the new connection instead. See docs/internals/decisions/15-kestrel-limits.md.
 /// </summary>
 internal sealed class ClientConnectionLimiter(int maxConnections)
 {

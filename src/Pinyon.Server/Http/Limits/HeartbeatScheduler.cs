@@ -6,7 +6,7 @@ namespace Pinyon.Server.Http.Limits;
 
 /// <summary>
 /// Runs Kestrel's once-a-second timeout checks of client connections (its "heartbeat"), but spreads them evenly over
-/// each second. Kestrel has no setting for this. See docs/internals/decisions/0030-kestrel-limits.md.
+/// each second. Kestrel has no setting for this. See docs/internals/decisions/15-kestrel-limits.md.
 /// </summary>
 /// <remarks>
 /// Kestrel checks all connections in one pass, once a second. When a thousand slow clients time out together, that pass

@@ -14,7 +14,7 @@ namespace Pinyon.Server.Http.Limits;
 /// Memory is allocated as bytes arrive, not according to Content-Length, so ten thousand clients that announce 64 MB
 /// and send ten bytes occupy only ten thousand small buffers. Small bodies count towards the budget but are always
 /// accepted, so that a few large, slow uploads cannot block all other requests. The upload timeout is used instead of
-/// Kestrel's minimum request body rate; see docs/internals/decisions/0030-kestrel-limits.md.
+/// Kestrel's minimum request body rate; see docs/internals/decisions/15-kestrel-limits.md.
 /// </remarks>
 internal sealed class RequestBodyReader(
     int maxBytes, long maxTotalBytes, TimeProvider time, MemoryBudget? parent = null)

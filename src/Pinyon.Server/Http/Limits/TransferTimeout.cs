@@ -3,7 +3,7 @@ namespace Pinyon.Server.Http.Limits;
 /// <summary>
 /// Computes how long a client may take to upload or download a value of a given size, so that slow clients cannot
 /// occupy memory indefinitely. Kestrel's minimum data rate settings are not used; see
-/// docs/internals/decisions/0030-kestrel-limits.md.
+/// docs/internals/decisions/15-kestrel-limits.md.
 /// </summary>
 internal static class TransferTimeout
 {

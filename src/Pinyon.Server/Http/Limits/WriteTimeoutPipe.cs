@@ -10,7 +10,7 @@ namespace Pinyon.Server.Http.Limits;
 /// A flush has to wait only when the client is not reading. During that wait, the connection counts as idle, so it can
 /// be closed to admit a new connection. If the wait times out, the connection is aborted. The same applies to sending
 /// the last bytes when the connection is closed. Kestrel's minimum response rate is not used because it cannot mark a
-/// connection as idle; see docs/internals/decisions/0030-kestrel-limits.md.
+/// connection as idle; see docs/internals/decisions/15-kestrel-limits.md.
 /// </remarks>
 internal sealed class WriteTimeoutPipe(
     ConnectionContext connection, ClientConnectionLimiter.Permit? permit, TimeProvider time)

@@ -27,11 +27,11 @@ internal sealed class DnsMembership
     //    nodes that start at once, the second one to reach a listed member therefore learns of the first.
     // 4. Unlisted members are probed every five seconds, and are removed when they do not reply.
     //
-    // See docs/internals/decisions/0039-introductions-and-automatic-ports.md.
+    // See docs/internals/decisions/05-membership.md.
 
     /// <summary>
     /// The time between DNS lookups. It is a fixed value because .NET does not expose the TTL of a DNS record.
-    /// See docs/internals/decisions/0017-gossip-of-our-own.md.
+    /// See docs/internals/decisions/05-membership.md.
     /// </summary>
     private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(5);
 

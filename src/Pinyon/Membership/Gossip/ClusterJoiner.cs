@@ -31,7 +31,7 @@ internal sealed class ClusterJoiner(
     // established clusters. A node has joined once one of its seeds is in its cluster and it has met an established
     // member. If all nodes are new, none is established, and they all count as joined after the join timeout.
     //
-    // See docs/internals/decisions/0031-cluster-identity.md.
+    // See docs/internals/decisions/06-cluster-identity.md.
 
     /// <summary>The maximum number of members that an introduction lists, to reveal equal node names.</summary>
     private const int MaxIntroducedMembers = 16;

@@ -1,0 +1,168 @@
+"""The shop section: three instances of samples/Shop on PostgreSQL, with four caches, through four phases."""
+
+import os
+import re
+import socket
+import time
+from pathlib import Path
+
+from builds import NATIVE, RELEASE, ROOT
+from postgres import Postgres
+from processes import TIMEOUT_SECONDS, Processes, free_ports, http_request, wait_until_ready
+from rounds import progress
+from shop_traffic import INITIAL_CENTS, Instance, Traffic
+
+SAMPLE = ROOT / "samples/Shop"
+EMBEDDED, CLIENT, MICROSOFT, FUSION = CACHES = (
+    "Pinyon, embedded", "Pinyon, client", "HybridCache, Redis", "FusionCache, Redis")
+INSTANCES = 3
+L2_MEGABYTES = 192
+RESTART_SECONDS = 2
+PHASE_SECONDS = {"cold": 10, "warmup": 20, "steady": 15, "deployment": 30, "kill": 15}
+
+
+def measure(plan):
+    """Returns {cache: [{phase: sample} per round]}."""
+    results = {cache: [] for cache in CACHES}
+    order = list(CACHES)
+    with Postgres() as database:
+        with Processes() as processes:  # The first instance fills the database.
+            shop = Deployment(processes, database, MICROSOFT)
+            shop.wait_for(shop.start_instance())
+        for seed in range(plan.slow_rounds):
+            for cache in order:
+                progress(f"  {cache}")
+                results[cache].append(measure_cache(plan, database, cache, seed))
+            order.reverse()
+    return results
+
+
+def measure_cache(plan, database, cache, seed):
+    database.execute(f'UPDATE "Products" SET "Cents" = {INITIAL_CENTS}')
+    samples, periods = {}, {}
+    with Processes() as processes:
+        shop = Deployment(processes, database, cache)
+        instances = [shop.start_instance() for _ in range(INSTANCES)]
+        with Traffic([shop.wait_for(instance) for instance in instances], seed) as traffic:
+            for phase, seconds in PHASE_SECONDS.items():
+                start = time.monotonic()
+                queries, cpu = database.count_queries("Products"), total_cpu_seconds()
+                if phase == "deployment":
+                    shop.replace_instances(traffic)
+                elif phase == "kill":
+                    shop.kill_cache_process(traffic)
+                time.sleep(max(0, start + plan.seconds(seconds) - time.monotonic()))
+                periods[phase] = start, time.monotonic()
+                samples[phase] = {
+                    "cpu": total_cpu_seconds() - cpu,
+                    "queries": database.count_queries("Products") - queries,
+                    "memory": sum(proportional_bytes(child) for child in processes.children if child.poll() is None),
+                }
+
+    for phase, sample in samples.items():
+        sample |= traffic.summarize(*periods[phase])
+        sample["cpu"] /= sample["requests"]
+        progress(f"    {phase}: " + ", ".join(f"{name} {value:.4g}" for name, value in sample.items()))
+    return samples
+
+
+class Deployment:
+    """The shop's instances, and the one cache server that all caches except the embedded one need."""
+
+    def __init__(self, processes, database, cache):
+        self.processes, self.database, self.cache = processes, database, cache
+        self.ports = free_ports(20)
+        self.server_port, self.server_http_port = self.ports.pop(), self.ports.pop()
+        self.applications, self.peer_addresses = {}, {}
+        self.server = None if cache == EMBEDDED else self.start_server()
+
+    def start_server(self):
+        if self.cache == CLIENT:
+            server = self.processes.start_node(
+                NATIVE, "cache", self.server_http_port, self.server_port, "--memory", f"{L2_MEGABYTES}MB")
+        else:
+            server = self.processes.start(
+                "redis-server", "--bind", "127.0.0.1", "--port", self.server_port, "--save", "",
+                "--maxmemory", f"{L2_MEGABYTES}mb", "--maxmemory-policy", "allkeys-lru")
+        wait_until_ready(server, lambda: socket.create_connection(("127.0.0.1", self.server_port)).close())
+        return server
+
+    def start_instance(self):
+        instance = Instance(self.ports.pop())
+        settings = self.cache_settings(instance) | {
+            "urls": f"http://127.0.0.1:{instance.port}",
+            "contentRoot": SAMPLE,
+            "ConnectionStrings:PostgreSql": f"{self.database.connection_string};Maximum Pool Size=20",
+        }
+        self.applications[instance] = self.processes.start(
+            "dotnet", SAMPLE / RELEASE / "Shop.dll", *(f"--{key}={value}" for key, value in settings.items()))
+        return instance
+
+    def cache_settings(self, instance):
+        server = f"127.0.0.1:{self.server_port}"
+        if self.cache == CLIENT:
+            return {"Pinyon:Servers": server}
+        if self.cache != EMBEDDED:
+            return {"Cache": "FusionCache" if self.cache == FUSION else "Microsoft", "ConnectionStrings:Redis": server}
+
+        self.peer_addresses[instance] = f"127.0.0.1:{self.ports.pop()}"
+        return {
+            "Pinyon:Name": f"shop{len(self.applications)}",
+            "Pinyon:PeerEndpoint": self.peer_addresses[instance],
+            "Pinyon:Seeds": ",".join(self.peer_addresses.values()),
+            "Pinyon:MinMembers": 2,
+            "Pinyon:MemoryBytes": f"{L2_MEGABYTES // INSTANCES}MB",
+        }
+
+    def wait_for(self, instance):
+        wait_until_ready(self.applications[instance], lambda: http_request(instance.port, "/healthz/ready"))
+        return instance
+
+    def replace_instances(self, traffic):
+        """Deploys as Kubernetes does: a new instance becomes ready before an old one is drained and stopped."""
+        for old in traffic.instances:
+            self.replace(old, traffic)
+            while old.active_requests:
+                time.sleep(0.05)
+            self.applications[old].terminate()
+            self.applications[old].wait(TIMEOUT_SECONDS)
+
+    def kill_cache_process(self, traffic):
+        """Kills the cache server, or an instance that embeds the cache. A supervisor then starts a new process."""
+        victim = self.server or self.applications[traffic.instances[0]]
+        victim.kill()
+        victim.wait()
+        time.sleep(RESTART_SECONDS)
+        if self.server:
+            self.server = self.start_server()
+        else:
+            self.replace(traffic.instances[0], traffic)
+
+    def replace(self, old, traffic):
+        self.peer_addresses.pop(old, None)
+        new = self.wait_for(self.start_instance())
+        traffic.instances = [new if instance is old else instance for instance in traffic.instances]
+
+
+def total_cpu_seconds():
+    """Returns the CPU time of all descendants of this process, including those that have ended."""
+    parents, ticks = {}, {}
+    for file in Path("/proc").glob("[0-9]*/stat"):
+        try:
+            fields = file.read_text().rpartition(")")[2].split()
+        except OSError:
+            continue
+        process = int(file.parent.name)
+        parents[process] = int(fields[1])
+        ticks[process] = sum(map(int, fields[11:15]))  # utime, stime, cutime and cstime in proc(5)
+
+    def ticks_below(parent):
+        return sum(ticks[child] + ticks_below(child) for child in parents if parents[child] == parent)
+
+    ended = os.times()
+    return ended.children_user + ended.children_system + ticks_below(os.getpid()) / os.sysconf("SC_CLK_TCK")
+
+
+def proportional_bytes(process):
+    """Returns a process's resident memory, in which pages that several processes share are divided among them."""
+    return int(re.search(r"Pss: +(\d+)", Path(f"/proc/{process.pid}/smaps_rollup").read_text())[1]) << 10

@@ -1,0 +1,175 @@
+"""The customers of the shop and its load balancer. Checks every response against the acknowledged writes.
+
+The load is an open loop: requests start on a fixed schedule, and latency counts from the scheduled time. The same seed
+gives every cache the same requests.
+"""
+
+import asyncio
+import itertools
+import random
+import re
+import threading
+import time
+from collections import defaultdict
+from dataclasses import dataclass
+
+REQUESTS_PER_SECOND = 400
+TIMEOUT_SECONDS = 10
+PRODUCTS, CATEGORIES, INITIAL_CENTS = 1000, 20, 450  # These match samples/Shop/SampleData.cs.
+CUSTOMERS = 200
+ZIPF_EXPONENT = 0.9
+PERCENT = {"product": 85, "category": 5, "cart": 9, "price": 1}
+
+PRICE = re.compile(rb'id="price-(\d+)">(\d+)\.(\d\d)')
+PRICES_WITHIN_BYTES = 8192
+REQUEST_ERRORS = (OSError, asyncio.IncompleteReadError, asyncio.TimeoutError)
+
+
+class Instance:
+    """The load balancer's connections to one instance of the shop."""
+
+    def __init__(self, port):
+        self.port = port
+        self.idle = []
+        self.active_requests = 0
+
+    async def connect(self):
+        while self.idle:
+            reader, writer = self.idle.pop()
+            if not reader.at_eof():
+                return reader, writer
+            writer.close()
+        return await asyncio.open_connection("127.0.0.1", self.port, limit=1 << 20)
+
+    async def send(self, request):
+        """Returns the head and the body of the response. Raises OSError unless the status is 2xx."""
+        self.active_requests += 1
+        writer = None
+        try:
+            reader, writer = await self.connect()
+            writer.write(request)
+            head = await reader.readuntil(b"\r\n\r\n")
+            if not head.startswith(b"HTTP/1.1 2"):
+                raise OSError(head)
+            length = re.search(rb"Content-Length: (\d+)", head)
+            body = await reader.readexactly(int(length[1])) if length else b""
+            self.idle.append((reader, writer))
+            writer = None
+            return head, body
+        finally:
+            self.active_requests -= 1
+            if writer:
+                writer.close()
+
+
+@dataclass
+class Customer:
+    cookie: str = ""
+    cart_size: int = 0
+
+
+class Traffic:
+    """A scope that sends requests from a thread of its own. Assign `instances` to change the load balancer's list."""
+
+    def __init__(self, instances, seed):
+        self.instances = instances
+        self.chance = random.Random(seed)
+        self.turns = itertools.count()
+        self.next_cents = itertools.count(INITIAL_CENTS + 1)  # Prices only rise, so a lower price is a stale one.
+        self.acknowledged_cents = {}  # Replaced as a whole, so that a read can retain the prices of its start.
+        self.customers = [Customer() for _ in range(CUSTOMERS)]
+        self.locks = defaultdict(asyncio.Lock)
+        self.results = []
+        self.error = None
+        self.is_stopping = False
+        self.thread = threading.Thread(target=self.run)
+
+    def __enter__(self):
+        self.thread.start()
+        return self
+
+    def __exit__(self, *_):
+        self.is_stopping = True
+        self.thread.join()
+        if self.error:
+            raise self.error
+
+    def summarize(self, start, end):
+        """Returns the figures of the requests that were scheduled between two values of time.monotonic()."""
+        results = [result for result in self.results if start <= result[0] < end]
+        latencies = sorted(latency for _, latency, _ in results)
+        outcomes = [outcome for _, _, outcome in results]
+        counts = {outcome: outcomes.count(outcome) for outcome in ("stale", "lost_cart", "failed")}
+        return {"requests": len(results), "p99": latencies[len(latencies) * 99 // 100], **counts}
+
+    def run(self):
+        try:
+            asyncio.run(self.send_on_schedule())
+        except Exception as error:
+            self.error = error
+
+    async def send_on_schedule(self):
+        products = range(1, PRODUCTS + 1)
+        popularity = list(itertools.accumulate(rank ** -ZIPF_EXPONENT for rank in products))
+        customers = itertools.cycle(range(CUSTOMERS))
+        tasks = []
+        scheduled = time.monotonic()
+        while not self.is_stopping:
+            [kind] = self.chance.choices(list(PERCENT), PERCENT.values())
+            [product] = self.chance.choices(products, cum_weights=popularity)
+            if kind == "product":
+                request = self.read_page(f"/products/{product}")
+            elif kind == "category":
+                request = self.read_page(f"/categories/{self.chance.randint(1, CATEGORIES)}")
+            elif kind == "cart":
+                request = self.add_to_cart(next(customers), product)
+            else:
+                request = self.change_price_and_look(self.chance.choice(products))
+            tasks.append(asyncio.ensure_future(self.record(scheduled, request)))
+            scheduled += 1 / REQUESTS_PER_SECOND
+            await asyncio.sleep(scheduled - time.monotonic())
+        await asyncio.gather(*tasks)
+
+    async def record(self, scheduled, request):
+        try:
+            outcome = await asyncio.wait_for(request, TIMEOUT_SECONDS)
+        except REQUEST_ERRORS:
+            outcome = "failed"
+        self.results.append((scheduled, time.monotonic() - scheduled, outcome))
+
+    async def read_page(self, path):
+        acknowledged = self.acknowledged_cents
+        _, body = await self.send("GET", path)
+        prices = PRICE.findall(body, 0, PRICES_WITHIN_BYTES)
+        if not prices:
+            raise RuntimeError(f"{path} shows no price: {body[:200]}")
+        is_stale = any(int(whole + cents) < acknowledged.get(int(product), 0) for product, whole, cents in prices)
+        return "stale" if is_stale else "ok"
+
+    async def change_price_and_look(self, product):
+        async with self.locks["product", product]:
+            cents = next(self.next_cents)
+            await self.send("PUT", f"/products/{product}/cents/{cents}")
+            self.acknowledged_cents = self.acknowledged_cents | {product: cents}
+        return await self.read_page(f"/products/{product}")
+
+    async def add_to_cart(self, number, product):
+        async with self.locks["customer", number]:
+            customer = self.customers[number]
+            head, body = await self.send("POST", f"/cart/{product}", customer.cookie)
+            if cookie := re.search(rb"Set-Cookie: ([^;]+)", head):
+                customer.cookie = f"Cookie: {cookie[1].decode()}\r\n"
+            previous_size = customer.cart_size
+            customer.cart_size = len(body.partition(b":")[2].split())
+            return "ok" if customer.cart_size > previous_size else "lost_cart"
+
+    async def send(self, method, path, headers=""):
+        """Sends a request to the next instance that accepts a connection. A request that was sent is not repeated."""
+        request = f"{method} {path} HTTP/1.1\r\nHost: shop\r\nContent-Length: 0\r\n{headers}\r\n".encode()
+        instances, turn = self.instances, next(self.turns)
+        for offset in range(len(instances)):
+            try:
+                return await instances[(turn + offset) % len(instances)].send(request)
+            except ConnectionRefusedError:
+                continue
+        raise ConnectionRefusedError("No instance accepts connections.")

@@ -1,2 +1,0 @@
-- name: Namespaces and types
-  href: ../../artifacts/docs/metadata/

@@ -1,0 +1,66 @@
+// A shop that runs as several instances. It knows only HybridCache and sessions: the configuration selects the cache.
+using Microsoft.AspNetCore.DataProtection;
+using Microsoft.EntityFrameworkCore;
+using Pinyon;
+using Shop;
+
+var builder = WebApplication.CreateBuilder(args);
+var queries = new QueryCounter();
+builder.Services.AddPooledDbContextFactory<ShopDatabase>(options =>
+{
+    options.AddInterceptors(queries);
+    if (builder.Configuration.GetConnectionString("PostgreSql") is { } postgres)
+    {
+        options.UseNpgsql(postgres);
+    }
+    else
+    {
+        options.UseSqlite(builder.Configuration.GetConnectionString("Sqlite"));
+    }
+});
+builder.Services.AddSingleton<Catalog>();
+builder.Services.AddSession();
+
+// Every instance must be able to decrypt the session cookie.
+builder.Services.AddDataProtection().SetApplicationName("shop").PersistKeysToDbContext<ShopDatabase>();
+builder.AddConfiguredCache();
+
+var app = builder.Build();
+SampleData.Create(app.Services.GetRequiredService<IDbContextFactory<ShopDatabase>>());
+
+app.MapGet("/", () => Page(Html.Home()));
+app.MapGet("/categories/{id:int}", async (int id, Catalog catalog, CancellationToken token) =>
+    Page(await catalog.GetCategoryPageAsync(id, token)));
+app.MapGet("/products/{id:int}", async (int id, Catalog catalog, CancellationToken token) =>
+    Page(await catalog.GetProductPageAsync(id, token)));
+app.MapPut("/products/{id:int}/cents/{cents:int:min(1)}", async (int id, int cents, Catalog catalog) =>
+    await catalog.SetPriceAsync(id, cents) ? Results.NoContent() : Results.NotFound());
+
+app.UseWhen(
+    context => context.Request.Path.StartsWithSegments("/cart", StringComparison.OrdinalIgnoreCase),
+    cart => cart.UseSession());
+app.MapPost("/cart/{id:int}", async (int id, HttpContext context, CancellationToken token) =>
+{
+    await context.Session.LoadAsync(token);
+    string cart = $"{context.Session.GetString("cart")} {id}";
+    context.Session.SetString("cart", cart);
+
+    // Commit before responding, because the customer's next request may reach another instance.
+    await context.Session.CommitAsync(token);
+    return Results.Text($"Products in your cart:{cart}\n");
+});
+
+PinyonNode? node = app.Services.GetService<PinyonNode>();
+app.MapGet("/status", () => new { Environment.ProcessId, Queries = queries.Count, Members = node?.Members.Length });
+if (node is null)
+{
+    app.MapGet("/healthz/ready", () => "ready");
+}
+else
+{
+    app.MapPinyonHealth();
+}
+
+app.Run();
+
+static IResult Page(string html) => html.Length == 0 ? Results.NotFound() : Results.Content(html, "text/html");

@@ -1,0 +1,21 @@
+namespace Pinyon.Cluster.Tests.Applications;
+
+/// <summary>Follows docs/start/tutorial.md with the shop that was built with the tests.</summary>
+[Collection(SamplesTests.Alone)]
+[Trait("Tier", "full")]
+public sealed class TutorialTests
+{
+    [Fact]
+    public Task Every_step_costs_the_documented_number_of_queries()
+    {
+        var page = new GuidePage("start/tutorial.md")
+        {
+            Preparation = $"""
+                ln -s '{RunScript.Root}/samples' samples
+                export XDG_DATA_HOME=$PWD SHOP_PROGRAM=samples/Shop/bin/{SamplesTests.Configuration}/net10.0/Shop.dll
+                trap 'samples/Shop/shop.sh stop' EXIT
+                """,
+        };
+        return page.TypeAsync(page.Titles);
+    }
+}
