@@ -22,6 +22,4 @@ internal sealed class MemberRegistration
     public string Zone { get; set; } = "";
 
     public int Protocol { get; set; } = Member.CurrentProtocolVersion;
-
-    public Dictionary<string, string> ClientEndpoints { get; set; } = [];
 }

@@ -1,4 +1,3 @@
-using System.Collections.Immutable;
 using System.Text.Json;
 using Google.Protobuf;
 
@@ -36,8 +35,6 @@ internal sealed class MemberRegistrationCodec(string cluster)
                 State = state,
                 Zone = member.Zone,
                 Protocol = member.ProtocolVersion,
-                ClientEndpoints = member.ClientEndpoints.ToDictionary(
-                    endpoint => endpoint.Key, endpoint => endpoint.Value.ToString()),
             },
             MemberRegistrationJsonContext.Default.MemberRegistration));
 
@@ -55,7 +52,6 @@ internal sealed class MemberRegistrationCodec(string cluster)
                     State = entry.State is MemberState.Suspect ? MemberState.Alive : entry.State,
                     Zone = entry.Zone,
                     ProtocolVersion = entry.Protocol,
-                    ClientEndpoints = ParseClientEndpoints(entry),
                 }
                 : null;
         }
@@ -65,11 +61,4 @@ internal sealed class MemberRegistrationCodec(string cluster)
             return null;
         }
     }
-
-    private static ImmutableSortedDictionary<string, HostPort> ParseClientEndpoints(MemberRegistration entry) =>
-        entry.ClientEndpoints.ToImmutableSortedDictionary(
-            endpoint => endpoint.Key,
-            endpoint => HostPort.TryParse(endpoint.Value, out HostPort address)
-                ? address
-                : throw new FormatException());
 }

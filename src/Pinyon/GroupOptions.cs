@@ -130,8 +130,8 @@ public sealed class GroupOptions
     /// default is true.
     /// </summary>
     /// <remarks>
-    /// A write invalidates the near-cache entries of its key before it is acknowledged. The near cache reserves 1/8 of
-    /// the group's memory for entries and 1/64 for tracking lease holders, even in a single-node cluster.
+    /// A write invalidates the near-cache entries of its key before it is acknowledged. The near cache is guaranteed
+    /// 1/8 of the group's memory, and lends the part that it does not use. Tracking lease holders takes up to 1/64.
     /// </remarks>
     public bool EnableNearCache { get; set; } = true;
 

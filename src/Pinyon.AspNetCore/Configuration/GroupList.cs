@@ -67,6 +67,10 @@ internal static partial class GroupList
         }
 
         if (UrlWithUser().IsMatch(text)) return new([], ["cannot contain a URL with a user or password"]);
+        if (CommaInQuery().IsMatch(text))
+        {
+            return new([], ["has a comma in a URL's query; write it as %2C, or add a space if another group follows"]);
+        }
 
         var groups = ListOf<SettingNode>(text, entry =>
         {
@@ -100,4 +104,8 @@ internal static partial class GroupList
     /// <summary>Matches a URL with user information, even if the password contains a slash.</summary>
     [GeneratedRegex(@"://(?:[^/]*|[^/\[:]*:\d*[^\d/][^{]*)@", RegexOptions.None, 1000)]
     private static partial Regex UrlWithUser();
+
+    /// <summary>Matches a comma after a query, unless a space or a group with an origin follows.</summary>
+    [GeneratedRegex(@"://[^;,?]*\?[^;,]*,(?!\s|[^;,=&]+=\w+:)", RegexOptions.None, 1000)]
+    private static partial Regex CommaInQuery();
 }

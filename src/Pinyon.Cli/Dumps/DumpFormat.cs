@@ -19,7 +19,7 @@ namespace Pinyon.Cli.Dumps;
 /// </remarks>
 internal static class DumpFormat
 {
-    public const byte Version = 3;
+    public const byte Version = 1;
 
     public const byte HeaderKind = 1;
     public const byte EntryKind = 2;

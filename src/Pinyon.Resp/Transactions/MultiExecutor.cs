@@ -22,6 +22,10 @@ internal sealed class MultiExecutor(RespSession session, MultiState state, RespW
     // If several segments use keys, they share one distributed transaction. It is irrevocable if the queue has a
     // command that cannot be undone, or sees no buffered writes.
 
+    private const string NeedsLocks =
+        "EXECABORT A command such as SELECT or DBSIZE between the keys of a transaction needs write permission. "
+        + "Send that command before MULTI or after EXEC.";
+
     private readonly List<QueuedCommand> _queue = state.Commands;
     private readonly QueuedReplies _replies = new(state.Commands.Count, session.Server.Options.MaxCommandBytes);
 
@@ -36,7 +40,8 @@ internal sealed class MultiExecutor(RespSession session, MultiState state, RespW
     public async ValueTask RunAsync()
     {
         await session.Memory.ReserveKeysAsync(Math.Max(_queue.Count, state.QueuedKeys) + _watches.Length);
-        if (!HasKeysAroundBarrier() || !SessionTransaction.MayWrite(session)) await RunSegmentsAsync();
+        if (!HasKeysAroundBarrier()) await RunSegmentsAsync();
+        else if (!SessionTransaction.MayWrite(session)) reply.WriteError(NeedsLocks);
         else if (CanRestart()) await RunAcrossDatabasesAsync();
         else await SessionTransaction.RunAsync(session, RunIrrevocablyAsync, TransactionMode.Irrevocable);
     }

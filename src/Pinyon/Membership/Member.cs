@@ -1,4 +1,3 @@
-using System.Collections.Immutable;
 using System.Text;
 using Pinyon.Text;
 
@@ -99,13 +98,6 @@ public sealed record Member
     /// <summary>The highest version of the peer protocol that the member supports.</summary>
     internal int ProtocolVersion { get; init; } = CurrentProtocolVersion;
 
-    /// <summary>
-    /// The addresses at which clients reach the member, by protocol name: <c>http</c>, <c>grpc</c> or <c>resp</c>.
-    /// Empty if the membership provider does not know them. Other members use <see cref="Address"/> instead.
-    /// </summary>
-    internal ImmutableSortedDictionary<string, HostPort> ClientEndpoints { get; init; } =
-        ImmutableSortedDictionary<string, HostPort>.Empty;
-
     /// <summary>Whether this record stands for any member that answers at the address, whatever its name.</summary>
     internal bool IsAnonymous { get; init; }
 
@@ -116,8 +108,7 @@ public sealed record Member
     public bool Equals(Member? other) =>
         other is not null
         && Name == other.Name && Address == other.Address && Weight == other.Weight && RunId == other.RunId
-        && State == other.State && Zone == other.Zone && ProtocolVersion == other.ProtocolVersion
-        && ClientEndpoints.SequenceEqual(other.ClientEndpoints);
+        && State == other.State && Zone == other.Zone && ProtocolVersion == other.ProtocolVersion;
 
     /// <inheritdoc/>
     public override int GetHashCode() => HashCode.Combine(Name, Address, Weight, RunId);

@@ -112,9 +112,7 @@ internal static class LimitTable
         new()
         {
             Resource = "Metadata of one member",
-            Bound = "{Member.MaxNameLength} characters each for its name and zone; {GossipCodec.MaxClientEndpoints} "
-                + "client endpoints, with {GossipCodec.MaxClientEndpointsLength} characters for their names and "
-                + "addresses",
+            Bound = "{Member.MaxNameLength} characters each for its name and zone",
             WhenFull = "The gossip message is dropped",
             Shown = ["node.gossip.dropped"],
             Test = "GossipLimitsTests.Read_RumorWithOversizedText_IsDamaged",

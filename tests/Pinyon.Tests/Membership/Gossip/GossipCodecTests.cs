@@ -1,4 +1,3 @@
-using System.Collections.Immutable;
 using Pinyon.Membership.Gossip.Messages;
 
 namespace Pinyon.Tests.Membership.Gossip;
@@ -22,8 +21,6 @@ public sealed class GossipCodecTests
                 RunId = ulong.MaxValue,
                 ProtocolVersion = 3,
                 Zone = "east",
-                ClientEndpoints =
-                    ImmutableSortedDictionary<string, HostPort>.Empty.Add("http", new HostPort("b.test", 8080)),
             }, 12, "one"),
             new Rumor(new Member("drei", "c.test:1"), 0),
         ],

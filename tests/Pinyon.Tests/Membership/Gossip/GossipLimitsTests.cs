@@ -1,4 +1,3 @@
-using System.Collections.Immutable;
 using Pinyon.Membership.Gossip;
 using Pinyon.Membership.Gossip.Messages;
 
@@ -121,20 +120,12 @@ public sealed class GossipLimitsTests
     }
 
     [Theory]
-    [InlineData(60_000, 0, 0, 0)]
-    [InlineData(0, 60_000, 0, 0)]
-    [InlineData(0, 0, 60_000, 1)]
-    [InlineData(0, 0, 1, 17)]
-    [InlineData(0, 0, 200, 16)]
-    public void Read_RumorWithOversizedText_IsDamaged(int accuser, int zone, int endpoint, int endpointCount)
+    [InlineData(60_000, 0)]
+    [InlineData(0, 60_000)]
+    public void Read_RumorWithOversizedText_IsDamaged(int accuser, int zone)
     {
         // Such a rumor would fill every message that spreads it, and the memory of all members.
-        Member subject = new("subject", "10.0.0.3:1")
-        {
-            Zone = new string('x', zone),
-            ClientEndpoints = Enumerable.Range(0, endpointCount).ToImmutableSortedDictionary(
-                i => new string((char)('a' + i), endpoint), _ => Sender.Address),
-        };
+        Member subject = new("subject", "10.0.0.3:1") { Zone = new string('x', zone) };
 
         Read(new Rumor(subject, 1, new string('x', accuser))).ShouldBe(GossipError.Malformed);
     }

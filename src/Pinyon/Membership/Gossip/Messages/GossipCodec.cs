@@ -1,4 +1,3 @@
-using System.Collections.Immutable;
 using System.Text;
 
 namespace Pinyon.Membership.Gossip.Messages;
@@ -29,12 +28,6 @@ internal static class GossipCodec
 
     /// <summary>The maximum length of a member's zone name, in characters.</summary>
     private const int MaxZoneLength = 255;
-    private const int MaxClientEndpoints = 16;
-
-    /// <summary>
-    /// The maximum combined length of the names and hosts of a member's client endpoints, in characters.
-    /// </summary>
-    private const int MaxClientEndpointsLength = 1_000;
 
     public static byte[] Write(GossipMessage message)
     {
@@ -114,23 +107,11 @@ internal static class GossipCodec
     }
 
     /// <summary>
-    /// Checks a member's zone and client endpoints against the size limits, which prevent a few members from filling a
-    /// message or every node's memory.
+    /// Checks the length of a member's zone, so that a few members cannot fill a message or every node's memory.
     /// </summary>
     /// <returns>A description of the exceeded limit, or null if the member is valid.</returns>
-    public static string? Validate(Member member)
-    {
-        if (member.Zone.Length > MaxZoneLength) return $"its zone has more than {MaxZoneLength} characters";
-        if (member.ClientEndpoints.Count > MaxClientEndpoints)
-        {
-            return $"it has more than {MaxClientEndpoints} client endpoints";
-        }
-
-        int endpointsLength = member.ClientEndpoints.Sum(endpoint => endpoint.Key.Length + endpoint.Value.Host.Length);
-        return endpointsLength > MaxClientEndpointsLength
-            ? $"the names and addresses of its client endpoints have more than {MaxClientEndpointsLength} characters"
-            : null;
-    }
+    public static string? Validate(Member member) =>
+        member.Zone.Length > MaxZoneLength ? $"its zone has more than {MaxZoneLength} characters" : null;
 
     private static void WriteBlock<T>(BinaryWriter writer, T content, Action<BinaryWriter, T> write)
     {
@@ -161,12 +142,6 @@ internal static class GossipCodec
         WriteString(writer, member.Address.ToString());
         WriteString(writer, rumor.Accuser);
         WriteString(writer, member.Zone);
-        writer.Write((byte)member.ClientEndpoints.Count);
-        foreach ((string endpoint, HostPort address) in member.ClientEndpoints)
-        {
-            WriteString(writer, endpoint);
-            WriteString(writer, address.ToString());
-        }
     }
 
     private static uint[] ReadHashes(ref GossipReader reader)
@@ -188,12 +163,6 @@ internal static class GossipCodec
         HostPort address = reader.ReadAddress();
         string accuser = reader.ReadString();
         string zone = reader.ReadString();
-        var endpoints = ImmutableSortedDictionary<string, HostPort>.Empty;
-        for (int i = reader.ReadByte(); i > 0 && !reader.IsMalformed; i--)
-        {
-            endpoints = endpoints.SetItem(reader.ReadString(), reader.ReadAddress());
-        }
-
         if (reader.IsMalformed || !Member.IsValidName(name)) return null;
         if (state > MemberState.Left || weight is 0 or > Member.MaxWeight) return null;
         if (accuser.Length > Member.MaxNameLength) return null;
@@ -203,7 +172,6 @@ internal static class GossipCodec
             RunId = runId,
             ProtocolVersion = protocol,
             Zone = zone,
-            ClientEndpoints = endpoints,
         };
         return Validate(member) is null ? new Rumor(member, incarnation, accuser) : null;
     }
