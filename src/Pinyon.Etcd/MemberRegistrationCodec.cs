@@ -1,4 +1,5 @@
 using System.Text.Json;
+using System.Text.Json.Serialization;
 using Google.Protobuf;
 
 namespace Pinyon.Etcd;
@@ -62,3 +63,37 @@ internal sealed class MemberRegistrationCodec(string cluster)
         }
     }
 }
+
+/// <summary>The JSON document that describes one member in etcd.</summary>
+/// <remarks>
+/// The properties have setters because, with init-only properties, the generated serializer would not apply the default
+/// values of properties that are missing from the JSON.
+/// </remarks>
+internal sealed class MemberRegistration
+{
+    public string Address { get; set; } = "";
+
+    public int Weight { get; set; } = 1;
+
+    /// <summary>
+    /// The member's run ID, a random 64-bit number that identifies one start of its process. It is a hexadecimal
+    /// string, because some JSON parsers lose precision in large numbers.
+    /// </summary>
+    public string RunId { get; set; } = "0";
+
+    public MemberState State { get; set; }
+
+    public string Zone { get; set; } = "";
+
+    public int Protocol { get; set; } = Member.CurrentProtocolVersion;
+}
+
+/// <summary>
+/// The source-generated JSON serializer for <see cref="MemberRegistration"/>, which avoids reflection.
+/// </summary>
+[JsonSourceGenerationOptions(
+    PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
+    UseStringEnumConverter = true,
+    RespectNullableAnnotations = true)]
+[JsonSerializable(typeof(MemberRegistration))]
+internal sealed partial class MemberRegistrationJsonContext : JsonSerializerContext;

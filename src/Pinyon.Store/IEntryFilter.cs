@@ -16,3 +16,10 @@ internal interface IEntryFilter
     /// <returns>One bit for each of up to 32 consumers that share the scan, or 0 to skip the entry.</returns>
     uint GetConsumerMask(scoped ReadOnlySpan<byte> key, scoped in EntryInfo info);
 }
+
+/// <summary>A scan filter that matches every entry and, optionally, every tombstone.</summary>
+internal readonly struct AllEntriesFilter(bool includeTombstones) : IEntryFilter
+{
+    public uint GetConsumerMask(scoped ReadOnlySpan<byte> key, scoped in EntryInfo info) =>
+        info.IsTombstone && !includeTombstones ? 0u : 1;
+}

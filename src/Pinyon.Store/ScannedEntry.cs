@@ -45,3 +45,13 @@ internal readonly ref struct ScannedEntry
     public bool TryReadValue(out ReadOnlySpan<byte> value, out EntryInfo info) =>
         _source.TryCopyValue(new EntryKey(Key), _now, out value, out info);
 }
+
+/// <summary>Reads values on demand for <see cref="ScannedEntry.TryReadValue"/> during a scan.</summary>
+internal interface IScanValueSource
+{
+    /// <summary>Copies a key's current value, without counting the read as an access.</summary>
+    /// <returns>
+    /// False if the key has no entry, or the value is longer than <see cref="ScannedEntry.MaxCopiedValueBytes"/>.
+    /// </returns>
+    bool TryCopyValue(scoped EntryKey key, long now, out ReadOnlySpan<byte> value, out EntryInfo info);
+}

@@ -10,3 +10,18 @@ internal readonly record struct CacheStatus(CacheStatusKind Kind, uint StaleSeco
 {
     public bool IsStale => Kind is CacheStatusKind.Stale or CacheStatusKind.StaleAfterLoad;
 }
+
+/// <summary>The kinds of <see cref="CacheStatus"/>.</summary>
+internal enum CacheStatusKind : byte
+{
+    Fresh,
+
+    /// <summary>The value has expired, and is returned without waiting, because earlier loads have failed.</summary>
+    Stale,
+
+    /// <summary>The value has expired, and the load for which the caller waited has failed.</summary>
+    StaleAfterLoad,
+
+    /// <summary>The value was loaded for this caller alone; see <see cref="LoadResult.IsPrivate"/>.</summary>
+    Private,
+}

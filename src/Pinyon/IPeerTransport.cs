@@ -19,3 +19,11 @@ internal interface IPeerTransport
     /// <summary>The limits on the memory that this transport's large messages may use.</summary>
     internal MessageBudgets Budgets => MessageBudgets.Unbounded;
 }
+
+/// <summary>The transport of a node that is the only member of its cluster, and so never opens a connection.</summary>
+internal sealed class NullPeerTransport : IPeerTransport
+{
+    /// <inheritdoc/>
+    public IPeer Connect(Member member, IPeerObserver? observer = null) =>
+        throw new InvalidOperationException($"The node has no peer transport and cannot connect to {member.Name}.");
+}

@@ -14,6 +14,7 @@ using Pinyon.Membership.Dns;
 using Pinyon.Membership.Gossip;
 using Pinyon.Peering;
 using Pinyon.Peering.Connections;
+using Pinyon.Reports;
 
 namespace Pinyon.AspNetCore.Hosting;
 
@@ -259,4 +260,47 @@ internal static class NodeFactory
     /// connections on it.
     /// </summary>
     private static IPAddress WildcardAddress => Socket.OSSupportsIPv6 ? IPAddress.IPv6Any : IPAddress.Any;
+}
+
+/// <summary>Adds a hosted node's health, file descriptors and peer certificate to the node's report.</summary>
+/// <param name="health">Determines the node's readiness and problems.</param>
+/// <param name="identity">The node's credentials, or null if the node has no peer certificate.</param>
+internal sealed class HostReportSource(NodeHealthCheck health, PeerIdentity? identity) : IReportSource
+{
+    public MemberReport AddTo(MemberReport report, bool diagnose)
+    {
+        string status = health.Status;
+        return report with
+        {
+            Status = status,
+            NotReadyReason = health.ExplainStatus(status),
+            Problems = [.. health.FindProblems()],
+            OpenFiles = diagnose ? FileDescriptorBudget.CountOpenFiles() : null,
+            OpenFileLimit = FileDescriptorBudget.Limit == int.MaxValue ? null : FileDescriptorBudget.Limit,
+            PeerCertificateExpiry = identity?.CertificateExpiry,
+        };
+    }
+}
+
+/// <summary>
+/// Resolves a cluster's DNS name and records the result, by which the peer handshake tells this cluster from another
+/// one with the same cluster name.
+/// </summary>
+/// <param name="name">The DNS name and the peer port of the members.</param>
+/// <param name="self">The address of this node, which the DNS name may not list yet.</param>
+/// <param name="resolve">Returns the IP addresses of a DNS name.</param>
+internal sealed class RecordingDnsResolver(
+    HostPort name, HostPort self, Func<string, CancellationToken, Task<IPAddress[]>> resolve)
+{
+    private volatile HostPort[] _addresses = [name, self];
+
+    /// <summary>The DNS name itself, this node's address, and the addresses from the latest lookup.</summary>
+    public IEnumerable<HostPort> Addresses => _addresses;
+
+    public async Task<IPAddress[]> ResolveAsync(string host, CancellationToken cancellationToken)
+    {
+        IPAddress[] found = await resolve(host, cancellationToken);
+        _addresses = [name, self, .. found.Select(address => new HostPort(address.ToString(), name.Port))];
+        return found;
+    }
 }

@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.Text;
+using System.Text.Json;
 using Pinyon.Routing;
 
 namespace Pinyon.AspNetCore.Serialization;
@@ -77,5 +78,32 @@ internal sealed class ValueCodec<T>(
         {
             return false; // The serializer rejects the value, so it has another type.
         }
+    }
+}
+
+/// <summary>Compares the property names of JSON documents.</summary>
+internal static class JsonShape
+{
+    /// <summary>Returns true if one of the two documents has all the properties of the other.</summary>
+    public static bool AreCompatible(ReadOnlySpan<byte> first, ReadOnlySpan<byte> second)
+    {
+        HashSet<(int Depth, string? Name)> firstProperties = GetProperties(first);
+        HashSet<(int Depth, string? Name)> secondProperties = GetProperties(second);
+        return firstProperties.IsSubsetOf(secondProperties) || secondProperties.IsSubsetOf(firstProperties);
+    }
+
+    private static HashSet<(int Depth, string? Name)> GetProperties(ReadOnlySpan<byte> json)
+    {
+        HashSet<(int Depth, string? Name)> properties = [];
+        var reader = new Utf8JsonReader(json);
+        while (reader.Read())
+        {
+            if (reader.TokenType is JsonTokenType.PropertyName)
+            {
+                properties.Add((reader.CurrentDepth, reader.GetString()));
+            }
+        }
+
+        return properties;
     }
 }

@@ -120,3 +120,8 @@ internal sealed class TypedGroup<T>(
         return codec.Read(value.Bytes);
     }
 }
+
+/// <summary>Runs the <see cref="ITypedLoader{T}"/> of a typed group on this node, for a key of any owner.</summary>
+internal delegate ValueTask<(T Value, IReadOnlyList<string> Tags)?> LocalLoader<T>(
+    string key, CancellationToken cancellationToken)
+    where T : class;

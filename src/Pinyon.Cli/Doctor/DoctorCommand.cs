@@ -1,3 +1,4 @@
+using System.Text.Json.Serialization;
 using Pinyon.Cli.Doctor.Checks;
 using Pinyon.Cli.Output;
 using Pinyon.Server.Rest.Contracts;
@@ -84,3 +85,8 @@ internal sealed class DoctorCommand() : CliCommand("doctor", "Check the cluster,
         return $"Checked {Format.Count(diagnosis.CheckedMembers, "member", "members")}, and found {problems}.";
     }
 }
+
+/// <summary>The source-generated JSON serializer context for the output of <c>pinyon doctor --json</c>.</summary>
+[JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase)]
+[JsonSerializable(typeof(Diagnosis))]
+internal sealed partial class DoctorJsonContext : JsonSerializerContext;

@@ -1,4 +1,5 @@
 using System.CommandLine;
+using System.Text.Json.Serialization;
 using Pinyon.Cli.Output;
 using Spectre.Console;
 
@@ -67,3 +68,10 @@ internal sealed class TopCommand : CliCommand
         TextLine.WriteAll(console, [new($"{sample.Time:yyyy-MM-dd HH:mm:ss}"), .. tables, TextLine.Empty]);
     }
 }
+
+/// <summary>The source-generated JSON serializer context for the output of <c>pinyon top --json</c>.</summary>
+[JsonSourceGenerationOptions(
+    PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
+    DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull)]
+[JsonSerializable(typeof(TopSample))]
+internal sealed partial class TopJsonContext : JsonSerializerContext;

@@ -1,3 +1,5 @@
+using Pinyon.Server.Rest.Contracts;
+
 namespace Pinyon.Cli.Top;
 
 /// <summary>The activity of the cluster during one interval. It is also the JSON output of <c>pinyon top</c>.</summary>
@@ -12,3 +14,14 @@ internal sealed record TopSample(
     IReadOnlyList<TopRow> Members,
     IReadOnlyList<TopRow> Groups,
     IReadOnlyList<TopKey> HotKeys);
+
+/// <summary>A hot key with its read rate in the whole cluster.</summary>
+internal sealed record TopKey : KeyedItem
+{
+    public required string Group { get; init; }
+
+    /// <summary>Whether the members reported only the beginning of the key.</summary>
+    public required bool Truncated { get; init; }
+
+    public required double ReadsPerSecond { get; init; }
+}

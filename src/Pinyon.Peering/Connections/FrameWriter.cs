@@ -1,4 +1,5 @@
 using System.Buffers;
+using System.Runtime.CompilerServices;
 using Pinyon.Messages;
 using Pinyon.Peering.Codecs;
 using Pinyon.Peering.Transfers;
@@ -366,4 +367,23 @@ internal sealed class FrameWriter(Action<Exception> onError, TimeProvider time) 
         _flow.Close(id);
         return _transfers.Remove(id, out OutgoingTransfer? transfer) ? transfer : null;
     }
+}
+
+/// <summary>
+/// Awaits a task without the thread pool. An ordinary await queues its continuation to the pool if the task completes
+/// while the continuation is being registered, and the pool may be blocked.
+/// </summary>
+internal readonly struct InlineAwaiter(Task task) : INotifyCompletion
+{
+    public bool IsCompleted => task.IsCompleted;
+
+    public InlineAwaiter GetAwaiter() => this;
+
+    public void GetResult() => task.GetAwaiter().GetResult();
+
+    public void OnCompleted(Action continuation) => _ = task.ContinueWith(
+        _ => continuation(),
+        CancellationToken.None,
+        TaskContinuationOptions.ExecuteSynchronously,
+        TaskScheduler.Default);
 }

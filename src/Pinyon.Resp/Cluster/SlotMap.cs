@@ -1,3 +1,4 @@
+using System.Text;
 using Pinyon.Reports;
 using Pinyon.Routing;
 
@@ -76,5 +77,37 @@ internal sealed class SlotMap
         }
 
         return ranges;
+    }
+}
+
+/// <summary>Consecutive slots that are announced at one node.</summary>
+/// <param name="First">The first slot.</param>
+/// <param name="Last">The last slot, which belongs to the range.</param>
+/// <param name="Node">The node to which clients should send commands for these slots.</param>
+internal readonly record struct SlotRange(int First, int Last, ClusterNode Node)
+{
+    public int Count => Last - First + 1;
+
+    /// <summary>Formats the range as CLUSTER NODES does.</summary>
+    public override string ToString() => Count == 1 ? $"{First}" : $"{First}-{Last}";
+}
+
+/// <summary>A member to which cluster-aware clients can connect.</summary>
+/// <param name="Name">The member's name.</param>
+/// <param name="Address">The advertised address of the member's cluster-mode port.</param>
+internal sealed record ClusterNode(string Name, HostPort Address)
+{
+    /// <summary>The node ID of Redis Cluster: 40 hexadecimal digits, which depend only on the member's name.</summary>
+    public string Id { get; } = CreateId(Name);
+
+    /// <summary>Formats an address as Redis Cluster does, without brackets around an IPv6 host.</summary>
+    public static string Format(HostPort address) => $"{address.Host}:{address.Port}";
+
+    private static string CreateId(string name)
+    {
+        const int Length = 40;
+        return $"{Hash(1):x16}{Hash(2):x16}{Hash(3):x16}"[..Length];
+
+        ulong Hash(int part) => MemberHash.Of(Encoding.UTF8.GetBytes($"{part}:{name}"));
     }
 }

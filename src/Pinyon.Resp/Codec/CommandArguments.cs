@@ -1,3 +1,4 @@
+using System.Runtime.InteropServices;
 using System.Text;
 
 namespace Pinyon.Resp.Codec;
@@ -54,3 +55,7 @@ internal readonly ref struct CommandArguments
     /// <summary>Returns a form that is valid until <see cref="ByteBuffer.EndLoan"/>, without copying.</summary>
     public StoredCommand Borrow(ByteBuffer input) => new(input.Lend(Encoded), _ranges.ToArray());
 }
+
+/// <summary>The position of one argument within an encoded command, in bytes.</summary>
+[StructLayout(LayoutKind.Auto)]
+internal readonly record struct ArgumentRange(int Start, int Length);

@@ -1,3 +1,5 @@
+using System.Runtime.InteropServices;
+
 namespace Pinyon.Resp.Codec;
 
 /// <summary>Parses the commands that a client sends: arrays of bulk strings, and inline commands.</summary>
@@ -206,4 +208,33 @@ internal sealed class CommandParser
         Error = $"ERR Protocol error: {reason}";
         return ParseStatus.Invalid;
     }
+}
+
+/// <summary>The limits that <see cref="CommandParser"/> applies to each command.</summary>
+/// <param name="MaxArguments">The maximum number of arguments, including the command's name.</param>
+/// <param name="MaxBytes">The maximum size of the encoded command.</param>
+[StructLayout(LayoutKind.Auto)]
+internal readonly record struct CommandLimits(int MaxArguments, int MaxBytes)
+{
+    public const int MaxUnauthenticatedArguments = 10;
+    public const int MaxUnauthenticatedBytes = 16 << 10;
+
+    /// <summary>The limits for input that has already passed a connection's limits.</summary>
+    public static CommandLimits None => new(int.MaxValue, int.MaxValue);
+
+    /// <summary>The limits for a client that must still authenticate. They leave room for AUTH and HELLO.</summary>
+    public static CommandLimits Unauthenticated => new(MaxUnauthenticatedArguments, MaxUnauthenticatedBytes);
+}
+
+/// <summary>The outcome of <see cref="CommandParser.Parse"/>.</summary>
+internal enum ParseStatus
+{
+    /// <summary>The input starts with a whole command, which may have no arguments at all.</summary>
+    Complete,
+
+    /// <summary>The input ends before the first command does.</summary>
+    Incomplete,
+
+    /// <summary>The input violates the protocol or a limit. <see cref="CommandParser.Error"/> has the reason.</summary>
+    Invalid,
 }

@@ -165,3 +165,16 @@ internal sealed class RespWriter(RespProtocol protocol = RespProtocol.Resp2, Mem
         WriteLineEnd();
     }
 }
+
+/// <summary>The version of the Redis protocol in which replies are encoded. A client selects it with HELLO.</summary>
+internal enum RespProtocol : byte
+{
+    Resp2 = 2,
+    Resp3 = 3,
+}
+
+/// <summary>
+/// Thrown when a reply does not fit the buffer memory. The message is the error reply for the client.
+/// </summary>
+internal sealed class BufferLimitException()
+    : Exception("OOM the reply does not fit the memory for client buffers; request less data at once, or retry");

@@ -411,3 +411,16 @@ internal sealed class ItemTree(CollectionEditor editor)
         && index < parent.Children.Count
         && (long)parent.GetChildLength(index - 1) + parent.GetChildLength(index) <= ExtentAllocator.PageLength / 2;
 }
+
+/// <summary>The order of the items in an <see cref="ItemTree"/>, which determines their sort keys.</summary>
+internal enum ItemOrder
+{
+    /// <summary>The caller chooses each item's position. All sort keys are 0.</summary>
+    Position,
+
+    /// <summary>Each leaf has a range of the names' hashes, and is not sorted within itself.</summary>
+    Hash,
+
+    /// <summary>Items are sorted by score, and then by name.</summary>
+    Score,
+}

@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Globalization;
 using System.Net;
 using Pinyon.Groups;
@@ -115,5 +116,53 @@ internal static class ConfigParameters
                 ? ConfigChange.Accept(() => write(session, value))
                 : ConfigChange.Refuse($"argument must be between {min} and {max} inclusive");
         }
+    }
+}
+
+/// <summary>One parameter of CONFIG GET and CONFIG SET.</summary>
+/// <param name="Name">The parameter's name in Redis.</param>
+/// <param name="Read">Returns the value for a session, which can depend on its port and database.</param>
+/// <param name="Prepare">Checks a new value without setting it.</param>
+internal sealed record ConfigParameter(
+    string Name, Func<RespSession, string> Read, Func<RespSession, string, ConfigChange> Prepare)
+{
+    /// <summary>The permission for the whole node that a client needs to set the parameter.</summary>
+    public RespPermissions Permission { get; init; } = RespPermissions.Admin;
+}
+
+/// <summary>A checked new value of a parameter: the reason why it is refused, or the action that sets it.</summary>
+internal sealed record ConfigChange(string? Refusal, Func<Task>? ApplyAsync)
+{
+    /// <summary>A value that is accepted and changes nothing.</summary>
+    public static ConfigChange Ignored { get; } = new(Refusal: null, ApplyAsync: null);
+
+    public static ConfigChange Accept(Action apply) => new(Refusal: null, () =>
+    {
+        apply();
+        return Task.CompletedTask;
+    });
+
+    public static ConfigChange Refuse(string reason) => new(reason, ApplyAsync: null);
+}
+
+/// <summary>The values that clients have set for parameters without an effect. A feature of the server.</summary>
+internal sealed class ConfigValues
+{
+    public ConcurrentDictionary<string, long> ByName { get; } = new(StringComparer.Ordinal);
+}
+
+/// <summary>Describes a group's eviction in the terms of Redis's <c>maxmemory-policy</c> setting.</summary>
+internal static class MaxMemoryPolicy
+{
+    /// <summary>Returns the name of the Redis policy that is closest to a group's eviction scope and policy.</summary>
+    public static string GetName(GroupOptions options)
+    {
+        string order = options.Eviction is EvictionPolicyKind.Lru or EvictionPolicyKind.MidpointLru ? "lru" : "lfu";
+        return options.EvictionScope switch
+        {
+            EvictionScope.None => "noeviction",
+            EvictionScope.Volatile => $"volatile-{order}",
+            _ => $"allkeys-{order}",
+        };
     }
 }

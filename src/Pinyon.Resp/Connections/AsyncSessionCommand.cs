@@ -15,3 +15,9 @@ internal class AsyncSessionCommand(
     /// </summary>
     public Func<RespSession, CommandArguments, RespWriter, bool>? TryComplete { get; init; }
 }
+
+/// <summary>
+/// Runs a command without keys that may have to wait, and writes its reply. Later commands of the session start after
+/// it has completed.
+/// </summary>
+internal delegate ValueTask AsyncSessionHandler(RespSession session, StoredCommand command, RespWriter reply);

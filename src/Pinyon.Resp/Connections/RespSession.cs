@@ -194,3 +194,13 @@ internal sealed class RespSession
 
     private sealed record Login(string? User, string Token, IRespGrant Grant, object Version);
 }
+
+/// <summary>Says whether a session's replies are sent, as CLIENT REPLY selects.</summary>
+internal enum ReplyMode : byte
+{
+    On,
+    Off,
+
+    /// <summary>Only the reply of the next command is dropped.</summary>
+    Skip,
+}

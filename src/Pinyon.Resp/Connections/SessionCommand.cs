@@ -1,3 +1,5 @@
+using Pinyon.Resp.Codec;
+
 namespace Pinyon.Resp.Connections;
 
 /// <summary>A command without keys that completes synchronously, such as PING.</summary>
@@ -6,3 +8,6 @@ internal sealed class SessionCommand(string name, int arity, CommandFlags flags,
 {
     public SessionHandler Handler => handler;
 }
+
+/// <summary>Runs a command without keys and writes its reply. It must not block.</summary>
+internal delegate void SessionHandler(RespSession session, CommandArguments arguments, RespWriter reply);

@@ -218,3 +218,11 @@ internal readonly struct Keyspace(
         return true;
     }
 }
+
+/// <summary>The result of looking up a key that a command expects to hold a string.</summary>
+internal enum StringLookup : byte
+{
+    Missing,
+    Found,
+    WrongType,
+}

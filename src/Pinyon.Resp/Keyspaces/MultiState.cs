@@ -131,3 +131,11 @@ internal sealed class MultiState(RespSession session) : IDisposable
         return null;
     }
 }
+
+/// <summary>A command that waits for <c>EXEC</c>.</summary>
+/// <param name="Row">The command's row in the command table.</param>
+/// <param name="Call">The arguments that the client sent.</param>
+internal readonly record struct QueuedCommand(Command Row, StoredCommand Call);
+
+/// <summary>A key that a client watches, and the group that was selected at the time.</summary>
+internal readonly record struct WatchedKey(CacheGroup Group, CacheKey Key);

@@ -47,3 +47,18 @@ internal sealed record RestOperation(
 
     public bool HasParameter(string name) => Parameters.Any(parameter => parameter.Name == name);
 }
+
+/// <summary>
+/// Handles a request that has matched a <see cref="RestOperation"/> and passed its checks. A handler reports an error
+/// by throwing <see cref="Api.ApiException"/>.
+/// </summary>
+internal delegate Task RestHandler(RestRequest request);
+
+/// <summary>Describes a response of a <see cref="RestOperation"/> for the OpenAPI document.</summary>
+/// <param name="Status">The HTTP status code.</param>
+/// <param name="Description">The meaning of the response.</param>
+/// <param name="BodyType">The type of the JSON body, <see cref="Stream"/> for a raw value, or null for no body.</param>
+internal sealed record RestResponse(int Status, string Description, Type? BodyType = null)
+{
+    public RestParameter[] Headers { get; init; } = [];
+}

@@ -121,3 +121,22 @@ internal sealed record NodeContext(TimeProvider TimeProvider, NodeMeter Meter, I
     /// <summary>Called with the group and key of a hash that a client has stored. Its fields may expire.</summary>
     public Action<string, CacheKey>? OnHashImported { get; set; }
 }
+
+/// <summary>Keeps a client connected to the members of its cluster.</summary>
+internal interface IClusterConnector
+{
+    /// <summary>Handles the requests that members send to the client.</summary>
+    IPeerHandler Handler { get; }
+
+    /// <summary>Whether some reachable member has answered a heartbeat recently. False after a long freeze.</summary>
+    bool IsConnected { get; }
+
+    /// <summary>
+    /// Sends the heartbeats that are due, and discovers the members again if none answers. If that fails too, the
+    /// <see cref="StartGate"/> refuses requests. Concurrent callers share one attempt.
+    /// </summary>
+    Task RefreshAsync();
+
+    /// <summary>Makes a member's heartbeat due, because its connection has closed.</summary>
+    void OnDisconnected(MemberLink link);
+}

@@ -16,3 +16,19 @@ internal sealed record InvalidationRound(ulong Watermark = 0, RelayMode Relay = 
     /// <summary>Returns the round of a request's item. An item without a detail belongs to the first round.</summary>
     public static InvalidationRound Of(in PeerItem item) => item.Detail as InvalidationRound ?? new();
 }
+
+/// <summary>
+/// When the receiver of an <see cref="InvalidationRound"/> repeats the request to the other members. The numeric values
+/// are part of the wire format.
+/// </summary>
+internal enum RelayMode : byte
+{
+    /// <summary>In the second round, if the sender has another member list and so may not know all members.</summary>
+    IfRingDiffers,
+
+    /// <summary>Always, because the sender cannot reach all members. The result then covers all members.</summary>
+    Always,
+
+    /// <summary>Never, for example because the request has already been relayed.</summary>
+    Never,
+}

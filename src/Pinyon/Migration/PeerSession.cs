@@ -253,3 +253,9 @@ internal sealed class PeerSession(Member member, SlotCoordinator coordinator, Vi
         return reply.Results[0].Detail is SlotStatusMessage status && status.Sender.Name == Member.Name ? status : null;
     }
 }
+
+/// <summary>
+/// The parts of a <see cref="SlotStatusMessage"/> that follow from the state machine. <see cref="PeerSession"/> adds
+/// the other parts each time it sends the status.
+/// </summary>
+internal sealed record OutgoingStatus(SlotStatus Status, ulong Sequence, Member[] Introductions);

@@ -1,3 +1,6 @@
+using System.Runtime.InteropServices;
+using Pinyon.Messages;
+
 namespace Pinyon.Replication;
 
 /// <summary>The writes that are sent to one member, and the member's answers. Can be reused.</summary>
@@ -12,4 +15,14 @@ internal sealed class ReplicaCall
 
     /// <summary>Completes when <see cref="Results"/> is filled. Must be awaited exactly once.</summary>
     public ValueTask Completion { get; set; }
+}
+
+/// <summary>A member's answer to one replicated entry.</summary>
+/// <param name="Status">Whether the member has stored the entry; see <see cref="ReplicationReceiver.Receive"/>.</param>
+/// <param name="Version">The version of the key that the member has now, or 0.</param>
+[StructLayout(LayoutKind.Auto)]
+internal readonly record struct ReplicaResult(PeerStatus Status, ulong Version = 0)
+{
+    public static ReplicaResult From(PeerReply reply, int index = 0) =>
+        new(reply.Results[index].Status, reply.Results[index].Version);
 }

@@ -1,4 +1,5 @@
 using System.Text.Json;
+using System.Text.Json.Serialization;
 using Pinyon.Analysis;
 using Pinyon.Messages;
 
@@ -82,3 +83,12 @@ internal static class ReportCodec
 
     private static bool HasNoNull(IEnumerable<object?>? items) => items?.All(item => item is not null) ?? true;
 }
+
+/// <summary>The source-generated JSON serializer context for the reports that members send to each other.</summary>
+[JsonSourceGenerationOptions(
+    PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
+    DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull,
+    RespectNullableAnnotations = true,
+    RespectRequiredConstructorParameters = true)]
+[JsonSerializable(typeof(MemberReport))]
+internal sealed partial class MemberReportJsonContext : JsonSerializerContext;

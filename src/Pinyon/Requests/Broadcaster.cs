@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using Pinyon.Budgets;
 using Pinyon.Cluster;
 using Pinyon.Diagnostics;
@@ -337,4 +338,24 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
 
     /// <summary>A member on which a broadcast failed, and the error.</summary>
     public readonly record struct MemberFailure(MemberLink Link, CacheException Error);
+}
+
+/// <summary>Collects the members' outcomes in one round of a <see cref="Broadcaster"/>. Thread-safe.</summary>
+internal sealed class BroadcastRound
+{
+    private ulong _highestWatermark;
+
+    /// <summary>The highest invalidation watermark that any member has reported.</summary>
+    public ulong HighestWatermark => Volatile.Read(ref _highestWatermark);
+
+    /// <summary>The members that did not receive the request because they are down.</summary>
+    public ConcurrentQueue<MemberLink> Skipped { get; } = [];
+
+    /// <summary>The members that are up, or may be up, but have not applied the request.</summary>
+    public ConcurrentQueue<Broadcaster.MemberFailure> Failures { get; init; } = [];
+
+    /// <summary>Whether any node that stores entries has applied the request.</summary>
+    public bool HasReachedOwner { get; set; }
+
+    public void AddWatermark(ulong watermark) => Atomic.Raise(ref _highestWatermark, watermark);
 }

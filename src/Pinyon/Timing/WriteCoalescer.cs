@@ -74,3 +74,10 @@ internal sealed class WriteCoalescer
         }
     }
 }
+
+/// <summary>A connection to a member whose outgoing frames a <see cref="WriteCoalescer"/> can delay.</summary>
+internal interface IFlushable
+{
+    /// <summary>Starts sending the delayed frames.</summary>
+    void Flush();
+}

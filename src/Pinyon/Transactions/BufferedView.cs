@@ -220,3 +220,6 @@ internal sealed class BufferedView(int maxBytes, Func<long, bool>? tryReserve = 
         if (_bytes > maxBytes || tryReserve?.Invoke(bytes) is false) throw new WriteBufferFullException();
     }
 }
+
+/// <summary>Ends a procedure whose <see cref="BufferedView"/> has exhausted its memory.</summary>
+internal sealed class WriteBufferFullException() : Exception("The transaction's writes do not fit in its buffer.");

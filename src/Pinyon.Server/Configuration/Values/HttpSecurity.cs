@@ -9,3 +9,8 @@ namespace Pinyon.Server.Configuration.Values;
 /// <param name="AllowsLeave">Whether clients may stop the node with <c>POST /leavez</c>.</param>
 internal sealed record HttpSecurity(
     HttpCertificateFiles? Certificate, string? TokensFile, ImmutableArray<string> AllowedHosts, bool AllowsLeave);
+
+/// <summary>The full paths of the PEM files for TLS on the HTTP endpoints.</summary>
+/// <param name="Certificate">The certificate, followed by any intermediate certificates.</param>
+/// <param name="Key">The certificate's private key.</param>
+internal sealed record HttpCertificateFiles(string Certificate, string Key);

@@ -24,3 +24,12 @@ internal sealed record GrpcMethod(
 
     public int MaxRequestBytes => Permissions is null ? MaxAnonymousMessageBytes : MaxMessageBytes;
 }
+
+/// <summary>The kind of reservation that a gRPC method needs in addition to the memory of its request.</summary>
+internal enum MemoryUse
+{
+    None,
+    BatchRead,
+    BatchWrite,
+    ScanPage,
+}

@@ -1,3 +1,4 @@
+using System.Runtime.InteropServices;
 using System.Text.Unicode;
 using Google.Protobuf;
 using Google.Protobuf.Reflection;
@@ -79,3 +80,9 @@ internal static class RequestInspector
     private static ApiException Malformed(MessageDescriptor type) =>
         ApiException.Invalid($"The request is not a valid encoding of {type.FullName}.");
 }
+
+/// <summary>The size of a request message after parsing, as <see cref="RequestInspector"/> predicts it.</summary>
+/// <param name="Keys">The number of keys or items of a batch.</param>
+/// <param name="ObjectBytes">The memory for the message's objects and strings, without its keys and values.</param>
+[StructLayout(LayoutKind.Auto)]
+internal readonly record struct RequestShape(int Keys, long ObjectBytes);

@@ -72,3 +72,13 @@ internal sealed class SqlLoaderOptions(
         }
     }
 }
+
+/// <summary>The database systems from which a cache group can load values.</summary>
+internal enum DatabaseKind
+{
+    Sqlite,
+    Postgres,
+
+    /// <summary>MySQL or MariaDB, which use the same driver.</summary>
+    MySql,
+}

@@ -62,3 +62,77 @@ internal sealed record NodeInfo
     [Description("The members that did not answer the node's ping. Present only in a diagnosis.")]
     public IReadOnlyList<string>? UnreachableMembers { get; init; }
 }
+
+/// <summary>The memory use and limits of one node.</summary>
+internal sealed record MemoryInfo
+{
+    [Description("The memory that the entries of all groups use.")]
+    public required long UsedBytes { get; init; }
+
+    [Description("The memory budget for the entries of all groups.")]
+    public required long BudgetBytes { get; init; }
+
+    [Description("The resident memory of the whole process.")]
+    public required long ProcessBytes { get; init; }
+
+    [Description("The memory limit of the container, or else the memory of the machine.")]
+    public required long LimitBytes { get; init; }
+
+    [Description("Whether a full cache would leave too little of the limit for the rest of the process.")]
+    public required bool Overcommitted { get; init; }
+}
+
+/// <summary>The state of slot migration to and from one node.</summary>
+internal sealed record MigrationInfo
+{
+    [Description("The number of slots that the node still has to migrate to other members.")]
+    public required long SlotsMigrating { get; init; }
+
+    [Description("The number of slots that the node still expects from other members.")]
+    public required long SlotsImporting { get; init; }
+
+    [Description("The estimated fraction of the running migration that the node has sent, from 0 to 1.")]
+    public double? Progress { get; init; }
+
+    [Description("The number of slots that the node has migrated since it started.")]
+    public required long SlotsMigrated { get; init; }
+
+    [Description("The number of entries that the node has migrated since it started.")]
+    public required long EntriesSent { get; init; }
+
+    [Description("The size of the keys and values that the node has migrated since it started.")]
+    public required long BytesSent { get; init; }
+}
+
+/// <summary>The state of one cache group on one node.</summary>
+internal sealed record NodeGroupInfo
+{
+    [Description("The name of the group.")]
+    public required string Name { get; init; }
+
+    [Description("False if the node stores the group only because other members declare it.")]
+    public required bool Declared { get; init; }
+
+    [Description("The group's statistics on the node.")]
+    public required GroupCounts Statistics { get; init; }
+
+    [Description("The used fraction of the node's limit on entries that may not be evicted. Absent if there are none.")]
+    public double? UnevictableUsage { get; init; }
+
+    [Description("The keys that the node serves most often, from its store or its near cache.")]
+    public required IReadOnlyList<HotKeyInfo> HotKeys { get; init; }
+
+    [Description("The group's settings on the node, by configuration key. Present only in a diagnosis.")]
+    public IReadOnlyDictionary<string, string>? Settings { get; init; }
+}
+
+/// <summary>A degraded state of a node that an operator should investigate.</summary>
+internal sealed record NodeProblem
+{
+    [Description("One of foreign_node, membership, ring_mismatch, unreachable_members, missing_replicas, groups, "
+        + "origin, unstored_copies, full_group, slow_member and connection_limit. Later versions can add codes.")]
+    public required string Code { get; init; }
+
+    [Description("A description of the problem.")]
+    public required string Message { get; init; }
+}

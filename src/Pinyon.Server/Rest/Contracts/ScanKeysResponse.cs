@@ -13,3 +13,6 @@ internal sealed record ScanKeysResponse
     [JsonIgnore(Condition = JsonIgnoreCondition.Never)]
     public string? Cursor { get; init; }
 }
+
+/// <summary>A key that a scan has found.</summary>
+internal sealed record ScannedKey : KeyedItem;

@@ -16,3 +16,17 @@ internal sealed class KeySnapshot(CacheKey key)
 
     public SnapshotChange Change { get; set; }
 }
+
+/// <summary>The change that was made to a <see cref="KeySnapshot"/>. The numbers are sent between members.</summary>
+internal enum SnapshotChange : byte
+{
+    None,
+
+    /// <summary>The value and all attributes were replaced.</summary>
+    Set,
+
+    /// <summary>Only the time to live or the time to idle was changed.</summary>
+    Expiration,
+
+    Remove,
+}
