@@ -6,5 +6,5 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 export PINYON_PICTURE=$PWD/artifacts/dashboard.png
 dotnet tests/Pinyon.Cluster.Tests/bin/Release/net10.0/Pinyon.Cluster.Tests.dll -noLogo -showLiveOutput \
-    -method '*DemoTests.Demo_*' -method '*DashboardTests.Page_WithHostileText*'
+    -method '*DemoTests.The_demo_survives*' -method '*DashboardTests.The_dashboard_shows_injected_HTML*'
 pngquant --force --strip --nofs --output docs/operate/dashboard.png "$PINYON_PICTURE"

@@ -17,7 +17,7 @@ public sealed class ProductCodeTests
     [Theory]
     [InlineData("Pinyon.Store")]
     [InlineData("Pinyon")]
-    public void Compile_LibraryWithoutGeneratedCode_BindsEveryName(string project) =>
+    public void Each_library_compiles_for_analysis_apart_from_its_generated_code(string project) =>
         ProductCode.Projects[project].GetDiagnostics(TestContext.Current.CancellationToken)
             .Where(diagnostic => diagnostic.Severity == DiagnosticSeverity.Error && diagnostic.Id != WaitsForGenerator)
             .Select(diagnostic => diagnostic.ToString())

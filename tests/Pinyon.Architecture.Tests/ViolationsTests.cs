@@ -9,21 +9,21 @@ public sealed class ViolationsTests : IDisposable
     public void Dispose() => File.Delete(_list);
 
     [Fact]
-    public void ShouldBeOnly_KnownViolations_Passes() =>
+    public void The_check_passes_when_all_violations_are_known() =>
         new[] { "a: why", "b\nmore", "c" }.ShouldBeOnly(Known(false, "a", "b", "c"));
 
     [Fact]
-    public void ShouldBeOnly_UnknownViolation_Fails() =>
+    public void The_check_fails_on_an_unknown_violation() =>
         Should.Throw<FailException>(() => new[] { "ab: why" }.ShouldBeOnly(Known(true, "a")))
             .Message.ShouldContain("ab: why");
 
     [Fact]
-    public void ShouldBeOnly_KnownViolationThatIsGone_Fails() =>
+    public void The_check_fails_when_a_known_violation_no_longer_occurs() =>
         Should.Throw<FailException>(() => new[] { "a" }.ShouldBeOnly(Known(false, "a", "b")))
             .Message.ShouldContain("known violations: b");
 
     [Fact]
-    public void ShouldBeOnly_KnownViolationThatIsGoneAndApproved_IsDeleted()
+    public void Approval_removes_a_fixed_violation_from_the_known_list()
     {
         new[] { "a" }.ShouldBeOnly(Known(true, "a", "b"));
 

@@ -12,7 +12,7 @@ public sealed class AddPinyonTests
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task Group_ByItsKey_IsInjected()
+    public async Task A_group_can_be_injected_as_a_keyed_service()
     {
         using IHost host = Build(builder => builder.AddPinyon().AddGroup("users"));
         await host.StartAsync(Token);
@@ -25,7 +25,7 @@ public sealed class AddPinyonTests
     }
 
     [Fact]
-    public async Task Group_WithALoaderService_LoadsInAScopeOfItsOwn()
+    public async Task Each_load_resolves_the_loader_service_in_its_own_scope()
     {
         using IHost host = Build(builder =>
         {
@@ -43,7 +43,7 @@ public sealed class AddPinyonTests
     }
 
     [Fact]
-    public async Task Start_InvalidOptions_ReportsAllErrorsAtOnce()
+    public async Task Startup_reports_all_invalid_options_at_once()
     {
         using IHost host = Build(builder => builder.AddPinyon(options =>
         {
@@ -63,7 +63,7 @@ public sealed class AddPinyonTests
     }
 
     [Fact]
-    public async Task Start_OptionsWithNullsAndNoName_ReportsAllErrorsAtOnce()
+    public async Task Startup_reports_null_items_and_an_invalid_name_together()
     {
         using IHost host = Build(builder => builder.AddPinyon(options =>
         {
@@ -90,12 +90,12 @@ public sealed class AddPinyonTests
     [InlineData(null)]
     [InlineData("")]
     [InlineData("node\ud83d")]
-    public void Validate_NameOfAnUnknownMember_IsOneError(string? name) =>
+    public void An_invalid_node_name_causes_exactly_one_error(string? name) =>
         PinyonOptionsValidator.FindErrors(new PinyonOptions { Name = name! }).ShouldHaveSingleItem()
             .ShouldStartWith("Name must have 1 to 255 characters");
 
     [Fact]
-    public void Validate_DuplicateOrUnreachableAddresses_AreErrors()
+    public void Duplicate_or_unreachable_member_addresses_are_errors()
     {
         var options = new PinyonOptions { Name = "a" };
         options.Members.Add(new Member("a", "[::1]:1"));
@@ -113,18 +113,20 @@ public sealed class AddPinyonTests
     [InlineData(100, 128, 120)]
     [InlineData(-1, 200, 200)]
     [InlineData(100, 200, 300)]
-    public void MemoryLimit_DefaultOrWhatIsLeftBesideTheEntries_IsTaken(long memory, long inFlight, long available) =>
+    public void An_in_flight_budget_fits_if_it_is_the_default_or_within_free_memory(
+        long memory, long inFlight, long available) =>
         MemoryLimit.Fits(memory << 20, inFlight << 20, available << 20).ShouldBeTrue();
 
     [Theory]
     [InlineData(100, 200, 299)]
     [InlineData(1, long.MaxValue >> 20, 1 << 20)]
     [InlineData(500, 129, 400)]
-    public void MemoryLimit_MoreThanIsLeft_IsNot(long memory, long inFlight, long available) =>
+    public void An_in_flight_budget_larger_than_the_free_memory_does_not_fit(
+        long memory, long inFlight, long available) =>
         MemoryLimit.Fits(memory << 20, inFlight << 20, available << 20).ShouldBeFalse();
 
     [Fact]
-    public void Configuration_EveryKind_IsRead()
+    public void Every_kind_of_option_is_read_from_the_configuration()
     {
         PinyonOptions options = Read(
             ("Name", "node2"),
@@ -159,7 +161,7 @@ public sealed class AddPinyonTests
     }
 
     [Fact]
-    public void Configuration_NodesToJoin_AreReadInsteadOfMembers()
+    public void Seeds_can_be_configured_instead_of_a_member_list()
     {
         PinyonOptions options = Read(
             ("Seeds:0", "10.0.0.1:7946"), ("Seeds:1", "cache.test:1"), ("AdvertisedEndpoint", "10.0.0.2:7946"),
@@ -176,11 +178,12 @@ public sealed class AddPinyonTests
     [InlineData("Seeds:0", "nowhere", "Pinyon:Seeds takes HOST:PORT, such as cache1:7946 or [::1]:7946, not 'nowhere'")]
     [InlineData("AdvertisedEndpoint", "10.0.0.2:1", "AdvertisedEndpoint has no effect, because this node has no")]
     [InlineData("AdvertisedEndpoint", "nowhere", "Pinyon:AdvertisedEndpoint takes HOST:PORT, such as ")]
-    public void Configuration_ThatOthersCouldNotReach_IsRefusedWithTheFix(string key, string value, string fault) =>
+    public void Settings_that_make_the_node_unreachable_are_rejected_with_a_fix(
+        string key, string value, string fault) =>
         PinyonOptionsValidator.FindErrors(Read((key, value))).ShouldContain(text => text.StartsWith(fault));
 
     [Fact]
-    public void Configuration_GroupAlsoDefinedInCode_OverridesOnlyItsOwnOptions()
+    public void Configuration_overrides_only_the_group_options_that_it_sets()
     {
         CacheLoader loader = (_, _, _) => new(LoadResult.NotFound);
         var options = new PinyonOptions();
@@ -205,17 +208,17 @@ public sealed class AddPinyonTests
     [InlineData("Members:node1", "nowhere", "Members takes entries of the form NAME=HOST:PORT, not 'node1=nowhere'")]
     [InlineData("Groups:users:TTL", "1", "Groups:users:TTL is not a setting; did you mean TimeToLive?")]
     [InlineData("Groups:users:Eviction", "mru", "Groups:users:Eviction takes one of w-tinylfu, lru, ")]
-    public void Configuration_ThatIsWrong_IsNamedByItsKey(string key, string value, string fault) =>
+    public void A_configuration_error_names_the_invalid_key(string key, string value, string fault) =>
         PinyonOptionsValidator.FindErrors(Read((key, value))).ShouldContain(text => text.Contains($"Pinyon:{fault}"));
 
     [Fact]
-    public void Validate_NameNotInTheMemberList_ListsTheMembers() =>
+    public void The_error_for_an_unlisted_node_name_shows_the_listed_members() =>
         PinyonOptionsValidator.FindErrors(Read(("Name", "node9"), ("Members:node1", "10.0.0.1:7946")))
             .ShouldHaveSingleItem()
             .ShouldBe("Members has no entry for this node: Name is 'node9', and the list names 'node1'.");
 
     [Fact]
-    public async Task Node_OfAHost_LivesFromItsStartToItsEnd()
+    public async Task The_node_stays_usable_until_its_host_is_disposed()
     {
         IHost host = Build(builder => builder.AddPinyon(options => options.MemoryBytes = 16 << 20));
         await host.StartAsync(Token);
@@ -231,7 +234,7 @@ public sealed class AddPinyonTests
     }
 
     [Fact]
-    public void AddPinyon_Twice_IsOneNodeWithBothSettings()
+    public void Calling_AddPinyon_twice_configures_a_single_node()
     {
         using IHost host = Build(builder =>
         {

@@ -11,7 +11,7 @@ public sealed class DatabaseTests
     private static readonly string[] Keys = [.. Enumerable.Range(0, 50).Select(i => $"key{i}")];
 
     [Fact]
-    public void Database_ThatIsEmpty_TakesNoShareOfMemory() => Run(1, async cluster =>
+    public void An_empty_database_takes_no_share_of_the_memory() => Run(1, async cluster =>
     {
         PinyonNode node = cluster.Nodes[0].Node;
         long budget = node.Statistics.BudgetBytes;
@@ -35,7 +35,7 @@ public sealed class DatabaseTests
     });
 
     [Fact]
-    public void Database_AfterItsFirstUserIsKilled_IsServedByReplicas() => Run(3, async cluster =>
+    public void Replicas_serve_a_database_after_the_node_that_created_it_is_killed() => Run(3, async cluster =>
     {
         VirtualNode first = cluster.Nodes[0];
         await FillAsync(first.GetGroup("db7"));
@@ -47,7 +47,7 @@ public sealed class DatabaseTests
     });
 
     [Fact]
-    public void Database_OnAMemberWithoutDefault_IsStoredAndRetained() => Run(1, async cluster =>
+    public void A_member_without_a_default_group_stores_and_retains_a_database() => Run(1, async cluster =>
     {
         await FillAsync(cluster.Nodes[0].GetGroup("db2"));
 
@@ -59,7 +59,7 @@ public sealed class DatabaseTests
     });
 
     [Fact]
-    public void Database_ThroughAClient_UsesHashTags() => Run(3, async cluster =>
+    public void A_database_accessed_through_a_client_uses_hash_tags() => Run(3, async cluster =>
     {
         VirtualNode client = await cluster.AddClientAsync(_ => { });
         CacheGroup database = client.GetGroup("db3");
@@ -71,7 +71,7 @@ public sealed class DatabaseTests
     });
 
     [Fact]
-    public void FindInUse_RightAfterAWriteElsewhere_HasTheDatabase() => Run(3, async cluster =>
+    public void Every_node_lists_a_database_as_in_use_right_after_its_first_write() => Run(3, async cluster =>
     {
         await cluster.Nodes[0].GetGroup("db15").SetAsync("key", Value);
 
@@ -84,7 +84,7 @@ public sealed class DatabaseTests
     [InlineData("default", 1, "always database 0")]
     [InlineData("db2", 1, "always database 2")]
     [InlineData("users", 3, "gives database 3 to 'db3' and 'users'; give each group its own number")]
-    public void Validate_WrongDatabaseNumber_IsAnError(string name, int number, string message)
+    public void An_invalid_database_number_fails_validation(string name, int number, string message)
     {
         var options = new PinyonNodeOptions
         {

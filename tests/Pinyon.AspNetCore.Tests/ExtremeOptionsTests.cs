@@ -32,7 +32,7 @@ public sealed class ExtremeOptionsTests
 
     [Theory]
     [MemberData(nameof(Options))]
-    public async Task Start_OptionAtItsExtremes_WorksOrReportsAValidationError(string option)
+    public async Task Every_extreme_option_value_either_works_or_fails_validation(string option)
     {
         foreach ((_, object? value, Action<PinyonOptions> set) in Cases().Where(@case => @case.Option == option))
         {

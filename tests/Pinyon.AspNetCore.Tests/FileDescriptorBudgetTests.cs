@@ -9,14 +9,14 @@ public sealed class FileDescriptorBudgetTests
     [InlineData("Max open files            unlimited unlimited files\n", int.MaxValue)]
     [InlineData("Max open files            9000000000 9000000000 files\n", int.MaxValue)]
     [InlineData("", int.MaxValue)]
-    public void Parse_TableOfLinux_IsTheSoftLimit(string table, int limit) =>
+    public void Parse_returns_the_soft_limit_from_the_Linux_limits_table(string table, int limit) =>
         FileDescriptorBudget.Parse(table).ShouldBe(limit);
 
     [Theory]
     [InlineData(1 << 20)]
     [InlineData(4_096)]
     [InlineData(1_024)]
-    public void ClientConnections_WithAllOthers_AreBelowTheLimit(int limit)
+    public void Client_and_peer_connections_and_loader_files_stay_below_the_limit(int limit)
     {
         int clients = FileDescriptorBudget.GetClientConnections(limit, loaderFiles: 100);
 
@@ -27,7 +27,7 @@ public sealed class FileDescriptorBudgetTests
     [Theory]
     [InlineData(0)]
     [InlineData(256)]
-    public void Minimum_ForAnyNumberOfLoads_AllowsOneClient(int loads)
+    public void The_minimum_limit_allows_one_client_for_any_number_of_loads(int loads)
     {
         int least = FileDescriptorBudget.GetMinLimit(loads);
 

@@ -14,7 +14,7 @@ public sealed class JoinTests
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task Hosts_ThatJoinAndStop_AreOneClusterMeanwhile()
+    public async Task A_host_joins_the_cluster_on_start_and_leaves_on_stop()
     {
         int[] ports = [Ports.Next(), Ports.Next()];
         using IHost first = Build("a", ports[0], []);
@@ -31,7 +31,7 @@ public sealed class JoinTests
     }
 
     [Fact]
-    public async Task Host_WithTheNameOfAnother_DoesNotStart()
+    public async Task A_host_with_a_duplicate_node_name_does_not_start()
     {
         int[] ports = [Ports.Next(), Ports.Next()];
         using IHost first = Build("a", ports[0], []);
@@ -44,7 +44,7 @@ public sealed class JoinTests
     }
 
     [Fact]
-    public async Task Host_WhoseStartFailsAfterItHasJoined_MigratesItsEntriesBack()
+    public async Task A_host_whose_startup_fails_after_joining_migrates_its_entries_back()
     {
         int[] ports = [Ports.Next(), Ports.Next()];
         using IHost first = Build("a", ports[0], []);
@@ -61,7 +61,7 @@ public sealed class JoinTests
     }
 
     [Fact]
-    public async Task Stop_WhileAnotherStopIsLeaving_WaitsForThatLeave()
+    public async Task A_second_stop_waits_for_the_leave_that_is_in_progress()
     {
         int[] ports = [Ports.Next(), Ports.Next()];
         using IHost first = Build("a", ports[0], []);
@@ -79,7 +79,7 @@ public sealed class JoinTests
     [Theory]
     [InlineData(-1)]
     [InlineData(50)]
-    public async Task MigrationTimeout_AboveTheTimerLimit_IsRefusedAtTheStart(int days)
+    public async Task A_MigrationTimeout_above_the_timer_limit_fails_startup(int days)
     {
         HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(settings: null);
         builder.Services.AddPinyon(options => options.MigrationTimeout = TimeSpan.FromDays(days));

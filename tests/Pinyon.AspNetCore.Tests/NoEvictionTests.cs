@@ -11,7 +11,7 @@ public sealed class NoEvictionTests
     [Theory]
     [InlineData(1_000)]
     [InlineData(100_000)]
-    public void Set_RightAfterAFullGroupIsCleared_Succeeds(int length) => Run(nodes: 1, async cluster =>
+    public void Writes_succeed_right_after_a_full_group_is_cleared(int length) => Run(nodes: 1, async cluster =>
     {
         CacheGroup group = cluster.Nodes[0].GetGroup();
         int count = await FillAsync(group, length);
@@ -26,7 +26,7 @@ public sealed class NoEvictionTests
     [Theory]
     [InlineData(1_000)]
     [InlineData(100_000)]
-    public void Leave_ToAMemberWithoutSpace_ReportsEveryLostEntry(int length) => Run(nodes: 2, async cluster =>
+    public void Migrating_to_a_full_member_reports_every_lost_entry(int length) => Run(nodes: 2, async cluster =>
     {
         VirtualNode remaining = cluster.Nodes[0];
         CacheGroup group = remaining.GetGroup();
@@ -45,7 +45,7 @@ public sealed class NoEvictionTests
     });
 
     [Fact]
-    public void Set_RightAfterAFullGroupHasExpired_Succeeds() => Run(nodes: 1, async cluster =>
+    public void Writes_succeed_right_after_the_entries_of_a_full_group_expire() => Run(nodes: 1, async cluster =>
     {
         CacheGroup group = cluster.Nodes[0].GetGroup();
         var value = new CacheValue(new byte[1_000]) { TimeToLive = TimeSpan.FromMilliseconds(1) };
@@ -57,7 +57,7 @@ public sealed class NoEvictionTests
     });
 
     [Fact]
-    public void Health_AfterARejectedWrite_IsDegradedForAMinute() => Run(nodes: 1, async cluster =>
+    public void Health_is_degraded_for_a_minute_after_a_rejected_write() => Run(nodes: 1, async cluster =>
     {
         var health = new NodeHealthCheck(cluster.Nodes[0].Node, lifetime: null);
 

@@ -17,7 +17,7 @@ public sealed class PeerEndpointTests
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Fact]
-    public void Application_ThatEmbedsANode_GetsNoGrpcOrProtobufAssemblies()
+    public void Embedding_a_node_adds_no_gRPC_or_Protobuf_assemblies()
     {
         // The runtime lists all assemblies that this test project gets from its references, even unused ones.
         string[] paths = ((string)AppContext.GetData("TRUSTED_PLATFORM_ASSEMBLIES")!).Split(Path.PathSeparator);
@@ -28,7 +28,7 @@ public sealed class PeerEndpointTests
     }
 
     [Fact]
-    public async Task Application_ThatListensForPeers_KeepsItsOwnUrls()
+    public async Task An_application_keeps_its_own_URLs_when_it_opens_a_peer_port()
     {
         await using WebApplication app = Build(web => web.UseUrls("http://127.0.0.1:0"));
         app.MapGet("/", () => "hello");
@@ -42,7 +42,7 @@ public sealed class PeerEndpointTests
     }
 
     [Fact]
-    public async Task Application_ThatListensForPeers_KeepsUrlsThatItAddsLater()
+    public async Task An_application_with_a_peer_port_keeps_URLs_that_it_adds_later()
     {
         await using WebApplication app = Build(_ => { });
         app.MapGet("/", () => "hello");
@@ -55,7 +55,7 @@ public sealed class PeerEndpointTests
     }
 
     [Fact]
-    public async Task PeerRequest_OfAnApplicationWithMiddleware_DoesNotPassIt()
+    public async Task Peer_requests_bypass_the_middleware_of_the_application()
     {
         await using WebApplication app = Build(web => web.UseUrls("http://127.0.0.1:0"));
         int seen = 0;
@@ -72,7 +72,7 @@ public sealed class PeerEndpointTests
     }
 
     [Fact]
-    public async Task Nodes_OfOneProcess_AnswerEachOthersKeys()
+    public async Task Two_nodes_in_one_process_share_their_entries()
     {
         int[] ports = [Ports.Next(), Ports.Next()];
         HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(null);
@@ -95,7 +95,7 @@ public sealed class PeerEndpointTests
     }
 
     [Fact]
-    public async Task Members_ThisNodeAlone_RunsByItself()
+    public async Task A_node_that_is_the_only_listed_member_runs_alone()
     {
         HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(null);
         builder.Services.AddLogging();
@@ -117,7 +117,7 @@ public sealed class PeerEndpointTests
     [Theory]
     [InlineData("127.0.0.1")]
     [InlineData("::1", Traits = ["Tier", "integration"])]   // not every machine has IPv6
-    public async Task Endpoint_ByDefault_IsOnAllAddressesOfTheMachine(string address)
+    public async Task The_peer_port_listens_on_all_addresses_by_default(string address)
     {
         Assert.SkipUnless(
             Socket.OSSupportsIPv6 || address == "127.0.0.1", "This machine has no IPv6.");
@@ -140,7 +140,7 @@ public sealed class PeerEndpointTests
     }
 
     [Fact]
-    public async Task Start_MembersElsewhereWithoutASecret_ReportsWhatIsMissing()
+    public async Task Startup_with_remote_members_and_no_secret_says_what_is_missing()
     {
         int port = Ports.Next();
         HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(null);

@@ -49,7 +49,7 @@ public sealed class TimeProviderTests : IDisposable
     }
 
     [Fact]
-    public async Task Transport_RequestWithoutAReply_TimesOutOnTheRegisteredClock()
+    public async Task An_unanswered_peer_request_times_out_on_the_registered_clock()
     {
         await _host.StartAsync(Token);
         var node = _host.Services.GetRequiredService<PinyonNode>();
@@ -67,7 +67,7 @@ public sealed class TimeProviderTests : IDisposable
     }
 
     [Fact]
-    public async Task Port_ClientThatSendsNothing_TimesOutOnTheRegisteredClock()
+    public async Task A_silent_peer_connection_times_out_on_the_registered_clock()
     {
         await _host.StartAsync(Token);
         PeerServer server = _host.Services.GetRequiredService<NodeHostedService>().Server!;

@@ -7,7 +7,7 @@ namespace Pinyon.AspNetCore.Tests;
 public sealed class TypedGroupTests
 {
     [Fact]
-    public void RemoveByTag_RemovesWrittenAndLoadedObjectsWithTheTag() => Run(async (cluster, trees) =>
+    public void RemoveByTagAsync_removes_both_written_and_loaded_objects() => Run(async (cluster, trees) =>
     {
         await trees.GetAsync("pine");
         await trees.GetAsync("oak");
@@ -22,7 +22,7 @@ public sealed class TypedGroupTests
     });
 
     [Fact]
-    public void GetMany_HitsMissesFailuresAndOtherTypes_HaveTheirOwnResults() => Run(async (cluster, trees) =>
+    public void GetManyAsync_returns_a_separate_value_or_error_for_each_key() => Run(async (cluster, trees) =>
     {
         ICacheGroup bytes = cluster.Nodes[1].Services.GetRequiredKeyedService<ICacheGroup>("trees");
         var otherType = new CacheValue("7"u8.ToArray(), flags: 0x12345678);
@@ -39,7 +39,7 @@ public sealed class TypedGroupTests
     });
 
     [Fact]
-    public void SetMany_ThenRemoveMany_LeavesTheOtherObjectsUntilTheyExpire() => Run(async (cluster, trees) =>
+    public void RemoveManyAsync_leaves_the_other_objects_until_they_expire() => Run(async (cluster, trees) =>
     {
         var minute = TimeSpan.FromMinutes(1);
         await trees.SetManyAsync([new("a", new Tree("ash")), new("b", new Tree("box"))], new() { TimeToLive = minute });
@@ -52,7 +52,7 @@ public sealed class TypedGroupTests
     });
 
     [Fact]
-    public void TaggedObject_ThatTheCallerHadToLoad_DoesNotOutliveItsTag() => Run(async (_, trees) =>
+    public void An_object_that_the_caller_had_to_load_does_not_outlive_its_tag() => Run(async (_, trees) =>
     {
         await trees.Untyped.SetAsync("pine", new CacheValue { Flags = TypeIdentifier.Unreadable });
         (await trees.GetAsync("pine")).ShouldBe(new Tree("pine"));

@@ -41,7 +41,7 @@ public sealed class CommandLineTests
     [InlineData("invalidate --all", "--yes")]
     [InlineData("load nowhere", "no file 'nowhere'")]
     [InlineData("dump .", "not a file name")]
-    public async Task Run_InvalidArguments_IsAUsageErrorAndSendsNothing(string line, string error)
+    public async Task Invalid_arguments_cause_a_usage_error_and_send_no_request(string line, string error)
     {
         (await _cli.RunAsync(line.Split(' '))).ShouldFail(ExitCode.Usage, error);
 
@@ -56,7 +56,7 @@ public sealed class CommandLineTests
     [InlineData("cache1:81/", "http://cache1:81/v1/")]
     [InlineData("[::1]", "http://[::1]:8080/v1/")]
     [InlineData("https://proxy/cache/", "https://proxy/cache/v1/")]
-    public async Task Node_FromTheEnvironment_GivesTheUrl(string? node, string url)
+    public async Task The_PINYON_NODE_variable_determines_the_request_URL(string? node, string url)
     {
         if (node is not null) _cli.Variables["PINYON_NODE"] = node;
 
@@ -66,7 +66,7 @@ public sealed class CommandLineTests
     }
 
     [Fact]
-    public async Task Options_BeforeOrAfterTheCommand_OverrideTheEnvironment()
+    public async Task Options_before_or_after_the_command_override_the_environment()
     {
         _cli.Variables["PINYON_NODE"] = "a:1";
         _cli.Variables["PINYON_GROUP"] = "a/b";
@@ -81,7 +81,7 @@ public sealed class CommandLineTests
     [Theory]
     [InlineData]
     [InlineData("--help")]
-    public async Task Help_ListsTheCommands(params string[] args)
+    public async Task The_help_text_lists_the_commands(params string[] args)
     {
         string help = (await _cli.RunAsync(args)).ShouldSucceed();
 

@@ -4,7 +4,7 @@ namespace Pinyon.Cluster.Tests;
 public sealed class AnyLanguagePageTests
 {
     [Fact]
-    public Task Page_EveryCommand_PrintsTheDocumentedOutput()
+    public Task Every_command_in_the_guide_prints_the_documented_output()
     {
         var page = new GuidePage("server/rest-and-grpc.md");
         return page.TypeAsync(page.Titles);

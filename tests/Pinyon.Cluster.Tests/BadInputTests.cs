@@ -12,7 +12,7 @@ public sealed class BadInputTests(ThreeNodes nodes) : IClassFixture<ThreeNodes>
     private readonly LocalCluster _cluster = nodes.Cluster;
 
     [Fact]
-    public async Task Post_BodiesThatAreNotObjects_AreRejectedWithTheReason()
+    public async Task A_POST_body_that_is_not_a_JSON_object_is_rejected_with_the_reason()
     {
         (byte[] Body, string Reason)[] cases = [
             ("{\"a\": "u8.ToArray(), "The body is not JSON: line 1, byte 7."),
@@ -36,7 +36,7 @@ public sealed class BadInputTests(ThreeNodes nodes) : IClassFixture<ThreeNodes>
     }
 
     [Fact]
-    public async Task Post_NestedTooDeep_ReturnsTheReason()
+    public async Task JSON_that_is_nested_too_deeply_is_rejected_with_the_reason()
     {
         string deep = "{\"a\": " + new string('[', 10_000) + new string(']', 10_000) + "}";
 
@@ -48,7 +48,7 @@ public sealed class BadInputTests(ThreeNodes nodes) : IClassFixture<ThreeNodes>
     }
 
     [Fact]
-    public async Task Post_A100MegabyteBody_IsTooLarge()
+    public async Task A_100_MB_body_is_rejected_as_too_large()
     {
         var body = new byte[100 << 20];
         Array.Fill(body, (byte)' ');
@@ -65,7 +65,7 @@ public sealed class BadInputTests(ThreeNodes nodes) : IClassFixture<ThreeNodes>
     [Theory]
     [InlineData("GET")]
     [InlineData("DELETE")]
-    public async Task Key_Of70Kilobytes_IsTooLarge(string method)
+    public async Task A_70_KB_key_in_the_URL_is_rejected_as_too_large(string method)
     {
         string answer =
             await RawAsync($"{method} /{TooLongKey} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n");
@@ -76,7 +76,7 @@ public sealed class BadInputTests(ThreeNodes nodes) : IClassFixture<ThreeNodes>
     }
 
     [Fact]
-    public async Task Key_OfAMemberWith70Kilobytes_IsTooLarge()
+    public async Task A_70_KB_key_in_a_JSON_body_is_rejected_as_too_large()
     {
         HttpResponseMessage answer = await _cluster.PostAsync(_cluster.Nodes[0], $$"""{"{{TooLongKey}}": 1}""");
 
@@ -95,7 +95,7 @@ public sealed class BadInputTests(ThreeNodes nodes) : IClassFixture<ThreeNodes>
     [InlineData("GET /a%00b HTTP/1.1", "400", "Connection: close")]
     [InlineData("GET key HTTP/1.1", "405", "Connection: close")]
     [InlineData("nonsense", "400", "Connection: close")]
-    public async Task Request_ThatIsMalformed_IsRejected(string line, string status, string reason)
+    public async Task A_malformed_HTTP_request_is_rejected(string line, string status, string reason)
     {
         string answer = await RawAsync($"{line}\r\nHost: localhost\r\nConnection: close\r\nContent-Length: 0\r\n\r\n");
 
@@ -105,7 +105,7 @@ public sealed class BadInputTests(ThreeNodes nodes) : IClassFixture<ThreeNodes>
     }
 
     [Fact]
-    public async Task Request_HalfSentAndThenSilence_TimesOutAlone()
+    public async Task A_half_sent_request_times_out_without_affecting_other_clients()
     {
         Task<string> head = RawAsync("GET /key HTTP/1.1\r\nHost: localhost\r\n");
         Task<string> body = RawAsync("POST / HTTP/1.1\r\nHost: localhost\r\nContent-Length: 100\r\n\r\n{\"a\"");

@@ -5,7 +5,7 @@ namespace Pinyon.Cluster.Tests;
 public sealed class CliPageTests
 {
     [Fact]
-    public Task Page_EveryCommand_PrintsTheDocumentedOutput()
+    public Task Every_command_in_the_guide_prints_the_documented_output()
     {
         var page = new GuidePage("server/cli.md") { ShowsErrors = true };
         return page.TypeAsync(page.Titles);

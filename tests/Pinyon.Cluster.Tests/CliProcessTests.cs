@@ -12,7 +12,7 @@ public sealed class CliProcessTests : IDisposable
     public void Dispose() => _directory.Delete(recursive: true);
 
     [Fact]
-    public async Task Output_InSharedFilesClosedPipesAndSpecialFiles_BehavesLikeOtherTools()
+    public async Task The_CLI_handles_shared_files_and_closed_pipes_and_FIFOs_like_Unix_tools()
     {
         await using LocalCluster cluster = await LocalCluster.StartAsync(1);
 
@@ -33,7 +33,7 @@ public sealed class CliProcessTests : IDisposable
     [Theory]
     [InlineData("TERM", 130)]
     [InlineData("HUP", 129)]
-    public async Task Dump_SignalWhileTheNodeHangs_EndsQuietlyAndLeavesNoFile(string signal, int exitCode)
+    public async Task A_signal_ends_a_stalled_dump_quietly_and_leaves_no_file(string signal, int exitCode)
     {
         await using LocalCluster cluster = await LocalCluster.StartAsync(1);
         int node = cluster.Nodes[0].Process.Id;
@@ -52,7 +52,7 @@ public sealed class CliProcessTests : IDisposable
     }
 
     [Fact]
-    public async Task Dump_WhileANodeLeaves_HasEveryKey()
+    public async Task A_dump_taken_while_a_node_leaves_contains_every_key()
     {
         const int Keys = 30_000;
         await using LocalCluster cluster = await LocalCluster.StartAsync(3);

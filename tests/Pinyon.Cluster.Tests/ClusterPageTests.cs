@@ -1,6 +1,8 @@
 namespace Pinyon.Cluster.Tests;
 
-/// <summary>Runs every command of docs/operate/cluster.md unchanged, and checks the output that the page shows.</summary>
+/// <summary>
+/// Runs every command of docs/operate/cluster.md unchanged, and checks the output that the page shows.
+/// </summary>
 public sealed class ClusterPageTests
 {
     private static readonly GuidePage Page = new("operate/cluster.md");
@@ -9,5 +11,5 @@ public sealed class ClusterPageTests
 
     [Theory]
     [MemberData(nameof(Titles))]
-    public Task Section_EveryCommand_PrintsTheDocumentedOutput(string title) => Page.TypeAsync(title);
+    public Task Every_command_in_each_section_prints_the_documented_output(string title) => Page.TypeAsync(title);
 }

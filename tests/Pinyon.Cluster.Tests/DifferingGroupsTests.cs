@@ -6,7 +6,7 @@ public sealed class DifferingGroupsTests
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task Servers_WithDifferentSettings_AreReportedOrRefused()
+    public async Task Servers_with_different_group_settings_are_reported_or_refused()
     {
         await using var cluster = LocalCluster.WithFreePorts(3);
         IReadOnlyList<ServerNode> nodes = cluster.Nodes;

@@ -26,7 +26,7 @@ public sealed class FailoverTests(ITestOutputHelper output)
     [Theory]
     [InlineData("tcp")]
     [InlineData("grpc", Traits = ["Tier", "full"])]
-    public async Task Node_KilledUnderLoad_CostsNoRequest(string transport)
+    public async Task Killing_a_node_under_load_fails_no_request(string transport)
     {
         await using LocalCluster cluster = await LocalCluster.StartAsync("--peer-transport", transport);
         using var load = new SteadyLoad([cluster.Nodes[0], cluster.Nodes[1]], PerSecond);
@@ -44,7 +44,7 @@ public sealed class FailoverTests(ITestOutputHelper output)
     [Theory]
     [InlineData("tcp")]
     [InlineData("grpc", Traits = ["Tier", "full"])]
-    public async Task Node_KilledWithNearCacheEntries_FailsNoWriteOfTheirKeys(string transport)
+    public async Task Killing_a_node_fails_no_write_to_the_keys_in_its_near_cache(string transport)
     {
         await using LocalCluster cluster = await LocalCluster.StartAsync("--peer-transport", transport);
         string[] keys = [.. Enumerable.Range(0, 12).Select(i => $"hot-{i}")];
@@ -69,7 +69,7 @@ public sealed class FailoverTests(ITestOutputHelper output)
     [InlineData("tcp")]
     [InlineData("grpc")]
     [Trait("Tier", "full")]
-    public async Task Node_FrozenUnderLoad_CostsNoRequestAndNoAcknowledgedKey(string transport)
+    public async Task Freezing_a_node_under_load_fails_no_request_and_loses_no_write(string transport)
     {
         await using LocalCluster cluster = await LocalCluster.StartAsync("--peer-transport", transport);
         ServerNode frozen = cluster.Nodes[2];
@@ -94,7 +94,7 @@ public sealed class FailoverTests(ITestOutputHelper output)
     [Theory]
     [InlineData("tcp")]
     [InlineData("grpc")]
-    public async Task Node_KilledInAGroupWithReplicas_LosesNothing(string transport)
+    public async Task Killing_a_node_loses_no_entry_of_a_replicated_group(string transport)
     {
         await using LocalCluster cluster =
             await LocalCluster.StartAsync("--groups", "default;replicas=1", "--peer-transport", transport);
@@ -117,7 +117,7 @@ public sealed class FailoverTests(ITestOutputHelper output)
     [InlineData("tcp")]
     [InlineData("grpc")]
     [Trait("Tier", "full")]
-    public async Task TwoNodes_FrozenTogether_FailNeitherTheFirstWritesNorLaterIncrements(string transport)
+    public async Task Freezing_two_nodes_at_once_fails_neither_writes_nor_later_increments(string transport)
     {
         await using LocalCluster cluster =
             await LocalCluster.StartAsync(4, "--groups", "default;replicas=2", "--peer-transport", transport);

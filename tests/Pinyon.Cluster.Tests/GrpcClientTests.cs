@@ -13,7 +13,7 @@ public sealed class GrpcClientTests
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task Grpcio_WithGeneratedStubs_CallsEveryMethod()
+    public async Task A_Python_grpcio_client_with_generated_stubs_can_call_every_method()
     {
         await RequireGrpcioAsync();
         int port = Ports.Next();
@@ -31,7 +31,7 @@ public sealed class GrpcClientTests
     }
 
     [Fact]
-    public async Task Grpcio_OnThePeerPort_ExchangesAHelloAndAPing()
+    public async Task A_Python_grpcio_client_exchanges_a_hello_and_a_ping_on_the_peer_port()
     {
         await RequireGrpcioAsync();
         await using LocalCluster cluster = await LocalCluster.StartAsync(1, "--peer-transport", "grpc");
@@ -45,7 +45,7 @@ public sealed class GrpcClientTests
 
     [Fact]
     [Trait("Tier", "full")]
-    public async Task Page_EveryCommand_PrintsTheDocumentedOutput()
+    public async Task Every_command_in_the_guide_prints_the_documented_output()
     {
         Tier.RequireProgram("grpcurl");
         await RequireGrpcioAsync();

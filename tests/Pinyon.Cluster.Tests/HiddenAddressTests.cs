@@ -8,7 +8,7 @@ public sealed class HiddenAddressTests
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task Failures_OnEveryPath_ShowWhyInTheLogOnly()
+    public async Task Failures_reveal_internal_addresses_in_the_log_but_not_in_responses()
     {
         int originPort = Ports.Next();
         await using LocalCluster cluster = await LocalCluster.StartAsync(

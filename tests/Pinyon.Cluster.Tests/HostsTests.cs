@@ -21,7 +21,7 @@ public sealed class HostsTests(ITestOutputHelper output)
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task Host_CutOffUnderLoad_CostsNoRequestOfTheOthersAndNoKey()
+    public async Task Isolating_a_host_fails_no_request_on_other_hosts_and_loses_no_key()
     {
         using var network = HostNetwork.Create(3);
         await using LocalCluster cluster = await StartAsync(network);
@@ -44,7 +44,7 @@ public sealed class HostsTests(ITestOutputHelper output)
     }
 
     [Fact]
-    public async Task Link_CutOneWay_CostsNothingAtTheThirdNode()
+    public async Task A_one_way_partition_fails_no_request_at_the_third_node()
     {
         using var network = HostNetwork.Create(3);
         await using LocalCluster cluster = await StartAsync(network);
@@ -65,7 +65,7 @@ public sealed class HostsTests(ITestOutputHelper output)
     [Theory]
     [InlineData("")]
     [InlineData("default;replicas=1")]
-    public async Task Sides_OfAPartition_ServeAndKeepTheNewestWritesAfterItHeals(string groups)
+    public async Task Both_sides_of_a_partition_serve_and_the_newest_writes_win_after_healing(string groups)
     {
         using var network = HostNetwork.Create(3);
         await using LocalCluster cluster = await StartAsync(network, groups);

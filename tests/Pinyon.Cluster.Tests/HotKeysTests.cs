@@ -13,7 +13,7 @@ public sealed class HotKeysTests(ITestOutputHelper output)
     private readonly HistoryRecorder _history = new(TimeProvider.System);
 
     [Fact]
-    public async Task HotKeys_ThroughAnyNode_AreLinearizable()
+    public async Task Hot_keys_are_linearizable_through_any_node()
     {
         await using LocalCluster cluster = await LocalCluster.StartAsync();
 
@@ -25,7 +25,7 @@ public sealed class HotKeysTests(ITestOutputHelper output)
 
     [Fact]
     [Trait("Tier", "full")]
-    public async Task HotKeys_WhileANodeIsFrozen_AreLinearizable()
+    public async Task Hot_keys_stay_linearizable_while_a_node_is_frozen()
     {
         await using LocalCluster cluster = await LocalCluster.StartAsync("--request-timeout", "1s");
         string key = HotKeysClient.Keys[0];

@@ -37,7 +37,7 @@ public sealed class HttpsTests : IAsyncLifetime
     [Theory]
     [InlineData("--tlsv1.3")]
     [InlineData("--tls-max", "1.2")]
-    public async Task Curl_WithTheCa_IsAnswered(params string[] version)
+    public async Task Curl_connects_over_HTTPS_when_given_the_CA_certificate(params string[] version)
     {
         await using var curl = RunningProcess.Start(
             Tier.RequireProgram("curl"), ["-sS", "--cacert", PathOf("ca.pem"), .. version, $"{Address}healthz"]);
@@ -49,7 +49,7 @@ public sealed class HttpsTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Certificate_Renewed_IsShownToNewConnectionsAndFailsNoRequest()
+    public async Task New_connections_get_a_renewed_certificate_and_no_request_fails()
     {
         using HttpClient open = Connect();
         using var body = new StringContent("""{"pine": "nut"}""");
@@ -67,7 +67,7 @@ public sealed class HttpsTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Client_ThatHalfClosesAfterItsRequest_IsAnswered()
+    public async Task A_client_that_half_closes_after_its_request_gets_a_response()
     {
         using var socket = new TcpClient();
         await socket.ConnectAsync(IPAddress.Loopback, _node.HttpPort, Cancellation);
@@ -84,7 +84,7 @@ public sealed class HttpsTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Client_ThatBeginsNoHandshake_LosesItsConnection()
+    public async Task A_client_that_starts_no_TLS_handshake_is_disconnected()
     {
         using var socket = new TcpClient();
         await socket.ConnectAsync(IPAddress.Loopback, _node.HttpPort, Cancellation);

@@ -19,7 +19,7 @@ public sealed class InterruptedMigrationTests(ITestOutputHelper output)
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task Source_KilledWhileItLeaves_LosesNothingThatHasAReplica()
+    public async Task Killing_a_leaving_node_loses_no_replicated_entry()
     {
         await using var cluster = LocalCluster.WithFreePorts(3);
         string[] replicas = ["--groups", "default;replicas=1"];
@@ -40,7 +40,7 @@ public sealed class InterruptedMigrationTests(ITestOutputHelper output)
     }
 
     [Fact]
-    public async Task Target_KilledWhileItJoins_LosesNothing()
+    public async Task Killing_a_joining_node_loses_no_entry()
     {
         await using var cluster = LocalCluster.WithFreePorts(3);
         ServerNode[] sources = [cluster.Nodes[0], cluster.Nodes[1]];
@@ -63,7 +63,7 @@ public sealed class InterruptedMigrationTests(ITestOutputHelper output)
     }
 
     [Fact]
-    public async Task Node_WhoseMigrationStalls_ExitsAndLogsWhatWasNotMigrated()
+    public async Task A_node_whose_migration_stalls_exits_and_logs_the_timeout()
     {
         await using var cluster = LocalCluster.WithFreePorts(2);
         await StartAsync(cluster, cluster.Nodes, "--migration-timeout", "200ms", "--drain-timeout", "1s");
@@ -85,7 +85,7 @@ public sealed class InterruptedMigrationTests(ITestOutputHelper output)
     }
 
     [Fact]
-    public async Task Node_WhoseMigrationMakesProgress_OutlastsItsTimeoutUntilASecondSignal()
+    public async Task A_progressing_migration_outlasts_its_timeout_until_a_second_signal()
     {
         await using var cluster = LocalCluster.WithFreePorts(2);
         await StartAsync(cluster, cluster.Nodes, ["--migration-timeout", "4s", .. Slowly]);

@@ -9,7 +9,7 @@ public sealed class JoinTests(ITestOutputHelper output)
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task TenNodes_StartedAtOnceWithEachOtherAsSeedsAndTheFirstMissing_AreOneCluster()
+    public async Task Nine_nodes_started_at_once_form_one_cluster_without_their_first_seed()
     {
         await using var cluster = LocalCluster.WithFreePorts(10);
         ServerNode[] started = [.. cluster.Nodes.Skip(1)];
@@ -23,7 +23,7 @@ public sealed class JoinTests(ITestOutputHelper output)
     }
 
     [Fact]
-    public async Task Node_KilledRestartedAndStopped_IsSeenByAllEachTime()
+    public async Task All_members_notice_when_a_node_is_killed_or_restarted_or_stopped()
     {
         await using var cluster = LocalCluster.WithFreePorts(3);
         string[] join = ["--join", AddressOf(cluster.Nodes[0])];
@@ -45,7 +45,7 @@ public sealed class JoinTests(ITestOutputHelper output)
     [InlineData("--join", "")]
     [InlineData("--dns", "")]
     [InlineData("--static", "node2=127.0.0.1:1,node1=")]
-    public async Task Node_WithTheNameOfAnother_DoesNotStartAndLogsWhy(string source, string list)
+    public async Task A_node_with_a_duplicate_name_does_not_start_and_logs_why(string source, string list)
     {
         await using var cluster = LocalCluster.WithFreePorts(2);
         string[] members = [source, list + AddressOf(cluster.Nodes[0])];
@@ -63,7 +63,7 @@ public sealed class JoinTests(ITestOutputHelper output)
     }
 
     [Fact]
-    public async Task ServingNode_WhoseSeedStartsWithItsName_KeepsRunningAndLogsWhy()
+    public async Task A_running_node_stays_up_and_logs_when_its_seed_starts_with_the_same_name()
     {
         await using var cluster = LocalCluster.WithFreePorts(2);
         string[] flags = ["--name", cluster.Nodes[0].Name, "--join", AddressOf(cluster.Nodes[0]), "--memory", "64MB"];
@@ -79,7 +79,7 @@ public sealed class JoinTests(ITestOutputHelper output)
     }
 
     [Fact]
-    public async Task Node_ReplacedWhileItWasFrozen_SeparatesAndMigratesNoSlots()
+    public async Task A_node_replaced_while_frozen_isolates_itself_and_migrates_no_slots()
     {
         await using var cluster = LocalCluster.WithFreePorts(2);
         (ServerNode stays, ServerNode hangs) = (cluster.Nodes[0], cluster.Nodes[1]);
@@ -106,7 +106,7 @@ public sealed class JoinTests(ITestOutputHelper output)
     }
 
     [Fact]
-    public async Task Nodes_ThatKnowOnlyAName_SeeEachOther()
+    public async Task Nodes_find_each_other_through_a_DNS_name_alone()
     {
         await using var cluster = LocalCluster.WithFreePorts(2);
         ServerNode[] nodes = [.. cluster.Nodes];

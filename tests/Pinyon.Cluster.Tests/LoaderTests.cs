@@ -7,7 +7,7 @@ namespace Pinyon.Cluster.Tests;
 public sealed class LoaderTests
 {
     [Fact]
-    public async Task Get_ManyCallersOnAllNodes_CallTheOriginOnce()
+    public async Task Concurrent_reads_on_all_nodes_call_the_origin_once()
     {
         await using var origin = new Origin();
         await using LocalCluster cluster = await LocalCluster.StartAsync(
@@ -30,7 +30,7 @@ public sealed class LoaderTests
     }
 
     [Fact]
-    public async Task Get_MissingAtTheOrigin_IsRequestedOnceAndCached()
+    public async Task A_key_missing_at_the_origin_is_requested_once_and_cached_as_missing()
     {
         await using var origin = new Origin();
         origin.Answer();
@@ -48,7 +48,7 @@ public sealed class LoaderTests
     }
 
     [Fact]
-    public async Task Get_OriginIsGone_FailsAndTheNodesStayHealthy()
+    public async Task A_read_fails_when_the_origin_is_down_but_the_nodes_stay_healthy()
     {
         string address = $"http://127.0.0.1:{Ports.Next()}/";
         await using LocalCluster cluster = await LocalCluster.StartAsync("--groups", $"users={address}{{key}}");
@@ -63,7 +63,7 @@ public sealed class LoaderTests
     }
 
     [Fact]
-    public async Task Demo_AnyNode_KnowsTheScores()
+    public async Task Every_node_serves_the_sample_scores_in_demo_mode()
     {
         await using LocalCluster cluster = await LocalCluster.StartAsync("--demo");
 

@@ -13,7 +13,7 @@ public sealed class LongPartitionTests(ITestOutputHelper output)
     // TCP retransmits 63 s and 123 s after the partition starts, so members must open a new connection to recover
     // sooner. Tests in virtual time check the target of 12 s.
     [Fact]
-    public async Task Partition_OfSeventySeconds_HealsBeforeTcpRetransmits()
+    public async Task A_70_second_partition_heals_without_waiting_for_TCP_retransmission()
     {
         using var network = HostNetwork.Create(3);
         await using LocalCluster cluster = await HostsTests.StartAsync(network);

@@ -23,7 +23,7 @@ public sealed class MembersFileTests(ITestOutputHelper output) : IDisposable
 
     [Fact]
     [Trait("Tier", "full")]
-    public async Task Member_TakenOffTheListAndPutBackUnderLoad_NothingIsStaleAndNothingHangs()
+    public async Task Removing_and_restoring_a_member_under_load_causes_no_stale_read_or_hang()
     {
         await using LocalCluster cluster = await LocalCluster.StartWithFileAsync(List);
         using var end = new CancellationTokenSource();
@@ -49,7 +49,7 @@ public sealed class MembersFileTests(ITestOutputHelper output) : IDisposable
     }
 
     [Fact]
-    public async Task File_ThatIsWrong_IsReportedAndChangesNothing()
+    public async Task An_invalid_members_file_is_logged_and_changes_nothing()
     {
         await using LocalCluster cluster = await LocalCluster.StartWithFileAsync(List);
 

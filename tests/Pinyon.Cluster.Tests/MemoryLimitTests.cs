@@ -23,7 +23,8 @@ public sealed class MemoryLimitTests(ITestOutputHelper output)
     [InlineData(128, 3)]
     [InlineData(256, 3)]
     [InlineData(128, 3, "grpc")]
-    public Task LargeWrites_OfManyClients_SucceedWithinTheLimit(int megabytes, int nodes, string transport = "tcp") =>
+    public Task Large_writes_from_many_clients_succeed_within_the_memory_limit(
+        int megabytes, int nodes, string transport = "tcp") =>
         RunAsync(megabytes, nodes, ["--groups", "default;replicas=1", "--peer-transport", transport], cluster =>
         {
             byte[][] bodies = [.. Enumerable.Range(0, Clients).Select(i => CreateBody($"key-{i}", LargeValueBytes))];
@@ -31,36 +32,37 @@ public sealed class MemoryLimitTests(ITestOutputHelper output)
         });
 
     [Fact]
-    public Task Batches_OfManyClients_SucceedWithinTheLimit() => RunAsync(128, nodes: 2, [], cluster =>
+    public Task Batches_from_many_clients_succeed_within_the_memory_limit() => RunAsync(128, nodes: 2, [], cluster =>
     {
         string body = $"{{{string.Join(',', Enumerable.Range(0, 4_000).Select(i => $"\"key-{i}\":1"))}}}";
         return SendAllAsync(4 * Clients, _ => cluster.PostAsync(cluster.Nodes[0], body));
     });
 
     [Fact]
-    public Task RestBatchesAndScans_OfManyClients_SucceedWithinTheLimit() => RunAsync(128, 2, [], async cluster =>
-    {
-        var group = new Uri(cluster.Nodes[0].Http, "v1/groups/default/");
-        using var client = new HttpClient { BaseAddress = group };
-        string[] keys = [.. Enumerable.Range(0, 1_000).Select(i => $"key-{i}")];
-        byte[] largestSet = JsonSerializer.SerializeToUtf8Bytes(
-            new { entries = keys.Select(key => new { key, value = new byte[3_000] }) });
-        byte[] longestKeys = JsonSerializer.SerializeToUtf8Bytes(
-            new { keys = keys.Select(key => key.PadRight(4_000, 'k')) });
-        byte[] allKeys = JsonSerializer.SerializeToUtf8Bytes(new { keys });
-
-        await SendAllAsync(4 * Clients, i => (i % 4) switch
+    public Task Concurrent_REST_batches_and_scans_succeed_within_the_memory_limit() =>
+        RunAsync(128, 2, [], async cluster =>
         {
-            0 => client.PostAsync("batch/set", new ByteArrayContent(largestSet), Token),
-            1 => client.PostAsync("batch/get", new ByteArrayContent(longestKeys), Token),
-            2 => client.PostAsync("batch/get", new ByteArrayContent(allKeys), Token),
-            _ => client.GetAsync("entries?count=10000", Token),
+            var group = new Uri(cluster.Nodes[0].Http, "v1/groups/default/");
+            using var client = new HttpClient { BaseAddress = group };
+            string[] keys = [.. Enumerable.Range(0, 1_000).Select(i => $"key-{i}")];
+            byte[] largestSet = JsonSerializer.SerializeToUtf8Bytes(
+                new { entries = keys.Select(key => new { key, value = new byte[3_000] }) });
+            byte[] longestKeys = JsonSerializer.SerializeToUtf8Bytes(
+                new { keys = keys.Select(key => key.PadRight(4_000, 'k')) });
+            byte[] allKeys = JsonSerializer.SerializeToUtf8Bytes(new { keys });
+
+            await SendAllAsync(4 * Clients, i => (i % 4) switch
+            {
+                0 => client.PostAsync("batch/set", new ByteArrayContent(largestSet), Token),
+                1 => client.PostAsync("batch/get", new ByteArrayContent(longestKeys), Token),
+                2 => client.PostAsync("batch/get", new ByteArrayContent(allKeys), Token),
+                _ => client.GetAsync("entries?count=10000", Token),
+            });
+            (await cluster.GetAsync(cluster.Nodes[0], "v1/openapi.json")).EnsureSuccessStatusCode();
         });
-        (await cluster.GetAsync(cluster.Nodes[0], "v1/openapi.json")).EnsureSuccessStatusCode();
-    });
 
     [Fact]
-    public async Task LargeLoads_OfManyClients_SucceedWithinTheLimit()
+    public async Task Large_loads_for_many_clients_succeed_within_the_memory_limit()
     {
         DirectoryInfo origin = Directory.CreateTempSubdirectory("pinyon-origin-");
         try
@@ -81,14 +83,15 @@ public sealed class MemoryLimitTests(ITestOutputHelper output)
     }
 
     [Fact]
-    public Task Writes_WhileAMemberIsDown_SucceedWithinTheLimit() => RunAsync(128, nodes: 3, [], async cluster =>
-    {
-        Signals.SendKill(cluster.Nodes[2].Process.Id);
-        await cluster.Nodes[2].Process.ExitAsync(Token);
-        await SendAllAsync(
-            Tier.Size(usual: 6_000, full: 60_000),
-            i => cluster.PostAsync(cluster.Nodes[0], CreateBody($"key-{i}", 60_000)));
-    });
+    public Task Writes_succeed_within_the_memory_limit_while_a_member_is_down() =>
+        RunAsync(128, nodes: 3, [], async cluster =>
+        {
+            Signals.SendKill(cluster.Nodes[2].Process.Id);
+            await cluster.Nodes[2].Process.ExitAsync(Token);
+            await SendAllAsync(
+                Tier.Size(usual: 6_000, full: 60_000),
+                i => cluster.PostAsync(cluster.Nodes[0], CreateBody($"key-{i}", 60_000)));
+        });
 
     private static byte[] CreateBody(string key, int valueBytes) =>
         Encoding.UTF8.GetBytes($$"""{"{{key}}": "{{new string('v', valueBytes)}}"}""");

@@ -19,7 +19,7 @@ public sealed class MigrationTests(ITestOutputHelper output)
     [Theory]
     [InlineData(false, Traits = ["Tier", "full"])]
     [InlineData(true)]
-    public async Task Nodes_RestartedOneAfterTheOther_LoseNothing(bool gossips)
+    public async Task A_rolling_restart_fails_no_request_and_loses_no_entry(bool gossips)
     {
         await using var cluster = LocalCluster.WithFreePorts(3);
         foreach (ServerNode node in cluster.Nodes) await StartAsync(cluster, node, gossips);
@@ -47,7 +47,7 @@ public sealed class MigrationTests(ITestOutputHelper output)
     }
 
     [Fact]
-    public async Task Node_ThatJoinsAndLeavesUnderLoad_CostsNothing()
+    public async Task A_join_and_a_leave_under_load_fail_no_request_and_lose_no_entry()
     {
         await using var cluster = LocalCluster.WithFreePorts(3);
         ServerNode[] first = [cluster.Nodes[0], cluster.Nodes[1]];
@@ -73,7 +73,7 @@ public sealed class MigrationTests(ITestOutputHelper output)
     }
 
     [Fact]
-    public async Task Node_ThatJoinsAndLeavesWhileKeysAreRead_CausesNoLoad()
+    public async Task A_join_and_a_leave_during_reads_cause_no_reload_from_the_origin()
     {
         await using var origin = new Origin();
         origin.Answer();

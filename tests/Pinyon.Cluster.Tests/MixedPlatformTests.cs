@@ -11,7 +11,7 @@ public sealed class MixedPlatformTests
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task Cluster_OfThreePlatforms_SharesValuesRunsScriptsAndMigrates()
+    public async Task Nodes_on_three_platforms_share_values_and_run_scripts_and_migrate_slots()
     {
         await using var cluster = LocalCluster.WithFreePorts(3);
         cluster.Nodes[1].Platform = Emulator.Arm64;
@@ -43,7 +43,7 @@ public sealed class MixedPlatformTests
 
     // Wine cannot create the key of a member's certificate.
     [Fact]
-    public async Task Cluster_WithASecret_AcceptsAnArm64Node()
+    public async Task A_cluster_with_a_secret_accepts_an_Arm64_node()
     {
         await using var cluster = LocalCluster.WithFreePorts(2);
         cluster.Nodes[1].Platform = Emulator.Arm64;

@@ -7,7 +7,7 @@ namespace Pinyon.Cluster.Tests;
 public sealed class MixedTransportTests
 {
     [Fact]
-    public async Task Values_OfEverySize_TravelOverBothTransportsAndSurviveAChangeOfTransport()
+    public async Task Values_of_every_size_cross_TCP_and_gRPC_and_survive_a_transport_change()
     {
         await using var cluster = LocalCluster.WithFreePorts(3);
         await Task.WhenAll(StartAsync(0, "grpc"), StartAsync(1, "grpc"), StartAsync(2, "tcp"));

@@ -6,7 +6,7 @@ namespace Pinyon.Cluster.Tests;
 public sealed class OriginsPageTests
 {
     [Fact]
-    public Task Page_EveryCommand_PrintsTheDocumentedOutput()
+    public Task Every_command_in_the_guide_prints_the_documented_output()
     {
         Tier.RequireProgram("sqlite3");
         var page = new GuidePage("server/origins.md") { ShowsErrors = true };

@@ -23,7 +23,7 @@ public sealed class ReadmeTests(ITestOutputHelper output) : IAsyncDisposable
     [Theory]
     [InlineData("README.md", 3)]
     [InlineData("docs/start/server.md", 10)]
-    public async Task Readme_EveryCommand_PrintsTheDocumentedOutput(string page, int minCommands)
+    public async Task Every_command_in_the_README_prints_the_documented_output(string page, int minCommands)
     {
         ShownCommand[] commands = ShownCommand.In(TextOf(page));
         commands.Length.ShouldBeGreaterThanOrEqualTo(minCommands);
@@ -35,7 +35,7 @@ public sealed class ReadmeTests(ITestOutputHelper output) : IAsyncDisposable
     }
 
     [Fact]
-    public void Tables_EveryCommandOfOurs_IsRunByATest()
+    public void Every_Pinyon_command_in_the_README_tables_is_run_by_a_test()
     {
         const string Folder = "docs/reference/compatibility";
         string[] caches = ["sdcs", "geecache", "python-cache", "lrucache", "springcache"];

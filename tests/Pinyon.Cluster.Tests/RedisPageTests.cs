@@ -17,7 +17,7 @@ public sealed class RedisPageTests
         """;
 
     [Fact]
-    public Task Page_EveryCommand_PrintsTheDocumentedOutput()
+    public Task Every_command_in_the_guide_prints_the_documented_output()
     {
         Tier.RequireProgram("redis-cli");
         Tier.RequireProgram("openssl");

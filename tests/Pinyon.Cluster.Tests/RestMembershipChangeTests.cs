@@ -12,7 +12,7 @@ public sealed class RestMembershipChangeTests
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task EveryOperation_DuringAJoinAndALeave_Succeeds()
+    public async Task Every_REST_operation_succeeds_during_a_join_and_a_leave()
     {
         await using var cluster = LocalCluster.WithFreePorts(3);
         await StartAsync(cluster, count: 2);
@@ -33,7 +33,7 @@ public sealed class RestMembershipChangeTests
 
     [Fact]
     [Trait("Tier", "full")]
-    public async Task EveryOperation_AfterAKill_Succeeds()
+    public async Task Every_REST_operation_succeeds_after_a_node_is_killed()
     {
         await using var cluster = LocalCluster.WithFreePorts(3);
         await StartAsync(cluster, count: 3);

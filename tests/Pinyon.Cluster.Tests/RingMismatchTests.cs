@@ -10,7 +10,7 @@ public sealed class RingMismatchTests
     /// node the owner of some keys.
     /// </summary>
     [Fact]
-    public async Task TwoNodes_WithDifferentLists_ServeEveryKeyWithinTheDeadline()
+    public async Task Nodes_with_different_member_lists_serve_every_key_within_the_deadline()
     {
         await using var one = ServerNode.WithFreePorts("node1");
         await using var two = ServerNode.WithFreePorts("node2");

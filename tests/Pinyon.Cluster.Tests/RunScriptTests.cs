@@ -9,7 +9,7 @@ public sealed class RunScriptTests
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task Run_ByDefault_DetectsReadinessWithoutInformationLogs()
+    public async Task The_script_detects_readiness_without_information_level_logs()
     {
         await using RunScript script = await RunScript.StartAsync("./run.sh 2 --demo");
 
@@ -24,7 +24,7 @@ public sealed class RunScriptTests
     }
 
     [Fact]
-    public async Task Run_ByDefault_ShowsWarnings()
+    public async Task The_script_shows_warnings_by_default()
     {
         await using RunScript script = await RunScript.StartAsync("./run.sh 1 --address 127.0.0.1 --replicas 10");
 
@@ -34,7 +34,7 @@ public sealed class RunScriptTests
     }
 
     [Fact]
-    public async Task Run_WithCertificateAndTokens_KnowsThatTheNodesAreReady()
+    public async Task The_script_detects_readiness_with_HTTPS_and_tokens_enabled()
     {
         using var authority = new TestAuthority();
         using X509Certificate2 certificate = authority.Issue("localhost");
@@ -60,7 +60,7 @@ public sealed class RunScriptTests
     }
 
     [Fact]
-    public async Task Run_ItsLines_FitATerminal()
+    public async Task The_output_of_the_script_fits_in_80_columns()
     {
         await using RunScript script = await RunScript.StartAsync("./run.sh --log-level information");
 
@@ -74,7 +74,7 @@ public sealed class RunScriptTests
     }
 
     [Fact]
-    public async Task Run_WithoutOneOfItsNodes_GoesOnAndSaysHowToStartItAgain()
+    public async Task The_script_continues_when_a_node_exits_and_says_how_to_restart_it()
     {
         await using RunScript script = await RunScript.StartAsync(
             "./run.sh 2 --allow-leave --groups 'a;ttl=1m' --log-level information");
@@ -95,7 +95,7 @@ public sealed class RunScriptTests
     }
 
     [Fact]
-    public async Task Run_WithAListOfMembers_UsesIt()
+    public async Task The_script_uses_a_given_member_list()
     {
         await using RunScript script = await RunScript.StartAsync(
             "./run.sh 2 --static node1=127.0.0.1:7946,node2=127.0.0.1:7947");
@@ -104,7 +104,7 @@ public sealed class RunScriptTests
     }
 
     [Fact]
-    public async Task Run_WithAWrongFlag_SaysSoOnce()
+    public async Task The_script_reports_an_invalid_flag_only_once()
     {
         await using RunScript script = await RunScript.StartAsync("./run.sh 3 --wings 2");
 
@@ -114,7 +114,7 @@ public sealed class RunScriptTests
     }
 
     [Fact]
-    public async Task Run_WithRedisPorts_GivesEachNodeTheNextOne()
+    public async Task The_script_gives_the_nodes_consecutive_Redis_ports()
     {
         await using RunScript script = await RunScript.StartAsync(
             "./run.sh 2 --resp 9737 --groups 'default;hash-tags=on' --resp-cluster=9747 --log-level information");
@@ -127,7 +127,7 @@ public sealed class RunScriptTests
     }
 
     [Fact]
-    public async Task Run_WhenALaterNodeCannotStart_NamesThatNode()
+    public async Task The_script_names_a_later_node_that_fails_to_start()
     {
         // The second node's Redis port is the first node's peer port.
         await using RunScript script = await RunScript.StartAsync("./run.sh 2 --resp 7945");
@@ -138,7 +138,7 @@ public sealed class RunScriptTests
     }
 
     [Fact]
-    public async Task Run_InterruptedDuringTheBuild_ExitsAtOnceAndStartsNothing()
+    public async Task Interrupting_the_build_exits_at_once_and_starts_no_node()
     {
         await using RunScript script = await RunScript.StartAsync("./run.sh", alwaysBuilds: true);
         await script.Process.LineAsync("Building", Cancellation);

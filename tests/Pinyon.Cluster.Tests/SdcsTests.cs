@@ -6,7 +6,7 @@ namespace Pinyon.Cluster.Tests;
 public sealed class SdcsTests(ITestOutputHelper output)
 {
     [Fact]
-    public async Task ThreeNodes_DrivenAsSdcsUsersDo_AnswerAsSdcsDoes()
+    public async Task Three_nodes_answer_an_SDCS_client_as_SDCS_does()
     {
         await using LocalCluster cluster = await LocalCluster.StartAsync();
         string script = Path.Combine(AppContext.BaseDirectory, "clients", "sdcs.py");

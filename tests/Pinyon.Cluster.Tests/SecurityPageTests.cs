@@ -21,7 +21,7 @@ public sealed class SecurityPageTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Page_CertificateAndToken_LetAClientIn()
+    public async Task The_documented_certificate_and_token_commands_give_a_client_access()
     {
         Tier.RequireProgram("openssl");
         Tier.RequireProgram("redis-cli");
@@ -33,7 +33,7 @@ public sealed class SecurityPageTests : IAsyncDisposable
     public Task A_token_can_be_limited_to_groups() => new GuidePage("reference/security.md").TypeAsync();
 
     [Fact]
-    public async Task Page_CertificateOfAMember_StartsIt()
+    public async Task A_node_starts_with_the_documented_member_certificate()
     {
         await RunAsync(Scripts());
 

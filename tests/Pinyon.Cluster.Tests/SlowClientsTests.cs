@@ -18,7 +18,7 @@ public sealed class SlowClientsTests(ITestOutputHelper output)
         "POST / HTTP/1.1\r\nHost: localhost\r\nContent-Length: 100\r\n\r\n{"u8.ToArray();
 
     [Fact]
-    public async Task TenThousandSlowClients_OnOneNode_AreBoundedAndDoNotAffectOthers()
+    public async Task Ten_thousand_slow_clients_use_bounded_resources_and_affect_no_others()
     {
         const int limit = 4_000;
         await using LocalCluster cluster = await LocalCluster.StartAsync("--max-connections", $"{limit}");
@@ -40,7 +40,7 @@ public sealed class SlowClientsTests(ITestOutputHelper output)
     }
 
     [Fact]
-    public async Task Request_BeingServedWhileTooManyWait_IsAnswered()
+    public async Task A_request_in_progress_completes_when_slow_clients_exceed_the_limit()
     {
         const int limit = 100;
         await using var origin = new Origin();

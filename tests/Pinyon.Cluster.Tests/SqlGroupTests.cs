@@ -16,7 +16,7 @@ public sealed class SqlGroupTests : IDisposable
     [InlineData("sqlite", "zeroblob(300000000)")]
     [InlineData("postgres", "repeat(repeat('x', 1000), 100000)")]
     [InlineData("mariadb", "repeat(repeat('x', 1000), 100000)")]
-    public async Task Get_DatabaseStartsAfterTheNodes_LoadsWithinBounds(string kind, string huge)
+    public async Task Nodes_load_from_a_database_that_starts_late_and_reject_oversized_values(string kind, string huge)
     {
         await using var database = new TestDatabase(kind);
         await File.WriteAllTextAsync(_file, database.Connection + "\n", Cancellation);

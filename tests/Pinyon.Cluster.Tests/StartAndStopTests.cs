@@ -7,7 +7,7 @@ namespace Pinyon.Cluster.Tests;
 public sealed class StartAndStopTests
 {
     [Fact]
-    public async Task Secret_OfAUserWithoutAHome_CanBeUsed()
+    public async Task A_user_without_a_home_directory_can_use_a_peer_secret()
     {
         await using var node = RunningProcess.Start("bash", ["-c", """
             unshare --map-user 54321 true || exit 77
@@ -22,7 +22,7 @@ public sealed class StartAndStopTests
     }
 
     [Fact]
-    public async Task Start_WithManyErrors_ReportsAllAndExitsWith2()
+    public async Task Startup_reports_all_errors_together_and_exits_with_code_2()
     {
         using var taken = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
         taken.Bind(new IPEndPoint(IPAddress.Loopback, 0));
@@ -44,7 +44,7 @@ public sealed class StartAndStopTests
     }
 
     [Fact]
-    public async Task Start_WithSharesThatLeaveAGroupNoMemory_SaysSoAndExitsWith2()
+    public async Task Startup_explains_and_exits_with_code_2_if_a_group_would_get_no_memory()
     {
         await using var server = ServerNode.Run(
             "--http", $"{Ports.Next()}", "--peer-listen", $"{Ports.Next()}",
@@ -61,7 +61,7 @@ public sealed class StartAndStopTests
     [InlineData("--help", "--join HOST:PORT")]
     [InlineData("--help-all", "--static NAME=HOST:PORT")]
     [InlineData("--version", "pinyon-server ")]
-    public async Task Start_WithAFlagThatPrintsText_PrintsItAndExitsWith0(string flag, string part)
+    public async Task An_informational_flag_prints_its_text_and_exits_with_code_0(string flag, string part)
     {
         await using var server = ServerNode.Run(flag);
 
@@ -71,7 +71,7 @@ public sealed class StartAndStopTests
     }
 
     [Fact]
-    public async Task Stop_ByTerminate_ExitsWith0AndSaysSo()
+    public async Task On_SIGTERM_the_server_logs_its_shutdown_and_exits_with_code_0()
     {
         await using LocalCluster cluster = await LocalCluster.StartAsync(count: 1);
         await cluster.ShouldAnswerAsync();
@@ -83,7 +83,7 @@ public sealed class StartAndStopTests
     }
 
     [Fact]
-    public async Task Stop_WhileItStarts_ExitsWith0()
+    public async Task On_SIGTERM_during_startup_the_server_exits_with_code_0()
     {
         CancellationToken cancellationToken = TestContext.Current.CancellationToken;
         using var silent = new TcpListener(IPAddress.Loopback, 0);

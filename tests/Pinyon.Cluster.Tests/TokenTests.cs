@@ -70,7 +70,7 @@ public sealed class TokenTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Request_OnEveryPath_NeedsItsPermission()
+    public async Task Every_HTTP_route_requires_the_matching_permission()
     {
         foreach ((string method, string path, string? right) in Requests)
         {
@@ -95,7 +95,7 @@ public sealed class TokenTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Health_WithoutAToken_ReturnsOnlyTheStatus()
+    public async Task The_health_endpoint_returns_only_the_status_without_an_admin_token()
     {
         (await TextAsync(token: null)).ShouldBe("{\"status\":\"ready\"}\n");
         (await TextAsync(_tokens["read"])).ShouldBe("{\"status\":\"ready\"}\n");
@@ -106,7 +106,7 @@ public sealed class TokenTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Token_RemovedFromTheFile_IsRefusedByTheRunningNode()
+    public async Task A_token_removed_from_the_file_is_refused_without_a_restart()
     {
         (await AskAsync("GET", "key", _tokens["read"])).StatusCode.ShouldBe(HttpStatusCode.NotFound);
 

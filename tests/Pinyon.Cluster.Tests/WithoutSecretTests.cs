@@ -6,7 +6,7 @@ public sealed class WithoutSecretTests : IDisposable
     private readonly string _secret = Path.GetTempFileName();
 
     [Fact]
-    public async Task Gossip_WithoutTheSecret_IsIgnoredAndTheLogSaysWhy()
+    public async Task Gossip_from_a_node_without_the_secret_is_rejected_and_logged()
     {
         CancellationToken cancellation = TestContext.Current.CancellationToken;
         await File.WriteAllTextAsync(_secret, $"{Guid.NewGuid():N}{Guid.NewGuid():N}", cancellation);
@@ -23,7 +23,7 @@ public sealed class WithoutSecretTests : IDisposable
     }
 
     [Fact]
-    public async Task Node_WithASecretThatTheOthersLack_SaysSo()
+    public async Task A_node_with_a_secret_that_the_others_lack_logs_the_mismatch()
     {
         CancellationToken cancellation = TestContext.Current.CancellationToken;
         await File.WriteAllTextAsync(_secret, $"{Guid.NewGuid():N}{Guid.NewGuid():N}", cancellation);

@@ -28,7 +28,7 @@ public sealed class ContainerTests(Engine engine, ITestOutputHelper output) : IA
 
     [Theory]
     [MemberData(nameof(Titles))]
-    public async Task Page_EveryCommand_PrintsTheDocumentedOutput(string title)
+    public async Task Every_command_in_the_guide_prints_the_documented_output(string title)
     {
         _shell = await engine.EnterAsync("docker", "docker-compose", "curl");
 
@@ -39,7 +39,8 @@ public sealed class ContainerTests(Engine engine, ITestOutputHelper output) : IA
     [InlineData("", "node3")]
     [InlineData("--profile gossip", "gossip-node3")]
     [InlineData("--profile etcd", "etcd-node3")]
-    public async Task Sdcs_WhileAContainerIsKilledAndStartedAgain_SeesNoFailedRequest(string profile, string victim)
+    public async Task An_SDCS_client_sees_no_failure_while_a_container_is_killed_and_restarted(
+        string profile, string victim)
     {
         string[] etcd = profile.EndsWith("etcd", StringComparison.Ordinal) ? ["etcd"] : [];
         _shell = await engine.EnterAsync(["docker-compose", "python3", .. etcd]);
@@ -57,7 +58,7 @@ public sealed class ContainerTests(Engine engine, ITestOutputHelper output) : IA
     }
 
     [Fact]
-    public async Task Image_ItsOwnHealthCheck_ReportsWhetherTheNodeResponds()
+    public async Task The_health_check_of_the_image_reports_whether_the_node_responds()
     {
         _shell = await engine.EnterAsync("openssl");
 
@@ -76,7 +77,7 @@ public sealed class ContainerTests(Engine engine, ITestOutputHelper output) : IA
     }
 
     [Fact]
-    public async Task Image_WithASqliteFile_LoadsFromIt()
+    public async Task The_image_can_load_values_from_a_SQLite_file()
     {
         _shell = await engine.EnterAsync("sqlite3");
 

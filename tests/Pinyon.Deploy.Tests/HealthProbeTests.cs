@@ -13,7 +13,7 @@ public sealed class HealthProbeTests
     [Theory]
     [InlineData("", "no response in 3 s")]
     [InlineData("HTTP/1.1 503 Busy\r\nContent-Length: 0\r\n\r\n", "503")]
-    public async Task Probe_WithoutAHealthyResponse_PrintsWhyAndFails(string answer, string reason)
+    public async Task The_probe_fails_and_prints_why_if_it_gets_no_healthy_response(string answer, string reason)
     {
         int port = Ports.Next();
         using var listener = new TcpListener(IPAddress.Loopback, port);

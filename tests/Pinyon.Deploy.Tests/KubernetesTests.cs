@@ -13,7 +13,7 @@ public sealed class KubernetesTests(Engine engine)
     private static readonly string[] Probes = ["startupProbe", "readinessProbe", "livenessProbe"];
 
     [Fact]
-    public async Task Manifests_AreWhatTheChartInstallsByDefault()
+    public async Task The_manifests_match_the_default_output_of_the_Helm_chart()
     {
         Shell.Needs("helm");
 
@@ -38,7 +38,7 @@ public sealed class KubernetesTests(Engine engine)
     [InlineData("--set-json settings.memory-bytes=4294967296", "terminationGracePeriodSeconds: 1069")]
     [InlineData("--set settings.memory-bytes=null,resources.limits.memory=1.5Gi", "GracePeriodSeconds: 429")]
     [InlineData("--set settings.migration-timeout=100s || true", "settings.migration-timeout is set by the chart")]
-    public async Task Chart_WithAValue_FollowsIt(string flags, string expected)
+    public async Task Helm_values_are_reflected_in_the_rendered_manifests(string flags, string expected)
     {
         Shell.Needs("helm");
 
@@ -62,7 +62,7 @@ public sealed class KubernetesTests(Engine engine)
     }
 
     [Fact]
-    public async Task Page_EveryCommand_InstallsPodsThatFormAClusterAndMigrateSlots()
+    public async Task The_documented_commands_install_pods_that_cluster_and_migrate_slots()
     {
         Shell shell = await engine.EnterAsync("helm", "kubectl", "kube-apiserver", "etcd", "openssl", "curl");
         await shell.RunAsync("tests/containers/kubernetes.sh; podman network create --subnet 10.77.0.0/24 pods");

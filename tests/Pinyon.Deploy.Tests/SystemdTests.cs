@@ -12,7 +12,7 @@ public sealed class SystemdTests(Engine engine)
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task Page_EveryCommand_InstallsAConfinedServiceThatIsRestartedWhenItHangs()
+    public async Task The_documented_commands_install_a_sandboxed_service_that_restarts_if_hung()
     {
         Shell outside = await engine.EnterAsync("systemd-analyze", "openssl");
         await outside.RunAsync("tests/containers/systemd.sh");
@@ -42,7 +42,7 @@ public sealed class SystemdTests(Engine engine)
     }
 
     [Fact]
-    public async Task Node_WithANotifySocket_NotifiesReadyWatchdogAndStopping()
+    public async Task A_node_sends_READY_and_WATCHDOG_and_STOPPING_to_the_notify_socket()
     {
         Assert.SkipUnless(OperatingSystem.IsLinux(), "Only Linux has abstract sockets.");
         string name = $"pinyon-{Guid.NewGuid()}";
@@ -61,7 +61,7 @@ public sealed class SystemdTests(Engine engine)
     }
 
     [Fact]
-    public async Task Node_WithANotifySocketThatIsGone_WarnsOnceAndServes()
+    public async Task A_node_with_a_missing_notify_socket_warns_once_and_still_starts()
     {
         await using RunningProcess node = Start("/no/such/socket", Ports.Next());
 

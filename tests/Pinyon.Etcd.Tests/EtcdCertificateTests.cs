@@ -19,7 +19,7 @@ public sealed class EtcdCertificateTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Etcd_ThatRequiresClientCertificates_IsReached()
+    public async Task Members_connect_to_an_etcd_that_requires_client_certificates()
     {
         EtcdMembership a = _members.Join("a", OptionsWith(_certificates));
         _members.Join("b", OptionsWith(_certificates));
@@ -28,7 +28,7 @@ public sealed class EtcdCertificateTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Etcd_OfAnotherCa_IsNotTrustedAndTheLogSaysWhy()
+    public async Task An_etcd_certificate_from_another_CA_is_rejected_and_logged()
     {
         using var others = new EtcdCertificates();
 
@@ -38,7 +38,7 @@ public sealed class EtcdCertificateTests : IAsyncLifetime
     }
 
     [Fact]
-    public void Ca_WhoseFileHasNoCertificate_IsRefusedAndNotReplacedByTheSystems()
+    public void An_empty_CA_file_is_rejected_instead_of_falling_back_to_system_CAs()
     {
         File.WriteAllText(_certificates.Authority, "");
 
@@ -49,7 +49,7 @@ public sealed class EtcdCertificateTests : IAsyncLifetime
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task Certificate_ThatWasExpiredAndIsRenewed_IsUsedWithoutARestart(bool isLogBroken)
+    public async Task The_renewal_of_an_expired_certificate_takes_effect_without_a_restart(bool isLogBroken)
     {
         _members.Log.IsBroken = isLogBroken;
         _certificates.Write("client", TimeSpan.FromDays(-0.5));

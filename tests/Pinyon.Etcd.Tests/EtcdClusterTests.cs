@@ -6,7 +6,7 @@ public sealed class EtcdClusterTests
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task Node_KilledRestartedAndStopped_IsSeenByAllEachTime()
+    public async Task All_members_notice_when_a_node_is_killed_or_restarted_or_stopped()
     {
         await using EtcdServer etcd = await EtcdServer.StartAsync();
         await using var cluster = LocalCluster.WithFreePorts(3);
@@ -26,7 +26,7 @@ public sealed class EtcdClusterTests
     }
 
     [Fact]
-    public async Task Node_WithTheNameOfAnother_DoesNotStartAndLogsWhy()
+    public async Task A_node_with_a_duplicate_name_does_not_start_and_logs_why()
     {
         await using EtcdServer etcd = await EtcdServer.StartAsync();
         await using var cluster = LocalCluster.WithFreePorts(1);

@@ -21,7 +21,7 @@ public sealed class EtcdFaultTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Leader_ThatIsKilled_ChangesNoMemberAndNewOnesAreSeen()
+    public async Task Members_remain_and_new_ones_can_join_after_the_etcd_leader_is_killed()
     {
         var (a, b, before) = await StartTwoAsync();
 
@@ -33,7 +33,7 @@ public sealed class EtcdFaultTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Leader_ThatIsFrozenForLongerThanALease_ChangesNoMember()
+    public async Task Members_remain_when_the_etcd_leader_freezes_for_longer_than_a_lease()
     {
         var (a, b, before) = await StartTwoAsync();
         EtcdServer leader = await FindLeaderAsync();
@@ -53,7 +53,7 @@ public sealed class EtcdFaultTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task All_KilledAndRestarted_ChangeNoMemberAndNewOnesAreSeen()
+    public async Task Members_remain_and_new_ones_can_join_after_all_etcd_servers_restart()
     {
         var (a, b, before) = await StartTwoAsync();
 
@@ -68,7 +68,7 @@ public sealed class EtcdFaultTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Revisions_CompactedWhileANodeIsCutOff_LeaveNoStaleMember()
+    public async Task Compaction_while_a_node_is_disconnected_leaves_no_stale_member()
     {
         await _etcd[0].ControlAsync("put", KeyOf("b"), """{"address":"b.test:7946"}""");
         EtcdMembership a = _members.Join("a", Endpoints[2]);
@@ -83,7 +83,7 @@ public sealed class EtcdFaultTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Endpoint_WithoutALeader_IsLeftForTheNext()
+    public async Task The_watch_fails_on_an_etcd_endpoint_that_has_no_leader()
     {
         EtcdMembership a = _members.Join("a", Endpoints[2]);
         await a.JoinAsync(Cancellation);

@@ -23,7 +23,7 @@ public sealed class EtcdMembershipTests : MembershipTests, IAsyncLifetime
     }
 
     [Fact]
-    public async Task Members_ThatSeeEachOther_KnowEachOthersRunIds()
+    public async Task Members_learn_the_run_IDs_of_their_peers()
     {
         EtcdMembership a = _members.Join("a", _etcd.Endpoint);
         EtcdMembership b = _members.Join("b", _etcd.Endpoint);
@@ -36,7 +36,7 @@ public sealed class EtcdMembershipTests : MembershipTests, IAsyncLifetime
     }
 
     [Fact]
-    public async Task Member_WhoseRegistrationExpired_IsSuspectWhileItRepliesAndGoneAfterwards()
+    public async Task An_unregistered_member_is_suspect_while_it_replies_and_is_then_removed()
     {
         EtcdMembership a = _members.Join("a", _etcd.Endpoint);
         await _etcd.ControlAsync("put", KeyOf("b"), """{"address":"b.test:7946","runId":"7"}""");
@@ -53,7 +53,7 @@ public sealed class EtcdMembershipTests : MembershipTests, IAsyncLifetime
     }
 
     [Fact]
-    public async Task Registration_ThatWasDeleted_IsWrittenAgain()
+    public async Task A_member_registers_again_after_its_registration_is_deleted()
     {
         var lease = TimeSpan.FromMinutes(1);
         EtcdMembership a = _members.Join("a", _etcd.Endpoint);
@@ -75,7 +75,7 @@ public sealed class EtcdMembershipTests : MembershipTests, IAsyncLifetime
     }
 
     [Fact]
-    public async Task Name_OfAMemberThatReplies_IsAConflict()
+    public async Task Joining_with_the_name_of_a_live_member_is_a_conflict()
     {
         await _etcd.ControlAsync("put", KeyOf("a"), """{"address":"rival.test:7946","runId":"7"}""");
         _members.MarkAlive(new Member("a", "rival.test:7946") { RunId = 7 });
@@ -86,7 +86,7 @@ public sealed class EtcdMembershipTests : MembershipTests, IAsyncLifetime
     }
 
     [Fact]
-    public async Task Name_ThatAnotherOneTookAtTheSameMoment_SeparatesTheOneWithoutAnEntry()
+    public async Task A_node_that_loses_a_race_for_its_name_separates_from_the_cluster()
     {
         EtcdMembership a = _members.Join("a", _etcd.Endpoint);
         await a.JoinAsync(Cancellation);

@@ -17,7 +17,7 @@ public sealed class EtcdOutageTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Etcd_ThatIsKilledTwice_LogsTwoOutages()
+    public async Task Two_separate_etcd_outages_are_both_logged()
     {
         EtcdMembership a = _members.Join("a", _etcd.Endpoint);
         string[] names = ["a"];
@@ -37,7 +37,7 @@ public sealed class EtcdOutageTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Etcd_ThatIsFull_IsLoggedOnce()
+    public async Task A_full_etcd_database_is_logged_only_once()
     {
         await _etcd.KillAsync();
         await _etcd.RestartAsync("--quota-backend-bytes", "1"); // etcd now serves reads but rejects writes
@@ -50,7 +50,7 @@ public sealed class EtcdOutageTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Endpoint_ThatIsDeadOrFrozen_IsLeftForTheNext()
+    public async Task A_node_fails_over_from_a_dead_or_frozen_etcd_endpoint()
     {
         await using EtcdServer frozen = await EtcdServer.StartAsync();
         Signals.Freeze(frozen.Id);
@@ -64,7 +64,7 @@ public sealed class EtcdOutageTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Member_ThatLeavesWhileAnEndpointIsDead_IsGoneAtOnce()
+    public async Task A_leaving_member_is_removed_at_once_even_if_one_endpoint_is_dead()
     {
         EtcdMembership a = _members.Join("a", _etcd.Endpoint);
         Uri dead = new($"http://127.0.0.1:{Ports.Next()}");

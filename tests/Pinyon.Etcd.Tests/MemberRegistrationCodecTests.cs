@@ -15,18 +15,18 @@ public sealed class MemberRegistrationCodecTests
     [InlineData("""{"address":"b.test:1","weight":1000}""")]
     [InlineData("""{"address":"b.test:1","state":"Asleep"}""")]
     [InlineData("""{"address":null}""")]
-    public void Registration_ThatIsInvalid_IsNull(string value) =>
+    public void An_invalid_registration_deserializes_to_null(string value) =>
         MemberRegistrationCodec.Deserialize("b", ByteString.CopyFromUtf8(value)).ShouldBeNull();
 
     // Suspicion is local to each node. A member that was read as suspect from etcd would never be removed.
     [Fact]
-    public void Registration_MarkedSuspect_IsAlive() =>
+    public void A_registration_marked_as_suspect_deserializes_as_alive() =>
         MemberRegistrationCodec.Deserialize(
             "b", ByteString.CopyFromUtf8("""{"address":"b.test:1","state":"Suspect"}"""))
             .ShouldNotBeNull().State.ShouldBe(MemberState.Alive);
 
     [Fact]
-    public void Options_ThatAreInvalid_AreRefusedWithAMessage()
+    public void An_invalid_etcd_endpoint_is_rejected_with_an_explanation()
     {
         var options = new EtcdOptions { Endpoints = [new Uri("ftp://etcd.test")] };
 

@@ -11,7 +11,7 @@ public sealed class UseEtcdTests
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task UseEtcd_InCodeAndInConfiguration_FormsACluster()
+    public async Task Nodes_with_etcd_endpoints_from_code_and_configuration_form_one_cluster()
     {
         await using EtcdServer etcd = await EtcdServer.StartAsync();
         using IHost a = Build("a", [$"{etcd.Endpoint}"]), b = Build("b", [], $"Pinyon:Etcd:Endpoints={etcd.Endpoint}");
@@ -30,7 +30,7 @@ public sealed class UseEtcdTests
 
     [Fact]
     [Trait("Tier", "fast")]
-    public async Task Start_WrongSettings_NamesAllOfThem()
+    public async Task Startup_names_every_invalid_etcd_setting()
     {
         using IHost host = Build(
             "a", ["etcd:2379", "http://localhost:1"], "Pinyon:Etcd:LeaseTime=00:00:01", "Pinyon:Etcd:Key=a");

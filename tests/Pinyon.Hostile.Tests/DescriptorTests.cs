@@ -9,7 +9,7 @@ public sealed class DescriptorTests
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task Clients_MoreThanTheOpenFilesAllowed_DoNotAffectOthers()
+    public async Task A_node_keeps_serving_when_clients_outnumber_its_file_descriptors()
     {
         await using var node = new ServerNode("node1", Ports.Next(), Ports.Next()) { MaxDescriptors = MaxDescriptors };
         await node.StartAsync([node]);
@@ -35,7 +35,7 @@ public sealed class DescriptorTests
     }
 
     [Fact]
-    public async Task Clients_ThatComeAllAtOnce_DoNotAffectOthers()
+    public async Task A_node_keeps_serving_when_too_many_clients_connect_at_once()
     {
         await using var node = new ServerNode("node1", Ports.Next(), Ports.Next()) { MaxDescriptors = MaxDescriptors };
         await node.StartAsync([node]);

@@ -16,7 +16,7 @@ public sealed class HostileKindsTests(ITestOutputHelper output)
     [Theory]
     [InlineData("tcp")]
     [InlineData("grpc")]
-    public async Task Connections_OfEachKind_DoNotAffectOthersAndLeaveNothing(string transport)
+    public async Task A_node_keeps_serving_with_bounded_memory_and_logs_under_every_attack(string transport)
     {
         await using LocalCluster cluster = await LocalCluster.StartAsync(
             2, "--memory", "256MB", "--request-timeout", "20s", "--peer-transport", transport);
@@ -46,7 +46,7 @@ public sealed class HostileKindsTests(ITestOutputHelper output)
     }
 
     [Fact]
-    public async Task Member_ThatCancelsItsCallsAtOnce_LosesItsConnection()
+    public async Task A_peer_that_rapidly_resets_its_gRPC_calls_is_disconnected()
     {
         await using LocalCluster cluster = await LocalCluster.StartAsync(1, "--peer-transport", "grpc");
         using RawClient client = await RawClient.ConnectAsync(cluster.Nodes[0].PeerPort);

@@ -9,7 +9,7 @@ public sealed class HttpRequestTests
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task Chunk_LargerThanAnyBody_IsRefusedWithOneDebugLineEach()
+    public async Task Each_oversized_chunk_is_rejected_with_one_debug_log_line()
     {
         await using LocalCluster cluster = await LocalCluster.StartAsync(1, "--log-level", "debug");
         string[] sizes = ["80000000", "FFFFFFFF", "100000000", "7FFFFFFFFFFFFFFF", "FFFFFFFFFFFFFFFFFFFFFFFF"];
@@ -32,7 +32,7 @@ public sealed class HttpRequestTests
     }
 
     [Fact]
-    public async Task RequestLine_LongerThanThatOfAnyKey_IsRefused()
+    public async Task A_request_line_longer_than_any_key_needs_is_rejected()
     {
         await using LocalCluster cluster = await LocalCluster.StartAsync(1);
         using RawClient client = await RawClient.ConnectAsync(cluster.Nodes[0]);
@@ -44,7 +44,7 @@ public sealed class HttpRequestTests
     }
 
     [Fact]
-    public async Task Bodies_LargeAndOneAfterTheOther_DoNotPileUp()
+    public async Task Consecutive_large_bodies_do_not_accumulate_in_memory()
     {
         await using LocalCluster cluster = await LocalCluster.StartAsync(1, "--memory", "128MB");
         byte[] body = new byte[60_000_000];
@@ -59,7 +59,7 @@ public sealed class HttpRequestTests
     [Theory]
     [InlineData("gzip")]
     [InlineData("br")]
-    public async Task Body_Compressed_IsUnsupportedByItsName(string encoding)
+    public async Task The_error_for_a_compressed_body_names_the_unsupported_encoding(string encoding)
     {
         await using LocalCluster cluster = await LocalCluster.StartAsync(1);
         using var compressed = new MemoryStream();
@@ -78,7 +78,7 @@ public sealed class HttpRequestTests
     }
 
     [Fact]
-    public async Task Client_ThatHalfClosesAfterItsRequest_IsAnswered()
+    public async Task A_client_that_half_closes_after_its_request_gets_a_response()
     {
         await using var origin = new Origin();
         await using LocalCluster cluster = await LocalCluster.StartAsync(
@@ -105,7 +105,7 @@ public sealed class HttpRequestTests
     }
 
     [Fact]
-    public async Task Client_ThatClosesWithinItsBody_DoesNotAffectOthers()
+    public async Task A_client_that_disconnects_mid_body_does_not_affect_others()
     {
         await using LocalCluster cluster = await LocalCluster.StartAsync(1);
         using RawClient client = await RawClient.ConnectAsync(cluster.Nodes[0]);

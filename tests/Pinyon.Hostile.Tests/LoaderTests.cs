@@ -11,7 +11,7 @@ public sealed class LoaderTests : IDisposable
     public void Dispose() => _directory.Delete(recursive: true);
 
     [Fact]
-    public async Task Get_PipesAmongTheFiles_AreNotFoundAndDelayNothing()
+    public async Task The_file_loader_treats_named_pipes_as_missing_without_blocking()
     {
         const int pipes = 24;
         string[] names = [.. Enumerable.Range(0, pipes).Select(i => $"pipe-{i}")];

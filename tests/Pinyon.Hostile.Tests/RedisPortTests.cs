@@ -20,7 +20,7 @@ public sealed class RedisPortTests(ITestOutputHelper output)
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task BadInput_OfEachKind_GetsAClearError()
+    public async Task Every_kind_of_invalid_input_gets_a_clear_error()
     {
         (string Kind, string Error)[] cases =
         [
@@ -58,7 +58,7 @@ public sealed class RedisPortTests(ITestOutputHelper output)
     [InlineData(1, 0)]
     [InlineData(2, 0)]
     [InlineData(2, 1)]
-    public async Task Connections_OfEachKind_FitTheSmallestContainerAndDoNotAffectOthers(int nodes, int attacked)
+    public async Task A_node_in_a_128_MB_container_keeps_serving_under_every_attack(int nodes, int attacked)
     {
         using var controlGroup = new MemoryControlGroup(megabytes: 128);
         await using var cluster = LocalCluster.WithFreePorts(nodes);

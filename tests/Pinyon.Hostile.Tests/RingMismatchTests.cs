@@ -4,7 +4,7 @@ namespace Pinyon.Hostile.Tests;
 public sealed class RingMismatchTests
 {
     [Fact]
-    public async Task Nodes_WithDifferentLists_ReportTheMismatchInHealthAndLog()
+    public async Task Different_member_lists_are_reported_in_the_health_check_and_the_log()
     {
         CancellationToken cancellation = TestContext.Current.CancellationToken;
         ServerNode[] nodes = [.. new[] { "node1", "node2", "node3" }.Select(ServerNode.WithFreePorts)];

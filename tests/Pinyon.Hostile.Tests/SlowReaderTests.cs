@@ -19,7 +19,7 @@ public sealed class SlowReaderTests
     [Theory]
     [InlineData(0)]
     [InlineData(1)]
-    public async Task LargeValues_ThatSlowClientsHold_DoNotBlockReadsOfOtherValues(int asked)
+    public async Task Slow_readers_of_large_values_do_not_block_reads_of_other_values(int asked)
     {
         // A 64 MB node pins at most 8 MB, which is two of these values. The third must wait for one of them.
         const int Values = 5;
@@ -51,7 +51,7 @@ public sealed class SlowReaderTests
     }
 
     [Fact]
-    public async Task LargeReplies_ThatOneMemberDoesNotRead_DoNotBlockOtherMembers()
+    public async Task A_member_that_does_not_read_large_replies_blocks_no_other_member()
     {
         await using LocalCluster cluster = await LocalCluster.StartAsync(2, "--request-timeout", ReadTimeout);
         await StoreAsync(cluster, HostileKind.LargeValueKey);

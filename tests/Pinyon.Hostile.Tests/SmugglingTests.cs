@@ -30,7 +30,7 @@ public sealed class SmugglingTests
     ];
 
     [Fact]
-    public async Task Request_HiddenInAnother_IsNeverRun()
+    public async Task A_request_smuggled_inside_another_is_never_executed()
     {
         await using LocalCluster cluster = await LocalCluster.StartAsync(1);
         ServerNode node = cluster.Nodes[0];
@@ -51,7 +51,7 @@ public sealed class SmugglingTests
     }
 
     [Fact]
-    public async Task Body_TooLargeOrOfAnotherKind_IsRefusedByEveryApi()
+    public async Task Every_API_rejects_an_oversized_or_unsupported_body()
     {
         await using LocalCluster cluster = await LocalCluster.StartAsync(1, "--max-body", "1KB");
         foreach (string line in Writes)

@@ -18,7 +18,7 @@ public sealed class UnreadResponsesTests : IDisposable
     // Depending on the number of requests, the responses fit in the kernel's buffer, fit in the node's buffer, or
     // overflow both.
     [Fact]
-    public async Task Clients_ThatNeverRead_DoNotBlockOthersAndHoldNoSockets()
+    public async Task Clients_that_never_read_neither_block_others_nor_leak_sockets()
     {
         await using LocalCluster cluster = await LocalCluster.StartAsync(1, "--max-connections", "16");
         ServerNode node = cluster.Nodes[0];

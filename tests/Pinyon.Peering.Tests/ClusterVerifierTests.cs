@@ -32,7 +32,7 @@ public sealed class ClusterVerifierTests : IDisposable
     [InlineData("shop", "n2", 0, 200_000, false, "is named 'n3', not 'n2'")]
     [InlineData("shop", "n3", 6, 10, true, "is a new process with the same name")]
     [InlineData("shop", "n3", 6, 200_000, false, "is a new process with the same name")]
-    public async Task Send_ToAnotherNode_IsUnreachableAndNeverSent(
+    public async Task A_request_to_a_node_with_the_wrong_identity_fails_without_being_sent(
         string serverCluster, string name, int runId, int length, bool isEncrypted, string reason)
     {
         await using PeerHost host = await PeerHost.StartAsync(_handler, CreateOptions(serverCluster, isEncrypted));
@@ -50,7 +50,7 @@ public sealed class ClusterVerifierTests : IDisposable
     }
 
     [Fact]
-    public async Task ProbeAndGossip_ToAnotherCluster_AreRefusedAndLoggedOnceOnEachSide()
+    public async Task Probes_and_gossip_to_another_cluster_are_refused_and_logged_once_per_side()
     {
         await using PeerHost host = await PeerHost.StartAsync(_handler, CreateOptions("billing"));
         PeeringOptions options = CreateOptions("shop");
@@ -80,7 +80,7 @@ public sealed class ClusterVerifierTests : IDisposable
     [InlineData("ax", "x", true)]
     [InlineData("", "cdx", true)]
     [InlineData("abx", "cdy", true)]
-    public void Answer_ToAClientWithAMemberList_AcceptsUnlessOnlyItsOwnAddressIsShared(
+    public void A_peer_is_refused_if_both_member_lists_share_only_the_server_address(
         string clientList, string serverList, bool isAccepted)
     {
         var client = new ClusterVerifier { ListAddresses = () => clientList.Select(ToAddress) };
@@ -98,7 +98,7 @@ public sealed class ClusterVerifierTests : IDisposable
     }
 
     [Fact]
-    public void Answer_ToEverNewClusterNames_LogsALimitedNumber()
+    public void Only_a_limited_number_of_foreign_cluster_names_is_logged()
     {
         ClusterVerifier server = CreateOptions("shop").Verifier;
 

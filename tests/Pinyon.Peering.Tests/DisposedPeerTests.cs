@@ -46,7 +46,7 @@ public sealed class DisposedPeerTests : IAsyncLifetime
     [Theory]
     [InlineData(1)]
     [InlineData(100_000)]
-    public async Task Call_ThatWaitsForItsReply_IsUnreachable(int length)
+    public async Task Disposing_a_peer_fails_a_pending_request_as_unreachable(int length)
     {
         _held.Hold();
         Task<PeerReply> asked = SendAsync(PeerRequests.Set("k"u8, new byte[length]));
@@ -58,7 +58,7 @@ public sealed class DisposedPeerTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Call_WhoseReplyWaitsForTheBudget_IsUnreachableAndHoldsNothing()
+    public async Task Disposing_a_peer_fails_a_reply_that_waits_for_memory_and_leaks_no_budget()
     {
         BudgetReservation all = _transport.Budgets.RepliesReceived.ReserveNow(Quarter)!;
         Task<PeerReply> asked = SendAsync(PeerRequests.Get([1], [2]));

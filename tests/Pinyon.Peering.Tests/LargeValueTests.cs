@@ -31,7 +31,7 @@ public sealed class LargeValueTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Get_LargeValueOfAnOwnerThatIsUnknownHere_ReturnsIt()
+    public async Task A_large_read_follows_a_redirect_to_a_previously_unknown_owner()
     {
         (PinyonNode ownerNode, Member owner) = await StartAsync("c");
         (PinyonNode askedNode, Member asked) = await StartAsync("b", owner);
@@ -46,7 +46,7 @@ public sealed class LargeValueTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task OpenRead_CallerCancelsWhileItReads_IsCanceled()
+    public async Task Reading_a_value_stream_throws_when_the_caller_cancels_midway()
     {
         (PinyonNode ownerNode, Member owner) = await StartAsync("b");
         PinyonNode node = Start("a", A, owner);
@@ -65,7 +65,7 @@ public sealed class LargeValueTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Get_LargeValueOfAnotherMember_CountsUntilItsCallerHasIt()
+    public async Task A_large_remote_value_counts_against_the_budget_until_it_is_returned()
     {
         (PinyonNode ownerNode, Member owner) = await StartAsync("b");
         PinyonNode node = Start("a", A, owner);
@@ -81,7 +81,7 @@ public sealed class LargeValueTests : IAsyncDisposable
 
     [Fact]
     [Trait("Tier", "integration")]
-    public async Task Set_WithAReplica_IsNeverWholeInMemoryBesideTheStores()
+    public async Task Replicating_a_large_value_allocates_no_full_copy_on_the_heap()
     {
         (PinyonNode replicaNode, Member replica) = await StartAsync("b", A);
         PinyonNode node = Start("a", A, replica);
@@ -110,7 +110,7 @@ public sealed class LargeValueTests : IAsyncDisposable
     [InlineData(0)]
     [InlineData(100_000)]
     [Trait("Tier", "integration")]
-    public async Task Get_WhileOthersReadNothing_ReclaimsTheirBudget(int read)
+    public async Task A_read_reclaims_the_memory_budget_held_by_stalled_readers(int read)
     {
         const int Slow = 40;   // 32 of them fit into the budget
         using var transport = new PeerTransport(
@@ -136,7 +136,7 @@ public sealed class LargeValueTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Set_ValueThatExceeds64KBOnlyWithItsMetadata_IsReplicated()
+    public async Task A_value_that_exceeds_64_KB_only_with_its_metadata_is_replicated()
     {
         (PinyonNode replicaNode, Member replica) = await StartAsync("b", A);
         PinyonNode node = Start("a", A, replica);
@@ -151,7 +151,7 @@ public sealed class LargeValueTests : IAsyncDisposable
     [InlineData(0)]
     [InlineData(10)]
     [InlineData(100_000)]
-    public async Task OpenRead_AtTheEndOfALargeValue_TransfersOnlyTheEnd(int count)
+    public async Task Reading_the_tail_of_a_large_value_transfers_only_the_tail(int count)
     {
         (PinyonNode ownerNode, Member owner) = await StartAsync("b");
         PinyonNode node = Start("a", A, owner);

@@ -20,7 +20,7 @@ public sealed class MemberProbeTests : IPeerHandler
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task Probe_Member_ReturnsItsNameAndRunId(bool isEncrypted)
+    public async Task A_probe_returns_the_name_and_run_ID_of_a_member(bool isEncrypted)
     {
         var options = new PeeringOptions
         {
@@ -37,7 +37,7 @@ public sealed class MemberProbeTests : IPeerHandler
     }
 
     [Fact]
-    public async Task Probe_MemberOfAnotherCluster_ReturnsNull()
+    public async Task A_probe_returns_null_for_a_member_of_another_cluster()
     {
         var options = new PeeringOptions { Identity = MemberFiles.WithSecret("node1", MemberFiles.Secret) };
         await using PeerHost host = await PeerHost.StartAsync(this, options);
@@ -48,7 +48,7 @@ public sealed class MemberProbeTests : IPeerHandler
     }
 
     [Fact]
-    public async Task Probe_ProcessThatAcceptsAndStaysSilent_ReturnsNullAfterTwoSeconds()
+    public async Task A_probe_of_a_silent_process_returns_null_after_two_seconds()
     {
         using var frozen = new TcpListener(IPAddress.Loopback, 0);
         frozen.Start();

@@ -71,7 +71,7 @@ public sealed class MessageBudgetsTests : IAsyncLifetime
 
     [Fact]
     [Trait("Tier", "integration")]
-    public async Task ManyAtOnce_SetAndGet_AllSucceedWithinTheBudgets()
+    public async Task Concurrent_large_writes_and_reads_succeed_within_the_budgets()
     {
         IPeer peer = Connect(_host, _transport);
         byte[] value = new byte[Large];
@@ -100,7 +100,7 @@ public sealed class MessageBudgetsTests : IAsyncLifetime
 
     [Fact]
     [Trait("Tier", "integration")]
-    public async Task Message_LargerThanItsQuarterOfTheBudget_IsSentAlone()
+    public async Task Messages_larger_than_their_budget_are_admitted_one_at_a_time()
     {
         IPeer peer = Connect(_host, _transport);
         byte[] value = new byte[3 << 20];
@@ -112,7 +112,7 @@ public sealed class MessageBudgetsTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Request_NoBudgetAtTheOwner_IsBusyBeforeItsTimeIsOver()
+    public async Task A_request_fails_as_busy_before_its_timeout_if_the_owner_has_no_budget()
     {
         using BudgetReservation all = TakeAll(Owners.RequestsReceived);
         Task<PeerReply> asked = Connect(_heldHost, _transport)
@@ -133,7 +133,7 @@ public sealed class MessageBudgetsTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Reply_CallerCancelsWhileItWaits_HoldsNothingAtEitherEnd()
+    public async Task Cancelling_a_reply_that_waits_for_budget_leaks_nothing_on_either_side()
     {
         await SetAsync("k");
         BudgetReservation all = TakeAll(_slow.Budgets.RepliesReceived);
@@ -151,7 +151,7 @@ public sealed class MessageBudgetsTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Reply_WithoutValues_NeedsNoBudget()
+    public async Task A_reply_without_values_needs_no_budget()
     {
         using BudgetReservation all = TakeAll(_transport.Budgets.RepliesReceived);
         PeerItem[] items = [.. Keys(20_000).Select(key => new PeerItem(new CacheKey(key)))];
@@ -163,7 +163,7 @@ public sealed class MessageBudgetsTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Request_HandlerFails_ReleasesItsBudget()
+    public async Task A_request_releases_its_budget_when_its_handler_fails()
     {
         _held.FailsNext = true;
 
@@ -175,7 +175,7 @@ public sealed class MessageBudgetsTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Request_CannotBeRead_ReleasesItsBudget()
+    public async Task A_request_that_cannot_be_decoded_releases_its_budget()
     {
         string name = new('n', 300);
         PeerRequest wrong = Set("k", new byte[Large]) with { Group = name };
@@ -188,7 +188,7 @@ public sealed class MessageBudgetsTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Revoke_NoBudgetForOrdinaryRequests_IsCarriedOut()
+    public async Task An_invalidation_succeeds_when_the_regular_request_budget_is_exhausted()
     {
         using BudgetReservation taken = TakeAll(Owners.RequestsReceived);
         PeerItem[] keys = [.. Keys(3_000).Select(key => new PeerItem(new CacheKey(new byte[100])))];
@@ -200,7 +200,7 @@ public sealed class MessageBudgetsTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task LookUps_RequestAboveTheFreeSize_IsAnsweredAndLeavesNothing()
+    public async Task A_large_batch_of_lookups_is_answered_and_releases_its_budget()
     {
         PeerItem[] keys = [.. Enumerable.Range(0, 300).Select(_ => new PeerItem(new CacheKey(new byte[1_000])))];
         var request = new PeerRequest(PeerOperation.Get, "group", PeerRequests.Header, keys);

@@ -29,7 +29,7 @@ public sealed class PeerTransportTests : IAsyncLifetime
 
     // If Connect threw for one member, every later membership change would fail.
     [Fact]
-    public void Connect_ToAnyAddressThatOthersCanName_DoesNotThrow()
+    public void Connect_does_not_throw_for_any_address_that_a_peer_can_advertise()
     {
         string[] parts =
         [
@@ -49,7 +49,7 @@ public sealed class PeerTransportTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Send_EachOperation_ArrivesWithItsHeader()
+    public async Task Every_operation_arrives_with_its_header()
     {
         IPeer peer = Connect(_host.Address.Port);
 
@@ -70,7 +70,7 @@ public sealed class PeerTransportTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Send_Moved_NamesTheOwnerAndItsRunId()
+    public async Task A_Moved_reply_names_the_owner_and_its_run_ID()
     {
         var owner = new Member("node3", "127.0.0.1:7948", weight: 2) { RunId = 4711 };
         _handler.Answer = _ => new PeerReply(1, 2, [new PeerResult(PeerStatus.Moved, Owner: owner)]);
@@ -82,7 +82,7 @@ public sealed class PeerTransportTests : IAsyncLifetime
 
     [Fact]
     [Trait("Tier", "integration")]
-    public async Task Send_SixtyMegabytes_TravelBothWays()
+    public async Task Sixty_megabytes_can_be_sent_in_both_directions()
     {
         byte[] value = new byte[60 << 20];
         new Random(7).NextBytes(value);
@@ -97,7 +97,7 @@ public sealed class PeerTransportTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Send_RequestTooLarge_IsTooLargeAndReplyTooLargeIsInvalidMessage()
+    public async Task Oversized_requests_fail_as_TooLarge_and_oversized_replies_as_InvalidMessage()
     {
         using var small = new PeerTransport(new PeeringOptions { MaxMessageBytes = 100_000 });
         IPeer timid = Connect(_host.Address.Port, small);
@@ -110,7 +110,7 @@ public sealed class PeerTransportTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Send_HandlerThrowsOrMiscounts_IsInvalidMessage()
+    public async Task A_handler_exception_or_wrong_result_count_fails_as_InvalidMessage()
     {
         IPeer peer = Connect(_host.Address.Port);
         _handler.Answer = _ => throw new InvalidOperationException("bug");
@@ -124,7 +124,7 @@ public sealed class PeerTransportTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Send_InvalidRequest_IsInvalidMessageAndNeverReachesTheHandler()
+    public async Task An_invalid_request_fails_before_it_reaches_the_handler()
     {
         PeerException fault = await FailAsync(Connect(_host.Address.Port), PeerRequests.RemoveEmptyTag());
 
@@ -134,7 +134,7 @@ public sealed class PeerTransportTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Send_NothingListens_IsUnreachableWithAReadableMessage()
+    public async Task A_closed_port_is_reported_as_unreachable_with_a_readable_message()
     {
         using var reserved = new Socket(SocketType.Stream, ProtocolType.Tcp);
         reserved.Bind(new IPEndPoint(IPAddress.Loopback, 0));
@@ -149,7 +149,7 @@ public sealed class PeerTransportTests : IAsyncLifetime
 
     [Fact]
     [Trait("Tier", "integration")]
-    public async Task Send_ListenerNeverSpeaks_IsUnreachableLongBeforeTheTimeout()
+    public async Task A_silent_listener_is_reported_as_unreachable_long_before_the_timeout()
     {
         using var frozen = new TcpListener(IPAddress.Loopback, 0);
         frozen.Start();
@@ -161,7 +161,7 @@ public sealed class PeerTransportTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Send_ConnectionCloses_IsUnreachable()
+    public async Task A_request_fails_as_unreachable_when_its_connection_closes()
     {
         using var listener = new TcpListener(IPAddress.Loopback, 0);
         listener.Start();
@@ -178,7 +178,7 @@ public sealed class PeerTransportTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Send_TimeoutElapses_IsTimedOut()
+    public async Task A_request_fails_as_TimedOut_when_its_timeout_elapses()
     {
         IPeer peer = Connect(_host.Address.Port);
 
@@ -189,7 +189,7 @@ public sealed class PeerTransportTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Send_CallerHasCancelled_IsCancelled()
+    public async Task A_request_is_cancelled_when_its_caller_has_cancelled()
     {
         IPeer peer = Connect(_host.Address.Port);
 
@@ -202,12 +202,13 @@ public sealed class PeerTransportTests : IAsyncLifetime
     [InlineData(0, 1)]
     [InlineData(1, 0)]
     [InlineData(2 * 86_400, 1)]
-    public void Options_LimitOutOfRange_IsRefused(int seconds, int bytes) => Should.Throw<ArgumentOutOfRangeException>(
-        () => new PeerTransport(new PeeringOptions
-        {
-            ConnectTimeout = TimeSpan.FromSeconds(seconds),
-            MaxMessageBytes = bytes,
-        }));
+    public void An_option_with_a_limit_out_of_range_is_rejected(int seconds, int bytes) =>
+        Should.Throw<ArgumentOutOfRangeException>(
+            () => new PeerTransport(new PeeringOptions
+            {
+                ConnectTimeout = TimeSpan.FromSeconds(seconds),
+                MaxMessageBytes = bytes,
+            }));
 
     private IPeer Connect(int port, PeerTransport? transport = null) =>
         ((IPeerTransport)(transport ?? _transport)).Connect(new Member("node2", $"127.0.0.1:{port}"));

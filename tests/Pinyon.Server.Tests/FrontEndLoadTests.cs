@@ -19,7 +19,8 @@ public sealed class FrontEndLoadTests
     [Theory]
     [InlineData(true, "http shop 3, redis shop 4, grpc shop 1")]
     [InlineData(false, "http 127.0.0.1 3, redis worker 4, grpc 127.0.0.1 1")]
-    public async Task Requests_OfEachProtocol_AreCountedByClientWithoutMonitoring(bool hasTokens, string expected)
+    public async Task Requests_of_each_protocol_are_counted_per_client_except_monitoring_requests(
+        bool hasTokens, string expected)
     {
         int port = Ports.Next();
         (string token, string line) = TokenList.Generate("shop", "read,write,admin");
@@ -48,7 +49,7 @@ public sealed class FrontEndLoadTests
     }
 
     [Fact]
-    public async Task Connection_BeyondTheLimit_IsAFindingThatNamesTheFlag()
+    public async Task A_refused_connection_yields_an_analysis_finding_that_names_the_limit_flag()
     {
         await using var server = new GrpcServer { Flags = ["--max-connections", "1"] };
         await server.InitializeAsync();

@@ -9,7 +9,7 @@ namespace Pinyon.Server.Tests;
 public sealed class HttpRouteTableTests
 {
     [Fact]
-    public async Task Paths_OnTheirPage_AreThoseOfTheTable()
+    public async Task The_HTTP_reference_page_matches_the_route_table()
     {
         IEnumerable<HttpRoute> routes =
             (await RoutesAsync()).SkipLast(1).Where(route => route.Access is not RouteAccess.PerOperation);
@@ -24,7 +24,7 @@ public sealed class HttpRouteTableTests
     }
 
     [Fact]
-    public async Task Paths_OfTheNode_HideNoOtherAndAreKeysUnderSdcs()
+    public async Task No_route_shadows_another_and_every_route_path_is_a_key_under_sdcs()
     {
         HttpRoute[] routes = await RoutesAsync();
 
@@ -36,7 +36,7 @@ public sealed class HttpRouteTableTests
     }
 
     [Fact]
-    public async Task BasePath_ThatOverlapsWithAnother_IsRefused()
+    public async Task A_base_path_that_overlaps_another_route_is_refused()
     {
         using var scene = new TestMachine();
         foreach (HttpRoute route in (await RoutesAsync()).Where(route => route.Path.Contains('/')))

@@ -7,7 +7,7 @@ namespace Pinyon.Server.Tests;
 public sealed class LoaderCheckerTests
 {
     [Fact]
-    public async Task Print_OriginsThatHangOrAreGone_NamesEachAndFails()
+    public async Task The_check_fails_and_names_each_origin_that_hangs_or_is_unreachable()
     {
         await using var silent = new Origin();
         using TestMachine scene = new TestMachine().WithFile("a", "abc");

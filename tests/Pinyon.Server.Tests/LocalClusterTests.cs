@@ -9,7 +9,7 @@ public sealed class LocalClusterTests
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
-    public void Plan_GivesEachNodeItsPorts_AndDefaultsYieldToEverySource()
+    public void Each_node_gets_its_own_ports_and_defaults_never_override_user_settings()
     {
         using TestMachine machine = new TestMachine()
             .WithVariable("PINYON__MEMORY_BYTES", "1GB")
@@ -29,7 +29,7 @@ public sealed class LocalClusterTests
     [InlineData("2 --name a", "--name applies to a single node; omit it or --local-cluster.")]
     [InlineData("2 --memory", "--memory needs a value: --memory SIZE.")]
     [InlineData("2 --http 80", "--http is in use.")]
-    public void Plan_WithAMistake_IsOneErrorMessage(string line, string error)
+    public void One_mistake_in_the_local_cluster_flags_produces_one_error(string line, string error)
     {
         using var machine = new TestMachine { Probe = address => address.Port == 80 ? "is in use" : null };
 
@@ -37,7 +37,7 @@ public sealed class LocalClusterTests
     }
 
     [Fact]
-    public async Task Nodes_ServeAsOneCluster_AndStopWhenTheirParentIsKilled()
+    public async Task The_nodes_form_one_cluster_and_stop_when_the_parent_process_is_killed()
     {
         int port = Ports.Next(count: 6);
         string flags = $"--local-cluster 2 --memory 64MB --http {port} --resp {port + 2} --peer-listen {port + 4}";

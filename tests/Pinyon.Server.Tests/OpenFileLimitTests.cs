@@ -7,7 +7,7 @@ namespace Pinyon.Server.Tests;
 public sealed class OpenFileLimitTests
 {
     [Fact]
-    public async Task Raise_SoftLimitBelowTheHardOne_IsTheHardOne()
+    public async Task Raise_lifts_the_soft_open_file_limit_to_the_hard_limit()
     {
         int before = Now();
         using (var lower = Process.Start("prlimit", ["--pid", $"{Environment.ProcessId}", $"--nofile={before - 1}:"]))

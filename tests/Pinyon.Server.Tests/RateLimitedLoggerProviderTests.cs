@@ -15,7 +15,7 @@ public sealed class RateLimitedLoggerProviderTests : IDisposable
     [InlineData("Microsoft.AspNetCore.Server.Kestrel.Http2")]
     [InlineData("Pinyon.Server.Grpc.GrpcErrorMapper")]
     [InlineData("Pinyon.Server.Rest.Data.DataEndpoints")]
-    public void Flood_OfOneKind_IsALineAMinuteWithACount(string category)
+    public void A_flood_of_similar_messages_becomes_one_line_a_minute_with_a_count(string category)
     {
         using var log = new RateLimitedLoggerProvider(_lines, _time);
         ILogger logger = log.CreateLogger(category);
@@ -35,7 +35,7 @@ public sealed class RateLimitedLoggerProviderTests : IDisposable
     }
 
     [Fact]
-    public void Lines_OfOtherKinds_AreWrittenAsTheyAre()
+    public void Messages_of_other_levels_or_categories_or_event_IDs_are_not_suppressed()
     {
         using var log = new RateLimitedLoggerProvider(_lines, _time);
         ILogger provider = log.CreateLogger("Pinyon.Peering.PeerServer");
@@ -49,7 +49,7 @@ public sealed class RateLimitedLoggerProviderTests : IDisposable
     }
 
     [Fact]
-    public void Dispose_BeforeTheMinuteIsOver_LogsTheCount()
+    public void Dispose_logs_the_pending_count_of_suppressed_messages()
     {
         var log = new RateLimitedLoggerProvider(_lines, _time);
         ILogger logger = log.CreateLogger("Microsoft.AspNetCore");

@@ -20,7 +20,7 @@ public sealed class ServerHostTests : IDisposable
     public void Dispose() => _directory.Delete(recursive: true);
 
     [Fact]
-    public async Task MembersFile_WhenTheHostHasEnded_IsNotReadAnyMore()
+    public async Task The_members_file_is_no_longer_read_after_the_host_is_disposed()
     {
         string file = Path.Combine(_directory.FullName, "members");
         await File.WriteAllTextAsync(file, "me=me.test:1\n", TestContext.Current.CancellationToken);
@@ -45,7 +45,7 @@ public sealed class ServerHostTests : IDisposable
     [Theory]
     [InlineData("--http", "--peer-listen")]
     [InlineData("--peer-listen", "--http")]
-    public async Task Start_PortThatIsTakenSinceTheCheck_IsOneErrorMessageAndNoLog(string taken, string free)
+    public async Task A_port_taken_after_validation_causes_one_startup_error_and_no_log_line(string taken, string free)
     {
         using var listener = new TcpListener(IPAddress.Loopback, 0);
         listener.Start();
@@ -63,7 +63,7 @@ public sealed class ServerHostTests : IDisposable
     }
 
     [Fact]
-    public async Task Requests_WhateverIsLogged_HaveNoLoggerThatMakesAnActivityForEach()
+    public async Task The_hosting_diagnostics_logger_stays_disabled_even_at_debug_level()
     {
         using var scene = new TestMachine();
         await using WebApplication app = ServerHost.Build(
@@ -78,7 +78,8 @@ public sealed class ServerHostTests : IDisposable
     [Theory]
     [InlineData("0.0.0.0:9527", true)]
     [InlineData("127.0.0.1:9527", false)]
-    public async Task Start_TokensOverPlainHttp_WarnsWhereOthersCanReadThem(string address, bool isWarned)
+    public async Task Tokens_over_plain_HTTP_cause_a_warning_unless_the_address_is_loopback(
+        string address, bool isWarned)
     {
         using TestMachine scene = new TestMachine().WithFile("tokens", "");
         await using WebApplication app = ServerHost.Build(
@@ -97,7 +98,7 @@ public sealed class ServerHostTests : IDisposable
     }
 
     [Fact]
-    public void StartupErrors_OfAnUnexpectedException_AreNone() =>
+    public void An_unexpected_exception_is_not_treated_as_a_known_startup_error() =>
         StartupErrors.GetMessages(new InvalidOperationException()).ShouldBeEmpty();
 
     private sealed class ErrorLines : ILoggerProvider, ILogger

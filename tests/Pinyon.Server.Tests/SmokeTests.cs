@@ -9,7 +9,7 @@ public sealed class SmokeTests
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task ThreeNodes_JoinedByGossip_ServeEveryKeyBeforeAndAfterOneLeaves()
+    public async Task Three_gossip_nodes_serve_every_key_before_and_after_one_leaves()
     {
         await using var cluster = LocalCluster.WithFreePorts(3);
         string[] flags = ["--join", cluster.Nodes[0].Peer, "--memory", "64MB", "--allow-leave"];

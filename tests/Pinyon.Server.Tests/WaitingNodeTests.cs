@@ -31,7 +31,7 @@ public sealed class WaitingNodeTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task RedisCommands_MissOrAreRefused()
+    public async Task Before_the_node_joins_Redis_reads_miss_and_writes_are_refused()
     {
         using var client = new TcpClient();
         await client.ConnectAsync(IPAddress.Loopback, _respPort, Cancellation);
@@ -61,7 +61,7 @@ public sealed class WaitingNodeTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task HttpAndGrpc_ReportThatTheNodeHasNotJoined()
+    public async Task HTTP_and_gRPC_report_that_the_node_has_not_joined_a_cluster()
     {
         (await _http.GetAsync("healthz/ready", Cancellation)).StatusCode.ShouldBe(HttpStatusCode.ServiceUnavailable);
         (await HealthProbe.CheckAsync(new Uri(_http.BaseAddress!, "healthz"), TextWriter.Null)).ShouldBeFalse();
@@ -74,7 +74,7 @@ public sealed class WaitingNodeTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Loader_RunsUncached()
+    public async Task Before_the_node_joins_values_are_loaded_but_not_cached()
     {
         (await _http.GetStringAsync("v1/groups/files/keys/a.txt", Cancellation)).ShouldBe("from the origin");
 

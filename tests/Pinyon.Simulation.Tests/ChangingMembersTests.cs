@@ -21,7 +21,7 @@ public sealed class ChangingMembersTests(ITestOutputHelper output)
     [Theory]
     [MemberData(nameof(Worlds))]
     [Trait("Tier", "integration")]
-    public void Keys_WhileMembersChange_AreLostOnlyDuringAChangeAndNeverStale(string name, int replicas)
+    public void Keys_are_never_stale_and_are_lost_only_during_a_membership_change(string name, int replicas)
     {
         Operation[] operations = [.. SeedsFor(replicas).SelectMany(seed => Simulation.Run(With(name, replicas), seed))];
 
@@ -32,7 +32,7 @@ public sealed class ChangingMembersTests(ITestOutputHelper output)
     [Theory]
     [MemberData(nameof(Worlds))]
     [Trait("Tier", "integration")]
-    public void NearCache_WhileMembersChange_IsNeverStaleOneReadLeaseAfterAChange(string name, int replicas)
+    public void Near_caches_are_stale_for_at_most_one_read_lease_after_a_member_change(string name, int replicas)
     {
         var nearCache = new NearCacheTotals();
         Scenario scenario = ScenarioKinds.ChangingWithNearCache(WorldOf(name), Changes, replicas);
@@ -48,7 +48,7 @@ public sealed class ChangingMembersTests(ITestOutputHelper output)
     [Theory]
     [MemberData(nameof(Worlds))]
     [Trait("Tier", "integration")]
-    public void Loads_WhileMembersChange_NeverReturnStaleValues(string name, int replicas)
+    public void Loads_never_return_stale_values_while_members_change(string name, int replicas)
     {
         Scenario scenario = ScenarioKinds.ChangingWithLoaders(WorldOf(name), Changes, replicas);
 
@@ -59,7 +59,7 @@ public sealed class ChangingMembersTests(ITestOutputHelper output)
     }
 
     [Fact]
-    public void Seed_RunAgain_GivesTheSameHistory()
+    public void The_same_seed_produces_the_same_history()
     {
         Scenario scenario = With("everything", replicas: 1);
         int seed = Seeds.All.First();

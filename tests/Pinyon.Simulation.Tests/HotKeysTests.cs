@@ -12,7 +12,7 @@ public sealed class HotKeysTests(ITestOutputHelper output)
 
     [Theory]
     [MemberData(nameof(ScenarioNames))]
-    public void HotKeys_ThroughAnyNode_AreLinearizable(string scenario)
+    public void Operations_on_hot_keys_are_linearizable_through_any_node(string scenario)
     {
         Operation[] operations = [.. Seeds.All.SelectMany(seed => Simulation.Run(Scenarios.Named(scenario), seed))];
 
@@ -26,7 +26,7 @@ public sealed class HotKeysTests(ITestOutputHelper output)
     }
 
     [Fact]
-    public void Requests_WithoutFaults_NeverFail()
+    public void No_request_fails_when_no_faults_are_injected()
     {
         Scenario calm = Scenarios.Named("calm");
 
@@ -37,7 +37,7 @@ public sealed class HotKeysTests(ITestOutputHelper output)
 
     [Theory]
     [MemberData(nameof(ScenarioNames))]
-    public void Seed_RunAgain_GivesTheSameHistory(string scenario)
+    public void The_same_seed_produces_the_same_history(string scenario)
     {
         int seed = Seeds.All.First();
 

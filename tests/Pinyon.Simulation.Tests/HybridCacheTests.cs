@@ -12,7 +12,7 @@ public sealed class HybridCacheTests(ITestOutputHelper output)
     private static readonly Scenario Calm = ScenarioKinds.Hybrid(Scenarios.Named("calm"), new Origin());
 
     [Fact]
-    public void Keys_LoadedWrittenAndRemoved_AreLinearizable()
+    public void Loads_and_writes_and_removals_are_linearizable_apart_from_misses()
     {
         int hits = 0;
         Scenario scenario = Calm with
@@ -28,7 +28,7 @@ public sealed class HybridCacheTests(ITestOutputHelper output)
     }
 
     [Fact]
-    public void Keys_WithoutFaultsOrWrites_AreLoadedOnce()
+    public void Each_key_is_loaded_once_when_there_are_no_faults_or_writes()
     {
         Scenario scenario = Calm with { Keys = 5, Operations = 10, MoreGets = 1, Rule = LoadsOnceRule.Check };
 
@@ -40,7 +40,7 @@ public sealed class HybridCacheTests(ITestOutputHelper output)
 
     [Fact]
     [Trait("Tier", "integration")]
-    public void Worlds_WithFaults_HaveNoStaleRead()
+    public void Random_scenarios_with_faults_produce_no_stale_read()
     {
         int count = Tier.Size(usual: 8, full: 64);
         var run = new SeedRun(Worlds.FindSeeds(from: 1, "hybrid").Take(count), count);

@@ -12,7 +12,7 @@ public sealed class LargeValueAnnouncementTests
 
     [Fact]
     [Trait("Tier", "integration")]
-    public void LargeValue_AsTheFirstMessageOnEachLink_IsStoredAndReplicated() =>
+    public void A_large_value_sent_as_the_first_message_on_a_connection_is_replicated() =>
         VirtualTimeContext.Run(_time, TimeSpan.FromMinutes(1), async () =>
         {
             var network = new SimulatedNetwork(_time, () => TimeSpan.FromMilliseconds(1));

@@ -13,13 +13,14 @@ public sealed class LoadsOnceRuleTests
     [InlineData("owner fallback fallback")]
     [InlineData("fallback owner fallback")]
     [InlineData("fallback fallback owner")]
-    public void OneOutage_AllowsOneLoadAtTheOwnerAndTwoAtTheFallbackNode(string nodes) =>
+    public void One_outage_allows_one_load_on_the_owner_and_two_on_the_fallback_node(string nodes) =>
         Should.NotThrow(() => Check(nodes));
 
     [Theory]
     [InlineData("owner fallback third")]
     [InlineData("fallback owner fallback fallback")]
-    public void OneOutage_AllowsNoFurtherLoad(string nodes) => Should.Throw<RuleException>(() => Check(nodes));
+    public void More_loads_than_one_outage_can_explain_violate_the_rule(string nodes) =>
+        Should.Throw<RuleException>(() => Check(nodes));
 
     private static void Check(string nodes) => LoadsOnceRule.CheckDuringLosses(
         "key",

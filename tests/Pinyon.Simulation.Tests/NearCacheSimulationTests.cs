@@ -10,7 +10,7 @@ public sealed class NearCacheSimulationTests(ITestOutputHelper output)
 
     [Theory]
     [MemberData(nameof(ScenarioNames))]
-    public void HotKeys_ReadFromTheNearCache_AreLinearizable(string name)
+    public void Reads_of_hot_keys_from_the_near_cache_are_linearizable(string name)
     {
         var nearCache = new NearCacheTotals();
         Scenario scenario = ScenarioKinds.WithNearCache(Scenarios.Named(name)) with { Ended = nearCache.Add };

@@ -13,7 +13,7 @@ public sealed class PipelinesTests
 
     [Theory]
     [MemberData(nameof(ScenarioNames))]
-    public void Pipelines_OfTransactionsAndPlainOperations_AreOrderedAndAtomic(string name)
+    public void Pipelined_transactions_and_plain_operations_are_ordered_and_atomic(string name)
     {
         var nearCache = new NearCacheTotals();
         Scenario scenario = ScenarioKinds.Pipelining(ScenarioKinds.Replicas(Scenarios.Named(name)), Updates.Swapping);

@@ -37,7 +37,7 @@ public sealed class ReadThroughTests(ITestOutputHelper output)
 
     [Theory]
     [MemberData(nameof(Worlds))]
-    public void Keys_LoadedFromAFaultyOriginAndWritten_AreLinearizable(string name, bool takesMany)
+    public void Writes_and_loads_from_a_faulty_origin_are_linearizable(string name, bool takesMany)
     {
         var nearCache = new NearCacheTotals();
         Scenario scenario = With(name, Bad with { TakesMany = takesMany }) with
@@ -54,7 +54,7 @@ public sealed class ReadThroughTests(ITestOutputHelper output)
     }
 
     [Fact]
-    public void Keys_WithoutFaults_AreReloadedOnlyAfterAWrite()
+    public void Without_faults_a_key_is_reloaded_only_after_a_write()
     {
         Scenario scenario = Calm with { Rule = LoadsOnceRule.Check };
 
@@ -65,7 +65,7 @@ public sealed class ReadThroughTests(ITestOutputHelper output)
     }
 
     [Fact]
-    public void Keys_WithoutFaultsOrWrites_AreLoadedOnce()
+    public void Each_key_is_loaded_once_when_there_are_no_faults_or_writes()
     {
         Scenario scenario = Calm with { Keys = 5, Operations = 10, MoreGets = 1, Rule = LoadsOnceRule.Check };
 
@@ -79,7 +79,7 @@ public sealed class ReadThroughTests(ITestOutputHelper output)
     }
 
     [Fact]
-    public void Seed_RunAgain_GivesTheSameHistory()
+    public void The_same_seed_produces_the_same_history()
     {
         Scenario everything = With("everything", Bad);
         int seed = Seeds.Fewer.First();

@@ -15,7 +15,7 @@ public sealed class ReplicasTests(ITestOutputHelper output)
 
     [Theory]
     [MemberData(nameof(ScenarioNames))]
-    public void HotKeys_WithAReplica_AreLinearizableAndTheReplicaAgrees(string name)
+    public void Replicated_hot_keys_are_linearizable_and_the_replica_matches_the_owner(string name)
     {
         long replicated = 0;
         long skipped = 0;

@@ -18,7 +18,7 @@ public sealed class StaleNodeTests(ITestOutputHelper output)
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void Node_WhoseNearCacheIsNeverInvalidated_IsDetectedAndTheStaleGetIsShown(bool isRegister)
+    public void The_simulation_reports_the_stale_read_of_a_node_that_skips_invalidations(bool isRegister)
     {
         Scenario scenario = Stale with { Consistency = new Consistency(isRegister, MayLose: true) };
 

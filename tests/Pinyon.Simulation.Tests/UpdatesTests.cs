@@ -12,18 +12,18 @@ public sealed class UpdatesTests(ITestOutputHelper output)
 
     [Theory]
     [MemberData(nameof(ScenarioNames))]
-    public void Keys_ThatAreIncremented_AreLinearizable(string name) => Run(With(name, Updates.Counting));
+    public void Concurrent_increments_of_a_key_are_linearizable(string name) => Run(With(name, Updates.Counting));
 
     [Theory]
     [MemberData(nameof(ScenarioNames))]
-    public void Keys_ThatAreAppendedTo_AreLinearizable(string name) => Run(With(name, Updates.Appending));
+    public void Concurrent_appends_to_a_key_are_linearizable(string name) => Run(With(name, Updates.Appending));
 
     [Theory]
     [MemberData(nameof(ScenarioNames))]
-    public void Keys_ThatExpire_AreNeverSeenAgain(string name) => Run(With(name, Updates.Expiring));
+    public void An_expired_value_is_never_read_again(string name) => Run(With(name, Updates.Expiring));
 
     [Fact]
-    public void Seed_RunAgain_GivesTheSameHistory()
+    public void The_same_seed_produces_the_same_history()
     {
         Scenario everything = With("everything", Updates.Counting);
         int seed = Seeds.Fewer.First();

@@ -10,7 +10,7 @@ public sealed class WorldsTests(ITestOutputHelper output)
 
     [Fact]
     [Trait("Tier", "integration")]
-    public void Worlds_OfManySeeds_SatisfyTheGuarantees()
+    public void Random_scenarios_from_many_seeds_satisfy_the_guarantees()
     {
         int[] seeds = [.. Seeds.Given ?? Enumerable.Range(0, Count)];
         var run = new SeedRun(seeds, seeds.Length);
@@ -24,7 +24,7 @@ public sealed class WorldsTests(ITestOutputHelper output)
     }
 
     [Fact]
-    public void Seeds_OfTheUsualRun_CoverEveryKindAndAFifthAreStorms()
+    public void The_default_seeds_cover_every_scenario_kind_and_a_fifth_are_fault_storms()
     {
         string[] kinds = [.. Enumerable.Range(0, Count).Select(Worlds.KindOf)];
 
@@ -34,7 +34,7 @@ public sealed class WorldsTests(ITestOutputHelper output)
 
     [Fact]
     [Trait("Tier", "full")]
-    public void World_OfEachKind_HasEnoughOperationsAndFaults()
+    public void Each_scenario_kind_produces_enough_requests_and_faults()
     {
         foreach (string kind in Worlds.Names)
         {
@@ -49,7 +49,7 @@ public sealed class WorldsTests(ITestOutputHelper output)
 
     [Fact]
     [Trait("Tier", "full")]
-    public async Task Seeds_InAnotherProcess_GiveTheSameTrace()
+    public async Task Seeds_produce_the_same_trace_across_processes_and_thread_counts()
     {
         string[] command =
             ["exec", typeof(WorldsTests).Assembly.Location, "seeds", "36", "--kind", "members", "--threads"];

@@ -26,7 +26,7 @@ public sealed class AdmissionTests
     [Theory]
     [MemberData(nameof(Stores))]
     [Trait("Tier", "integration")]
-    public void Write_AnySizeInAnyState_IsReadableOrRejectedWithoutEvictions(
+    public void Any_write_is_either_readable_or_rejected_without_evicting_entries(
         EvictionPolicyKind policy, int kilobytes, int shards, long maxEntries, int seed)
     {
         var random = new Random(seed);
@@ -57,7 +57,7 @@ public sealed class AdmissionTests
     [Theory]
     [MemberData(nameof(Policies))]
     [Trait("Tier", "integration")]
-    public void Write_LargeValuesAfterALoopOfSmallOnes_AreAllReadable(EvictionPolicyKind policy)
+    public void Large_values_are_admitted_to_a_store_full_of_often_read_small_values(EvictionPolicyKind policy)
     {
         using var store = new EntryStore(new StoreOptions { BudgetBytes = 16 << 20, Eviction = policy }, shardCount: 1);
         string small = new('s', 4096);
@@ -81,7 +81,7 @@ public sealed class AdmissionTests
     [Theory]
     [MemberData(nameof(Policies))]
     [Trait("Tier", "integration")]
-    public void Write_ValueOfMostOfTheStore_IsStoredEvenIfEverythingElseIsEvicted(EvictionPolicyKind policy)
+    public void A_value_that_needs_most_of_a_full_store_is_still_stored(EvictionPolicyKind policy)
     {
         using var store = new EntryStore(new StoreOptions { BudgetBytes = 4 << 20, Eviction = policy }, shardCount: 1);
         for (int i = 0; i < 20_000; i++) store.Put($"key{i}", new string('v', i % 700));
@@ -95,7 +95,7 @@ public sealed class AdmissionTests
     }
 
     [Fact]
-    public void Write_ValueThatDoesNotFitBesidePins_IsRefusedAndChangesNothing()
+    public void A_value_that_cannot_fit_beside_pinned_entries_is_refused_without_changes()
     {
         using var store = new EntryStore(new StoreOptions { BudgetBytes = 4 << 20 }, shardCount: 1);
         for (int i = 0; i < 4; i++) store.Put($"pinned{i}", new string('p', 100_000));

@@ -7,7 +7,7 @@ public sealed class AllocationTests
 
     [Theory]
     [MemberData(nameof(Policies))]
-    public void Write_OfNewKeysIntoAFullStore_AllocatesNothing(EvictionPolicyKind policy)
+    public void Writing_new_keys_to_a_full_store_allocates_nothing_per_entry(EvictionPolicyKind policy)
     {
         using var store = new EntryStore(new StoreOptions { BudgetBytes = 4 << 20, Eviction = policy }, shardCount: 1);
         var value = new byte[100];

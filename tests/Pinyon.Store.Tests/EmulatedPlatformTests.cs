@@ -9,7 +9,7 @@ public sealed class EmulatedPlatformTests
     [Theory]
     [InlineData(Emulator.Windows)]
     [InlineData(Emulator.Arm64)]
-    public async Task StoreTests_OnAnotherPlatform_Pass(string platform)
+    public async Task The_low_level_store_tests_pass_on_an_emulated_platform(string platform)
     {
         string[] classes = ["*.Pages.*", "*.Index.*", "*.KeyHashTests", "*.StressTests"];
         await using var tests = RunningProcess.Start("env", [

@@ -6,7 +6,7 @@ namespace Pinyon.Store.Tests;
 public sealed class EntryDroppedTests
 {
     [Fact]
-    public void Handler_OfAnEvictedEntry_RunsWhenNoReadFindsTheEntry()
+    public void An_evicted_entry_is_already_unreadable_when_the_handler_runs()
     {
         using var store = new EntryStore(new StoreOptions { BudgetBytes = 8 << 20, MaxEntries = 1 }, shardCount: 1);
         List<string?> valuesSeen = [];
@@ -21,7 +21,7 @@ public sealed class EntryDroppedTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void Handler_OfAWriteThatHasAlreadyExpired_RunsOnce(bool replacesAnEntry)
+    public void The_handler_runs_once_for_an_entry_that_is_written_already_expired(bool replacesAnEntry)
     {
         using var store = new EntryStore(new StoreOptions { BudgetBytes = 8 << 20 }, shardCount: 1);
         if (replacesAnEntry) store.Put("key", "old");

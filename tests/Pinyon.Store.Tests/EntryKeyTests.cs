@@ -5,18 +5,18 @@ namespace Pinyon.Store.Tests;
 public sealed class EntryKeyTests
 {
     [Fact]
-    public void Hash_OfTheEmptyKey_IsZero() => new EntryKey([]).Hash.ShouldBe(0UL);
+    public void The_hash_of_the_empty_key_is_zero() => new EntryKey([]).Hash.ShouldBe(0UL);
 
     [Theory]
     [InlineData(EntryKey.MaxLength + 1)]
-    public void EntryKey_LengthOutOfRange_Throws(int length)
+    public void Creating_a_key_with_an_invalid_length_throws(int length)
     {
         Should.Throw<ArgumentOutOfRangeException>(() => { _ = new EntryKey(new byte[length]); });
         Should.Throw<ArgumentOutOfRangeException>(() => { _ = new EntryKey(new byte[length], hash: 1); });
     }
 
     [Fact]
-    public void EntryKey_OfAHashThatWasCarried_FindsTheSameEntry()
+    public void A_key_built_with_a_precomputed_hash_finds_the_same_entry()
     {
         using var store = new EntryStore(new StoreOptions { BudgetBytes = 1 << 20 });
         store.Put("key", "value");
@@ -32,7 +32,7 @@ public sealed class EntryKeyTests
     [Theory]
     [InlineData(1)]
     [InlineData(EntryKey.MaxLength)]
-    public void EntryKey_LengthInRange_KeepsTheBytes(int length)
+    public void A_key_of_any_valid_length_keeps_its_full_length(int length)
     {
         byte[] bytes = new byte[length];
 

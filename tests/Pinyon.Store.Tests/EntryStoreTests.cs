@@ -6,7 +6,7 @@ namespace Pinyon.Store.Tests;
 public sealed class EntryStoreTests
 {
     [Fact]
-    public void Write_ValueOf64MB_IsReadBack()
+    public void A_64_MB_value_can_be_written_and_read_back()
     {
         using var store = new EntryStore(new StoreOptions { BudgetBytes = 256 << 20 });
         byte[] value = GC.AllocateUninitializedArray<byte>(StoreOptions.MaxValueBytesLimit);
@@ -20,7 +20,7 @@ public sealed class EntryStoreTests
     }
 
     [Fact]
-    public void EntryStore_BudgetAboveAvailableMemory_FailsAtStart()
+    public void Creating_a_store_with_a_budget_above_available_memory_throws()
     {
         const long Budget = 1L << 50;
 
@@ -32,7 +32,7 @@ public sealed class EntryStoreTests
     }
 
     [Fact]
-    public void Write_BudgetOfSeveralRegions_IsReadBackFromEach()
+    public void A_store_that_spans_several_memory_regions_reads_back_every_entry()
     {
         // Only address space is reserved. The 40 GiB are never touched.
         var options = new StoreOptions { BudgetBytes = 40L << 30, Eviction = EvictionPolicyKind.Lru };
@@ -46,7 +46,7 @@ public sealed class EntryStoreTests
     }
 
     [Fact]
-    public void Write_HalfOfASmallStore_Fits()
+    public void A_small_store_accepts_values_of_half_its_budget_and_more()
     {
         using var store = new EntryStore(new StoreOptions { BudgetBytes = 1 << 20 });
 
@@ -65,7 +65,7 @@ public sealed class EntryStoreTests
     }
 
     [Fact]
-    public void Read_Hit_AllocatesNothing()
+    public void A_read_that_hits_allocates_no_memory()
     {
         using var store = new EntryStore(new StoreOptions { BudgetBytes = 1 << 20 });
         store.Put("key", "value", new WriteOptions(1, ExpiresAt: 1_000_000, TimeToIdle: 1000));
@@ -83,7 +83,7 @@ public sealed class EntryStoreTests
     [Theory]
     [InlineData(1)]
     [InlineData(8)]
-    public void Write_MoreThanMaxEntries_KeepsAsManyAndNoMore(int shards)
+    public void An_overfilled_store_holds_exactly_MaxEntries_entries(int shards)
     {
         using var store = new EntryStore(new StoreOptions { BudgetBytes = 16 << 20, MaxEntries = 800 }, shards);
         for (int i = 0; i < 5000; i++) store.Put($"key{i}", new string('v', i % 300));
@@ -93,7 +93,7 @@ public sealed class EntryStoreTests
     }
 
     [Fact]
-    public void Dispose_WhileOthersRead_DoesNotCrashTheReaders()
+    public void Disposing_the_store_does_not_crash_a_concurrent_reader()
     {
         var store = new EntryStore(new StoreOptions { BudgetBytes = 8 << 20 }, shardCount: 2);
         for (int i = 0; i < 1000; i++) store.Put($"key{i}", new string('v', i));

@@ -18,7 +18,7 @@ public sealed class EvictionScopeTests : IDisposable
     [Theory]
     [InlineData(100)]
     [InlineData(100_000)]
-    public void Write_WithoutEviction_FillsTheLimitAndThenFailsUntilAKeyIsRemoved(int length)
+    public void Without_eviction_a_full_store_refuses_growth_until_a_key_is_removed(int length)
     {
         EntryStore store = AddStore(EvictionScope.None);
 
@@ -38,7 +38,7 @@ public sealed class EvictionScopeTests : IDisposable
 
     [Theory]
     [MemberData(nameof(Policies))]
-    public void Write_ManyExpiringEntries_EvictsOnlyExpiringEntries(EvictionPolicyKind policy)
+    public void The_volatile_scope_evicts_only_entries_that_have_an_expiration(EvictionPolicyKind policy)
     {
         EntryStore store = AddStore(EvictionScope.Volatile, policy);
         int count = Fill(store, 1000);
@@ -53,7 +53,7 @@ public sealed class EvictionScopeTests : IDisposable
     [Theory]
     [InlineData(1000)]
     [InlineData(100_000)]
-    public void SetExpiration_AtTheLimit_CanAddAnExpirationButNotRemoveOne(int length)
+    public void A_full_volatile_store_allows_adding_an_expiration_but_not_removing_one(int length)
     {
         EntryStore store = AddStore(EvictionScope.Volatile);
         Fill(store, length);
@@ -70,7 +70,7 @@ public sealed class EvictionScopeTests : IDisposable
     }
 
     [Fact]
-    public void SetExpiration_InAFullStoreWithoutEviction_Succeeds()
+    public void Setting_an_expiration_succeeds_in_a_full_store_without_eviction()
     {
         EntryStore store = AddStore(EvictionScope.None);
         Fill(store, 100);
@@ -80,7 +80,7 @@ public sealed class EvictionScopeTests : IDisposable
     }
 
     [Fact]
-    public void Write_ShareAddedAfterAnotherIsFull_StoresOnlyEvictableEntries()
+    public void A_store_added_after_the_unevictable_limit_is_hit_takes_only_evictable_entries()
     {
         EntryStore first = AddStore(EvictionScope.None);
         int count = Fill(first, 1000);
@@ -94,13 +94,13 @@ public sealed class EvictionScopeTests : IDisposable
     }
 
     [Fact]
-    public void Write_AtTheEntryLimitWithoutEviction_Fails() =>
+    public void Without_eviction_a_write_over_the_entry_limit_fails() =>
         Fill(AddStore(EvictionScope.None, maxEntries: 10), 100).ShouldBe(10);
 
     [Theory]
     [MemberData(nameof(Policies))]
     [Trait("Tier", "integration")]
-    public void RandomOperations_InAFullStore_LoseNoEntryWithoutExpiration(EvictionPolicyKind policy)
+    public void The_volatile_scope_loses_no_permanent_entry_under_random_operations(EvictionPolicyKind policy)
     {
         EntryStore store = AddStore(EvictionScope.Volatile, policy);
         HashSet<string> permanent = [];

@@ -15,7 +15,7 @@ public sealed class FragmentationTests(ITestOutputHelper output)
     [InlineData(200, 2000)]
     [InlineData(16, 20_000)]
     [Trait("Tier", "integration")]
-    public void Write_EveryEntryTwiceInOtherSizes_KeepsNineOfTenEntriesInTheBudget(int low, int high)
+    public void Rewriting_all_entries_with_other_sizes_keeps_90_percent_of_them(int low, int high)
     {
         using var store = new EntryStore(new StoreOptions { BudgetBytes = Budget }, shardCount: 2);
         int count = FillUp(store, low, high);
@@ -35,7 +35,7 @@ public sealed class FragmentationTests(ITestOutputHelper output)
 
     [Fact]
     [Trait("Tier", "integration")]
-    public void Write_LargeValuesIntoAStoreOfSmallOnes_FindsWholePages()
+    public void Large_values_can_be_stored_in_a_store_full_of_small_values()
     {
         // Uses LRU, which never evicts the entry that was just read. Other policies may prefer the small entries.
         var options = new StoreOptions { BudgetBytes = Budget, Eviction = EvictionPolicyKind.Lru };

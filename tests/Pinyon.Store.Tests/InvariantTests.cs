@@ -20,7 +20,7 @@ public sealed class InvariantTests
     [Theory]
     [MemberData(nameof(Seeds))]
     [Trait("Tier", "integration")]
-    public void Operations_FullStoreOfAllSizes_KeepEveryInvariantAtEveryStep(
+    public void Every_invariant_holds_after_each_random_operation_on_a_full_store(
         EvictionPolicyKind policy, int seed)
     {
         var random = new Random(seed);

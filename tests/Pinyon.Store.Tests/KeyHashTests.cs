@@ -5,7 +5,7 @@ namespace Pinyon.Store.Tests;
 public sealed class KeyHashTests
 {
     [Fact]
-    public void Of_EveryBitOfEveryLength_ChangesTheHash()
+    public void Flipping_any_bit_of_a_key_of_any_length_changes_the_hash()
     {
         HashSet<ulong> seen = [];
         int keys = 0;
@@ -29,7 +29,7 @@ public sealed class KeyHashTests
     }
 
     [Fact]
-    public void Of_CountedKeys_SpreadsOverTheTopBits()
+    public void Sequential_keys_spread_evenly_over_the_top_bits_of_the_hash()
     {
         const int Keys = 1 << 16;
         const int Buckets = 1 << 8;

@@ -10,7 +10,7 @@ public sealed class MaxEntriesTests
     [Theory]
     [MemberData(nameof(Policies))]
     [Trait("Tier", "integration")]
-    public void Write_ManyMoreThanMaxEntries_HoldsAtMostThat(EvictionPolicyKind policy)
+    public void The_entry_count_never_exceeds_MaxEntries_with_any_number_of_shards(EvictionPolicyKind policy)
     {
         foreach (int shards in new[] { 1, 2, 4, 8 })
         {
@@ -35,7 +35,7 @@ public sealed class MaxEntriesTests
     [Theory]
     [MemberData(nameof(Policies))]
     [Trait("Tier", "integration")]
-    public void Write_MaxEntriesFarAboveWhatFits_UsesTheBudget(EvictionPolicyKind policy)
+    public void The_memory_budget_limits_the_store_when_MaxEntries_is_very_large(EvictionPolicyKind policy)
     {
         using var store = new EntryStore(
             new StoreOptions { BudgetBytes = 1 << 20, Eviction = policy, MaxEntries = int.MaxValue });
@@ -46,7 +46,7 @@ public sealed class MaxEntriesTests
     }
 
     [Fact]
-    public void Write_TheCaseThatWasReported_HoldsNoMore()
+    public void An_odd_MaxEntries_split_over_two_shards_is_not_exceeded()
     {
         using var store = new EntryStore(new StoreOptions { BudgetBytes = 64 << 20, MaxEntries = 8647 }, shardCount: 2);
         for (int i = 0; i < 20_000; i++) store.Put($"key{i}", "value");

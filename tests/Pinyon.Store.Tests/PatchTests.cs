@@ -13,7 +13,7 @@ public sealed class PatchTests() : StoreKit(new StoreSetup(ShardCount: 1))
     [InlineData(65_537, 64 << 20)]
     [InlineData(1_234_567, 64 << 20)]
     [Trait("Tier", "integration")]
-    public void Patch_OfRandomRanges_MatchesAValueThatIsWrittenWhole(int length, int budget)
+    public void Patching_random_ranges_gives_the_same_result_as_writing_the_whole_value(int length, int budget)
     {
         EntryStore store = Create(budget);
         EntryStore other = Create();
@@ -54,7 +54,7 @@ public sealed class PatchTests() : StoreKit(new StoreSetup(ShardCount: 1))
     }
 
     [Fact]
-    public void Patch_OfAPinnedValueOrAnotherVersionOrBeyondTheEnd_ChangesNothing()
+    public void A_patch_fails_on_a_pinned_value_or_a_wrong_version_or_a_bad_range()
     {
         EntryStore store = Create();
         store.Put("key", "pine", new WriteOptions(1));
@@ -70,7 +70,7 @@ public sealed class PatchTests() : StoreKit(new StoreSetup(ShardCount: 1))
     }
 
     [Fact]
-    public void Peek_OfALargeValuesStartThatFallsBackToTheLock_DoesNotCopyTheValue()
+    public void Peeking_at_the_start_of_a_contended_large_value_does_not_copy_the_rest()
     {
         EntryStore store = Create();
         store.Write(Key, new byte[9 << 20], new WriteOptions(1), 0);

@@ -23,7 +23,7 @@ public sealed class SharedBudgetTests : IDisposable
     [Theory]
     [MemberData(nameof(PoliciesAndValueSizes))]
     [Trait("Tier", "integration")]
-    public void Write_OtherStoreHasBorrowedEverything_TakesTheGuaranteeBackWithoutEvictingOwnEntries(
+    public void A_store_reclaims_its_guaranteed_memory_before_evicting_its_own_entries(
         EvictionPolicyKind policy, int valueBytes)
     {
         EntryStore borrower = AddStore(1, policy);
@@ -41,7 +41,7 @@ public sealed class SharedBudgetTests : IDisposable
     [Theory]
     [InlineData(2)]
     [InlineData(6)]
-    public void Write_InStoresOfTheMinimumSize_SucceedsInEachOfThem(int count)
+    public void Writes_succeed_in_every_store_when_all_stores_have_the_minimum_size(int count)
     {
         long bytes = count * StoreOptions.MinBudgetBytes;
         var budget = new SharedBudget(bytes, reservedBytes: bytes / 32, [.. Enumerable.Repeat(1.0, count)]);
@@ -58,7 +58,7 @@ public sealed class SharedBudgetTests : IDisposable
     }
 
     [Fact]
-    public void Write_TwoFullStoresAndAnIdleOne_DivideTheBudgetByWeight()
+    public void Two_full_stores_divide_the_budget_by_weight_while_a_third_is_idle()
     {
         EntryStore idle = AddStore(4);
         EntryStore small = AddStore(1);
@@ -73,7 +73,7 @@ public sealed class SharedBudgetTests : IDisposable
     }
 
     [Fact]
-    public void Write_TwoStoresInOneShare_DivideTheShareByFraction()
+    public void Two_stores_in_one_budget_share_divide_its_memory_by_their_fractions()
     {
         using BudgetShare share = _budget.AddShare(1);
         EntryStore minor = AddStore(share, 0.25);
@@ -92,7 +92,7 @@ public sealed class SharedBudgetTests : IDisposable
     [InlineData(EvictionPolicyKind.S3Fifo)]
     [InlineData(EvictionPolicyKind.MidpointLru)]
     [Trait("Tier", "integration")]
-    public void Tick_MostEntriesHaveExpired_LendsTheMemoryOfEntriesIndexAndPolicy(EvictionPolicyKind policy)
+    public void A_store_whose_entries_have_expired_lends_nearly_all_of_its_memory(EvictionPolicyKind policy)
     {
         EntryStore first = AddStore(1, policy);
         EntryStore second = AddStore(1);
@@ -109,7 +109,7 @@ public sealed class SharedBudgetTests : IDisposable
     }
 
     [Fact]
-    public void Write_OwnerTakesMemoryBack_BorrowerRetainsItsHotEntries()
+    public void A_store_keeps_its_hot_entries_when_borrowed_memory_is_reclaimed()
     {
         EntryStore borrower = AddStore(1);
         EntryStore owner = AddStore(7);
@@ -128,7 +128,8 @@ public sealed class SharedBudgetTests : IDisposable
     [Theory]
     [InlineData(false, 85, 89)]
     [InlineData(true, 48, 50)]
-    public void Write_LargeValue_IsLimitedOnlyByGuaranteesThatAreInUse(bool isOtherFull, int fits, int tooLarge)
+    public void A_large_value_is_limited_only_by_guaranteed_memory_that_others_use(
+        bool isOtherFull, int fits, int tooLarge)
     {
         EntryStore other = AddStore(1);
         EntryStore owner = AddStore(_budget.AddShare(1), 1, maxValueBytes: StoreOptions.MaxValueBytesLimit);
@@ -143,7 +144,7 @@ public sealed class SharedBudgetTests : IDisposable
     }
 
     [Fact]
-    public void Write_ValueAboveTheGuarantee_TakesBorrowedPagesButNoGuaranteedOnes()
+    public void A_large_value_takes_borrowed_but_not_guaranteed_pages_from_other_stores()
     {
         EntryStore owner = AddStore(_budget.AddShare(1), 1, maxValueBytes: StoreOptions.MaxValueBytesLimit);
         EntryStore borrower = AddStore(1);
@@ -159,7 +160,7 @@ public sealed class SharedBudgetTests : IDisposable
 
     [Fact]
     [Trait("Tier", "integration")]
-    public void BeginWrite_ValueAboveItsShardsGuaranteeInAFullBudget_IsStoredDespiteOtherWrites()
+    public void A_chunked_write_larger_than_its_guaranteed_memory_survives_other_writes()
     {
         using BudgetShare share = _budget.AddShare(1);
         EntryStore owner = AddStore(share, 0.25, maxValueBytes: StoreOptions.MaxValueBytesLimit);
@@ -188,7 +189,7 @@ public sealed class SharedBudgetTests : IDisposable
     [InlineData(1)]
     [InlineData(double.MaxValue)]
     [Trait("Tier", "integration")]
-    public void AddShare_BudgetIsFull_StoreWorksAndGivesItsMemoryBackWhenDisposed(double weight)
+    public void A_store_added_to_a_full_budget_gets_memory_and_returns_it_on_disposal(double weight)
     {
         EntryStore first = AddStore(1);
         FillUntilEviction(first, 1000);
@@ -208,7 +209,7 @@ public sealed class SharedBudgetTests : IDisposable
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void Write_GuaranteeHasFallenBelowTheStoresOverhead_StoresSmallValuesInAFullBudget(bool wasUsed)
+    public void A_store_with_almost_no_guaranteed_memory_still_stores_small_values(bool wasUsed)
     {
         EntryStore squeezed = AddStore(1);
         if (wasUsed) squeezed.Put("key", "value");
@@ -226,7 +227,7 @@ public sealed class SharedBudgetTests : IDisposable
     }
 
     [Fact]
-    public void SetExpiration_LargeValueMustBeRewritten_TakesFreePagesInsteadOfRemovingTheValueFirst()
+    public void SetExpiration_rewrites_a_large_value_without_first_removing_the_entry()
     {
         EntryStore store = AddStore(1);
         store.Put("large", new string('v', 65_000)); // A value above 64 KB is never rewritten.
@@ -240,7 +241,7 @@ public sealed class SharedBudgetTests : IDisposable
     }
 
     [Fact]
-    public void Dispose_ValueIsPinned_PagesAreReusedOnlyAfterTheUnpin()
+    public void Pinned_pages_of_a_disposed_store_are_reused_only_after_the_unpin()
     {
         EntryStore dropped = AddStore(_budget.AddShare(1), 1, maxValueBytes: StoreOptions.MaxValueBytesLimit);
         EntryStore other = AddStore(1);
@@ -260,7 +261,7 @@ public sealed class SharedBudgetTests : IDisposable
     }
 
     [Fact]
-    public void Store_NeverWritten_UsesNoMemory()
+    public void A_store_that_was_never_written_uses_no_memory()
     {
         EntryStore store = AddStore(1);
 
@@ -273,7 +274,7 @@ public sealed class SharedBudgetTests : IDisposable
 
     [Fact]
     [Trait("Tier", "integration")]
-    public async Task Stores_UsedConcurrentlyWhileSharesComeAndGo_StoreEveryWriteAndNeverMixValues()
+    public async Task Concurrent_writes_succeed_intact_while_stores_are_added_and_removed()
     {
         EntryStore[] stores = [AddStore(1), AddStore(1, EvictionPolicyKind.S3Fifo)];
         Task[] writers = [.. Enumerable.Range(0, 4).Select(seed => Task.Run(() => Churn(stores[seed % 2], seed)))];

@@ -18,7 +18,7 @@ public sealed class StressTests
     [InlineData(1)]
     [InlineData(2)]
     [Trait("Tier", "integration")]
-    public void Operations_ManyThreadsOnFewKeys_NeverShowATornValue(int shards)
+    public void Many_threads_on_few_keys_never_read_a_torn_value(int shards)
     {
         using var store = new EntryStore(new StoreOptions { BudgetBytes = shards * 200 << 10 }, shards);
         long clock = 1;

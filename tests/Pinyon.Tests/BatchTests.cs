@@ -9,7 +9,7 @@ public sealed class BatchTests
     [InlineData(false, false)]
     [InlineData(true, false)]
     [InlineData(true, true)]
-    public void GetMany_WithALimit_OmitsTheValuesThatDoNotFit(bool hasLoader, bool isMissing) => Run(
+    public void GetMany_omits_the_values_that_exceed_its_byte_limit(bool hasLoader, bool isMissing) => Run(
         options => options.Loader = hasLoader ? (_, _, _) => new(LoadResult.Found(new byte[100_000])) : null,
         async cluster =>
         {
@@ -32,7 +32,7 @@ public sealed class BatchTests
         });
 
     [Fact]
-    public void GetMany_OfLargeValues_DoesNotCopyTheOmittedOnes() => Run(async cluster =>
+    public void GetMany_does_not_copy_the_large_values_that_it_omits() => Run(async cluster =>
     {
         CacheKey[] keys = CreateKeys(12);
         CacheGroup group = cluster.GetGroups()[0];
@@ -46,7 +46,7 @@ public sealed class BatchTests
     });
 
     [Fact]
-    public void GetMany_OfAKeyInTheNearCache_ObeysTheLimit() => Run(
+    public void GetMany_applies_its_byte_limit_to_near_cache_hits() => Run(
         options => options.NearCacheMinReadsPerSecond = 0,
         async cluster =>
         {
@@ -62,7 +62,7 @@ public sealed class BatchTests
         });
 
     [Fact]
-    public void GetManyIfPresent_OfMissingKeys_DoesNotLoad() => Run(
+    public void GetManyIfPresent_does_not_load_missing_keys() => Run(
         options => options.Loader = (key, _, _) => new(LoadResult.Found(key.Bytes)),
         async cluster =>
         {
@@ -77,7 +77,7 @@ public sealed class BatchTests
         });
 
     [Fact]
-    public void TrySetMany_WithConditions_ReportsEachOutcomeWithItsVersion() => Run(async cluster =>
+    public void SetMany_reports_the_outcome_and_version_of_each_conditional_write() => Run(async cluster =>
     {
         CacheGroup group = cluster.GetGroups()[0];
         var old = new CacheValue(new byte[1]);
@@ -105,7 +105,7 @@ public sealed class BatchTests
     });
 
     [Fact]
-    public void TrySetMany_WithRepeatedKeys_AppliesThemInOrder() => Run(async cluster =>
+    public void SetMany_applies_writes_to_a_repeated_key_in_order() => Run(async cluster =>
     {
         CacheGroup group = cluster.GetGroups()[0];
 
@@ -123,7 +123,7 @@ public sealed class BatchTests
     });
 
     [Fact]
-    public void TrySetMany_WhileAnOwnerIsDown_FailsOverAllWrites() => Run(async cluster =>
+    public void SetMany_fails_over_all_writes_while_the_owner_is_down() => Run(async cluster =>
     {
         CacheGroup group = cluster.GetGroups()[0];
         CacheKey[] keys = [.. CreateKeys(100).Where(key => group.GetOwner(key).Name == cluster.Nodes[2].Name)];
@@ -136,7 +136,7 @@ public sealed class BatchTests
     });
 
     [Fact]
-    public void TrySetMany_WhoseOwnerFreezes_RepeatsOnlyThePlainWrites() => Run(async cluster =>
+    public void SetMany_retries_only_unconditional_writes_when_the_owner_freezes() => Run(async cluster =>
     {
         CacheGroup group = cluster.GetGroups()[0];
         CacheKey[] keys = [.. CreateKeys(100).Where(key => group.GetOwner(key).Name == cluster.Nodes[2].Name)];

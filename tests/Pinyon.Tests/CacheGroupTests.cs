@@ -11,7 +11,7 @@ public sealed class CacheGroupTests : IAsyncDisposable
     public ValueTask DisposeAsync() => _cluster.DisposeAsync();
 
     [Fact]
-    public async Task Set_ThroughAnyNode_IsReadThroughEveryNode()
+    public async Task A_value_set_through_any_node_is_readable_through_any_other_node()
     {
         for (int i = 0; i < 300; i++)
         {
@@ -26,7 +26,7 @@ public sealed class CacheGroupTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Set_OfAKey_StoresItOnlyOnItsOwner()
+    public async Task Set_stores_a_key_only_on_the_node_that_owns_the_key()
     {
         await On('a').SetAsync("pine", Text("nut"), Cancellation);
         string owner = _cluster["a"].GetOwner("pine").Name;
@@ -38,7 +38,7 @@ public sealed class CacheGroupTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Remove_OfAKey_ReturnsTrueOnlyOnce()
+    public async Task Only_the_first_removal_of_a_key_returns_true()
     {
         await On('a').SetAsync("pine", new CacheValue(ReadOnlyMemory<byte>.Empty), Cancellation);
 
@@ -48,7 +48,7 @@ public sealed class CacheGroupTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Entry_WithFlagsAndTimeToLive_PreservesBothBetweenNodes()
+    public async Task Flags_and_the_time_to_live_are_preserved_between_nodes()
     {
         foreach (CacheKey key in OneKeyOfEach())
         {
@@ -75,7 +75,7 @@ public sealed class CacheGroupTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task SetMany_OfAThousandKeys_CallsEachOtherOwnerOnce()
+    public async Task A_batch_of_a_thousand_keys_sends_one_request_to_each_remote_owner()
     {
         BatchWrite[] values =
             [.. Enumerable.Range(0, 1000).Select(i => new BatchWrite(new CacheKey($"key-{i}"), Text($"{i}")))];
@@ -97,7 +97,7 @@ public sealed class CacheGroupTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task SetMany_OfOneKeyTwice_KeepsTheLaterValue()
+    public async Task SetMany_keeps_the_later_value_of_a_repeated_key()
     {
         foreach (CacheKey key in OneKeyOfEach())
         {
@@ -108,7 +108,7 @@ public sealed class CacheGroupTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task SetMany_LargerThanOneRequest_StoresEverythingAndTheLaterValuesWin()
+    public async Task A_SetMany_split_into_several_requests_stores_all_values_in_order()
     {
         BatchWrite[] values = [.. Enumerable.Range(0, 60_000)
             .Select(i => new BatchWrite(new CacheKey($"{{t}}{i % 55_000}"), Text($"{i}")))];
@@ -122,7 +122,7 @@ public sealed class CacheGroupTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task GetMany_LargerThanOneReply_ReturnsAllValues()
+    public async Task A_GetMany_split_into_several_replies_returns_all_values()
     {
         CacheKey[] keys = [.. TestCluster.KeysOf(_cluster["a"], "b").Take(12)];
         foreach (CacheKey key in keys)
@@ -138,7 +138,7 @@ public sealed class CacheGroupTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task SetMany_WithRepeatedKeys_ReturnsOneResultForEachElementInOrder()
+    public async Task SetMany_returns_one_result_per_write_in_order_even_for_repeated_keys()
     {
         _cluster.Transport.BeforeDelivery = (member, _) =>
             member.Name == "c" ? throw new IOException("no answer") : ValueTask.CompletedTask;
@@ -152,7 +152,7 @@ public sealed class CacheGroupTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task SetMany_WithAnOwnerThatFails_NamesExactlyItsKeys()
+    public async Task A_batch_reports_errors_only_for_the_keys_of_the_failing_owner()
     {
         _cluster.Transport.BeforeDelivery = (member, _) =>
             member.Name == "c" ? throw new IOException("no answer") : ValueTask.CompletedTask;
@@ -173,7 +173,7 @@ public sealed class CacheGroupTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Get_FromAnOwnerThatHangs_TimesOutByTheDeadline()
+    public async Task A_read_from_an_unresponsive_owner_times_out_at_the_deadline()
     {
         var never = new TaskCompletionSource();
         _cluster.Transport.BeforeDelivery = (_, _) => new ValueTask(never.Task);
@@ -189,7 +189,7 @@ public sealed class CacheGroupTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Get_CancelledByTheCaller_CompletesImmediately()
+    public async Task A_read_that_the_caller_cancels_ends_immediately()
     {
         _cluster.Transport.SetLink(TestCluster.MemberNamed("b"), InProcessLinkState.Silent);
         using var leaving = new CancellationTokenSource();
@@ -201,7 +201,7 @@ public sealed class CacheGroupTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Set_OfMoreThanAStoreHolds_IsTooLarge()
+    public async Task Setting_a_value_larger_than_the_store_fails_with_TooLarge()
     {
         foreach (CacheKey key in OneKeyOfEach())
         {
@@ -215,12 +215,12 @@ public sealed class CacheGroupTests : IAsyncDisposable
     [InlineData(0)]
     [InlineData(-0.5)]
     [InlineData(-1)]
-    public async Task Set_WithZeroTimeToLive_Throws(double milliseconds) =>
+    public async Task Set_throws_unless_the_time_to_live_is_positive(double milliseconds) =>
         await Should.ThrowAsync<ArgumentOutOfRangeException>(async () => await On('a').SetAsync(
             "key", new CacheValue(default, 0, TimeSpan.FromMilliseconds(milliseconds)), Cancellation));
 
     [Fact]
-    public async Task Key_EmptyOrTooLong_Throws()
+    public async Task An_empty_or_overlong_key_throws_ArgumentException()
     {
         await Should.ThrowAsync<ArgumentException>(async () => await On('a').GetIfPresentAsync(default, Cancellation));
         Should.Throw<ArgumentException>(() => new CacheKey(""));

@@ -13,7 +13,7 @@ public sealed class ClearTests : IAsyncDisposable
     public ValueTask DisposeAsync() => _cluster.DisposeAsync();
 
     [Fact]
-    public async Task Clear_ThroughAnyNode_InvalidatesAllEntriesAndFreesTheirMemory()
+    public async Task Clear_invalidates_the_entries_on_all_nodes_and_frees_their_memory()
     {
         await SetAsync(300, _ => []);
 
@@ -25,7 +25,7 @@ public sealed class ClearTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Set_AfterClear_Stays()
+    public async Task Entries_written_after_a_clear_are_kept()
     {
         await SetAsync(30, _ => []);
         await On('b').ClearAsync(Cancellation);
@@ -37,7 +37,7 @@ public sealed class ClearTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Clear_OfAGroup_LeavesTheOthersAlone()
+    public async Task Clearing_one_group_does_not_affect_other_groups()
     {
         await using var cluster = new TestCluster
         {
@@ -54,7 +54,7 @@ public sealed class ClearTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task RemoveByTag_InvalidatesExactlyTheTaggedEntries()
+    public async Task RemoveByTag_invalidates_exactly_the_entries_with_the_tag()
     {
         string[] tags = ["even", "third", "every"];
         await SetAsync(60, i => [.. tags.Where(tag => tag == "every" || i % (tag == "even" ? 2 : 3) == 0)]);
@@ -76,7 +76,7 @@ public sealed class ClearTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task ClearedEntry_InConditionsAndRemovals_CountsAsMissing()
+    public async Task Conditional_writes_and_removals_treat_a_cleared_entry_as_missing()
     {
         await On('a').SetAsync("pine", Nut, Cancellation);
         ulong version = (await On('a').GetIfPresentAsync("pine", Cancellation))!.Value.Version;
@@ -92,7 +92,7 @@ public sealed class ClearTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Clear_WithAnUnreachableMember_ClearsTheOthers()
+    public async Task Clear_still_clears_the_other_members_when_one_is_unreachable()
     {
         await SetAsync(30, _ => []);
         _cluster.Transport.SetLink(TestCluster.MemberNamed("c"), InProcessLinkState.Refused);
@@ -103,7 +103,7 @@ public sealed class ClearTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Clear_AtAMemberWhoseClockIsAhead_InvalidatesItsEarlierWrites()
+    public async Task Clear_invalidates_earlier_writes_on_a_member_whose_clock_is_ahead()
     {
         var ahead = new FakeTimeProvider(_cluster.Time.GetUtcNow());
         ahead.Advance(TimeSpan.FromSeconds(30));
@@ -120,7 +120,7 @@ public sealed class ClearTests : IAsyncDisposable
     [Theory]
     [InlineData("")]
     [InlineData(null)]
-    public async Task Tag_Empty_Throws(string? tag)
+    public async Task A_null_or_empty_tag_throws_ArgumentException(string? tag)
     {
         await Should.ThrowAsync<ArgumentException>(async () => await On('a').RemoveByTagAsync(tag!, Cancellation));
         await Should.ThrowAsync<ArgumentException>(
@@ -130,7 +130,7 @@ public sealed class ClearTests : IAsyncDisposable
     [Theory]
     [InlineData(0xD83D)]
     [InlineData(0xDE00)]
-    public async Task Tag_CutInsideACharacter_IsRejectedAndInvalidatesNothing(int half)
+    public async Task A_tag_with_a_lone_surrogate_is_rejected_and_invalidates_nothing(int half)
     {
         await On('a').SetAsync("pine", Nut with { Tags = ["user:\ufffd"] }, Cancellation);
 

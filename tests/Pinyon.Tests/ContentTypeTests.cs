@@ -19,30 +19,31 @@ public sealed class ContentTypeTests
     [InlineData(Custom, 10)]
     [InlineData(Common, 64 << 10)]
     [InlineData(Custom, 200_000)]
-    public void Read_ThroughAnyNode_ReturnsTheTypeAndOnlyTheValue(string? type, int length) => Run(async cluster =>
-    {
-        byte[] bytes = CreateBytes(length);
-        await cluster.GetRemoteGroup("k").SetAsync("k", new CacheValue(bytes) { ContentType = type, Tags = ["t"] });
-
-        foreach (CacheGroup group in cluster.GetGroups())
+    public void A_read_through_any_node_returns_the_content_type_and_the_exact_value(string? type, int length) =>
+        Run(async cluster =>
         {
-            CacheEntry entry = (await group.GetAsync("k")).ShouldNotBeNull();
-            (entry.ContentType, entry.Bytes.Span.SequenceEqual(bytes)).ShouldBe((type, true));
-            await using CacheEntryStream stream = (await group.OpenReadAsync("k")).ShouldNotBeNull();
-            (stream.ContentType, stream.Length).ShouldBe((type, length));
-            CacheEntryInfo info = (await group.TouchAsync("k")).ShouldNotBeNull();
-            (info.ContentType, info.Length).ShouldBe((type, length));
-            (await group.GetManyAsync(["k"]))[0].Entry.ShouldNotBeNull().ContentType.ShouldBe(type);
-        }
+            byte[] bytes = CreateBytes(length);
+            await cluster.GetRemoteGroup("k").SetAsync("k", new CacheValue(bytes) { ContentType = type, Tags = ["t"] });
 
-        await cluster.GetGroups()[0].RemoveByTagAsync("t");
-        (await cluster.GetGroups()[0].GetAsync("k")).ShouldBeNull();
-    });
+            foreach (CacheGroup group in cluster.GetGroups())
+            {
+                CacheEntry entry = (await group.GetAsync("k")).ShouldNotBeNull();
+                (entry.ContentType, entry.Bytes.Span.SequenceEqual(bytes)).ShouldBe((type, true));
+                await using CacheEntryStream stream = (await group.OpenReadAsync("k")).ShouldNotBeNull();
+                (stream.ContentType, stream.Length).ShouldBe((type, length));
+                CacheEntryInfo info = (await group.TouchAsync("k")).ShouldNotBeNull();
+                (info.ContentType, info.Length).ShouldBe((type, length));
+                (await group.GetManyAsync(["k"]))[0].Entry.ShouldNotBeNull().ContentType.ShouldBe(type);
+            }
+
+            await cluster.GetGroups()[0].RemoveByTagAsync("t");
+            (await cluster.GetGroups()[0].GetAsync("k")).ShouldBeNull();
+        });
 
     [Theory]
     [InlineData(1)]
     [InlineData(200_000)]
-    public void Update_OfAnEntry_RetainsItsTypeUntilTheEntryIsReplaced(int length) => Run(async cluster =>
+    public void The_content_type_survives_updates_until_the_entry_is_replaced(int length) => Run(async cluster =>
     {
         CacheGroup group = cluster.GetRemoteGroup("k");
         var other = new CacheValue("7"u8.ToArray()) { ContentType = Common };
@@ -63,7 +64,7 @@ public sealed class ContentTypeTests
     [Theory]
     [InlineData(Common)]
     [InlineData(Custom)]
-    public async Task Read_FromTheNearCache_ReturnsTheType(string type)
+    public async Task A_near_cache_hit_returns_the_content_type(string type)
     {
         await using var cluster = new NearCacheCluster();
         await cluster.On('a').SetAsync(cluster.Key, new CacheValue("nut"u8.ToArray()) { ContentType = type }, Token);
@@ -79,7 +80,7 @@ public sealed class ContentTypeTests
     [Theory]
     [InlineData(10)]
     [InlineData(100_000)]
-    public void Entries_ThroughHintsMigrationAndAKill_RetainTheirType(int length) => Run(
+    public void The_content_type_survives_hinted_handoff_and_migration_and_a_crash(int length) => Run(
         options => options.ReplicaCount = 1,
         async cluster =>
         {
@@ -102,7 +103,7 @@ public sealed class ContentTypeTests
         });
 
     [Fact]
-    public void Load_WithAType_ReturnsAndStoresIt() => Run(
+    public void The_content_type_from_a_loader_is_returned_and_stored() => Run(
         options =>
         {
             options.RefreshAfter = TimeSpan.FromMinutes(1);
@@ -128,19 +129,20 @@ public sealed class ContentTypeTests
     [InlineData("text/html\r\nSet-Cookie: a", 1, false)]
     [InlineData("text/ü", 1, false)]
     [InlineData("\u007f", 1, false)]
-    public void Set_WithAType_AcceptsOnlyPrintableAscii(string text, int repeats, bool isValid) => Run(async cluster =>
-    {
-        var value = new CacheValue { ContentType = string.Concat(Enumerable.Repeat(text, repeats)) };
-        CacheGroup group = cluster.GetRemoteGroup("k");
+    public void Set_accepts_only_printable_ASCII_as_a_content_type(string text, int repeats, bool isValid) =>
+        Run(async cluster =>
+        {
+            var value = new CacheValue { ContentType = string.Concat(Enumerable.Repeat(text, repeats)) };
+            CacheGroup group = cluster.GetRemoteGroup("k");
 
-        Exception? error = await Record.ExceptionAsync(() => group.SetAsync("k", value, Token).AsTask());
+            Exception? error = await Record.ExceptionAsync(() => group.SetAsync("k", value, Token).AsTask());
 
-        (error is ArgumentException).ShouldBe(!isValid);
-        ((await group.GetAsync("k"))?.ContentType).ShouldBe(isValid ? value.ContentType : null);
-    });
+            (error is ArgumentException).ShouldBe(!isValid);
+            ((await group.GetAsync("k"))?.ContentType).ShouldBe(isValid ? value.ContentType : null);
+        });
 
     [Fact]
-    public async Task SetAndGet_WithACommonType_CopyNeitherTheValueNorTheType()
+    public async Task A_common_content_type_costs_no_value_copy_on_set_and_no_string_on_get()
     {
         await using var node = new PinyonNode(new PinyonNodeOptions { Name = "alone", MemoryBytes = 16 << 20 });
         CacheGroup group = node.GetGroup(PinyonNodeOptions.DefaultGroup);

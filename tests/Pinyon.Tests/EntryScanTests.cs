@@ -14,7 +14,7 @@ public sealed class EntryScanTests
     [InlineData((64 << 10) + 1, false)]
     [InlineData(1 << 20, false)]
     [Trait("Tier", "integration")]
-    public void Scan_ThroughAnyNode_ReturnsAllMetadata(int length, bool hasValue) => Run(
+    public void A_scan_through_any_node_returns_all_entry_metadata(int length, bool hasValue) => Run(
         options => options.ReplicaCount = 1,
         async cluster =>
         {
@@ -44,7 +44,7 @@ public sealed class EntryScanTests
     [InlineData(150, 60_000)]
     [InlineData(10_000, 100)]
     [Trait("Tier", "integration")]
-    public void Scan_OfManyBytes_EndsItsPagesAtTheLimit(int count, int length) => Run(async cluster =>
+    public void A_scan_splits_large_results_into_pages_at_the_byte_limit(int count, int length) => Run(async cluster =>
     {
         CacheKey[] keys = CreateKeys(count);
         CacheGroup group = cluster.GetGroups()[0];
@@ -59,7 +59,7 @@ public sealed class EntryScanTests
     });
 
     [Fact]
-    public void Scan_OfEntriesThatAreGoneOrDoNotMatch_SkipsThem() => Run(
+    public void A_scan_skips_entries_that_are_gone_or_do_not_match() => Run(
         options =>
         {
             options.NotFoundTimeToLive = 10 * Minute;
@@ -84,7 +84,7 @@ public sealed class EntryScanTests
     [Theory]
     [InlineData(100)]
     [InlineData(100_000)]
-    public void Scan_OfAnIdleEntry_IsNotARead(int length) => Run(async cluster =>
+    public void A_scan_neither_counts_as_a_read_nor_resets_the_time_to_idle(int length) => Run(async cluster =>
     {
         CacheGroup group = cluster.GetGroups()[0];
         await group.SetAsync("k", new CacheValue(new byte[length]) { TimeToIdle = 3 * Minute, Tags = ["t"] });

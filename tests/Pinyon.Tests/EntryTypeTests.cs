@@ -17,7 +17,7 @@ public sealed class EntryTypeTests
     [InlineData(1, false)]
     [InlineData(1, true)]
     [InlineData(100_000, false)]
-    public void ReadOrUpdate_OfAHash_FailsAndChangesNothing(int length, bool hasLoader) => Run(
+    public void String_reads_and_updates_of_a_hash_fail_and_change_nothing(int length, bool hasLoader) => Run(
         options => options.Loader = hasLoader ? (key, _, _) => new(LoadResult.Found(key.Bytes)) : null,
         async cluster =>
         {
@@ -41,7 +41,7 @@ public sealed class EntryTypeTests
         });
 
     [Fact]
-    public void ExpireSetAndRemove_OfAHash_Succeed() => Run(async cluster =>
+    public void A_hash_can_be_expired_or_overwritten_or_removed() => Run(async cluster =>
     {
         CacheGroup group = cluster.GetRemoteGroup("k");
         await group.SetHashAsync("k");
@@ -56,7 +56,7 @@ public sealed class EntryTypeTests
     });
 
     [Fact]
-    public async Task Read_OfAHashInTheNearCache_FailsWithoutARequest()
+    public async Task A_string_read_of_a_near_cached_hash_fails_without_a_peer_request()
     {
         await using var cluster = new NearCacheCluster();
         await cluster.On('a').SetHashAsync(cluster.Key);
@@ -72,7 +72,7 @@ public sealed class EntryTypeTests
     [Theory]
     [InlineData(10)]
     [InlineData(100_000)]
-    public void Hashes_ThroughHintsMigrationAndAKill_RetainTheirType(int length) => Run(
+    public void A_hash_keeps_its_type_through_hinted_handoff_and_migration_and_a_crash(int length) => Run(
         options => options.ReplicaCount = 1,
         async cluster =>
         {
@@ -95,7 +95,7 @@ public sealed class EntryTypeTests
         });
 
     [Fact]
-    public void Scan_ByType_ReturnsOnlyThatTypeAndAnExportOnlyStrings() => Run(async cluster =>
+    public void A_key_scan_filters_by_type_and_an_entry_scan_returns_only_strings() => Run(async cluster =>
     {
         CacheGroup group = cluster.GetGroups()[0];
         CacheKey[] keys = CreateKeys(30);

@@ -17,7 +17,8 @@ public sealed class ExpirationChangeTests
     [InlineData(Never, null, null, 5)]
     [InlineData(null, Never, 10, null)]
     [InlineData(Never, Never, null, null)]
-    public void Change_OfEitherLimit_LeavesTheOther(int? live, int? idle, int? expectedLive, int? expectedIdle) => Run(
+    public void Time_to_live_and_time_to_idle_can_be_changed_independently(
+        int? live, int? idle, int? expectedLive, int? expectedIdle) => Run(
         options => options.ReplicaCount = 1,
         async cluster =>
         {
@@ -34,7 +35,7 @@ public sealed class ExpirationChangeTests
         });
 
     [Fact]
-    public void Change_ThatCannotApply_ChangesNothing() => Run(async cluster =>
+    public void An_invalid_or_inapplicable_change_leaves_the_entry_untouched() => Run(async cluster =>
     {
         CacheGroup group = cluster.GetRemoteGroup("k");
         var change = new ExpirationChange { TimeToIdle = TimeSpan.FromHours(1) };

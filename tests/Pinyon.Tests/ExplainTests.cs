@@ -19,7 +19,7 @@ public sealed class ExplainTests : IAsyncDisposable
     public ValueTask DisposeAsync() => _cluster.DisposeAsync();
 
     [Fact]
-    public async Task Explain_OfAnEntry_ReturnsTheSameThroughEveryNode()
+    public async Task Explain_returns_the_same_result_through_every_node()
     {
         await On('a').SetAsync("pine", new CacheValue("nut"u8.ToArray(), 0, TimeSpan.FromSeconds(60)), Cancellation);
         ulong version = (await On('a').GetIfPresentAsync("pine", Cancellation))!.Value.Version;
@@ -43,7 +43,8 @@ public sealed class ExplainTests : IAsyncDisposable
     [Theory]
     [InlineData('a', "b", "c")]
     [InlineData('b', "a", "c")]
-    public void Explain_WhileAListedMemberIsDown_NamesItsReplacement(char stopped, string owner, string replica) =>
+    public void Explain_names_the_replacement_of_an_owner_or_replica_that_is_down(
+        char stopped, string owner, string replica) =>
         ChangingCluster.Run("abc", ChangingCluster.Group(replicas: 1), async cluster =>
         {
             CacheKey key = ChangingCluster.KeyInOrder("abc");
@@ -58,7 +59,7 @@ public sealed class ExplainTests : IAsyncDisposable
         });
 
     [Fact]
-    public async Task Explain_OfAMissingKey_DoesNotLoad()
+    public async Task Explain_does_not_load_a_missing_key()
     {
         foreach (char node in "abc")
         {
@@ -71,7 +72,7 @@ public sealed class ExplainTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Explain_OfAFrequentlyReadKey_ReportsItAsHot()
+    public async Task Explain_reports_a_frequently_read_key_as_hot()
     {
         for (int i = 0; i < 20_000; i++)
         {
@@ -84,7 +85,7 @@ public sealed class ExplainTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Statistics_OfOwnerAndCaller_CountTheirOwnWork()
+    public async Task The_owner_and_the_caller_each_count_their_own_work_in_the_statistics()
     {
         CacheKey key = TestCluster.KeysOf(_cluster["a"], "b").First();
         _loader.Script = (_, _) => ValueTask.FromResult(LoadResult.Failed("down"));

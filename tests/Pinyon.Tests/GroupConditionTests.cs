@@ -12,7 +12,7 @@ public sealed class GroupConditionTests : IAsyncDisposable
     public ValueTask DisposeAsync() => _cluster.DisposeAsync();
 
     [Fact]
-    public async Task TrySet_ByVersion_LetsOneOfManyWritersThrough()
+    public async Task Concurrent_writers_that_use_TrySet_with_a_version_lose_no_update()
     {
         await On('a').SetAsync("count", Number(0), Cancellation);
         await Task.WhenAll("abcabcabc".Select(node => Task.Run(() => AddAsync(On(node), times: 100), Cancellation)));
@@ -22,7 +22,7 @@ public sealed class GroupConditionTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task TrySet_ThatFails_ReturnsTheConflictingVersion()
+    public async Task A_failed_TrySet_returns_the_conflicting_version()
     {
         await On('a').SetAsync("pine", Number(1), Cancellation);
         ulong version = (await On('b').GetIfPresentAsync("pine", Cancellation))!.Value.Version;
@@ -33,7 +33,7 @@ public sealed class GroupConditionTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Remove_ByVersion_LeavesANewerEntryAlone()
+    public async Task A_removal_by_version_does_not_remove_a_newer_entry()
     {
         SetResult first = await On('a').TrySetAsync("pine", Number(1), WriteCondition.IfAbsent, Cancellation);
         await On('b').SetAsync("pine", Number(2), Cancellation);
@@ -44,7 +44,7 @@ public sealed class GroupConditionTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task TrySet_WithoutAReply_IsUnknownAndNotRepeated()
+    public async Task An_unanswered_TrySet_reports_an_unknown_outcome_and_is_not_retried()
     {
         CacheKey key = TestCluster.KeysOf(_cluster["a"], "b").First();
         _cluster.Transport.SetLink(TestCluster.MemberNamed("b"), InProcessLinkState.Silent);
@@ -57,7 +57,7 @@ public sealed class GroupConditionTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task TrySet_ThatWasNeverSent_GoesToTheFallbackNode()
+    public async Task A_TrySet_that_was_never_sent_goes_to_the_fallback_node()
     {
         CacheKey key = TestCluster.KeysOf(_cluster["a"], "b").First();
         _cluster.Transport.SetLink(TestCluster.MemberNamed("b"), InProcessLinkState.Refused);

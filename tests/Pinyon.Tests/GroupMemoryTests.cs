@@ -12,7 +12,7 @@ public sealed class GroupMemoryTests
     [InlineData(2, 10_000)]
     [InlineData(2, 3300)]
     [InlineData(16, 10_000)]
-    public async Task OneBusyGroup_OtherGroupsAreUnused_ReachesNinetyPercentOfTheBudget(int groups, int valueBytes)
+    public async Task The_only_busy_group_can_use_ninety_percent_of_the_node_budget(int groups, int valueBytes)
     {
         await using PinyonNode node = CreateNode(groups);
 
@@ -25,7 +25,7 @@ public sealed class GroupMemoryTests
     }
 
     [Fact]
-    public async Task Group_ItsShareIsLentToAnIdleGroup_GetsItBackWithoutATick()
+    public async Task A_group_reclaims_lent_memory_without_waiting_for_maintenance()
     {
         await using PinyonNode node = CreateNode(2);
         CacheGroup borrower = node.GetGroup("g0");
@@ -39,7 +39,7 @@ public sealed class GroupMemoryTests
     }
 
     [Fact]
-    public async Task Group_ItsEntriesHaveExpired_LendsItsShareAgain()
+    public async Task A_group_lends_its_memory_again_after_its_entries_expire()
     {
         await using PinyonNode node = CreateNode(2);
         await WriteAsync(node.GetGroup("g0"), Budget, TimeSpan.FromSeconds(1));

@@ -72,11 +72,11 @@ public sealed class GroupOptionsTests
 
     [Theory]
     [MemberData(nameof(Faults), DisableDiscoveryEnumeration = true)]
-    public void Validate_WithAnInvalidOption_ReturnsAMessage(GroupOptions options, string sentence) =>
+    public void Validate_returns_one_message_for_an_invalid_option(GroupOptions options, string sentence) =>
         options.Validate().ShouldHaveSingleItem().ShouldStartWith(sentence);
 
     [Fact]
-    public void Validate_WithValidOptions_ReturnsNoErrors()
+    public void Validate_returns_no_errors_for_valid_options()
     {
         Good.Validate().ShouldBeEmpty();
         new GroupOptions { Name = "g" }.Validate().ShouldBeEmpty();
@@ -84,7 +84,7 @@ public sealed class GroupOptionsTests
     }
 
     [Fact]
-    public void NodeOptions_WithInvalidGroups_ReportAllErrors()
+    public void Node_validation_reports_every_error_in_the_groups()
     {
         PinyonNodeOptions options = Options(16 << 20, Good.With(group => group.StaleIfError = TimeSpan.MinValue), Good);
 
@@ -97,7 +97,7 @@ public sealed class GroupOptionsTests
     }
 
     [Fact]
-    public void NodeOptions_WithNulls_ReportAllErrors()
+    public void Node_validation_reports_every_null_option()
     {
         PinyonNodeOptions options = Options(16 << 20, Good, null!).With(node =>
         {
@@ -122,13 +122,13 @@ public sealed class GroupOptionsTests
     [InlineData(" ")]
     [InlineData("a\ud83d")]
     [InlineData("a\ufffd")]
-    public void NodeOptions_WithANameThatIsNotAMember_ReportAnError(string name) => ShouldRefuse(name);
+    public void Node_validation_rejects_an_invalid_member_name(string name) => ShouldRefuse(name);
 
     [Fact]
-    public void NodeOptions_WithANameThatIsTooLong_ReportAnError() => ShouldRefuse(new string('a', 256));
+    public void Node_validation_rejects_a_name_that_is_too_long() => ShouldRefuse(new string('a', 256));
 
     [Fact]
-    public void NodeOptions_WithATimeBeyondTheTimerLimit_ReportAnError()
+    public void Node_validation_rejects_a_timeout_beyond_the_timer_limit()
     {
         foreach (TimeSpan time in (TimeSpan[])[TimeSpan.FromDays(60), TimeSpan.MaxValue])
         {
@@ -139,7 +139,7 @@ public sealed class GroupOptionsTests
     }
 
     [Fact]
-    public async Task NodeOptions_WithTheMaxTimeout_ServeRequests()
+    public async Task A_node_with_the_maximum_request_timeout_serves_requests()
     {
         await using TestCluster cluster = new() { RequestTimeout = TimeSpan.FromDays(49) };
         Member[] members = [TestCluster.MemberNamed("a"), TestCluster.MemberNamed("b")];
@@ -153,7 +153,7 @@ public sealed class GroupOptionsTests
     }
 
     [Fact]
-    public void NodeOptions_WithTooLittleMemoryForTheSmallestGroup_ReportTheRequiredSize()
+    public void Node_validation_reports_the_minimum_memory_that_the_groups_require()
     {
         GroupOptions small = Good.With(group =>
         {
@@ -172,7 +172,7 @@ public sealed class GroupOptionsTests
     }
 
     [Fact]
-    public async Task Node_WithGroups_SharesItsMemoryAmongThem()
+    public async Task A_node_divides_its_memory_among_groups_by_their_capacity_shares()
     {
         GroupOptions entriesOnly = Good.With(group => group.EnableNearCache = false);
         GroupOptions small = entriesOnly.With(group =>
@@ -201,7 +201,7 @@ public sealed class GroupOptionsTests
     }
 
     [Fact]
-    public async Task Node_OptionsModifiedAfterItsStart_IsUnaffected()
+    public async Task Modifying_the_options_after_startup_does_not_affect_the_node()
     {
         GroupOptions group = Good.Clone();
         await using var node = new PinyonNode(Options(16 << 20, group));

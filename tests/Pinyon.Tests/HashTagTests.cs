@@ -15,7 +15,7 @@ public sealed class HashTagTests
         [.. Enumerable.Range(0, 600).Select(i => new CacheKey($"{{user{i % 60}}}:{i}"))];
 
     [Fact]
-    public void JsonKeys_ByDefault_AreSpreadOverAllMembers() =>
+    public void JSON_keys_are_spread_over_all_members_by_default() =>
         ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
         {
             foreach (CacheKey key in JsonKeys) await cluster.SetAsync('a', key, "page");
@@ -31,7 +31,7 @@ public sealed class HashTagTests
         });
 
     [Fact]
-    public void JsonKeys_WithHashTags_AreReportedOnceAndCountedUntilTheyAreGone() =>
+    public void A_slot_overfilled_by_JSON_keys_is_logged_once_and_counted_until_cleared() =>
         ChangingCluster.Run("abc", ChangingCluster.Group(hashTags: true), async cluster =>
         {
             CacheGroup owner = cluster.On(cluster.On('a').GetOwner(JsonKeys[0]).Name[0]);
@@ -49,7 +49,7 @@ public sealed class HashTagTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void KeysWithBraces_ThroughAJoinAKillAndALeave_StayReadableAndCountable(bool hashTags) =>
+    public void Keys_with_braces_stay_readable_and_countable_through_membership_changes(bool hashTags) =>
         ChangingCluster.Run("abc", ChangingCluster.Group(replicas: 1, hashTags: hashTags), async cluster =>
         {
             foreach (char name in "abc") await cluster[name].JoinAsync();
@@ -74,7 +74,7 @@ public sealed class HashTagTests
         });
 
     [Fact]
-    public void Key_FromTheLoaderOfAGroupWithHashTags_HasItsUsualOwnerInAnotherGroup()
+    public void A_key_reused_from_a_hash_tag_group_has_its_usual_owner_in_a_plain_group()
     {
         List<CacheKey> loaded = [];
         var tagged = new GroupOptions

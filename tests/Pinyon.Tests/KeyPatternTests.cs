@@ -36,13 +36,13 @@ public sealed class KeyPatternTests
     [InlineData("a\\", "a\\", true)]
     [InlineData("a**", "a", true)]
     [InlineData("?", "", false)]
-    public void Matches_GlobPattern_FollowsRedisSemantics(string glob, string key, bool expected) =>
+    public void Glob_patterns_follow_Redis_semantics(string glob, string key, bool expected) =>
         KeyPattern.Glob(glob).Matches(Encoding.UTF8.GetBytes(key)).ShouldBe(expected);
 
     [Theory]
     [InlineData("user[1]*?\\")]
     [InlineData("")]
-    public void StartingWith_AnyText_MatchesItLiterally(string text)
+    public void StartingWith_matches_any_prefix_literally(string text)
     {
         KeyPattern.StartingWith(text).Matches(Encoding.UTF8.GetBytes(text)).ShouldBeTrue();
         KeyPattern.StartingWith(text).Matches(Encoding.UTF8.GetBytes(text + "more")).ShouldBeTrue();
@@ -50,7 +50,7 @@ public sealed class KeyPatternTests
     }
 
     [Fact]
-    public void Matches_APatternOfManyStars_AvoidsExponentialTime()
+    public void A_pattern_with_many_stars_does_not_take_exponential_time()
     {
         // A recursive matcher would take exponential time for this pattern.
         var pattern = KeyPattern.Glob(string.Concat(Enumerable.Repeat("a*", 255)) + "b");
@@ -60,6 +60,6 @@ public sealed class KeyPatternTests
     }
 
     [Fact]
-    public void Glob_TooLong_IsRejected() =>
+    public void A_glob_pattern_that_is_too_long_is_rejected() =>
         Should.Throw<ArgumentException>(() => KeyPattern.Glob(new string('x', KeyPattern.MaxLength + 1)));
 }

@@ -27,7 +27,7 @@ public sealed class MaintenanceTests : IAsyncDisposable
     public ValueTask DisposeAsync() => _node.DisposeAsync();
 
     [Fact]
-    public void Tick_ThatFails_IsReportedOnceUntilOneSucceeds()
+    public void Consecutive_failed_ticks_are_logged_only_once()
     {
         FailFor(ticks: 3);
         FailFor(ticks: 2);
@@ -36,7 +36,7 @@ public sealed class MaintenanceTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Tick_WhileTheLastOneIsInFlight_DoesNothing()
+    public async Task A_tick_does_nothing_while_the_previous_tick_is_running()
     {
         using var begun = new ManualResetEventSlim();
         using var ended = new ManualResetEventSlim();

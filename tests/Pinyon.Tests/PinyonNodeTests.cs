@@ -9,7 +9,7 @@ namespace Pinyon.Tests;
 public sealed class PinyonNodeTests
 {
     [Fact]
-    public void Node_GroupsThatFitOnlyOneByOne_AreRejectedTogether()
+    public void A_node_rejects_groups_that_together_exceed_the_available_memory()
     {
         long each = EntryStore.AvailableBytes / 2;
         var options = new PinyonNodeOptions
@@ -26,7 +26,7 @@ public sealed class PinyonNodeTests
     }
 
     [Fact]
-    public void Node_WithAProviderThatHasNoSnapshot_ThrowsWithAClearMessage()
+    public void A_membership_provider_without_a_snapshot_causes_a_clear_error()
     {
         var options = new PinyonNodeOptions
         {
@@ -41,7 +41,7 @@ public sealed class PinyonNodeTests
     }
 
     [Fact]
-    public void Node_ThatFailsToStart_LeavesNothingOpen()
+    public void A_node_that_fails_to_start_leaves_no_connection_open()
     {
         var transport = new CountedTransport();
 
@@ -51,7 +51,7 @@ public sealed class PinyonNodeTests
     }
 
     [Fact]
-    public async Task Dispose_WhenAComponentThrows_DisposesTheOthers()
+    public async Task Dispose_releases_the_other_components_when_one_throws()
     {
         var transport = new CountedTransport();
         PinyonNode node = Start(transport, new BrokenTimers(failsAtOnce: false));
@@ -67,7 +67,7 @@ public sealed class PinyonNodeTests
     }
 
     [Fact]
-    public async Task Dispose_WhileAnotherCallWaitsForATick_WaitsToo()
+    public async Task A_second_Dispose_call_also_waits_for_the_running_tick()
     {
         var transport = new CountedTransport();
         var tick = new TaskCompletionSource();

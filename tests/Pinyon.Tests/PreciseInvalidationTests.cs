@@ -15,31 +15,32 @@ public sealed class PreciseInvalidationTests
     [InlineData(true)]
     [InlineData(false)]
     [Trait("Tier", "integration")]
-    public void ManyRemovals_DuringARollingRestart_LoseAndRestoreNoEntry(bool byTag) => Run(async cluster =>
-    {
-        await FillAsync(cluster);
-        await RemoveAsync(cluster.On('a'), "gone:", byTag);
-
-        Task removals = RemoveOthersAsync(cluster, byTag, intervalMilliseconds: 10);
-        foreach (char name in "bc")
+    public void Many_removals_during_a_rolling_restart_neither_lose_nor_resurrect_entries(bool byTag) =>
+        Run(async cluster =>
         {
-            await cluster[name].LeaveAsync();
-            await cluster.StopAsync(name);
-            await cluster.PassAsync(12_000);
-            cluster.Start($"{name}", "abc");
-            await cluster.PassAsync(3000);
-        }
+            await FillAsync(cluster);
+            await RemoveAsync(cluster.On('a'), "gone:", byTag);
 
-        await removals;
-        await ShouldHaveAsync(cluster, Retained, "old");
-        await ShouldHaveAsync(cluster, Removed, null);
-    });
+            Task removals = RemoveOthersAsync(cluster, byTag, intervalMilliseconds: 10);
+            foreach (char name in "bc")
+            {
+                await cluster[name].LeaveAsync();
+                await cluster.StopAsync(name);
+                await cluster.PassAsync(12_000);
+                cluster.Start($"{name}", "abc");
+                await cluster.PassAsync(3000);
+            }
+
+            await removals;
+            await ShouldHaveAsync(cluster, Retained, "old");
+            await ShouldHaveAsync(cluster, Removed, null);
+        });
 
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
     [Trait("Tier", "integration")]
-    public void Removals_FasterThanMembersCanForgetThem_AreSlowedAndLoseNoEntry(bool byTag) => Run(async cluster =>
+    public void A_flood_of_removals_loses_no_unrelated_entry(bool byTag) => Run(async cluster =>
     {
         await FillAsync(cluster);
 
@@ -49,7 +50,7 @@ public sealed class PreciseInvalidationTests
     });
 
     [Fact]
-    public void Removals_ManyAtOnce_LoseNoEntry() => Run(async cluster =>
+    public void Many_concurrent_tag_removals_lose_no_unrelated_entry() => Run(async cluster =>
     {
         await FillAsync(cluster);
         cluster.Transport.BeforeDelivery = (_, _) => new(cluster.PassAsync(1));
@@ -61,7 +62,7 @@ public sealed class PreciseInvalidationTests
 
     [Fact]
     [Trait("Tier", "integration")]
-    public void ManyRemovals_WhileAListedMemberHasNotJoined_LoseNoEntry() => Run(async cluster =>
+    public void Many_removals_lose_no_unrelated_entry_while_a_member_is_still_starting() => Run(async cluster =>
     {
         await FillAsync(cluster);
         cluster.Start("d", "abcd", isReady: false);
@@ -74,7 +75,7 @@ public sealed class PreciseInvalidationTests
 
     [Fact]
     [Trait("Tier", "integration")]
-    public void ManyRemovals_WhileALeavingMemberIsCutOff_RestoreNoEntry() => Run(async cluster =>
+    public void Many_removals_resurrect_no_entry_while_a_leaving_member_is_partitioned() => Run(async cluster =>
     {
         await FillAsync(cluster);
         cluster.Transport.BeforeDelivery = (_, request) =>
@@ -92,7 +93,7 @@ public sealed class PreciseInvalidationTests
     });
 
     [Fact]
-    public void Removal_ThatIsCancelledAfterItsAnnouncement_Completes() => Run(async cluster =>
+    public void A_removal_that_is_cancelled_after_being_announced_still_takes_effect() => Run(async cluster =>
     {
         await FillAsync(cluster);
         cluster.Transport.BeforeDelivery = (_, _) => new(cluster.PassAsync(10));
@@ -110,27 +111,28 @@ public sealed class PreciseInvalidationTests
     [InlineData(true, "ab")]
     [InlineData(false, "ab")]
     [Trait("Tier", "integration")]
-    public void ManyRemovals_WhileAMemberIsCutOff_RestoreNoEntry(bool byTag, string listed) => Run(async cluster =>
-    {
-        await FillAsync(cluster);
-        await cluster.CutOffAsync('c', "ab");
-        foreach (char name in "ab") cluster.SetAt(name, listed);
-        await cluster.PassAsync(5000);
-        await RemoveAsync(cluster.On('a'), "gone:", byTag);
-        await RemoveOthersAsync(cluster, byTag, intervalMilliseconds: 10);
+    public void Many_removals_resurrect_no_entry_while_a_member_is_partitioned(bool byTag, string listed) =>
+        Run(async cluster =>
+        {
+            await FillAsync(cluster);
+            await cluster.CutOffAsync('c', "ab");
+            foreach (char name in "ab") cluster.SetAt(name, listed);
+            await cluster.PassAsync(5000);
+            await RemoveAsync(cluster.On('a'), "gone:", byTag);
+            await RemoveOthersAsync(cluster, byTag, intervalMilliseconds: 10);
 
-        cluster.SetLinks("c", "ab", InProcessLinkState.Up);
-        cluster.Set("abc");
-        await cluster.PassAsync(10_000);
+            cluster.SetLinks("c", "ab", InProcessLinkState.Up);
+            cluster.Set("abc");
+            await cluster.PassAsync(10_000);
 
-        await ShouldHaveAsync(cluster, Removed, null);
-    });
+            await ShouldHaveAsync(cluster, Removed, null);
+        });
 
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
     [Trait("Tier", "integration")]
-    public void Load_ThatOutlastsManyRemovals_IsStoredUnlessRemoved(bool byTag) => Run(async cluster =>
+    public void A_load_that_outlasts_many_removals_is_stored_unless_one_matches(bool byTag) => Run(async cluster =>
     {
         CacheGroup group = cluster.On('a');
         GetOrLeaseResult removed = await group.GetOrLeaseAsync(Removed[0], TimeSpan.FromMinutes(1));
@@ -148,7 +150,7 @@ public sealed class PreciseInvalidationTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void Removal_LeavesOtherEntriesInNearCaches(bool byTag) => Run(async cluster =>
+    public void A_removal_leaves_unrelated_entries_in_near_caches(bool byTag) => Run(async cluster =>
     {
         await FillAsync(cluster);
         for (int i = 0; i < 2; i++) await ShouldHaveAsync(cluster, [.. Retained, .. Removed], "old");
@@ -162,7 +164,7 @@ public sealed class PreciseInvalidationTests
     });
 
     [Fact]
-    public void Removal_AppliedOnlyByTheOwnersSoFar_IsVisibleThroughNearCaches() => Run(async cluster =>
+    public void Near_caches_reflect_a_removal_as_soon_as_the_owner_applies_it() => Run(async cluster =>
     {
         CacheKey key = ChangingCluster.KeyOf(("abc", 'c'));
         await cluster.SetAsync('a', key, "old");
@@ -181,7 +183,7 @@ public sealed class PreciseInvalidationTests
     });
 
     [Fact]
-    public void Announcements_BeyondTheLimit_AreRefusedUntilTheyExpire() => Run(async cluster =>
+    public void Removal_announcements_beyond_the_limit_are_refused_until_older_ones_expire() => Run(async cluster =>
     {
         await FillAsync(cluster);
         for (int i = 0; i < 2; i++) await ShouldHaveAsync(cluster, Removed, "old");
@@ -205,7 +207,8 @@ public sealed class PreciseInvalidationTests
     [InlineData(0, 0.02)]
     [InlineData(300, 0)]
     [Trait("Tier", "integration")]
-    public void RemovedEntries_InAFullCache_MakeRoomBeforeLiveOnes(int pauseMilliseconds, double maxLostShare) =>
+    public void A_full_cache_reclaims_invalidated_entries_before_evicting_live_ones(
+        int pauseMilliseconds, double maxLostShare) =>
         ChangingCluster.Run("a", ChangingCluster.Group(), async cluster =>
         {
             const int NewEntries = 50_000;

@@ -9,7 +9,7 @@ public sealed class RangeReadTests
     [InlineData(0)]
     [InlineData(1000)]
     [InlineData(300_000)]
-    public void OpenRead_AtAnyPosition_ReturnsTheRestOfTheValue(int length) => Run(async cluster =>
+    public void OpenRead_returns_the_rest_of_the_value_from_any_position(int length) => Run(async cluster =>
     {
         byte[] bytes = CreateBytes(length);
         await cluster.GetGroups()[0].SetAsync("k", new CacheValue(bytes) { ContentType = "video/mp4" });
@@ -31,7 +31,7 @@ public sealed class RangeReadTests
     [Theory]
     [InlineData(1000)]
     [InlineData(300_000)]
-    public void OpenRead_OfAMissingKey_LoadsItUnlessOnlyCachedKeysAreWanted(int length) => Run(
+    public void OpenRead_loads_a_missing_key_unless_loading_is_turned_off(int length) => Run(
         options => options.Loader = (_, _, _) => new(LoadResult.Found(CreateBytes(length))),
         async cluster =>
         {

@@ -12,28 +12,29 @@ public sealed class RemoveByPrefixTests
     private static readonly CacheKey Key = ChangingCluster.KeyInOrder("abc");
 
     [Fact]
-    public void RemoveByPrefix_InvalidatesExactlyTheEarlierEntriesWithThePrefix() => Run(replicas: 1, async cluster =>
-    {
-        string[] removed = ["user:1", "user:1:name", "user:12", "user:1é"];
-        string[] retained = ["user:", "user:2", "User:1", "a user:1"];
-        foreach (string key in removed.Concat(retained)) await cluster.SetAsync('a', key, "old");
-        await cluster.On('a').SetAsync("user:1:large", new CacheValue(new byte[200_000]));
+    public void RemoveByPrefix_invalidates_exactly_the_earlier_entries_with_the_prefix() =>
+        Run(replicas: 1, async cluster =>
+        {
+            string[] removed = ["user:1", "user:1:name", "user:12", "user:1é"];
+            string[] retained = ["user:", "user:2", "User:1", "a user:1"];
+            foreach (string key in removed.Concat(retained)) await cluster.SetAsync('a', key, "old");
+            await cluster.On('a').SetAsync("user:1:large", new CacheValue(new byte[200_000]));
 
-        await cluster.On('b').RemoveByPrefixAsync("user:1");
-        await cluster.SetAsync('c', "user:1:later", "new");
+            await cluster.On('b').RemoveByPrefixAsync("user:1");
+            await cluster.SetAsync('c', "user:1:later", "new");
 
-        string[] expected = [.. retained, "user:1:later"];
-        (await cluster.On('c').ScanAllAsync().Select(key => $"{key}").ToArrayAsync()).ShouldBe(expected, true);
-        foreach (string key in removed) (await cluster.GetAsync('c', key)).ShouldBeNull();
-        (await cluster.On('c').OpenReadAsync("user:1:large")).ShouldBeNull();
-        await cluster.PassAsync(1000);
-        "abc".Sum(node => cluster.On(node).Statistics.Store.Entries).ShouldBe(2 * expected.Length);
-    });
+            string[] expected = [.. retained, "user:1:later"];
+            (await cluster.On('c').ScanAllAsync().Select(key => $"{key}").ToArrayAsync()).ShouldBe(expected, true);
+            foreach (string key in removed) (await cluster.GetAsync('c', key)).ShouldBeNull();
+            (await cluster.On('c').OpenReadAsync("user:1:large")).ShouldBeNull();
+            await cluster.PassAsync(1000);
+            "abc".Sum(node => cluster.On(node).Statistics.Store.Entries).ShouldBe(2 * expected.Length);
+        });
 
     [Theory]
     [InlineData(0)]
     [InlineData(CacheGroup.MaxPrefixLength + 1)]
-    public void Prefix_EmptyOrTooLong_Throws(int length) => Run(replicas: 0, async cluster =>
+    public void An_empty_or_overlong_prefix_is_rejected(int length) => Run(replicas: 0, async cluster =>
     {
         CacheKey prefix = length == 0 ? default : new CacheKey(new byte[length]);
 
@@ -44,7 +45,7 @@ public sealed class RemoveByPrefixTests
     [Theory]
     [InlineData("key-", null)]
     [InlineData("other", "loaded")]
-    public void Load_DuringARemoval_IsStoredOnlyIfItsKeyHasAnotherPrefix(string prefix, string? expected)
+    public void A_load_during_a_removal_is_stored_only_if_its_key_does_not_match(string prefix, string? expected)
     {
         var result = new TaskCompletionSource<LoadResult>();
         GroupOptions group = ChangingCluster.Group();
@@ -69,7 +70,7 @@ public sealed class RemoveByPrefixTests
     [InlineData('a')]
     [InlineData('b')]
     [Trait("Tier", "integration")]
-    public void OwnerOrReplica_UnreachableDuringARemoval_AppliesItOnReconnecting(char missing) =>
+    public void An_owner_or_replica_applies_a_missed_removal_when_it_reconnects(char missing) =>
         Run(replicas: 1, async cluster =>
         {
             string others = "abc".Replace($"{missing}", "", StringComparison.Ordinal);
@@ -86,7 +87,7 @@ public sealed class RemoveByPrefixTests
         });
 
     [Fact]
-    public void Entries_RemovedWhileTheyMigrate_DoNotReturn() => Run(replicas: 0, async cluster =>
+    public void Entries_removed_during_migration_do_not_reappear() => Run(replicas: 0, async cluster =>
     {
         CacheKey[] keys = [.. ChangingCluster.KeysOf(("abc", 'a'), ("abcd", 'd')).Take(40)];
         foreach (CacheKey key in keys) await cluster.SetAsync('b', key, "old");
@@ -112,7 +113,7 @@ public sealed class RemoveByPrefixTests
 
     [Fact]
     [Trait("Tier", "integration")]
-    public void Prefixes_TenThousandInAnHour_AreNeverMerged() =>
+    public void Ten_thousand_prefix_removals_in_an_hour_merge_no_watermarks() =>
         ChangingCluster.Run("a", ChangingCluster.Group(), async cluster =>
         {
             long smallestLimit = MemoryPlan.ForServer(128 << 20, entryBytes: 64 << 20).WatermarkBytes;
@@ -132,7 +133,7 @@ public sealed class RemoveByPrefixTests
     [Theory]
     [InlineData('b', null)]
     [InlineData('B', "old")]
-    public void MergedPrefixes_AreSentToOtherMembers_ExceptByAClient(char sender, string? expected) =>
+    public void Servers_send_merged_prefix_watermarks_to_peers_but_clients_do_not(char sender, string? expected) =>
         ChangingCluster.Run($"a{sender}", ChangingCluster.Group(), async cluster =>
         {
             CacheKey similar = Enumerable.Range(100, 100).Select(i => new CacheKey($"user:{i}-never-removed"))
@@ -154,7 +155,7 @@ public sealed class RemoveByPrefixTests
         });
 
     [Fact]
-    public void Watermark_MoreThanADayAhead_IsIgnored() => Run(replicas: 0, async cluster =>
+    public void A_prefix_watermark_more_than_a_day_in_the_future_is_ignored() => Run(replicas: 0, async cluster =>
     {
         cluster['a'].Handler.OnWatermarksReceived(
             new GroupWatermarks("default", 0, 0, []) { Prefixes = [new("key-"u8.ToArray(), ulong.MaxValue)] });

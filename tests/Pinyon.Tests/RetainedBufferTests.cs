@@ -24,20 +24,24 @@ public sealed class RetainedBufferTests
     [InlineData(0, true)]
     [InlineData(1, true)]
     [InlineData(1, false)]
-    public void Writes_ThatAMemberMisses_RetainNoRequest(int replicas, bool waitForReplicas) => Run(
-        group => (group.ReplicaCount, group.WaitForReplicas) = (replicas, waitForReplicas),
-        async (cluster, group) =>
-        {
-            cluster.Partition(cluster.Nodes[2]);
+    public void Writes_queued_for_an_unreachable_member_retain_no_request_buffer(int replicas, bool waitForReplicas) =>
+        Run(
+            group => (group.ReplicaCount, group.WaitForReplicas) = (replicas, waitForReplicas),
+            async (cluster, group) =>
+            {
+                cluster.Partition(cluster.Nodes[2]);
 
-            for (int i = 0; i < 2 * Keys; i++) await group.SetAsync(CreateKey(i % Keys), new CacheValue(new byte[9]));
-            for (int i = 0; i < Keys; i++) await group.RemoveAsync(CreateKey(Keys + i));
+                for (int i = 0; i < 2 * Keys; i++)
+                {
+                    await group.SetAsync(CreateKey(i % Keys), new CacheValue(new byte[9]));
+                }
+                for (int i = 0; i < Keys; i++) await group.RemoveAsync(CreateKey(Keys + i));
 
-            await ShouldRetainNoRequestAsync(cluster);
-        });
+                await ShouldRetainNoRequestAsync(cluster);
+            });
 
     [Fact]
-    public void Loads_ThatAReplicaMisses_RetainNoRequest() => Run(
+    public void Loads_queued_for_an_unreachable_replica_retain_no_request_buffer() => Run(
         group => (group.ReplicaCount, group.Loader) = (2, LoadAsync),
         async (cluster, group) =>
         {
@@ -49,7 +53,7 @@ public sealed class RetainedBufferTests
         });
 
     [Fact]
-    public void Refreshes_ThatWaitForTheOrigin_RetainNoRequest() => Run(
+    public void Refreshes_that_wait_for_the_origin_retain_no_request_buffer() => Run(
         group => (group.RefreshAfter, group.Loader) = (RefreshAfter, LoadAsync),
         async (cluster, group) =>
         {
@@ -60,7 +64,7 @@ public sealed class RetainedBufferTests
         });
 
     [Fact]
-    public void Refreshes_BeyondTheQueueLimit_AreSkipped() => Run(
+    public void Refreshes_beyond_the_queue_limit_are_skipped() => Run(
         group => (group.RefreshAfter, group.Loader, group.MaxConcurrentLoads) = (RefreshAfter, LoadAsync, 1),
         async (cluster, group) =>
         {

@@ -40,7 +40,8 @@ internal static class OptionRules
     {
         if (options.Verify && options.ValueSize < ValueText.MinVerifiableSize)
         {
-            yield return $"--verify needs values that can be told apart: --value-size {ValueText.MinVerifiableSize} or more.";
+            yield return
+                $"--verify needs values that can be told apart: --value-size {ValueText.MinVerifiableSize} or more.";
         }
 
         if ((long)options.Batch * options.ValueSize > MaxRequestBytes)

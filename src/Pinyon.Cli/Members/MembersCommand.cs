@@ -78,7 +78,8 @@ internal sealed class MembersCommand() : CliCommand("members", "List the members
 
         var problems = cluster.Members
             .SelectMany(
-                member => MemberText.GetFurtherProblems(member.Report), (member, problem) => (member.Name, problem.Message))
+                member => MemberText.GetFurtherProblems(member.Report),
+                (member, problem) => (member.Name, problem.Message))
             .GroupBy(problem => problem.Message, problem => problem.Name, StringComparer.Ordinal);
         foreach (IGrouping<string, string> problem in problems)
         {

@@ -21,7 +21,9 @@ internal struct CopyEstimate(ITransactionView view)
     /// <summary>The factor by which the framing of a reply makes short items longer than their stored form.</summary>
     private const int FramingFactor = 2;
 
-    /// <summary>For the hash of each key that an added command writes: the most bytes that its value can have.</summary>
+    /// <summary>
+    /// For the hash of each key that an added command writes: the most bytes that its value can have.
+    /// </summary>
     private Dictionary<ulong, long>? _writtenLengths;
 
     public long Bytes { get; private set; }

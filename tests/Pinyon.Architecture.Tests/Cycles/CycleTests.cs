@@ -8,7 +8,7 @@ namespace Pinyon.Architecture.Tests.Cycles;
 public sealed class CycleTests
 {
     [Fact]
-    public void Product_Namespaces_FormNoCycle() =>
+    public void The_product_namespaces_form_no_dependency_cycle() =>
         CycleFinder.Find(ProductUsages.All)
             .Select(cycle => cycle.ToString())
             .ShouldBeEmpty();
@@ -23,7 +23,7 @@ public sealed class CycleTests
     [InlineData("class One<T> where T : B.Two;", "class Two { static void M<T>() => M<A.One<Two>>(); }")]
     [InlineData("class One { public class In { B.Two? _two; } }", "class Two { A.One? _one; }")]
     [InlineData("class One { public const int Size = 1; B.Two? _two; }", "class Two { int M() => A.One.Size; }")]
-    public void Find_TwoFoldersThatUseEachOther_ReportsTheCycle(string one, string two)
+    public void Two_folders_that_use_each_other_are_reported_as_a_cycle(string one, string two)
     {
         Cycle cycle = FindCycles($"namespace Pinyon.A {{ {one} }} namespace Pinyon.B {{ {two} }}")
             .ShouldHaveSingleItem();
@@ -35,7 +35,7 @@ public sealed class CycleTests
     }
 
     [Fact]
-    public void Find_CycleOfThree_IsReportedOnce() =>
+    public void A_cycle_of_three_folders_is_reported_once() =>
         FindCycles("""
             namespace Pinyon.A { class One { B.Two? _two; } }
             namespace Pinyon.B { class Two { C.Three? _three; } }
@@ -43,14 +43,14 @@ public sealed class CycleTests
             """).ShouldHaveSingleItem().Name.ShouldBe("Pinyon.A ► Pinyon.B ► Pinyon.C ► Pinyon.A");
 
     [Fact]
-    public void Find_FolderThatUsesAnEntryPointOfTheRootNamespace_IsReportedWithTheType() =>
+    public void A_cycle_through_the_root_namespace_is_reported_with_its_types() =>
         FindCycles("""
             namespace Pinyon.A { class One { Face? _face; } }
             namespace Pinyon { class Face { Inner? _inner; } class Inner { A.One? _one; } }
             """).ShouldHaveSingleItem().Name.ShouldBe("Pinyon.A ► Pinyon.Face ► Pinyon.Inner ► Pinyon.A");
 
     [Fact]
-    public void Find_FolderThatUsesOnlySharedTypesOfTheRootNamespace_IsNoCycle() =>
+    public void Using_only_shared_types_of_the_root_namespace_is_not_a_cycle() =>
         FindCycles("""
             namespace Pinyon.A { class One { Word? _word; } }
             namespace Pinyon { class Face { A.One? _one; Word? _word; } class Word { Word? _next; } }

@@ -71,11 +71,11 @@ public sealed class FolderDependencyTests
         ["Pinyon.CacheGroup", "Pinyon.PinyonNode", Ring, Peers, "Pinyon.Loading.*"];
 
     [Fact]
-    public void Product_EveryFolder_UsesOnlyAllowedDependencies() =>
+    public void Every_product_folder_uses_only_its_allowed_dependencies() =>
         FindViolations([.. ProductUsages.InSource]).ShouldBeNone();
 
     [Fact]
-    public void UsageReader_Product_SeesPeersUseMembership() =>
+    public void The_usage_reader_finds_that_Messages_depends_on_Membership() =>
         ProductUsages.InSource
             .ShouldContain(usage => usage.From == "Pinyon.Messages" && usage.Type == "Pinyon.Membership.Member");
 
@@ -97,7 +97,7 @@ public sealed class FolderDependencyTests
     [InlineData("Pinyon.Server.Http", "Pinyon.CacheGroup? _field;")]
     [InlineData("Pinyon.Server.Resp", "Http.Endpoint? _field;")]
     [InlineData("Pinyon.Server.Configuration", "Http.Endpoint.Inner? _field;")]
-    public void Rule_CodeThatBreaksIt_IsReportedWithItsLocation(string folder, string member) =>
+    public void A_forbidden_dependency_is_reported_with_its_file_and_line(string folder, string member) =>
         FindViolations(Usages(folder, member))
             .ShouldContain(fault => fault.StartsWith("Offender.cs:2: ", StringComparison.Ordinal));
 
@@ -107,7 +107,7 @@ public sealed class FolderDependencyTests
     [InlineData("Pinyon.Messages", "Membership.IMembership? _field;")]
     [InlineData("Pinyon.Store.Shards", "Entries.EntryLayout? _field;")]
     [InlineData("Pinyon.Server.Http", "Keyspace? _field;")]
-    public void Rule_CodeThatFollowsIt_IsAccepted(string folder, string member) =>
+    public void An_allowed_dependency_is_not_reported(string folder, string member) =>
         FindViolations(Usages(folder, member)).ShouldBeNone();
 
     private static IEnumerable<string> FindViolations(Usage[] usages) =>

@@ -15,13 +15,13 @@ public sealed class FrontEndBoundaryTests
     [InlineData("Pinyon.FusionCache")]
     [InlineData("Pinyon.Resp")]
     [InlineData("Pinyon.Server")]
-    public void FrontEnd_ReferencesNoTypeOfMessagesOrCluster(string project) =>
+    public void Front_ends_use_no_type_from_the_Messages_or_Cluster_namespace(string project) =>
         FindForbiddenTypes(project)
             .Select(type => $"{project} uses {type}: move that code behind CacheGroup or PinyonNode")
             .ShouldBeNone();
 
     [Fact]
-    public void Check_OfThePeerTransport_FindsMessages() =>
+    public void The_boundary_check_detects_message_types_in_the_peer_transport() =>
         FindForbiddenTypes("Pinyon.Peering").ShouldContain("Pinyon.Messages.PeerItem");
 
     private static string[] FindForbiddenTypes(string project)

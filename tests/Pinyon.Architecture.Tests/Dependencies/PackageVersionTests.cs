@@ -6,11 +6,11 @@ namespace Pinyon.Architecture.Tests.Dependencies;
 public sealed class PackageVersionTests
 {
     [Fact]
-    public void Packages_EveryVersion_IsPinned() =>
+    public void Every_package_version_is_pinned() =>
         LooseVersions(SourceTree.Current.Files.Single(file => file.Path == "Directory.Packages.props")).ShouldBeNone();
 
     [Fact]
-    public void LooseVersions_Range_IsReported() =>
+    public void A_version_range_is_reported_as_not_pinned() =>
         LooseVersions(new SourceFile("p", "<P><PackageVersion Include='A' Version='1.0' /></P>"))
             .ShouldHaveSingleItem().ShouldContain("A 1.0");
 

@@ -16,7 +16,8 @@ public sealed class ProjectDependencyTests
             ["Microsoft.Extensions.Caching.Abstractions"],
             ["Microsoft.AspNetCore.App"]),
         new("Pinyon.FusionCache", ["Pinyon.AspNetCore"], ["ZiggyCreatures.FusionCache"], ["Microsoft.AspNetCore.App"]),
-        new("Pinyon.Resp", ["Pinyon"], ["KeraLua", "Microsoft.Extensions.Logging.Abstractions", "System.IO.Hashing"], []),
+        new(
+            "Pinyon.Resp", ["Pinyon"], ["KeraLua", "Microsoft.Extensions.Logging.Abstractions", "System.IO.Hashing"], []),
         new("Pinyon.Server",
             ["Pinyon.AspNetCore", "Pinyon.Etcd", "Pinyon.Resp", "Pinyon", "Pinyon.Store"],
             [
@@ -32,11 +33,11 @@ public sealed class ProjectDependencyTests
     ];
 
     [Fact]
-    public void Source_EveryProject_HasOnlyAllowedReferences() =>
+    public void Every_source_project_has_only_allowed_references() =>
         SourceTree.Current.Projects.Where(project => project.Area == "src").SelectMany(FindViolations).ShouldBeNone();
 
     [Fact]
-    public void Solution_EveryProject_IsInIt()
+    public void The_solution_contains_every_project()
     {
         string solution = SourceTree.Current.Files.Single(file => file.Path == "Pinyon.slnx").Text;
 
@@ -53,7 +54,7 @@ public sealed class ProjectDependencyTests
     [InlineData("Pinyon.Cli", "<ProjectReference Include='..\\Pinyon\\Pinyon.csproj' />", "the project Pinyon")]
     [InlineData("Pinyon.Server", "<ProjectReference Include='../../tests/Pinyon.TestKit.csproj' />", "Pinyon.TestKit")]
     [InlineData("Pinyon.New", "", "Pinyon.New has no rule")]
-    public void Rule_ProjectThatBreaksIt_IsReported(string name, string item, string fault)
+    public void A_project_with_a_forbidden_reference_is_reported(string name, string item, string fault)
     {
         SourceFile file = new($"src/{name}/{name}.csproj", $"<Project><ItemGroup>{item}</ItemGroup></Project>");
 

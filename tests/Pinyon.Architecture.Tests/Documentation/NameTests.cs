@@ -52,7 +52,7 @@ public sealed partial class NameTests
 
     [Fact]
     [Trait("Tier", "integration")]
-    public void Pages_EveryQuotedName_Exists() =>
+    public void Every_name_that_the_documentation_quotes_exists() =>
         Pages.Where(page => page.Path != "docs/reference/configuration.md")   // its keys are generated from the code
             .SelectMany(page => FindViolations(page, Ours.Value))
             .ShouldBeOnly(KnownViolations.Read("Documentation/Known.txt"));
@@ -65,7 +65,8 @@ public sealed partial class NameTests
     [InlineData("`GET /pine`, `--max-body`, `text/plain`, `MB`, `await`, `PINYON__NAME`, `HttpClient`")]
     [InlineData("```\nHttp goes to Loading/Flight ► Flight\n```")]
     [InlineData("```csharp\nNobodyChecksThis();\n```")]
-    public void Violations_PageThatNamesWhatExists_AreNone(string page) => FindViolationsIn(page).ShouldBeEmpty();
+    public void A_page_that_quotes_only_existing_names_has_no_violations(string page) =>
+        FindViolationsIn(page).ShouldBeEmpty();
 
     [Theory]
     [InlineData("\n`Flihgt`", "Flihgt")]
@@ -79,15 +80,15 @@ public sealed partial class NameTests
     [InlineData("```\n  3a Loading/Fligth\n```", "Loading/Fligth")]
     [InlineData("```\n  FlightPlan   \n```", "FlightPlan")]
     [InlineData("```\n  Landing/\n```", "Landing/")]
-    public void Violations_NameThatDoesNotExist_IsReportedWithItsLine(string page, string word) =>
+    public void A_name_that_does_not_exist_is_reported_with_its_line(string page, string word) =>
         FindViolationsIn(page).ShouldBe([$"docs/a.md {word}: docs/a.md:2"]);
 
     [Fact]
-    public void Pages_EveryLinkToAFile_Resolves() =>
+    public void Every_file_link_in_the_documentation_resolves() =>
         SourceTree.Current.Files.Where(file => file.HasExtension(".md")).SelectMany(DeadLinks).ShouldBeNone();
 
     [Fact]
-    public void DeadLinks_LinkToNothing_IsReportedWithItsLine() =>
+    public void A_dead_link_is_reported_with_its_line() =>
         DeadLinks(new SourceFile("docs/a.md", "[a](../README.md#top) [b](https://b.org/c)\n[c](nowhere.md)"))
             .ShouldBe(["docs/a.md:2: nowhere.md does not exist"]);
 

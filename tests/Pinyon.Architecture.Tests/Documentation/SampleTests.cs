@@ -56,15 +56,16 @@ public sealed class SampleTests
 
     [Theory]
     [MemberData(nameof(Programs))]
-    public void Program_OfAPage_CompilesUnchanged(string page, string text) =>
+    public void Every_complete_program_in_the_documentation_compiles_unchanged(string page, string text) =>
         GetCompileErrors(OutputKind.ConsoleApplication, WebSdkUsings, text).ShouldBeEmpty(page);
 
     [Theory]
     [MemberData(nameof(Samples))]
-    public void Sample_OfAPage_Compiles(string page, string text) => GetCompileErrors(text).ShouldBeEmpty(page);
+    public void Every_code_sample_in_the_documentation_compiles(string page, string text) =>
+        GetCompileErrors(text).ShouldBeEmpty(page);
 
     [Fact]
-    public void Sample_ThatUsesAnUnknownName_HasErrors() =>
+    public void A_sample_that_uses_an_unknown_name_fails_to_compile() =>
         GetCompileErrors(Before + "await new Group().TryGetAsnyc();" + After).ShouldNotBeEmpty();
 
     /// <summary>Returns the samples of a page. A program that is followed only by types includes those types.</summary>

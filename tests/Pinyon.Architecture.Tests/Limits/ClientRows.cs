@@ -11,7 +11,7 @@ internal static class ClientRows
             Bound = "One for each connection",
             Time = "{HttpsCertificateProvider.HandshakeTimeout}",
             WhenFull = "The connection is closed",
-            Test = "HttpsTests.Client_ThatBeginsNoHandshake_LosesItsConnection",
+            Test = "HttpsTests.A_client_that_starts_no_TLS_handshake_is_disconnected",
         },
         new()
         {
@@ -20,7 +20,7 @@ internal static class ClientRows
             Bound = "`ulimit -n`, of which {FileDescriptorBudget.Reserved} are reserved for the process itself, and "
                 + "more for peer connections and loads",
             WhenFull = "The node lowers its connection limits to fit",
-            Test = "DescriptorTests.Clients_MoreThanTheOpenFilesAllowed_DoNotAffectOthers",
+            Test = "DescriptorTests.A_node_keeps_serving_when_clients_outnumber_its_file_descriptors",
         },
         new()
         {
@@ -28,7 +28,7 @@ internal static class ClientRows
             Resource = "Length of the HTTP request line",
             Bound = "{ServerHost.MaxRequestLine:bytes}",
             WhenFull = "The request fails with 414",
-            Test = "HttpRequestTests.RequestLine_LongerThanThatOfAnyKey_IsRefused",
+            Test = "HttpRequestTests.A_request_line_longer_than_any_key_needs_is_rejected",
         },
         new()
         {
@@ -38,7 +38,7 @@ internal static class ClientRows
             Time = "It must arrive within {TransferTimeout.GracePeriod}, plus 1 s for each "
                 + "{TransferTimeout.MinBytesPerSecond:bytes}",
             WhenFull = "The request fails with 413, or with 408 if the body arrives too slowly",
-            Test = "RequestBodyReaderTests.Read_BeyondTheLimit_IsRefusedAndHoldsNothing",
+            Test = "RequestBodyReaderTests.An_oversized_body_gets_status_413_and_holds_no_memory",
         },
         new()
         {
@@ -46,7 +46,7 @@ internal static class ClientRows
             Resource = "Responses that a client has not read",
             Bound = "{ServerHost.MaxResponseBuffer:bytes} plus one response",
             WhenFull = "The connection is closed after {WriteTimeoutPipe.WriteTimeout}",
-            Test = "UnreadResponsesTests.Clients_ThatNeverRead_DoNotBlockOthersAndHoldNoSockets",
+            Test = "UnreadResponsesTests.Clients_that_never_read_neither_block_others_nor_leak_sockets",
         },
         new()
         {
@@ -55,14 +55,14 @@ internal static class ClientRows
             Bound = "{JsonBodyParser.MaxDepth} levels of nesting; {BatchLimiter.MaxKeysLimit} keys in an SDCS "
                 + "request, or fewer in a small container",
             WhenFull = "The request fails with 400 (nesting) or 413 (keys)",
-            Test = "LrucacheTests.Document_NestedTooDeeply_IsRefusedWithTheLimit",
+            Test = "LrucacheTests.The_error_for_a_document_nested_too_deeply_names_the_limit",
         },
         new()
         {
             Resource = "Memory for bodies, batches, Redis clients and large messages together",
             Bound = "The [request memory](../operate/sizing.md#request-memory); most uses may exceed it by one request",
             WhenFull = "Each use gets only its guaranteed share, and behaves as at its own limit",
-            Test = "MemoryDefaultsTests.Budgets_OfAllFrontEndsAndMembers_ShareTheRequestMemory",
+            Test = "MemoryDefaultsTests.All_front_ends_and_peer_connections_share_one_request_memory_budget",
         },
         new()
         {
@@ -70,7 +70,7 @@ internal static class ClientRows
             Resource = "Memory for all running batches and scans",
             Bound = "An eighth of the working memory, at {BatchLimiter.BytesPerKey} bytes for each key plus its value",
             WhenFull = "Further requests wait for up to {RequestBodyReader.WaitTimeout}, and then fail with 503",
-            Test = "MemoryLimitTests.Batches_OfManyClients_SucceedWithinTheLimit",
+            Test = "MemoryLimitTests.Batches_from_many_clients_succeed_within_the_memory_limit",
         },
         new()
         {
@@ -78,7 +78,7 @@ internal static class ClientRows
             Resource = "Values in the response to one batch get",
             Bound = "{BatchLimiter.MaxReadBytes:bytes}, or less in a small container",
             WhenFull = "The other keys get the error `response_full`",
-            Test = "RestBatchTests.BatchGet_OfMoreBytesThanFit_ReturnsTheOtherValuesAsErrors",
+            Test = "RestBatchTests.A_batch_get_returns_errors_for_values_that_do_not_fit_the_response",
         },
         new()
         {
@@ -88,7 +88,7 @@ internal static class ClientRows
                 + "{MemoryBudget.StallTimeout} for each {BatchReservation.MinProgressBytes:bytes} while other "
                 + "requests wait for the memory",
             WhenFull = "The connection is closed",
-            Test = "StreamingResponseTests.Json_WhileAnotherRequestWaitsForItsMemory_IsAbortedOnceItsClientStalls",
+            Test = "StreamingResponseTests.A_stalled_JSON_response_is_aborted_when_another_request_needs_its_memory",
         },
         new()
         {
@@ -96,14 +96,14 @@ internal static class ClientRows
             Resource = "Fields in a form or query string",
             Bound = "{FormParser.MaxFields}",
             WhenFull = "The request fails with 413",
-            Test = "SpringcacheTests.Form_OfTooManyFields_IsRefused",
+            Test = "SpringcacheTests.A_form_with_too_many_fields_is_rejected",
         },
         new()
         {
             Resource = "Requests that follow a request of ambiguous length on the same connection",
             Bound = "None, to prevent request smuggling",
             WhenFull = "The connection is closed",
-            Test = "SmugglingTests.Request_HiddenInAnother_IsNeverRun",
+            Test = "SmugglingTests.A_request_smuggled_inside_another_is_never_executed",
         },
         new()
         {
@@ -111,7 +111,7 @@ internal static class ClientRows
             Bound = "One at a time for each member",
             Time = "{LinkProber.PingTimeout}",
             WhenFull = "Waiting requests share the next ping",
-            Test = "PingTests.Pings_OfManyCallers_AreShared",
+            Test = "PingTests.Concurrent_callers_share_pings_to_the_same_member",
         },
         new()
         {
@@ -120,7 +120,7 @@ internal static class ClientRows
                 + "{ShellText.MaxDisplayedBytes:bytes} of a value are "
                 + "displayed",
             WhenFull = "The input line is rejected",
-            Test = "ShellInterpreterTests.Line_TooLong_IsRefusedAndNotRunInPart",
+            Test = "ShellInterpreterTests.An_overlong_line_is_refused_instead_of_being_partly_executed",
         },
         new()
         {
@@ -130,7 +130,7 @@ internal static class ClientRows
                 + "{RequestBodyReader.AlwaysAcceptedBytes:bytes} are always accepted",
             WhenFull = "Further requests wait for up to {RequestBodyReader.WaitTimeout}, and then fail with 503",
             Shown = ["clients.bodyBytes"],
-            Test = "RequestBodyReaderTests.Read_WhileOthersHoldTheWholeBudget_IsBusyAndThenServed",
+            Test = "RequestBodyReaderTests.A_body_waits_for_free_budget_and_gets_status_503_on_timeout",
         },
         new()
         {
@@ -141,7 +141,7 @@ internal static class ClientRows
                 + "for each further response",
             Time = "{TransferTimeout.GracePeriod}, plus 1 s for each {TransferTimeout.MinBytesPerSecond:bytes}",
             WhenFull = "The connection is closed",
-            Test = "StreamingResponseTests.Client_ThatReadsSlowly_LosesItsConnection",
+            Test = "StreamingResponseTests.A_client_that_reads_a_value_too_slowly_is_disconnected",
         },
         new()
         {
@@ -149,7 +149,7 @@ internal static class ClientRows
             Bound = "{ReportLimiter.MaxConcurrentReports} of each",
             Time = "{ReportLimiter.SendTimeout}, after which the request is aborted",
             WhenFull = "Further requests fail with 503",
-            Test = "MetricsTests.Scrapes_ThatAreNotRead_AreBounded",
+            Test = "MetricsTests.Unread_scrape_responses_are_limited_in_number_and_time_out",
         },
         new()
         {
@@ -157,21 +157,21 @@ internal static class ClientRows
             Resource = "Time series of one metric",
             Bound = "{MetricFamily.MaxSeries}",
             WhenFull = "New series are not recorded until a scrape has dropped the series that did not change",
-            Test = "MetricsTests.Series_WithoutLimit_AreBoundedAndEvictOldSeries",
+            Test = "MetricsTests.The_number_of_series_is_bounded_and_old_series_are_evicted",
         },
         new()
         {
             Resource = "Hot keys on the dashboard",
             Bound = "{DashboardReports.MaxHotKeys} keys, and {HotKeyReport.MaxKeyLength:bytes} of each key",
             WhenFull = "Further keys are omitted, and longer keys are truncated",
-            Test = "DashboardTests.Reports_OfOddKeys_AreShortAndHaveNoValue",
+            Test = "DashboardTests.Reports_on_unusual_keys_stay_small_and_reveal_no_values",
         },
         new()
         {
             Resource = "Log messages that remote connections can trigger",
             Bound = "One message of each kind every {RateLimitedLoggerProvider.Interval}",
             WhenFull = "Further messages are suppressed, and their count is logged",
-            Test = "RateLimitedLoggerProviderTests.Flood_OfOneKind_IsALineAMinuteWithACount",
+            Test = "RateLimitedLoggerProviderTests.A_flood_of_similar_messages_becomes_one_line_a_minute_with_a_count",
         },
     ];
 
@@ -185,7 +185,7 @@ internal static class ClientRows
             Time = "Each may take `load-timeout` ({GroupOptions.LoadTimeout})",
             WhenFull = "Further loads wait in a queue if they can finish in time, and otherwise fail early with 503",
             Shown = ["groups.*.localLoads", "groups.*.localLoadErrors"],
-            Test = "OverloadTests.NewKeys_BeyondCapacity_SucceedAtCapacityAndTheRestFailEarly",
+            Test = "OverloadTests.Under_overload_loads_succeed_at_capacity_and_the_rest_fail_early",
         },
         new()
         {
@@ -193,7 +193,7 @@ internal static class ClientRows
             Bound = "{OriginHealth.MaxFailingKeys} for each group",
             Time = "{OriginHealth.FailureLifetime} after the last failure",
             WhenFull = "Further keys share one backoff",
-            Test = "FailingOriginTests.FailingKeys_BeyondTheLimit_ShareOneBackoff",
+            Test = "FailingOriginTests.Failing_keys_beyond_the_tracking_limit_share_one_backoff",
         },
         new()
         {
@@ -201,7 +201,7 @@ internal static class ClientRows
             Bound = "{LeasedLoader.MaxConcurrentKeys}",
             Time = "{--request-timeout}",
             WhenFull = "Further keys wait until a load completes",
-            Test = "LeasedLoaderTests.Batch_OfVeryManyKeys_IsLoadedInParts",
+            Test = "LeasedLoaderTests.A_large_batch_loads_at_most_256_keys_at_a_time",
         },
         new()
         {
@@ -209,7 +209,7 @@ internal static class ClientRows
             Resource = "Queued background refreshes",
             Bound = "{ReadThroughLoader.MaxQueuedRefreshes} for each group",
             WhenFull = "The refresh is skipped, and a later read starts it",
-            Test = "RetainedBufferTests.Refreshes_BeyondTheQueueLimit_AreSkipped",
+            Test = "RetainedBufferTests.Refreshes_beyond_the_queue_limit_are_skipped",
         },
         new()
         {
@@ -217,7 +217,7 @@ internal static class ClientRows
             Bound = "Two thirds of the heap limit",
             Time = "The group's `load-timeout`",
             WhenFull = "Further loads wait",
-            Test = "MemoryLimitTests.LargeLoads_OfManyClients_SucceedWithinTheLimit",
+            Test = "MemoryLimitTests.Large_loads_for_many_clients_succeed_within_the_memory_limit",
         },
         new()
         {
@@ -225,7 +225,7 @@ internal static class ClientRows
             Bound = "Twice the group's `max-concurrent-loads`",
             Time = "{LoaderTaskScheduler.IdleTimeout} while idle",
             WhenFull = "Further loads wait in a queue",
-            Test = "BlockingLoaderTests.BlockingLoaders_ManyMoreThanThreadsOfThePool_DelayNothingElse",
+            Test = "BlockingLoaderTests.Hundreds_of_blocking_loaders_do_not_starve_the_thread_pool",
         },
         new()
         {
@@ -234,7 +234,7 @@ internal static class ClientRows
             Bound = "{HttpLoader.MaxRedirects}, all within the origin",
             WhenFull = "The load fails",
             Shown = ["groups.*.localLoadErrors"],
-            Test = "HttpLoaderTests.Load_RedirectLoop_Fails",
+            Test = "HttpLoaderTests.A_redirect_loop_fails_after_five_redirects",
         },
         new()
         {
@@ -243,7 +243,7 @@ internal static class ClientRows
             Bound = "`max-value-size` ({ConfiguredGroup.DefaultMaxValueBytes:bytes})",
             WhenFull = "The load fails",
             Shown = ["groups.*.localLoadErrors"],
-            Test = "HttpLoaderTests.Load_BodyWithoutLimit_FailsAtTheLimit",
+            Test = "HttpLoaderTests.An_endless_response_body_fails_the_load_at_the_size_limit",
         },
         new()
         {
@@ -254,7 +254,7 @@ internal static class ClientRows
                 + "{SqlLoader.IdleTimeoutSeconds} s",
             WhenFull = "Further loads wait in a queue",
             Shown = ["groups.*.localLoadErrors"],
-            Test = "SqlLoaderTests.Load_ManyAtOnce_ShareTheGroupsConnections",
+            Test = "SqlLoaderTests.Concurrent_loads_share_the_limited_connection_pool_of_the_group",
         },
         new()
         {
@@ -263,7 +263,7 @@ internal static class ClientRows
             Time = "The group's `load-timeout`; {SqliteLoader.LockTimeoutSeconds} s to acquire a SQLite lock",
             WhenFull = "The query is cancelled in the database, and a connection that does not respond is closed",
             Shown = ["groups.*.localLoadErrors"],
-            Test = "SqlLoaderTests.Load_QueryHangs_IsCancelledAtTheServer",
+            Test = "SqlLoaderTests.Cancelling_a_load_also_cancels_the_query_on_the_database_server",
         },
         new()
         {
@@ -272,7 +272,7 @@ internal static class ClientRows
             Time = "The group's `load-timeout`",
             WhenFull = "The load fails if there is a second row",
             Shown = ["groups.*.localLoadErrors"],
-            Test = "SqlLoaderTests.Load_RowsWithoutLimit_FailsAtTheSecond",
+            Test = "SqlLoaderTests.A_query_with_endless_rows_fails_at_the_second_row",
         },
         new()
         {
@@ -281,7 +281,7 @@ internal static class ClientRows
             Bound = "`max-value-size` ({ConfiguredGroup.DefaultMaxValueBytes:bytes})",
             WhenFull = "The load fails",
             Shown = ["groups.*.localLoadErrors"],
-            Test = "SqlGroupTests.Get_DatabaseStartsAfterTheNodes_LoadsWithinBounds",
+            Test = "SqlGroupTests.Nodes_load_from_a_database_that_starts_late_and_reject_oversized_values",
         },
     ];
 }

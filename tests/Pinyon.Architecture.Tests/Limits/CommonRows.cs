@@ -12,7 +12,7 @@ internal static class CommonRows
             Bound = "{CacheKey.MaxLength} bytes; in HybridCache, `MaxKeyLength` "
                 + "({PinyonHybridCacheOptions.MaxKeyLength} characters)",
             WhenFull = "The request is rejected. HybridCache returns the value without caching it",
-            Test = "CacheGroupTests.Key_EmptyOrTooLong_Throws",
+            Test = "CacheGroupTests.An_empty_or_overlong_key_throws_ArgumentException",
         },
         new()
         {
@@ -21,7 +21,7 @@ internal static class CommonRows
             Bound = "{StoreOptions.MaxValueBytesLimit:bytes}, and at most about 80% of one node's `--memory`, less if "
                 + "other groups use their shares. On a server, also `--max-body`",
             WhenFull = "The write fails as too large",
-            Test = "CacheGroupTests.Set_OfMoreThanAStoreHolds_IsTooLarge",
+            Test = "CacheGroupTests.Setting_a_value_larger_than_the_store_fails_with_TooLarge",
         },
         new()
         {
@@ -29,7 +29,7 @@ internal static class CommonRows
             Resource = "Value in HybridCache",
             Bound = "`MaxPayloadBytes` ({PinyonHybridCacheOptions.MaxPayloadBytes:bytes}), before compression",
             WhenFull = "The value is returned to the caller but is not cached",
-            Test = "PayloadSerializerTests.Value_ThatCannotBeCached_IsReturnedToAllAndReplacesTheOldOne",
+            Test = "PayloadSerializerTests.An_uncacheable_value_reaches_all_callers_and_removes_the_old_value",
         },
         new()
         {
@@ -37,7 +37,7 @@ internal static class CommonRows
             Resource = "Tags of an entry",
             Bound = "{LoadResultValidator.MaxTags}, of {LoadResultValidator.MaxTagBytes} bytes each",
             WhenFull = "The write is rejected",
-            Test = "KeyCommandTests.Tags_OfAnyOwners_InvalidateTheirKeys",
+            Test = "KeyCommandTests.Deleting_by_tag_or_prefix_invalidates_keys_on_every_node",
         },
         new()
         {
@@ -45,7 +45,7 @@ internal static class CommonRows
             Resource = "Tags of a HybridCache entry",
             Bound = "{TagList.MaxCombinedTags}, of any length",
             WhenFull = "The entry is cached, but removing any tag invalidates it",
-            Test = "L1CacheTests.RemovalByTag_InvalidatesOnlyTheObjectsWithThatTag",
+            Test = "L1CacheTests.Removal_by_tag_invalidates_only_objects_with_that_tag",
         },
         new()
         {
@@ -53,7 +53,7 @@ internal static class CommonRows
             Resource = "REST or gRPC batch",
             Bound = "{ApiArguments.MaxBatchKeys} keys and {ApiArguments.MaxBatchBytes:bytes}",
             WhenFull = "The request fails as too large",
-            Test = "RestBatchTests.Batch_AboveItsLimits_IsRefused",
+            Test = "RestBatchTests.A_batch_over_its_limits_gets_status_413",
         },
         new()
         {
@@ -62,7 +62,7 @@ internal static class CommonRows
             Bound = "The limit of a value or a quarter of `--memory`, whichever is larger, up to "
                 + "{StoreOptions.MaxOversizedValueBytesLimit:bytes}",
             WhenFull = "The command gets an error, and the collection is unchanged",
-            Test = "LargeCollectionTests.Patch_BeyondAQuarterOfTheMemory_IsRefusedAndChangesNothing",
+            Test = "LargeCollectionTests.A_patch_that_grows_a_collection_beyond_a_quarter_of_memory_is_refused",
         },
         new()
         {
@@ -70,7 +70,7 @@ internal static class CommonRows
             Resource = "Transaction",
             Bound = "{PeerTransaction.MaxKeys} keys, or fewer in a small container",
             WhenFull = "The transaction is rejected as too large, and changes nothing",
-            Test = "TransactionViewTests.Keys_BeyondTheLimit_AreRefused",
+            Test = "TransactionViewTests.A_transaction_with_too_many_keys_is_refused",
         },
         new()
         {
@@ -82,7 +82,7 @@ internal static class CommonRows
             WhenFull = "A new HTTP connection replaces the one that has been idle longest. A new Redis client is "
                 + "refused",
             Shown = ["clients.connections", "clients.connectionsEvicted", "clients.connectionsRejected"],
-            Test = "SlowClientsTests.TenThousandSlowClients_OnOneNode_AreBoundedAndDoNotAffectOthers",
+            Test = "SlowClientsTests.Ten_thousand_slow_clients_use_bounded_resources_and_affect_no_others",
         },
         new()
         {
@@ -91,7 +91,7 @@ internal static class CommonRows
             Bound = "Pinyon is designed for up to 200. Gossip tracks at most {MemberTable.MaxMembers}",
             Time = "A departed member counts for {GossipParameters.DeadMemberRetention:ms}",
             WhenFull = "Gossip ignores new members",
-            Test = "GossipLimitsTests.Receive_MoreThanTheMaxMembers_RetainsTheFirst",
+            Test = "GossipLimitsTests.The_member_table_stops_growing_at_the_member_limit",
         },
     ];
 }

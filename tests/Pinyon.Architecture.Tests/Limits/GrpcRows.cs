@@ -13,7 +13,7 @@ internal static class GrpcRows
             Time = "{GrpcEndpoint.PrefaceTimeout} to start HTTP/2, {ServerHost.IdleTimeout} without a call",
             WhenFull = "The connection that has been idle longest is closed",
             Shown = ["clients.connections"],
-            Test = "GrpcLimitTests.Connections_BeyondTheLimit_EvictIdleOnes",
+            Test = "GrpcLimitTests.A_connection_over_the_limit_evicts_the_oldest_idle_connection",
         },
         new()
         {
@@ -25,14 +25,14 @@ internal static class GrpcRows
                 + "{GrpcFrontEnd.ReflectionTimeout}",
             WhenFull = "The call that has waited longest is reset; if none is waiting, the new call fails with "
                 + "`UNAVAILABLE`",
-            Test = "GrpcLimitTests.StalledCalls_BeyondTheLimit_AreEvictedAndBlockNobody",
+            Test = "GrpcLimitTests.Stalled_calls_are_evicted_at_the_call_limit_and_block_no_other_client",
         },
         new()
         {
             Resource = "gRPC calls that a client resets before it has sent any data",
             Bound = "{RapidResetGuard.MaxExcessResets} more than the connection's completed calls",
             WhenFull = "The connection is closed",
-            Test = "GrpcLimitTests.Client_ThatOnlyResetsCalls_LosesItsConnection",
+            Test = "GrpcLimitTests.A_client_that_only_opens_and_resets_calls_is_disconnected",
         },
         new()
         {
@@ -42,7 +42,7 @@ internal static class GrpcRows
                 + "for health checks and reflection; {GrpcFrontEnd.MaxMetadataBytes:bytes} of metadata; {--max-body} "
                 + "in {GrpcRequestReader.MaxUploadMessages} messages for an upload",
             WhenFull = "The call fails with `RESOURCE_EXHAUSTED`",
-            Test = "GrpcInputTests.Request_AboveALimit_IsResourceExhausted",
+            Test = "GrpcInputTests.A_request_over_a_size_limit_fails_with_ResourceExhausted",
         },
         new()
         {
@@ -53,7 +53,7 @@ internal static class GrpcRows
             WhenFull = "Further large requests wait for up to {RequestBodyReader.WaitTimeout}, and then fail with "
                 + "`UNAVAILABLE`",
             Shown = ["clients.bodyBytes"],
-            Test = "GrpcLimitTests.Upload_ThatStalls_TimesOutAndReleasesItsMemory",
+            Test = "GrpcLimitTests.A_stalled_upload_times_out_and_releases_its_memory",
         },
         new()
         {
@@ -64,7 +64,7 @@ internal static class GrpcRows
                 + "{MemoryBudget.StallTimeout} for each {BatchReservation.MinProgressBytes:bytes} while other "
                 + "requests wait for the memory",
             WhenFull = "The call is reset",
-            Test = "GrpcLimitTests.Response_ThatIsNotRead_GivesItsMemoryToAWaitingCall",
+            Test = "GrpcLimitTests.An_unread_response_loses_its_memory_to_a_waiting_call",
         },
         new()
         {
@@ -72,7 +72,7 @@ internal static class GrpcRows
             Bound = "The upload still counts as a call of its connection",
             Time = "{TransferTimeout.GracePeriod}",
             WhenFull = "The status is sent at once",
-            Test = "GrpcLimitTests.Upload_ThatIsRefusedAndNeverEnds_GetsItsStatusAtTheTimeout",
+            Test = "GrpcLimitTests.A_refused_upload_that_never_finishes_gets_its_status_at_the_timeout",
         },
         new()
         {
@@ -80,7 +80,7 @@ internal static class GrpcRows
             Bound = "One",
             WhenFull = "A second call closes the connection",
             Shown = ["node.peerPort.grpcConnections"],
-            Test = "GrpcTunnelTests.SecondCall_OnAConnection_ClosesIt",
+            Test = "GrpcTunnelTests.A_second_call_on_a_tunnel_connection_closes_the_connection",
         },
         new()
         {
@@ -89,7 +89,7 @@ internal static class GrpcRows
                 + "direction, and an HTTP/2 window: that of a peer connection at the accepting member, and up to 16 MB "
                 + "(the default of .NET) at the connecting member",
             WhenFull = "The sender waits. A larger chunk closes the connection",
-            Test = "GrpcTunnelTests.Chunk_ThatIsTooLarge_EndsTheCall",
+            Test = "GrpcTunnelTests.An_oversized_chunk_ends_the_tunnel_call",
         },
         new()
         {
@@ -97,7 +97,7 @@ internal static class GrpcRows
             Bound = "{TunnelListener.MaxLingering}",
             Time = "{TunnelListener.LingerTimeout}",
             WhenFull = "The connection is closed at once",
-            Test = "GrpcTunnelTests.Connection_WhoseCallHasEnded_ClosesAtTheLingerTimeout",
+            Test = "GrpcTunnelTests.A_connection_whose_call_has_ended_is_closed_at_the_linger_timeout",
         },
     ];
 }

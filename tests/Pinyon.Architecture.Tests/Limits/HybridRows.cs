@@ -13,7 +13,7 @@ internal static class HybridRows
                 + "less in a small container)",
             Time = "Expired objects are freed within {ClusterHybridCache.SweepInterval}",
             WhenFull = "Objects that are not being read are evicted",
-            Test = "L1CacheTests.Objects_BeyondTheirNumberOrBytes_AreEvictedButNotTheOneThatIsRead",
+            Test = "L1CacheTests.A_full_L1_evicts_objects_but_keeps_a_frequently_read_one",
         },
         new()
         {
@@ -22,7 +22,7 @@ internal static class HybridRows
             Bound = "{MemoryPlan.MaxQueueBytes:bytes} for each group, or less in a small container",
             WhenFull = "Factories for further keys run without a lease, and their results are not cached. Clients "
                 + "that request a lease get 503",
-            Test = "LoadLeaseTests.LoadLeases_BeyondTheirMemoryLimit_AreRefusedAndTheirFactoriesRunUncached",
+            Test = "LoadLeaseTests.Factories_run_uncached_when_leases_exceed_their_memory_limit",
         },
         new()
         {
@@ -31,7 +31,7 @@ internal static class HybridRows
             Bound = "One in the cluster, or {LoadLease.MaxTokens} if the first exceeds `LoadTimeout`",
             Time = "Each may take `MaxFactoryTime` ({PinyonHybridCacheOptions.MaxFactoryTime})",
             WhenFull = "Other callers wait",
-            Test = "LoadLeaseTests.Factories_ThatAreAllSlow_RunTwiceAndTheFirstResultIsStored",
+            Test = "LoadLeaseTests.A_slow_factory_runs_only_twice_and_the_first_result_is_stored",
         },
     ];
 }

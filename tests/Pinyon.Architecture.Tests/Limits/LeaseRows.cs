@@ -11,7 +11,7 @@ internal static class LeaseRows
             Resource = "Duration of a load lease that a client requests",
             Bound = "100 ms to {LoadLease.MaxFixedDuration:ms}",
             WhenFull = "The request is rejected",
-            Test = "GetOrLeaseTests.Duration_OutOfRange_Throws",
+            Test = "GetOrLeaseTests.A_lease_duration_that_is_out_of_range_throws",
         },
         new()
         {
@@ -22,7 +22,7 @@ internal static class LeaseRows
                 + "calls",
             Time = "Each waits for up to about {LoadLeaseClient.WaitTimeout}",
             WhenFull = "Further callers that would have to wait fail as busy",
-            Test = "GetOrLeaseTests.Waiters_BeyondTheLimit_FailAsBusyWhileOtherKeysAreLeased",
+            Test = "GetOrLeaseTests.Waiters_beyond_the_limit_fail_as_busy_while_other_keys_can_be_leased",
         },
         new()
         {
@@ -30,7 +30,7 @@ internal static class LeaseRows
             Resource = "The prefix in a removal by prefix",
             Bound = "{CacheGroup.MaxPrefixLength} bytes",
             WhenFull = "The request is rejected",
-            Test = "RemoveByPrefixTests.Prefix_EmptyOrTooLong_Throws",
+            Test = "RemoveByPrefixTests.An_empty_or_overlong_prefix_is_rejected",
         },
         new()
         {
@@ -43,7 +43,7 @@ internal static class LeaseRows
             Time = "Records are kept for up to ten minutes, or longer while a member is unreachable",
             WhenFull = "Removals wait, and then fail as busy. While a member is unreachable, unrelated old entries are "
                 + "invalidated instead",
-            Test = "PreciseInvalidationTests.Removals_FasterThanMembersCanForgetThem_AreSlowedAndLoseNoEntry",
+            Test = "PreciseInvalidationTests.A_flood_of_removals_loses_no_unrelated_entry",
         },
         new()
         {
@@ -51,7 +51,7 @@ internal static class LeaseRows
             Bound = "1/{InvalidationWatermarks.ForgottenTagsDivisor} of the memory for watermarks",
             Time = "Until the space is needed",
             WhenFull = "A tagged result is not stored if its load began before the oldest of these removals",
-            Test = "InvalidationWatermarksTests.ForgottenTags_BeyondTheLimit_CoverAllOlderLoads",
+            Test = "InvalidationWatermarksTests.Forgotten_tags_beyond_the_memory_limit_cover_older_loads_with_any_tag",
         },
         new()
         {
@@ -59,7 +59,7 @@ internal static class LeaseRows
             Resource = "Concurrent clears and removals by tag or prefix",
             Bound = "{GroupInvalidator.MaxBroadcasts} for each group",
             WhenFull = "A further call waits for up to 10 s, and then fails as busy",
-            Test = "PreciseInvalidationTests.Removals_ManyAtOnce_LoseNoEntry",
+            Test = "PreciseInvalidationTests.Many_concurrent_tag_removals_lose_no_unrelated_entry",
         },
         new()
         {
@@ -68,7 +68,8 @@ internal static class LeaseRows
             Bound = "{RemovalFilter.MaxAnnounced} for each group",
             Time = "Each counts for up to 30 s",
             WhenFull = "The node invalidates all its near-cache entries and L1 objects",
-            Test = "PreciseInvalidationTests.Announcements_BeyondTheLimit_AreRefusedUntilTheyExpire",
+            Test = "PreciseInvalidationTests."
+                + "Removal_announcements_beyond_the_limit_are_refused_until_older_ones_expire",
         },
     ];
 }

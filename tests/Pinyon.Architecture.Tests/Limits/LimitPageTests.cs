@@ -8,7 +8,8 @@ public sealed class LimitPageTests
     private static IEnumerable<Limit> All => LimitTable.All.SelectMany(section => section.Limits);
 
     [Fact]
-    public void LimitPage_Committed_MatchesTheTable() => ShouldBeCurrent(LimitPage.Path, LimitPage.Write());
+    public void The_committed_limits_page_matches_the_table_of_limits() =>
+        ShouldBeCurrent(LimitPage.Path, LimitPage.Write());
 
     [Fact]
     public void The_page_of_internal_limits_matches_the_table() =>
@@ -24,7 +25,7 @@ public sealed class LimitPageTests
 
     [Fact]
     [Trait("Tier", "integration")]
-    public void Limits_EachTest_Exists()
+    public void Every_test_that_a_limit_refers_to_exists()
     {
         HashSet<string> tests = [.. SourceTree.Current.CSharp.Where(file => file.IsUnder("tests")).SelectMany(TestsOf)];
 
@@ -34,12 +35,12 @@ public sealed class LimitPageTests
     }
 
     [Fact]
-    public void Limits_Each_HasATest() =>
+    public void Every_documented_limit_has_a_test() =>
         All.Where(limit => limit.Test is null).Select(limit => limit.Resource)
             .ShouldBeOnly(KnownViolations.Read("Limits/KnownWithoutTest.txt"));
 
     [Fact]
-    public void Limits_EachCounter_IsInTheStatistics() =>
+    public void Every_counter_that_a_limit_refers_to_is_in_the_statistics() =>
         All.SelectMany(limit => limit.Shown).Where(path => !LimitValues.IsShown(path)).ShouldBeNone();
 
     [Theory]
@@ -47,18 +48,18 @@ public sealed class LimitPageTests
     [InlineData("groups.*.store.evicted", true)]
     [InlineData("clients.conections", false)]
     [InlineData("clients", false)]
-    public void IsShown_JsonPath_ReturnsWhetherItIsANumber(string path, bool isShown) =>
+    public void IsShown_accepts_only_JSON_paths_of_numeric_statistics(string path, bool isShown) =>
         LimitValues.IsShown(path).ShouldBe(isShown);
 
     [Theory]
     [InlineData("{PeerServer.MostStreams}")]
     [InlineData("{PeerSerfer.MaxCalls}")]
     [InlineData("{--max-conections}")]
-    public void Fill_UnknownName_Throws(string text) =>
+    public void Filling_in_a_placeholder_with_an_unknown_name_throws(string text) =>
         Should.Throw<InvalidOperationException>(() => LimitValues.Fill(text));
 
     [Fact]
-    public void TestsOf_Class_ReturnsItsFactsAndTheories() =>
+    public void TestsOf_returns_the_facts_and_theories_of_a_class() =>
         TestsOf(new SourceFile("A.cs", "class A { [Fact] void B() {} [Theory, X] void C() {} void D() {} }"))
             .ShouldBe(["A.B", "A.C"]);
 

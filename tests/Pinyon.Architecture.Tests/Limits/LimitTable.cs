@@ -40,7 +40,7 @@ internal static class LimitTable
             Time = "{PeerListener.HandshakeTimeout}",
             WhenFull = "The oldest pending connection is closed",
             Shown = ["node.peerPort.pendingConnections", "node.peerPort.closed"],
-            Test = "PeerListenerTests.Connections_BeyondTheLimit_CloseTheOldest",
+            Test = "PeerListenerTests.A_connection_beyond_the_limit_closes_the_oldest_connection",
         },
         new()
         {
@@ -51,7 +51,7 @@ internal static class LimitTable
             Time = "The handshake may take {ServerConnection.HandshakeTimeout}",
             WhenFull = "The oldest connection is closed; connections from members are closed last",
             Shown = ["node.peerPort.peerConnections", "node.peerPort.closed"],
-            Test = "PeerListenerTests.Connections_BeyondTheLimit_CloseTheOldest",
+            Test = "PeerListenerTests.A_connection_beyond_the_limit_closes_the_oldest_connection",
         },
         new()
         {
@@ -60,7 +60,7 @@ internal static class LimitTable
             Time = "{ForeignNodeLog.LogInterval}",
             WhenFull = "Further nodes are only counted",
             Shown = ["node.peerPort.foreignContacts"],
-            Test = "ClusterVerifierTests.Answer_ToEverNewClusterNames_LogsALimitedNumber",
+            Test = "ClusterVerifierTests.Only_a_limited_number_of_foreign_cluster_names_is_logged",
         },
     ];
 
@@ -72,42 +72,42 @@ internal static class LimitTable
             Bound = "{GossipCodec.MaxLength:bytes}",
             WhenFull = "The message is dropped",
             Shown = ["node.gossip.dropped"],
-            Test = "GossipCodecTests.Read_DamagedBytes_ThrowsNothing",
+            Test = "GossipCodecTests.Read_never_throws_on_corrupt_bytes",
         },
         new()
         {
             Resource = "Nodes that introduce themselves although DNS does not list them",
             Bound = "{DnsMemberTable.MaxUnlistedAddresses}",
             WhenFull = "Further nodes become members when there is room, or when DNS lists them",
-            Test = "DnsMembershipTests.Introductions_WithoutLimit_AreBoundedAndForgotten",
+            Test = "DnsMembershipTests.Addresses_from_a_flood_of_introductions_are_capped_and_then_forgotten",
         },
         new()
         {
             Resource = "IDs of merged clusters that a gossip node still recognizes",
             Bound = "{ClusterIdentity.MaxFormerIds}",
             WhenFull = "The oldest ID is forgotten",
-            Test = "GossipLimitsTests.Merge_WithEverNewClusters_ForgetsTheOldestId",
+            Test = "GossipLimitsTests.Repeated_cluster_merges_evict_the_oldest_cluster_ID",
         },
         new()
         {
             Resource = "Processes that a gossip node remembers as having answered at a seed address",
             Bound = "{SeedList.MaxAnswers}",
             WhenFull = "The oldest process is forgotten",
-            Test = "GossipLimitsTests.Answers_OfEverNewProcesses_ForgetTheOldest",
+            Test = "GossipLimitsTests.The_seed_list_forgets_the_oldest_of_many_answering_processes",
         },
         new()
         {
             Resource = "Outdated rumors in the gossip send queue",
             Bound = "{MemberTable.MaxMembers}",
             WhenFull = "The outdated rumors are dropped",
-            Test = "GossipLimitsTests.Rumors_ThatComeFasterThanTheyAreSent_DoNotPileUp",
+            Test = "GossipLimitsTests.The_rumor_queue_stays_bounded_when_rumors_arrive_faster_than_they_are_sent",
         },
         new()
         {
             Resource = "Virtual nodes on the hash ring, at 8 bytes each",
             Bound = "{SlotTable.MaxVirtualNodes}",
             WhenFull = "Each member gets fewer virtual nodes",
-            Test = "SlotTableTests.Table_OfManyHeavyMembers_TakesBoundedMemory",
+            Test = "SlotTableTests.A_table_of_many_heavily_weighted_members_uses_bounded_memory",
         },
         new()
         {
@@ -115,7 +115,7 @@ internal static class LimitTable
             Bound = "{Member.MaxNameLength} characters each for its name and zone",
             WhenFull = "The gossip message is dropped",
             Shown = ["node.gossip.dropped"],
-            Test = "GossipLimitsTests.Read_RumorWithOversizedText_IsDamaged",
+            Test = "GossipLimitsTests.A_rumor_with_oversized_text_is_rejected_as_malformed",
         },
         new()
         {
@@ -123,7 +123,7 @@ internal static class LimitTable
             Bound = "{FailureDetector.MaxRelays}",
             Time = "{FailureDetector.NackTimeout:ms}",
             WhenFull = "Further indirect pings are not sent",
-            Test = "GossipLimitsTests.Receive_MoreThanTheMaxPendingPingRequests_DropsTheRest",
+            Test = "GossipLimitsTests.Indirect_ping_requests_beyond_the_pending_limit_are_dropped",
         },
         new()
         {
@@ -132,7 +132,7 @@ internal static class LimitTable
                 + "unknown members",
             Time = "{GossipClient.SendTimeout}",
             WhenFull = "Further messages that need a temporary connection are not sent",
-            Test = "GossipTransportTests.Send_AboveTheConcurrencyLimit_SkipsUnknownMembersFirst",
+            Test = "GossipTransportTests.At_the_concurrency_limit_gossip_to_unknown_members_is_skipped_first",
         },
     ];
 
@@ -144,7 +144,7 @@ internal static class LimitTable
             Bound = "{FrameHeader.MaxFrameSize:bytes}",
             WhenFull = "The connection is closed",
             Shown = ["node.peerPort.closed"],
-            Test = "FrameReaderTests.Read_LengthAboveTheLimit_IsRefusedBeforeAnyOfItIsTaken",
+            Test = "FrameReaderTests.An_oversized_frame_is_rejected_from_its_header_alone",
         },
         new()
         {
@@ -155,7 +155,7 @@ internal static class LimitTable
             Time = "The request's deadline",
             WhenFull = "Further requests of the same kind fail as busy",
             Shown = ["node.peerPort.rejected"],
-            Test = "PeerRequestLimiterTests.Loads_ThatHoldAllPermits_RejectTheNextLoadButNoRevocation",
+            Test = "PeerRequestLimiterTests.At_the_load_limit_new_loads_are_rejected_but_invalidations_are_served",
         },
         new()
         {
@@ -164,7 +164,7 @@ internal static class LimitTable
             Time = "{FrameWriter.WriteTimeout} for each {FrameWriter.MaxWriteBytes:bytes}",
             WhenFull = "Further requests for values wait; the connection is closed if a write times out",
             Shown = ["node.peerPort.bufferedBytes", "node.peerPort.closed"],
-            Test = "PeerRequestLimiterTests.Client_ThatIsSlowToRead_GetsEveryReplyAndDelaysNoOther",
+            Test = "PeerRequestLimiterTests.A_slow_reader_gets_every_reply_and_delays_no_other_client",
         },
         new()
         {
@@ -172,7 +172,7 @@ internal static class LimitTable
             Bound = "{MemoryPlan.MaxPeerBufferBytes:bytes}, or less in a small container",
             WhenFull = "The connection that holds the most memory is closed",
             Shown = ["node.peerPort.bufferedBytes", "node.peerPort.closed"],
-            Test = "PeerRequestLimiterTests.Clients_WithPartialFrames_AreClosedLargestFirst",
+            Test = "PeerRequestLimiterTests.Clients_that_hoard_partial_frames_are_closed_while_others_are_served",
         },
         new()
         {
@@ -181,7 +181,7 @@ internal static class LimitTable
             Time = "{--request-timeout}",
             WhenFull = "Further requests to that member fail as busy",
             Shown = ["node.peerErrors"],
-            Test = "PendingRequestsTests.Open_WhenAllIdsAreInUse_IsRefusedUntilOneIsFree",
+            Test = "PendingRequestsTests.New_requests_are_refused_while_all_request_IDs_are_in_use",
         },
         new()
         {
@@ -190,7 +190,7 @@ internal static class LimitTable
             Time = "{--request-timeout}",
             WhenFull = "Further requests to that member fail as busy",
             Shown = ["node.peerErrors"],
-            Test = "ClientConnectionFaultTests.Send_OwnerThatReadsNothing_IsBusyBeforeMemoryGrows",
+            Test = "ClientConnectionFaultTests.Requests_to_an_owner_that_never_reads_fail_as_busy_instead_of_piling_up",
         },
     ];
 
@@ -204,7 +204,7 @@ internal static class LimitTable
             Time = "{IncomingTransfer.ProgressTimeout} for each {IncomingTransfer.MinProgressBytes:bytes}",
             WhenFull = "The request fails as too large",
             Shown = ["node.peerErrors"],
-            Test = "PeerTransportTests.Send_RequestTooLarge_IsTooLargeAndReplyTooLargeIsInvalidMessage",
+            Test = "PeerTransportTests.Oversized_requests_fail_as_TooLarge_and_oversized_replies_as_InvalidMessage",
         },
         new()
         {
@@ -213,7 +213,7 @@ internal static class LimitTable
                 + "{SendFlowControl.MaxEarlyBytes:bytes} for each message",
             WhenFull = "The sender waits for credit",
             Shown = ["node.peerPort.bufferedBytes"],
-            Test = "TransferFaultTests.Upload_ThatWaitsForTheBudget_DelaysNoUrgentRequestAndEndsWithItsConnection",
+            Test = "TransferFaultTests.An_upload_waiting_for_budget_delays_no_replication_and_ends_on_disconnect",
         },
         new()
         {
@@ -222,7 +222,7 @@ internal static class LimitTable
                 + "message budget",
             Time = "15 s for the whole value, plus 1 s for each MB",
             WhenFull = "The sender waits for credit",
-            Test = "TransferTests.Stream_ThatIsNotRead_HoldsOneWindowAndDelaysNoOther",
+            Test = "TransferTests.An_unread_stream_holds_one_flow_control_window_and_delays_no_others",
         },
         new()
         {
@@ -236,7 +236,7 @@ internal static class LimitTable
             [
                 "node.messages.requestsReceived.bytes", "node.messages.repliesSent.waiting", "node.messages.rejected",
             ],
-            Test = "MessageBudgetsTests.ManyAtOnce_SetAndGet_AllSucceedWithinTheBudgets",
+            Test = "MessageBudgetsTests.Concurrent_large_writes_and_reads_succeed_within_the_budgets",
         },
         new()
         {
@@ -245,7 +245,7 @@ internal static class LimitTable
             Time = "{--request-timeout}",
             WhenFull = "Further reads wait in a queue and fail as busy at their deadline",
             Shown = ["groups.*.peerErrors"],
-            Test = "LargeValueTests.Get_LargeValueOfAnotherMember_CountsUntilItsCallerHasIt",
+            Test = "LargeValueTests.A_large_remote_value_counts_against_the_budget_until_it_is_returned",
         },
         new()
         {
@@ -254,7 +254,7 @@ internal static class LimitTable
             Time = "Until the read completes or times out",
             WhenFull = "A read waits up to {LargeValueReader.GracePeriod}, and older reads lose their pins. If a value "
                 + "is replaced during a read without a pin, the reader's connection is closed",
-            Test = "LargeValueTests.OpenRead_AtThePinLimit_DoesNotWaitForASlowReader",
+            Test = "LargeValueTests.At_the_pin_limit_OpenRead_does_not_wait_for_a_slow_reader",
         },
         new()
         {
@@ -264,7 +264,7 @@ internal static class LimitTable
                 + "other writes are waiting, {LargeValueWriter.RateGracePeriod} plus 1 s for each "
                 + "{LargeValueWriter.MinBytesPerSecond:bytes} received",
             WhenFull = "Further writes wait in a queue and fail with 503 at their deadline",
-            Test = "LargeValueTests.Set_WhileASlowWriteHoldsTheSpace_PreemptsIt",
+            Test = "LargeValueTests.A_set_preempts_a_stalled_upload_that_holds_the_receive_space",
         },
     ];
 
@@ -277,7 +277,7 @@ internal static class LimitTable
             Bound = "`--memory` for all groups together",
             WhenFull = "Other entries are evicted",
             Shown = ["groups.*.store.bytes", "groups.*.store.evicted"],
-            Test = "BudgetKit.Write_MoreThanFits_EvictsUntilItFits",
+            Test = "BudgetKit.Writes_to_a_full_store_evict_entries_to_stay_within_the_budget",
         },
         new()
         {
@@ -287,7 +287,7 @@ internal static class LimitTable
             Time = "Each is kept for up to {ExpirationPolicy.MaxNearCacheLifetime:ms}",
             WhenFull = "Other near-cache entries are evicted",
             Shown = ["groups.*.nearCache.bytes", "groups.*.nearCache.evicted"],
-            Test = "NearCacheTests.Store_MoreThanFits_StaysWithinTheMemoryLimit",
+            Test = "NearCacheTests.The_near_cache_evicts_entries_to_stay_within_its_memory_limit",
         },
         new()
         {
@@ -296,7 +296,7 @@ internal static class LimitTable
             Time = "{ExpirationPolicy.MaxNearCacheLifetime:ms}",
             WhenFull = "Other members may not add this node's entries to their near caches",
             Shown = ["groups.*.nearCache.granted"],
-            Test = "TrackingTableTests.Grant_WhenTheTableIsFull_IsRejectedUntilRecordsExpire",
+            Test = "TrackingTableTests.A_full_table_rejects_new_keys_until_records_expire",
         },
         new()
         {
@@ -304,14 +304,14 @@ internal static class LimitTable
             Bound = "For each group and each near cache: {ReadLog.MaxHits} hits, {ReadLog.MaxIdleRestarts} restarts of "
                 + "a time to idle, and a filter of {ReadLog.FilterBytes:bytes} for each shard",
             WhenFull = "Further reads are not reported",
-            Test = "EntryUsageTests.Log_OfMoreReadsThanFit_IsBounded",
+            Test = "EntryUsageTests.The_read_log_stays_bounded_under_a_flood_of_reads",
         },
         new()
         {
             Resource = "L1 cache hits that are waiting to be reported to owners",
             Bound = "{L1HitQueue.MaxQueuedBytes:bytes} for each group",
             WhenFull = "Further hits are not reported",
-            Test = "L1HitQueueTests.Add_BeyondItsBound_DropsKeys",
+            Test = "L1HitQueueTests.The_queue_drops_keys_beyond_its_size_limit",
         },
         new()
         {
@@ -320,7 +320,7 @@ internal static class LimitTable
                 + "{PeerRequest.MaxReportedReads} keys in one request",
             Time = "{ReadReportSender.ReplyTimeout} for each request",
             WhenFull = "Reporting pauses",
-            Test = "ReadReportTests.Reports_ToASilentReplica_AreBounded",
+            Test = "ReadReportTests.The_report_backlog_for_an_unresponsive_replica_is_bounded",
         },
         new()
         {
@@ -330,7 +330,7 @@ internal static class LimitTable
             Time = "They are kept for up to {ExpirationPolicy.TombstoneLifetime:ms} after the member is removed",
             WhenFull = "The keys are dropped, and the member receives a full resync",
             Shown = ["groups.*.replicas.skipped"],
-            Test = "ReplicationStreamTests.Mark_MoreThanFits_DropsAllKeysAndReportsIt",
+            Test = "ReplicationStreamTests.A_queue_overflow_drops_all_keys_and_is_reported",
         },
         new()
         {
@@ -338,7 +338,7 @@ internal static class LimitTable
             Bound = "{MemoryPlan.MaxQueueBytes:bytes} for all groups, or less in a small container; "
                 + "{PeerPatchChain.MaxBytes:bytes} in one message for one key",
             WhenFull = "The oldest patches are dropped, and a member that lacks them receives the whole value",
-            Test = "PatchReplicationTests.Patches_MissedByTheReplica_AreResentUnlessTheyWereDropped",
+            Test = "PatchReplicationTests.A_replica_gets_missed_patches_or_the_whole_value_if_they_were_dropped",
         },
         new()
         {
@@ -348,7 +348,7 @@ internal static class LimitTable
             Time = "{ReplicationSender.BackgroundTimeout} for each call",
             WhenFull = "The migration pauses",
             Shown = ["node.migration.bytes"],
-            Test = "LeaveDurationTests.Leave_OfANodeWithLittleMemory_SharesOneWindowAmongAllMembers",
+            Test = "LeaveDurationTests.A_leaving_node_with_little_memory_shares_one_send_window_among_all_targets",
         },
         new()
         {
@@ -356,7 +356,7 @@ internal static class LimitTable
             Bound = "{OutageHistory.MaxOutages}",
             Time = "Until {ExpirationPolicy.TombstoneLifetime:ms} after the member returns",
             WhenFull = "The oldest outage is forgotten, so that member retains its old entries if it returns",
-            Test = "LongOutageTests.Members_ThatAreGoneInGreatNumbers_AreRememberedUpToALimit",
+            Test = "LongOutageTests.The_outage_history_remembers_a_limited_number_of_members",
         },
         new()
         {
@@ -364,7 +364,7 @@ internal static class LimitTable
             Bound = "One request in flight, with at most ten slot bitmaps of 2 KB",
             Time = "{PeerSession.ReplyTimeout} for each request",
             WhenFull = "Only the latest status is sent next",
-            Test = "MigrationFaultTests.Status_ThatChangesWhileAMemberIsSlow_HasOneRequestInFlight",
+            Test = "MigrationFaultTests.Only_one_slot_status_request_to_a_slow_member_is_in_flight",
         },
         new()
         {
@@ -372,7 +372,7 @@ internal static class LimitTable
             Bound = "{SlotCoordinator.MaxUnlistedPeers}",
             Time = "Until the process is unreachable, and no writes are queued for it",
             WhenFull = "The status of a further process is refused as busy",
-            Test = "UnlistedPeerTests.Status_OfMoreUnlistedProcessesThanTheLimit_IsRefused",
+            Test = "UnlistedPeerTests.Slot_statuses_from_nonmembers_beyond_the_limit_are_refused",
         },
         new()
         {
@@ -380,7 +380,7 @@ internal static class LimitTable
             Bound = "{SlotStatusMessage.MaxIntroductions}",
             Time = "Until the introduced member is unreachable",
             WhenFull = "The sender omits the members that it has known longest; the receiver rejects a longer list",
-            Test = "DetailCodecsTests.Read_SlotStatusWithManyIntroductions_IsAcceptedUpToTheLimit",
+            Test = "DetailCodecsTests.A_slot_status_may_introduce_members_only_up_to_the_limit",
         },
         new()
         {
@@ -388,7 +388,7 @@ internal static class LimitTable
             Bound = "One set of connections for each such member",
             Time = "Until the member has migrated its slots or becomes unreachable",
             WhenFull = "Connections from an earlier membership of the same node are closed after `--request-timeout`",
-            Test = "ViewPublisherTests.Member_ThatHasSlotsAndLeavesAThousandTimes_KeepsOneLink",
+            Test = "ViewPublisherTests.A_slot_owner_that_repeatedly_joins_and_leaves_keeps_only_one_link",
         },
         new()
         {
@@ -396,14 +396,14 @@ internal static class LimitTable
             Resource = "One page of a key scan",
             Bound = "{LocalKeyScanner.MaxListedPerPage} keys, {LocalKeyScanner.MaxPageKeyBytes:bytes}",
             WhenFull = "The remaining keys are returned in the next page",
-            Test = "ScanTests.Scan_OfLongKeys_EndsItsPageByBytes",
+            Test = "ScanTests.A_page_of_long_keys_ends_at_the_byte_limit",
         },
         new()
         {
             Resource = "Slot sets that a node caches for scan cursors, of up to 4 KB each",
             Bound = "{ScanPassCache.Capacity}",
             WhenFull = "The oldest is dropped, and its cursor is resolved by asking the members",
-            Test = "ScanTests.PassCache_WhenFull_ForgetsTheOldestPass",
+            Test = "ScanTests.A_full_scan_pass_cache_evicts_the_oldest_pass",
         },
         new()
         {
@@ -411,7 +411,7 @@ internal static class LimitTable
             Resource = "One page of an entry scan",
             Bound = "{LocalKeyScanner.MaxListedPerPage} entries, {EntryScanPage.MaxBytes:bytes}",
             WhenFull = "The remaining entries are returned in the next page",
-            Test = "EntryScanTests.Scan_OfManyBytes_EndsItsPagesAtTheLimit",
+            Test = "EntryScanTests.A_scan_splits_large_results_into_pages_at_the_byte_limit",
         },
         new()
         {
@@ -419,7 +419,7 @@ internal static class LimitTable
             Resource = "The content type of an entry",
             Bound = "{ContentTypes.MaxLength} characters",
             WhenFull = "The write is refused; an HTTP origin's value is stored without its content type",
-            Test = "ContentTypeTests.Set_WithAType_AcceptsOnlyPrintableAscii",
+            Test = "ContentTypeTests.Set_accepts_only_printable_ASCII_as_a_content_type",
         },
     ];
 }

@@ -11,7 +11,7 @@ internal static class PubSubRows
             Resource = "A published message",
             Bound = "{PubSubService.MaxPayloadBytes:bytes}, and {PubSubService.MaxChannelLength:bytes} for its channel",
             WhenFull = "The command fails",
-            Test = "PubSubTests.Publish_OfLargeMessages_WorksUpToTheLimit",
+            Test = "PubSubTests.PUBLISH_accepts_messages_up_to_the_size_limit_and_no_larger",
         },
         new()
         {
@@ -20,7 +20,7 @@ internal static class PubSubRows
             Bound = "Half the size of the buffer memory, at {Subscriber.BytesPerSubscription} bytes plus the name for "
                 + "each subscription; {SubscriptionTable.MaxPatternBytes:bytes} of distinct patterns",
             WhenFull = "The subscription gets an error",
-            Test = "PubSubTests.Subscribe_BeyondALimit_FailsUntilAClientLeaves",
+            Test = "PubSubTests.Subscriptions_over_the_limit_fail_until_a_subscriber_disconnects",
         },
         new()
         {
@@ -29,7 +29,7 @@ internal static class PubSubRows
                 + "a replication stream",
             Time = "The request timeout",
             WhenFull = "The command fails",
-            Test = "PubSubTests.PubSub_OfTooManyChannels_Fails",
+            Test = "PubSubTests.PUBSUB_NUMSUB_with_too_many_channels_fails",
         },
         new()
         {
@@ -37,7 +37,7 @@ internal static class PubSubRows
             Resource = "Keyspace notifications that wait for one member",
             Bound = "{MemoryPlan.MaxQueueBytes:bytes}, or less in a small container",
             WhenFull = "The member misses further notifications, which are counted",
-            Test = "KeyspaceNotificationTests.Events_BeyondAMembersQueue_AreDroppedAndCounted",
+            Test = "KeyspaceNotificationTests.Events_that_overflow_the_queue_to_a_peer_are_counted_as_undelivered",
         },
         new()
         {
@@ -46,7 +46,7 @@ internal static class PubSubRows
             Bound = "`tracking-table-max-keys`, and 1/32 of the working memory, at most 64 MB, both at the client's "
                 + "node and at the owner",
             WhenFull = "Clients receive early invalidations",
-            Test = "TrackingTests.Table_ThatIsFull_InvalidatesTheKeysThatItDrops",
+            Test = "TrackingTests.A_full_tracking_table_sends_invalidations_for_evicted_keys",
         },
         new()
         {
@@ -54,7 +54,7 @@ internal static class PubSubRows
             Resource = "Prefixes under `CLIENT TRACKING`",
             Bound = "{KeyWatcher.MaxPrefixes} of {PeerItem.MaxPrefixLength} bytes",
             WhenFull = "`CLIENT TRACKING` fails",
-            Test = "TrackingTests.Prefixes_BeyondTheLimit_AreRefused",
+            Test = "TrackingTests.Too_many_or_overlapping_BCAST_prefixes_are_refused",
         },
     ];
 }

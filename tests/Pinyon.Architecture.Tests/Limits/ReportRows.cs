@@ -11,14 +11,14 @@ internal static class ReportRows
             Bound = "One at a time, one diagnosis and one analysis",
             Time = "{ReportCollector.ReportTimeout} for all members; {MemberReporter.ProbeTimeout} more for the others",
             WhenFull = "Further requests share the result; a slow member is listed with an error",
-            Test = "MemberReportTests.Collect_ByManyCallers_AsksEachMemberOnce",
+            Test = "MemberReportTests.Concurrent_callers_share_one_report_request_per_member",
         },
         new()
         {
             Resource = "The history of removals, and the counters of the analysis",
             Bound = "1/{KeyHistory.MemoryDivisor} of `--memory`; a group's counters take up to about 300 KB",
             WhenFull = "The oldest removals are forgotten",
-            Test = "AnalysisTests.FullHistory_SaysHowFarBackItReaches",
+            Test = "AnalysisTests.Explain_says_how_far_back_a_full_removal_history_reaches",
         },
         new()
         {
@@ -26,14 +26,14 @@ internal static class ReportRows
             Resource = "Key patterns that a node counts for a group",
             Bound = "{PatternTable.MaxRows} detected and {ConfiguredPatterns.MaxCount} configured",
             WhenFull = "The least important patterns count as other keys",
-            Test = "PatternTableTests.FloodOfPatterns_StaysBounded_AndHidesNoFrequentPattern",
+            Test = "PatternTableTests.A_flood_of_patterns_neither_overflows_the_table_nor_hides_a_frequent_one",
         },
         new()
         {
             Resource = "Detected patterns in one node's part of an analysis",
             Bound = "{NodeSnapshot.MaxRows} for all groups",
             WhenFull = "Each group has fewer patterns and keys",
-            Test = "AnalysisTests.ManyGroupsWithLongBinaryKeys_FitIntoAReport",
+            Test = "AnalysisTests.Many_groups_with_long_binary_keys_fit_into_one_report",
         },
         new()
         {
@@ -41,7 +41,7 @@ internal static class ReportRows
             Bound = "{MemoryProfiler.InitialEntries} of each group, then {MemoryProfiler.EntriesPerStep} in each step",
             Time = "{MemoryProfiler.StepInterval} between steps",
             WhenFull = "The report extrapolates, and the scan continues",
-            Test = "AnalysisTests.LargeStore_IsEstimatedAtOnce_AndSearchedInTheBackground",
+            Test = "AnalysisTests.A_large_store_is_estimated_at_once_and_scanned_in_the_background",
         },
         new()
         {
@@ -49,7 +49,7 @@ internal static class ReportRows
             Bound = "One at a time, of up to {StalenessAuditor.MaxValueBytes:bytes}",
             Time = "At least {StalenessAuditor.IntervalMilliseconds:ms} apart",
             WhenFull = "Further hits are not audited",
-            Test = "AuditTests.AuditsFollowTheRatio_UpToTwoPerSecond",
+            Test = "AuditTests.Audits_follow_the_configured_ratio_up_to_two_per_second",
         },
         new()
         {
@@ -57,7 +57,7 @@ internal static class ReportRows
             Bound = "{ReportResponseLimiter.MaxConcurrentResponses}",
             Time = "{WriteTimeoutPipe.WriteTimeout} without progress, or the limit of a gRPC response",
             WhenFull = "Further requests fail with 503 or `UNAVAILABLE`",
-            Test = "RestClusterTests.Responses_ThatAreNotRead_AreBoundedAndLeaveTheGroupListAvailable",
+            Test = "RestClusterTests.Unread_reports_are_limited_while_the_plain_group_list_stays_available",
         },
         new()
         {
@@ -65,14 +65,14 @@ internal static class ReportRows
             Bound = "One request for each client connection; all share one migration",
             Time = "{--migration-timeout} without progress",
             WhenFull = "The response says how many slots were not migrated",
-            Test = "RestClusterTests.Leave_WhoseMigrationIsCutShort_SaysSoAndExplainsTheNodesStateMeanwhile",
+            Test = "RestClusterTests.Leave_reports_the_remaining_slots_when_its_migration_is_cancelled",
         },
         new()
         {
             Resource = "Requests from other members for this node's report",
             Bound = "{MemberReporter.MaxConcurrentRequests}",
             WhenFull = "The request fails with `Busy`, and the member is listed with an error",
-            Test = "MemberReportTests.Requests_BeyondTheLimit_AreRefusedAsBusy",
+            Test = "MemberReportTests.Report_requests_beyond_the_limit_are_refused_as_busy",
         },
         new()
         {
@@ -80,14 +80,14 @@ internal static class ReportRows
             Bound = "{ClientLoadTable.MaxRows} in a minute, with names of {ClientLoadTable.MaxNameLength} characters; "
                 + "an analysis names {ClusterReport.MaxClients}",
             WhenFull = "The least active clients are combined under the name `*`",
-            Test = "ClientLoadTests.FloodOfNames_HidesNoHeavyClientAndLosesNoRequest",
+            Test = "ClientLoadTests.A_flood_of_client_names_hides_no_heavy_client_and_keeps_totals_exact",
         },
         new()
         {
             Resource = "Size of a member's report",
             Bound = "{ReportCodec.MaxReportBytes:bytes}",
             WhenFull = "The member is listed with an error",
-            Test = "MemberReportTests.Report_AboveTheSizeLimit_IsARowWithAnError",
+            Test = "MemberReportTests.An_oversized_report_appears_as_an_error_row",
         },
         new()
         {
@@ -95,7 +95,7 @@ internal static class ReportRows
             Bound = "{GroupReport.MaxHotKeys} in a group and {MemberReporter.MaxHotKeys} in all, each with its first "
                 + "{HotKeyReport.MaxKeyLength:bytes}",
             WhenFull = "The keys with the lowest read rates are omitted",
-            Test = "MemberReportTests.HotKeys_ManyAndLong_AreBounded",
+            Test = "MemberReportTests.A_report_limits_the_number_and_length_of_hot_keys",
         },
     ];
 }

@@ -13,7 +13,7 @@ internal static class RespCommandRows
                 + "{RespOptions.MinTransactionKeys} to {PeerTransaction.MaxKeys}. All commands together must fit in "
                 + "`--max-body`",
             WhenFull = "The command gets an error, and `EXEC` answers `EXECABORT`",
-            Test = "TransactionCommandTests.Multi_BeyondItsLimits_IsAbortedAndFreesItsMemory",
+            Test = "TransactionCommandTests.A_transaction_that_exceeds_its_limits_aborts_and_frees_its_memory",
         },
         new()
         {
@@ -24,7 +24,7 @@ internal static class RespCommandRows
             Time = "It may take {RespOptions.DefaultScriptTimeout}, or up to {ScriptDriver.MaxTimeouts} times as long "
                 + "if it uses undeclared keys and keeps writing",
             WhenFull = "The script gets an error",
-            Test = "SandboxTests.HostileScript_Fails_AndChangesNothing",
+            Test = "SandboxTests.A_hostile_script_fails_and_changes_nothing",
         },
         new()
         {
@@ -35,7 +35,7 @@ internal static class RespCommandRows
                 + "least {RespOptions.MinScriptBytes:bytes}",
             WhenFull = "A further long script waits for up to {RespOptions.DefaultScriptTimeout}, and then gets "
                 + "`TRYAGAIN`. A script without memory fails",
-            Test = "ScriptCommandTests.LongScript_WithoutAPermit_GetsTryAgain",
+            Test = "ScriptCommandTests.A_long_script_gets_TRYAGAIN_when_the_concurrency_limit_is_reached",
         },
         new()
         {
@@ -45,7 +45,7 @@ internal static class RespCommandRows
             Time = "They are dropped when the client's node has been silent for {TransactionParticipant.LeaseDuration}",
             WhenFull = "The transaction restarts. If it is too large by itself, `EXEC` fails, and a script runs "
                 + "without rollback",
-            Test = "IsolationTests.Exec_WhoseWritesExceedTheBuffers_AppliesNothingAndFreesThem",
+            Test = "IsolationTests.An_oversized_transaction_applies_nothing_and_frees_its_buffers",
         },
         new()
         {
@@ -54,7 +54,7 @@ internal static class RespCommandRows
             Bound = "{ScriptDriver.MaxUndeclaredKeys} keys and {ScriptDriver.MaxDeferredBytes:bytes}",
             WhenFull = "The script restarts and runs without rollback. Above the key limit, readers can see a part of "
                 + "its writes",
-            Test = "IsolationTests.Purge_BesideWritersAndAJoin_LeavesNoUntaggedPage",
+            Test = "IsolationTests.A_tag_purge_script_orphans_no_key_during_concurrent_writes_and_a_join",
         },
         new()
         {
@@ -63,7 +63,7 @@ internal static class RespCommandRows
             Bound = "{Script.MaxBytes:bytes} and {Script.MaxJumps} keywords such as `or` each, "
                 + "and together a quarter of the memory for running scripts",
             WhenFull = "The oldest scripts are removed, and `EVALSHA` answers `NOSCRIPT` if no member has them",
-            Test = "ScriptCommandTests.ScriptCache_WhenFull_DropsTheOldestScripts",
+            Test = "ScriptCommandTests.A_full_script_cache_evicts_the_oldest_scripts",
         },
         new()
         {
@@ -71,7 +71,7 @@ internal static class RespCommandRows
             Resource = "Keys that one connection watches",
             Bound = "As many as one `MULTI` can have, and at most {MultiState.MaxWatchedKeys}",
             WhenFull = "`WATCH` gets an error, and the next `EXEC` runs nothing",
-            Test = "TransactionCommandTests.Watch_BeyondTheLimit_FailsAndAbortsTheNextExec",
+            Test = "TransactionCommandTests.Watching_too_many_keys_fails_and_aborts_the_next_EXEC",
         },
         new()
         {
@@ -79,7 +79,7 @@ internal static class RespCommandRows
             Resource = "Waiting for a key that a transaction has locked",
             Bound = "About {LockManager.DefaultTimeout}, or {TransactionCoordinator.Timeout} for another transaction",
             WhenFull = "The request fails as busy (`TRYAGAIN`), and changes nothing",
-            Test = "IsolationTests.Requests_BehindAnEndlessScript_FailInTime",
+            Test = "IsolationTests.Requests_that_are_blocked_by_an_endless_script_time_out",
         },
         new()
         {
@@ -87,7 +87,7 @@ internal static class RespCommandRows
             Resource = "Items that a negative count of `SRANDMEMBER`, `HRANDFIELD` or `ZRANDMEMBER` asks for",
             Bound = "{RandomCount.MaxRepeatedItems}",
             WhenFull = "The command gets an error",
-            Test = "SetCommandTests.RandomMembers_AreDistinctUnlessTheCountIsNegative",
+            Test = "SetCommandTests.SRANDMEMBER_returns_distinct_members_unless_the_count_is_negative",
         },
         new()
         {
@@ -95,7 +95,7 @@ internal static class RespCommandRows
             Resource = "Reply to `KEYS`",
             Bound = "A quarter of the buffer memory",
             WhenFull = "The command gets an error that recommends `SCAN`",
-            Test = "ScanCommandTests.Keys_BeyondTheLimits_AreRefused",
+            Test = "ScanCommandTests.KEYS_refuses_an_oversized_result_or_an_overlong_pattern",
         },
     ];
 }

@@ -15,7 +15,7 @@ internal static class RespConnectionRows
             WhenFull = "The oldest connection without a token is closed; if there is none, the new client gets `ERR "
                 + "max number of clients reached`",
             Shown = ["resp.connectedClients", "resp.connectionsRejected"],
-            Test = "RespLimitTests.Connections_BeyondTheLimit_AreRefusedUntilOneCloses",
+            Test = "RespLimitTests.Connections_over_the_limit_are_refused_until_one_closes",
         },
         new()
         {
@@ -25,7 +25,7 @@ internal static class RespConnectionRows
                 + "{CommandLimits.MaxUnauthenticatedBytes:bytes} for a command",
             Time = "The client must authenticate within {ConnectionWatchdog.AuthenticationTimeout}",
             WhenFull = "The client gets an error, and the connection is closed",
-            Test = "RespLimitTests.Clients_WithoutAToken_AreLimitedAndLockNobodyOut",
+            Test = "RespLimitTests.Unauthenticated_clients_are_limited_and_cannot_lock_others_out",
         },
         new()
         {
@@ -35,7 +35,7 @@ internal static class RespConnectionRows
                 + "{CommandParser.MaxInlineBytes:bytes} and {CommandParser.MaxInlineArguments} arguments for an inline "
                 + "command; no nested arrays",
             WhenFull = "The client gets a protocol error, and the connection is closed",
-            Test = "RespLimitTests.Input_MalformedOrTooLarge_GetsAnErrorAndIsClosed",
+            Test = "RespLimitTests.Malformed_or_oversized_input_gets_an_error_and_a_closed_connection",
         },
         new()
         {
@@ -44,7 +44,7 @@ internal static class RespConnectionRows
             Time = "{ConnectionWatchdog.StallTimeout} without progress",
             WhenFull = "The client gets an error, and the connection is closed",
             Shown = ["resp.limitDisconnections"],
-            Test = "RespLimitTests.Sender_ThatStalls_HoldsOnlyWhatItSentAndTimesOut",
+            Test = "RespLimitTests.A_stalled_sender_holds_memory_only_for_the_bytes_sent_and_times_out",
         },
         new()
         {
@@ -55,7 +55,7 @@ internal static class RespConnectionRows
             WhenFull = "Large commands wait, and large replies can fail with `OOM`. Clients that transfer less than "
                 + "{ConnectionWatchdog.MinContendedBytes:bytes} in {ConnectionWatchdog.ContendedTimeout} are closed",
             Shown = ["resp.bufferBytes"],
-            Test = "RespLimitTests.SlowSenders_ThatHoldTheBudget_LoseItToAWaitingCommand",
+            Test = "RespLimitTests.A_slow_sender_is_disconnected_when_another_command_needs_its_memory",
         },
         new()
         {
@@ -63,7 +63,7 @@ internal static class RespConnectionRows
             Bound = "For each power of two, {ByteBuffer.MaxMediumArrays} up to {ByteBuffer.MaxMediumBytes:bytes}. "
                 + "Larger ones are reused only until the next full garbage collection",
             WhenFull = "Further buffers are left to the garbage collector",
-            Test = "RespWriterTests.Buffers_AfterABurst_AreMostlyNotRetained",
+            Test = "RespWriterTests.The_pool_retains_only_a_few_buffers_after_a_burst",
         },
         new()
         {
@@ -71,7 +71,7 @@ internal static class RespConnectionRows
             Resource = "A Redis pipeline whose replies the client does not read",
             Bound = "About a third of the buffer memory each for commands and replies",
             WhenFull = "The node stops reading, and closes the connection after {ConnectionWatchdog.StallTimeout}",
-            Test = "RespLimitTests.Pipeline_WhoseRepliesAreNeverRead_IsBoundedAndClosed",
+            Test = "RespLimitTests.A_client_that_never_reads_uses_bounded_memory_and_is_disconnected",
         },
         new()
         {
@@ -80,7 +80,7 @@ internal static class RespConnectionRows
             Bound = "A quarter of the buffer memory, at most {RespOptions.MaxDefaultPushBytes:bytes}",
             Time = "The subscriber may stall for {ConnectionWatchdog.StallTimeout}",
             WhenFull = "The connection is closed",
-            Test = "RespLimitTests.Subscriber_ThatDoesNotRead_IsClosedAtItsLimit",
+            Test = "RespLimitTests.A_subscriber_that_does_not_read_is_disconnected_at_its_output_limit",
         },
     ];
 }

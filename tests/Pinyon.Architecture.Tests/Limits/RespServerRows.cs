@@ -11,21 +11,21 @@ internal static class RespServerRows
             Bound = "{SlowLog.DefaultCapacity} commands, or up to {SlowLog.MaxCapacity} with `slowlog-max-len`; "
                 + "{SlowLog.MaxArguments} arguments of {SlowLog.MaxArgumentBytes} bytes for each",
             WhenFull = "The oldest command is dropped, and arguments are shortened",
-            Test = "LatencyCommandTests.SlowLog_WithManyLargeCommands_RetainsTheNewestShortened",
+            Test = "LatencyCommandTests.The_slow_log_keeps_the_newest_commands_and_truncates_their_arguments",
         },
         new()
         {
             Resource = "The history of `LATENCY`",
             Bound = "{LatencyEvent.MaxSamples} samples for each of two events",
             WhenFull = "The oldest sample is dropped",
-            Test = "LatencyCommandTests.Latency_OfManySlowCommands_RetainsTheNewestSamples",
+            Test = "LatencyCommandTests.The_latency_history_and_the_slow_log_keep_a_bounded_number_of_samples",
         },
         new()
         {
             Resource = "Arguments of `CONFIG`",
             Bound = "{ConfigCommands.MaxPatterns} patterns; {ConfigCommands.MaxValueBytes} bytes for a value",
             WhenFull = "The command gets an error",
-            Test = "ConfigCommandTests.Config_WithTooMuchInput_IsRefused",
+            Test = "ConfigCommandTests.CONFIG_rejects_too_many_patterns_and_oversized_values",
         },
         new()
         {
@@ -34,7 +34,7 @@ internal static class RespServerRows
                 + "{ClusterPortLookup.Lifetime}, or every {ClusterPortLookup.RetryDelay} while a member is joining",
             Time = "{ClientAddressDirectory.RefreshTimeout}",
             WhenFull = "The command uses the addresses that the node already knows",
-            Test = "ClusterModeTests.Slots_WhileAMemberIsFrozen_AnswersInTimeWithoutIt",
+            Test = "ClusterModeTests.CLUSTER_SLOTS_replies_promptly_and_omits_a_frozen_member",
         },
     ];
 }

@@ -12,7 +12,7 @@ internal static class StoreRows
                 + "each",
             Time = "Until the subscriber returns; FusionCache makes at most one request for each message",
             WhenFull = "The publisher receives `Busy` and retries later",
-            Test = "PubSubServiceTests.Publish_MoreThanSubscribersHandle_IsBusyUntilTheyAreDone",
+            Test = "PubSubServiceTests.A_publish_fails_as_busy_while_subscribers_are_at_the_concurrency_limit",
         },
         new()
         {
@@ -22,7 +22,7 @@ internal static class StoreRows
             Time = "They are retried every {NotificationRetryQueue.RetryInterval}",
             WhenFull = "Further notifications are not retried, so the member that missed them serves old values until "
                 + "they expire",
-            Test = "NotificationRetryQueueTests.Sets_BeyondTheLimit_AreNotKept",
+            Test = "NotificationRetryQueueTests.Notifications_beyond_the_byte_limit_are_dropped",
         },
         new()
         {
@@ -32,7 +32,7 @@ internal static class StoreRows
             Time = "By default a lock lasts up to {PinyonFusionCacheBuilderExtensions.DefaultMaxLockTime}, or "
                 + "{ClusterLock.LockTimeToLive} if its holder fails",
             WhenFull = "A lock can be evicted, in which case its factory can run twice",
-            Test = "ClusterLockerTests.Lock_ThatIsNeverReleased_IsRenewedUntilItsLimit",
+            Test = "ClusterLockerTests.An_unreleased_lock_is_renewed_until_its_maximum_duration",
         },
         new()
         {
@@ -40,7 +40,7 @@ internal static class StoreRows
             Bound = "{WriteSequence.MaxPooledSequences} and one per thread, each with space for at most "
                 + "{WriteSequence.MaxPooledKeys} keys",
             WhenFull = "Further objects are left to the garbage collector",
-            Test = "LocalAccessTests.WriteSequences_AfterABurst_AreRetainedUpToTheLimit",
+            Test = "LocalAccessTests.The_pool_retains_a_limited_number_of_write_sequences_after_a_burst",
         },
         new()
         {
@@ -48,7 +48,7 @@ internal static class StoreRows
             Bound = "{SpareThread.MaxSpareThreads}, within the thread pool's maximum",
             Time = "The call's timeout plus {BlockingCall.TimeoutMargin}",
             WhenFull = "The thread pool grows at its normal rate",
-            Test = "StarvedPoolTests.SpareThreads_MoreThanTheLimit_RaiseTheMinimumNoFurther",
+            Test = "StarvedPoolTests.Spare_threads_raise_the_thread_pool_minimum_only_up_to_a_limit",
         },
     ];
 }

@@ -39,7 +39,7 @@ public sealed partial class TimeoutTableTests
     private static string PagePath => Path.Combine(SourceTree.Current.Root, "docs/internals/peer-protocol.md");
 
     [Fact]
-    public void Table_EachValue_MatchesTheCode()
+    public void Every_documented_timeout_matches_its_value_in_the_code()
     {
         string current = Row().Replace(File.ReadAllText(PagePath), row =>
             $"| `{row.Groups["name"]}` | {LimitValues.FormatDuration(row.Groups["name"].Value)} |");
@@ -51,7 +51,7 @@ public sealed partial class TimeoutTableTests
     }
 
     [Fact]
-    public void Table_EachDurationInTheCode_IsListed()
+    public void Every_protocol_duration_in_the_code_is_listed_in_the_table()
     {
         IEnumerable<string> listed = Row().Matches(File.ReadAllText(PagePath)).Select(row => row.Groups["name"].Value);
         string[] durations =

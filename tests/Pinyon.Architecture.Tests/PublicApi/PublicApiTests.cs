@@ -19,7 +19,7 @@ public sealed class PublicApiTests
 
     [Theory]
     [MemberData(nameof(Libraries))]
-    public void Library_PublicApi_MatchesTheApprovedText(string library)
+    public void The_public_API_of_each_library_matches_the_approved_text(string library)
     {
         string path = Path.Combine(
             SourceTree.Current.Root, "tests", "Pinyon.Architecture.Tests", "PublicApi", library + ".txt");
@@ -31,17 +31,17 @@ public sealed class PublicApiTests
     }
 
     [Fact]
-    public void PublicTypes_OfAllLibraries_UseTheDocumentedNamespaces() =>
+    public void Public_types_use_exactly_the_documented_namespaces() =>
         PublicTypes.Select(type => type.Namespace).Distinct(StringComparer.Ordinal)
             .ShouldBe([.. TypeFolders.PublicNamespaces, "Pinyon.Aspire", "Pinyon.Testing"], ignoreOrder: true);
 
     // Another parameter in a positional record would break every caller that constructs or deconstructs it.
     [Fact]
-    public void PublicTypes_AreNoPositionalRecords() =>
+    public void No_public_type_is_a_positional_record() =>
         PublicTypes.Where(type => type.GetMethod("Deconstruct") is not null).ShouldBeEmpty();
 
     [Fact]
-    public void ImplementationAssemblies_ExportOnlyTheEvictionEnums()
+    public void Implementation_assemblies_export_only_the_eviction_enums()
     {
         Assembly.Load("Pinyon.Peering").GetExportedTypes().ShouldBeEmpty();
         Assembly.Load("Pinyon.Store").GetExportedTypes()
@@ -49,7 +49,7 @@ public sealed class PublicApiTests
     }
 
     [Fact]
-    public void Write_TypeInANamespaceOfMicrosoft_IsThere()
+    public void The_API_text_includes_types_in_Microsoft_namespaces()
     {
         var host = Assembly.Load("Microsoft.Extensions.Hosting.Abstractions");
 
@@ -57,7 +57,7 @@ public sealed class PublicApiTests
     }
 
     [Fact]
-    public void Between_TextsThatDiffer_ListsRemovedAndAddedLines() =>
+    public void The_API_diff_lists_removed_and_added_lines() =>
         LineDifference.Between(
             "N\n{\n    A\n    {\n        x\n        y\n    }\n    B\n    {\n        x\n    }\n}\n",
             "N\n{\n    A\n    {\n        x\n        z\n    }\n    B\n    {\n        x\n    }\n}\n")

@@ -40,7 +40,7 @@ public sealed class AnalysisTests
     });
 
     [Fact]
-    public void PresentKey_HasTypeSizeAndTags() => Run(3, _ => { }, async cluster =>
+    public void Explain_shows_the_type_and_size_and_tags_of_a_cached_key() => Run(3, _ => { }, async cluster =>
     {
         await cluster.Nodes[0].GetGroup().SetAsync("key", Value with { Tags = ["a", "b"] });
 
@@ -52,7 +52,7 @@ public sealed class AnalysisTests
     });
 
     [Fact]
-    public void ExpiredNotFound_IsNoExpiration() => Run(1, LoadNothing, async cluster =>
+    public void An_expired_negative_entry_does_not_count_as_an_expiration_miss() => Run(1, LoadNothing, async cluster =>
     {
         await cluster.Nodes[0].GetGroup().GetAsync("key");
         (await cluster.Nodes[0].GetGroup().ExplainAsync("key")).IsCachedAsNotFound.ShouldBeTrue();
@@ -65,7 +65,7 @@ public sealed class AnalysisTests
     });
 
     [Fact]
-    public void MembersAndClients_ReportTheSameReads_IncludingL1Hits() => RunHybrid(async cluster =>
+    public void Members_and_clients_report_the_same_reads_including_L1_hits() => RunHybrid(async cluster =>
     {
         await cluster.AddClientAsync();
         await cluster.AddClientAsync();
@@ -101,25 +101,26 @@ public sealed class AnalysisTests
     [Theory]
     [InlineData(HybridCacheEntryFlags.None, 1)]
     [InlineData(HybridCacheEntryFlags.DisableDistributedCache, 3)]
-    public void WaitersOfALoad_MissOnceEach(HybridCacheEntryFlags flags, int loads) => RunHybrid(async cluster =>
-    {
-        var options = new HybridCacheEntryOptions { Flags = flags };
-        await Task.WhenAll(cluster.Nodes.Concat(cluster.Nodes)
-            .Select(node => node.Hybrid().GetOrCreateAsync("key", LoadAsync, options).AsTask()));
-
-        TrafficSummary traffic = (await cluster.AnalyzeAsync()).Traffic;
-
-        (traffic.Reads, traffic.Hits, traffic.Loads).ShouldBe((6, 0, loads));
-
-        async ValueTask<int> LoadAsync(CancellationToken token)
+    public void Each_caller_that_waits_for_a_load_counts_as_one_miss(HybridCacheEntryFlags flags, int loads) =>
+        RunHybrid(async cluster =>
         {
-            await cluster.PassAsync(0.1);
-            return 1;
-        }
-    });
+            var options = new HybridCacheEntryOptions { Flags = flags };
+            await Task.WhenAll(cluster.Nodes.Concat(cluster.Nodes)
+                .Select(node => node.Hybrid().GetOrCreateAsync("key", LoadAsync, options).AsTask()));
+
+            TrafficSummary traffic = (await cluster.AnalyzeAsync()).Traffic;
+
+            (traffic.Reads, traffic.Hits, traffic.Loads).ShouldBe((6, 0, loads));
+
+            async ValueTask<int> LoadAsync(CancellationToken token)
+            {
+                await cluster.PassAsync(0.1);
+                return 1;
+            }
+        });
 
     [Fact]
-    public void KeyThatIsStoredAtLast_IsNoLongerAbsent() => Run(1, _ => { }, async cluster =>
+    public void The_absent_key_finding_disappears_once_the_key_is_stored() => Run(1, _ => { }, async cluster =>
     {
         for (int i = 0; i < 100; i++)
         {
@@ -137,16 +138,17 @@ public sealed class AnalysisTests
     [InlineData("O", 1)]
     [InlineData("yyyyMMddHHmm", 1)]
     [InlineData("yyyy-MM-dd", 0)]
-    public void TimeInAKey_IsRecognized_ButADateIsNot(string format, int findings) => Run(1, _ => { }, async cluster =>
-    {
-        string time = cluster.Time.GetUtcNow().ToString(format, CultureInfo.InvariantCulture);
-        for (int i = 0; i < 100; i++) await cluster.Nodes[0].GetGroup().GetAsync($"report:{time}:{10_000 + i}");
+    public void A_timestamp_in_a_key_causes_a_finding_but_a_date_does_not(string format, int findings) =>
+        Run(1, _ => { }, async cluster =>
+        {
+            string time = cluster.Time.GetUtcNow().ToString(format, CultureInfo.InvariantCulture);
+            for (int i = 0; i < 100; i++) await cluster.Nodes[0].GetGroup().GetAsync($"report:{time}:{10_000 + i}");
 
-        (await cluster.AnalyzeAsync()).Findings.Count.ShouldBe(findings);
-    });
+            (await cluster.AnalyzeAsync()).Findings.Count.ShouldBe(findings);
+        });
 
     [Fact]
-    public void FrozenNodes_AreReportedAsMissing() => RunHybrid(async cluster =>
+    public void Frozen_members_and_clients_are_reported_as_missing() => RunHybrid(async cluster =>
     {
         cluster.Freeze(await cluster.AddClientAsync());
         cluster.Freeze(cluster.Nodes[2]);
@@ -157,7 +159,7 @@ public sealed class AnalysisTests
     });
 
     [Fact]
-    public void EntryThatOnlyFailSafeMayUse_IsAnExpiredMiss() => RunHybrid(async cluster =>
+    public void Reading_an_entry_kept_only_for_fail_safe_is_an_expiration_miss() => RunHybrid(async cluster =>
     {
         var options = new PinyonEntryOptions { Expiration = TimeSpan.FromSeconds(1), IsFailSafeEnabled = true };
         for (int i = 0; i < 12; i++)
@@ -172,36 +174,37 @@ public sealed class AnalysisTests
     });
 
     [Fact]
-    public void SampledReads_HaveTheTrueShares_EvenBeyondTheFullHistory() => Run(1, UseFourMegabytes, async cluster =>
-    {
-        CacheGroup group = cluster.Nodes[0].GetGroup();
-        for (int i = 0; i < 20_000; i++)
+    public void Sampled_read_counts_stay_accurate_when_the_history_is_full() =>
+        Run(1, UseFourMegabytes, async cluster =>
         {
-            await group.SetAsync($"old:{i}", Value);
-            await group.RemoveAsync($"old:{i}");
-        }
-
-        await group.SetManyAsync([new("a:1", Value), new("b:1", Value)]);
-        for (int i = 0; i < 20_000; i++)
-        {
-            foreach (string key in new[] { "a:1", "a:1", "a:1", "b:1", $"old:{i}", $"old:-{i}" })
+            CacheGroup group = cluster.Nodes[0].GetGroup();
+            for (int i = 0; i < 20_000; i++)
             {
-                await group.GetAsync(key);
+                await group.SetAsync($"old:{i}", Value);
+                await group.RemoveAsync($"old:{i}");
             }
 
-            if (i % 250 == 0) await cluster.PassAsync(0.1);
-        }
+            await group.SetManyAsync([new("a:1", Value), new("b:1", Value)]);
+            for (int i = 0; i < 20_000; i++)
+            {
+                foreach (string key in new[] { "a:1", "a:1", "a:1", "b:1", $"old:{i}", $"old:-{i}" })
+                {
+                    await group.GetAsync(key);
+                }
 
-        AnalysisReport report = await cluster.AnalyzeAsync();
+                if (i % 250 == 0) await cluster.PassAsync(0.1);
+            }
 
-        report.Traffic.Estimated.ShouldBeTrue();
-        report.Traffic.Reads.ShouldBeInRange(119_000, 121_000);
-        report.Row("b:*").Traffic.Hits.ShouldBeInRange(19_000, 21_000);
-        report.Traffic.Misses.Deleted.ShouldBeInRange(16_000, 24_000);
-    });
+            AnalysisReport report = await cluster.AnalyzeAsync();
+
+            report.Traffic.Estimated.ShouldBeTrue();
+            report.Traffic.Reads.ShouldBeInRange(119_000, 121_000);
+            report.Row("b:*").Traffic.Hits.ShouldBeInRange(19_000, 21_000);
+            report.Traffic.Misses.Deleted.ShouldBeInRange(16_000, 24_000);
+        });
 
     [Fact]
-    public void FullHistory_SaysHowFarBackItReaches() => Run(1, UseFourMegabytes, async cluster =>
+    public void Explain_says_how_far_back_a_full_removal_history_reaches() => Run(1, UseFourMegabytes, async cluster =>
     {
         CacheGroup group = cluster.Nodes[0].GetGroup();
         for (int i = 0; i < 20_000; i++)
@@ -216,7 +219,7 @@ public sealed class AnalysisTests
     });
 
     [Fact]
-    public void LargeStore_IsEstimatedAtOnce_AndSearchedInTheBackground() => Run(1, _ => { }, async cluster =>
+    public void A_large_store_is_estimated_at_once_and_scanned_in_the_background() => Run(1, _ => { }, async cluster =>
     {
         CacheGroup group = cluster.Nodes[0].GetGroup();
         await group.SetAsync("huge:1", new CacheValue(new byte[1_000_000]));
@@ -240,21 +243,22 @@ public sealed class AnalysisTests
     });
 
     [Fact]
-    public void FullStoreWhoseKeysWereReplaced_IsScannedAgain() => Run(1, LimitToManyEntries, async cluster =>
-    {
-        foreach (string name in new[] { "old", "new" })
+    public void A_full_store_is_scanned_again_after_its_keys_are_replaced() =>
+        Run(1, LimitToManyEntries, async cluster =>
         {
-            for (int i = 0; i < 40_000; i++) await cluster.Nodes[0].GetGroup().SetAsync($"{name}:{i}", Value);
+            foreach (string name in new[] { "old", "new" })
+            {
+                for (int i = 0; i < 40_000; i++) await cluster.Nodes[0].GetGroup().SetAsync($"{name}:{i}", Value);
 
-            (await cluster.AnalyzeAsync()).Groups[0].Patterns[0].Pattern.ShouldBe($"{name}:*");
-            await cluster.PassAsync(5);
-        }
-    });
+                (await cluster.AnalyzeAsync()).Groups[0].Patterns[0].Pattern.ShouldBe($"{name}:*");
+                await cluster.PassAsync(5);
+            }
+        });
 
     [Theory]
     [InlineData(false, "hot_absent_key")]
     [InlineData(true, "hot_absent_key unique_keys")]
-    public void UniqueKeys_MatterOnlyIfStored_AndHideNoAbsentKey(bool isStored, string codes) =>
+    public void Unique_keys_are_reported_only_if_stored_and_hide_no_absent_key(bool isStored, string codes) =>
         Run(1, _ => { }, async cluster =>
         {
             CacheGroup group = cluster.Nodes[0].GetGroup();
@@ -269,34 +273,36 @@ public sealed class AnalysisTests
         });
 
     [Fact]
-    public void HiddenGroup_CountsInNoTotal() => Run(1, options => AddGroups(options, 2), async cluster =>
-    {
-        await cluster.Nodes[0].GetGroup("g0").GetAsync("mine:1");
-        await cluster.Nodes[0].GetGroup("g1").GetAsync("secret:1");
+    public void A_hidden_group_is_excluded_from_the_totals() =>
+        Run(1, options => AddGroups(options, 2), async cluster =>
+        {
+            await cluster.Nodes[0].GetGroup("g0").GetAsync("mine:1");
+            await cluster.Nodes[0].GetGroup("g1").GetAsync("secret:1");
 
-        AnalysisReport report =
-            await cluster.Nodes[0].Node.Reports.AnalyzeAsync(name => name == "g0", seesNodes: false, default);
+            AnalysisReport report =
+                await cluster.Nodes[0].Node.Reports.AnalyzeAsync(name => name == "g0", seesNodes: false, default);
 
-        (report.Groups.Single().Name, report.Traffic.Reads).ShouldBe(("g0", 1));
-    });
+            (report.Groups.Single().Name, report.Traffic.Reads).ShouldBe(("g0", 1));
+        });
 
     [Fact]
-    public void ManyGroupsWithLongBinaryKeys_FitIntoAReport() => Run(2, all => AddGroups(all, 38), async cluster =>
-    {
-        var random = new Random(1);
-        for (int i = 0; i < 38 * 100; i++)
+    public void Many_groups_with_long_binary_keys_fit_into_one_report() =>
+        Run(2, all => AddGroups(all, 38), async cluster =>
         {
-            CacheGroup group = cluster.Nodes[0].GetGroup($"g{i % 38}");
-            string key = $"{random.GetString("abcdef", 30)}:{new string('\u0001', 200)}";
-            await group.GetAsync(key);
-            await group.GetAsync(key);
-            await group.SetAsync(key, Value);
-        }
+            var random = new Random(1);
+            for (int i = 0; i < 38 * 100; i++)
+            {
+                CacheGroup group = cluster.Nodes[0].GetGroup($"g{i % 38}");
+                string key = $"{random.GetString("abcdef", 30)}:{new string('\u0001', 200)}";
+                await group.GetAsync(key);
+                await group.GetAsync(key);
+                await group.SetAsync(key, Value);
+            }
 
-        AnalysisReport report = await cluster.AnalyzeAsync();
+            AnalysisReport report = await cluster.AnalyzeAsync();
 
-        (report.Members, report.Groups.Count, report.Traffic.Reads).ShouldBe((2, 38, 38 * 200));
-    });
+            (report.Members, report.Groups.Count, report.Traffic.Reads).ShouldBe((2, 38, 38 * 200));
+        });
 
     private static void AddGroups(PinyonOptions options, int count)
     {

@@ -14,7 +14,8 @@ public sealed class AuditTests
     [InlineData("differs on every load", 0, 0)]
     [InlineData("fails", 0, 0)]
     [InlineData("invalidated a second later", 0, 0)]
-    public void OnlyALastingDifferenceIsStale_AndTheResultIsUnchanged(string origin, int audits, int stale) =>
+    public void An_audit_flags_only_lasting_differences_and_leaves_the_result_unchanged(
+        string origin, int audits, int stale) =>
         Run(ratio: 1, async cluster =>
         {
             PinyonHybridCache cache = cluster.Nodes[0].Hybrid();
@@ -50,20 +51,21 @@ public sealed class AuditTests
     [InlineData(0, 0)]
     [InlineData(0.001, 1)]
     [InlineData(1, 20)]
-    public void AuditsFollowTheRatio_UpToTwoPerSecond(double ratio, int loads) => Run(ratio, async cluster =>
-    {
-        await cluster.Nodes[0].Hybrid().SetAsync("key", 1);
-        for (int i = 0; i < 1_000; i++)
+    public void Audits_follow_the_configured_ratio_up_to_two_per_second(double ratio, int loads) =>
+        Run(ratio, async cluster =>
         {
-            await cluster.Nodes[0].Hybrid().GetOrCreateAsync("key", _ => new ValueTask<int>(Math.Sign(++_loads)));
-            await cluster.PassAsync(0.01);
-        }
+            await cluster.Nodes[0].Hybrid().SetAsync("key", 1);
+            for (int i = 0; i < 1_000; i++)
+            {
+                await cluster.Nodes[0].Hybrid().GetOrCreateAsync("key", _ => new ValueTask<int>(Math.Sign(++_loads)));
+                await cluster.PassAsync(0.01);
+            }
 
-        _loads.ShouldBe(loads);
-    });
+            _loads.ShouldBe(loads);
+        });
 
     [Fact]
-    public void BatchFactory_IsAudited() => Run(ratio: 1, async cluster =>
+    public void An_audit_detects_a_stale_value_from_a_batch_factory() => Run(ratio: 1, async cluster =>
     {
         for (int i = 0; i < 5; i++, _origin = 2)
         {
@@ -80,7 +82,7 @@ public sealed class AuditTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void Loader_IsAuditedInTheBackground(bool isOnlyInClient) =>
+    public void Values_from_a_loader_are_audited_in_the_background(bool isOnlyInClient) =>
         VirtualCluster.Run(2, isOnlyInClient ? pinyon => pinyon.AddGroup("other") : AddLoader, async cluster =>
         {
             VirtualNode node = isOnlyInClient ? await cluster.AddClientAsync(AddLoader) : cluster.Nodes[0];
@@ -96,7 +98,7 @@ public sealed class AuditTests
         });
 
     [Fact]
-    public void AuditOnOneInstance_IsNoDifferenceOfSettings() => Run(ratio: 1, async cluster =>
+    public void Different_audit_ratios_do_not_count_as_a_settings_mismatch() => Run(ratio: 1, async cluster =>
     {
         await cluster.AddAsync(pinyon => pinyon.AddHybridCache());
         await cluster.PassAsync(120);

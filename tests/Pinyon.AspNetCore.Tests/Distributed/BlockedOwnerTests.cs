@@ -50,7 +50,7 @@ public sealed class BlockedOwnerTests : IAsyncLifetime
     [InlineData(LargeValueBytes, false)]
     [InlineData(LargeValueBytes, true)]
     [InlineData(3_000_000, false)]
-    public async Task LargeValue_OfABlockedOwner_IsServed(int length, bool isParked)
+    public async Task An_owner_with_a_blocked_thread_pool_serves_large_values(int length, bool isParked)
     {
         string key = Instances.KeysOf(_app, 1).First();
         byte[] oldValue = Segments.Bytes(length);
@@ -68,7 +68,7 @@ public sealed class BlockedOwnerTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task LargeWrites_InFlightWhenThePoolBlocks_AreServed()
+    public async Task Large_writes_in_flight_complete_when_the_thread_pool_blocks()
     {
         string[] keys = [.. Instances.KeysOf(_app, 1).Take(16)];
         byte[] value = Segments.Bytes(LargeValueBytes);
@@ -87,7 +87,7 @@ public sealed class BlockedOwnerTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task LargeWrites_ThatWaitForMemoryAtABlockedOwner_AreServed()
+    public async Task Large_writes_that_wait_for_memory_at_a_blocked_owner_complete()
     {
         string[] keys = [.. Instances.KeysOf(_app, 1).Take(16)];
         byte[] value = Segments.Bytes(1_000_000);

@@ -10,7 +10,7 @@ public abstract class BufferCacheKit : DistributedCacheKit
 
     [Theory]
     [MemberData(nameof(WaysAndLengths))]
-    public async Task Sequence_ReusedAfterTheCall_IsAppendedToDestinationsAsItWas(bool blocks, int length)
+    public async Task Set_copies_its_input_and_TryGet_appends_to_the_destination(bool blocks, int length)
     {
         byte[] expected = [9, .. Segments.Bytes(length)];
         byte[] value = expected[1..];
@@ -29,7 +29,7 @@ public abstract class BufferCacheKit : DistributedCacheKit
 
     [Theory]
     [MemberData(nameof(Ways))]
-    public async Task TryGet_OfAMissingKey_WritesNothing(bool blocks)
+    public async Task TryGet_writes_nothing_for_a_missing_key(bool blocks)
     {
         var destination = new ArrayBufferWriter<byte>();
 
@@ -40,7 +40,7 @@ public abstract class BufferCacheKit : DistributedCacheKit
 
     [Theory]
     [MemberData(nameof(WaysAndLengths))]
-    public async Task TryGet_OfASlidingEntry_RenewsIt(bool blocks, int length)
+    public async Task TryGet_renews_a_sliding_expiration(bool blocks, int length)
     {
         await SetAsync(blocks, new() { SlidingExpiration = TimeSpan.FromHours(3) }, new byte[length]);
         await PassAsync(TimeSpan.FromHours(2));
@@ -51,7 +51,7 @@ public abstract class BufferCacheKit : DistributedCacheKit
     }
 
     [Fact]
-    public async Task Arrays_ChangedByCallers_LeaveTheEntryAlone()
+    public async Task Mutating_a_written_or_returned_array_does_not_change_the_entry()
     {
         byte[] value = [1];
         await Next.SetAsync("key", value, Token);
@@ -65,7 +65,7 @@ public abstract class BufferCacheKit : DistributedCacheKit
     }
 
     [Fact]
-    public async Task Calls_CancelledBefore_DoNothing()
+    public async Task Calls_with_a_cancelled_token_throw_and_change_nothing()
     {
         var cancelled = new CancellationToken(canceled: true);
         await Next.SetAsync("key", [1], Token);

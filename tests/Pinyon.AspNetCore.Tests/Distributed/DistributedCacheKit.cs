@@ -22,7 +22,7 @@ public abstract class DistributedCacheKit : IAsyncLifetime
 
     [Theory]
     [MemberData(nameof(Ways))]
-    public async Task MissingKey_ReadRefreshedAndRemoved_StaysMissing(bool blocks)
+    public async Task A_missing_key_stays_missing_after_Get_and_Refresh_and_Remove(bool blocks)
     {
         (await GetAsync(blocks)).ShouldBeNull();
         await RemoveAsync(blocks);
@@ -33,7 +33,7 @@ public abstract class DistributedCacheKit : IAsyncLifetime
 
     [Theory]
     [MemberData(nameof(WaysAndLengths))]
-    public async Task Value_OfAnyLength_ReplacesTheOldOneUntilItIsRemoved(bool blocks, int length)
+    public async Task A_value_of_any_length_can_overwrite_an_entry_and_be_removed(bool blocks, int length)
     {
         byte[] value = Segments.Bytes(length);
         await SetAsync(blocks, new());
@@ -46,7 +46,7 @@ public abstract class DistributedCacheKit : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Keys_OfAnyText_AreDifferentKeys()
+    public async Task Different_strings_of_any_content_are_different_keys()
     {
         string[] keys = ["", " ", "key", "KEY", "{key}", "松\0🌲", new('k', 70_000), new('k', 70_001)];
         for (byte i = 0; i < keys.Length; i++) await Next.SetAsync(keys[i], [i], Token);
@@ -56,7 +56,7 @@ public abstract class DistributedCacheKit : IAsyncLifetime
 
     [Theory]
     [MemberData(nameof(Ways))]
-    public async Task Entry_WithoutExpiration_Stays(bool blocks)
+    public async Task An_entry_without_an_expiration_does_not_expire(bool blocks)
     {
         await SetAsync(blocks, new());
 
@@ -65,7 +65,7 @@ public abstract class DistributedCacheKit : IAsyncLifetime
 
     [Theory]
     [MemberData(nameof(Ways))]
-    public async Task AbsoluteExpiration_AsMomentOrSpan_IsNotMovedByReads(bool blocks)
+    public async Task Reads_do_not_extend_an_absolute_expiration(bool blocks)
     {
         await SetAsync(blocks, new() { AbsoluteExpiration = Now.AddHours(3).ToOffset(TimeSpan.FromHours(9)) });
         (await IsThereAfterAsync(blocks, 2, 2)).ShouldBe([true, false]);
@@ -76,7 +76,7 @@ public abstract class DistributedCacheKit : IAsyncLifetime
 
     [Theory]
     [MemberData(nameof(Ways))]
-    public async Task SlidingExpiration_ByRefreshAndByGet_IsRenewed(bool blocks)
+    public async Task Refresh_and_Get_renew_a_sliding_expiration(bool blocks)
     {
         await SetAsync(blocks, new() { SlidingExpiration = TimeSpan.FromHours(3) });
         await PassAsync(TimeSpan.FromHours(2));
@@ -88,7 +88,7 @@ public abstract class DistributedCacheKit : IAsyncLifetime
 
     [Theory]
     [MemberData(nameof(Ways))]
-    public async Task SlidingExpiration_WithAnAbsoluteOne_ExpiresAtTheAbsoluteTime(bool blocks)
+    public async Task A_sliding_expiration_does_not_extend_past_the_absolute_expiration(bool blocks)
     {
         await SetAsync(
             blocks, new() { SlidingExpiration = TimeSpan.FromHours(3), AbsoluteExpiration = Now.AddHours(5) });
@@ -97,7 +97,7 @@ public abstract class DistributedCacheKit : IAsyncLifetime
     }
 
     [Fact]
-    public async Task SlidingExpiration_OfAYear_IsKept()
+    public async Task A_sliding_expiration_of_a_year_is_honored()
     {
         await SetAsync(blocks: false, new() { SlidingExpiration = TimeSpan.FromDays(365) });
 
@@ -106,7 +106,7 @@ public abstract class DistributedCacheKit : IAsyncLifetime
 
     [Theory]
     [MemberData(nameof(Ways))]
-    public async Task Set_WithAnotherExpiration_ReplacesTheOldOne(bool blocks)
+    public async Task Set_replaces_the_previous_expiration(bool blocks)
     {
         await SetAsync(blocks, new() { SlidingExpiration = TimeSpan.FromHours(1) });
 
@@ -117,7 +117,7 @@ public abstract class DistributedCacheKit : IAsyncLifetime
 
     [Theory]
     [MemberData(nameof(Ways))]
-    public async Task Null_AsKeyOrOptions_IsRefused(bool blocks)
+    public async Task A_null_key_or_null_options_are_rejected(bool blocks)
     {
         await Assert.ThrowsAsync<ArgumentNullException>(() => GetAsync(blocks, null!));
         await Assert.ThrowsAsync<ArgumentNullException>(() => RefreshAsync(blocks, null!));

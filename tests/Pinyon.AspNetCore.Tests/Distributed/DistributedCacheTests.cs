@@ -16,7 +16,7 @@ public sealed class DistributedCacheTests : IAsyncLifetime
     private IBufferDistributedCache Cache => _instances.Service<IBufferDistributedCache>(0);
 
     [Fact]
-    public async Task AddDistributedCache_AfterOtherCalls_ReplacesTheirCacheAndKeepsTheirOptions()
+    public async Task AddDistributedCache_replaces_an_earlier_cache_but_keeps_group_options()
     {
         IServiceCollection services = new ServiceCollection().AddLogging().AddDistributedMemoryCache();
         services.AddPinyon(options => options.MemoryBytes = 16 << 20)
@@ -38,7 +38,7 @@ public sealed class DistributedCacheTests : IAsyncLifetime
     [InlineData(1, 3)]
     [InlineData(3, 1)]
     [InlineData(-1, 3)]
-    public async Task AbsoluteExpirations_BothSet_TheEarlierWinsEvenIfItIsPast(int moment, int span)
+    public async Task The_earlier_of_two_absolute_expirations_wins_even_if_in_the_past(int moment, int span)
     {
         await Cache.SetAsync("key", [1], Token);
         var options = new DistributedCacheEntryOptions()
@@ -52,7 +52,7 @@ public sealed class DistributedCacheTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Expirations_AtTheirMaximum_AreAccepted()
+    public async Task The_maximum_expiration_values_are_accepted()
     {
         var options = new DistributedCacheEntryOptions()
             .SetAbsoluteExpiration(DateTimeOffset.MaxValue)
@@ -65,7 +65,7 @@ public sealed class DistributedCacheTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Keys_CutInsideACharacter_StayDifferent()
+    public async Task Keys_that_differ_only_in_a_lone_surrogate_stay_distinct()
     {
         await Cache.SetAsync("a\uD83C", [1], Token);
         await Cache.SetAsync("a\uD83D", [2], Token);
@@ -74,7 +74,7 @@ public sealed class DistributedCacheTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Buffers_WithALargeValue_AreNotCopiedOnTheHeap()
+    public async Task The_buffer_methods_do_not_copy_a_large_value_to_the_heap()
     {
         (string key, IBufferDistributedCache cache, byte[] value) = (KeyOf(0), Cache, new byte[1 << 20]);
         var destination = new ArrayBufferWriter<byte>(value.Length);
@@ -91,7 +91,7 @@ public sealed class DistributedCacheTests : IAsyncLifetime
     }
 
     [Fact]
-    public Task Get_OnASchedulerOfOneThread_DoesNotWaitForIt() => Task.Factory.StartNew(
+    public Task Get_does_not_deadlock_on_a_single_threaded_scheduler() => Task.Factory.StartNew(
         () =>
         {
             Cache.Set(KeyOf(1), new byte[100_000]);
@@ -103,7 +103,7 @@ public sealed class DistributedCacheTests : IAsyncLifetime
         new ConcurrentExclusiveSchedulerPair().ExclusiveScheduler);
 
     [Fact]
-    public async Task Get_InTheContinuationOfAReply_GetsItsOwnReply()
+    public async Task A_synchronous_Get_completes_in_the_continuation_of_an_earlier_reply()
     {
         for (byte i = 0; i < 10; i++)
         {

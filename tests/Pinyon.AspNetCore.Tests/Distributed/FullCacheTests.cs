@@ -10,7 +10,7 @@ namespace Pinyon.AspNetCore.Tests.Distributed;
 public sealed class FullCacheTests
 {
     [Fact]
-    public void Sessions_AmongPages_Survive() => VirtualCluster.Run(
+    public void Sessions_survive_in_a_cache_that_is_full_of_pages() => VirtualCluster.Run(
         1,
         pinyon => pinyon.Configure(options => options.MemoryBytes = 4 << 20).AddDistributedCache(),
         async cluster =>

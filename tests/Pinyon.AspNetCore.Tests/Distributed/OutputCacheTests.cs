@@ -19,7 +19,7 @@ public sealed class OutputCacheTests : IAsyncLifetime
     [Theory]
     [InlineData(10)]
     [InlineData(200_000)]
-    public async Task Response_MadeByOneInstance_IsServedByAllUntilItsTagIsEvicted(int length)
+    public async Task All_instances_serve_a_cached_response_until_its_tag_is_evicted(int length)
     {
         (await GetEverywhereAsync("/pines", length)).ShouldBe([1, 1, 1]);
         (await GetEverywhereAsync("/jays", length)).ShouldBe([2, 2, 2]);
@@ -31,7 +31,7 @@ public sealed class OutputCacheTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Response_AfterItExpires_IsGeneratedAgain()
+    public async Task An_expired_response_is_generated_again()
     {
         await GetEverywhereAsync("/pines");
 
@@ -42,14 +42,14 @@ public sealed class OutputCacheTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Response_TooLargeForTheGroup_IsServedWithoutTheCache() =>
+    public async Task A_response_too_large_for_the_group_is_served_uncached() =>
         (await GetEverywhereAsync("/pines", 4 << 20)).ShouldBe([1, 2, 3]);
 
     [Theory]
     [InlineData(16, 255)]
     [InlineData(17, 5)]
     [InlineData(2, 256)]
-    public async Task Tags_OfAnyNumberAndLength_Evict(int count, int length)
+    public async Task Eviction_by_tag_works_for_any_number_and_length_of_tags(int count, int length)
     {
         string[] tags = [.. Enumerable.Range(0, count).Select(i => $"{i}".PadLeft(length))];
         await StoreAt(0).SetAsync("tagged", [1], tags, TimeSpan.FromHours(1), Token);
@@ -65,7 +65,7 @@ public sealed class OutputCacheTests : IAsyncLifetime
     [Theory]
     [InlineData(100)]
     [InlineData(200_000)]
-    public async Task TryGet_OnEachInstance_FlushesTheValueIntoThePipe(int length)
+    public async Task TryGetAsync_flushes_the_value_into_the_pipe_on_every_instance(int length)
     {
         byte[] value = Segments.Bytes(length);
         await StoreAt(0).SetAsync("key", Segments.InTwo(value), new[] { "tag" }, TimeSpan.FromHours(1), Token);

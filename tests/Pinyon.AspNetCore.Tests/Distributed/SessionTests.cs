@@ -18,7 +18,7 @@ public sealed class SessionTests : IAsyncDisposable
     [Theory]
     [InlineData("/loaded")]
     [InlineData("/blocking")]
-    public async Task Session_OnEachInstanceInTurn_GoesOnUntilItIsIdle(string path)
+    public async Task A_session_continues_across_instances_until_its_idle_timeout(string path)
     {
         await StartAsync(() => _keys);
         for (int i = 0; i < 4; i++) (await GetAsync(i, path)).ShouldBe(i + 1);
@@ -33,7 +33,7 @@ public sealed class SessionTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Session_WithoutSharedKeys_BeginsAgainOnEachInstance()
+    public async Task A_session_restarts_on_each_instance_without_shared_data_protection_keys()
     {
         int number = 0;
         await StartAsync(() => _keys.CreateSubdirectory($"{number++}"));

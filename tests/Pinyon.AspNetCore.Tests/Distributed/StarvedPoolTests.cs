@@ -14,15 +14,16 @@ public sealed class StarvedPoolTests
     [InlineData(nameof(StarvedProcess.SmallValuesAndAKilledOwner))]
     [InlineData(nameof(StarvedProcess.LongValuesWithoutAPool))]
     [InlineData(nameof(StarvedProcess.ParkedConnection))]
-    public Task Callers_OfAPoolThatCannotGrow_Complete(string scenario) => RunAsync(scenario);
+    public Task Calls_complete_when_the_starved_thread_pool_cannot_grow(string scenario) => RunAsync(scenario);
 
     [Theory]
     [InlineData(nameof(StarvedProcess.LongValues))]
     [InlineData(nameof(StarvedProcess.FrozenOwner))]
-    public Task Callers_OfAPoolThatMayGrow_SucceedAndLeaveItsMinimum(string scenario) => RunAsync(scenario);
+    public Task Calls_succeed_on_a_growable_thread_pool_and_leave_its_minimum_unchanged(string scenario) =>
+        RunAsync(scenario);
 
     [Fact]
-    public Task SpareThreads_MoreThanTheLimit_RaiseTheMinimumNoFurther() =>
+    public Task Spare_threads_raise_the_thread_pool_minimum_only_up_to_a_limit() =>
         RunAsync(nameof(StarvedProcess.SpareThreads));
 
     private static async Task RunAsync(string scenario)

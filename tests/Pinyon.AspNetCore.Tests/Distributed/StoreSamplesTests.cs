@@ -32,7 +32,7 @@ public sealed class StoreSamplesTests : IAsyncDisposable
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task DistributedCache_WrittenOnOneInstance_IsReadOnTheOther()
+    public async Task The_distributed_cache_sample_shares_a_note_between_instances()
     {
         await StartAsync(Compile("aspnetcore.md", 0));
 
@@ -43,7 +43,7 @@ public sealed class StoreSamplesTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Session_OnBothInstances_SharesItsCounter()
+    public async Task The_session_sample_shares_its_counter_between_instances()
     {
         await StartAsync(Compile("aspnetcore.md", 1));
 
@@ -53,7 +53,7 @@ public sealed class StoreSamplesTests : IAsyncDisposable
     [Theory]
     [InlineData("aspnetcore.md", 2)]
     [InlineData("fusioncache.md", 0)]
-    public async Task Prices_MadeByOneInstance_AreServedAndRemovedByTheOther(string page, int number)
+    public async Task One_instance_serves_and_removes_prices_that_the_other_cached(string page, int number)
     {
         await StartAsync(Compile(page, number));
         string first = await GetAsync(0, "/prices");
@@ -66,7 +66,7 @@ public sealed class StoreSamplesTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task RateLimiter_RequestsAtOnceToBothInstances_ShareOneLimit()
+    public async Task The_rate_limiter_sample_enforces_one_limit_across_both_instances()
     {
         await StartAsync([Path.Combine(AppContext.BaseDirectory, "RateLimiter.dll"), "--Window=01:00:00"]);
 

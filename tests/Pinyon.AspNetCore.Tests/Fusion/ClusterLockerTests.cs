@@ -14,7 +14,7 @@ public sealed class ClusterLockerTests : IAsyncLifetime
     private IFusionCacheDistributedLocker Locker { get; set; } = null!;
 
     [Fact]
-    public async Task Lock_ThatIsNeverReleased_IsRenewedUntilItsLimit()
+    public async Task An_unreleased_lock_is_renewed_until_its_maximum_duration()
     {
         (await TakeAsync(TimeSpan.Zero, Token)).ShouldNotBeNull();
 
@@ -25,7 +25,7 @@ public sealed class ClusterLockerTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Lock_OfAFrozenHolder_MovesToAnotherCallerAndIsNotReleasedByTheOldHolder()
+    public async Task A_frozen_holder_loses_the_lock_and_its_late_release_has_no_effect()
     {
         object? frozen = await TakeAsync(TimeSpan.Zero, Token);
 
@@ -37,7 +37,7 @@ public sealed class ClusterLockerTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Release_OfARenewedLockByACancelledCaller_FreesIt()
+    public async Task A_cancelled_caller_can_still_release_a_renewed_lock()
     {
         object? held = await TakeAsync(TimeSpan.Zero, Token);
         Pass(seconds: 3);
@@ -48,7 +48,7 @@ public sealed class ClusterLockerTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Waiters_OfAHeldLock_EndByTimeoutOrCancellation()
+    public async Task Waiting_for_a_held_lock_ends_on_timeout_or_cancellation()
     {
         using var leaving = new CancellationTokenSource();
         await TakeAsync(TimeSpan.Zero, Token);
@@ -64,7 +64,7 @@ public sealed class ClusterLockerTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task WithPinyon_WithoutANode_ReportsWhatIsMissing()
+    public async Task WithPinyon_without_a_node_tells_the_user_to_call_AddPinyon()
     {
         var services = new ServiceCollection();
         services.AddFusionCache().WithSystemTextJsonSerializer().WithPinyon();

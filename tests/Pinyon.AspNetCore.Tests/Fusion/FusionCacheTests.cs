@@ -21,7 +21,7 @@ public sealed class FusionCacheTests : IAsyncLifetime
     [Theory]
     [InlineData(false, 999)]
     [InlineData(true, 9)]
-    public async Task Stampede_OnAllInstances_CallsOneFactory(bool blocks, int callers)
+    public async Task A_stampede_across_all_instances_runs_the_factory_once(bool blocks, int callers)
     {
         int calls = 0;
         var allMissed = Task.WhenAll(All.Select(MissAsync));
@@ -45,7 +45,7 @@ public sealed class FusionCacheTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Factory_ThatThrows_LeavesTheLockToAnotherInstance()
+    public async Task Another_instance_gets_the_lock_after_a_factory_throws()
     {
         await Should.ThrowAsync<TimeoutException>(FailAsync(All[0]));
 
@@ -55,7 +55,7 @@ public sealed class FusionCacheTests : IAsyncLifetime
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task SetAndRemove_OnOneInstance_ChangeTheMemoryOfAll(bool blocks)
+    public async Task Set_and_Remove_update_the_memory_cache_of_every_instance(bool blocks)
     {
         await FillAsync("key");
 
@@ -70,7 +70,7 @@ public sealed class FusionCacheTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Remove_WithTheBackplaneInTheBackground_ReachesAll()
+    public async Task A_removal_published_in_the_background_reaches_every_instance()
     {
         await FillAsync("key");
         Task published = PublishedAsync(All[1]);
@@ -82,7 +82,7 @@ public sealed class FusionCacheTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Expire_OnOneInstance_LeavesAllOnlyAFailSafeValue()
+    public async Task Expire_leaves_only_a_fail_safe_value_on_every_instance()
     {
         await FillAsync("key");
 
@@ -93,7 +93,7 @@ public sealed class FusionCacheTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task FailSafe_OnAnInstanceThatNeverHadTheValue_TakesItFromTheCluster()
+    public async Task An_instance_fetches_a_fail_safe_value_it_never_had_from_the_cluster()
     {
         await All[1].SetAsync("key", 1, options => options.SetDuration(TimeSpan.FromTicks(1)), token: Token);
 
@@ -102,7 +102,7 @@ public sealed class FusionCacheTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task RemoveByTag_OnOneInstance_RemovesItsEntriesOnAll()
+    public async Task RemoveByTag_removes_the_tagged_entries_on_every_instance()
     {
         await FillAsync("pine", "trees", "green");
         await FillAsync("jay", "birds");
@@ -116,7 +116,7 @@ public sealed class FusionCacheTests : IAsyncLifetime
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task Clear_OnOneInstance_EmptiesAll(bool allowFailSafe)
+    public async Task Clear_empties_the_cache_on_every_instance(bool allowFailSafe)
     {
         await FillAsync("key");
 
@@ -128,7 +128,7 @@ public sealed class FusionCacheTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task NamedCaches_WithTheSameKey_ShareNeitherEntriesNorLocksNorClears()
+    public async Task Named_caches_share_neither_entries_nor_locks_nor_clears()
     {
         IFusionCache[] other = Named("other");
 
@@ -142,7 +142,7 @@ public sealed class FusionCacheTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task AutoRecovery_OfAnInstanceThatWasCutOff_WritesAndNotifies()
+    public async Task Auto_recovery_propagates_a_write_made_during_a_partition()
     {
         await FillAsync("key");
         FirstTransport.IsCut = (_, _) => true;
@@ -157,7 +157,7 @@ public sealed class FusionCacheTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task AutoRecovery_OfARemovalThatOneInstanceMissed_NotifiesAgain()
+    public async Task Auto_recovery_resends_a_removal_that_one_instance_missed()
     {
         await FillAsync("key");
         FirstTransport.IsCut = (to, operation) => (to.Name, operation) is ("n2", PeerOperation.Publish);
@@ -172,7 +172,7 @@ public sealed class FusionCacheTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Set_ThatOneInstanceMissed_IsRepeatedByTheBackplane()
+    public async Task The_backplane_resends_a_Set_notification_that_one_instance_missed()
     {
         await FillAsync("key");
         FirstTransport.IsCut = (to, operation) => (to.Name, operation) is ("n2", PeerOperation.Publish);
@@ -188,7 +188,7 @@ public sealed class FusionCacheTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Instance_ThatIsGone_LosesNeitherEntriesNorTagRemovals()
+    public async Task Entries_and_tag_removals_outlive_the_instance_that_made_them()
     {
         string[] keys = [.. Enumerable.Range(0, 20).Select(i => $"key-{i}")];
         foreach (string key in keys) await Named("other", 2).SetAsync(key, 1, tags: [key], token: Token);
@@ -203,7 +203,7 @@ public sealed class FusionCacheTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Cache_WithoutItsBackplane_ReceivesNoMoreNotifications()
+    public async Task A_cache_gets_no_notifications_after_its_backplane_is_removed()
     {
         await FillAsync("key");
         All[2].RemoveBackplane();

@@ -14,7 +14,7 @@ public sealed class NotificationRetryQueueTests : IDisposable
     public NotificationRetryQueueTests() => _sets = new(SendAsync, _time);
 
     [Fact]
-    public async Task Sets_ThatFailed_AreRepeatedUntilTheyArriveUnlessANewerOneCame()
+    public async Task Failed_notifications_are_retried_until_delivered_or_superseded()
     {
         await FailAsync("replaced", 1);
         await FailAsync("replaced", 3);
@@ -30,7 +30,7 @@ public sealed class NotificationRetryQueueTests : IDisposable
     }
 
     [Fact]
-    public async Task Sets_BeyondTheLimit_AreNotKept()
+    public async Task Notifications_beyond_the_byte_limit_are_dropped()
     {
         for (int round = 0; round < 2; round++)
         {
@@ -44,7 +44,7 @@ public sealed class NotificationRetryQueueTests : IDisposable
     }
 
     [Fact]
-    public async Task Sets_WhileOneMemberStaysAway_AreAllRepeatedForTheOthers()
+    public async Task Every_notification_is_retried_while_one_member_stays_unreachable()
     {
         for (int key = 0; key < 250; key++) await FailAsync($"{key}", 1);
         _sent.Clear();

@@ -14,7 +14,7 @@ public sealed class AutomaticPortTests : IDisposable
     [Trait("Tier", "integration")]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task Recycle_WithOrWithoutSeeds_HandsOverAllEntries(bool hasSeed)
+    public async Task A_recycled_process_migrates_all_entries_with_or_without_seeds(bool hasSeed)
     {
         string seedAddress = $"127.0.0.1:{Ports.Next()}";
         using var seed = new Application(null, $"Pinyon:PeerEndpoint={seedAddress}");
@@ -35,7 +35,7 @@ public sealed class AutomaticPortTests : IDisposable
     }
 
     [Fact]
-    public async Task Instance_OfAnotherApplication_StaysApart()
+    public async Task An_instance_of_another_application_does_not_join_the_cluster()
     {
         using Application shop = Create(), blog = Create($"contentRoot={_root.CreateSubdirectory("blog")}");
 
@@ -50,7 +50,7 @@ public sealed class AutomaticPortTests : IDisposable
     [InlineData("Pinyon:Dns=localhost:1", "Dns needs the same port on all members")]
     [InlineData("Pinyon:AdvertisedEndpoint=127.0.0.1:1", "AdvertisedEndpoint has a fixed port")]
     [InlineData("Pinyon:PeerCertificate:Key=key.pem", "PeerCertificate must contain the node's name")]
-    public async Task Start_WithASettingThatNeedsAFixedPortOrName_Fails(string setting, string error)
+    public async Task Startup_fails_if_a_setting_needs_a_fixed_port_or_name(string setting, string error)
     {
         using Application app = Create(setting);
 

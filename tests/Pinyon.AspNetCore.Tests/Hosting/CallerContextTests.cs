@@ -37,53 +37,55 @@ public sealed class CallerContextTests
     [Theory]
     [InlineData("dispatcher")]
     [InlineData("scheduler")]
-    public Task GetOrCreate_OnABlockedContext_Returns(string context) => RunOnAsync(context, () =>
-    {
-        using var app = new Application(pinyon => pinyon.AddHybridCache());
-        var cache = app.Services.GetRequiredService<HybridCache>();
+    public Task GetOrCreateAsync_completes_on_a_blocked_synchronization_context(string context) =>
+        RunOnAsync(context, () =>
+        {
+            using var app = new Application(pinyon => pinyon.AddHybridCache());
+            var cache = app.Services.GetRequiredService<HybridCache>();
 
-        Block(cache.GetOrCreateAsync("pine", _ => YieldAsync("nut"), cancellationToken: Token).AsTask())
-            .ShouldBe("nut");
-    });
+            Block(cache.GetOrCreateAsync("pine", _ => YieldAsync("nut"), cancellationToken: Token).AsTask())
+                .ShouldBe("nut");
+        });
 
     [Theory]
     [InlineData("dispatcher")]
     [InlineData("scheduler")]
-    public Task EveryAsynchronousMethod_OnABlockedContext_Completes(string context) => RunOnAsync(context, () =>
-    {
-        // The caller is a client, so each of its requests has to wait for the network.
-        Member[] members = [new("owner", $"127.0.0.1:{Ports.Next()}")];
-        PinyonHost owner = Start("owner", members);
-        PinyonHost caller = Start("caller", members);
-        IServiceProvider services = caller.Services;
-        _group = caller.Node.GetGroup("texts");
+    public Task Every_async_method_completes_on_a_blocked_synchronization_context(string context) =>
+        RunOnAsync(context, () =>
+        {
+            // The caller is a client, so each of its requests has to wait for the network.
+            Member[] members = [new("owner", $"127.0.0.1:{Ports.Next()}")];
+            PinyonHost owner = Start("owner", members);
+            PinyonHost caller = Start("caller", members);
+            IServiceProvider services = caller.Services;
+            _group = caller.Node.GetGroup("texts");
 
-        CallAll(_group);
-        CallAll(services.GetRequiredService<ITypedGroup<string>>());
-        CallAll(services.GetRequiredService<PinyonHybridCache>());
-        CallAll(services.GetRequiredService<IDistributedCache>());
-        CallAll(services.GetRequiredService<IBufferDistributedCache>());
-        CallAll(services.GetRequiredService<IOutputCacheStore>());
-        CallAll((IOutputCacheBufferStore)services.GetRequiredService<IOutputCacheStore>());
-        CallAll<IHealthCheck>(services.GetRequiredService<NodeHealthCheck>());
-        CallAll<IFusionCacheDistributedLocker>(new ClusterLocker(_group, "lock", Timeout, TimeProvider.System));
-        using var backplane = new ClusterBackplane(caller.Node.Channels, "fusion", Timeout, TimeProvider.System);
-        CallAll<IFusionCacheBackplane>(backplane);
-        CallAll(new StaticMembership(members));
-        WatchChange(members);
-        ReadLargeValue();
-        CallAll(caller.Node);
-        CallAll(services.GetServices<IHostedService>().OfType<IHostedLifecycleService>().Single());
-        CallAll(caller);
-        CallAll(owner);
+            CallAll(_group);
+            CallAll(services.GetRequiredService<ITypedGroup<string>>());
+            CallAll(services.GetRequiredService<PinyonHybridCache>());
+            CallAll(services.GetRequiredService<IDistributedCache>());
+            CallAll(services.GetRequiredService<IBufferDistributedCache>());
+            CallAll(services.GetRequiredService<IOutputCacheStore>());
+            CallAll((IOutputCacheBufferStore)services.GetRequiredService<IOutputCacheStore>());
+            CallAll<IHealthCheck>(services.GetRequiredService<NodeHealthCheck>());
+            CallAll<IFusionCacheDistributedLocker>(new ClusterLocker(_group, "lock", Timeout, TimeProvider.System));
+            using var backplane = new ClusterBackplane(caller.Node.Channels, "fusion", Timeout, TimeProvider.System);
+            CallAll<IFusionCacheBackplane>(backplane);
+            CallAll(new StaticMembership(members));
+            WatchChange(members);
+            ReadLargeValue();
+            CallAll(caller.Node);
+            CallAll(services.GetServices<IHostedService>().OfType<IHostedLifecycleService>().Single());
+            CallAll(caller);
+            CallAll(owner);
 
-        Type[] packages = [typeof(PinyonNode), typeof(PinyonHost), typeof(ClusterLocker)];
-        packages.SelectMany(type => type.Assembly.ExportedTypes)
-            .Where(type => !type.IsInterface && !type.IsSubclassOf(typeof(Delegate)))
-            .Where(type => type.GetMethods().Any(IsAsynchronous))
-            .Except(_calledTypes)
-            .ShouldBeEmpty("this test must call every public type that has asynchronous methods");
-    });
+            Type[] packages = [typeof(PinyonNode), typeof(PinyonHost), typeof(ClusterLocker)];
+            packages.SelectMany(type => type.Assembly.ExportedTypes)
+                .Where(type => !type.IsInterface && !type.IsSubclassOf(typeof(Delegate)))
+                .Where(type => type.GetMethods().Any(IsAsynchronous))
+                .Except(_calledTypes)
+                .ShouldBeEmpty("this test must call every public type that has asynchronous methods");
+        });
 
     private static Task RunOnAsync(string context, Action test)
     {

@@ -18,7 +18,7 @@ public sealed class ClientHostingTests : IDisposable
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task Client_StartsWithoutServers_AndRecoversByItself()
+    public async Task A_client_starts_without_servers_and_connects_once_one_is_up()
     {
         using Application client = await StartClientAsync("Pinyon:Dns=ignored:1", "Pinyon:MinMembers=3", Secret('a'));
 
@@ -39,7 +39,7 @@ public sealed class ClientHostingTests : IDisposable
     [InlineData("Other=", 'a', 'b', "give this application the servers' peer secret")]
     [InlineData("Other=", 'a', null, "give this application the servers' peer secret")]
     [InlineData("Other=", null, 'a', "a peer secret on both sides or on neither")]
-    public async Task WrongSetting_GetsOneSentenceWithTheFix(
+    public async Task The_health_check_explains_a_wrong_setting_in_one_sentence(
         string setting, char? serverSecret, char? clientSecret, string expected)
     {
         using Application server = await StartServerAsync(Secret(serverSecret));
@@ -51,7 +51,7 @@ public sealed class ClientHostingTests : IDisposable
     }
 
     [Fact]
-    public async Task MalformedAddress_StopsTheStart()
+    public async Task A_malformed_server_address_fails_startup()
     {
         using var client = new Application(null, "Pinyon:Servers:0=cache:7946", "Pinyon:Servers:1=cache");
 
@@ -65,7 +65,7 @@ public sealed class ClientHostingTests : IDisposable
     [InlineData("HOME", false, false)]
     [InlineData("AWS_LAMBDA_FUNCTION_NAME", null, false)]
     [InlineData("K_SERVICE", true, true)]
-    public async Task LocalCache_IsOffByDefault_OnServerlessHosts(string variable, bool? setting, bool isOn)
+    public async Task The_local_cache_is_off_by_default_on_serverless_hosts(string variable, bool? setting, bool isOn)
     {
         using Application server = await StartServerAsync();
         using var client = new Application(pinyon => pinyon.AddHybridCache().Configure(options =>
@@ -81,7 +81,7 @@ public sealed class ClientHostingTests : IDisposable
     }
 
     [Fact]
-    public async Task ClientsBeyondTheLimit_AreRefused_UntilOneLeaves()
+    public async Task A_client_beyond_the_limit_is_refused_until_another_disconnects()
     {
         using var server = new Application(
             pinyon => pinyon.Services.AddSingleton(new PeeringOptions { MaxConnections = 12 }),
@@ -106,7 +106,7 @@ public sealed class ClientHostingTests : IDisposable
     }
 
     [Fact]
-    public async Task Requests_OfAClient_AreCountedUnderItsName()
+    public async Task The_server_counts_requests_under_the_name_of_their_client()
     {
         using var server = new Application(_ => { }, $"Pinyon:PeerEndpoint={_address}");
         await server.StartAsync();

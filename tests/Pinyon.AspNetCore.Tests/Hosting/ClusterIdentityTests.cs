@@ -12,7 +12,7 @@ public sealed class ClusterIdentityTests
     [Theory]
     [InlineData("billing", "belongs to cluster 'billing', not 'shop'")]
     [InlineData("shop", "belongs to another cluster with the same name")]
-    public async Task StaticList_WithAnAddressOfAnotherCluster_UsesAFallbackNode(string otherCluster, string reason)
+    public async Task A_listed_address_that_belongs_to_another_cluster_is_bypassed(string otherCluster, string reason)
     {
         string reused = $"n3=127.0.0.1:{Ports.Next()}";
         await using PinyonHost foreign = await StartAsync(otherCluster, "n3", $"n1=127.0.0.1:{Ports.Next()}", reused);
@@ -31,7 +31,7 @@ public sealed class ClusterIdentityTests
     }
 
     [Fact]
-    public async Task StaticList_WithAnAddressOfAGossipNode_UsesAFallbackNode()
+    public async Task A_listed_address_that_belongs_to_a_gossip_node_is_bypassed()
     {
         string reused = $"127.0.0.1:{Ports.Next()}";
         using var foreign = new Application(
@@ -52,7 +52,7 @@ public sealed class ClusterIdentityTests
     [InlineData("Pinyon:Weight=2", "Weight must be 1")]
     [InlineData("Pinyon:AdvertisedEndpoint=127.0.0.1:2", "the membership provider puts this node, 'n1', at")]
     [InlineData("Pinyon:ClusterName=\uFFFD", "ClusterName must have 1 to 255 characters")]
-    public async Task Start_WithAnOptionThatACustomProviderWouldIgnore_Fails(string setting, string error)
+    public async Task Startup_fails_on_an_option_that_a_custom_provider_would_ignore(string setting, string error)
     {
         var membership = new StaticMembership([new Member("n1", "127.0.0.1:1")]);
         using var app = new Application(

@@ -11,7 +11,7 @@ public sealed class DevelopmentTests : IDisposable
     private readonly DirectoryInfo _root = Directory.CreateTempSubdirectory("pinyon-app-");
 
     [Fact]
-    public async Task Instances_OfOneApplicationStartedAtOnce_FormAClusterOnLoopback()
+    public async Task Instances_of_one_application_started_at_once_cluster_on_loopback()
     {
         using Application a = Developed(), b = Developed(), c = Developed();
 
@@ -21,7 +21,7 @@ public sealed class DevelopmentTests : IDisposable
     }
 
     [Fact]
-    public async Task Instance_OfAnotherApplication_StaysApart()
+    public async Task An_instance_of_another_application_does_not_join_the_cluster()
     {
         using Application shop = Developed(), blog = Developed($"contentRoot={_root.CreateSubdirectory("blog")}");
 
@@ -33,7 +33,7 @@ public sealed class DevelopmentTests : IDisposable
     }
 
     [Fact]
-    public async Task Applications_ThatNameOneLocalCluster_FormItInAnyEnvironment()
+    public async Task Applications_with_the_same_local_cluster_name_join_in_any_environment()
     {
         string[] settings = ["Pinyon:JoinLocal=true", $"Pinyon:ClusterName={_root.Name}"];
         using Application shop = new(null, settings), blog = new(null, [.. settings, "applicationName=Blog"]);
@@ -45,7 +45,8 @@ public sealed class DevelopmentTests : IDisposable
     [InlineData(true, "hybird", true)]
     [InlineData(true, "hybrid", false)]
     [InlineData(false, "users", false)]
-    public async Task Group_OnlyInTheConfiguration_IsLoggedIfCodeAddsOthers(bool adds, string group, bool warns)
+    public async Task A_group_defined_only_in_configuration_is_logged_if_code_adds_others(
+        bool adds, string group, bool warns)
     {
         using var app = new Application(
             adds ? pinyon => pinyon.AddHybridCache() : null, $"Pinyon:Groups:{group}:ReplicaCount=1");
@@ -62,7 +63,7 @@ public sealed class DevelopmentTests : IDisposable
     [InlineData(false, "environment=Production", "Pinyon:JoinLocal=false")]
     [InlineData(false, "Pinyon:JoinLocal=false")]
     [InlineData(false, "applicationName=HostedByATest")]
-    public async Task Node_OutsideDevelopment_OpensNoPort(bool warns, params string[] settings)
+    public async Task A_node_opens_no_peer_port_by_default_outside_Development(bool warns, params string[] settings)
     {
         using Application app = Developed(settings);
 
@@ -73,7 +74,7 @@ public sealed class DevelopmentTests : IDisposable
     }
 
     [Fact]
-    public void Register_FileOfAKilledInstance_IsDeletedAndNotJoined()
+    public void The_registration_file_of_a_killed_instance_is_skipped_and_deleted()
     {
         using TcpListener living = new(IPAddress.Loopback, 0);
         living.Start();

@@ -36,7 +36,7 @@ public sealed partial class DnsRolloutTests : IDisposable
     private static partial Regex Variable { get; }
 
     [Fact]
-    public async Task Rollout_WithUnlistedPodsStartingAndStopping_LosesNoWrite()
+    public async Task A_rollout_loses_no_write_while_DNS_omits_starting_and_stopping_pods()
     {
         Application first = await StartFirstPodAsync();
         await WriteAsync(first, "1");
@@ -63,7 +63,7 @@ public sealed partial class DnsRolloutTests : IDisposable
     }
 
     [Fact]
-    public async Task Pod_WithAnotherDnsNameThatListsAReusedAddress_IsNotAdmitted()
+    public async Task A_pod_with_another_DNS_name_cannot_join_through_a_reused_address()
     {
         Application member = await StartFirstPodAsync();
         Application foreign = CreatePod($"Pinyon:Dns=billing-cache:{_port}");
@@ -76,7 +76,7 @@ public sealed partial class DnsRolloutTests : IDisposable
     }
 
     [Fact]
-    public async Task ColdStart_WhileTheNameDoesNotResolve_IsUnreadyUntilOnePodIsListed()
+    public async Task On_a_cold_start_pods_are_not_ready_until_DNS_lists_one_of_them()
     {
         Application[] pods = [CreatePod(), CreatePod(), CreatePod()];
         await Task.WhenAll(pods.Select(pod => pod.StartAsync()));

@@ -15,51 +15,54 @@ public sealed class LateJoinTests
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Fact]
-    public void Node_BelowItsMinimum_IsUnreadyAndRefusesChanges() => VirtualCluster.Run(1, Needs(2), async cluster =>
-    {
-        VirtualNode node = cluster.Nodes[0];
-        CacheGroup group = node.GetGroup();
+    public void A_node_below_MinMembers_is_not_ready_and_refuses_writes() =>
+        VirtualCluster.Run(1, Needs(2), async cluster =>
+        {
+            VirtualNode node = cluster.Nodes[0];
+            CacheGroup group = node.GetGroup();
 
-        GetStatus(node).ShouldBe("waiting");
-        node.Node.MembershipProblem.ShouldNotBeNull().ShouldMatch("1 of the 2 members.*publishNotReadyAddresses");
-        (await group.GetAsync("k", Token)).ShouldBeNull();
-        await ShouldBeRefusedAsync(group.SetAsync("k", new CacheValue(new byte[1]), Token).AsTask());
-        await ShouldBeRefusedAsync(group.IncrementAsync("k", 1, cancellationToken: Token).AsTask());
-        await ShouldBeRefusedAsync(node.Get<HybridCache>().RemoveAsync("k", Token).AsTask());
-        await ShouldBeRefusedAsync(node.Get<HybridCache>().RemoveByTagAsync("tag", Token).AsTask());
-    });
-
-    [Fact]
-    public void Node_BelowItsMinimum_DoesNotWarnDuringANormalStart() => VirtualCluster.Run(1, Needs(3), async cluster =>
-    {
-        using var log = new LogLines();
-        Task added = cluster.AddAsync(Needs(3) + (pinyon => pinyon.Services.AddSingleton<ILoggerProvider>(log)));
-
-        await cluster.AdvanceAsync(TimeSpan.FromSeconds(10));
-        log.ShouldNotContain(line => line.Contains("is not ready", StringComparison.Ordinal));
-        await cluster.AdvanceAsync(TimeSpan.FromSeconds(10));
-        log.ShouldContain(line => line.Contains("is not ready", StringComparison.Ordinal));
-        await added;
-    });
+            GetStatus(node).ShouldBe("waiting");
+            node.Node.MembershipProblem.ShouldNotBeNull().ShouldMatch("1 of the 2 members.*publishNotReadyAddresses");
+            (await group.GetAsync("k", Token)).ShouldBeNull();
+            await ShouldBeRefusedAsync(group.SetAsync("k", new CacheValue(new byte[1]), Token).AsTask());
+            await ShouldBeRefusedAsync(group.IncrementAsync("k", 1, cancellationToken: Token).AsTask());
+            await ShouldBeRefusedAsync(node.Get<HybridCache>().RemoveAsync("k", Token).AsTask());
+            await ShouldBeRefusedAsync(node.Get<HybridCache>().RemoveByTagAsync("tag", Token).AsTask());
+        });
 
     [Fact]
-    public void Factory_BeforeTheNodeHasJoined_RunsUncached() => VirtualCluster.Run(1, Needs(2), async cluster =>
-    {
-        int calls = 0;
-        (await GetAsync()).ShouldBe(1);
-        (await GetAsync()).ShouldBe(2);
+    public void A_node_below_MinMembers_warns_only_after_a_grace_period() =>
+        VirtualCluster.Run(1, Needs(3), async cluster =>
+        {
+            using var log = new LogLines();
+            Task added = cluster.AddAsync(Needs(3) + (pinyon => pinyon.Services.AddSingleton<ILoggerProvider>(log)));
 
-        await cluster.AddAsync();
-
-        (await GetAsync()).ShouldBe(3);
-        (await GetAsync()).ShouldBe(3);
-
-        ValueTask<int> GetAsync() => cluster.Nodes[0].Get<HybridCache>()
-            .GetOrCreateAsync("k", _ => ValueTask.FromResult(++calls), cancellationToken: Token);
-    });
+            await cluster.AdvanceAsync(TimeSpan.FromSeconds(10));
+            log.ShouldNotContain(line => line.Contains("is not ready", StringComparison.Ordinal));
+            await cluster.AdvanceAsync(TimeSpan.FromSeconds(10));
+            log.ShouldContain(line => line.Contains("is not ready", StringComparison.Ordinal));
+            await added;
+        });
 
     [Fact]
-    public void Node_ThatLosesMembersLater_StaysReady() => VirtualCluster.Run(2, Needs(2), async cluster =>
+    public void Factory_results_are_not_cached_until_the_node_has_joined() =>
+        VirtualCluster.Run(1, Needs(2), async cluster =>
+        {
+            int calls = 0;
+            (await GetAsync()).ShouldBe(1);
+            (await GetAsync()).ShouldBe(2);
+
+            await cluster.AddAsync();
+
+            (await GetAsync()).ShouldBe(3);
+            (await GetAsync()).ShouldBe(3);
+
+            ValueTask<int> GetAsync() => cluster.Nodes[0].Get<HybridCache>()
+                .GetOrCreateAsync("k", _ => ValueTask.FromResult(++calls), cancellationToken: Token);
+        });
+
+    [Fact]
+    public void A_ready_node_stays_ready_when_it_loses_members() => VirtualCluster.Run(2, Needs(2), async cluster =>
     {
         cluster.Kill(cluster.Nodes[1]);
         await cluster.AdvanceAsync(TimeSpan.FromSeconds(10));
@@ -71,7 +74,7 @@ public sealed class LateJoinTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void Members_WhileAnotherNodeWaits_ServeAllKeys(bool isClient) =>
+    public void Members_serve_all_keys_while_another_node_waits_for_MinMembers(bool isClient) =>
         VirtualCluster.Run(1, Needs(1), async cluster =>
         {
             await cluster.AddAsync(Needs(5));
@@ -85,7 +88,7 @@ public sealed class LateJoinTests
     [InlineData(7_000)]
     [InlineData(7_400)]
     [InlineData(7_800)]
-    public void Counters_WhenTheNetworkOfANewNodeComesUpLate_Continue(int delayMilliseconds) =>
+    public void Counters_keep_their_values_when_the_network_of_a_new_node_comes_up_late(int delayMilliseconds) =>
         VirtualCluster.Run(2, Needs(2), async cluster =>
         {
             long count = 0;

@@ -28,7 +28,7 @@ public sealed class LifecycleTests
     [InlineData("gossip")]
     [InlineData("static")]
     [Trait("Tier", "integration")]
-    public async Task Cache_BeforeTheStartAndAfterTheStop_IsThatOfTheCluster(string provider)
+    public async Task The_cache_uses_the_cluster_before_the_host_starts_and_after_it_stops(string provider)
     {
         using Application first = Member(0, provider);
         await first.StartAsync();
@@ -46,7 +46,7 @@ public sealed class LifecycleTests
     }
 
     [Fact]
-    public async Task Host_ThatIsNeverStarted_MigratesItsEntriesWhenItIsDisposed()
+    public async Task A_host_that_never_started_migrates_its_entries_when_disposed()
     {
         using Application first = Member(0, "gossip");
         await first.StartAsync();
@@ -61,7 +61,7 @@ public sealed class LifecycleTests
     }
 
     [Fact]
-    public async Task Node_ThatIsOnlyResolved_JoinsWithItsFirstRequestOfAnyKind()
+    public async Task A_node_that_was_resolved_but_not_started_joins_on_its_first_request()
     {
         using Application first = Member(0, "gossip");
         await first.StartAsync();
@@ -78,7 +78,7 @@ public sealed class LifecycleTests
     }
 
     [Fact]
-    public async Task HostedService_ThatStartsBeforeTheNode_UsesTheCache()
+    public async Task A_hosted_service_that_starts_before_the_node_can_use_the_cache()
     {
         using Application app = Member(0, "local", pinyon => pinyon.AddHybridCache().Services.Insert(
             0, ServiceDescriptor.Singleton<IHostedService, Warmer>()));
@@ -91,7 +91,7 @@ public sealed class LifecycleTests
 
     [Fact]
     [Trait("Tier", "integration")]
-    public void SynchronousCall_WhileTheStartOutlastsTheRequestTimeout_Succeeds()
+    public void A_synchronous_call_succeeds_when_startup_outlasts_the_request_timeout()
     {
         using Application app = Member(1, "gossip", pinyon => pinyon.AddDistributedCache());
         var cache = app.Services.GetRequiredService<IDistributedCache>();
@@ -105,7 +105,7 @@ public sealed class LifecycleTests
     [InlineData("alone")]
     [InlineData("gossip")]
     [InlineData("dns")]
-    public async Task BareServices_DisposedOnAThreadThatRunsNoContinuations_CloseThePort(string provider)
+    public async Task Disposing_a_service_provider_on_a_blocked_context_closes_the_peer_port(string provider)
     {
         await Task.Factory.StartNew(Use, Token, TaskCreationOptions.LongRunning, TaskScheduler.Default)
             .WaitAsync(TimeSpan.FromMinutes(1), Token);
@@ -128,7 +128,7 @@ public sealed class LifecycleTests
     }
 
     [Fact]
-    public Task BareServices_ManyInParallelAndValidated_AreIndependent() =>
+    public Task Many_service_providers_without_a_host_run_independently_in_parallel() =>
         Task.WhenAll(Enumerable.Range(0, 16).Select(number => Task.Run(() => UseBareServicesAsync(number), Token)));
 
     private static async Task UseBareServicesAsync(int number)
@@ -147,7 +147,7 @@ public sealed class LifecycleTests
     }
 
     [Fact]
-    public async Task LoaderThread_WhenTheServicesAreDisposed_Exits()
+    public async Task A_loader_thread_exits_when_the_services_are_disposed()
     {
         Thread? thread = null;
         using (var app = new Application(pinyon => pinyon.AddGroup("default", group => group.Loader = Load)))
@@ -165,7 +165,7 @@ public sealed class LifecycleTests
     }
 
     [Fact]
-    public async Task ValueStream_ClosedEarly_LogsNoExceptionAtTheOwner()
+    public async Task Closing_a_value_stream_early_logs_no_exception_at_the_owner()
     {
         using Application owner = Member(0, "static", settings: "Pinyon:MemoryBytes=128MB");
         using Application reader = Member(1, "static");

@@ -4,7 +4,7 @@ namespace Pinyon.AspNetCore.Tests.Hosting;
 public sealed class LoaderLogTests
 {
     [Fact]
-    public async Task Loader_ThatThrowsRepeatedly_IsLoggedOnceWithItsException()
+    public async Task A_loader_that_keeps_throwing_is_logged_once_with_its_exception()
     {
         var error = new IOException("The database is down.");
         using var app = new Application(

@@ -17,7 +17,7 @@ public sealed class MemoryLimitTests(ITestOutputHelper output)
     [InlineData(256)]
     [InlineData(512)]
     [InlineData(1024)]
-    public void Defaults_InAContainer_LeaveHalfOfTheUsableMemoryToTheApplication(long megabytes)
+    public void The_defaults_leave_half_of_the_usable_memory_to_the_application(long megabytes)
     {
         var plan = MemoryPlan.ForApplication(megabytes << 20, availableBytes: megabytes << 20);
 
@@ -28,7 +28,7 @@ public sealed class MemoryLimitTests(ITestOutputHelper output)
     [Trait("Tier", "full")]
     [InlineData(256)]
     [InlineData(512)]
-    public async Task Application_ThatCachesMoreThanTheLimit_StaysWithinIt(int megabytes)
+    public async Task An_application_that_caches_more_than_fits_stays_within_its_memory_limit(int megabytes)
     {
         CancellationToken token = TestContext.Current.CancellationToken;
         using var limit = new MemoryControlGroup(megabytes);

@@ -9,7 +9,7 @@ namespace Pinyon.AspNetCore.Tests.Hosting;
 public sealed class MinMembersTests
 {
     [Fact]
-    public async Task Node_WithFewerMembersThanTheMinimum_HasAProblemUntilTheyJoin()
+    public async Task A_node_reports_a_problem_until_enough_members_have_joined()
     {
         string seed = $"127.0.0.1:{Ports.Next()}";
         using Application first = new(null, "Pinyon:Name=a", $"Pinyon:PeerEndpoint={seed}", "Pinyon:MinMembers=2");
@@ -23,7 +23,7 @@ public sealed class MinMembersTests
     }
 
     [Fact]
-    public async Task Node_WhoseListedMemberIsDown_DoesNotCountIt()
+    public async Task A_listed_member_that_is_down_does_not_count_toward_the_minimum()
     {
         string members = $"Pinyon:Members=a=127.0.0.1:{Ports.Next()},b=127.0.0.1:{Ports.Next()}";
         using var app = new Application(null, "Pinyon:Name=a", members, "Pinyon:MinMembers=2");
@@ -34,7 +34,7 @@ public sealed class MinMembersTests
     }
 
     [Fact]
-    public void Node_WithoutTraffic_NoticesThatAListedMemberIsCutOff()
+    public void An_idle_node_notices_that_a_listed_member_is_partitioned()
     {
         VirtualCluster.Run(nodes: 2, pinyon => pinyon.Configure(options => options.MinMembers = 2), async cluster =>
         {
@@ -53,7 +53,7 @@ public sealed class MinMembersTests
 
     [Fact]
     [Trait("Tier", "integration")]
-    public async Task Node_ThatReachesNoSeed_HasAProblemWithoutAMinimum()
+    public async Task A_node_that_reaches_no_seed_reports_a_problem_even_without_MinMembers()
     {
         using var app = new Application(null, "Pinyon:PeerEndpoint=0", $"Pinyon:Seeds=127.0.0.1:{Ports.Next()}");
 
@@ -63,7 +63,7 @@ public sealed class MinMembersTests
     }
 
     [Fact]
-    public async Task Minimum_WithoutAWayToFindMembers_IsRejected()
+    public async Task MinMembers_without_a_membership_provider_is_rejected()
     {
         using var app = new Application(null, "Pinyon:MinMembers=2");
 
@@ -73,7 +73,7 @@ public sealed class MinMembersTests
     [Theory]
     [InlineData("0", "MinMembers must be 1 or more")]
     [InlineData("2", "MinMembers is 2, but Members lists only 1")]
-    public async Task Minimum_ThatMakesNoSense_IsRejected(string minimum, string error)
+    public async Task An_invalid_or_unattainable_MinMembers_value_is_rejected(string minimum, string error)
     {
         using var app = new Application(
             null, "Pinyon:Name=a", "Pinyon:Members=a=127.0.0.1:1", $"Pinyon:MinMembers={minimum}");

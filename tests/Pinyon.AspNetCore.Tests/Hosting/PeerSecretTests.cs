@@ -17,7 +17,7 @@ public sealed class PeerSecretTests
     [InlineData(Old, Old, true)]
     [InlineData($"{Old},{New}", $"{New}, {Old}", true)]
     [InlineData(Old, New, false)]
-    public async Task Members_ReachEachOther_OnlyWithACommonSecret(string first, string second, bool isReached)
+    public async Task Members_reach_each_other_only_if_they_share_a_secret(string first, string second, bool isReached)
     {
         string members = $"Members=a=127.0.0.1:{Ports.Next()},b=127.0.0.1:{Ports.Next()}";
         await using PinyonHost a = await StartAsync("Name=a", members, $"PeerSecret={first}");
@@ -32,7 +32,8 @@ public sealed class PeerSecretTests
     [InlineData("single value", $"PeerSecret:0={Old}")]
     [InlineData("use one", $"PeerSecret={Old}", "PeerSecretFile=pinyon.secret")]
     [InlineData("did you mean PeerSecret?", $"PeerSecrt={Old}")]
-    public async Task InvalidSecret_IsReportedWithoutItsValue(string expected, params string[] settings)
+    public async Task The_error_for_an_invalid_secret_does_not_reveal_the_secret(
+        string expected, params string[] settings)
     {
         var error = await Assert.ThrowsAnyAsync<OptionsValidationException>(() => StartAsync(settings));
 

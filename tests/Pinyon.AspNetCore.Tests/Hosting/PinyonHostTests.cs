@@ -9,7 +9,7 @@ public sealed class PinyonHostTests
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task Dispose_OneOfTwoMembers_MigratesItsEntriesToTheOther()
+    public async Task Disposing_a_host_migrates_its_entries_to_the_remaining_member()
     {
         string[] members = [$"a=127.0.0.1:{Ports.Next()}", $"b=127.0.0.1:{Ports.Next()}"];
         await using PinyonHost staying = await StartAsync("a", members);
@@ -25,7 +25,7 @@ public sealed class PinyonHostTests
     }
 
     [Fact]
-    public async Task Start_WithInvalidOptions_Throws() =>
+    public async Task Starting_a_host_with_invalid_options_throws() =>
         await Should.ThrowAsync<OptionsValidationException>(
             () => PinyonHost.StartAsync(pinyon => pinyon.Configure(options => options.MemoryBytes = 1), Token));
 

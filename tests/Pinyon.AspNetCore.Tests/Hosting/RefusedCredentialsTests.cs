@@ -18,7 +18,8 @@ public sealed class RefusedCredentialsTests : IDisposable
     [InlineData("a", "ba")]
     [InlineData("a", "")]
     [InlineData("", "a")]
-    public async Task Node_ThatEveryAnsweringMemberRefuses_StaysUnreadyAndSaysWhy(string secrets, string wrongSecrets)
+    public async Task A_node_whose_credentials_are_refused_stays_unready_and_says_why(
+        string secrets, string wrongSecrets)
     {
         string members = $"Pinyon:Members=member=127.0.0.1:{_memberPort},newcomer=127.0.0.1:{_newcomerPort},"
             + $"down=127.0.0.1:{Ports.Next()}";
@@ -38,7 +39,7 @@ public sealed class RefusedCredentialsTests : IDisposable
     [Trait("Tier", "integration")]
     [InlineData("Seeds")]
     [InlineData("Dns")]
-    public async Task Node_WhoseSecretIsCorrected_JoinsWithoutARestart(string option)
+    public async Task A_node_joins_without_a_restart_once_its_secret_is_corrected(string option)
     {
         string discovery = $"Pinyon:{option}=localhost:{_memberPort}";
         using Application member = Create("member", _memberPort, "a", discovery);

@@ -13,7 +13,7 @@ public sealed class ServiceResolutionTests
     [InlineData("gossip", null)]
     [InlineData("dns", "keyed")]
     [InlineData("custom", null)]
-    public void EverySingleton_WithAnyMembership_CanBeResolved(string membership, string? key)
+    public void Every_singleton_resolves_with_every_membership_provider(string membership, string? key)
     {
         var services = new ServiceCollection();
         PinyonBuilder pinyon = key is null ? services.AddPinyon(Configure) : services.AddPinyon(key, Configure);
@@ -46,7 +46,7 @@ public sealed class ServiceResolutionTests
     [InlineData(null, 7)]
     [InlineData("keyed", "default")]
     [InlineData("keyed", "keyed/none")]
-    public void Group_WithAnUnknownKey_IsNull(string? node, object key)
+    public void An_unknown_service_key_resolves_to_no_group(string? node, object key)
     {
         var services = new ServiceCollection();
         _ = node is null ? services.AddPinyon(Configure) : services.AddPinyon(node, Configure);

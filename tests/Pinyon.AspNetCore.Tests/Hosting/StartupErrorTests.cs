@@ -10,7 +10,8 @@ public sealed class StartupErrorTests
     [Theory]
     [InlineData("Development", true)]
     [InlineData("Production", false)]
-    public async Task ProductionSettings_WithoutTheirSecretFile_SayWhereTheyBelong(string environment, bool advises)
+    public async Task A_missing_secret_file_in_Development_points_to_the_production_settings(
+        string environment, bool advises)
     {
         using var app = new Application(
             null, $"environment={environment}", "Pinyon:Dns=shop:7946", "Pinyon:AdvertisedEndpoint=10.0.0.1:7946",
@@ -25,7 +26,7 @@ public sealed class StartupErrorTests
     [Theory]
     [InlineData("Pinyon:PeerEndpoint=", "give PeerEndpoint another port.")]
     [InlineData("Pinyon:Members=b=127.0.0.1:1,a=", "give this node's entry in Members another port.")]
-    public async Task PeerPort_ThatIsTaken_FailsTheFirstRequestAndTheStart(string setting, string fix)
+    public async Task A_peer_port_in_use_fails_both_the_first_request_and_startup(string setting, string fix)
     {
         using var listener = new TcpListener(IPAddress.Loopback, 0);
         listener.Start();
@@ -40,7 +41,7 @@ public sealed class StartupErrorTests
     }
 
     [Fact]
-    public async Task PeerEndpoint_OfAnotherMachine_IsNamed()
+    public async Task The_error_for_a_remote_PeerEndpoint_asks_for_a_local_address()
     {
         using var app = new Application(null, "Pinyon:PeerEndpoint=192.0.2.1:7946", "Pinyon:InsecurePeers=true");
 
@@ -48,7 +49,7 @@ public sealed class StartupErrorTests
     }
 
     [Fact]
-    public async Task CustomProvider_ThatOmitsThisNode_IsNamed()
+    public async Task The_error_asks_for_a_listed_name_if_a_custom_provider_omits_the_node()
     {
         var members = new MutableMembership([new Member("other", "127.0.0.1:1")]);
         using var app = new Application(pinyon => pinyon.Services.AddSingleton<IMembershipProvider>(members));

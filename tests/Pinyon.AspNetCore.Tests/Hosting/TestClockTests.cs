@@ -20,7 +20,7 @@ public sealed class TestClockTests
     [Theory]
     [InlineData(HybridCacheEntryFlags.None)]
     [InlineData(HybridCacheEntryFlags.DisableDistributedCache)]
-    public async Task Entries_OfEveryCache_ExpireExactlyByTheDate(HybridCacheEntryFlags flags)
+    public async Task Entries_of_every_cache_API_expire_exactly_on_time_by_the_test_clock(HybridCacheEntryFlags flags)
     {
         using var app = new Application(pinyon => pinyon.AddHybridCache().AddDistributedCache().AddOutputCache()
             .Services.AddSingleton<TimeProvider>(_clock));
@@ -46,7 +46,7 @@ public sealed class TestClockTests
     }
 
     [Fact]
-    public async Task Cluster_OnAStoppedClock_FormsAndExpiresIdleEntriesInNearCaches()
+    public async Task A_cluster_on_a_manual_clock_forms_and_expires_idle_near_cache_entries()
     {
         var time = new TimerlessClock();
         string[] members = [$"a=127.0.0.1:{Ports.Next()}", $"b=127.0.0.1:{Ports.Next()}"];

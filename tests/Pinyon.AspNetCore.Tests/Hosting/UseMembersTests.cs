@@ -14,7 +14,7 @@ public sealed class UseMembersTests
     private readonly string[] _at = [$"127.0.0.1:{Ports.Next()}", $"127.0.0.1:{Ports.Next()}"];
 
     [Fact]
-    public async Task UseStatic_OnBothMembers_FormsACluster()
+    public async Task Two_members_that_call_UseStatic_form_a_cluster()
     {
         string[] list = [$"a={_at[0]}", $"b={_at[1]}"];
         using Application a = new(pinyon => pinyon.UseStatic(list), "Pinyon:Name=a");
@@ -24,7 +24,7 @@ public sealed class UseMembersTests
     }
 
     [Fact]
-    public async Task UseGossip_InCodeAndAsOneVariable_FormsACluster()
+    public async Task UseGossip_and_the_Seeds_setting_form_one_cluster()
     {
         using Application a = At(0, pinyon => pinyon.UseGossip(_at));
         using Application b = At(1, null, $"Pinyon:Seeds={_at[0]}, {_at[1]}");
@@ -33,7 +33,7 @@ public sealed class UseMembersTests
     }
 
     [Fact]
-    public async Task UseDns_InCodeAndInConfiguration_FormsACluster()
+    public async Task UseDns_and_the_Dns_setting_form_one_cluster()
     {
         using Application a = At(0, pinyon => pinyon.UseDns(_at[1]));
         using Application b = At(1, null, $"Pinyon:Dns={_at[0]}");
@@ -45,7 +45,8 @@ public sealed class UseMembersTests
     [InlineData("shop:7000", "10.0.0.7:7000", "127.0.0.1", "fe80::1", "10.0.0.7")]
     [InlineData("shop:7000", null, "10.0.0.7", "172.17.0.1")]
     [InlineData("localhost:7000", "127.0.0.1:7000", "10.0.0.7")]
-    public void Address_ThatIsNotGiven_IsTheOnlyOneOfTheMachine(string name, string? own, params string[] machine)
+    public void The_advertised_address_defaults_to_the_only_address_of_the_machine(
+        string name, string? own, params string[] machine)
     {
         HostPort.TryParse(name, out HostPort dns).ShouldBeTrue();
         var options = new PinyonOptions
@@ -59,7 +60,7 @@ public sealed class UseMembersTests
     }
 
     [Fact]
-    public async Task Start_FaultsOfCodeAndConfigurationInTwoCaches_AreOneMessage()
+    public async Task Code_and_configuration_errors_of_two_caches_are_reported_together()
     {
         using var app = new Application(
             pinyon => pinyon.UseGossip("nowhere", "10.0.0.1:1").UseStatic("a").UseGossip()
@@ -82,7 +83,7 @@ public sealed class UseMembersTests
     }
 
     [Fact]
-    public void Caches_WithKeys_ReadTheirOwnSections()
+    public void Each_keyed_cache_reads_its_own_configuration_section()
     {
         HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(null);
         builder.Configuration.AddCommandLine(["Pinyon:Name=one", "Pinyon:Caches:far:Name=two"]);

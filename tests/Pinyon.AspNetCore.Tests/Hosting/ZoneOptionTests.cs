@@ -13,7 +13,7 @@ public sealed class ZoneOptionTests
     [InlineData("Dns")]
     [InlineData("Members")]
     [Trait("Tier", "integration")]
-    public async Task Zone_WithEachProvider_ReachesTheOtherMember(string provider)
+    public async Task Members_learn_the_zones_of_their_peers_with_every_provider(string provider)
     {
         using Application a = Create(0, provider);
         using Application b = Create(1, provider);
@@ -30,7 +30,7 @@ public sealed class ZoneOptionTests
     [InlineData("a=127.0.0.1:1", "list every member with its zone, as in a=127.0.0.1:1@east.")]
     [InlineData("a=127.0.0.1:1@west", "does not put this node in that zone")]
     [InlineData("a=127.0.0.1:1@", "the zone of 'a' must have 1 to 255 characters")]
-    public async Task Zone_ThatTheStaticListLacks_IsAnError(string member, string error)
+    public async Task A_zone_that_is_missing_from_the_static_member_list_is_an_error(string member, string error)
     {
         await using ServiceProvider services = Build(pinyon => pinyon.UseStatic(member));
 
@@ -39,7 +39,7 @@ public sealed class ZoneOptionTests
     }
 
     [Fact]
-    public async Task Zone_ThatACustomProviderLacks_IsAnError()
+    public async Task A_zone_that_a_custom_membership_provider_omits_is_an_error()
     {
         await using ServiceProvider services = Build(pinyon => pinyon.Configure(
             options => options.Membership = new StaticMembership([new Member("a", "127.0.0.1:1")])));

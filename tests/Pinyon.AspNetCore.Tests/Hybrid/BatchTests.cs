@@ -8,7 +8,7 @@ public sealed class BatchTests
     private readonly List<string[]> _calls = [];
 
     [Fact]
-    public void Batch_WithCachedMissingAndInvalidKeys_CallsTheFactoryOnce() => Trio.Run(async trio =>
+    public void A_batch_calls_the_factory_once_for_all_missing_and_invalid_keys() => Trio.Run(async trio =>
     {
         await trio.B.SetAsync("k0", "cached");
         string[] missing = [.. Keys(1, 50), new string('k', 2000), "none"];
@@ -22,7 +22,7 @@ public sealed class BatchTests
     });
 
     [Fact]
-    public void Batch_OfManyKeys_SendsFewRequestsAndThenHitsL1UntilAWrite() => Trio.Run(async trio =>
+    public void A_large_batch_sends_few_requests_and_then_hits_L1_until_a_write() => Trio.Run(async trio =>
     {
         long before = trio.Nodes[1].Node.Statistics.PeerCalls;
         for (int i = 0; i < 3; i++) await GetAsync(trio, trio.A, Keys(0, 300), seconds: 1.2);
@@ -40,7 +40,7 @@ public sealed class BatchTests
     });
 
     [Fact]
-    public void Batches_ThatOverlapInAnyOrder_LoadEachKeyOnce() => Trio.Run(async trio =>
+    public void Overlapping_batches_in_any_order_load_each_key_once() => Trio.Run(async trio =>
     {
         IReadOnlyDictionary<string, string>[] results = await Task.WhenAll(Enumerable.Range(0, 9).Select(i =>
         {
@@ -56,7 +56,7 @@ public sealed class BatchTests
     });
 
     [Fact]
-    public void Batch_WhoseKeysAnotherInstanceFailsToLoad_LoadsThemTogether() => Trio.Run(async trio =>
+    public void Keys_that_another_instance_fails_to_load_are_reloaded_in_batches() => Trio.Run(async trio =>
     {
         Task failing = GetAsync(trio, trio.B, Keys(0, 30), seconds: 1, fails: true);
         await trio.PassAsync(0.1);
@@ -68,7 +68,7 @@ public sealed class BatchTests
     });
 
     [Fact]
-    public void SingleCalls_DuringABatch_ShareItsValuesAndLoadOmittedKeys() => Trio.Run(async trio =>
+    public void Single_key_calls_share_a_running_batch_and_load_the_keys_it_omits() => Trio.Run(async trio =>
     {
         Task batch = GetAsync(trio, trio.A, ["k0", "none"], seconds: 1);
         await trio.PassAsync(0.1);
@@ -82,7 +82,7 @@ public sealed class BatchTests
     });
 
     [Fact]
-    public void Batch_ThatIsCancelled_CancelsItsFactoryAndReleasesItsKeys() => Trio.Run(async trio =>
+    public void Cancelling_a_batch_cancels_its_factory_and_releases_its_keys() => Trio.Run(async trio =>
     {
         using var cancellation = new CancellationTokenSource(TimeSpan.FromSeconds(0.2), trio.Cluster.Time);
         await Assert.ThrowsAnyAsync<OperationCanceledException>(
@@ -94,7 +94,7 @@ public sealed class BatchTests
     });
 
     [Fact]
-    public void Batch_WithFailSafe_ReturnsExpiredValuesWhenTheFactoryFails() => Trio.Run(async trio =>
+    public void A_fail_safe_batch_returns_expired_values_when_the_factory_fails() => Trio.Run(async trio =>
     {
         var options = new PinyonEntryOptions { Expiration = TimeSpan.FromSeconds(1), IsFailSafeEnabled = true };
         await GetAsync(trio, trio.A, Keys(0, 10), options: options);
@@ -106,7 +106,7 @@ public sealed class BatchTests
     });
 
     [Fact]
-    public void Factory_ThatRemovesAndRequestsItsOwnKeys_NeitherDeadlocksNorUndoesTheRemoval() => Trio.Run(async trio =>
+    public void A_reentrant_batch_factory_neither_deadlocks_nor_undoes_a_removal() => Trio.Run(async trio =>
     {
         await trio.A.GetOrCreateAsync(Keys(0, 5), async (keys, token) =>
         {
@@ -120,7 +120,7 @@ public sealed class BatchTests
     });
 
     [Fact]
-    public void Batch_WithReplicas_SurvivesTheLossOfAnOwner() => Trio.Run(
+    public void Replicated_batch_results_survive_the_loss_of_an_owner() => Trio.Run(
         async trio =>
         {
             PinyonHybridCache cache = trio.A;

@@ -9,7 +9,7 @@ namespace Pinyon.AspNetCore.Tests.Hybrid;
 public sealed class BlazorCircuitTests
 {
     [Fact]
-    public async Task Circuit_Of900KB_IsRestoredOnceOnAnyInstance()
+    public async Task A_900_KB_circuit_can_be_restored_exactly_once_on_any_instance()
     {
         await using var apps = new Instances(1, 1);
         await apps.StartAsync(pinyon =>

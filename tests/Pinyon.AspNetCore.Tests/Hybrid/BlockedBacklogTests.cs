@@ -24,7 +24,7 @@ public sealed class BlockedBacklogTests
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task LargeValues_ChangedWhileTheOwnerIsBlocked_AreCurrentDuringAndAfterTheBlock()
+    public async Task Large_values_changed_while_their_owner_is_blocked_are_never_stale()
     {
         string[] ports = [.. Enumerable.Range(0, 3).Select(_ => $"{TestKit.Processes.Ports.Next()}")];
         string signalFile = Path.Combine(Path.GetTempPath(), Path.GetRandomFileName());

@@ -19,7 +19,8 @@ public sealed class CompressionTests
     [InlineData(Threshold, null, false)]
     [InlineData(Threshold + 1, null, true)]
     [InlineData(Threshold + 1, HybridCacheEntryFlags.DisableCompression, false)]
-    public void Value_IsCompressedAboveTheThreshold(int length, HybridCacheEntryFlags? flags, bool isCompressed) =>
+    public void Values_above_the_threshold_are_compressed_unless_a_flag_forbids_it(
+        int length, HybridCacheEntryFlags? flags, bool isCompressed) =>
         Run(async trio =>
         {
             await trio.WarmAsync(Text[..length], new() { Flags = flags });
@@ -29,7 +30,7 @@ public sealed class CompressionTests
         });
 
     [Fact]
-    public void Value_ThatDoesNotShrink_IsStoredAsItIs() => Run(async trio =>
+    public void An_incompressible_value_is_stored_uncompressed() => Run(async trio =>
     {
         var noise = new byte[10_000];
         new Random(1).NextBytes(noise);
@@ -40,7 +41,7 @@ public sealed class CompressionTests
     });
 
     [Fact]
-    public void Instances_WithAndWithoutCompression_ReadEachOthersValues() => Run(async trio =>
+    public void Instances_with_and_without_compression_can_share_values() => Run(async trio =>
     {
         PinyonHybridCache plain = await AddAsync(trio, configure: null);
         var failSafe = new PinyonEntryOptions { IsFailSafeEnabled = true };
@@ -58,7 +59,7 @@ public sealed class CompressionTests
     });
 
     [Fact]
-    public void Limits_OfAReader_ApplyToTheDecompressedSize() => Run(async trio =>
+    public void The_size_limits_of_a_reader_apply_to_the_decompressed_size() => Run(async trio =>
     {
         PinyonHybridCache strict = await AddAsync(trio, options => options.MaxPayloadBytes = Text.Length - 1);
         PinyonHybridCache smallL1 = await AddAsync(trio, options => options.MaxLocalBytes = Text.Length / 2);
@@ -70,7 +71,7 @@ public sealed class CompressionTests
     });
 
     [Fact]
-    public void Payload_CutOrWithAFalseLength_IsACountedMiss() => Run(async trio =>
+    public void A_truncated_payload_or_a_wrong_length_is_a_counted_miss() => Run(async trio =>
     {
         await trio.A.SetAsync(Key, Text);
         byte[] whole = await ReadPayloadAsync(trio);
@@ -91,7 +92,7 @@ public sealed class CompressionTests
     });
 
     [Fact]
-    public async Task Threshold_InTheConfiguration_Applies()
+    public async Task The_compression_threshold_is_read_from_the_configuration()
     {
         HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(
             new() { EnvironmentName = "Production", Args = ["--Pinyon:Groups:hybrid:CompressAboveBytes=1KB"] });

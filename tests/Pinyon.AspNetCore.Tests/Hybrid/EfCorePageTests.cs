@@ -39,7 +39,7 @@ public sealed class EfCorePageTests : IAsyncLifetime
     }
 
     [Fact]
-    public void Page_EveryType_IsTheTestedOne()
+    public void Every_type_in_the_EF_Core_guide_matches_the_tested_code()
     {
         string[] samples = HybridPageTests.Read("efcore").Split("```csharp")[2..];
         string tested = string.Concat(HybridPageTests.Read(nameof(EfCorePage)).Split());
@@ -51,7 +51,7 @@ public sealed class EfCorePageTests : IAsyncLifetime
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task Save_InvalidatesOnlyTheAffectedEntries(bool isAsync)
+    public async Task SaveChanges_invalidates_only_the_affected_entries(bool isAsync)
     {
         _pine.Category.Name = "Conifers";
         await SaveAsync(isAsync);
@@ -69,7 +69,7 @@ public sealed class EfCorePageTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Move_ToANewCategory_InvalidatesBothCategories()
+    public async Task Moving_a_product_to_a_new_category_invalidates_both_categories()
     {
         Catalog catalog = _apps.Service<Catalog>(1);
         (await catalog.CountProductsAsync(1), await catalog.CountProductsAsync(2)).ShouldBe((1, 0));
@@ -83,7 +83,7 @@ public sealed class EfCorePageTests : IAsyncLifetime
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task Transaction_InvalidatesAllItsSavesAtTheCommit(bool isAsync)
+    public async Task A_transaction_invalidates_the_entries_of_all_its_saves_on_commit(bool isAsync)
     {
         await using IDbContextTransaction transaction = await _db.Database.BeginTransactionAsync();
         _pine.Name = "Fir";
@@ -102,7 +102,7 @@ public sealed class EfCorePageTests : IAsyncLifetime
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task Rollback_InvalidatesNothingEvenAtTheNextCommit(bool isAsync)
+    public async Task A_rollback_invalidates_nothing_even_at_the_next_commit(bool isAsync)
     {
         await using IDbContextTransaction transaction = await _db.Database.BeginTransactionAsync();
         _pine.Name = "Fir";
@@ -116,7 +116,7 @@ public sealed class EfCorePageTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Save_ThatFails_InvalidatesOnlyWhenItIsRepeated()
+    public async Task A_failed_save_invalidates_nothing_until_its_retry_succeeds()
     {
         _pine.Name = "Fir";
         Product orphan = _db.Add(new Product { CategoryId = 99 }).Entity;
@@ -131,7 +131,7 @@ public sealed class EfCorePageTests : IAsyncLifetime
 
     // SQLite does not enlist in ambient transactions, so this test shows only when the tags are removed.
     [Fact]
-    public async Task TransactionScope_InvalidatesWhenItEnds()
+    public async Task A_TransactionScope_invalidates_entries_when_it_ends()
     {
         using (var scope = new TransactionScope(TransactionScopeAsyncFlowOption.Enabled))
         {
@@ -145,7 +145,7 @@ public sealed class EfCorePageTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Query_ThatACommitOvertakes_IsNotCached()
+    public async Task A_query_result_is_not_cached_if_a_commit_happens_during_the_query()
     {
         await _apps.Service<PinyonHybridCache>(0).RemoveAsync("product:1");
         _pine.Category.Name = "Conifers";
@@ -157,7 +157,7 @@ public sealed class EfCorePageTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Save_WhileTheCacheRefusesWrites_SucceedsAndLogsTheTags()
+    public async Task A_save_succeeds_and_logs_the_tags_when_the_cache_refuses_writes()
     {
         using var log = new LogLines();
         await using var alone = new Instances(1) { Time = TimeProvider.System };

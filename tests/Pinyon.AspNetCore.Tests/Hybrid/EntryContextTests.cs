@@ -7,7 +7,7 @@ namespace Pinyon.AspNetCore.Tests.Hybrid;
 public sealed class EntryContextTests
 {
     [Fact]
-    public void Expiration_SetByTheFactory_HoldsOnAllInstances() => Run(async (cluster, one, other) =>
+    public void An_expiration_set_by_the_factory_applies_on_all_instances() => Run(async (cluster, one, other) =>
     {
         await one.GetOrCreateAsync($"key-{1}", (HybridCacheEntryContext context, CancellationToken _) =>
         {
@@ -21,7 +21,7 @@ public sealed class EntryContextTests
     });
 
     [Fact]
-    public void Removal_DuringAFactoryWithAStandardContext_IsNotUndone() => Run(
+    public void A_factory_that_takes_HybridCacheEntryContext_does_not_undo_a_removal() => Run(
         (cluster, one, other) => cluster.InRealTimeAsync(async () =>
         {
             HybridCache standard = one;
@@ -36,7 +36,7 @@ public sealed class EntryContextTests
         }));
 
     [Fact]
-    public void LocalSize_AboveTheL1Limit_StoresTheObjectOnlyInL2() => Run(async (_, one, _) =>
+    public void An_object_with_a_LocalSize_above_the_L1_limit_is_stored_only_in_L2() => Run(async (_, one, _) =>
     {
         const string Value = "value";
 
@@ -48,7 +48,7 @@ public sealed class EntryContextTests
     });
 
     [Fact]
-    public void Factory_ThatUsesOurMembers_StillGetsOurContext() => Run(async (_, one, _) =>
+    public void A_lambda_that_uses_Pinyon_members_binds_to_PinyonEntryContext() => Run(async (_, one, _) =>
         (await one.GetOrCreateAsync("key", (context, _) => ValueTask.FromResult(context.HasStaleValue)))
             .ShouldBeFalse());
 

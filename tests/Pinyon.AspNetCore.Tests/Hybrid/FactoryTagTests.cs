@@ -15,21 +15,22 @@ public sealed class FactoryTagTests
     [InlineData(Tag, null)]
     [InlineData("tree", null)]
     [InlineData("other", "old")]
-    public void Entry_InEveryL1_IsRemovedByATagOfTheCallOrTheFactory(string tag, string? left) => Trio.Run(async trio =>
-    {
-        await LoadAsync(trio, trio.A, "old");
-        await trio.WarmAsync("old");
+    public void A_tag_from_the_call_or_the_factory_removes_the_entry_from_every_L1(string tag, string? left) =>
+        Trio.Run(async trio =>
+        {
+            await LoadAsync(trio, trio.A, "old");
+            await trio.WarmAsync("old");
 
-        await trio.B.RemoveByTagAsync(tag);
+            await trio.B.RemoveByTagAsync(tag);
 
-        await trio.ShouldAllHaveAsync(left);
-    });
+            await trio.ShouldAllHaveAsync(left);
+        });
 
     [Theory]
     [InlineData(null, null)]
     [InlineData(LocalOnly, LocalOnly)]
     [InlineData(null, LocalOnly)]
-    public void Removal_DuringTheLoad_KeepsTheValueOutOfBothTiers(
+    public void Removing_a_tag_during_the_load_keeps_the_value_out_of_L1_and_L2(
         HybridCacheEntryFlags? ofCall, HybridCacheEntryFlags? ofFactory) => Trio.Run(async trio =>
     {
         foreach (PinyonHybridCache cache in trio.All)
@@ -46,7 +47,7 @@ public sealed class FactoryTagTests
     [InlineData(null, null)]
     [InlineData(LocalOnly, LocalOnly)]
     [InlineData(null, LocalOnly)]
-    public void Caller_ThatJoinsTheLoadAfterTheRemoval_LoadsAgain(
+    public void A_caller_that_joins_a_load_after_its_tag_was_removed_loads_again(
         HybridCacheEntryFlags? ofCall, HybridCacheEntryFlags? ofFactory) => Trio.Run(async trio =>
     {
         Task<string> load = LoadAsync(trio, trio.A, "old", new() { Flags = ofCall }, ofFactory);
@@ -59,7 +60,8 @@ public sealed class FactoryTagTests
     [Theory]
     [InlineData(Tag, "new", 2)]
     [InlineData("other", "old", 1)]
-    public void Waiters_OnAllInstances_LoadOnceMoreOnlyIfTheTagIsRemoved(string tag, string expected, int loads) =>
+    public void Waiting_callers_reload_once_only_if_the_factory_tag_was_removed(
+        string tag, string expected, int loads) =>
         Trio.Run(async trio =>
         {
             Task<string> load = LoadAsync(trio, trio.A, "old");
@@ -76,21 +78,22 @@ public sealed class FactoryTagTests
     [Theory]
     [InlineData(Tag, "untagged")]
     [InlineData("other", "refreshed")]
-    public void EagerRefresh_IsDiscardedOnlyIfItsTagIsRemoved(string tag, string expected) => Trio.Run(async trio =>
-    {
-        var eager = new PinyonEntryOptions { Expiration = TimeSpan.FromSeconds(10), EagerRefreshThreshold = 0.2 };
-        await trio.A.SetAsync(Key, "untagged", eager);
-        await trio.PassAsync(3);
+    public void An_eager_refresh_is_discarded_only_if_its_tag_is_removed(string tag, string expected) =>
+        Trio.Run(async trio =>
+        {
+            var eager = new PinyonEntryOptions { Expiration = TimeSpan.FromSeconds(10), EagerRefreshThreshold = 0.2 };
+            await trio.A.SetAsync(Key, "untagged", eager);
+            await trio.PassAsync(3);
 
-        (await LoadAsync(trio, trio.A, "refreshed", eager)).ShouldBe("untagged");
-        await RemoveDuringLoadAsync(trio, tag);
-        await trio.PassAsync(1);
+            (await LoadAsync(trio, trio.A, "refreshed", eager)).ShouldBe("untagged");
+            await RemoveDuringLoadAsync(trio, tag);
+            await trio.PassAsync(1);
 
-        await trio.ShouldAllHaveAsync(expected);
-    });
+            await trio.ShouldAllHaveAsync(expected);
+        });
 
     [Fact]
-    public void Batch_WithATagPerKey_LosesOnlyTheKeysOfRemovedTags() => Trio.Run(async trio =>
+    public void A_batch_with_a_tag_per_key_loses_only_the_keys_of_removed_tags() => Trio.Run(async trio =>
     {
         string[] keys = ["during", "after", "never"];
         Task first = LoadBatchAsync(trio.A, "old");
@@ -119,32 +122,33 @@ public sealed class FactoryTagTests
     [InlineData(16, 16, "old 15")]
     [InlineData(300, 16, "old 299")]
     [InlineData(300, 60, "new 59")]
-    public void NotModified_Repeatedly_KeepsExactlyTheOldAndNewTags(int old, int added, string tag) => Trio.Run(
-        async trio =>
-        {
-            await trio.A.SetAsync(Key, "old", FailSafe, Enumerable.Range(0, old).Select(i => $"old {i}"));
-            foreach (PinyonHybridCache cache in trio.All)
+    public void Repeated_NotModified_results_keep_exactly_the_old_and_new_tags(int old, int added, string tag) =>
+        Trio.Run(
+            async trio =>
             {
-                await cache.ExpireAsync(Key);
-                await cache.GetOrCreateAsync(Key, RevalidateAsync, FailSafe);
-            }
+                await trio.A.SetAsync(Key, "old", FailSafe, Enumerable.Range(0, old).Select(i => $"old {i}"));
+                foreach (PinyonHybridCache cache in trio.All)
+                {
+                    await cache.ExpireAsync(Key);
+                    await cache.GetOrCreateAsync(Key, RevalidateAsync, FailSafe);
+                }
 
-            await trio.B.RemoveByTagAsync("other");
-            await trio.ShouldAllHaveAsync("old");
-            await trio.B.RemoveByTagAsync(tag);
-            await trio.ShouldAllHaveAsync(null);
+                await trio.B.RemoveByTagAsync("other");
+                await trio.ShouldAllHaveAsync("old");
+                await trio.B.RemoveByTagAsync(tag);
+                await trio.ShouldAllHaveAsync(null);
 
-            ValueTask<string> RevalidateAsync(PinyonEntryContext context, CancellationToken ignored)
-            {
-                context.Tags = [.. Enumerable.Range(0, added).Select(i => $"new {i}")];
-                return new(context.NotModified<string>());
-            }
-        });
+                ValueTask<string> RevalidateAsync(PinyonEntryContext context, CancellationToken ignored)
+                {
+                    context.Tags = [.. Enumerable.Range(0, added).Select(i => $"new {i}")];
+                    return new(context.NotModified<string>());
+                }
+            });
 
     [Theory]
     [InlineData(null)]
     [InlineData("new")]
-    public void Reload_KeepsTheOldTagsOnlyIfItFails(string? reloaded) => Trio.Run(async trio =>
+    public void A_reload_keeps_the_old_tags_only_if_it_fails(string? reloaded) => Trio.Run(async trio =>
     {
         await LoadAsync(trio, trio.A, "old", FailSafe);
         await trio.A.ExpireAsync(Key);
@@ -159,7 +163,7 @@ public sealed class FactoryTagTests
     [InlineData(null)]
     [InlineData(" ")]
     [InlineData("*")]
-    public void Tag_ThatIsInvalid_ThrowsInTheFactory(string? tag) =>
+    public void Setting_an_invalid_tag_on_the_entry_context_throws(string? tag) =>
         Should.Throw<ArgumentException>(() => new PinyonEntryContext(new()).Tags = [tag!]);
 
     private static async Task RemoveDuringLoadAsync(Trio trio, string tag)

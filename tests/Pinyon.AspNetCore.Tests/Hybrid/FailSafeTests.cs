@@ -13,7 +13,7 @@ public sealed class FailSafeTests
     private static readonly TimeSpan Second = TimeSpan.FromSeconds(1);
 
     [Fact]
-    public void Factory_ThatFails_GivesTheLastValueAndIsThrottledOnAllInstances() => Run(async trio =>
+    public void A_failing_factory_yields_the_stale_value_and_is_throttled_on_all_instances() => Run(async trio =>
     {
         await trio.PassAsync(10);
 
@@ -27,7 +27,7 @@ public sealed class FailSafeTests
     });
 
     [Fact]
-    public void LastValue_HoweverOftenItServes_ExpiresAtItsMaximumDuration() => Run(async trio =>
+    public void Serving_a_stale_value_does_not_extend_its_maximum_duration() => Run(async trio =>
     {
         for (; trio.Seconds < 100; await trio.PassAsync(5)) (await trio.GetAsync(trio.A, null)).ShouldBe("last");
 
@@ -35,7 +35,7 @@ public sealed class FailSafeTests
     });
 
     [Fact]
-    public void LastValue_ThatServesAgain_KeepsItsOwnTags() => Run(async trio =>
+    public void A_stale_value_keeps_its_own_tags_when_it_is_served_again() => Run(async trio =>
     {
         await trio.PassAsync(10);
         await trio.GetAsync(trio.A, null);
@@ -47,7 +47,7 @@ public sealed class FailSafeTests
 
     [Theory]
     [MemberData(nameof(Trio.Invalidations), MemberType = typeof(Trio))]
-    public void LastValue_IsKeptByExpiringAndNotByRemoving(string how) => Run(async trio =>
+    public void Expiring_an_entry_keeps_its_stale_value_but_removing_it_does_not(string how) => Run(async trio =>
     {
         bool isKept = how.StartsWith("expire", StringComparison.Ordinal);
         await trio.WarmAsync("last");
@@ -61,7 +61,7 @@ public sealed class FailSafeTests
     });
 
     [Fact]
-    public void LastValue_RemovedWhileALeaseRequestWaits_IsNotStoredAgain() => Run(async trio =>
+    public void A_stale_value_removed_during_a_wait_for_the_load_lease_is_not_restored() => Run(async trio =>
     {
         await trio.PassAsync(10);
         Task both = Task.WhenAll(trio.GetAsync(trio.A, null, 1), trio.GetAsync(trio.B, null, 1));
@@ -76,24 +76,26 @@ public sealed class FailSafeTests
     [Theory]
     [InlineData(true, "new")]
     [InlineData(false, null)]
-    public void SoftTimeout_GivesTheLastValue_WhileTheLoadGoesOnIfItMay(bool goesOn, string? later) => Run(async trio =>
-    {
-        var soft = new PinyonEntryOptions
+    public void A_soft_timeout_returns_the_stale_value_and_the_load_continues_if_allowed(bool goesOn, string? later) =>
+        Run(async trio =>
         {
-            FactorySoftTimeout = Second,
-            AllowTimedOutFactoryBackgroundCompletion = goesOn,
-        };
-        await trio.PassAsync(10);
+            var soft = new PinyonEntryOptions
+            {
+                FactorySoftTimeout = Second,
+                AllowTimedOutFactoryBackgroundCompletion = goesOn,
+            };
+            await trio.PassAsync(10);
 
-        (await Task.WhenAll(trio.All.Select(at => trio.GetAsync(at, "new", 3, soft)))).ShouldAllBe(it => it == "last");
+            (await Task.WhenAll(trio.All.Select(at => trio.GetAsync(at, "new", 3, soft))))
+                .ShouldAllBe(it => it == "last");
 
-        trio.Seconds.ShouldBe(11, tolerance: 0.01);
-        await trio.PassAsync(2.1);
-        await trio.ShouldAllHaveAsync(later);
-    });
+            trio.Seconds.ShouldBe(11, tolerance: 0.01);
+            await trio.PassAsync(2.1);
+            await trio.ShouldAllHaveAsync(later);
+        });
 
     [Fact]
-    public void SoftTimeout_ThatALoadHasPassed_DelaysNoLaterCaller() => Run(async trio =>
+    public void A_load_past_its_soft_timeout_delays_no_later_caller() => Run(async trio =>
     {
         var soft = new PinyonEntryOptions { FactorySoftTimeout = Second };
         await trio.PassAsync(10);
@@ -104,7 +106,7 @@ public sealed class FailSafeTests
     });
 
     [Fact]
-    public void PrivateLastValue_BesideAnUnreadableEntry_IsLoadedAtOnce() => Run(async trio =>
+    public void A_stale_L1_only_value_reloads_at_once_if_the_L2_entry_is_unreadable() => Run(async trio =>
     {
         await trio.B.SetAsync(Key, 17);
         await trio.A.SetAsync(Key, "private", new() { Flags = HybridCacheEntryFlags.DisableDistributedCache });
@@ -117,7 +119,7 @@ public sealed class FailSafeTests
     });
 
     [Fact]
-    public void PrivateLastValue_WhenTheFactoryFails_StaysPrivate() => Run(async trio =>
+    public void A_stale_L1_only_value_is_not_written_to_L2_when_the_factory_fails() => Run(async trio =>
     {
         await trio.B.SetAsync(Key, 17);
         await trio.A.SetAsync(Key, "private", new() { Flags = HybridCacheEntryFlags.DisableDistributedCache });
@@ -129,7 +131,7 @@ public sealed class FailSafeTests
     });
 
     [Fact]
-    public void LastValue_ReplacedWhileALeaseRequestThatSkipsL2Waits_IsNotStoredAgain() => Run(async trio =>
+    public void A_waiter_that_skips_L2_reads_does_not_restore_an_overwritten_stale_value() => Run(async trio =>
     {
         await trio.WarmAsync("last");
         await trio.PassAsync(10);
@@ -146,7 +148,7 @@ public sealed class FailSafeTests
     });
 
     [Fact]
-    public void LastValue_Removed_DoesNotReturnWhenTheOwnerIsUnreachable() => Run(async trio =>
+    public void A_removed_value_does_not_reappear_when_the_owner_is_unreachable() => Run(async trio =>
     {
         var guest = await trio.Cluster.AddClientAsync(add => add.AddHybridCache());
         var anyAge = new PinyonEntryOptions { AllowStaleOnReadOnly = true };
@@ -159,7 +161,7 @@ public sealed class FailSafeTests
     });
 
     [Fact]
-    public void HardTimeout_WithoutALastValue_ThrowsWhileTheLoadGoesOn() => Trio.Run(async trio =>
+    public void A_hard_timeout_without_a_stale_value_throws_while_the_load_continues() => Trio.Run(async trio =>
     {
         var options = new PinyonEntryOptions { FactorySoftTimeout = Second, FactoryHardTimeout = 2 * Second };
 
@@ -171,7 +173,7 @@ public sealed class FailSafeTests
     });
 
     [Fact]
-    public void EagerRefresh_RequestedByAllInstances_LoadsOnceAndNoCallerWaits() => Trio.Run(async trio =>
+    public void An_eager_refresh_on_all_instances_loads_once_and_delays_no_caller() => Trio.Run(async trio =>
     {
         var eager = new PinyonEntryOptions { Expiration = 10 * Second, EagerRefreshThreshold = 0.5 };
         await trio.WarmAsync("old", eager);
@@ -185,7 +187,7 @@ public sealed class FailSafeTests
     });
 
     [Fact]
-    public void Factory_OnAnotherInstance_GetsTheETagAndMayKeepTheValue() => Run(async trio =>
+    public void A_factory_on_another_instance_gets_the_ETag_and_can_keep_the_value() => Run(async trio =>
     {
         List<(string?, DateTimeOffset?)> seen = [];
         foreach (PinyonHybridCache cache in trio.All)
@@ -207,7 +209,7 @@ public sealed class FailSafeTests
     [Theory]
     [InlineData(0, null)]
     [InlineData(2, "value")]
-    public void Factory_DecidesTheExpiration(int seconds, string? cached) => Trio.Run(async trio =>
+    public void The_factory_can_set_the_expiration_of_its_entry(int seconds, string? cached) => Trio.Run(async trio =>
     {
         await trio.A.GetOrCreateAsync(Key, seconds, static (life, context, _) =>
         {
@@ -221,7 +223,7 @@ public sealed class FailSafeTests
     });
 
     [Fact]
-    public void Options_OfTheLongestPrefix_SpreadExpirationsByTheirJitter() => Trio.Run(
+    public void The_longest_matching_prefix_sets_the_expiration_and_jitter_spreads_it() => Trio.Run(
         async trio =>
         {
             List<double> lives = [];

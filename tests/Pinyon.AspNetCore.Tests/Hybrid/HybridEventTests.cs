@@ -11,7 +11,7 @@ namespace Pinyon.AspNetCore.Tests.Hybrid;
 public sealed class HybridEventTests
 {
     [Fact]
-    public void Metrics_CountEventsByKindAndTag_AndTheL1UntilItHasExpired() => Trio.Run(
+    public void Metrics_count_events_by_kind_and_tag_and_track_the_L1_size() => Trio.Run(
         async trio =>
         {
             Dictionary<string, long> seen = [];
@@ -40,7 +40,7 @@ public sealed class HybridEventTests
         options => options.ReportTagMetrics = true);
 
     [Fact]
-    public void Failures_AreLoggedAtTheirLevelAndSeldom_AlsoThoseOfAHandler()
+    public void Repeated_cache_and_OnEvent_failures_are_logged_once_at_the_right_level()
     {
         using var log = new LogLines();
         Trio.Run(
@@ -65,7 +65,7 @@ public sealed class HybridEventTests
     }
 
     [Fact]
-    public void Options_ThatAreWrong_AreAllNamed()
+    public void Validation_names_every_invalid_option()
     {
         Assert.ThrowsAny<OptionsValidationException>(() => Trio.Run(
                 trio => trio.GetAsync(trio.A, "value"),
@@ -79,14 +79,15 @@ public sealed class HybridEventTests
     }
 
     [Fact]
-    public void Times_AsLongAsTheyCanBe_Work() => Trio.Run(trio => trio.WarmAsync("value", new PinyonEntryOptions
-    {
-        Expiration = TimeSpan.MaxValue,
-        LocalCacheExpiration = TimeSpan.MaxValue,
-        JitterMaxDuration = TimeSpan.MaxValue,
-        FailSafeMaxDuration = TimeSpan.MaxValue,
-        FactoryHardTimeout = Timeout.InfiniteTimeSpan,
-        EagerRefreshThreshold = 0.5,
-        Flags = HybridCacheEntryFlags.DisableCompression,
-    }));
+    public void The_maximum_value_of_every_duration_option_works() =>
+        Trio.Run(trio => trio.WarmAsync("value", new PinyonEntryOptions
+        {
+            Expiration = TimeSpan.MaxValue,
+            LocalCacheExpiration = TimeSpan.MaxValue,
+            JitterMaxDuration = TimeSpan.MaxValue,
+            FailSafeMaxDuration = TimeSpan.MaxValue,
+            FactoryHardTimeout = Timeout.InfiniteTimeSpan,
+            EagerRefreshThreshold = 0.5,
+            Flags = HybridCacheEntryFlags.DisableCompression,
+        }));
 }

@@ -8,7 +8,7 @@ namespace Pinyon.AspNetCore.Tests.Hybrid;
 public sealed class HybridPageTests
 {
     [Fact]
-    public async Task Samples_InAHost_Work()
+    public async Task The_samples_of_the_HybridCache_guide_work_in_a_host()
     {
         HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(new() { EnvironmentName = "Production" });
         builder.AddPinyon().AddHybridCache();
@@ -99,7 +99,7 @@ public sealed class HybridPageTests
     [InlineData("fail-safe")]
     [InlineData("serialization")]
     [InlineData("typed-groups")]
-    public void Page_EveryOtherSample_IsInThisFile(string page)
+    public void Every_sample_in_the_guide_after_the_first_is_in_this_test_file(string page)
     {
         string[] samples = [.. Read(page).Split("```csharp").Skip(1).Select(part => part.Split("```")[0])];
 

@@ -22,7 +22,7 @@ public sealed class L1CacheTests
     /// <summary>dotnet/extensions#5517, #7098, #7411, #7771.</summary>
     [Theory]
     [MemberData(nameof(Trio.Invalidations), MemberType = typeof(Trio))]
-    public void Removal_OnAnyInstance_HasInvalidatedAllObjectsWhenItReturns(string how) => Trio.Run(async trio =>
+    public void A_removal_invalidates_the_L1_of_every_instance_before_it_returns(string how) => Trio.Run(async trio =>
     {
         foreach (PinyonHybridCache cache in trio.All)
         {
@@ -37,7 +37,7 @@ public sealed class L1CacheTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void RemovalByPrefix_InvalidatesOnlyTheObjectsWithThatPrefix(bool isPrivate) => Trio.Run(async trio =>
+    public void Removal_by_prefix_invalidates_only_objects_with_that_prefix(bool isPrivate) => Trio.Run(async trio =>
     {
         HybridCacheEntryOptions? options = isPrivate ? Private : null;
         await trio.WarmAsync("old", options);
@@ -57,7 +57,7 @@ public sealed class L1CacheTests
     [InlineData(100, false)]
     [InlineData(100, true)]
     [InlineData(368, false)]
-    public void RemovalByTag_InvalidatesOnlyTheObjectsWithThatTag(int tagCount, bool isPrivate) =>
+    public void Removal_by_tag_invalidates_only_objects_with_that_tag(int tagCount, bool isPrivate) =>
         Trio.Run(async trio =>
     {
         string[] tags = [.. Enumerable.Range(0, tagCount).Select(i => $"product:{i}".PadRight(100, '.'))];
@@ -81,28 +81,29 @@ public sealed class L1CacheTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void Objects_UnreadUntilARemovalIsForgotten_AreInvalidOnlyIfRemoved(bool isPrivate) => Trio.Run(async trio =>
-    {
-        HybridCacheEntryOptions? options = isPrivate ? Private : null;
-        await trio.WarmAsync("old", options);
-        await trio.Owner.SetAsync("unrelated", "old", options, ["bush"]);
-        await trio.A.RemoveByTagAsync("tree");
-        var group = trio.Nodes[0].Node.GetLocalGroup("hybrid");
-
-        for (int i = 0; !group.Watermarks.IsHalfFull; i++)
+    public void Only_removed_objects_are_invalid_after_tag_watermarks_are_pruned(bool isPrivate) =>
+        Trio.Run(async trio =>
         {
-            group.Watermarks.RaiseTag(BitConverter.GetBytes(i), group.Watermarks.Highest + 1);
-        }
+            HybridCacheEntryOptions? options = isPrivate ? Private : null;
+            await trio.WarmAsync("old", options);
+            await trio.Owner.SetAsync("unrelated", "old", options, ["bush"]);
+            await trio.A.RemoveByTagAsync("tree");
+            var group = trio.Nodes[0].Node.GetLocalGroup("hybrid");
 
-        await trio.PassAsync(3);
+            for (int i = 0; !group.Watermarks.IsHalfFull; i++)
+            {
+                group.Watermarks.RaiseTag(BitConverter.GetBytes(i), group.Watermarks.Highest + 1);
+            }
 
-        group.Watermarks.IsHalfFull.ShouldBeFalse();
-        await trio.ShouldAllHaveAsync(null);
-        (await trio.Owner.TryGetAsync<string>("unrelated")).Value.ShouldBe("old");
-    });
+            await trio.PassAsync(3);
+
+            group.Watermarks.IsHalfFull.ShouldBeFalse();
+            await trio.ShouldAllHaveAsync(null);
+            (await trio.Owner.TryGetAsync<string>("unrelated")).Value.ShouldBe("old");
+        });
 
     [Fact]
-    public void Set_WithAnUnreachableLeaseHolder_WaitsForItsReadLease() => Trio.Run(async trio =>
+    public void A_write_waits_for_the_read_lease_of_an_unreachable_instance_to_expire() => Trio.Run(async trio =>
     {
         await trio.WarmAsync("old");
         trio.Cluster.Partition(trio.Nodes[1]);
@@ -114,7 +115,7 @@ public sealed class L1CacheTests
     });
 
     [Fact]
-    public void Owner_ThatLeavesWhileItsEntriesAreReadFromNearCaches_CostsNoLoadAndLeavesNothingStale() =>
+    public void An_owner_that_leaves_during_reads_causes_no_reload_and_no_stale_value() =>
         Trio.Run(async trio =>
     {
         await trio.WarmAsync("old");
@@ -130,7 +131,7 @@ public sealed class L1CacheTests
     });
 
     [Fact]
-    public void Client_AfterARemoval_InvalidatesItsL1() => Trio.Run(async trio =>
+    public void A_tag_removal_invalidates_the_L1_of_a_client() => Trio.Run(async trio =>
     {
         VirtualNode guest = await trio.Cluster.AddClientAsync(add => add.AddHybridCache());
         await trio.Cluster.AddClientAsync(_ => { });
@@ -145,7 +146,7 @@ public sealed class L1CacheTests
     });
 
     [Fact]
-    public void Tag_WhoseRemovalTimesOutAtTheOwner_IsPassedOn() => Trio.Run(
+    public void A_tag_removal_that_times_out_at_the_owner_is_relayed() => Trio.Run(
         async trio =>
         {
             await trio.WarmAsync("old");
@@ -158,7 +159,7 @@ public sealed class L1CacheTests
         more: pinyon => pinyon.Configure(node => node.RequestTimeout = TimeSpan.FromSeconds(1)));
 
     [Fact]
-    public void Tag_RemovedByAnInstanceThatCannotReachAClient_IsPassedOn() => Trio.Run(async trio =>
+    public void A_tag_removal_is_relayed_to_a_client_that_the_caller_cannot_reach() => Trio.Run(async trio =>
     {
         var guest = await trio.Cluster.AddClientAsync(add => add.AddHybridCache());
         PinyonHybridCache cache = guest.Get<PinyonHybridCache>();
@@ -173,7 +174,7 @@ public sealed class L1CacheTests
     });
 
     [Fact]
-    public void Tag_RemovedByTheOnlyInstanceThatCannotReachTheOwner_IsPassedOn() => Trio.Run(async trio =>
+    public void A_tag_removal_is_relayed_to_an_owner_that_only_the_caller_cannot_reach() => Trio.Run(async trio =>
     {
         await trio.WarmAsync("old");
         trio.Cluster.Partition(trio.Nodes[0], trio.Nodes[1]);
@@ -188,7 +189,7 @@ public sealed class L1CacheTests
     [Theory]
     [InlineData(0)]
     [InlineData(900)]
-    public void Tag_RemovedWhileTheOwnerIsAway_IsGoneWhenItIsBack(int seconds) => Trio.Run(async trio =>
+    public void A_tag_removal_applies_to_a_partitioned_owner_when_it_reconnects(int seconds) => Trio.Run(async trio =>
     {
         await trio.WarmAsync("old", new() { Expiration = TimeSpan.FromHours(1) });
         trio.Cluster.Partition(trio.Nodes[0]);
@@ -203,20 +204,21 @@ public sealed class L1CacheTests
     [Theory]
     [InlineData(40, 3)]
     [InlineData(2, 1000)]
-    public void Tags_MoreOrLongerThanAnEntryCanHave_StillRemoveIt(int count, int length) => Trio.Run(async trio =>
-    {
-        string[] tags = [.. Enumerable.Range(0, count).Select(i => $"{i}".PadLeft(length)), "\uD800"];
-        await trio.A.SetAsync(Key, "old", tags: tags);
-        await trio.WarmAsync("old");
+    public void Tags_beyond_the_count_or_length_limit_still_remove_their_entry(int count, int length) =>
+        Trio.Run(async trio =>
+        {
+            string[] tags = [.. Enumerable.Range(0, count).Select(i => $"{i}".PadLeft(length)), "\uD800"];
+            await trio.A.SetAsync(Key, "old", tags: tags);
+            await trio.WarmAsync("old");
 
-        await trio.B.RemoveByTagAsync(tags[count - 1]);
+            await trio.B.RemoveByTagAsync(tags[count - 1]);
 
-        await trio.ShouldAllHaveAsync(null);
-    });
+            await trio.ShouldAllHaveAsync(null);
+        });
 
     /// <summary>dotnet/extensions#5824.</summary>
     [Fact]
-    public void Object_FetchedLate_ExpiresWithItsEntry() => Trio.Run(async trio =>
+    public void An_object_fetched_late_into_L1_expires_with_its_L2_entry() => Trio.Run(async trio =>
     {
         var options = new HybridCacheEntryOptions
         {
@@ -233,7 +235,7 @@ public sealed class L1CacheTests
     });
 
     [Fact]
-    public void Object_OutlivesItsChangeTokens_UntilItsLocalExpiration() => Trio.Run(async trio =>
+    public void An_object_outlives_its_change_tokens_until_its_local_expiration() => Trio.Run(async trio =>
     {
         const string Value = "value";
         await trio.A.SetAsync(Key, Value, new() { LocalCacheExpiration = TimeSpan.FromMinutes(1) });
@@ -247,22 +249,23 @@ public sealed class L1CacheTests
     [Theory]
     [MemberData(nameof(Trio.Invalidations), MemberType = typeof(Trio))]
     [Trait("Tier", "integration")]
-    public void PrivateEntry_IsInvalidatedByItsOwnInstanceAndByTagsOfAll(string how) => Trio.Run(async trio =>
-    {
-        await trio.GetAsync(trio.A, "old", options: Private);
-        await trio.PassAsync(700);
-        await trio.B.RemoveByTagAsync("other");
-        (await trio.GetAsync(trio.A, "new", options: Private)).ShouldBe("old");
+    public void An_L1_only_entry_is_invalidated_by_local_calls_and_remote_tag_removals(string how) =>
+        Trio.Run(async trio =>
+        {
+            await trio.GetAsync(trio.A, "old", options: Private);
+            await trio.PassAsync(700);
+            await trio.B.RemoveByTagAsync("other");
+            (await trio.GetAsync(trio.A, "new", options: Private)).ShouldBe("old");
 
-        await Trio.InvalidateAsync(how is "remove" or "expire" ? trio.A : trio.B, how);
+            await Trio.InvalidateAsync(how is "remove" or "expire" ? trio.A : trio.B, how);
 
-        (await trio.GetAsync(trio.A, "new", options: Private)).ShouldBe("new");
-        (await trio.B.TryGetAsync<string>(Key)).Found.ShouldBeFalse();
-    });
+            (await trio.GetAsync(trio.A, "new", options: Private)).ShouldBe("new");
+            (await trio.B.TryGetAsync<string>(Key)).Found.ShouldBeFalse();
+        });
 
     [Theory]
     [MemberData(nameof(Trio.Invalidations), MemberType = typeof(Trio))]
-    public void PrivateLoad_Overtaken_IsNotStored(string how) => Trio.Run(async trio =>
+    public void An_L1_only_load_is_not_stored_if_its_key_is_invalidated_meanwhile(string how) => Trio.Run(async trio =>
     {
         Task<string> early = trio.GetAsync(trio.A, "old", 1, Private);
 
@@ -274,7 +277,7 @@ public sealed class L1CacheTests
     });
 
     [Fact]
-    public void PrivateSet_DuringALoad_Stays() => Trio.Run(async trio =>
+    public void An_L1_only_write_is_not_overwritten_by_an_earlier_load() => Trio.Run(async trio =>
     {
         Task<string> early = trio.GetAsync(trio.A, "old", 0.2);
         await trio.PassAsync(0.1);
@@ -286,7 +289,7 @@ public sealed class L1CacheTests
     });
 
     [Fact]
-    public void PrivateSet_DuringARead_Stays() => Trio.Run(async trio =>
+    public void An_L1_only_write_is_not_overwritten_by_an_earlier_read() => Trio.Run(async trio =>
     {
         await trio.Owner.SetAsync(Key, "old");
         trio.Cluster.Delay(trio.Nodes[1], TimeSpan.FromMilliseconds(10));
@@ -299,7 +302,7 @@ public sealed class L1CacheTests
     });
 
     [Fact]
-    public void Caches_OfNodesWithKeys_HaveTheseKeysAndOptionsOfTheirOwn()
+    public void Each_keyed_node_registers_a_keyed_cache_with_its_own_options()
     {
         HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(settings: null);
         IServiceCollection services = builder.Services;
@@ -315,7 +318,7 @@ public sealed class L1CacheTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void Flags_OfAPrefixOrByDefault_SkipTheL1(bool isOfPrefix) => Trio.Run(
+    public void Default_flags_or_prefix_flags_can_disable_L1_reads(bool isOfPrefix) => Trio.Run(
         async trio =>
         {
             for (int i = 0; i < 5; i++) await trio.GetAsync(trio.A, "value");
@@ -332,7 +335,7 @@ public sealed class L1CacheTests
     [Theory]
     [InlineData(10, 1_000_000)]
     [InlineData(1000, 105_000)]
-    public void Objects_BeyondTheirNumberOrBytes_AreEvictedButNotTheOneThatIsRead(int entries, long bytes) => Trio.Run(
+    public void A_full_L1_evicts_objects_but_keeps_a_frequently_read_one(int entries, long bytes) => Trio.Run(
         async trio =>
         {
             const string Value = "value";
@@ -353,7 +356,7 @@ public sealed class L1CacheTests
         });
 
     [Fact]
-    public void Hit_WithAStateOrAnInterpolatedKey_AllocatesNothing() => Trio.Run(
+    public void A_hit_with_a_state_argument_or_an_interpolated_key_allocates_nothing() => Trio.Run(
         async trio =>
         {
             PinyonHybridCache cache = trio.A;
@@ -364,7 +367,7 @@ public sealed class L1CacheTests
         options => options.OnEvent = null);
 
     [Fact]
-    public void KeyedCache_HasEntriesAndTagsOfItsOwn() => Trio.Run(
+    public void A_keyed_cache_has_its_own_entries_and_tags() => Trio.Run(
         async trio =>
         {
             PinyonHybridCache[] keyed =

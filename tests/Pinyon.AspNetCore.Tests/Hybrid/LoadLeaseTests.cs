@@ -14,18 +14,19 @@ public sealed class LoadLeaseTests
     [Theory]
     [InlineData(0)]
     [InlineData(8)]
-    public void Misses_OfAThousandCallersOnThreeNodes_CallOneFactory(double seconds) => Trio.Run(async trio =>
-    {
-        string[] values = await Task.WhenAll(
-            Enumerable.Range(0, 1000).Select(i => trio.GetAsync(trio.All[i % 3], $"{i}", seconds)));
+    public void A_thousand_concurrent_misses_on_three_nodes_run_the_factory_once(double seconds) =>
+        Trio.Run(async trio =>
+        {
+            string[] values = await Task.WhenAll(
+                Enumerable.Range(0, 1000).Select(i => trio.GetAsync(trio.All[i % 3], $"{i}", seconds)));
 
-        values.Distinct().ShouldHaveSingleItem();
-        trio.Loads.ShouldBe(1);
-        trio.Seconds.ShouldBe(seconds, tolerance: 0.01);
-    });
+            values.Distinct().ShouldHaveSingleItem();
+            trio.Loads.ShouldBe(1);
+            trio.Seconds.ShouldBe(seconds, tolerance: 0.01);
+        });
 
     [Fact]
-    public void Factory_ThatARemovalHasDetached_IsStillCancelledWithItsLastCaller() => Trio.Run(async trio =>
+    public void A_factory_whose_key_was_removed_is_still_cancelled_with_its_last_caller() => Trio.Run(async trio =>
     {
         using var callers = new CancellationTokenSource();
         CancellationToken given = default;
@@ -50,7 +51,7 @@ public sealed class LoadLeaseTests
     });
 
     [Fact]
-    public void Factory_ThatThrows_FailsItsOwnInstanceAndReleasesTheLoadLeaseAtOnce() => Trio.Run(async trio =>
+    public void A_throwing_factory_fails_local_callers_and_releases_the_lease_at_once() => Trio.Run(async trio =>
     {
         Task<string>[] failing = [trio.GetAsync(trio.A, null, 1), trio.GetAsync(trio.A, "joined")];
         await trio.PassAsync(0.1);
@@ -63,7 +64,7 @@ public sealed class LoadLeaseTests
     });
 
     [Fact]
-    public void Caller_ThatDies_ReleasesTheLoadLeaseWithinTwoSeconds() => Trio.Run(async trio =>
+    public void The_lease_of_a_killed_instance_is_released_within_two_seconds() => Trio.Run(async trio =>
     {
         _ = trio.GetAsync(trio.A, "a", 60);
         await trio.PassAsync(1);
@@ -78,7 +79,7 @@ public sealed class LoadLeaseTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void Factory_ThatHangs_ReleasesTheLoadLeaseAfterTheLoadTimeout(bool isSameInstance) => Trio.Run(async trio =>
+    public void A_hanging_factory_loses_its_lease_after_the_load_timeout(bool isSameInstance) => Trio.Run(async trio =>
     {
         Task<string> hanging = trio.GetAsync(trio.A, "a", 1000);
         await trio.PassAsync(1);
@@ -90,7 +91,7 @@ public sealed class LoadLeaseTests
     });
 
     [Fact]
-    public void Factories_ThatAreAllSlow_RunTwiceAndTheFirstResultIsStored() => Trio.Run(async trio =>
+    public void A_slow_factory_runs_only_twice_and_the_first_result_is_stored() => Trio.Run(async trio =>
     {
         _ = trio.GetAsync(trio.A, "first", 35);
         await trio.PassAsync(1);
@@ -102,7 +103,7 @@ public sealed class LoadLeaseTests
     });
 
     [Fact]
-    public void Factory_IsCancelledAndReleasesTheLoadLease_OnlyWhenItsLastCallerHasLeft() => Trio.Run(async trio =>
+    public void A_factory_is_cancelled_and_loses_its_lease_only_when_all_callers_cancel() => Trio.Run(async trio =>
     {
         using CancellationTokenSource first = new(TimeSpan.FromSeconds(1), trio.Cluster.Time);
         using CancellationTokenSource last = new(TimeSpan.FromSeconds(3), trio.Cluster.Time);
@@ -128,20 +129,21 @@ public sealed class LoadLeaseTests
 
     [Theory]
     [MemberData(nameof(Trio.Invalidations), MemberType = typeof(Trio))]
-    public void Load_OvertakenOnAnotherInstance_ServesNoLaterCallerAndIsNotStored(string how) => Trio.Run(async trio =>
-    {
-        Task<string> early = trio.GetAsync(trio.A, "old", 0.3);
-        await trio.PassAsync(0.1);
-        await Trio.InvalidateAsync(trio.B, how);
+    public void A_load_invalidated_remotely_is_neither_stored_nor_given_to_later_callers(string how) =>
+        Trio.Run(async trio =>
+        {
+            Task<string> early = trio.GetAsync(trio.A, "old", 0.3);
+            await trio.PassAsync(0.1);
+            await Trio.InvalidateAsync(trio.B, how);
 
-        (await trio.GetAsync(trio.A, "new")).ShouldBe("new");
+            (await trio.GetAsync(trio.A, "new")).ShouldBe("new");
 
-        (await early).ShouldBe("old");
-        await trio.ShouldAllHaveAsync("new");
-    });
+            (await early).ShouldBe("old");
+            await trio.ShouldAllHaveAsync("new");
+        });
 
     [Fact]
-    public void Load_OvertakenByASetThatHasExpired_IsNotStored() => Trio.Run(async trio =>
+    public void A_load_is_not_stored_after_a_newer_write_even_if_the_write_has_expired() => Trio.Run(async trio =>
     {
         Task<string> early = trio.GetAsync(trio.A, "old", 5);
         await trio.PassAsync(0.1);
@@ -153,7 +155,7 @@ public sealed class LoadLeaseTests
     });
 
     [Fact]
-    public void Removals_MoreOftenThanALoadLasts_LetNoCallerWaitForMoreThanTwo() => Trio.Run(async trio =>
+    public void No_caller_waits_for_more_than_two_loads_despite_frequent_removals() => Trio.Run(async trio =>
     {
         Task all = Task.WhenAll(Enumerable.Range(0, 25).Select(_ => trio.GetAsync(trio.A, "value", 0.7)));
 
@@ -163,7 +165,7 @@ public sealed class LoadLeaseTests
     });
 
     [Fact]
-    public void Value_ThatIsNotCached_LetsAllWaitingInstancesLoadAtOnce() => Trio.Run(async trio =>
+    public void An_uncacheable_value_lets_all_waiting_instances_load_in_parallel() => Trio.Run(async trio =>
     {
         await Task.WhenAll(trio.All.Select(at => trio.GetAsync(at, "value", 1, new() { Expiration = TimeSpan.Zero })));
 
@@ -171,7 +173,7 @@ public sealed class LoadLeaseTests
     });
 
     [Fact]
-    public void Origin_ThatFailsForAll_KeepsNoInstanceWaitingForMoreThanThreeLoads() => Trio.Run(async trio =>
+    public void No_instance_waits_for_more_than_three_loads_when_the_origin_fails() => Trio.Run(async trio =>
     {
         for (int i = 0; i < 3; i++) await trio.Cluster.AddAsync();
         double began = trio.Seconds;
@@ -183,7 +185,7 @@ public sealed class LoadLeaseTests
 
     [Fact]
     [Trait("Tier", "integration")]
-    public void Origin_ThatRecoversAfterTwoFailures_IsCached() => Trio.Run(async trio =>
+    public void A_value_is_cached_when_the_origin_recovers_after_two_failures() => Trio.Run(async trio =>
     {
         _ = trio.GetAsync(trio.A, null, 0.2);
         await trio.PassAsync(0.1);
@@ -196,7 +198,7 @@ public sealed class LoadLeaseTests
     });
 
     [Fact]
-    public void Failure_AfterACancelledLoad_ReleasesTheLoadLeaseToOneInstance() => Trio.Run(async trio =>
+    public void A_failure_after_a_cancelled_load_passes_the_lease_to_one_instance() => Trio.Run(async trio =>
     {
         PinyonHybridCache fourth = (await trio.Cluster.AddAsync()).Get<PinyonHybridCache>();
         using CancellationTokenSource soon = new(TimeSpan.FromSeconds(0.2), trio.Cluster.Time);
@@ -211,7 +213,7 @@ public sealed class LoadLeaseTests
     });
 
     [Fact]
-    public void Factory_ThatHangsWhileItsKeyIsRemoved_FreesItsWaitersAfterTheLoadTimeout() => Trio.Run(async trio =>
+    public void Waiters_on_a_hung_factory_resume_after_the_load_timeout_despite_a_removal() => Trio.Run(async trio =>
     {
         _ = trio.GetAsync(trio.B, null, 5);
         await trio.PassAsync(0.1);
@@ -227,7 +229,7 @@ public sealed class LoadLeaseTests
     });
 
     [Fact]
-    public void Load_WhileOtherTagsAreRemoved_IsStored() => Trio.Run(async trio =>
+    public void A_load_is_stored_even_if_unrelated_tags_are_removed_meanwhile() => Trio.Run(async trio =>
     {
         Task<string> load = trio.GetAsync(trio.A, "kept", 1);
         await trio.PassAsync(0.1);
@@ -239,7 +241,7 @@ public sealed class LoadLeaseTests
     });
 
     [Fact]
-    public void Owner_KilledDuringALoad_CostsOneMoreLoadAndNoCall() => Trio.Run(async trio =>
+    public void Killing_the_owner_during_a_load_fails_no_call_and_adds_at_most_one_load() => Trio.Run(async trio =>
     {
         Task<string>[] calls = [.. new[] { trio.A, trio.B, trio.A, trio.B }.Select(at => trio.GetAsync(at, "v", 1))];
         await trio.PassAsync(0.2);
@@ -251,7 +253,7 @@ public sealed class LoadLeaseTests
     });
 
     [Fact]
-    public void Value_LoadedInAGroupWithAReplica_OutlivesItsOwner() => Trio.Run(
+    public void A_loaded_value_with_a_replica_survives_the_loss_of_its_owner() => Trio.Run(
         async trio =>
         {
             await trio.GetAsync(trio.Owner, "kept");
@@ -264,7 +266,7 @@ public sealed class LoadLeaseTests
         more: pinyon => pinyon.AddGroup("hybrid", group => group.ReplicaCount = 1));
 
     [Fact]
-    public void Client_ThatIsCutOff_RunsItsFactoriesItself() => Trio.Run(async trio =>
+    public void A_partitioned_client_runs_its_factories_without_a_lease() => Trio.Run(async trio =>
     {
         VirtualNode guest = await trio.Cluster.AddClientAsync(add => add.AddHybridCache());
         trio.Cluster.Partition(guest);
@@ -276,7 +278,7 @@ public sealed class LoadLeaseTests
     });
 
     [Fact]
-    public void Factory_ThatRequestsItsOwnKey_CompletesOrFails() => Trio.Run(async trio =>
+    public void A_factory_that_requests_its_own_key_does_not_deadlock() => Trio.Run(async trio =>
     {
         (await trio.A.GetOrCreateAsync(Key, async _ => await trio.GetAsync(trio.A, "inner", token: default) + "!"))
             .ShouldBe("inner!");
@@ -288,7 +290,7 @@ public sealed class LoadLeaseTests
     });
 
     [Fact]
-    public void Factories_ThatWaitForEachOtherAcrossInstances_CompleteByTheirDeadline() => Trio.Run(async trio =>
+    public void Factories_that_deadlock_across_instances_time_out_at_their_deadline() => Trio.Run(async trio =>
     {
         ExecutionContext request = ExecutionContext.Capture()!;
 
@@ -308,7 +310,7 @@ public sealed class LoadLeaseTests
 
     [Fact]
     [Trait("Tier", "integration")]
-    public void LoadLeases_BeyondTheirMemoryLimit_AreRefusedAndTheirFactoriesRunUncached() => Trio.Run(
+    public void Factories_run_uncached_when_leases_exceed_their_memory_limit() => Trio.Run(
         async trio =>
         {
             string[] keys = [.. Enumerable.Range(0, 500).Select(i => $"{{{Key}}}{i}".PadRight(20_000))];
@@ -330,7 +332,7 @@ public sealed class LoadLeaseTests
         pinyon => pinyon.AddGroup("hybrid", group => group.UseHashTags = true));
 
     [Fact]
-    public void Cache_DisposedDuringALoad_CompletesItsCallersAndReleasesTheLoadLease() => Trio.Run(async trio =>
+    public void Disposing_the_cache_during_a_load_fails_callers_and_releases_the_lease() => Trio.Run(async trio =>
     {
         Task<string> waiting = trio.GetAsync(trio.A, "a", 60);
         await trio.PassAsync(0.1);

@@ -11,7 +11,7 @@ public sealed partial class LossySerializationTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void Value_ThatJsonWouldDamage_IsReturnedUnchangedAndNotCached(bool isGenerated) => Trio.Run(
+    public void A_value_that_JSON_would_corrupt_is_returned_intact_and_not_cached(bool isGenerated) => Trio.Run(
         async trio =>
         {
             await ShouldReturnFiveAsync(trio, Account.Of(5), account => account.Balance);
@@ -29,7 +29,7 @@ public sealed partial class LossySerializationTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void Value_ThatJsonRestores_IsCached(bool isGenerated) => Trio.Run(
+    public void A_value_that_survives_a_JSON_round_trip_is_cached(bool isGenerated) => Trio.Run(
         async trio =>
         {
             var value = new Restorable(1) { Initialized = 1, Included = 1, Populated = { 1 }, Ignored = { 9 } };
@@ -38,7 +38,7 @@ public sealed partial class LossySerializationTests
         more: pinyon => _ = isGenerated ? pinyon.AddJsonContext(Generated.Default) : pinyon);
 
     [Fact]
-    public void TypedGroup_WhoseValuesJsonWouldDamage_ReturnsTheLoadersObjectsAndLogsTheFix()
+    public void A_typed_group_returns_lossy_types_uncached_and_logs_the_fix()
     {
         using var log = new LogLines();
         Trio.Run(

@@ -11,7 +11,7 @@ public sealed class MicrosoftOptionsTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void Options_OfMicrosoftInEitherOrder_ApplyUnlessPinyonChangesThem(bool isMicrosoftFirst) =>
+    public void Microsoft_options_apply_in_either_order_unless_Pinyon_overrides_them(bool isMicrosoftFirst) =>
         VirtualCluster.Run(
             1,
             pinyon =>
@@ -33,7 +33,7 @@ public sealed class MicrosoftOptionsTests
             });
 
     [Fact]
-    public void Serializers_ThatMicrosoftRegisters_DoNotChangeTheFormat() => Trio.Run(async trio =>
+    public void Serializers_that_Microsoft_registers_do_not_change_the_stored_format() => Trio.Run(async trio =>
     {
         VirtualNode added = await trio.Cluster.AddAsync(pinyon => pinyon.AddHybridCache().Services.AddHybridCache());
         await trio.A.SetAsync("text", "value");
@@ -44,7 +44,7 @@ public sealed class MicrosoftOptionsTests
     });
 
     [Fact]
-    public void Options_ThatCannotApply_AreLogged()
+    public void Microsoft_options_that_cannot_be_applied_are_logged()
     {
         using var log = new LogLines();
         VirtualCluster.Run(

@@ -16,7 +16,7 @@ public sealed partial class PayloadSerializerTests
 
     /// <summary>dotnet/extensions#5688.</summary>
     [Fact]
-    public void Null_IsAValue_AndAGetWithoutAFactoryDistinguishesItFromAMiss() => Trio.Run(async trio =>
+    public void TryGetAsync_distinguishes_a_cached_null_from_a_miss() => Trio.Run(async trio =>
     {
         (await trio.B.TryGetAsync<string>(Key)).ShouldBe((false, null));
 
@@ -26,7 +26,7 @@ public sealed partial class PayloadSerializerTests
     });
 
     [Fact]
-    public void Values_ThatCanChange_AreEachCallersOwn() => Trio.Run(async trio =>
+    public void Each_caller_gets_its_own_copy_of_a_mutable_value() => Trio.Run(async trio =>
     {
         await ShouldBeIsolatedAsync(trio, () => new Tree(), tree => tree.Age++);
         await ShouldBeIsolatedAsync(trio, () => new Grove(), grove => grove.Oldest.Age++);
@@ -35,7 +35,7 @@ public sealed partial class PayloadSerializerTests
     });
 
     [Fact]
-    public void Versions_OfAnApplicationSideBySide_EachReadTheirOwnAndShareRemovals() => Trio.Run(async trio =>
+    public void Two_application_versions_read_only_their_own_values_but_share_removals() => Trio.Run(async trio =>
     {
         VirtualNode added = await trio.Cluster.AddAsync(pinyon =>
             pinyon.AddHybridCache(options => options.DefaultEntryOptions = new() { SchemaVersion = 2 }));
@@ -54,7 +54,7 @@ public sealed partial class PayloadSerializerTests
     });
 
     [Fact]
-    public void Payload_CutOrDamagedAtAnyByte_IsAMissOrAValue() => Trio.Run(async trio =>
+    public void A_payload_truncated_or_corrupted_at_any_byte_never_fails_a_read() => Trio.Run(async trio =>
     {
         CacheGroup group = trio.Nodes[0].GetGroup("hybrid");
         await trio.A.SetAsync(Key, new Tree(), new PinyonEntryOptions { IsFailSafeEnabled = true }, ["tree"]);
@@ -72,7 +72,8 @@ public sealed partial class PayloadSerializerTests
     [Theory]
     [InlineData("fails to write", HybridCacheEventKind.SerializationFailed)]
     [InlineData("is longer than the limit", HybridCacheEventKind.TooLarge)]
-    public void Value_ThatCannotBeCached_IsReturnedToAllAndReplacesTheOldOne(string value, HybridCacheEventKind kind) =>
+    public void An_uncacheable_value_reaches_all_callers_and_removes_the_old_value(
+        string value, HybridCacheEventKind kind) =>
         Trio.Run(
             async trio =>
             {
@@ -89,7 +90,7 @@ public sealed partial class PayloadSerializerTests
             pinyon => pinyon.AddSerializer(new FailingSerializer()));
 
     [Fact]
-    public void Serializer_ThatFailsToRead_CausesALoad() => Trio.Run(
+    public void A_deserialization_failure_causes_a_reload() => Trio.Run(
         async trio =>
         {
             await trio.A.SetAsync(Key, "fails to read");
@@ -101,7 +102,7 @@ public sealed partial class PayloadSerializerTests
         more: pinyon => pinyon.AddSerializer(new FailingSerializer()));
 
     [Fact]
-    public void TypedGroup_WithAGeneratedContext_LoadsAtTheOwnerAndStoresPlainJson() => Trio.Run(
+    public void A_typed_group_with_a_generated_context_loads_and_stores_plain_JSON() => Trio.Run(
         async trio =>
         {
             ITypedGroup<Tree>[] trees = [.. trio.Nodes.Select(node => node.Get<ITypedGroup<Tree>>())];

@@ -8,7 +8,7 @@ namespace Pinyon.AspNetCore.Tests.Hybrid;
 public sealed class PinyonHybridCacheTests
 {
     [Fact]
-    public void Services_WithAndWithoutAKey_ResolveBothTypesToOneInstance() => VirtualCluster.Run(
+    public void HybridCache_and_PinyonHybridCache_resolve_to_one_instance_per_key() => VirtualCluster.Run(
         1,
         pinyon => pinyon.AddHybridCache().AddKeyedHybridCache("pages"),
         cluster =>
@@ -24,7 +24,7 @@ public sealed class PinyonHybridCacheTests
         });
 
     [Fact]
-    public void Decorator_RegisteredAsPinyonHybridCache_ServesBothTypes() => RunDecorated(async (cluster, inner) =>
+    public void A_PinyonHybridCache_decorator_also_applies_to_HybridCache() => RunDecorated(async (cluster, inner) =>
     {
         PinyonHybridCache decorated = cluster.Nodes[0].Get<PinyonHybridCache>();
         await cluster.Nodes[0].Get<HybridCache>().SetAsync("key", "value");
@@ -36,7 +36,7 @@ public sealed class PinyonHybridCacheTests
     });
 
     [Fact]
-    public void Decorator_RemovalDuringAStandardFactory_IsNotUndone() => RunDecorated(
+    public void A_factory_called_through_a_decorator_does_not_undo_a_removal() => RunDecorated(
         (cluster, inner) => cluster.InRealTimeAsync(async () =>
         {
             HybridCache decorated = cluster.Nodes[0].Get<HybridCache>();
@@ -51,7 +51,7 @@ public sealed class PinyonHybridCacheTests
         }));
 
     [Fact]
-    public async Task Fake_ThatImplementsOnlyTheAbstractMembers_SupportsEveryOverload()
+    public async Task A_fake_with_only_the_abstract_members_supports_every_overload()
     {
         CancellationToken token = TestContext.Current.CancellationToken;
         var fake = new AlwaysMissingCache();

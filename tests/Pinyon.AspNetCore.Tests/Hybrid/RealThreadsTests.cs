@@ -10,7 +10,7 @@ namespace Pinyon.AspNetCore.Tests.Hybrid;
 public sealed class RealThreadsTests
 {
     [Fact]
-    public async Task Load_BegunOnAContextThatNeverRunsAgain_ServesOtherCallers()
+    public async Task A_load_started_on_a_stuck_synchronization_context_serves_other_callers()
     {
         await using var app = Instances.Build(
             0, [Instances.MemberAt(0, 1)], TimeProvider.System, pinyon => pinyon.AddHybridCache());
@@ -26,7 +26,7 @@ public sealed class RealThreadsTests
     }
 
     [Fact]
-    public async Task Time_OfAHit_IsNeverBeforeTheExactOne()
+    public async Task The_upper_bound_of_the_coarse_clock_is_not_behind_the_exact_time()
     {
         var exact = new MonotonicTime(TimeProvider.System);
         var coarse = new CoarseClock(exact, TimeProvider.System);
@@ -40,7 +40,7 @@ public sealed class RealThreadsTests
     [InlineData(10, 300)]
     [InlineData(300_000, 10)]
     [Trait("Tier", "integration")]
-    public async Task Reads_WhileTheOriginChangesAndIsInvalidated_AreNeverStale(int length, int changes)
+    public async Task Reads_are_never_stale_during_concurrent_changes_and_invalidations(int length, int changes)
     {
         await using var apps = new Instances(1, 1, 0);
         (int origin, int acknowledged, int hits) = (0, 0, 0);
@@ -82,7 +82,7 @@ public sealed class RealThreadsTests
     [InlineData(10, 20_000, Traits = ["Tier", "full"])]
     [InlineData(100_000, 60)]
     [Trait("Tier", "integration")]
-    public async Task Batches_ThatOverlapOnManyThreads_LoadEachKeyOnce(int length, int count)
+    public async Task Overlapping_batches_on_many_threads_load_each_key_once(int length, int count)
     {
         const int Batches = 6;
         var allHaveMissed = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);

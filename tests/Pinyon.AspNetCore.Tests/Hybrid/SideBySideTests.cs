@@ -14,7 +14,7 @@ public sealed class SideBySideTests
 
     [Theory]
     [MemberData(nameof(Names))]
-    public async Task Scenario_OnAllThree_HasTheDocumentedOutcome(string name)
+    public async Task Microsoft_and_FusionCache_and_Pinyon_behave_as_the_guide_documents(string name)
     {
         string microsoft = await OfOtherAsync(name, services => services.AddHybridCache());
         string fusion = await OfOtherAsync(name, services => services.AddFusionCache()

@@ -17,7 +17,7 @@ public sealed class TypeMismatchTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void Key_RequestedAsAnotherType_IsACountedMiss(bool hasCustomSerializer) => Trio.Run(
+    public void Reading_a_key_as_another_type_is_a_counted_miss(bool hasCustomSerializer) => Trio.Run(
         async trio =>
         {
             await ShouldMissAsync<Customer, Order>(trio, Ada);
@@ -46,24 +46,25 @@ public sealed class TypeMismatchTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void Collection_RequestedAsAnotherCollectionOfItsItems_IsAHit(bool hasCustomSerializer) => Trio.Run(
-        async trio =>
-        {
-            await ShouldHitAsync<List<int>, IReadOnlyList<int>>(trio, [2, 1]);
-            await ShouldHitAsync<List<int>?, IReadOnlyList<int>>(trio, null);
-            await ShouldHitAsync<IEnumerable<Customer>, Customer[]>(trio, [Ada]);
-            await ShouldHitAsync<ImmutableArray<int>, List<int>>(trio, [2, 1]);
-            await ShouldHitAsync<HashSet<string>, IReadOnlyCollection<string>>(trio, ["a"]);
-            await ShouldHitAsync<Dictionary<int, int[]>, IReadOnlyDictionary<int, IList<int>>>(
-                trio, new() { [1] = [2] });
-        },
-        more: pinyon =>
-        {
-            if (hasCustomSerializer) pinyon.AddSerializerFactory(new CustomSerializerFactory());
-        });
+    public void Reading_a_collection_as_another_collection_of_the_same_items_is_a_hit(bool hasCustomSerializer) =>
+        Trio.Run(
+            async trio =>
+            {
+                await ShouldHitAsync<List<int>, IReadOnlyList<int>>(trio, [2, 1]);
+                await ShouldHitAsync<List<int>?, IReadOnlyList<int>>(trio, null);
+                await ShouldHitAsync<IEnumerable<Customer>, Customer[]>(trio, [Ada]);
+                await ShouldHitAsync<ImmutableArray<int>, List<int>>(trio, [2, 1]);
+                await ShouldHitAsync<HashSet<string>, IReadOnlyCollection<string>>(trio, ["a"]);
+                await ShouldHitAsync<Dictionary<int, int[]>, IReadOnlyDictionary<int, IList<int>>>(
+                    trio, new() { [1] = [2] });
+            },
+            more: pinyon =>
+            {
+                if (hasCustomSerializer) pinyon.AddSerializerFactory(new CustomSerializerFactory());
+            });
 
     [Fact]
-    public void Key_OnlyInL1AndRequestedAsAnotherType_IsACountedMiss() => Trio.Run(async trio =>
+    public void Reading_an_L1_only_key_as_another_type_is_a_counted_miss() => Trio.Run(async trio =>
     {
         var local = new HybridCacheEntryOptions { Flags = HybridCacheEntryFlags.DisableDistributedCache };
         await trio.A.SetAsync(Key, Ada, local);
@@ -74,7 +75,7 @@ public sealed class TypeMismatchTests
     });
 
     [Fact]
-    public void Type_ThatMovedAndGainedAProperty_SharesEntriesInBothDirections() => Trio.Run(async trio =>
+    public void A_type_that_moved_and_gained_a_property_shares_entries_both_ways() => Trio.Run(async trio =>
     {
         await trio.A.SetAsync<List<Customer>>("old", [Ada]);
         await trio.B.SetAsync("new", new Moved.Customer(1, "Ada", "ada@example.com"));
@@ -84,7 +85,7 @@ public sealed class TypeMismatchTests
     });
 
     [Fact]
-    public void Type_ThatBecameNullable_SharesEntriesExceptNull() => Trio.Run(async trio =>
+    public void A_type_and_its_nullable_form_share_all_entries_except_null() => Trio.Run(async trio =>
     {
         await trio.A.SetAsync("number", 7);
         await trio.A.SetAsync<int?>("null", null);
@@ -94,7 +95,7 @@ public sealed class TypeMismatchTests
     });
 
     [Fact]
-    public void TypedGroup_WithAValueOfAnotherType_MissesOrLoadsItsOwnType()
+    public void A_typed_group_treats_a_value_of_another_type_as_a_miss()
     {
         using var log = new LogLines();
         Trio.Run(

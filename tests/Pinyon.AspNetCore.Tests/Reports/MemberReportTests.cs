@@ -14,7 +14,7 @@ public sealed class MemberReportTests
     private static readonly CacheValue Value = new(new byte[1_000]);
 
     [Fact]
-    public void Collect_WithAClient_HasEveryMembersReport() => Run(async cluster =>
+    public void The_cluster_report_includes_every_member_but_no_client() => Run(async cluster =>
     {
         await cluster.AddClientAsync();
 
@@ -28,7 +28,7 @@ public sealed class MemberReportTests
     });
 
     [Fact]
-    public void Summarize_ReadsThroughAnyNode_CountsEachReadOnce() => Run(async cluster =>
+    public void The_summary_counts_each_read_once_whichever_node_received_it() => Run(async cluster =>
     {
         for (int i = 0; i < 20; i++) await cluster.Nodes[0].GetGroup().SetAsync($"key{i}", Value);
         for (int i = 0; i < 30; i++) await cluster.Nodes[i % 3].GetGroup().GetAsync($"key{i}");
@@ -39,7 +39,7 @@ public sealed class MemberReportTests
     });
 
     [Fact]
-    public void Summarize_KeyThatNearCachesServe_HasTheRateOfTheWholeCluster() => Run(async cluster =>
+    public void The_read_rate_of_a_hot_key_includes_near_cache_hits_on_all_nodes() => Run(async cluster =>
     {
         await cluster.Nodes[0].GetGroup().SetAsync("hot", Value);
         for (int tick = 0; tick < 405; tick++)
@@ -60,31 +60,32 @@ public sealed class MemberReportTests
     });
 
     [Fact]
-    public void HotKeys_ManyAndLong_AreBounded() => VirtualCluster.Run(1, AddSixGroups, async cluster =>
-    {
-        foreach (string name in cluster.Nodes[0].Node.GroupNames)
+    public void A_report_limits_the_number_and_length_of_hot_keys() =>
+        VirtualCluster.Run(1, AddSixGroups, async cluster =>
         {
-            for (int i = 0; i < 12; i++)
+            foreach (string name in cluster.Nodes[0].Node.GroupNames)
             {
-                string key = $"{i}".PadRight(2_000, 'k');
-                await cluster.Nodes[0].GetGroup(name).SetAsync(key, Value);
-                int reads = name is "group3" ? 20 : 5;
-                for (int read = 0; read < reads; read++) await cluster.Nodes[0].GetGroup(name).GetAsync(key);
+                for (int i = 0; i < 12; i++)
+                {
+                    string key = $"{i}".PadRight(2_000, 'k');
+                    await cluster.Nodes[0].GetGroup(name).SetAsync(key, Value);
+                    int reads = name is "group3" ? 20 : 5;
+                    for (int read = 0; read < reads; read++) await cluster.Nodes[0].GetGroup(name).GetAsync(key);
+                }
             }
-        }
 
-        IReadOnlyList<GroupReport> groups = cluster.Nodes[0].Node.Reports.CreateLocalReport().Groups;
+            IReadOnlyList<GroupReport> groups = cluster.Nodes[0].Node.Reports.CreateLocalReport().Groups;
 
-        groups[3].HotKeys.Count.ShouldBe(10);
-        groups.Sum(group => group.HotKeys.Count).ShouldBe(50);
-        groups.SelectMany(group => group.HotKeys).ShouldAllBe(key => key.IsTruncated && key.Key.Length == 1_024);
-    });
+            groups[3].HotKeys.Count.ShouldBe(10);
+            groups.Sum(group => group.HotKeys.Count).ShouldBe(50);
+            groups.SelectMany(group => group.HotKeys).ShouldAllBe(key => key.IsTruncated && key.Key.Length == 1_024);
+        });
 
     [Theory]
     [InlineData("killed")]
     [InlineData("frozen")]
     [InlineData("slow")]
-    public void Collect_WithAFailedMember_HasARowWithAnErrorWithinTheTimeout(string failure) => Run(async cluster =>
+    public void A_failed_member_appears_as_an_error_row_within_the_timeout(string failure) => Run(async cluster =>
     {
         VirtualNode failed = cluster.Nodes[1];
         if (failure is "killed") cluster.Kill(failed);
@@ -101,7 +102,7 @@ public sealed class MemberReportTests
     });
 
     [Fact]
-    public void Diagnosis_OfAnIdleCluster_FindsAPartitionBetweenTwoOtherMembers() => Run(async cluster =>
+    public void Diagnosis_finds_a_partition_between_two_other_idle_members() => Run(async cluster =>
     {
         cluster.Partition(cluster.Nodes[1], cluster.Nodes[2]);
 
@@ -114,7 +115,7 @@ public sealed class MemberReportTests
     });
 
     [Fact]
-    public void ClockOffset_OverASlowLinkAndAfterSlowPings_IsTheRealOffset() => Run(async cluster =>
+    public void The_clock_offset_is_accurate_despite_a_slow_link_and_slow_pings() => Run(async cluster =>
     {
         cluster.Nodes[1].Clock.ShiftWallClock(TimeSpan.FromSeconds(-7));
         cluster.Delay(cluster.Nodes[1], TimeSpan.FromMilliseconds(200));
@@ -127,7 +128,7 @@ public sealed class MemberReportTests
     });
 
     [Fact]
-    public void Collect_ByManyCallers_AsksEachMemberOnce() => Run(async cluster =>
+    public void Concurrent_callers_share_one_report_request_per_member() => Run(async cluster =>
     {
         int reports = 0;
         AddSource(cluster.Nodes[1], report => report with { UptimeMs = ++reports });
@@ -143,7 +144,7 @@ public sealed class MemberReportTests
     });
 
     [Fact]
-    public void Requests_BeyondTheLimit_AreRefusedAsBusy() => Run(async cluster =>
+    public void Report_requests_beyond_the_limit_are_refused_as_busy() => Run(async cluster =>
     {
         PeerReply[] replies = await Task.WhenAll(Enumerable.Range(0, 10).Select(_ => RequestAsync()));
 
@@ -155,7 +156,7 @@ public sealed class MemberReportTests
     });
 
     [Fact]
-    public void Report_AboveTheSizeLimit_IsARowWithAnError() => Run(async cluster =>
+    public void An_oversized_report_appears_as_an_error_row() => Run(async cluster =>
     {
         AddSource(cluster.Nodes[1], report => report with { NotReadyReason = new string('x', 1 << 20) });
 
@@ -163,7 +164,7 @@ public sealed class MemberReportTests
     });
 
     [Fact]
-    public void Report_DuringALeave_SaysWhyTheNodeIsNotReadyAndShowsProgress() => VirtualCluster.Run(
+    public void A_leaving_node_reports_its_progress_and_why_it_is_not_ready() => VirtualCluster.Run(
         2,
         pinyon => pinyon.Configure(options => options.MigrationBytesPerSecond = 100 << 10),
         async cluster =>
@@ -181,7 +182,7 @@ public sealed class MemberReportTests
         });
 
     [Fact]
-    public void Decode_ReportOfAnotherVersion_IgnoresUnknownAndMissingProperties()
+    public void Decoding_a_report_tolerates_unknown_and_missing_properties()
     {
         JsonObject json = CreateMinimalReport();
         json["future"] = new JsonArray(1, new JsonObject());
@@ -212,7 +213,7 @@ public sealed class MemberReportTests
     [InlineData("analysis", $$"""{ {{Counts}}, "groups":[{"name":"g","configured":[null]}]}""")]
     [InlineData("groups", """[{"name":"g","isDeclared":true,"totals":{},"hotKeys":null}]""")]
     [InlineData("groups", """[{"name":"g","isDeclared":true,"totals":{},"hotKeys":[null]}]""")]
-    public void Decode_DamagedReport_IsRejected(string property, string value)
+    public void Decoding_rejects_a_corrupt_report(string property, string value)
     {
         JsonObject json = CreateMinimalReport();
         json[property] = JsonNode.Parse(value);

@@ -13,27 +13,28 @@ public sealed class SlowMemberTests
     [Theory]
     [InlineData(3)]
     [InlineData(12)]
-    public void DistantMember_OfAnIdleCluster_IsNamedByEveryNodeUntilItRecovers(int size) => Run(size, async cluster =>
-    {
-        cluster.Delay(cluster.Nodes[1], Distance);
-        await cluster.AdvanceAsync(DetectionTime);
-
-        foreach (VirtualNode node in cluster.Nodes)
+    public void Every_node_of_an_idle_cluster_names_a_slow_member_until_it_recovers(int size) =>
+        Run(size, async cluster =>
         {
-            AnalysisFinding finding = (await AnalyzeAsync(node)).ShouldHaveSingleItem();
-            (finding.Code, finding.Subject).ShouldBe(("slow_member", "node2"));
-            node.Node.Reports.CreateLocalReport().Status.ShouldBe("ready");
-        }
+            cluster.Delay(cluster.Nodes[1], Distance);
+            await cluster.AdvanceAsync(DetectionTime);
 
-        GetProblems(cluster.Nodes[1]).ShouldHaveSingleItem().Message.ShouldStartWith("node2 is slow");
-        cluster.Nodes[1].Node.Statistics.LinksSlow.ShouldBe(size - 1);
-        (await AnalyzeAsync(cluster.Nodes[0], seesNodes: false)).ShouldBeEmpty();
-        await cluster.HealAsync();
-        cluster.Nodes.SelectMany(GetProblems).ShouldBeEmpty();
-    });
+            foreach (VirtualNode node in cluster.Nodes)
+            {
+                AnalysisFinding finding = (await AnalyzeAsync(node)).ShouldHaveSingleItem();
+                (finding.Code, finding.Subject).ShouldBe(("slow_member", "node2"));
+                node.Node.Reports.CreateLocalReport().Status.ShouldBe("ready");
+            }
+
+            GetProblems(cluster.Nodes[1]).ShouldHaveSingleItem().Message.ShouldStartWith("node2 is slow");
+            cluster.Nodes[1].Node.Statistics.LinksSlow.ShouldBe(size - 1);
+            (await AnalyzeAsync(cluster.Nodes[0], seesNodes: false)).ShouldBeEmpty();
+            await cluster.HealAsync();
+            cluster.Nodes.SelectMany(GetProblems).ShouldBeEmpty();
+        });
 
     [Fact]
-    public void DistantMember_OfTwo_CannotBeToldFromTheOther() => Run(2, async cluster =>
+    public void With_only_two_members_the_finding_cannot_tell_which_one_is_slow() => Run(2, async cluster =>
     {
         cluster.Delay(cluster.Nodes[1], Distance);
         await cluster.AdvanceAsync(DetectionTime);
@@ -46,7 +47,7 @@ public sealed class SlowMemberTests
     });
 
     [Fact]
-    public void SlowMember_WhoseReportFails_IsStillNamedAsSlow() => Run(3, async cluster =>
+    public void A_slow_member_is_still_named_when_its_report_fails() => Run(3, async cluster =>
     {
         cluster.Delay(cluster.Nodes[1], Distance / 4);
         await cluster.AdvanceAsync(DetectionTime);
@@ -59,7 +60,7 @@ public sealed class SlowMemberTests
     });
 
     [Fact]
-    public void TwoDistantMembers_OfFive_AreBothNamed() => Run(5, async cluster =>
+    public void Two_slow_members_out_of_five_are_both_named() => Run(5, async cluster =>
     {
         cluster.Delay(cluster.Nodes[1], Distance / 4);
         cluster.Delay(cluster.Nodes[3], Distance / 4);
@@ -69,7 +70,7 @@ public sealed class SlowMemberTests
     });
 
     [Fact]
-    public void AllMembersBeingSlow_IsOneFinding() => Run(3, async cluster =>
+    public void A_cluster_whose_members_are_all_slow_gets_one_finding() => Run(3, async cluster =>
     {
         foreach (VirtualNode node in cluster.Nodes) cluster.Delay(node, Distance / 8);
         await cluster.AdvanceAsync(DetectionTime);
@@ -78,7 +79,7 @@ public sealed class SlowMemberTests
     });
 
     [Fact]
-    public void ShortDelays_ThatRecur_AreNeverReported() => Run(3, async cluster =>
+    public void Short_recurring_delays_are_never_reported() => Run(3, async cluster =>
     {
         for (int second = 0; second < 120; second++)
         {
@@ -90,7 +91,7 @@ public sealed class SlowMemberTests
     });
 
     [Fact]
-    public void Pings_ToASlowAndAFrozenMember_ChangeNoLinkAndNoCallStatistics() => Run(3, async cluster =>
+    public void Latency_pings_neither_mark_links_down_nor_count_as_peer_calls() => Run(3, async cluster =>
     {
         await cluster.AdvanceAsync(DetectionTime);
         NodeStatistics before = cluster.Nodes[0].Node.Statistics;
@@ -104,7 +105,7 @@ public sealed class SlowMemberTests
     });
 
     [Fact]
-    public void KilledMember_ThatAllOthersMiss_IsOneFinding() => Run(3, async cluster =>
+    public void A_killed_member_causes_one_finding_for_the_whole_cluster() => Run(3, async cluster =>
     {
         cluster.Kill(cluster.Nodes[2]);
 
@@ -114,7 +115,7 @@ public sealed class SlowMemberTests
     });
 
     [Fact]
-    public void RefusedConnections_OnTwoMembers_AreOneFindingForAMinute() => Run(3, async cluster =>
+    public void Refused_connections_on_two_members_cause_one_finding_for_a_minute() => Run(3, async cluster =>
     {
         foreach (VirtualNode node in cluster.Nodes.Skip(1)) node.Node.Refusals.OnConnectionRefused();
         await cluster.AdvanceAsync(TimeSpan.FromSeconds(59));

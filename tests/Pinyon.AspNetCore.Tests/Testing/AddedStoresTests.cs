@@ -11,7 +11,7 @@ public sealed class AddedStoresTests
     private static readonly string[] Keys = [.. Enumerable.Range(0, 30).Select(i => $"key-{i}")];
 
     [Fact]
-    public void NewVersion_BesideInstancesWithoutItsGroups_ServesEveryKey() =>
+    public void A_new_version_serves_every_key_beside_instances_that_lack_its_groups() =>
         VirtualCluster.Run(3, static _ => { }, async cluster =>
         {
             VirtualNode first = await cluster.AddAsync(AddStores);

@@ -35,7 +35,7 @@ public sealed class EntriesInUseTests
     [Theory]
     [MemberData(nameof(PoliciesAndSizes))]
     [Trait("Tier", "integration")]
-    public void HotKeys_InAFullCache_SurviveAKill(EvictionPolicyKind policy, int valueBytes)
+    public void Hot_keys_in_a_full_cache_survive_a_node_crash(EvictionPolicyKind policy, int valueBytes)
     {
         var workload = new Workload(policy, valueBytes, Replicas: 1);
         VirtualCluster.Run(nodes: 3, workload.Configure, async cluster =>
@@ -50,7 +50,7 @@ public sealed class EntriesInUseTests
     [Theory]
     [InlineData(EvictionPolicyKind.WTinyLfu)]
     [InlineData(EvictionPolicyKind.Lru)]
-    public void HotKeys_ServedByANearCache_SurviveAKill(EvictionPolicyKind policy)
+    public void Hot_keys_served_from_a_near_cache_survive_a_node_crash(EvictionPolicyKind policy)
     {
         var workload = new Workload(policy, Medium, Replicas: 1) { HasNearCache = true };
         VirtualCluster.Run(nodes: 3, workload.Configure, async cluster =>
@@ -68,7 +68,7 @@ public sealed class EntriesInUseTests
     [InlineData(EvictionPolicyKind.Lru, 0)]
     [InlineData(EvictionPolicyKind.Lru, 2)]
     [Trait("Tier", "integration")]
-    public void HotKeys_ServedByL1_SurviveAKill(EvictionPolicyKind policy, int reader)
+    public void Hot_keys_served_from_L1_survive_a_node_crash(EvictionPolicyKind policy, int reader)
     {
         var workload = new Workload(policy, Medium, Replicas: 1) { Group = "hybrid", HasNearCache = true };
         VirtualCluster.Run(nodes: 3, pinyon => workload.Configure(pinyon.AddHybridCache()), async cluster =>
@@ -85,7 +85,8 @@ public sealed class EntriesInUseTests
     [Theory]
     [MemberData(nameof(PoliciesSizesAndReplicas))]
     [Trait("Tier", "integration")]
-    public void HotKeys_InAFullCache_SurviveARollingRestart(EvictionPolicyKind policy, int valueBytes, int replicas)
+    public void Hot_keys_in_a_full_cache_survive_a_rolling_restart(
+        EvictionPolicyKind policy, int valueBytes, int replicas)
     {
         var workload = new Workload(policy, valueBytes, replicas);
         VirtualCluster.Run(nodes: 3, workload.Configure, async cluster =>
@@ -111,33 +112,34 @@ public sealed class EntriesInUseTests
     [InlineData(Small, false)]
     [InlineData(Small, true)]
     [InlineData(Large, false)]
-    public void IdleEntries_ThatAreRead_SurviveAKillAndThenExpire(int valueBytes, bool isHot) => VirtualCluster.Run(
-        nodes: 3,
-        pinyon => AddIdleGroup(pinyon, replicas: 1),
-        async cluster =>
-        {
-            CacheGroup group = cluster.Nodes[0].GetGroup();
-            string[] keys = CreateKeys(30);
-            var value = new CacheValue(new byte[valueBytes]) { IsHot = isHot };
-            foreach (string key in keys) await group.SetAsync(key, value, None);
-            for (int i = 0; i < 10; i++)
+    public void Sliding_entries_in_use_survive_a_node_crash_and_expire_when_idle(int valueBytes, bool isHot) =>
+        VirtualCluster.Run(
+            nodes: 3,
+            pinyon => AddIdleGroup(pinyon, replicas: 1),
+            async cluster =>
             {
-                await cluster.AdvanceAsync(Second);
+                CacheGroup group = cluster.Nodes[0].GetGroup();
+                string[] keys = CreateKeys(30);
+                var value = new CacheValue(new byte[valueBytes]) { IsHot = isHot };
+                foreach (string key in keys) await group.SetAsync(key, value, None);
+                for (int i = 0; i < 10; i++)
+                {
+                    await cluster.AdvanceAsync(Second);
+                    (await CountAsync(group, keys)).ShouldBe(keys.Length);
+                }
+
+                cluster.Kill(cluster.Nodes[2]);
+
+                await cluster.AdvanceAsync(2 * Second);
                 (await CountAsync(group, keys)).ShouldBe(keys.Length);
-            }
-
-            cluster.Kill(cluster.Nodes[2]);
-
-            await cluster.AdvanceAsync(2 * Second);
-            (await CountAsync(group, keys)).ShouldBe(keys.Length);
-            await cluster.AdvanceAsync(TimeToIdle + Second / 2);
-            (await CountAsync(group, keys)).ShouldBe(0);
-        });
+                await cluster.AdvanceAsync(TimeToIdle + Second / 2);
+                (await CountAsync(group, keys)).ShouldBe(0);
+            });
 
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void Session_ThatIsInUse_SurvivesAKill(bool refreshes) => VirtualCluster.Run(
+    public void An_active_session_survives_the_crash_of_its_owner(bool refreshes) => VirtualCluster.Run(
         nodes: 3,
         pinyon => pinyon.AddDistributedCache(),
         async cluster =>
@@ -166,7 +168,7 @@ public sealed class EntriesInUseTests
     [InlineData(Small, 1)]
     [InlineData(Large, 0)]
     [InlineData(Large, 1)]
-    public void IdleEntries_ThatAreOnlyMovedAndInspected_AreNotAccessed(int valueBytes, int replicas) =>
+    public void Migration_and_inspection_do_not_reset_the_time_to_idle(int valueBytes, int replicas) =>
         VirtualCluster.Run(nodes: 3, pinyon => AddIdleGroup(pinyon, replicas), async cluster =>
         {
             CacheGroup group = cluster.Nodes[0].GetGroup();
@@ -189,7 +191,7 @@ public sealed class EntriesInUseTests
         });
 
     [Fact]
-    public void IdleEntries_DeliveredAsHints_ExpireOnTime() => VirtualCluster.Run(
+    public void Hinted_handoff_does_not_reset_the_time_to_idle() => VirtualCluster.Run(
         nodes: 3,
         pinyon => AddIdleGroup(pinyon, replicas: 0),
         async cluster =>

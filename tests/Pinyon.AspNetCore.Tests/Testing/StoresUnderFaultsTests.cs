@@ -6,7 +6,7 @@ namespace Pinyon.AspNetCore.Tests.Testing;
 public sealed class StoresUnderFaultsTests
 {
     [Fact]
-    public void Session_WhoseOwnerPauses_IsNoMiss() => VirtualCluster.Run(
+    public void A_session_is_still_found_while_its_owner_is_frozen() => VirtualCluster.Run(
         nodes: 3,
         pinyon => pinyon.AddDistributedCache(),
         async cluster =>
@@ -21,6 +21,7 @@ public sealed class StoresUnderFaultsTests
         });
 
     [Fact]
-    public void Node_WithAKey_IsRefusedBeforeItUsesTheRealNetwork() => Should.Throw<NotSupportedException>(() =>
-        VirtualCluster.Run(1, pinyon => pinyon.Services.AddPinyon("far", _ => { }), _ => Task.CompletedTask));
+    public void A_virtual_cluster_rejects_a_keyed_node_before_it_uses_the_real_network() =>
+        Should.Throw<NotSupportedException>(() =>
+            VirtualCluster.Run(1, pinyon => pinyon.Services.AddPinyon("far", _ => { }), _ => Task.CompletedTask));
 }

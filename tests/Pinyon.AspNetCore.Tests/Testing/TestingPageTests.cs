@@ -9,7 +9,7 @@ namespace Pinyon.AspNetCore.Tests.Testing;
 public sealed class TestingPageTests
 {
     [Fact]
-    public void Sample_OfALoader_Passes()
+    public void The_loader_sample_of_the_testing_guide_passes()
     {
         var prices = new CountingLoader(name => name == "pine" ? "4.50" : null);
         var life = TimeSpan.FromMinutes(5);
@@ -36,7 +36,7 @@ public sealed class TestingPageTests
     }
 
     [Fact]
-    public void Sample_OfOneNode_Passes()
+    public void The_single_node_sample_of_the_testing_guide_passes()
     {
         var clock = new FakeTimeProvider();
         var services = new ServiceCollection();
@@ -51,7 +51,7 @@ public sealed class TestingPageTests
     }
 
     [Fact]
-    public void Sample_OfADistributedCache_Passes()
+    public void The_distributed_cache_sample_of_the_testing_guide_passes()
     {
         VirtualCluster.Run(nodes: 3, pinyon => pinyon.AddDistributedCache(), async cluster =>
         {
@@ -66,7 +66,7 @@ public sealed class TestingPageTests
     }
 
     [Fact]
-    public void Page_EverySample_IsOneOfTheseTests()
+    public void Every_sample_in_the_testing_guide_is_in_this_test_file()
     {
         string[] samples = [.. Read("testing").Split("```csharp").Skip(1).Select(part => part.Split("```")[0])];
 

@@ -9,7 +9,7 @@ public sealed class VirtualClusterTests
     private const string Key = "pine";
 
     [Fact]
-    public void Delay_OfTheOwner_CostsARequestTwiceThatUntilItIsHealed() => Run(async (cluster, owner, other) =>
+    public void A_network_delay_applies_in_both_directions_until_it_is_healed() => Run(async (cluster, owner, other) =>
     {
         cluster.Delay(owner, TimeSpan.FromMilliseconds(200));
         (await TimeOfAsync(cluster, () => GetAsync(other))).ShouldBe(TimeSpan.FromMilliseconds(400));
@@ -19,20 +19,21 @@ public sealed class VirtualClusterTests
     });
 
     [Fact]
-    public void Partition_OfTheOwner_HidesWritesFromItUntilItIsHealed() => Run(async (cluster, owner, other) =>
-    {
-        cluster.Partition(owner);
-        (await GetAsync(other)).ShouldBeNull();
-        await SetAsync(other, "two");
-        (await GetAsync(owner)).ShouldBe("one");
+    public void A_partitioned_owner_sees_no_new_writes_until_the_partition_heals() =>
+        Run(async (cluster, owner, other) =>
+        {
+            cluster.Partition(owner);
+            (await GetAsync(other)).ShouldBeNull();
+            await SetAsync(other, "two");
+            (await GetAsync(owner)).ShouldBe("one");
 
-        await cluster.HealAsync();
+            await cluster.HealAsync();
 
-        foreach (VirtualNode node in cluster.Nodes) (await GetAsync(node)).ShouldBe("two", node.Name);
-    });
+            foreach (VirtualNode node in cluster.Nodes) (await GetAsync(node)).ShouldBe("two", node.Name);
+        });
 
     [Fact]
-    public void Partition_BetweenTwo_LeavesTheThirdConnected() => Run(async (cluster, owner, other) =>
+    public void A_partition_between_two_nodes_leaves_the_third_connected() => Run(async (cluster, owner, other) =>
     {
         cluster.Partition(owner, other);
 
@@ -41,7 +42,7 @@ public sealed class VirtualClusterTests
     });
 
     [Fact]
-    public void Freeze_OfTheOwner_SuspendsItsTimersAndReplies() => Run(async (cluster, owner, other) =>
+    public void Freezing_a_node_suspends_its_timers_and_replies() => Run(async (cluster, owner, other) =>
     {
         var timer = Task.Delay(TimeSpan.FromMilliseconds(1), owner.Get<TimeProvider>());
         cluster.Freeze(owner);
@@ -55,18 +56,20 @@ public sealed class VirtualClusterTests
     });
 
     [Fact]
-    public void Kill_OfTheOwner_LosesItsEntriesAndThenItsKeys() => Run(async (cluster, owner, other) =>
-    {
-        cluster.Kill(owner);
+    public void Killing_an_owner_loses_its_entries_and_later_reassigns_its_keys() =>
+        Run(async (cluster, owner, other) =>
+        {
+            cluster.Kill(owner);
 
-        (await GetAsync(other)).ShouldBeNull();
-        Should.Throw<InvalidOperationException>(() => owner.GetGroup()).Message.ShouldEndWith("was killed or stopped.");
-        await cluster.AdvanceAsync(TimeSpan.FromSeconds(6));
-        cluster.GetOwner(Key).ShouldNotBe(owner);
-    });
+            (await GetAsync(other)).ShouldBeNull();
+            Should.Throw<InvalidOperationException>(() => owner.GetGroup()).Message
+                .ShouldEndWith("was killed or stopped.");
+            await cluster.AdvanceAsync(TimeSpan.FromSeconds(6));
+            cluster.GetOwner(Key).ShouldNotBe(owner);
+        });
 
     [Fact]
-    public void Nodes_ReplacedOneByOne_LoseNothing() => Run(async (cluster, _, _) =>
+    public void Replacing_the_nodes_one_by_one_loses_no_entry() => Run(async (cluster, _, _) =>
     {
         foreach (VirtualNode old in cluster.Nodes)
         {
@@ -79,7 +82,7 @@ public sealed class VirtualClusterTests
     });
 
     [Fact]
-    public void Add_WithTheSetupOfProduction_IgnoresItsNetworkSettings() => Run(async (cluster, _, _) =>
+    public void An_added_client_ignores_its_production_network_settings() => Run(async (cluster, _, _) =>
     {
         VirtualNode web = await cluster.AddClientAsync(pinyon =>
             pinyon.Configure(options => (options.Servers, options.PeerSecretFile) = ("pinyon:7946", "missing")));
@@ -89,7 +92,7 @@ public sealed class VirtualClusterTests
     });
 
     [Fact]
-    public void InRealTime_WorkOnOtherThreads_IsAwaitedWhileTimersGoOn() => Run((cluster, owner, _) =>
+    public void Real_time_mode_awaits_other_threads_while_timers_keep_firing() => Run((cluster, owner, _) =>
         cluster.InRealTimeAsync(() => Task.Run(async () =>
         {
             await cluster.AdvanceAsync(TimeSpan.FromMilliseconds(30));
@@ -97,7 +100,7 @@ public sealed class VirtualClusterTests
         })));
 
     [Fact]
-    public void Run_TestThatContinuesFromAnotherThread_FailsWithAdvice() =>
+    public void A_test_that_continues_on_another_thread_fails_with_advice() =>
         Should.Throw<InvalidOperationException>(() => Run(async (_, _, _) =>
         {
             var done = new TaskCompletionSource();
@@ -111,7 +114,7 @@ public sealed class VirtualClusterTests
         })).Message.ShouldEndWith("other threads in InRealTimeAsync.");
 
     [Fact]
-    public void Run_TestThatHangs_FailsAndDisposesTheServices()
+    public void A_test_that_hangs_fails_and_its_services_are_disposed()
     {
         var service = new MemoryStream();
 
@@ -126,7 +129,7 @@ public sealed class VirtualClusterTests
     }
 
     [Fact]
-    public void Run_TestThatThrows_RethrowsIt() =>
+    public void Run_rethrows_an_exception_from_the_test() =>
         Should.Throw<FormatException>(() => Run((_, _, _) => throw new FormatException()));
 
     private static void Run(Func<VirtualCluster, VirtualNode, VirtualNode, Task> test) =>

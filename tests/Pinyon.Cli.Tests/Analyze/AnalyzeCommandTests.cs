@@ -24,7 +24,7 @@ public sealed class AnalyzeCommandTests
         """;
 
     [Fact]
-    public async Task Analyze_In80Columns_PrintsFindingsFirstAndMarksWhatIsUncertain()
+    public async Task Analyze_prints_findings_first_and_marks_estimates_in_80_columns()
     {
         CliResult result = await RunInTerminalAsync(Report);
 
@@ -73,7 +73,7 @@ public sealed class AnalyzeCommandTests
     }
 
     [Fact]
-    public async Task Analyze_WithControlCharactersInEveryText_EscapesThem()
+    public async Task Analyze_escapes_control_characters_in_every_text_field()
     {
         string hostile = Report
             .Replace(":\"", ":\"\\u001b[2J\\nforged", StringComparison.Ordinal)
@@ -88,7 +88,7 @@ public sealed class AnalyzeCommandTests
     }
 
     [Fact]
-    public async Task Analyze_OfAHealthyServer_CoversAllGroupsUnlessOneIsSelected()
+    public async Task Analyze_covers_all_groups_unless_one_is_selected()
     {
         await using TestServer server = await TestServer.StartAsync("--groups", "default,other");
         var cli = new TestCli(server.Address);

@@ -24,7 +24,8 @@ public sealed class NodeClientTests : IDisposable
     [InlineData(413, "too_large", 6)]
     [InlineData(502, "load_failed", 6)]
     [InlineData(504, "outcome_unknown", 4)]
-    public async Task Problem_ThatIsNotRetryable_GivesItsExitCodeAtOnce(int status, string code, int exitCode)
+    public async Task An_error_that_is_not_retryable_exits_at_once_with_its_exit_code(
+        int status, string code, int exitCode)
     {
         var cli = new TestCli(_ => TestCli.Problem(status, code)) { Time = _time };
 
@@ -36,7 +37,7 @@ public sealed class NodeClientTests : IDisposable
     [InlineData(200, "explain")]
     [InlineData(404, "get")]
     [InlineData(302, "delete")]
-    public async Task Response_OfAnotherWebServer_IsNeitherAValueNorAMiss(int status, string command)
+    public async Task A_response_from_an_unrelated_web_server_is_neither_a_value_nor_a_miss(int status, string command)
     {
         var cli = new TestCli(_ => TestCli.Json("<html>", status));
 
@@ -44,7 +45,7 @@ public sealed class NodeClientTests : IDisposable
     }
 
     [Fact]
-    public async Task Response_WithAStaleValue_IsPrintedWithAWarning()
+    public async Task A_stale_value_is_printed_with_a_warning()
     {
         using HttpResponseMessage response = TestCli.Json("nut", 200);
         response.Headers.Add("ETag", "\"1\"");
@@ -57,7 +58,7 @@ public sealed class NodeClientTests : IDisposable
     }
 
     [Fact]
-    public async Task Response_OfAnHttp2OnlyPort_AsksForTheHttpPort()
+    public async Task Connecting_to_the_gRPC_port_tells_the_user_to_use_the_HTTP_port()
     {
         var cli = new TestCli(_ => TestCli.Json("This is the gRPC port of a Pinyon node.", 400));
 
@@ -65,7 +66,7 @@ public sealed class NodeClientTests : IDisposable
     }
 
     [Fact]
-    public async Task Node_WithTheApiPrefix_SaysToRemoveIt()
+    public async Task The_error_for_a_node_URL_ending_in_v1_says_to_remove_that_path()
     {
         var cli = new TestCli(_ => TestCli.Problem(404, "path_not_found"));
 
@@ -73,7 +74,7 @@ public sealed class NodeClientTests : IDisposable
     }
 
     [Fact]
-    public async Task Overload_IsRetriedWithTheWholeBodyAsRetryAfterSays()
+    public async Task A_busy_response_is_retried_with_the_whole_body_after_its_Retry_After()
     {
         List<(double Seconds, string Body)> requests = [];
         long start = _time.GetTimestamp();
@@ -93,7 +94,7 @@ public sealed class NodeClientTests : IDisposable
     }
 
     [Fact]
-    public async Task Overload_BeyondTheTimeout_IsUnavailable()
+    public async Task An_overload_that_outlasts_the_timeout_exits_as_unavailable()
     {
         var cli = new TestCli(_ => Busy(retryAfter: 3)) { Time = _time };
 
@@ -104,7 +105,7 @@ public sealed class NodeClientTests : IDisposable
     }
 
     [Fact]
-    public async Task Node_ThatNeverAnswers_TimesOut()
+    public async Task A_request_to_a_node_that_never_answers_times_out()
     {
         var cli = new TestCli(HangAsync) { Time = _time };
 
@@ -115,7 +116,7 @@ public sealed class NodeClientTests : IDisposable
     }
 
     [Fact]
-    public async Task Interruption_DuringARequest_IsQuiet()
+    public async Task Interrupting_a_request_prints_no_error()
     {
         using var interruption = new CancellationTokenSource();
 
@@ -127,11 +128,11 @@ public sealed class NodeClientTests : IDisposable
     }
 
     [Fact]
-    public async Task Node_ThatDoesNotListen_IsUnavailable() =>
+    public async Task A_node_that_is_not_listening_is_reported_as_unavailable() =>
         (await new TestCli($"{Ports.Next()}").RunAsync("get", "a")).ShouldFail(ExitCode.Unavailable, "Cannot connect");
 
     [Fact]
-    public async Task Token_FromAVariableOrAFile_IsSent()
+    public async Task A_token_from_an_environment_variable_or_a_file_is_sent()
     {
         string token = new('a', 64);
         string hash = Convert.ToHexStringLower(SHA256.HashData(Encoding.ASCII.GetBytes(token)));
@@ -147,7 +148,7 @@ public sealed class NodeClientTests : IDisposable
     }
 
     [Fact]
-    public async Task Https_NeedsTheRightAuthorityAndHostName()
+    public async Task HTTPS_requires_the_right_certificate_authority_and_host_name()
     {
         using TestAuthority authority = new(), other = new();
         using X509Certificate2 certificate = authority.Issue("localhost");

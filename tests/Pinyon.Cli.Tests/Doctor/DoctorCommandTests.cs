@@ -65,7 +65,7 @@ public sealed class DoctorCommandTests
 
     [Theory]
     [MemberData(nameof(ExpectedFindings))]
-    public async Task Doctor_WithOneProblem_HasOneFindingWithAFix(string expected)
+    public async Task Doctor_reports_each_problem_as_one_finding_with_a_fix(string expected)
     {
         CliResult result = await new TestCli(_ => Cases[expected].ToResponse()).RunAsync("doctor", "--json");
 
@@ -81,7 +81,7 @@ public sealed class DoctorCommandTests
     }
 
     [Fact]
-    public async Task Doctor_WithHarmlessDifferences_FindsNothing()
+    public async Task Doctor_ignores_harmless_differences_between_members()
     {
         ClusterInfo cluster = Healthy(members: 4)
             .WithMember(0, member => member with { Zone = member.Name is "node1" ? "east" : "west" })
@@ -97,7 +97,7 @@ public sealed class DoctorCommandTests
 
     [Fact]
     [Trait("Tier", "integration")]
-    public async Task Doctor_AgainstARealServer_DiagnosesIt()
+    public async Task Doctor_diagnoses_a_problem_on_a_real_server()
     {
         await using TestServer server = await TestServer.StartAsync("--groups", "users;replicas=1");
 

@@ -9,7 +9,7 @@ public sealed class StoppedMemberTests
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task Member_StoppedFor190Of200Milliseconds_IsNamedByEveryNodeUntilItRecovers()
+    public async Task Every_node_names_a_mostly_suspended_member_as_slow_until_it_recovers()
     {
         Assert.SkipWhen(OperatingSystem.IsWindows(), "Windows has no SIGSTOP.");
         await using LocalCluster cluster = await LocalCluster.StartAsync("--memory", "64MB");

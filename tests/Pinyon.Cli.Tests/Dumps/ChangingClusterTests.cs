@@ -27,7 +27,7 @@ public sealed class ChangingClusterTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Dump_WhoseScanRepeatsKeys_LoadsEachKeyOnce()
+    public async Task A_dump_with_duplicate_keys_loads_each_key_once()
     {
         TestCli cli = CreateProxy((_, json) =>
         {
@@ -40,7 +40,7 @@ public sealed class ChangingClusterTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Dump_WhileAMemberIsDown_WarnsThatItIsIncomplete()
+    public async Task A_dump_taken_while_a_member_is_down_warns_that_it_is_incomplete()
     {
         TestCli cli = CreateProxy((_, json) =>
         {
@@ -55,7 +55,7 @@ public sealed class ChangingClusterTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Dump_WithATokenThatCannotListMembers_IsComplete()
+    public async Task A_dump_is_complete_even_if_the_token_cannot_list_members()
     {
         var cli = new TestCli((request, token) => request.RequestUri!.AbsolutePath == "/v1/members"
             ? Task.FromResult(TestCli.Problem(403, "permission_denied"))
@@ -67,7 +67,7 @@ public sealed class ChangingClusterTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Dump_OfALargeValueThatIsOverwrittenAfterTheScan_LeavesItOutAndSaysSo()
+    public async Task Dump_skips_and_reports_a_large_value_that_changed_after_the_scan()
     {
         _direct.Input = new byte[100_000];
         await _direct.RunAsync("set", "large");
@@ -86,7 +86,8 @@ public sealed class ChangingClusterTests : IAsyncLifetime
     [Theory]
     [InlineData("60s", true)]
     [InlineData("1500ms", false)]
-    public async Task Load_WhileAnOwnerIsUnreachable_RetriesOnlyItsEntriesUntilTheTimeout(string timeout, bool recovers)
+    public async Task Load_retries_only_the_entries_of_an_unreachable_owner_until_the_timeout(
+        string timeout, bool recovers)
     {
         await _direct.RunAsync("dump", DumpFile);
         await _direct.RunAsync("invalidate", "--all", "--yes");
@@ -107,7 +108,7 @@ public sealed class ChangingClusterTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Load_OfALargeValueWhoseOwnerFails_RepeatsTheWrite()
+    public async Task Load_retries_a_large_value_whose_owner_fails()
     {
         _direct.Input = new byte[100_000];
         await _direct.RunAsync("set", "large");

@@ -35,7 +35,7 @@ public sealed class DumpAndLoadTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Load_OfARedisDatabaseThatTheTargetHasNotUsed_RestoresIt()
+    public async Task Load_restores_a_Redis_database_that_the_target_has_not_used_yet()
     {
         await PutAsync("db5", [1], length: 10);
         await using TestServer target = await TestServer.StartAsync(TwoGroups);
@@ -51,7 +51,7 @@ public sealed class DumpAndLoadTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Load_OfSmallAndLargeCollections_RestoresTheirTypesAndItems()
+    public async Task Load_restores_the_types_and_items_of_small_and_large_collections()
     {
         int sourcePort = Ports.Next();
         int targetPort = Ports.Next();
@@ -75,7 +75,7 @@ public sealed class DumpAndLoadTests : IAsyncLifetime
     [InlineData(false)]
     [InlineData(true)]
     [Trait("Tier", "integration")]
-    public async Task Load_OfADump_RestoresEveryEntryWithItsMetadata(bool usesPipe)
+    public async Task Load_restores_every_entry_with_its_metadata(bool usesPipe)
     {
         const string Metadata = "&ttl=900d&idle=2h&tag=a%26b&tag=%C3%A9&flags=4294967295";
         await FillAsync(12_000);
@@ -100,7 +100,7 @@ public sealed class DumpAndLoadTests : IAsyncLifetime
     [Theory]
     [InlineData(10)]
     [InlineData(100_000)]
-    public async Task Load_Later_SkipsExpiredAndExistingEntriesAndKeepsTheExpirationTime(int length)
+    public async Task Load_skips_expired_and_existing_entries_and_keeps_expiration_times(int length)
     {
         await PutAsync("default", "expired"u8.ToArray(), length, "&ttl=1h");
         await PutAsync("default", "alive"u8.ToArray(), length, "&ttl=3h");
@@ -122,7 +122,7 @@ public sealed class DumpAndLoadTests : IAsyncLifetime
 
     [Fact]
     [Trait("Tier", "integration")]
-    public async Task Load_OfAFileWithAnyByteChangedRemovedOrAdded_LoadsNothing()
+    public async Task A_file_with_any_byte_changed_or_removed_or_added_loads_nothing()
     {
         await _cli.RunAsync("set", "a", "1", "--tag", "t", "--ttl", "1h");
         await _cli.RunAsync("set", "b", "2", "--group", "other");
@@ -148,7 +148,7 @@ public sealed class DumpAndLoadTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Load_OfADamagedLargeValueFromAPipe_DoesNotStoreIt()
+    public async Task Load_does_not_store_a_corrupt_large_value_from_a_pipe()
     {
         await PutAsync("default", [1], 200_000);
         _cli.Input = (await _cli.RunAsync("dump", "-")).OutputBytes;
@@ -161,7 +161,7 @@ public sealed class DumpAndLoadTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Load_IntoAClusterThatLacksAGroup_LoadsNothingUnlessAGroupIsSelected()
+    public async Task Load_fails_on_a_missing_group_unless_an_existing_group_is_selected()
     {
         await _cli.RunAsync("set", "a", "1");
         await _cli.RunAsync("set", "b", "2", "--group", "other");
@@ -175,7 +175,7 @@ public sealed class DumpAndLoadTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Load_IntoAClusterWithASmallerBodyLimit_StoresTheEntriesThatFit()
+    public async Task Load_stores_the_entries_that_fit_a_smaller_body_limit()
     {
         await FillAsync(200);
         await PutAsync("default", [1], 10_000);
@@ -193,7 +193,7 @@ public sealed class DumpAndLoadTests : IAsyncLifetime
     [Theory]
     [InlineData(10)]
     [InlineData(100_000)]
-    public async Task Load_OfInvalidEntries_CountsThemAsFailedAndStoresTheOthers(int length)
+    public async Task Load_counts_invalid_entries_as_failed_and_stores_the_rest(int length)
     {
         byte[] value = new byte[length];
         await using (FileStream file = File.Create(DumpFile))
@@ -213,7 +213,7 @@ public sealed class DumpAndLoadTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Dump_ReplacesAFileOnlyOnSuccessAndOnlyItsOwnerCanReadIt()
+    public async Task Dump_replaces_a_file_only_on_success_and_makes_it_private_to_its_owner()
     {
         await File.WriteAllTextAsync(DumpFile, "earlier", Token);
 

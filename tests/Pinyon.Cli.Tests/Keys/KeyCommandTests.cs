@@ -19,7 +19,7 @@ public sealed class KeyCommandTests : IAsyncLifetime
     public ValueTask DisposeAsync() => _server.DisposeAsync();
 
     [Fact]
-    public async Task Commands_WithKeysThatAreSpecialInUrlsOrOnCommandLines_UseExactlyThoseKeys()
+    public async Task Keys_that_are_special_in_URLs_or_command_lines_are_used_verbatim()
     {
         string[] keys =
         [
@@ -45,7 +45,7 @@ public sealed class KeyCommandTests : IAsyncLifetime
     [InlineData("get")]
     [InlineData("-5")]
     [InlineData("true")]
-    public async Task Set_ArgumentsThatAParserCouldInterpret_NeedNoSeparator(string text)
+    public async Task Set_accepts_arguments_that_resemble_syntax_without_a_separator(string text)
     {
         (await _cli.RunAsync("set", "--if-absent", text, text)).ShouldSucceed();
 
@@ -55,7 +55,7 @@ public sealed class KeyCommandTests : IAsyncLifetime
     [Theory]
     [InlineData(0)]
     [InlineData(700_000)]
-    public async Task Get_IntoAPipe_WritesTheExactBytesThatSetRead(int length)
+    public async Task Get_writes_to_a_pipe_the_exact_bytes_that_set_read(int length)
     {
         _cli.Input = new byte[length];
         new Random(1).NextBytes(_cli.Input);
@@ -68,7 +68,7 @@ public sealed class KeyCommandTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Set_WithoutAValueAndWithEmptyInput_KeepsTheEntry()
+    public async Task Set_with_no_value_and_empty_input_fails_and_keeps_the_entry()
     {
         await _cli.RunAsync("set", "a", "nut");
 
@@ -80,7 +80,7 @@ public sealed class KeyCommandTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Output_OnATerminal_HasNoControlCharactersFromTheCluster()
+    public async Task Terminal_output_escapes_control_characters_in_keys_and_values()
     {
         _cli.Input = [.. "é\e[2J\ta\r\nb\r\u009b\u202e"u8, 0xff];
         (await _cli.RunAsync("set", "a\e\nb")).ShouldSucceed();
@@ -95,7 +95,7 @@ public sealed class KeyCommandTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Explain_ThroughTheLifeOfAKey_DescribesTheEntryOrWhyItIsMissing()
+    public async Task Explain_describes_an_entry_or_says_why_it_is_missing()
     {
         (await _cli.RunAsync("explain", "a")).Output.ShouldMatch(@"Entry      none: no record in the last \d");
 
@@ -108,7 +108,7 @@ public sealed class KeyCommandTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Key_InBase64_CanBeAnyBytes()
+    public async Task A_Base64_key_can_contain_any_bytes()
     {
         (await _cli.RunAsync("set", "--key-base64", "AP8=", "v")).ShouldSucceed();
 
@@ -118,7 +118,7 @@ public sealed class KeyCommandTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Set_WithAllOptions_StoresThem()
+    public async Task Set_stores_the_metadata_from_all_of_its_options()
     {
         string stored = (await _cli.RunAsync(
             "set", "a", "nut", "--group", "other", "--ttl", "1h", "--idle", "5m", "--tag", "x&y", "--tag", "z",
@@ -135,7 +135,7 @@ public sealed class KeyCommandTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Conditions_ThatFail_ChangeNothingAndHaveTheirOwnExitCode()
+    public async Task A_failed_condition_changes_nothing_and_has_its_own_exit_code()
     {
         string version = $"{JsonNode.Parse((await _cli.RunAsync("set", "a", "1", "--json")).Output)!["version"]}";
 
@@ -149,7 +149,7 @@ public sealed class KeyCommandTests : IAsyncLifetime
     [Theory]
     [InlineData("get", "found")]
     [InlineData("delete", "deleted")]
-    public async Task MissingKey_ExitsWithOne(string command, string field)
+    public async Task A_missing_key_results_in_exit_code_1(string command, string field)
     {
         (await _cli.RunAsync(command, "a")).ShouldFail(ExitCode.NotFound, "no key 'a'");
 
@@ -158,7 +158,7 @@ public sealed class KeyCommandTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Requests_ThatTheNodeRefuses_ShowItsReason()
+    public async Task A_refused_request_prints_the_reason_from_the_node()
     {
         (await _cli.RunAsync("get", "a", "--group", "nope")).ShouldFail(ExitCode.Usage, "--group");
         (await _cli.RunAsync("set", "a", "b", "--ttl", "5")).ShouldFail(ExitCode.Usage, "ttl");
@@ -168,7 +168,7 @@ public sealed class KeyCommandTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task ScanAndInvalidate_SelectTheirKeys()
+    public async Task Scan_and_invalidate_select_only_the_matching_keys()
     {
         foreach (string key in (string[])["a*1", "a2", "b1", "c"]) await _cli.RunAsync("set", key, "v", "--tag", key);
 
@@ -185,7 +185,7 @@ public sealed class KeyCommandTests : IAsyncLifetime
     [InlineData("y\n", true)]
     [InlineData("n\n", false)]
     [InlineData("", false)]
-    public async Task InvalidateAll_OnATerminal_NeedsConfirmation(string answer, bool isCleared)
+    public async Task Invalidating_all_keys_on_a_terminal_requires_confirmation(string answer, bool isCleared)
     {
         await _cli.RunAsync("set", "a", "v");
         _cli.IsTerminal = true;

@@ -8,7 +8,7 @@ public sealed class LeaveCommandTests
     private readonly List<string> _leaveRequests = [];
 
     [Fact]
-    public async Task Leave_ThatCompletes_SaysWhatWasMigrated()
+    public async Task A_completed_leave_prints_what_was_migrated()
     {
         CliResult result = await CreateCli(Healthy(), _ => Outcome(remainingSlots: 0)).RunAsync("leave", "node1");
 
@@ -17,7 +17,7 @@ public sealed class LeaveCommandTests
     }
 
     [Fact]
-    public async Task Leave_ThatIsIncomplete_SaysThatEntriesMayBeLost()
+    public async Task An_incomplete_leave_warns_that_entries_may_be_lost()
     {
         CliResult result = await CreateCli(Healthy(), _ => Outcome(remainingSlots: 461)).RunAsync("leave", "--json");
 
@@ -29,7 +29,7 @@ public sealed class LeaveCommandTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task Leave_OfANodeThatCrashesOrHangs_DoesNotClaimSuccess(bool hangs)
+    public async Task Leave_does_not_claim_success_if_the_node_crashes_or_hangs(bool hangs)
     {
         TestCli cli = CreateCli(Healthy(), async cancellation =>
         {
@@ -41,7 +41,7 @@ public sealed class LeaveCommandTests
     }
 
     [Fact]
-    public async Task Leave_WithTheNameOfAnotherNode_SendsNothing()
+    public async Task No_leave_request_is_sent_if_the_node_has_a_different_name()
     {
         CliResult result = await CreateCli(Healthy(), _ => Outcome(0)).RunAsync("leave", "node2");
 
@@ -50,7 +50,7 @@ public sealed class LeaveCommandTests
     }
 
     [Fact]
-    public async Task Leave_OfTheLastMemberThatCanStoreEntries_NeedsForce()
+    public async Task The_last_member_that_can_store_entries_leaves_only_with_force()
     {
         ClusterInfo cluster = Healthy(members: 3)
             .WithReport(2, node => node with { Status = "draining" })
@@ -63,7 +63,7 @@ public sealed class LeaveCommandTests
     }
 
     [Fact]
-    public async Task Leave_WhileTheReportOfAReachableMemberIsLate_NeedsNoForce()
+    public async Task Leave_needs_no_force_when_a_reachable_member_reports_late()
     {
         TestCli cli = CreateCli(Healthy(members: 2).WithoutReport(2, state: "alive"), _ => Outcome(remainingSlots: 0));
 
@@ -71,7 +71,7 @@ public sealed class LeaveCommandTests
     }
 
     [Fact]
-    public async Task Leave_OfAServerThatDoesNotAllowIt_NamesTheFlag()
+    public async Task The_error_names_the_server_flag_if_leaving_is_not_allowed()
     {
         await using TestServer server = await TestServer.StartAsync();
 

@@ -17,7 +17,7 @@ public sealed class MembersCommandTests
         .WithoutReport(3);
 
     [Fact]
-    public async Task Members_InAPipe_PrintsAllColumnsAndExplainsOnStandardError()
+    public async Task Piped_output_has_all_columns_and_notes_go_to_standard_error()
     {
         CliResult result = await new TestCli(_ => Changing.ToResponse()).RunAsync("members");
 
@@ -36,7 +36,7 @@ public sealed class MembersCommandTests
     }
 
     [Fact]
-    public async Task Members_WithSlotsForAStoppedMember_ShowsThemAsPending()
+    public async Task Slots_destined_for_a_stopped_member_are_shown_as_pending()
     {
         ClusterInfo cluster = SampleCluster.Healthy()
             .WithReport(1, node => node with { Migration = node.Migration with { SlotsMigrating = 2_730 } });
@@ -50,7 +50,7 @@ public sealed class MembersCommandTests
     [InlineData(80)]
     [InlineData(30)]
     [InlineData(1)]
-    public async Task Members_InANarrowTerminal_KeepsOneLinePerMember(int width)
+    public async Task A_narrow_terminal_still_shows_one_line_per_member(int width)
     {
         ClusterInfo cluster = SampleCluster.Healthy().WithMember(1, member => member with { Name = new('松', 60) });
         var cli = new TestCli(_ => cluster.ToResponse()) { IsTerminal = true, Width = width };
@@ -65,7 +65,7 @@ public sealed class MembersCommandTests
     }
 
     [Fact]
-    public async Task Members_WithHostileNames_PrintsThemAsPlainText()
+    public async Task Member_names_with_escape_codes_or_markup_print_as_plain_text()
     {
         const string Name = "\e[2J[red]a:smile:\nb";
         ClusterInfo cluster = SampleCluster.Healthy()

@@ -8,13 +8,13 @@ public sealed class ProgressDisplayTests
     [Theory]
     [InlineData(false, "")]
     [InlineData(true, "TERM=dumb")]
-    public async Task Progress_WithoutACapableTerminal_IsAnOccasionalLine(bool isTerminal, string variable) =>
+    public async Task Progress_prints_occasional_lines_without_a_capable_terminal(bool isTerminal, string variable) =>
         (await ShowAsync(isTerminal, variable, seconds: 5)).ShouldStartWith("[1] of 2 (50%)\n");
 
     [Theory]
     [InlineData("", true)]
     [InlineData("NO_COLOR=1", false)]
-    public async Task Progress_OnATerminal_IsABar(string variable, bool hasColor)
+    public async Task Progress_is_shown_as_a_bar_on_a_terminal(string variable, bool hasColor)
     {
         string output = await ShowAsync(isTerminal: true, variable, seconds: 0.1);
 

@@ -12,7 +12,7 @@ public sealed class TopCommandTests
     private readonly SteppedTime _time = new();
 
     [Fact]
-    public async Task Top_WhenMembersRestartOrDisappear_ComputesRatesFromTheOthers()
+    public async Task Top_excludes_restarted_and_missing_members_from_its_rates()
     {
         ClusterInfo restarted = AfterSeconds(4)
             .WithReport(2, node => node with { RunId = "2" })
@@ -29,7 +29,7 @@ public sealed class TopCommandTests
     }
 
     [Fact]
-    public async Task Top_InAPipe_PrintsPlainTablesWithMergedAndEscapedHotKeys()
+    public async Task Piped_output_has_plain_tables_with_merged_and_escaped_hot_keys()
     {
         ClusterInfo cluster = AfterSeconds(1)
             .WithGroup(0, group => group with { HotKeys = [Hot("user:id:7", 100)] })
@@ -55,7 +55,7 @@ public sealed class TopCommandTests
     }
 
     [Fact]
-    public async Task Top_WhileTheNodeIsAway_WarnsAndContinues()
+    public async Task Top_warns_and_continues_while_the_node_is_unreachable()
     {
         CliResult result = await RunAsync([Healthy(), null, AfterSeconds(2)], "--json");
 
@@ -68,11 +68,11 @@ public sealed class TopCommandTests
     [InlineData("--group=other", "No member has a group 'other'")]
     [InlineData("--count=0", "--count is '0'")]
     [InlineData("--interval=1ms", "at least 100ms")]
-    public async Task Top_WithABadArgument_Fails(string argument, string error) =>
+    public async Task Top_reports_an_invalid_argument_as_a_usage_error(string argument, string error) =>
         (await new TestCli(_ => Healthy().ToResponse()).RunAsync("top", argument)).ShouldFail(ExitCode.Usage, error);
 
     [Fact]
-    public async Task Top_InATerminal_FollowsItsSizeAndRestoresItAfterCtrlC()
+    public async Task Top_adapts_to_the_terminal_size_and_restores_the_screen_after_Ctrl_C()
     {
         ClusterInfo cluster = Healthy(members: 40).WithGroup(1, group => group with { HotKeys = [Hot("pine", 5)] });
         var cli = new TestCli(_ => cluster.ToResponse()) { IsTerminal = true, Height = 60 };
@@ -94,7 +94,7 @@ public sealed class TopCommandTests
     }
 
     [Fact]
-    public async Task Top_WhoseTokenIsRevoked_RestoresTheTerminalAndFails()
+    public async Task Top_restores_the_terminal_and_fails_when_its_token_is_revoked()
     {
         int requests = 0;
         var cli = new TestCli(_ => ++requests == 1 ? Healthy().ToResponse() : TestCli.Problem(401, "unauthenticated"))

@@ -27,7 +27,7 @@ public sealed class ClientTests : IAsyncLifetime
     public ValueTask DisposeAsync() => _cluster.DisposeAsync();
 
     [Fact]
-    public async Task Applications_WithDifferentGroups_OwnNoSlotsAndHaveNearCachesThatAreNeverStale()
+    public async Task Clients_with_different_groups_own_no_slots_and_read_no_stale_values()
     {
         string ring = await _cluster.RingAsync(_cluster.Nodes[0]);
         using IHost reader = Build("users"), writer = Build("users", "carts");
@@ -51,7 +51,7 @@ public sealed class ClientTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Group_ThatOnlyTheApplicationDeclares_IsStoredByTheServers()
+    public async Task Servers_store_a_group_that_only_a_client_declares()
     {
         using IHost host = Build("orders", "pages");
         await host.StartAsync(Token);

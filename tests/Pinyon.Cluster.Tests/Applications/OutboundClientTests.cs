@@ -21,7 +21,7 @@ public sealed class OutboundClientTests : IDisposable
     private string SecretFile => Path.Combine(_folder.FullName, "secret");
 
     [Fact]
-    public async Task Clients_SurviveAFreezeAKillARollingRestartAndTheReplacementOfAllServers()
+    public async Task Clients_survive_a_freeze_and_the_crash_or_restart_or_replacement_of_servers()
     {
         await File.WriteAllTextAsync(SecretFile, RandomNumberGenerator.GetHexString(64), Token);
         using var network = HostNetwork.Create(6);

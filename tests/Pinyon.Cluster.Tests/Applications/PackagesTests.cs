@@ -19,7 +19,7 @@ public sealed class PackagesTests(NewApplication application) : IClassFixture<Ne
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task Newcomer_FollowingTheGuideOfHybridCache_SeesOneLoadInTwoInstances()
+    public async Task Following_the_HybridCache_guide_makes_two_instances_share_one_load()
     {
         const string page = "start/dotnet.md";
         (string one, string two) = ($":{Ports.Next()}", $":{Ports.Next()}");
@@ -79,7 +79,7 @@ public sealed class PackagesTests(NewApplication application) : IClassFixture<Ne
     }
 
     [Fact]
-    public async Task Newcomer_FollowingTheGuideOfClients_ChangesNoCode()
+    public async Task Following_the_client_guide_requires_no_code_change()
     {
         string url = $"http://127.0.0.1:{Ports.Next()}";
         string[] terminals =
@@ -98,7 +98,7 @@ public sealed class PackagesTests(NewApplication application) : IClassFixture<Ne
     }
 
     [Fact]
-    public async Task Tool_InstalledAsTheGuideSays_IsCalledPinyonAndReadsAKey()
+    public async Task The_pinyon_tool_installs_as_documented_and_reads_a_key()
     {
         await using LocalCluster cluster = await LocalCluster.StartAsync(1);
         string install = NewApplication.BlocksOf("server/cli.md", "sh")[0].Split('\n')[1]
@@ -117,7 +117,7 @@ public sealed class PackagesTests(NewApplication application) : IClassFixture<Ne
 
     [Theory]
     [MemberData(nameof(Libraries))]
-    public void Package_OfALibrary_IsCompleteAndPinsOnlyOurOwn(string library)
+    public void Each_package_is_complete_and_pins_only_its_Pinyon_dependencies(string library)
     {
         string version = typeof(CacheGroup).Assembly.GetName().Version!.ToString(3);
         string file = Path.Combine(application.Feed, $"{library}.{version}");

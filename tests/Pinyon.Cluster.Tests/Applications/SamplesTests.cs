@@ -19,7 +19,7 @@ public sealed class SamplesTests : IDisposable
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task Prices_TwoInstances_ShareALoadAndSeeEachOthersChanges()
+    public async Task Two_instances_of_the_Prices_sample_share_loads_and_changes()
     {
         (string a, string b) = (NewUrl(), NewUrl());
         await using RunningProcess first = await StartWebAsync(a, "Prices");
@@ -44,7 +44,7 @@ public sealed class SamplesTests : IDisposable
     }
 
     [Fact]
-    public async Task BatchWorker_OrdersThatOverlap_LoadsEachMissingKeyOnce()
+    public async Task The_BatchWorker_sample_loads_each_key_of_overlapping_orders_once()
     {
         await using RunningProcess worker = Start("BatchWorker", "Logging__LogLevel__Default=Error");
 
@@ -59,7 +59,7 @@ public sealed class SamplesTests : IDisposable
     }
 
     [Fact]
-    public async Task AppHost_RunByAspire_HasReplicasInAClusterAndAProjectOnServers()
+    public async Task The_Aspire_sample_runs_clustered_replicas_and_a_client_of_servers()
     {
         (Uri shop, Uri api, Uri cache) = (new(NewUrl()), new(NewUrl()), new(NewUrl()));
         var grpc = new Uri(NewUrl());

@@ -14,7 +14,7 @@ public sealed class ChangingMembersTests : IDisposable
     public void Dispose() => _client.Dispose();
 
     [Fact]
-    public async Task EveryApi_WhileMembersJoinLeaveAndDie_ReadsEveryWrite()
+    public async Task Every_API_reads_every_write_while_members_join_and_leave_and_crash()
     {
         await using var cluster = LocalCluster.WithFreePorts(4);
         IReadOnlyList<ServerNode> nodes = cluster.Nodes;

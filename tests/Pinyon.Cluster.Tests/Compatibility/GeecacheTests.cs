@@ -7,12 +7,12 @@ namespace Pinyon.Cluster.Tests.Compatibility;
 public sealed class GeecacheTests(CompatibilityCluster nodes)
 {
     [Fact]
-    public Task OriginalCommands_AsTheGuideHasThem_Work() =>
+    public Task The_original_Geecache_commands_in_the_guide_work() =>
         new GuidePage("reference/compatibility/geecache.md").TypeAsync();
 
     [Theory]
     [MemberData(nameof(CompatibilityCluster.OddKeys), MemberType = typeof(CompatibilityCluster))]
-    public async Task Key_EscapedAsInAQuery_IsFoundThroughEveryNodeAndPath(string key)
+    public async Task A_query_escaped_key_is_found_through_every_node_and_route(string key)
     {
         await nodes.SetAsync($"gee{key}", key);
         string[] paths =
@@ -34,6 +34,6 @@ public sealed class GeecacheTests(CompatibilityCluster nodes)
     [InlineData("GET /_geecache/scores", 400, "bad request: the path must end with {group}/{key}")]
     [InlineData("GET /_geecache/no+such/Tom", 404, "no such group: no such")]
     [InlineData("POST /api?key=Tom", 405, "POST is not allowed on this path; it takes GET, HEAD.")]
-    public async Task Request_ThatHasNoValue_ReturnsTheReason(string request, int status, string reason) =>
+    public async Task A_request_that_yields_no_value_returns_the_reason(string request, int status, string reason) =>
         (await nodes.RequestAllAsync(request)).ShouldBe(new HttpReply(status, $"{reason}\n"));
 }

@@ -8,12 +8,12 @@ namespace Pinyon.Cluster.Tests.Compatibility;
 public sealed class LrucacheTests(CompatibilityCluster nodes)
 {
     [Fact]
-    public Task OriginalCommands_AsTheGuideHasThem_Work() =>
+    public Task The_original_LRUcache_commands_in_the_guide_work() =>
         new GuidePage("reference/compatibility/lrucache.md").TypeAsync("The shell");
 
     [Theory]
     [MemberData(nameof(CompatibilityCluster.OddKeys), MemberType = typeof(CompatibilityCluster))]
-    public async Task Document_WithAnyKey_IsStoredByteForByte(string key)
+    public async Task A_document_with_any_key_is_stored_byte_for_byte(string key)
     {
         string name = JsonSerializer.Serialize($"lru{key}");
         string document = $$"""{"z": 12345678901234567890123, "key": 1, "key": {{name}}, "a": {"key": "inner"} }""";
@@ -26,7 +26,7 @@ public sealed class LrucacheTests(CompatibilityCluster nodes)
     }
 
     [Fact]
-    public async Task Document_Large_IsEchoedAndReturnedWhole()
+    public async Task A_large_document_is_echoed_and_read_back_in_full()
     {
         string document = $$"""{"key": "lru-long", "text": "{{new string('松', 100_000)}}"}""";
 
@@ -35,7 +35,7 @@ public sealed class LrucacheTests(CompatibilityCluster nodes)
     }
 
     [Fact]
-    public async Task Document_NestedTooDeeply_IsRefusedWithTheLimit() =>
+    public async Task The_error_for_a_document_nested_too_deeply_names_the_limit() =>
         (await nodes.RequestAsync("POST /documents", $"{{\"a\": {new string('[', 64)}{new string(']', 64)}}}")).Text
             .ShouldContain("nested deeper than 64");
 
@@ -50,7 +50,7 @@ public sealed class LrucacheTests(CompatibilityCluster nodes)
     [InlineData("""{"key": "lru-bad", "\ud800": 1}""", "A name is not Unicode text")]
     [InlineData("""{"key": "a\u0000"}""", "The key has a NUL")]
     [InlineData("""{"key": ""}""", "key is required")]
-    public async Task Body_ThatIsNoDocument_IsRefusedAndNotStored(string body, string reason)
+    public async Task A_body_that_is_not_a_valid_document_is_rejected_and_not_stored(string body, string reason)
     {
         HttpReply answer = await nodes.RequestAsync("POST /documents", body);
 
@@ -63,6 +63,6 @@ public sealed class LrucacheTests(CompatibilityCluster nodes)
     [InlineData("GET /documents", 400)]
     [InlineData("PUT /documents", 405)]
     [InlineData("DELETE /documents?key=a", 405)]
-    public async Task Request_OfAnotherShape_IsRefused(string request, int status) =>
+    public async Task An_unsupported_form_of_request_is_rejected(string request, int status) =>
         (await nodes.RequestAsync(request)).Status.ShouldBe(status);
 }

@@ -27,7 +27,7 @@ public sealed class ShellTests
         """;
 
     [Fact]
-    public Task Terminal_WhileTheNodeWritesToIt_KeepsTheTypedLineAndIsLeftAsItWas()
+    public Task The_shell_keeps_the_typed_line_during_output_and_restores_the_terminal()
     {
         Tier.RequireProgram("tmux");
         return ShouldEndWellAsync(Session);
@@ -40,7 +40,8 @@ public sealed class ShellTests
         coproc { exec "$@"; }; printf 'help\n%.0s' {1..1000} >&${COPROC[1]}
         until grep -qs pipe_write /proc/$!/task/*/wchan || ((SECONDS > 10)); do sleep 0.1; done; kill $!; wait $!
         """)]
-    public Task Terminal_BrokenClosedOrNotRead_LetsTheNodeLeave(string script) => ShouldEndWellAsync(script);
+    public Task A_node_can_leave_even_if_its_terminal_is_broken_or_closed_or_blocked(string script) =>
+        ShouldEndWellAsync(script);
 
     private static async Task ShouldEndWellAsync(string script)
     {

@@ -10,12 +10,12 @@ namespace Pinyon.Cluster.Tests.Compatibility;
 public sealed class SpringcacheTests(CompatibilityCluster nodes)
 {
     [Fact]
-    public Task OriginalCommands_AsTheGuideHasThem_Work() =>
+    public Task The_original_springcache_commands_in_the_guide_work() =>
         new GuidePage("reference/compatibility/springcache.md").TypeAsync();
 
     [Theory]
     [MemberData(nameof(CompatibilityCluster.OddKeys), MemberType = typeof(CompatibilityCluster))]
-    public async Task Set_ByFormOrQuery_IsReadThroughEveryNode(string text)
+    public async Task A_value_set_by_form_or_query_is_readable_through_every_node(string text)
     {
         string escaped = WebUtility.UrlEncode(text), key = $"key=spring{escaped}";
 
@@ -27,7 +27,7 @@ public sealed class SpringcacheTests(CompatibilityCluster nodes)
     }
 
     [Fact]
-    public async Task Set_OfALargeValue_IsReadWhole()
+    public async Task A_large_value_is_read_back_in_full()
     {
         await nodes.RequestAsync("POST /api/set", $"value={new string('+', 300_000)}&key=spring-long&expire=1");
 
@@ -38,7 +38,7 @@ public sealed class SpringcacheTests(CompatibilityCluster nodes)
     [Theory]
     [InlineData("true")]
     [InlineData("false")]
-    public async Task Set_WithExpireAndHot_ReachesTheOwnerWithBoth(string hot)
+    public async Task The_expire_and_hot_fields_of_a_write_reach_the_owner(string hot)
     {
         await nodes.RequestAsync("POST /api/set", $"key=spring-{hot}&value=1&expire=5&hot={hot}");
 
@@ -49,7 +49,7 @@ public sealed class SpringcacheTests(CompatibilityCluster nodes)
     }
 
     [Fact]
-    public async Task Set_ThatHasExpiredAlready_LeavesNoOlderValue()
+    public async Task Setting_an_already_expired_value_removes_the_old_value()
     {
         await nodes.SetAsync("spring-over", "old");
 
@@ -67,14 +67,14 @@ public sealed class SpringcacheTests(CompatibilityCluster nodes)
     [InlineData("expire=1&hot=yes", "Invaild Param \"hot\" ")]
     [InlineData("expire=1&key", "key is required")]
     [InlineData("expire=1&value=100%", "The field value has a % without two hexadecimal digits; % itself is %25.")]
-    public async Task Set_WithAWrongField_IsRefusedAndNotStored(string form, string reason)
+    public async Task A_write_with_an_invalid_field_is_rejected_and_not_stored(string form, string reason)
     {
         (await nodes.RequestAsync("POST /api/set?key=spring-bad", form)).ShouldBe(new HttpReply(400, $"{reason}\n"));
         (await nodes.RequestAsync("GET /api/get?key=spring-bad")).Status.ShouldBe(404);
     }
 
     [Fact]
-    public async Task Form_OfTooManyFields_IsRefused()
+    public async Task A_form_with_too_many_fields_is_rejected()
     {
         (await nodes.RequestAsync("POST /api/set", $"key=spring-many{new string('&', 999)}expire=1")).Status
             .ShouldBe(200);
@@ -86,12 +86,12 @@ public sealed class SpringcacheTests(CompatibilityCluster nodes)
     [InlineData("peer=node2", 200, "set peer node2 successful")]
     [InlineData("peer=", 400, "peer is not allow empty!")]
     [InlineData("peer=node", 404, "No member of this cluster has that name.")]
-    public async Task SetPeer_ByItsName_IsAnswered(string form, int status, string text) =>
+    public async Task The_response_to_setpeer_depends_on_the_peer_name(string form, int status, string text) =>
         (await nodes.RequestAllAsync("POST /setpeer", form)).ShouldBe(new HttpReply(status, $"{text}\n"));
 
     [Fact]
     [Trait("Tier", "full")]
-    public async Task OriginalFlags_OnHostsOfTheirOwn_FormAClusterAndWarn()
+    public async Task The_original_flags_form_a_cluster_across_hosts_and_log_a_warning()
     {
         Tier.RequireProgram("etcd");
         CancellationToken cancellation = TestContext.Current.CancellationToken;

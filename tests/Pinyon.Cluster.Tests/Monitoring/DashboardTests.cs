@@ -25,7 +25,7 @@ public sealed class DashboardTests(Chromium chromium)
 
     [Fact]
     [Trait("Tier", "full")]
-    public async Task Page_WithHostileText_ShowsItAsTextOnEveryScreen()
+    public async Task The_dashboard_shows_injected_HTML_as_text_on_every_screen()
     {
         string hostile = $"<img src=x onerror=alert(1)>\"&#+/../松{new string('w', 100)}";
         await using var web = new WebNode(pinyon => pinyon.Configure(options => options.Name = hostile));
@@ -63,7 +63,7 @@ public sealed class DashboardTests(Chromium chromium)
     [Fact]
     [Trait("Program", "native")]
     [Trait("Tier", "full")]
-    public async Task Page_OfANodeWithTokens_PromptsForOneAndRemovesWithWritePermission()
+    public async Task The_dashboard_prompts_for_a_token_and_removes_keys_with_write_permission()
     {
         string file = Path.GetTempFileName();
         await using var removal = new FileStream(
@@ -101,7 +101,7 @@ public sealed class DashboardTests(Chromium chromium)
     [InlineData("Development", "[::1]:5000", HttpStatusCode.OK)]
     [InlineData("Development", "localhost.example", HttpStatusCode.Forbidden)]
     [InlineData("Development", "localhost", HttpStatusCode.Forbidden, "192.0.2.7")]
-    public async Task Application_WithoutAnAccessPolicy_ShowsItOnlyInDevelopment(
+    public async Task Without_an_access_policy_the_dashboard_is_served_only_in_Development(
         string name, string host, HttpStatusCode expected, string client = "::ffff:127.0.0.1")
     {
         await using var web = new WebNode(pinyon => pinyon.UseStatic($"web1=127.0.0.1:{Ports.Next()}"), name);
@@ -127,7 +127,7 @@ public sealed class DashboardTests(Chromium chromium)
     [InlineData("Sec-Fetch-Site", "cross-site", HttpStatusCode.Forbidden)]
     [InlineData("Origin", "http://evil.example", HttpStatusCode.Forbidden)]
     [InlineData("X-Forwarded-For", "192.0.2.7", HttpStatusCode.Forbidden)]
-    public async Task Application_InDevelopment_RefusesOtherSitesAndProxiedClients(
+    public async Task In_Development_the_dashboard_refuses_other_sites_and_proxied_clients(
         string header, string value, HttpStatusCode expected)
     {
         await using var web = new WebNode(pinyon => pinyon.UseStatic($"web1=127.0.0.1:{Ports.Next()}"), "Development");
@@ -142,7 +142,7 @@ public sealed class DashboardTests(Chromium chromium)
 
     [Fact]
     [Trait("Tier", "full")]
-    public async Task Page_OfAnotherSite_CannotWriteToALocalServer()
+    public async Task A_page_from_another_site_cannot_write_to_a_local_server()
     {
         await using var node = ServerNode.WithFreePorts("node1");
         await node.StartAsync("--memory", "64MB");
@@ -171,7 +171,7 @@ public sealed class DashboardTests(Chromium chromium)
     [InlineData("stranger", false, false)]
     [InlineData("viewer", true, false)]
     [InlineData("viewer remover", true, true)]
-    public async Task Application_WithPolicies_FollowsThem(string roles, bool sees, bool removes)
+    public async Task The_dashboard_enforces_its_view_and_remove_policies(string roles, bool sees, bool removes)
     {
         await using var web = new WebNode(pinyon =>
         {
@@ -194,7 +194,7 @@ public sealed class DashboardTests(Chromium chromium)
     }
 
     [Fact]
-    public async Task Reports_OfOddKeys_AreShortAndHaveNoValue()
+    public async Task Reports_on_unusual_keys_stay_small_and_reveal_no_values()
     {
         await using var web = new WebNode();
         web.App.MapPinyonDashboard().AllowAnonymous();
@@ -215,7 +215,7 @@ public sealed class DashboardTests(Chromium chromium)
 
     [Fact]
     [Trait("Tier", "full")]
-    public async Task Page_OfAnApplication_RemovesAKeyThatAUrlWouldChange()
+    public async Task The_dashboard_can_remove_a_key_that_URL_normalization_would_change()
     {
         const string Group = "a/b %";
         await using var web = new WebNode(pinyon =>
@@ -238,7 +238,7 @@ public sealed class DashboardTests(Chromium chromium)
 
     [Fact]
     [Trait("Tier", "full")]
-    public async Task Page_WhenADatabaseAppears_KeepsTheSelectedGroup()
+    public async Task The_dashboard_keeps_the_selected_group_when_a_database_appears()
     {
         await using var web = new WebNode(_ => { });
         web.App.MapPinyonDashboard().AllowAnonymous();
@@ -253,7 +253,7 @@ public sealed class DashboardTests(Chromium chromium)
     }
 
     [Fact]
-    public async Task Traffic_OfAHybridCache_IncludesItsL1AndItsFactories()
+    public async Task HybridCache_traffic_includes_L1_hits_and_factory_calls()
     {
         await using var web = new WebNode(pinyon => pinyon.AddHybridCache());
         web.App.MapPinyonDashboard().AllowAnonymous();
@@ -273,7 +273,7 @@ public sealed class DashboardTests(Chromium chromium)
     }
 
     [Fact]
-    public async Task KeysOfAClient_AreExplainedByServers_ButHiddenFromOtherApplications()
+    public async Task Servers_explain_the_keys_of_a_client_but_other_applications_cannot_see_them()
     {
         await using var node = ServerNode.WithFreePorts("node1");
         await node.StartAsync("--memory", "64MB", "--join", node.Peer);
@@ -301,7 +301,7 @@ public sealed class DashboardTests(Chromium chromium)
 
     [Fact]
     [Trait("Tier", "full")]
-    public async Task Page_OfAClient_ShowsTheClusterWithoutListingTheClientAsAMember()
+    public async Task The_dashboard_of_a_client_does_not_list_the_client_as_a_member()
     {
         await using var node = ServerNode.WithFreePorts("node1");
         await node.StartAsync("--memory", "64MB", "--join", node.Peer);

@@ -18,7 +18,7 @@ public sealed class DemoTests(Chromium chromium, ITestOutputHelper output)
 
     [Fact]
     [Trait("Tier", "full")]
-    public async Task Demo_WhoseOwnerIsKilledAndRestarted_LosesNothingAndShowsItsMistakes()
+    public async Task The_demo_survives_an_owner_crash_and_shows_its_planted_caching_mistakes()
     {
         await chromium.OpenAsync("about:blank");
         await using FileStream turn = await RunScript.ReservePortsAsync();
@@ -41,7 +41,7 @@ public sealed class DemoTests(Chromium chromium, ITestOutputHelper output)
     }
 
     [Fact]
-    public async Task Counters_OfABadCache_AreNotZero()
+    public async Task The_demo_counters_detect_the_errors_of_a_faulty_cache()
     {
         await using var origin = new DemoOrigin();
         string address = await origin.StartAsync();

@@ -11,7 +11,7 @@ public sealed class HealthTests
 
     [Fact]
     [Trait("Program", "native")]
-    public async Task Probes_WhileSlotsMove_AreLiveButNotReady()
+    public async Task A_node_is_live_but_not_ready_while_its_slots_migrate()
     {
         await using var cluster = LocalCluster.WithFreePorts(2);
         (ServerNode first, ServerNode second) = (cluster.Nodes[0], cluster.Nodes[1]);
@@ -42,7 +42,7 @@ public sealed class HealthTests
 
     [Fact]
     [Trait("Tier", "fast")]
-    public async Task Check_OfAnApplication_FollowsTheLifeOfItsNode()
+    public async Task The_health_check_is_healthy_only_between_joining_and_leaving()
     {
         await using var web = new WebNode(pinyon => pinyon.AddHealthCheck());
         (await CheckAsync(web)).ShouldBe("Unhealthy: The node is joining.");
@@ -58,7 +58,7 @@ public sealed class HealthTests
 
     [Fact]
     [Trait("Tier", "fast")]
-    public async Task Check_WithALostMember_IsDegradedAndReady()
+    public async Task A_node_with_an_unreachable_member_is_degraded_but_ready()
     {
         await using var web = new WebNode(pinyon => pinyon.AddHealthCheck().Configure(options =>
         {

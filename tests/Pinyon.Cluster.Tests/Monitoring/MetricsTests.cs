@@ -19,7 +19,7 @@ public sealed class MetricsTests
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task Scrape_BesideOpenTelemetry_HasTheSameNamesAndTypes()
+    public async Task A_scrape_has_the_same_metric_names_and_types_as_OpenTelemetry()
     {
         await using var web = new WebNode(pinyon =>
             pinyon.Services.AddOpenTelemetry().WithMetrics(all => all.AddMeter("Pinyon").AddPrometheusExporter()));
@@ -35,7 +35,7 @@ public sealed class MetricsTests
     }
 
     [Fact]
-    public async Task Scrape_InAnyCulture_HasWhatThisApplicationMeasuredSinceTheFirstOne()
+    public async Task A_scrape_is_culture_invariant_and_covers_only_its_own_application()
     {
         await using var other = new WebNode();
         await using var web = new WebNode();
@@ -69,7 +69,7 @@ public sealed class MetricsTests
     }
 
     [Fact]
-    public async Task Series_WithoutLimit_AreBoundedAndEvictOldSeries()
+    public async Task The_number_of_series_is_bounded_and_old_series_are_evicted()
     {
         await using var web = new WebNode();
         await web.StartAsync();
@@ -88,7 +88,7 @@ public sealed class MetricsTests
     }
 
     [Fact]
-    public async Task Scrapes_ThatAreNotRead_AreBounded()
+    public async Task Unread_scrape_responses_are_limited_in_number_and_time_out()
     {
         var time = new VirtualFakeTime();
         await using var web = new WebNode(pinyon => pinyon.Services.AddSingleton<TimeProvider>(time));

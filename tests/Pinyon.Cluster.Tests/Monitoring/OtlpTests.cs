@@ -22,7 +22,7 @@ public sealed class OtlpTests
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task Request_ThroughTwoNodes_IsOneTraceBesideMetricsAndLogs()
+    public async Task A_request_across_two_nodes_exports_one_trace_plus_metrics_and_logs()
     {
         (int http, int grpc) = (Ports.Next(), Ports.Next());
         await using WebApplication collector = await CollectAsync(http, grpc);
@@ -58,7 +58,7 @@ public sealed class OtlpTests
     }
 
     [Fact]
-    public async Task Node_WithAnAutomaticPort_ExportsUnderItsUniqueName()
+    public async Task A_node_with_an_automatic_port_exports_under_its_unique_name()
     {
         int http = Ports.Next();
         await using WebApplication collector = await CollectAsync(http, Ports.Next());
@@ -78,7 +78,7 @@ public sealed class OtlpTests
     }
 
     [Fact]
-    public async Task Collector_ThatIsAway_CostsNoRequestAndIsNamedInAStructuredLog()
+    public async Task An_unreachable_collector_fails_no_request_and_is_logged_once()
     {
         string collector = $"http://127.0.0.1:{Ports.Next()}/";
         await using LocalCluster cluster =

@@ -12,7 +12,7 @@ public sealed class PrometheusTests(ThreeNodes nodes) : IClassFixture<ThreeNodes
     [Theory]
     [InlineData("alerts.yaml")]
     [InlineData("grafana.json")]
-    public async Task Queries_EveryMetricAndLabel_IsInARealScrape(string file)
+    public async Task Every_queried_metric_and_label_appears_in_a_real_scrape(string file)
     {
         string scrape = await ScrapeAsync();
         string[] names = All(TextOf(file), @"pinyon_\w+");
@@ -28,22 +28,22 @@ public sealed class PrometheusTests(ThreeNodes nodes) : IClassFixture<ThreeNodes
     }
 
     [Fact]
-    public void Alert_OfFailedRequests_NamesRealResults() =>
+    public void The_failed_requests_alert_uses_only_existing_result_labels() =>
         All(TextOf("alerts.yaml"), @"(?<=""failed\|)[\w|]+").Single().Split('|')
             .ShouldBeSubsetOf(Enum.GetNames<CacheFailure>().Select(JsonNamingPolicy.SnakeCaseLower.ConvertName));
 
     [Fact]
     [Trait("Tier", "full")]
-    public Task Alerts_ByPromtool_FireOnlyInTrouble() => Tool.RunAsync(
+    public Task The_alert_rules_pass_their_promtool_test_cases() => Tool.RunAsync(
         "promtool", "test", "rules", $"{RunScript.Root}/tests/Pinyon.Cluster.Tests/Monitoring/alert-cases.yaml");
 
     [Fact]
     [Trait("Tier", "full")]
-    public async Task Scrape_ByPromtool_HasNoErrors() => await CheckAsync(await ScrapeAsync(), "metrics <");
+    public async Task Promtool_finds_no_errors_in_a_scrape() => await CheckAsync(await ScrapeAsync(), "metrics <");
 
     [Fact]
     [Trait("Tier", "full")]
-    public Task Panels_ByPromtool_HaveValidQueries()
+    public Task Promtool_accepts_the_query_of_every_Grafana_panel()
     {
         var rules = JsonNode.Parse(TextOf("grafana.json").Replace("$__rate_interval", "1m"))!["panels"]!.AsArray()
             .SelectMany(panel => panel!["targets"]!.AsArray())

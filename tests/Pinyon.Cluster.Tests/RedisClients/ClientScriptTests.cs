@@ -22,53 +22,53 @@ public sealed class ClientScriptTests(SharedClusters clusters)
     [InlineData(Deployment.ThreeNodes, "2")]
     [InlineData(Deployment.ThreeNodes, "3")]
     [InlineData(Deployment.SecureNode, "3")]
-    public Task RedisPy_InStandaloneMode_PassesItsScript(Deployment deployment, string protocol) =>
+    public Task The_redis_py_test_script_passes_in_standalone_mode(Deployment deployment, string protocol) =>
         RunAsync(deployment, clusterMode: false, Python, "redis_py.py", protocol);
 
     [Theory]
     [InlineData("2")]
     [InlineData("3")]
-    public Task RedisPy_InClusterMode_PassesItsScript(string protocol) =>
+    public Task The_redis_py_test_script_passes_in_cluster_mode(string protocol) =>
         RunAsync(Deployment.ThreeNodes, clusterMode: true, Python, "redis_py_cluster.py", protocol);
 
     [Theory]
     [InlineData(Deployment.ThreeNodes, "standalone")]
     [InlineData(Deployment.ThreeNodes, "cluster")]
     [InlineData(Deployment.SecureNode, "standalone")]
-    public Task Ioredis_InEitherMode_PassesItsScript(Deployment deployment, string mode) =>
+    public Task The_ioredis_test_script_passes_in_standalone_and_cluster_mode(Deployment deployment, string mode) =>
         RunAsync(deployment, clusterMode: mode is "cluster", Node, "ioredis.cjs", mode);
 
     [Theory]
     [InlineData(Deployment.ThreeNodes)]
     [InlineData(Deployment.SecureNode)]
-    public Task Django_WithItsRedisBackend_PassesItsScript(Deployment deployment) =>
+    public Task The_test_script_for_the_Django_Redis_backend_passes(Deployment deployment) =>
         RunAsync(deployment, clusterMode: false, Python, "django_cache.py");
 
     [Theory]
     [InlineData(Deployment.ThreeNodes)]
     [InlineData(Deployment.SecureNode)]
-    public Task Rails_WithItsRedisStore_PassesItsScript(Deployment deployment) =>
+    public Task The_test_script_for_the_Rails_Redis_store_passes(Deployment deployment) =>
         RunAsync(deployment, clusterMode: false, "/usr/bin/ruby", "rails_cache.rb");
 
     [Theory]
     [InlineData("django_redis_cache.py")]
     [InlineData("redis_py_lock.py")]
-    public Task PythonLibrary_ThatUsesLua_PassesItsScript(string script) =>
+    public Task Python_libraries_that_use_Lua_pass_their_test_scripts(string script) =>
         RunAsync(Deployment.ThreeNodes, clusterMode: false, Python, script);
 
     [Theory]
     [InlineData("redlock.cjs")]
     [InlineData("rate_limiter.cjs")]
     [InlineData("connect_redis.cjs")]
-    public Task NodeLibrary_OnTwoNodes_PassesItsScript(string script) =>
+    public Task NodeJS_libraries_pass_their_test_scripts_on_two_nodes(string script) =>
         RunAsync(Deployment.ThreeNodes, clusterMode: false, Node, script);
 
     [Fact]
-    public Task Laravel_WithTagsAndLocks_PassesItsScript() =>
+    public Task The_Laravel_test_script_with_tags_and_locks_passes() =>
         RunAsync(Deployment.ThreeNodes, clusterMode: false, "php", "laravel_cache.php", "test");
 
     [Fact]
-    public async Task Symfony_WithVolatileEviction_PassesItsScript()
+    public async Task The_Symfony_test_script_passes_with_volatile_eviction()
     {
         await using var cluster = new RedisCluster(3) { Flags = ["--eviction-scope", "volatile"], HasHashTags = false };
         await cluster.StartNodeAsync(0);

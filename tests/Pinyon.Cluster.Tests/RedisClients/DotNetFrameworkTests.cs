@@ -25,7 +25,7 @@ public sealed class DotNetFrameworkTests(SharedClusters clusters) : IAsyncDispos
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task DistributedCache_Refresh_RestartsTheSlidingExpirationUpToTheAbsoluteOne()
+    public async Task Refresh_extends_a_sliding_expiration_up_to_the_absolute_expiration()
     {
         (IDistributedCache first, IDistributedCache other) = StartInstances<IDistributedCache>(AddRedisCache);
         IDatabase database = Connect(clusters.ThreeNodes.GetOptions(1)).GetDatabase();
@@ -47,7 +47,7 @@ public sealed class DotNetFrameworkTests(SharedClusters clusters) : IAsyncDispos
     }
 
     [Fact]
-    public async Task DistributedCache_AbsoluteExpiration_RemovesAnEntryThatIsStillRead()
+    public async Task An_absolute_expiration_removes_an_entry_that_is_still_being_read()
     {
         (IDistributedCache first, IDistributedCache other) = StartInstances<IDistributedCache>(AddRedisCache);
         await other.SetStringAsync(_key, "nut", Cancellation);
@@ -60,7 +60,7 @@ public sealed class DotNetFrameworkTests(SharedClusters clusters) : IAsyncDispos
     }
 
     [Fact]
-    public async Task HybridCache_SecondLevel_SharesValuesAndRemovals()
+    public async Task HybridCache_instances_share_values_and_removals_through_L2()
     {
         (HybridCache first, HybridCache other) = StartInstances<HybridCache>((services, redis) =>
         {
@@ -81,7 +81,7 @@ public sealed class DotNetFrameworkTests(SharedClusters clusters) : IAsyncDispos
 
     // The tag has enough pages for several replies of ZSCAN, between which the library removes members.
     [Fact]
-    public async Task OutputCache_EvictByTag_RemovesOnlyThePagesOfThatTag()
+    public async Task Output_cache_eviction_by_tag_removes_only_the_tagged_pages()
     {
         const int Pages = 2_000;
         await using var first = await OutputCacheApplication.StartAsync(clusters.ThreeNodes.GetOptions(0));
@@ -99,7 +99,7 @@ public sealed class DotNetFrameworkTests(SharedClusters clusters) : IAsyncDispos
     }
 
     [Fact]
-    public void DataProtection_KeyRing_IsSharedByTheInstances()
+    public void Instances_share_the_Data_Protection_key_ring()
     {
         (IServiceProvider first, IServiceProvider other) = StartInstances<IServiceProvider>((services, redis) =>
             services.AddDataProtection().SetApplicationName("shop")
@@ -116,7 +116,7 @@ public sealed class DotNetFrameworkTests(SharedClusters clusters) : IAsyncDispos
     }
 
     [Fact]
-    public async Task FusionCache_Backplane_UpdatesTheOtherInstancesMemory()
+    public async Task The_FusionCache_backplane_updates_the_L1_of_the_other_instance()
     {
         (IFusionCache first, IFusionCache other) = StartInstances<IFusionCache>(AddFusionCache);
         await first.SetAsync(_key, "nut", token: Cancellation);
@@ -132,7 +132,7 @@ public sealed class DotNetFrameworkTests(SharedClusters clusters) : IAsyncDispos
     }
 
     [Fact]
-    public async Task FusionCache_DistributedLocker_RunsOneFactoryAndReleasesTheLock()
+    public async Task The_FusionCache_locker_runs_one_factory_and_releases_the_lock()
     {
         (IFusionCache first, IFusionCache other) = StartInstances<IFusionCache>(AddFusionCache);
         var started = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);

@@ -23,7 +23,7 @@ public sealed class FullCacheSessionTests(ITestOutputHelper output)
     [Theory(Timeout = 180_000)]
     [InlineData(1)]
     [InlineData(2)]
-    public async Task NewEntries_InACacheFullOfPages_Survive(int nodes)
+    public async Task New_sessions_survive_in_a_cache_that_is_full_of_pages(int nodes)
     {
         await using var cluster = new RedisCluster(nodes) { Memory = "32MB" };
         for (int node = 0; node < nodes; node++) await cluster.StartNodeAsync(node);

@@ -26,7 +26,7 @@ public sealed class HostileScriptTests
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task SlowNativeCalls_FailNearTheTimeLimit_WhileOtherClientsAreServed()
+    public async Task Slow_native_calls_fail_near_the_time_limit_while_others_are_served()
     {
         int port = Ports.Next();
         await using var node = ServerNode.WithFreePorts("node1");
@@ -43,7 +43,7 @@ public sealed class HostileScriptTests
     }
 
     [Fact]
-    public async Task LongScripts_BeyondTheProcessorsCapacity_CompleteOrAreRefused()
+    public async Task Long_scripts_beyond_the_CPU_capacity_complete_or_get_TRYAGAIN()
     {
         int port = Ports.Next();
         await using var node = new ServerNode("node1", Ports.Next(), Ports.Next())
@@ -61,7 +61,7 @@ public sealed class HostileScriptTests
     }
 
     [Fact]
-    public async Task Node_WithoutTheLuaLibrary_RefusesOnlyScripts()
+    public async Task A_node_without_the_Lua_library_refuses_only_scripts()
     {
         // The copy has the files of the program's directory, except the library.
         string program = ServerNode.Command[^1];

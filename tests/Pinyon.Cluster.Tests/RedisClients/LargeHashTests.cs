@@ -17,7 +17,7 @@ public sealed class LargeHashTests(ITestOutputHelper output) : IDisposable
     public void Dispose() => File.Delete(_dumpFile);
 
     [Fact(Timeout = 300_000)]
-    public async Task Hash_Of150Megabytes_SurvivesRestartsARenameAndADump()
+    public async Task A_150_MB_hash_survives_restarts_and_a_rename_and_a_dump()
     {
         TimeProvider time = TimeProvider.System;
         long testStart = time.GetTimestamp();

@@ -14,7 +14,7 @@ public sealed class MembershipChangeTests(ITestOutputHelper output)
     [Theory(Timeout = 90_000)]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task PlainCommands_WhileNodesAreKilledRestartedAndAdded_GetNoErrorAndNoWrongValue(bool restartsAtOnce)
+    public async Task Basic_commands_stay_correct_while_nodes_crash_and_restart_and_join(bool restartsAtOnce)
     {
         await using var cluster = new RedisCluster(4);
         await cluster.StartNodeAsync(0);

@@ -18,7 +18,7 @@ public sealed class OutputCacheRestartTests(ITestOutputHelper output)
     [Theory(Timeout = 180_000)]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task EvictByTag_WhileANodeRestarts_LeavesNoTaggedPage(bool isKilled)
+    public async Task Eviction_by_tag_leaves_no_tagged_page_while_a_node_restarts(bool isKilled)
     {
         CancellationToken timeout = TestContext.Current.CancellationToken;
         await using var cluster = new RedisCluster(3);

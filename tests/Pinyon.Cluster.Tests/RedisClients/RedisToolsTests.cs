@@ -13,7 +13,7 @@ public sealed class RedisToolsTests(SharedClusters clusters)
     [Theory]
     [InlineData(Deployment.ThreeNodes)]
     [InlineData(Deployment.SecureNode)]
-    public async Task Cli_AfterPipingCommands_FindsTheKeysThroughAnotherNode(Deployment deployment)
+    public async Task Keys_piped_through_redis_cli_are_found_through_another_node(Deployment deployment)
     {
         RedisCluster cluster = clusters[deployment];
         string[] other = [.. cluster.GetArguments(cluster.LastNode), "--no-auth-warning"];
@@ -30,7 +30,7 @@ public sealed class RedisToolsTests(SharedClusters clusters)
     }
 
     [Fact]
-    public async Task Cli_ClusterCheck_FindsThreeNodesThatCoverAllSlots()
+    public async Task The_redis_cli_cluster_check_finds_three_nodes_covering_all_slots()
     {
         int port = clusters.ThreeNodes.GetPort(0, clusterMode: true);
 
@@ -45,7 +45,8 @@ public sealed class RedisToolsTests(SharedClusters clusters)
     [InlineData(Deployment.ThreeNodes, false)]
     [InlineData(Deployment.ThreeNodes, true)]
     [InlineData(Deployment.SecureNode, false)]
-    public async Task Benchmark_OfStringsHashesAndSets_ReportsNoError(Deployment deployment, bool clusterMode)
+    public async Task The_redis_benchmark_tool_reports_no_error_for_strings_or_hashes_or_sets(
+        Deployment deployment, bool clusterMode)
     {
         string[] address = clusters[deployment].GetArguments(0, clusterMode);
         string[] mode = clusterMode ? ["--cluster"] : [];
@@ -65,7 +66,7 @@ public sealed class RedisToolsTests(SharedClusters clusters)
     [InlineData(Deployment.ThreeNodes, true)]
     [InlineData(Deployment.SecureNode, false)]
     [Trait("Tier", "full")]
-    public async Task Exporter_Scraped_ReportsTheNodeWithoutErrors(Deployment deployment, bool clusterMode)
+    public async Task The_Redis_exporter_scrapes_a_node_without_errors(Deployment deployment, bool clusterMode)
     {
         RedisCluster cluster = clusters[deployment];
         string program = Tier.RequireProgram("prometheus-redis-exporter");

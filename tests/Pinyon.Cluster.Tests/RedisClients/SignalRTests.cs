@@ -18,7 +18,7 @@ public sealed class SignalRTests(SharedClusters clusters)
     [Theory(Timeout = SharedClusters.TestTimeout)]
     [InlineData(Deployment.ThreeNodes)]
     [InlineData(Deployment.SecureNode)]
-    public async Task Messages_FromAnotherApplication_ReachTheClient(Deployment deployment)
+    public async Task Messages_from_another_application_reach_the_client(Deployment deployment)
     {
         CancellationToken timeout = TestContext.Current.CancellationToken;
         RedisCluster cluster = clusters[deployment];
@@ -42,7 +42,7 @@ public sealed class SignalRTests(SharedClusters clusters)
 
     // The backplane decides from the reply of PUBLISH whether the connection exists.
     [Fact(Timeout = SharedClusters.TestTimeout)]
-    public async Task ClientResult_RequestedByAnotherApplication_IsReturnedIfTheClientExists()
+    public async Task Another_application_gets_a_client_result_if_the_client_exists()
     {
         CancellationToken timeout = TestContext.Current.CancellationToken;
         await using WebApplication sender = await StartApplicationAsync(clusters.ThreeNodes.GetOptions(0));

@@ -22,7 +22,7 @@ public sealed class StackExchangeRedisTests(SharedClusters clusters) : IAsyncDis
 
     [Theory]
     [MemberData(nameof(Setups))]
-    public async Task Keys_WrittenConcurrently_AreReadAndListedThroughAnotherNode(
+    public async Task Concurrently_written_keys_can_be_read_and_listed_through_another_node(
         Deployment deployment, RedisProtocol protocol, bool clusterMode)
     {
         (IDatabase first, IDatabase other) = await ConnectAsync(deployment, protocol, clusterMode);
@@ -43,7 +43,7 @@ public sealed class StackExchangeRedisTests(SharedClusters clusters) : IAsyncDis
     // The library implements these methods with WATCH and MULTI.
     [Theory]
     [MemberData(nameof(Setups))]
-    public async Task Lock_Taken_IsExtendedAndReleasedOnlyByItsHolder(
+    public async Task Only_the_holder_of_a_lock_can_extend_or_release_it(
         Deployment deployment, RedisProtocol protocol, bool clusterMode)
     {
         (IDatabase first, IDatabase other) = await ConnectAsync(deployment, protocol, clusterMode);
@@ -61,7 +61,7 @@ public sealed class StackExchangeRedisTests(SharedClusters clusters) : IAsyncDis
 
     [Theory(Timeout = SharedClusters.TestTimeout)]
     [MemberData(nameof(Setups))]
-    public async Task Messages_PublishedWithoutWaiting_ArriveInOrderAtAnotherNode(
+    public async Task Fire_and_forget_messages_arrive_in_order_at_another_node(
         Deployment deployment, RedisProtocol protocol, bool clusterMode)
     {
         (IDatabase first, IDatabase other) = await ConnectAsync(deployment, protocol, clusterMode);
@@ -83,7 +83,7 @@ public sealed class StackExchangeRedisTests(SharedClusters clusters) : IAsyncDis
     // Microsoft's implementation of IDistributedCache stores each entry as a hash.
     [Theory]
     [MemberData(nameof(Setups))]
-    public async Task RedisCache_SlidingEntry_IsReadRefreshedAndRemovedThroughAnotherNode(
+    public async Task RedisCache_reads_and_refreshes_and_removes_an_entry_through_another_node(
         Deployment deployment, RedisProtocol protocol, bool clusterMode)
     {
         CancellationToken token = TestContext.Current.CancellationToken;

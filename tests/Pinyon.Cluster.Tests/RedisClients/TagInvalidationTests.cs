@@ -19,7 +19,7 @@ public sealed class TagInvalidationTests(ITestOutputHelper output)
     [InlineData("symfony_cache.php", true)]
     [InlineData("laravel_cache.php", false)]
     [InlineData("laravel_cache.php", true)]
-    public async Task Invalidation_WhileANodeIsRestarted_LeavesNoTaggedEntry(string script, bool restartsAtOnce)
+    public async Task Invalidation_leaves_no_tagged_entry_while_a_node_restarts(string script, bool restartsAtOnce)
     {
         await using var cluster = new RedisCluster(3) { Flags = ["--eviction-scope", "volatile"] };
         await cluster.StartNodeAsync(0);

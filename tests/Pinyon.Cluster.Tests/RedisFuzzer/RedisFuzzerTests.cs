@@ -12,16 +12,17 @@ public sealed class RedisFuzzerTests
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
-    public Task RandomCommands_OnOneNode_GetTheRepliesOfRedis() =>
+    public Task Replies_to_random_commands_match_Redis_on_one_node() =>
         RunAsync(nodes: 1, replicas: 0, scenarios: Tier.Size(usual: 300, full: 2000));
 
     [Fact]
-    public Task RandomCommands_ThroughThreeNodes_GetTheRepliesOfRedis() =>
+    public Task Replies_to_random_commands_match_Redis_on_three_nodes() =>
         RunAsync(nodes: 3, replicas: 0, scenarios: Tier.Size(usual: 80, full: 500));
 
     [Fact]
     [Trait("Tier", "full")]
-    public Task RandomCommands_WithReplicas_GetTheRepliesOfRedis() => RunAsync(nodes: 3, replicas: 1, scenarios: 300);
+    public Task Replies_to_random_commands_match_Redis_with_replicas() =>
+        RunAsync(nodes: 3, replicas: 1, scenarios: 300);
 
     private static async Task RunAsync(int nodes, int replicas, int scenarios)
     {

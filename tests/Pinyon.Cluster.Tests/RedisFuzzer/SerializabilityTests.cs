@@ -11,7 +11,7 @@ public sealed class SerializabilityTests
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task Checker_AgainstRedis_Passes()
+    public async Task The_serializability_checker_passes_against_real_Redis()
     {
         int port = Ports.Next();
         await using var redis = RunningProcess.Start(
@@ -23,14 +23,14 @@ public sealed class SerializabilityTests
 
     [Fact]
     [Trait("Program", "native")]
-    public Task Transactions_OnThreeNodes_AreSerializable() => CheckClusterAsync(nodes: 3, replicas: 0, restarts: 0);
+    public Task Transactions_on_three_nodes_are_serializable() => CheckClusterAsync(nodes: 3, replicas: 0, restarts: 0);
 
     [Theory]
     [InlineData(0)]
     [InlineData(1)]
     [Trait("Tier", "full")]
     [Trait("Program", "native")]
-    public Task Transactions_DuringARollingRestart_AreSerializable(int replicas) =>
+    public Task Transactions_stay_serializable_during_a_rolling_restart(int replicas) =>
         CheckClusterAsync(nodes: 3, replicas, restarts: 3);
 
     private static async Task CheckClusterAsync(int nodes, int replicas, int restarts)

@@ -46,7 +46,7 @@ public sealed class RedisSuiteTests
 
     [Theory]
     [MemberData(nameof(Runs))]
-    public async Task Unit_ExceptTheListedTests_Passes(string unit, int nodes, int database)
+    public async Task The_Redis_test_suite_passes_except_for_the_listed_tests(string unit, int nodes, int database)
     {
         string tcl = Tier.RequireProgram("tclsh");
         string sourceFile = Path.Combine(Suite, "tests", "unit", $"{unit}.tcl");

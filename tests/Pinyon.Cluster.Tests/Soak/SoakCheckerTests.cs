@@ -14,7 +14,7 @@ public sealed class SoakCheckerTests
     public SoakCheckerTests() => _checker = new SoakChecker("main", _time);
 
     [Fact]
-    public void Read_AfterAnAcknowledgedWrite_MustNotReturnAnOlderValue()
+    public void A_read_after_an_acknowledged_write_must_not_return_an_older_value()
     {
         string older = Write(Key);
         string newer = Write(Key);
@@ -25,7 +25,7 @@ public sealed class SoakCheckerTests
     }
 
     [Fact]
-    public void Read_ThatOverlapsAWrite_MayReturnEitherValue()
+    public void A_read_that_overlaps_a_write_may_return_either_value()
     {
         string older = Write(Key);
         _checker.TryBeginWrite(Key, out string newer).ShouldBeTrue();
@@ -38,7 +38,7 @@ public sealed class SoakCheckerTests
     }
 
     [Fact]
-    public void Read_AfterAFailedWrite_MayReturnEitherValue()
+    public void A_read_after_a_failed_write_may_return_either_value()
     {
         string older = Write(Key);
         string newer = Write(Key, isAcknowledged: false);
@@ -48,7 +48,7 @@ public sealed class SoakCheckerTests
     }
 
     [Fact]
-    public void Read_OfAValueThatWasNotWrittenToTheKey_IsForeignEvenDuringAFailure()
+    public void A_value_never_written_to_the_key_is_flagged_even_during_a_failure()
     {
         string value = Write(Key);
         _checker.Condition = ClusterCondition.Failing;
@@ -62,7 +62,7 @@ public sealed class SoakCheckerTests
     }
 
     [Fact]
-    public void Read_OfALoadedKey_MustReturnTheValueOfTheClustersOrigin()
+    public void A_loaded_value_must_come_from_the_origin_of_the_same_cluster()
     {
         var page = new SoakKey(Release.PagesGroup, "page");
 
@@ -72,7 +72,7 @@ public sealed class SoakCheckerTests
     }
 
     [Fact]
-    public void StaleRead_AfterAKill_IsExcusedOnlyUntilTheClusterHasSettled()
+    public void A_stale_read_after_a_kill_is_tolerated_only_until_the_cluster_settles()
     {
         string older = Write(Key);
         Write(Key);
@@ -84,7 +84,7 @@ public sealed class SoakCheckerTests
     }
 
     [Fact]
-    public void StaleRead_FromANearCache_IsExcusedOnlyForOneSecondOfAChange()
+    public void A_near_cache_may_be_stale_for_only_one_second_during_a_cluster_change()
     {
         SoakKey popular = Key with { MayBeNearCached = true };
         string older = Write(popular);

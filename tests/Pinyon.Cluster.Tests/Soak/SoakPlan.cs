@@ -3,7 +3,7 @@ namespace Pinyon.Cluster.Tests.Soak;
 /// <summary>The operations of a soak test, as a pure function of a seed.</summary>
 /// <remarks>
 /// Every week has the same kinds of operations, in a random order and with random nodes. A shorter plan is a prefix of
-/// a longer plan with the same seed. The plan does only what docs/concepts/guarantees.md permits: it makes one change at a time,
+/// a longer plan with the same seed. The plan does only what the guarantees permit: it makes one change at a time,
 /// kills nodes only while every entry has a replica, and never gives a starting node a seed in another cluster.
 /// </remarks>
 internal sealed class SoakPlan

@@ -5,7 +5,7 @@ namespace Pinyon.Cluster.Tests.Soak;
 public sealed class SoakPlanTests
 {
     [Fact]
-    public void Plan_WithTheSameSeed_HasTheSameActionsWhateverItsLength()
+    public void Plans_with_the_same_seed_begin_with_the_same_actions_at_any_length()
     {
         string[] day = ActionsOf(new SoakPlan(seed: 1, days: 1));
 
@@ -22,7 +22,7 @@ public sealed class SoakPlanTests
     [InlineData("kill and restart zone")]
     [InlineData("the same name")]
     [InlineData("another name")]
-    public void Week_WithAnySeed_HasEveryKindOfOperation(string kind)
+    public void A_seven_day_plan_contains_every_kind_of_operation(string kind)
     {
         for (int seed = 0; seed < 20; seed++)
         {
@@ -31,7 +31,7 @@ public sealed class SoakPlanTests
     }
 
     [Fact]
-    public void Plan_WithAnySeed_StartsNodesAtFreeAddressesAndKillsOnlyWithReplicas()
+    public void A_plan_starts_nodes_at_free_addresses_and_kills_only_replicated_nodes()
     {
         for (int seed = 0; seed < 20; seed++)
         {

@@ -5,7 +5,7 @@ namespace Pinyon.Cluster.Tests.Soak;
 public sealed class SoakReportTests
 {
     [Fact]
-    public void Report_WithMissesAndExcusedReads_HasNoViolation() =>
+    public void Misses_and_tolerated_stale_reads_are_not_violations() =>
         ViolationsAfter(report =>
         {
             report.AddVerdict(Verdict.Miss);
@@ -13,7 +13,7 @@ public sealed class SoakReportTests
         }).ShouldBeEmpty();
 
     [Fact]
-    public void Report_WithOneWrongResponse_HasAViolation()
+    public void A_single_wrong_response_is_a_violation()
     {
         ViolationsAfter(report => report.AddVerdict(Verdict.Failed)).ShouldHaveSingleItem();
         ViolationsAfter(report => report.AddVerdict(Verdict.Foreign)).ShouldHaveSingleItem();
@@ -21,7 +21,7 @@ public sealed class SoakReportTests
     }
 
     [Fact]
-    public void Report_BeyondABound_HasAViolation()
+    public void A_measurement_outside_its_bound_is_a_violation()
     {
         ViolationsAfter(report => MissHotKeys(report, reads: 200, keys: 1)).ShouldHaveSingleItem();
         ViolationsAfter(report => MissHotKeys(report, reads: 20, keys: 20)).ShouldHaveSingleItem();

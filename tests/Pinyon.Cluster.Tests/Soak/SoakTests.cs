@@ -12,7 +12,7 @@ public sealed class SoakTests(ITestOutputHelper output)
     private const string Alone = "soak";
 
     [Fact]
-    public async Task Cluster_InAWeekOfOperations_KeepsItsGuarantees()
+    public async Task The_cluster_keeps_its_guarantees_through_a_simulated_week_of_operations()
     {
         Assert.SkipUnless(OperatingSystem.IsLinux(), "The test reads the memory of processes from /proc.");
         int seed = ReadVariable("PINYON_SEED", defaultValue: 1);

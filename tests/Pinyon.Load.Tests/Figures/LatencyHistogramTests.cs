@@ -15,7 +15,7 @@ public sealed class LatencyHistogramTests
     [InlineData(1000, 10_000)]
     [InlineData(100_000, 10_000_000)]
     [InlineData(1_000_000, MaxTrackedDuration)]
-    public void Quantile_RandomDurations_IsTheSortedOneWithinTheBound(int count, long longest)
+    public void Quantiles_of_random_durations_are_within_the_error_bound(int count, long longest)
     {
         // Log-uniform, so that there are as many short durations as long ones.
         var random = new Random(Seed);
@@ -33,7 +33,7 @@ public sealed class LatencyHistogramTests
     }
 
     [Fact]
-    public void Quantile_EveryPowerOfTwoAndItsNeighbours_KeepsTheBound()
+    public void Quantiles_near_every_power_of_two_are_within_the_error_bound()
     {
         long[] edges = [.. Enumerable.Range(1, 35)
             .SelectMany(bit => new[] { (1L << bit) - 1, 1L << bit, (1L << bit) + 1 })];
@@ -47,7 +47,7 @@ public sealed class LatencyHistogramTests
     }
 
     [Fact]
-    public void Quantile_SmallDurations_IsExact()
+    public void Quantiles_of_small_durations_are_exact()
     {
         for (long duration = 0; duration < 256; duration++)
         {
@@ -56,17 +56,17 @@ public sealed class LatencyHistogramTests
     }
 
     [Fact]
-    public void Quantile_Empty_IsZero() => new LatencyHistogram().Quantile(0.5).ShouldBe(0);
+    public void The_quantile_of_an_empty_histogram_is_zero() => new LatencyHistogram().Quantile(0.5).ShouldBe(0);
 
     [Theory]
     [InlineData(-0.1)]
     [InlineData(1.1)]
     [InlineData(double.NaN)]
-    public void Quantile_OutOfRange_Throws(double share) =>
+    public void Requesting_a_quantile_out_of_range_throws(double share) =>
         Should.Throw<ArgumentOutOfRangeException>(() => new LatencyHistogram().Quantile(share));
 
     [Fact]
-    public void Record_LongerThanTheRange_KeepsTheMaximumAndCountsAsTheLongest()
+    public void A_duration_above_the_range_is_clamped_but_the_maximum_stays_exact()
     {
         LatencyHistogram histogram =
             HistogramOf([long.MaxValue / 1000, MaxTrackedDuration * 2, MaxTrackedDuration * 4]);
@@ -77,10 +77,11 @@ public sealed class LatencyHistogramTests
     }
 
     [Fact]
-    public void Mean_SomeDurations_IsExact() => HistogramOf([100, 200, 900]).Mean.ShouldBe(TimeSpan.FromTicks(4));
+    public void The_mean_of_the_recorded_durations_is_exact() =>
+        HistogramOf([100, 200, 900]).Mean.ShouldBe(TimeSpan.FromTicks(4));
 
     [Fact]
-    public void Add_HistogramsOfManyCallers_IsTheHistogramOfAll()
+    public void Merged_histograms_equal_one_histogram_of_all_durations()
     {
         var random = new Random(Seed);
         long[][] callers = [.. Enumerable.Range(0, 8)

@@ -12,7 +12,7 @@ public sealed class ZipfKeysTests
     [InlineData(1000, 0.99)]
     [InlineData(1_000_000, 0.99)]
     [InlineData(1000, 0.5)]
-    public void Next_ManyDraws_FirstTenRanksComeAsOftenAsTheFormulaSays(int count, double exponent)
+    public void The_ten_most_popular_keys_are_drawn_at_their_Zipf_frequencies(int count, double exponent)
     {
         double[] weights = [.. Enumerable.Range(1, count).Select(rank => Math.Pow(rank, -exponent))];
         double all = weights.Sum();
@@ -28,17 +28,18 @@ public sealed class ZipfKeysTests
     }
 
     [Fact]
-    public void Next_FewKeys_EveryOneComes() => Draw(new ZipfKeys(100, 0.99), 100).ShouldAllBe(times => times > 0);
+    public void Every_key_of_a_small_key_space_is_drawn() =>
+        Draw(new ZipfKeys(100, 0.99), 100).ShouldAllBe(times => times > 0);
 
     [Fact]
-    public void Next_OneKey_IsThatKey() => Draw(new ZipfKeys(1, 0.99), 1).ShouldBe([Draws]);
+    public void A_key_space_of_one_always_yields_the_same_key() => Draw(new ZipfKeys(1, 0.99), 1).ShouldBe([Draws]);
 
     [Theory]
     [InlineData(0, 0.99)]
     [InlineData(10, 0)]
     [InlineData(10, 1)]
     [InlineData(10, double.NaN)]
-    public void Constructor_OutsideItsLimits_Throws(int count, double exponent) =>
+    public void The_constructor_rejects_arguments_out_of_range(int count, double exponent) =>
         Should.Throw<ArgumentOutOfRangeException>(() => new ZipfKeys(count, exponent));
 
     private static int[] Draw(ZipfKeys keys, int count)

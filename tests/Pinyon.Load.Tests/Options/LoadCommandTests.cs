@@ -9,7 +9,7 @@ public sealed class LoadCommandTests
     private LoadOptions? _read;
 
     [Fact]
-    public async Task Parse_OnlyATarget_TakesTheDefaults()
+    public async Task The_defaults_apply_when_only_a_target_is_given()
     {
         (await Parse("--http http://127.0.0.1:9527").InvokeAsync(
             cancellationToken: TestContext.Current.CancellationToken)).ShouldBe(0);
@@ -23,7 +23,7 @@ public sealed class LoadCommandTests
     }
 
     [Fact]
-    public async Task Parse_EveryOption_IsRead()
+    public async Task Every_command_line_option_is_parsed()
     {
         await Parse("--peer a:1,[::1]:2 --callers 1 --seconds 0.5 --warmup 0 --keys 5 --value-size 0 --reads 0.5 "
             + "--distribution zipf --batch 16 --seed 9 --json -").InvokeAsync(
@@ -37,7 +37,7 @@ public sealed class LoadCommandTests
     }
 
     [Fact]
-    public async Task Parse_Members_AreReadWithTheirNames()
+    public async Task Members_are_parsed_together_with_their_names()
     {
         await Parse("--member a=a:1,b=[::1]:2").InvokeAsync(cancellationToken: TestContext.Current.CancellationToken);
 
@@ -58,7 +58,7 @@ public sealed class LoadCommandTests
     [InlineData("--peer a:1 --pid x", "--pid is the number of a process")]
     [InlineData("--http http://a --keys", "--keys")]
     [InlineData("--http http://a --key 7", "--key")]
-    public void Parse_BadValue_SaysSo(string line, string fault) =>
+    public void An_invalid_option_value_is_reported(string line, string fault) =>
         Parse(line).Errors.Select(error => error.Message).ShouldContain(message => message.Contains(fault));
 
     private ParseResult Parse(string line) => new LoadCommand((options, _) =>

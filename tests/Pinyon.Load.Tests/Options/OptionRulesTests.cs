@@ -13,7 +13,7 @@ public sealed class OptionRulesTests
     [InlineData("--peer a:1 --pid 2147483647", "no such process")]
     [InlineData("--http http://a --batch 2", "a request reads one key")]
     [InlineData("--peer a:1 --json no/such/folder.json", "no such folder")]
-    public async Task Validate_ConflictingOptions_AreReported(string line, string fault) =>
+    public async Task Validation_reports_conflicting_options(string line, string fault) =>
         (await GetErrorsAsync(line)).ShouldHaveSingleItem().ShouldContain(fault);
 
     [Theory]
@@ -22,11 +22,11 @@ public sealed class OptionRulesTests
     [InlineData("--peer a:1 --batch 16 --verify --json -")]
     [InlineData("--member a=a:1 --batch 16")]
     [InlineData("--peer a:1 --json figures.json")]
-    public async Task Validate_ValidOptions_ReturnsNoErrors(string line) =>
+    public async Task Valid_options_produce_no_errors(string line) =>
         (await GetErrorsAsync(line)).ShouldBeEmpty();
 
     [Fact]
-    public async Task Validate_SeveralWrong_AreAllReported() =>
+    public async Task Validation_reports_all_invalid_options_together() =>
         (await GetErrorsAsync("--verify --value-size 1 --json no/such/folder.json")).Count.ShouldBe(3);
 
     private static async Task<IReadOnlyList<string>> GetErrorsAsync(string line)

@@ -10,7 +10,7 @@ public sealed class SdcsJsonTests
     private readonly ValueText _values = new(40, new Random(1));
 
     [Fact]
-    public void WriteObject_SomeKeys_IsAnObjectOfTheirValues()
+    public void WriteObject_writes_a_JSON_object_of_the_keys_and_their_values()
     {
         var request = new LoadRequest { Nonce = 3, Keys = { 0, 99_999_999, 7 } };
 
@@ -22,7 +22,8 @@ public sealed class SdcsJsonTests
     }
 
     [Fact]
-    public void TryRead_ResponseOfANode_IsTrue() => TryRead($$"""{"key-7": "{{Value(7)}}"}""").ShouldBeTrue();
+    public void TryRead_accepts_a_valid_response_from_a_node() =>
+        TryRead($$"""{"key-7": "{{Value(7)}}"}""").ShouldBeTrue();
 
     [Theory]
     [InlineData("")]
@@ -31,10 +32,11 @@ public sealed class SdcsJsonTests
     [InlineData("7")]
     [InlineData("""{"key-7": 7}""")]
     [InlineData("""{"key-7": "some value"}""")]
-    public void TryRead_AnythingElse_IsFalse(string json) => TryRead(json).ShouldBeFalse();
+    public void TryRead_rejects_a_malformed_response(string json) => TryRead(json).ShouldBeFalse();
 
     [Fact]
-    public void TryRead_ResponseForAnotherKey_IsFalse() => TryRead($$"""{"key-8": "{{Value(8)}}"}""").ShouldBeFalse();
+    public void TryRead_rejects_the_response_for_another_key() =>
+        TryRead($$"""{"key-8": "{{Value(8)}}"}""").ShouldBeFalse();
 
     private bool TryRead(string json) => SdcsJson.IsValidResponse(Encoding.UTF8.GetBytes(json), 7, _values);
 

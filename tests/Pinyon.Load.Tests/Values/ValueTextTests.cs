@@ -9,7 +9,7 @@ public sealed class ValueTextTests
     [InlineData(0, 64)]
     [InlineData(1234, 100)]
     [InlineData(KeyText.MaxKeys - 1, ValueText.MinVerifiableSize)]
-    public void IsOneOf_ValueOfTheKey_IsTrue(int key, int size)
+    public void A_value_written_for_the_key_passes_verification(int key, int size)
     {
         ValueText values = OfSize(size);
 
@@ -18,11 +18,11 @@ public sealed class ValueTextTests
     }
 
     [Fact]
-    public void IsOneOf_ValueOfAnotherKey_IsFalse() =>
+    public void A_value_written_for_another_key_fails_verification() =>
         OfSize(64).IsValid(12, OfSize(64).ToBytes(123, nonce: 1)).ShouldBeFalse();
 
     [Fact]
-    public void IsOneOf_AnyByteChanged_IsFalse()
+    public void A_value_with_any_byte_changed_fails_verification()
     {
         ValueText values = OfSize(64);
         for (int i = 0; i < values.Size; i++)
@@ -34,7 +34,7 @@ public sealed class ValueTextTests
     }
 
     [Fact]
-    public void IsOneOf_HalfOfOneWriteAndHalfOfAnother_IsFalse()
+    public void A_value_torn_between_two_writes_fails_verification()
     {
         ValueText values = OfSize(64);
         byte[] torn = [.. values.ToBytes(5, nonce: 1)[..32], .. values.ToBytes(5, nonce: 2)[32..]];
@@ -43,7 +43,7 @@ public sealed class ValueTextTests
     }
 
     [Fact]
-    public void IsOneOf_AnotherLength_IsFalse()
+    public void A_value_of_the_wrong_length_fails_verification()
     {
         byte[] value = OfSize(64).ToBytes(5, nonce: 1);
 
@@ -52,7 +52,7 @@ public sealed class ValueTextTests
     }
 
     [Fact]
-    public void Write_AnotherNonce_IsAnotherValue() =>
+    public void A_different_nonce_produces_a_different_value() =>
         OfSize(64).ToBytes(5, nonce: 1).ShouldNotBe(OfSize(64).ToBytes(5, nonce: 2));
 
     private static ValueText OfSize(int size) => new(size, new Random(1));

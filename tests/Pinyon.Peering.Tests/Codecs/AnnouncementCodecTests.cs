@@ -7,7 +7,7 @@ namespace Pinyon.Peering.Tests.Codecs;
 public sealed class AnnouncementCodecTests
 {
     [Fact]
-    public void Read_WhatWasWritten_IsEqual()
+    public void An_announcement_survives_a_round_trip()
     {
         AnnouncementCodec.Read(BytesOf(groups: 2), out GroupAnnouncement? read).ShouldBe(ProtocolError.None);
 
@@ -18,14 +18,14 @@ public sealed class AnnouncementCodecTests
     }
 
     [Fact]
-    public void Read_TooManyGroups_IsRefused()
+    public void An_announcement_with_too_many_groups_is_rejected()
     {
         AnnouncementCodec.Read(BytesOf(GroupAnnouncement.MaxGroups), out _).ShouldBe(ProtocolError.None);
         AnnouncementCodec.Read(BytesOf(GroupAnnouncement.MaxGroups + 1), out _).ShouldBe(ProtocolError.TooManyItems);
     }
 
     [Fact]
-    public void Read_DamagedMessage_NeverThrows()
+    public void Reading_a_corrupt_announcement_never_throws()
     {
         var random = new Random(1);
         byte[] bytes = BytesOf(groups: 3);

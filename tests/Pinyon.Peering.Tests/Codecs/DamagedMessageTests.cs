@@ -16,7 +16,7 @@ public sealed class DamagedMessageTests
     private const int MaxAllocationPerByte = 40;
 
     [Fact]
-    public void Read_CutAtAnyByte_IsAProtocolError()
+    public void A_message_truncated_at_any_byte_is_a_protocol_error()
     {
         var random = new Random(Seed);
         foreach (PeerOperation operation in Messages.Operations)
@@ -40,7 +40,7 @@ public sealed class DamagedMessageTests
     }
 
     [Fact]
-    public void Read_WithAByteLeftOver_IsMalformed()
+    public void A_message_with_a_trailing_byte_is_malformed()
     {
         var random = new Random(Seed);
         byte[] request = Messages.BytesOf(Messages.AnyRequest(random, PeerOperation.Set));
@@ -52,7 +52,7 @@ public sealed class DamagedMessageTests
 
     [Fact]
     [Trait("Tier", "integration")]
-    public void Read_Damaged_NeverThrowsNorTakesMuchMemory()
+    public void Reading_a_corrupt_message_neither_throws_nor_allocates_much()
     {
         var random = new Random(Seed);
         for (int i = 0; i < Tier.Size(usual: 8_000, full: 40_000); i++)

@@ -11,13 +11,13 @@ public sealed class DetailCodecsTests
     private static IEnumerable<Type> EncodedTypes => DetailCodecs.Table.Values.Select(codec => codec.DetailType);
 
     [Fact]
-    public void Table_EveryTypeOfDetail_HasOneCodec() => EncodedTypes.ShouldBe(
+    public void Every_PeerDetail_type_has_exactly_one_codec() => EncodedTypes.ShouldBe(
         typeof(PeerDetail).Assembly.GetTypes().Where(type => !type.IsAbstract && type.IsSubclassOf(typeof(PeerDetail))),
         ignoreOrder: true);
 
     // The tests of round trips and of damaged messages cover only the details that the generator creates.
     [Fact]
-    public void RandomMessages_Together_HaveEveryTypeOfDetail()
+    public void The_random_test_messages_cover_every_PeerDetail_type()
     {
         var random = new Random(Seed);
         HashSet<Type?> generated = [];
@@ -31,7 +31,7 @@ public sealed class DetailCodecsTests
     }
 
     [Fact]
-    public void Read_DetailWithAnInvalidField_IsRejected()
+    public void A_detail_with_an_invalid_field_is_rejected()
     {
         Validate(PeerOperation.AcquireLoadLease, new LoadLeaseRequest { FixedDuration = -1 })
             .ShouldBe(ProtocolError.BadDetail);
@@ -47,7 +47,7 @@ public sealed class DetailCodecsTests
     }
 
     [Fact]
-    public void Read_DetailOfAnotherMessageOrNone_IsRejected()
+    public void A_detail_that_is_missing_or_belongs_to_another_operation_is_rejected()
     {
         Validate(PeerOperation.Publish, new ChannelScope(SubscriptionKind.Channel)).ShouldBe(ProtocolError.None);
         Validate(PeerOperation.Publish, detail: null).ShouldBe(ProtocolError.WrongDetail);
@@ -61,7 +61,7 @@ public sealed class DetailCodecsTests
     }
 
     [Fact]
-    public void Read_SlotStatusOfAnInvalidSender_IsRejected()
+    public void A_slot_status_with_an_invalid_sender_is_rejected()
     {
         var message = new SlotStatusMessage(new SlotStatus(1), 2, new Member("z", "host:1"), 0);
         byte[] bytes = BytesOf(PeerOperation.ExchangeSlotStatus, message);
@@ -78,7 +78,7 @@ public sealed class DetailCodecsTests
     [Theory]
     [InlineData(SlotStatusMessage.MaxIntroductions, true)]
     [InlineData(SlotStatusMessage.MaxIntroductions + 1, false)]
-    public void Read_SlotStatusWithManyIntroductions_IsAcceptedUpToTheLimit(int count, bool isAccepted)
+    public void A_slot_status_may_introduce_members_only_up_to_the_limit(int count, bool isAccepted)
     {
         var member = new Member("z", "host:1");
         var message = new SlotStatusMessage(new SlotStatus(1), 2, member, 0)
@@ -92,7 +92,7 @@ public sealed class DetailCodecsTests
     }
 
     [Fact]
-    public void Read_UnknownCode_IsUnsupported()
+    public void An_unknown_detail_code_is_reported_as_unsupported()
     {
         byte[] bytes = BytesOf(PeerOperation.GetReport, new ReportRequest(ReportKind.Diagnosis));
 
@@ -100,7 +100,7 @@ public sealed class DetailCodecsTests
     }
 
     [Fact]
-    public void WriteAndRead_ErrorThatExceedsTheLengthOfAString_IsTruncated()
+    public void An_error_message_above_the_length_limit_is_truncated()
     {
         var result = new PeerResult(PeerStatus.ProcedureFailed) { Detail = new PeerError(new string('键', 70_000)) };
 

@@ -12,7 +12,7 @@ public sealed class NameCacheTests
     [InlineData("sessions")]
     [InlineData("größer")]
     [InlineData("pinyon-17.pinyon.default.svc")]
-    public void Find_SameNameAgain_IsTheSameString(string name)
+    public void Decoding_the_same_name_twice_returns_the_same_string_instance(string name)
     {
         byte[] bytes = Encoding.UTF8.GetBytes(name);
 
@@ -23,7 +23,7 @@ public sealed class NameCacheTests
     }
 
     [Fact]
-    public void Find_WhatIsNotUtf8_IsNothing()
+    public void A_name_that_is_not_valid_UTF8_decodes_to_null()
     {
         NameCache.GetOrDecode([0x62, 0xFF, 0xFE]).ShouldBeNull();
         NameCache.GetOrDecode([.. new byte[300], 0xFF]).ShouldBeNull();
@@ -31,7 +31,7 @@ public sealed class NameCacheTests
     }
 
     [Fact]
-    public void Find_ManyNamesByManyThreads_IsTheirText() => Parallel.For(0, 8, thread =>
+    public void Many_names_decode_correctly_on_concurrent_threads() => Parallel.For(0, 8, thread =>
     {
         for (int i = 0; i < 20_000; i++)
         {

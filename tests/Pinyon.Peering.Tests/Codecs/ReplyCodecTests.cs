@@ -9,7 +9,7 @@ public sealed class ReplyCodecTests
     private const int Seed = 20261218;
 
     [Fact]
-    public void WriteAndRead_AnyReply_IsTheSameReply()
+    public void Any_reply_survives_a_round_trip()
     {
         var random = new Random(Seed);
         for (int i = 0; i < 3000; i++)
@@ -24,7 +24,7 @@ public sealed class ReplyCodecTests
     }
 
     [Fact]
-    public void Write_AValue_IsTheseBytes()
+    public void A_reply_with_a_value_encodes_to_the_expected_bytes()
     {
         var result = new PeerResult(PeerStatus.Found, "v"u8.ToArray(), Version: 7);
         var reply = new PeerReply(0x11, 0x22, [result], 0x33, 0x44);
@@ -39,7 +39,7 @@ public sealed class ReplyCodecTests
     }
 
     [Fact]
-    public void Statuses_OnTheWire_KeepTheirNumbers() => Enum.GetNames<PeerStatus>().ShouldBe(
+    public void Statuses_keep_their_numbers_on_the_wire() => Enum.GetNames<PeerStatus>().ShouldBe(
     [
         "Found", "NotFound", "Stored", "Moved", "DeadlineExceeded", "TooLarge", "NoSuchGroup", "NotSent", "LoadFailed",
         "ConditionFailed", "Busy", "TimedOut", "NotANumber", "Overflow", "RejectedByFallback", "Unchanged",
@@ -54,7 +54,7 @@ public sealed class ReplyCodecTests
     [InlineData(0, 0, 0, 0, 0)]
     [InlineData(29, 1, 2, 3, 4)]
     [InlineData(1000, 1, 2, 3, 4)]
-    public void Read_ShorterOrLongerHeader_HasZerosOrIsSkipped(
+    public void Missing_header_fields_read_as_zero_and_extra_fields_are_skipped(
         int length, ulong ring, ulong clock, ulong lease, long leaseTime)
     {
         byte[] bytes = Messages.BytesOf(new PeerReply(1, 2, [new PeerResult(PeerStatus.Stored)], 3, 4));
@@ -67,7 +67,7 @@ public sealed class ReplyCodecTests
     }
 
     [Fact]
-    public void Read_ResultThatIsInvalid_ReturnsItsError()
+    public void An_invalid_result_causes_the_matching_protocol_error()
     {
         var found = new PeerResult(PeerStatus.Found);
 
@@ -103,7 +103,7 @@ public sealed class ReplyCodecTests
     }
 
     [Fact]
-    public void Read_PageThatIsInvalid_ReturnsItsError()
+    public void An_invalid_scan_page_causes_a_protocol_error()
     {
         ReadOnlyMemory<byte> key = new byte[] { 97 };
 
@@ -120,7 +120,7 @@ public sealed class ReplyCodecTests
     }
 
     [Fact]
-    public void Read_MoreResultsThanThereCanBe_IsRefused()
+    public void A_reply_with_too_many_results_is_rejected()
     {
         PeerResult[] results = [.. Enumerable.Repeat(new PeerResult(PeerStatus.Found), 100_001)];
 

@@ -12,7 +12,7 @@ public sealed class RequestCodecTests
     private static readonly PeerHeader Header = new(RingChecksum: 1, Clock: 2, IsRedirected: false, NotAfter: 3);
 
     [Fact]
-    public void WriteAndRead_AnyRequest_IsTheSameRequest()
+    public void Any_request_survives_a_round_trip()
     {
         var random = new Random(Seed);
         for (int i = 0; i < 300; i++)
@@ -30,7 +30,7 @@ public sealed class RequestCodecTests
     }
 
     [Fact]
-    public void Write_AGet_IsTheseBytes()
+    public void A_Get_request_encodes_to_the_expected_bytes()
     {
         var header = new PeerHeader(0x0807060504030201, 0x11, IsRedirected: true, 0x22, WaitMilliseconds: 0x33)
         {
@@ -48,7 +48,7 @@ public sealed class RequestCodecTests
     }
 
     [Fact]
-    public void Operations_OnTheWire_KeepTheirNumbers()
+    public void Operations_keep_their_numbers_on_the_wire()
     {
         Enum.GetNames<PeerOperation>().ShouldBe(
         [
@@ -64,7 +64,7 @@ public sealed class RequestCodecTests
     }
 
     [Fact]
-    public void Write_AskingForSpace_AsksForWhatItWrites()
+    public void The_encoder_requests_exactly_as_much_buffer_space_as_it_writes()
     {
         var random = new Random(Seed);
         foreach (PeerOperation operation in Enumerable.Repeat(Messages.Operations, 50).SelectMany(all => all))
@@ -76,7 +76,7 @@ public sealed class RequestCodecTests
     }
 
     [Fact]
-    public void Read_ShorterHeader_HasZerosAtItsEnd()
+    public void Fields_missing_from_a_shorter_header_read_as_zero()
     {
         PeerHeader header =
             new(ulong.MaxValue, ulong.MaxValue, IsRedirected: true, ulong.MaxValue, WaitMilliseconds: uint.MaxValue);
@@ -105,7 +105,7 @@ public sealed class RequestCodecTests
     [Theory]
     [InlineData(31)]
     [InlineData(300)]
-    public void Read_HeaderWithNewerFields_SkipsThem(int length)
+    public void Header_fields_from_a_newer_version_are_skipped(int length)
     {
         PeerRequest request = Messages.AnyRequest(new Random(Seed), PeerOperation.Set);
 
@@ -116,7 +116,7 @@ public sealed class RequestCodecTests
     }
 
     [Fact]
-    public void Read_UnknownOperationOrBit_IsUnsupported()
+    public void An_unknown_operation_or_flag_is_reported_as_unsupported()
     {
         byte[] bytes = Messages.BytesOf(Of(PeerOperation.Get, new PeerItem("k")));
         int fields = bytes.Length - 5;
@@ -133,7 +133,7 @@ public sealed class RequestCodecTests
     }
 
     [Fact]
-    public void Read_InvalidNames_ReturnsItsError()
+    public void An_invalid_group_or_sender_name_causes_the_matching_protocol_error()
     {
         PeerRequest request = Of(PeerOperation.Get, new PeerItem("k"));
 
@@ -150,7 +150,7 @@ public sealed class RequestCodecTests
     }
 
     [Fact]
-    public void Read_NumberOfItems_IsAsTheOperationHasIt()
+    public void Each_operation_accepts_only_its_allowed_number_of_items()
     {
         PeerItem[] two = [new("k"), new("l")];
         var expire = new PeerUpdate(PeerUpdateKind.Expire);
@@ -191,7 +191,7 @@ public sealed class RequestCodecTests
             new PeerItem(length == 0 ? default : new CacheKey(new byte[length])))).ShouldBe(expected);
 
     [Fact]
-    public void Read_ItemThatIsInvalid_ReturnsItsError()
+    public void An_invalid_item_causes_the_matching_protocol_error()
     {
         var item = new PeerItem("k");
         var tag = new ReadOnlyMemory<byte>(new byte[255]);
@@ -218,7 +218,7 @@ public sealed class RequestCodecTests
     }
 
     [Fact]
-    public void Read_StateThatIsInvalid_ReturnsItsError()
+    public void An_invalid_entry_state_causes_the_matching_protocol_error()
     {
         JudgeState(new PeerEntryState(1)).ShouldBe(ProtocolError.None);
         JudgeState(null).ShouldBe(ProtocolError.WrongDetail);
@@ -241,7 +241,7 @@ public sealed class RequestCodecTests
     }
 
     [Fact]
-    public void Read_ReportOfTooManyReads_IsRejected()
+    public void A_ReportReads_request_with_too_many_items_is_rejected()
     {
         var item = new PeerItem("k") { Detail = new ReadReport(1, AccessFrequency.Once, 0) };
         PeerItem[] items = [.. Enumerable.Repeat(item, PeerRequest.MaxReportedReads)];
@@ -251,7 +251,7 @@ public sealed class RequestCodecTests
     }
 
     [Fact]
-    public void Read_UpdateThatIsInvalid_ReturnsItsError()
+    public void An_invalid_update_causes_the_matching_protocol_error()
     {
         JudgeUpdate(new PeerUpdate(PeerUpdateKind.Increment, -1)).ShouldBe(ProtocolError.None);
         JudgeUpdate(null).ShouldBe(ProtocolError.WrongDetail);
@@ -262,7 +262,7 @@ public sealed class RequestCodecTests
     }
 
     [Fact]
-    public void Read_ScanThatIsInvalid_ReturnsItsError()
+    public void An_invalid_scan_causes_the_matching_protocol_error()
     {
         JudgeScan(new PeerScan(0, 1, new byte[512])).ShouldBe(ProtocolError.None);
         JudgeScan(null).ShouldBe(ProtocolError.WrongDetail);
@@ -274,7 +274,7 @@ public sealed class RequestCodecTests
     }
 
     [Fact]
-    public void Read_TransactionThatIsInvalid_ReturnsItsError()
+    public void An_invalid_transaction_causes_the_matching_protocol_error()
     {
         CacheKey[] most = [.. Enumerable.Repeat(new CacheKey("k"), PeerTransaction.MaxKeys)];
         var small = new PeerTransaction(new string('p', PeerTransaction.MaxProcedureLength), ["k"]);
@@ -295,11 +295,11 @@ public sealed class RequestCodecTests
     }
 
     [Fact]
-    public void Write_ConditionOfTheOwner_DoesNotTravel() => Should.Throw<ArgumentOutOfRangeException>(
+    public void Encoding_the_local_only_IfNewer_condition_throws() => Should.Throw<ArgumentOutOfRangeException>(
         () => Messages.BytesOf(Of(PeerOperation.Set, new PeerItem("k", When: Condition.IfNewer))));
 
     [Fact]
-    public void Read_KeysValuesAndTags_AreSlicesOfTheMessage()
+    public void Keys_and_values_and_tags_are_decoded_without_copying()
     {
         byte[] bytes = Messages.BytesOf(Of(
             PeerOperation.Set, new PeerItem("key", "value"u8.ToArray()) { Tags = ["tag"u8.ToArray()] }));

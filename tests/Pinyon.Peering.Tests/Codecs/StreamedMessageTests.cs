@@ -9,7 +9,7 @@ public sealed class StreamedMessageTests
     private const int LargeLength = 100_000;
 
     [Fact]
-    public void WriteAndRead_ALargeValueThatFollows_IsReadFromItsStream()
+    public void A_decoded_message_exposes_its_large_value_as_a_stream()
     {
         using var value = new Following(LargeLength);
         var request = new PeerRequest(
@@ -28,7 +28,7 @@ public sealed class StreamedMessageTests
     [InlineData(LargeLength - 1)]
     [InlineData(LargeLength + 1)]
     [InlineData(0)]
-    public void Read_WithAnotherLengthThanFollows_IsMalformed(int follows)
+    public void A_message_is_malformed_if_its_stream_has_a_different_length(int follows)
     {
         using var value = new Following(LargeLength);
         using var other = new Following(follows);
@@ -41,7 +41,7 @@ public sealed class StreamedMessageTests
     }
 
     [Fact]
-    public void Read_WithoutAValueThoughOneFollows_IsMalformed()
+    public void A_message_is_malformed_if_an_undeclared_stream_follows_it()
     {
         using var value = new Following(LargeLength);
         byte[] bytes = Messages.BytesOf(new PeerReply(1, 2, [new PeerResult(PeerStatus.NotFound)]));
@@ -53,7 +53,7 @@ public sealed class StreamedMessageTests
     /// The core library reads a stream only from the first item. A stream in any other item would be lost.
     /// </summary>
     [Fact]
-    public void Read_StreamedValueIsNotTheFirstOrNotTheOnlyOne_IsMalformed()
+    public void A_message_is_malformed_if_a_streamed_value_is_not_its_only_item()
     {
         using var value = new Following(LargeLength);
         var header = new PeerHeader(1, 2, false, 3);

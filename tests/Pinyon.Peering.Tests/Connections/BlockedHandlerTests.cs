@@ -24,7 +24,7 @@ public sealed class BlockedHandlerTests : IPeerHandler, IDisposable
     }
 
     [Fact]
-    public async Task Ping_BehindABlockedRequest_IsAnsweredWhileOtherRequestsKeepTheirOrder()
+    public async Task A_ping_bypasses_a_blocked_request_while_other_requests_stay_in_order()
     {
         await using PeerHost host = await PeerHost.StartAsync(this, port: Ports.Next());
         using var transport = new PeerTransport(new PeeringOptions());

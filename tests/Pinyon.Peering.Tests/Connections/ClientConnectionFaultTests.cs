@@ -35,7 +35,7 @@ public sealed class ClientConnectionFaultTests : IDisposable
     }
 
     [Fact]
-    public async Task Send_RepliesInAnotherOrder_FindTheirRequests()
+    public async Task Out_of_order_replies_are_matched_to_their_requests()
     {
         Task<PeerReply> first = SendAsync();
         using RawPeerConnection owner = await RawPeerConnection.AcceptAsync(_owner);
@@ -51,7 +51,7 @@ public sealed class ClientConnectionFaultTests : IDisposable
     }
 
     [Fact]
-    public async Task Send_UnsolicitedReply_IsIgnored()
+    public async Task An_unsolicited_or_duplicate_reply_is_ignored()
     {
         Task<PeerReply> asked = SendAsync();
         using RawPeerConnection owner = await RawPeerConnection.AcceptAsync(_owner);
@@ -92,7 +92,7 @@ public sealed class ClientConnectionFaultTests : IDisposable
     }
 
     [Fact]
-    public async Task Send_ReplyOfAnUnknownType_IsInvalidMessageForItsCallerAlone()
+    public async Task A_reply_of_an_unknown_type_fails_only_its_own_request()
     {
         Task<PeerReply> asked = SendAsync();
         using RawPeerConnection owner = await RawPeerConnection.AcceptAsync(_owner);
@@ -107,7 +107,7 @@ public sealed class ClientConnectionFaultTests : IDisposable
     }
 
     [Fact]
-    public async Task Send_MemberWithoutACommonVersion_IsInvalidMessageNamesTheVersionsAndWasNeverSent()
+    public async Task A_protocol_version_mismatch_fails_the_request_unsent_and_names_the_versions()
     {
         PeerHello older = PeerHello.Unknown with { MinVersion = 0, MaxVersion = 0 };
         Task<PeerReply> asked = SendAsync();
@@ -122,7 +122,7 @@ public sealed class ClientConnectionFaultTests : IDisposable
     }
 
     [Fact]
-    public async Task Send_MemberThatRefusesTheConnection_ReportsItsReason()
+    public async Task The_error_includes_the_reason_why_a_member_refused_the_connection()
     {
         Task<PeerReply> asked = SendAsync();
         using RawPeerConnection owner =
@@ -135,7 +135,7 @@ public sealed class ClientConnectionFaultTests : IDisposable
     }
 
     [Fact]
-    public async Task Send_MemberThatNeverSaysHello_IsUnreachableAndWasNeverSent()
+    public async Task A_request_fails_unsent_if_the_member_never_sends_its_hello()
     {
         _connection.Dispose();
         _connection = Connect(new PeerConnectionOptions { KeepAliveTimeout = TimeSpan.FromMilliseconds(300) });
@@ -150,7 +150,7 @@ public sealed class ClientConnectionFaultTests : IDisposable
     }
 
     [Fact]
-    public async Task Send_LoadWhoseCallerCancels_NotifiesTheOwner()
+    public async Task Cancelling_a_load_sends_a_cancel_frame_to_the_owner()
     {
         using var leaving = new CancellationTokenSource();
         PeerRequest load = PeerRequests.Get("k"u8) with { Operation = PeerOperation.Load };
@@ -165,7 +165,7 @@ public sealed class ClientConnectionFaultTests : IDisposable
     }
 
     [Fact]
-    public async Task Send_ReplyThatIsMalformed_IsInvalidMessageForItsCallerAlone()
+    public async Task A_malformed_reply_fails_only_its_own_request()
     {
         Task<PeerReply> first = SendAsync();
         using RawPeerConnection owner = await RawPeerConnection.AcceptAsync(_owner);
@@ -184,7 +184,7 @@ public sealed class ClientConnectionFaultTests : IDisposable
     }
 
     [Fact]
-    public async Task Send_MemberThatSpeaksHttp_IsUnreachable()
+    public async Task A_member_that_answers_in_HTTP_is_treated_as_unreachable()
     {
         Task<PeerReply> asked = SendAsync();
         using var owner = new RawPeerConnection(await _owner.AcceptSocketAsync(Token));
@@ -197,7 +197,7 @@ public sealed class ClientConnectionFaultTests : IDisposable
     }
 
     [Fact]
-    public async Task Send_FrameTooLong_ClosesTheConnectionAndTheNextIsNew()
+    public async Task An_oversized_frame_closes_the_connection_and_the_next_request_reconnects()
     {
         Task<PeerReply> asked = SendAsync();
         using RawPeerConnection owner = await RawPeerConnection.AcceptAsync(_owner);
@@ -212,7 +212,7 @@ public sealed class ClientConnectionFaultTests : IDisposable
     }
 
     [Fact]
-    public async Task Send_WhoseReplyCameBeforeTheConnectionBroke_HasIt()
+    public async Task A_reply_that_arrives_before_the_connection_breaks_is_delivered()
     {
         Task<PeerReply> asked = SendAsync();
         using RawPeerConnection owner = await RawPeerConnection.AcceptAsync(_owner);
@@ -227,7 +227,7 @@ public sealed class ClientConnectionFaultTests : IDisposable
     }
 
     [Fact]
-    public async Task Send_OwnerThatLeaves_IsUnreachableAndMayHaveBeenReceived()
+    public async Task A_request_fails_as_possibly_received_if_the_owner_disconnects()
     {
         Task<PeerReply> asked = SendAsync();
         using (RawPeerConnection owner = await RawPeerConnection.AcceptAsync(_owner))
@@ -242,7 +242,7 @@ public sealed class ClientConnectionFaultTests : IDisposable
     }
 
     [Fact]
-    public async Task Send_NothingThere_IsUnreachableAndWasNeverSent()
+    public async Task A_request_fails_unsent_as_unreachable_if_nothing_is_listening()
     {
         _owner.Stop();
 
@@ -255,7 +255,7 @@ public sealed class ClientConnectionFaultTests : IDisposable
     }
 
     [Fact]
-    public async Task Send_WithoutAThreadForTheConnection_IsUnreachableAndTheNextConnectionIsNew()
+    public async Task A_request_fails_unsent_if_no_thread_is_available_and_the_next_reconnects()
     {
         _hasThreads = false;
 
@@ -267,7 +267,7 @@ public sealed class ClientConnectionFaultTests : IDisposable
     }
 
     [Fact]
-    public async Task Caller_ThatBlocksTheConnectionWhileThereIsNoOtherThread_ClosesOnlyTheConnection()
+    public async Task Blocking_the_read_thread_closes_the_connection_if_no_other_thread_exists()
     {
         Task<PeerReply> unanswered = SendAsync();
         using RawPeerConnection owner = await RawPeerConnection.AcceptAsync(_owner);
@@ -286,7 +286,7 @@ public sealed class ClientConnectionFaultTests : IDisposable
     }
 
     [Fact]
-    public async Task Send_OwnerThatReadsNothing_IsBusyBeforeMemoryGrows()
+    public async Task Requests_to_an_owner_that_never_reads_fail_as_busy_instead_of_piling_up()
     {
         Task<PeerReply> first = SendAsync();
         using RawPeerConnection owner = await RawPeerConnection.AcceptAsync(_owner);

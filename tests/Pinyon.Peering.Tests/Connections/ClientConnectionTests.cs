@@ -25,7 +25,7 @@ public sealed class ClientConnectionTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Send_OneAfterAnother_EachHasItsOwnReply()
+    public async Task Sequential_requests_each_get_their_own_reply()
     {
         IPeer peer = Connect();
 
@@ -39,7 +39,7 @@ public sealed class ClientConnectionTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Send_ThatTimesOut_LeavesTheOthersAlone()
+    public async Task A_request_that_times_out_does_not_affect_other_requests()
     {
         IPeer peer = Connect();
         await SendAsync(peer, "warm");
@@ -55,7 +55,7 @@ public sealed class ClientConnectionTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Send_CallerThatBlocksTheReadThread_DelaysNoOtherCaller()
+    public async Task A_caller_that_blocks_the_read_thread_delays_no_other_caller()
     {
         IPeer peer = Connect();
         await SendAsync(peer, "warm");
@@ -76,7 +76,7 @@ public sealed class ClientConnectionTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Send_HandlerThatFails_IsInvalidMessageOnceAndRevealsNoDetails()
+    public async Task A_handler_exception_fails_one_request_and_reveals_no_details()
     {
         IPeer peer = Connect();
         _handler.FailsNext = true;
@@ -89,7 +89,7 @@ public sealed class ClientConnectionTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Send_ReplyAboveTheLimitOfThisNode_IsInvalidMessageOnceAndMayHaveBeenCarriedOut()
+    public async Task An_oversized_reply_fails_only_its_request_as_possibly_executed()
     {
         IPeer peer = Connect();
         _handler.Padding = 2 << 20;
@@ -103,7 +103,7 @@ public sealed class ClientConnectionTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Send_ServerThatStops_IsNotHeldUpAndThenUnreachable()
+    public async Task A_server_stops_despite_an_open_connection_and_is_then_unreachable()
     {
         IPeer peer = Connect();
         await SendAsync(peer, "k");
@@ -114,7 +114,7 @@ public sealed class ClientConnectionTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Send_TransportThatIsDisposed_FailsPendingRequests()
+    public async Task Disposing_the_transport_fails_pending_requests()
     {
         IPeer peer = Connect();
         await SendAsync(peer, "warm");
@@ -128,7 +128,7 @@ public sealed class ClientConnectionTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Send_ManyCallersAtOnce_EachHasItsOwnReplies()
+    public async Task Concurrent_callers_each_get_their_own_replies()
     {
         IPeer peer = Connect();
 
@@ -150,7 +150,7 @@ public sealed class ClientConnectionTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Send_BehindOneThatWaits_IsAnsweredBeforeIt()
+    public async Task A_waiting_request_does_not_delay_the_reply_to_a_later_request()
     {
         IPeer peer = Connect();
         _handler.Hold();
@@ -166,7 +166,7 @@ public sealed class ClientConnectionTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Send_SmallWrites_UseThePeerConnectionToo()
+    public async Task Small_writes_and_invalidations_reach_the_handler_with_their_headers()
     {
         IPeer peer = Connect();
         var header = PeerRequests.Header;
@@ -182,7 +182,7 @@ public sealed class ClientConnectionTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Send_ThatIsCancelled_LeavesTheOthersAlone()
+    public async Task Cancelling_a_request_does_not_affect_other_requests()
     {
         IPeer peer = Connect();
         using var leaving = new CancellationTokenSource();
@@ -199,7 +199,7 @@ public sealed class ClientConnectionTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Send_MemberThatCameBack_IsReachedAgain()
+    public async Task The_client_reconnects_to_a_member_that_has_restarted()
     {
         IPeer peer = Connect();
         await SendAsync(peer, "k");

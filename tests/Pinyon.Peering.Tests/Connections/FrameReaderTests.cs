@@ -11,7 +11,7 @@ public sealed class FrameReaderTests
     [InlineData(2)]
     [InlineData(3)]
     [InlineData(4)]
-    public void Read_FramesInRandomChunks_ComeOutAsTheyWentIn(int seed)
+    public void Frames_that_arrive_in_random_chunks_are_reassembled_intact(int seed)
     {
         var random = new Random(seed);
         (uint Call, byte Kind, byte[] Message)[] sent = [.. Enumerable.Range(0, 200).Select(i =>
@@ -46,7 +46,7 @@ public sealed class FrameReaderTests
     }
 
     [Fact]
-    public void Read_LengthAboveTheLimit_IsRefusedBeforeAnyOfItIsTaken()
+    public void An_oversized_frame_is_rejected_from_its_header_alone()
     {
         byte[] header = new byte[FrameHeader.HeaderLength];
         new FrameHeader(FrameHeader.MaxMessageLength + 1, 1, FrameType.Ping).Write(header);
@@ -56,7 +56,7 @@ public sealed class FrameReaderTests
     }
 
     [Fact]
-    public void Add_MessageThatCannotBeEncoded_LeavesNothingBehind()
+    public void A_message_that_cannot_be_encoded_leaves_the_buffer_unchanged()
     {
         var buffer = new FrameBuffer();
         buffer.TryAdd(1, FrameType.Reply, "a"u8.ToArray(), Write, 1).ShouldBeTrue();
@@ -74,7 +74,7 @@ public sealed class FrameReaderTests
     }
 
     [Fact]
-    public void Add_MoreThanABlockHolds_KeepsEachFrameWholeAndInOrder()
+    public void Frames_that_exceed_one_buffer_block_stay_whole_and_in_order()
     {
         var buffer = new FrameBuffer();
         byte[][] messages = [.. new[] { 10_000, 10_000, 60_000, 0, 70_000, 300_000, 1 }.Select(

@@ -44,7 +44,7 @@ public sealed class FrameWriterTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Add_BeforeItIsOpen_IsSentAfterThePreface()
+    public async Task A_frame_added_before_the_writer_opens_is_sent_after_the_hello()
     {
         Add(1);
         _writer.QueuedBytes.ShouldBe(FrameLength);
@@ -58,7 +58,7 @@ public sealed class FrameWriterTests : IAsyncLifetime
     }
 
     [Fact]
-    public void Add_RequestsWhileAFlushIsQueued_AreSentInOneWrite()
+    public void Requests_added_while_a_flush_is_queued_are_sent_in_one_write()
     {
         Queue<IThreadPoolWorkItem> flushes = [];
         using var stream = new WatchedStream();
@@ -86,7 +86,7 @@ public sealed class FrameWriterTests : IAsyncLifetime
     [Theory]
     [InlineData(true, false)]
     [InlineData(false, true)]
-    public void Add_OtherFrameOrWithoutAQueuedFlush_IsSentImmediately(bool isRequest, bool canQueueFlush)
+    public void A_frame_is_sent_at_once_unless_it_is_a_request_with_a_queued_flush(bool isRequest, bool canQueueFlush)
     {
         using var stream = new WatchedStream();
         var writer = new FrameWriter(_errors.Add, _time) { TryQueueFlush = _ => canQueueFlush };
@@ -98,7 +98,7 @@ public sealed class FrameWriterTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Add_ByACoalescingThread_IsDelayedAndOthersAreNot()
+    public async Task Only_frames_from_a_coalescing_thread_are_delayed()
     {
         _writer.Open(_socket, hello: default, watermarks: []);
         _coalescer.Begin();
@@ -114,7 +114,7 @@ public sealed class FrameWriterTests : IAsyncLifetime
     }
 
     [Fact]
-    public void Coalescing_EndedByAnotherThread_FlushesAllConnectionsAndDelaysNothingMore()
+    public void A_flush_from_another_thread_ends_coalescing_on_all_connections()
     {
         var second = new FrameWriter(_errors.Add, _time);
         second.Open(Stream.Null, hello: default, watermarks: []);
@@ -132,7 +132,7 @@ public sealed class FrameWriterTests : IAsyncLifetime
     }
 
     [Fact]
-    public void Add_ManyByACoalescingThread_AreSentADozenAtATimeAndTheRestAtTheFlush()
+    public void Coalesced_frames_are_sent_twelve_at_a_time_and_the_rest_on_flush()
     {
         _writer.Open(_socket, hello: default, watermarks: []);
         _coalescer.Begin();
@@ -150,7 +150,7 @@ public sealed class FrameWriterTests : IAsyncLifetime
     }
 
     [Fact]
-    public void Add_AfterCoalesceUntilNextTask_IsSentWithTheSchedulersNextTask()
+    public void CoalesceUntilNextTask_delays_frames_until_the_next_scheduled_task()
     {
         var threads = new ManualScheduler();
         _writer.Open(_socket, hello: default, watermarks: []);
@@ -168,7 +168,7 @@ public sealed class FrameWriterTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Add_ByAnotherThread_DoesNotWaitForAThreadThatCoalescesUntilItsNextTask()
+    public async Task CoalesceUntilNextTask_does_not_delay_frames_from_another_thread()
     {
         _writer.Open(_socket, hello: default, watermarks: []);
         _writer.CoalesceUntilNextTask(new ManualScheduler());
@@ -181,7 +181,7 @@ public sealed class FrameWriterTests : IAsyncLifetime
     }
 
     [Fact]
-    public void Open_WithALargePreface_WritesItInChunks()
+    public void A_large_hello_message_is_written_in_chunks()
     {
         using var stream = new WatchedStream();
 
@@ -192,7 +192,7 @@ public sealed class FrameWriterTests : IAsyncLifetime
     }
 
     [Fact]
-    public void Add_AfterTheStreamFailed_ReportsOnceAndIsDropped()
+    public void A_stream_failure_is_reported_once_and_later_frames_are_dropped()
     {
         _writer.Open(_socket, hello: default, watermarks: []);
         _socket.Dispose();
@@ -204,7 +204,7 @@ public sealed class FrameWriterTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Add_OtherSideReadsNothing_EndsItAfterFiveSeconds()
+    public async Task A_write_times_out_after_five_seconds_if_the_peer_reads_nothing()
     {
         _writer.Open(_socket, default, []);
         AddMegabytes(32);   // more than the kernel takes on both sides

@@ -18,7 +18,7 @@ public sealed class HelloMessageTests
     };
 
     [Fact]
-    public void Read_EveryLength_IsCompleteWithTheLastByteAndNotBefore()
+    public void A_hello_is_complete_only_when_its_last_byte_arrives()
     {
         byte[] bytes = Hello.ToBytes();
 
@@ -35,7 +35,7 @@ public sealed class HelloMessageTests
     }
 
     [Fact]
-    public void Read_FieldsOfANewerVersion_AreSkipped()
+    public void Hello_fields_from_a_newer_version_are_skipped()
     {
         byte[] bytes = [.. Hello.ToBytes(), 9, 9, 9];
         bytes[16] += 3;
@@ -51,7 +51,7 @@ public sealed class HelloMessageTests
     [InlineData(5)]
     [InlineData(8)]
     [InlineData(17)]
-    public void Read_FieldsThatAreMissing_AreNothing(int length)
+    public void Missing_hello_fields_read_as_zero_or_empty(int length)
     {
         byte[] bytes = Hello.ToBytes()[..(18 + length)];
         bytes[16] = (byte)length;
@@ -71,7 +71,7 @@ public sealed class HelloMessageTests
     [InlineData("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n")]
     [InlineData("pinyon, peer")]
     [InlineData("x")]
-    public void Read_SomethingElse_IsInvalidAtItsFirstWrongByte(string text) =>
+    public void Input_that_is_not_a_hello_is_rejected_at_its_first_wrong_byte(string text) =>
         HelloMessage.Read(Encoding.ASCII.GetBytes(text), out _, out _).ShouldBe(FrameReadStatus.Invalid);
 
     [Theory]
@@ -80,7 +80,8 @@ public sealed class HelloMessageTests
     [InlineData(2, 5, 1, 3, 3)]
     [InlineData(1, 2, 3, 4, null)]
     [InlineData(3, 4, 1, 2, null)]
-    public void CommonVersion_OfTwoRanges_IsTheHighest(int oldest, int newest, int others, int newestOther, int? common)
+    public void Negotiation_picks_the_highest_common_protocol_version(
+        int oldest, int newest, int others, int newestOther, int? common)
     {
         PeerHello one = PeerHello.Unknown with { MinVersion = oldest, MaxVersion = newest };
         PeerHello other = PeerHello.Unknown with { MinVersion = others, MaxVersion = newestOther };

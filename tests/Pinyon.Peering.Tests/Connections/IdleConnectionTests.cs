@@ -36,7 +36,7 @@ public sealed class IdleConnectionTests : IAsyncDisposable
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task Connections_ThatAreIdle_HaveNoThreadUntilTheirNextRequest(bool isEncrypted)
+    public async Task Idle_connections_hold_no_thread_until_their_next_request(bool isEncrypted)
     {
         await ConnectAndParkAsync(count: 10, isEncrypted);
 
@@ -51,7 +51,7 @@ public sealed class IdleConnectionTests : IAsyncDisposable
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task Connection_ThatOneEndClosesWhileIdle_ClosesAtTheOtherEnd(bool isEncrypted)
+    public async Task Closing_one_end_of_an_idle_connection_closes_the_other_end(bool isEncrypted)
     {
         await ConnectAndParkAsync(count: 2, isEncrypted);
 
@@ -67,7 +67,7 @@ public sealed class IdleConnectionTests : IAsyncDisposable
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task Connection_ThatGetsNoThreadAfterBeingIdle_ClosesAlone(bool isAtServer)
+    public async Task An_idle_connection_that_cannot_get_a_thread_closes_without_affecting_others(bool isAtServer)
     {
         await ConnectAndParkAsync(count: 2, isEncrypted: false);
         ThreadCounter threads = isAtServer ? _serverThreads : _clientThreads;

@@ -20,7 +20,7 @@ public sealed class PeerConnectionVirtualTimeTests
     private readonly List<string> _events = [];
 
     [Fact]
-    public void Loads_OfManyCallers_CompleteOnTimeAndDeterministically()
+    public void Concurrent_loads_complete_on_time_and_deterministically()
     {
         string[] first = RunLoads();
         string[] second = new PeerConnectionVirtualTimeTests().RunLoads();
@@ -31,7 +31,7 @@ public sealed class PeerConnectionVirtualTimeTests
     }
 
     [Fact]
-    public void Call_ToAMemberThatIsCutOff_IsUnreachableAfterTwoKeepAliveTimeouts() => Run(async world =>
+    public void A_partitioned_member_is_detected_within_two_keep_alive_timeouts() => Run(async world =>
     {
         await world.SendAsync(PeerOperation.Get, 0);
         TimeSpan began = _time.Elapsed;
@@ -45,7 +45,7 @@ public sealed class PeerConnectionVirtualTimeTests
     });
 
     [Fact]
-    public void Call_SoonAfterAnAnsweredPing_FindsTheMemberUnreachableAsFastAsAnyOther() => Run(async world =>
+    public void A_recently_answered_ping_does_not_delay_failure_detection() => Run(async world =>
     {
         await world.SendAsync(PeerOperation.Load, 600); // long enough for one ping
         TimeSpan began = _time.Elapsed;
@@ -57,7 +57,7 @@ public sealed class PeerConnectionVirtualTimeTests
     });
 
     [Fact]
-    public void Connection_ThatIsIdle_HasNoTimerUntilItsNextRequest() => Run(async world =>
+    public void An_idle_connection_has_no_timer_until_its_next_request() => Run(async world =>
     {
         await world.SendAsync(PeerOperation.Get, 0);
         await Task.Delay(LongTimeout + TimeSpan.FromSeconds(1), _time);
@@ -72,7 +72,7 @@ public sealed class PeerConnectionVirtualTimeTests
     });
 
     [Fact]
-    public void Load_LongerThanTheKeepAliveTimeout_IsWaitedForWhilePingsAreAnswered() => Run(async world =>
+    public void A_load_may_outlast_the_keep_alive_timeout_while_pings_are_answered() => Run(async world =>
     {
         PeerReply reply = await world.SendAsync(PeerOperation.Load, 20_000);
 
@@ -81,7 +81,7 @@ public sealed class PeerConnectionVirtualTimeTests
     });
 
     [Fact]
-    public void Load_WhoseCallerCancels_IsCancelledAtTheOwnerAfterOneLatency() => Run(async world =>
+    public void The_cancellation_of_a_load_reaches_the_owner_after_one_network_delay() => Run(async world =>
     {
         using var leaving = new CancellationTokenSource(TimeSpan.FromMilliseconds(500), _time);
 
@@ -92,7 +92,7 @@ public sealed class PeerConnectionVirtualTimeTests
     });
 
     [Fact]
-    public void Client_ThatWasPaused_ReadsThePingReplyBeforeItDeclaresTheMemberUnreachable()
+    public void A_resumed_client_reads_the_ping_reply_before_declaring_a_member_down()
     {
         var clock = new NodeTimeProvider(_time);
         Run(async world =>
@@ -109,7 +109,7 @@ public sealed class PeerConnectionVirtualTimeTests
     }
 
     [Fact]
-    public void Hello_ThatDoesNotCome_ClosesTheConnectionAfterFiveSecondsWithAMessage() => Run(async world =>
+    public void An_incomplete_hello_is_rejected_with_a_reason_after_five_seconds() => Run(async world =>
     {
         (InMemoryConnection client, InMemoryConnection server) = InMemoryConnection.Make(_time, Latency);
         Task serving = InMemoryConnectionDriver.ServeAsync(world.Port, server);
@@ -126,7 +126,7 @@ public sealed class PeerConnectionVirtualTimeTests
     });
 
     [Fact]
-    public void Observer_OfAConnectionThatOpens_ReceivesTheMembersHello() => Run(async world =>
+    public void The_observer_receives_the_hello_of_the_member_when_a_connection_opens() => Run(async world =>
     {
         await world.SendAsync(PeerOperation.Get, 0);
 
@@ -134,7 +134,7 @@ public sealed class PeerConnectionVirtualTimeTests
     });
 
     [Fact]
-    public void Connection_ThatOpens_ExchangesWatermarksBeforeTheFirstRequestAndReply() => Run(async world =>
+    public void A_new_connection_exchanges_watermarks_before_its_first_request() => Run(async world =>
     {
         world.OfClient = [new GroupWatermarks("pine", 7, 0, [])];
         world.OfServer = [new GroupWatermarks("pine", 8, 0, []), new GroupWatermarks("fir", 9, 0, [])];
@@ -145,7 +145,7 @@ public sealed class PeerConnectionVirtualTimeTests
     });
 
     [Fact]
-    public void SlotTransfer_OnAnOpenConnection_SendsNewWatermarksFirst() => Run(async world =>
+    public void New_watermarks_are_sent_before_a_slot_transfer_on_an_open_connection() => Run(async world =>
     {
         await world.SendAsync(PeerOperation.Get, 0);
 

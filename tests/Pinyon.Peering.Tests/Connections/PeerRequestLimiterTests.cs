@@ -31,7 +31,7 @@ public sealed class PeerRequestLimiterTests : IAsyncLifetime
     }
 
     [Fact]
-    public void Requests_ThatHoldTheByteLimit_RejectOnlyTheirOwnKind()
+    public void Writes_that_exhaust_the_byte_limit_do_not_block_invalidations()
     {
         var limiter = new PeerRequestLimiter(maxBytes: 100_000);
         limiter.Acquire(PeerOperation.Set, 60_000);
@@ -44,7 +44,7 @@ public sealed class PeerRequestLimiterTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Loads_ThatHoldAllPermits_RejectTheNextLoadButNoRevocation()
+    public async Task At_the_load_limit_new_loads_are_rejected_but_invalidations_are_served()
     {
         byte[] loads =
             [.. Numbers(PeerRequestLimiter.MaxLoads).SelectMany(call => RawPeerConnection.Frame(call, Load))];
@@ -59,7 +59,7 @@ public sealed class PeerRequestLimiterTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Load_WhoseCallerCancelled_IsCancelledAndReleasesItsPermit()
+    public async Task Cancelling_a_load_stops_its_handler_and_releases_its_permit()
     {
         byte[] loads =
             [.. Numbers(PeerRequestLimiter.MaxLoads).SelectMany(call => RawPeerConnection.Frame(call, Load))];
@@ -82,7 +82,7 @@ public sealed class PeerRequestLimiterTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Client_ThatLeaves_HasItsLoadsCancelled()
+    public async Task The_loads_of_a_client_are_cancelled_when_it_disconnects()
     {
         await _client.SendAsync(RawPeerConnection.Frame(1, Load), RawPeerConnection.Frame(2, Load),
             RawPeerConnection.Frame(0, FrameType.Ping));
@@ -95,7 +95,7 @@ public sealed class PeerRequestLimiterTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Client_ThatIsSlowToRead_GetsEveryReplyAndDelaysNoOther()
+    public async Task A_slow_reader_gets_every_reply_and_delays_no_other_client()
     {
         const int Count = 2_000;
         _handler.Padding = 60 << 10;
@@ -121,7 +121,7 @@ public sealed class PeerRequestLimiterTests : IAsyncLifetime
 
     [Fact]
     [Trait("Tier", "integration")]
-    public async Task Client_ThatReadsNothing_IsClosedAtTheWriteTimeoutOrTheBufferLimit()
+    public async Task A_client_that_never_reads_is_closed_at_the_write_timeout_or_buffer_limit()
     {
         byte[] pings = [.. Numbers(10_000).SelectMany(call => RawPeerConnection.Frame(call, FrameType.Ping))];
 
@@ -136,7 +136,7 @@ public sealed class PeerRequestLimiterTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Clients_WithPartialFrames_AreClosedLargestFirst()
+    public async Task Clients_that_hoard_partial_frames_are_closed_while_others_are_served()
     {
         byte[] part = RawPeerConnection.Frame(1, FrameType.Request, new byte[FrameHeader.MaxMessageLength])[..^1];
         const int Count = 3 * (int)(MemoryPlan.MaxPeerBufferBytes / FrameHeader.MaxMessageLength);

@@ -20,7 +20,7 @@ public sealed class PendingRequestsTests
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task Call_WhoseReplyCame_ReturnsItAndFreesItsId()
+    public async Task A_reply_completes_its_request_and_frees_the_request_ID()
     {
         PendingRequest call = Open(Second);
         Task<PeerReply> answer = call.ReplyTask.AsTask();
@@ -33,7 +33,7 @@ public sealed class PendingRequestsTests
     }
 
     [Fact]
-    public async Task Call_ThatTimesOut_FailsAlone()
+    public async Task A_request_that_times_out_does_not_affect_other_requests()
     {
         Task<PeerReply> hasty = Open(Second).ReplyTask.AsTask();
         PendingRequest patientCall = Open(3 * Second);
@@ -51,7 +51,7 @@ public sealed class PendingRequestsTests
     }
 
     [Fact]
-    public async Task Call_UsedAgain_IsNotEndedByWhatBelongedToItsFirstUse()
+    public async Task A_reused_request_object_ignores_its_earlier_timeout_and_cancellation()
     {
         using var leaving = new CancellationTokenSource();
         PendingRequest first = Open(Second);
@@ -72,7 +72,7 @@ public sealed class PendingRequestsTests
     }
 
     [Fact]
-    public async Task Call_ThatIsCancelled_FailsWithItsToken()
+    public async Task A_cancelled_request_throws_with_its_cancellation_token()
     {
         using var leaving = new CancellationTokenSource();
         PendingRequest call = Open(Second);
@@ -108,7 +108,7 @@ public sealed class PendingRequestsTests
     }
 
     [Fact]
-    public async Task Open_WhenAllIdsAreInUse_IsRefusedUntilOneIsFree()
+    public async Task New_requests_are_refused_while_all_request_IDs_are_in_use()
     {
         PendingRequest[] all = [.. Enumerable.Range(0, PendingRequests.MaxCount).Select(_ => Open(Second))];
         _calls.TryAdd(Request, Second, out _).ShouldBeFalse();
@@ -122,7 +122,7 @@ public sealed class PendingRequestsTests
     }
 
     [Fact]
-    public async Task Close_WithCallsOpen_FailsThemAndLaterCalls()
+    public async Task Close_fails_pending_requests_and_refuses_new_ones()
     {
         Task<PeerReply> answer = Open(Second).ReplyTask.AsTask();
 
@@ -135,7 +135,7 @@ public sealed class PendingRequestsTests
     }
 
     [Fact]
-    public void Open_WithTheLongestTimeOfANode_FitsATimerOfTheSystem()
+    public void The_maximum_request_timeout_fits_a_system_timer()
     {
         var calls = new PendingRequests(static () => new TimeoutException(), observer: null, TimeProvider.System);
 

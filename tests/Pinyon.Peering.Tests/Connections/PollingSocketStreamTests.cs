@@ -21,7 +21,7 @@ public sealed class PollingSocketStreamTests
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task Connection_OverTlsOnBlockingThreads_CarriesRequestsOfManyCallers()
+    public async Task A_TLS_connection_on_blocking_threads_carries_concurrent_requests()
     {
         (Socket one, Socket other) = await ConnectAsync();
         using X509Certificate2 certificate = MakeCertificate();

@@ -39,7 +39,7 @@ public sealed class ReadLoopTests : IDisposable
     public void Dispose() => _watchdog.Dispose();
 
     [Fact]
-    public void CompleteBatch_QuickContinuations_RunInlineInOrder()
+    public void Fast_continuations_run_inline_and_in_order()
     {
         List<(int, int)> wentOn = [];
         for (int i = 0; i < 20; i++)
@@ -57,7 +57,7 @@ public sealed class ReadLoopTests : IDisposable
     }
 
     [Fact]
-    public async Task CompleteBatch_AfterSlowContinuations_RunsTheRestOnOtherThreads()
+    public async Task After_slow_continuations_the_rest_of_a_batch_runs_on_other_threads()
     {
         using var read = new ManualResetEventSlim();
         var last = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -80,7 +80,7 @@ public sealed class ReadLoopTests : IDisposable
     }
 
     [Fact]
-    public async Task CompleteBatch_BlockingContinuation_LosesTheReadLoopAndOthersContinue()
+    public async Task Another_thread_takes_over_the_read_loop_when_a_continuation_blocks()
     {
         using var free = new ManualResetEventSlim();
         var other = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -97,7 +97,7 @@ public sealed class ReadLoopTests : IDisposable
     }
 
     [Fact]
-    public async Task CompleteBatch_SeveralBlockingContinuations_DoNotDelayEachOther()
+    public async Task Several_blocking_continuations_do_not_delay_each_other()
     {
         using var free = new ManualResetEventSlim();
         var last = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);

@@ -18,7 +18,7 @@ public sealed class ReplicatedWriteAllocationTests
     private readonly ManualTimeProvider _time = new();
 
     [Fact]
-    public void Count_KnownAllocations_FindsEachObject()
+    public void The_object_counter_counts_known_allocations_exactly()
     {
         object[] kept = new object[3];
 
@@ -37,7 +37,7 @@ public sealed class ReplicatedWriteAllocationTests
     [InlineData(1)]
     [InlineData(8)]
     [SuppressMessage("Reliability", "CA2012", Justification = "Converting a write to a task would allocate.")]
-    public async Task Set_WithAReplica_AllocatesAtMostTenObjectsAtTheOwner(int writesInFlight)
+    public async Task A_replicated_write_allocates_at_most_ten_objects_at_the_owner(int writesInFlight)
     {
         await using PinyonNode replica = Start("replica", new InProcessTransport(_time));
         using var connection = new ManualConnection(replica.Handler, _time);

@@ -31,7 +31,7 @@ public sealed class ServerConnectionTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Request_ByteByByte_IsAnswered()
+    public async Task A_request_that_arrives_byte_by_byte_is_answered()
     {
         foreach (byte one in (byte[])[.. Hello.ToBytes(), .. Get(7)])
         {
@@ -44,7 +44,7 @@ public sealed class ServerConnectionTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Ping_WhileARequestWaits_IsAnsweredAtOnce()
+    public async Task A_ping_is_answered_at_once_while_a_request_is_waiting()
     {
         _handler.Hold();
 
@@ -57,7 +57,7 @@ public sealed class ServerConnectionTests : IAsyncLifetime
 
     [Fact]
     [Trait("Tier", "integration")]
-    public async Task Hello_OfAnOlderVersionAlone_IsClosedWithAMessage()
+    public async Task A_client_with_only_an_older_protocol_version_is_refused_with_a_reason()
     {
         await _client.SendAsync(new HelloMessage(PeerHello.Unknown with { MinVersion = 0, MaxVersion = 0 }).ToBytes());
 
@@ -69,7 +69,7 @@ public sealed class ServerConnectionTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Hello_OfANewerVersionWithMoreFields_IsAnsweredByTheHighestCommonOne()
+    public async Task A_newer_client_with_a_common_version_and_extra_hello_fields_is_served()
     {
         byte[] newer =
             [.. new HelloMessage(PeerHello.Unknown with { MinVersion = 1, MaxVersion = 9 }).ToBytes(), 1, 2, 3];
@@ -82,7 +82,7 @@ public sealed class ServerConnectionTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Frame_OfAnUnknownKind_IsUnsupportedAndTheNextAnswered()
+    public async Task An_unknown_frame_type_is_rejected_and_the_next_request_is_answered()
     {
         await GreetAsync(RawPeerConnection.Frame(1, (FrameType)100, 1, 2, 3), Get(2));
 
@@ -93,7 +93,7 @@ public sealed class ServerConnectionTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Request_ThatIsMalformed_IsInvalidAndTheNextAnswered()
+    public async Task A_malformed_request_is_rejected_and_the_next_request_is_answered()
     {
         await GreetAsync(RawPeerConnection.Frame(1, FrameType.Request, 0xff, 0xff), Get(2));
 
@@ -103,7 +103,7 @@ public sealed class ServerConnectionTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Handler_ThatFails_IsRefusedAndTheExceptionIsLogged()
+    public async Task A_handler_exception_fails_the_request_and_is_logged()
     {
         _handler.FailsNext = true;
 
@@ -117,7 +117,7 @@ public sealed class ServerConnectionTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Load_WithADuplicateRequestId_ClosesTheConnection()
+    public async Task A_load_with_a_duplicate_request_ID_closes_the_connection()
     {
         _handler.Hold();
         byte[] load = RawPeerConnection.Frame(7, PeerRequests.Get("k"u8) with { Operation = PeerOperation.Load });
@@ -131,7 +131,7 @@ public sealed class ServerConnectionTests : IAsyncLifetime
     [Theory]
     [InlineData("pinyon what\n..", false)]
     [InlineData("\xff\xff\xff\xff\x1\x1\x1\x1\x1", true)]
-    public async Task Bytes_OfAnotherProtocol_CloseOnlyThatConnection(string text, bool isGreeted)
+    public async Task Bytes_of_another_protocol_close_only_their_own_connection(string text, bool isGreeted)
     {
         if (isGreeted) await GreetAsync();
         await _client.SendAsync(Encoding.Latin1.GetBytes(text));
@@ -144,7 +144,7 @@ public sealed class ServerConnectionTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Host_ThatStops_ClosesItsConnections()
+    public async Task Stopping_the_host_closes_its_connections()
     {
         await GreetAsync(RawPeerConnection.Frame(1, FrameType.Ping));
         await _client.ReadAsync();

@@ -21,7 +21,7 @@ public sealed class GossipTransportTests
     [InlineData(false)]
     [InlineData(true)]
     [Trait("Tier", "integration")]
-    public async Task Join_ThroughOneMember_MakesAllKnowAll(bool isProven)
+    public async Task All_members_discover_each_other_after_joining_through_one_seed(bool isProven)
     {
         string[] secrets = isProven ? [MemberFiles.Secret] : [];
         await using GossipingNode one = await GossipingNode.StartAsync("one", [], secrets);
@@ -32,7 +32,7 @@ public sealed class GossipTransportTests
     }
 
     [Fact]
-    public async Task Join_WithAnotherSecret_IsRefusedByThePort()
+    public async Task A_node_with_a_different_secret_cannot_join()
     {
         await using GossipingNode one = await GossipingNode.StartAsync("one", [], [MemberFiles.Secret]);
         PeerIdentity identity = MemberFiles.WithSecret("two", MemberFiles.Secret.Replace('0', '9'));
@@ -48,7 +48,7 @@ public sealed class GossipTransportTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task Send_SeveralTimes_ArrivesOverAnOldConnectionAndOverNewOnes(bool afresh)
+    public async Task Gossip_arrives_over_both_reused_and_new_connections(bool afresh)
     {
         await using GossipingNode one = await GossipingNode.StartAsync("one", [], []);
         GossipClient client = ClientWithoutTimeLimit();
@@ -61,7 +61,7 @@ public sealed class GossipTransportTests
     }
 
     [Fact]
-    public async Task SendGossip_OverAMembersPeerConnection_Arrives()
+    public async Task Gossip_arrives_over_the_regular_peer_connection()
     {
         await using GossipingNode one = await GossipingNode.StartAsync("one", [], []);
         using var transport = new PeerTransport(new PeeringOptions { TimeProvider = new ManualTimeProvider() });
@@ -73,7 +73,7 @@ public sealed class GossipTransportTests
     }
 
     [Fact]
-    public async Task Port_ThatGetsOtherMessages_DropsThemAndLogsOnce()
+    public async Task Malformed_gossip_messages_are_dropped_and_logged_once()
     {
         await using GossipingNode one = await GossipingNode.StartAsync("one", [], []);
         GossipClient client = ClientWithoutTimeLimit();
@@ -93,7 +93,7 @@ public sealed class GossipTransportTests
     }
 
     [Fact]
-    public async Task Send_ToManyDifferentAddresses_LeavesNoConnectionOpen()
+    public async Task Gossip_to_many_addresses_does_not_accumulate_open_connections()
     {
         Assert.SkipWhen(OperatingSystem.IsMacOS(), "macOS has only one loopback address.");
         const int count = 100;
@@ -110,7 +110,7 @@ public sealed class GossipTransportTests
     }
 
     [Fact]
-    public async Task Send_AboveTheConcurrencyLimit_SkipsUnknownMembersFirst()
+    public async Task At_the_concurrency_limit_gossip_to_unknown_members_is_skipped_first()
     {
         using var silent = new Socket(SocketType.Stream, ProtocolType.Tcp);
         silent.Bind(new IPEndPoint(IPAddress.Loopback, 0));

@@ -24,7 +24,7 @@ public sealed class CaCredentialsTests : IDisposable
     [InlineData("node1", false, 1, 9, "not valid")]
     [InlineData("node1", true, -1, 1, "not valid")]
     [InlineData(null, false, -1, 1, "no DNS name")]
-    public void FindNames_Certificate_IsItsNameOrRefused(
+    public void A_valid_certificate_yields_its_name_and_an_invalid_one_is_rejected(
         string? name, bool isOfAnotherCa, int from, int to, string? words)
     {
         CaCredentials credentials = Read("node9", _authority.Issue("node9"));
@@ -46,7 +46,7 @@ public sealed class CaCredentialsTests : IDisposable
     [Theory]
     [InlineData("node1", -1, 1, "is for node1, not for node9")]
     [InlineData("node9", -9, -1, "members would refuse this node")]
-    public void Read_OwnCertificateThatOthersWouldRefuse_Throws(string name, int from, int to, string words) =>
+    public void Loading_a_certificate_that_peers_would_reject_throws(string name, int from, int to, string words) =>
         Should.Throw<InvalidDataException>(() => Read("node9", _authority.Issue(name, from, to)))
             .Message.ShouldContain(words);
 

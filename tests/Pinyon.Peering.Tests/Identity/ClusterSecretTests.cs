@@ -13,7 +13,8 @@ public sealed class ClusterSecretTests
     [Theory]
     [InlineData(One, 1)]
     [InlineData($"# ours\n\n {One} # since May\r\n{Other}\n", 2)]
-    public void Parse_Lines_AreSecrets(string text, int count) => ClusterSecret.Parse(text).Count.ShouldBe(count);
+    public void Parse_reads_one_secret_per_line(string text, int count) =>
+        ClusterSecret.Parse(text).Count.ShouldBe(count);
 
     [Theory]
     [InlineData("", "contains 0 secrets")]
@@ -21,13 +22,13 @@ public sealed class ClusterSecretTests
     [InlineData("00112233445566778899aabbccddee", "at least 32 hexadecimal digits")]
     [InlineData("correct horse battery staple, and more words", "at least 32 hexadecimal digits")]
     [InlineData($"{One}a", "hexadecimal digits")]
-    public void Parse_OtherText_SaysWhatIsExpected(string text, string words) =>
+    public void The_error_for_an_invalid_secret_says_what_is_expected(string text, string words) =>
         Should.Throw<InvalidDataException>(() => ClusterSecret.Parse(text)).Message.ShouldContain(words);
 
     [Theory]
     [InlineData("node1")]
     [InlineData("a name of other letters: é, 節点")]
-    public void FindName_OwnProof_IsTheName(string name)
+    public void A_certificate_verifies_only_with_the_secret_that_issued_it(string name)
     {
         using X509Certificate2 certificate = Secret(One).IssueCertificate(name, TestAuthority.Now);
 
@@ -36,7 +37,7 @@ public sealed class ClusterSecretTests
     }
 
     [Fact]
-    public void FindName_ProofOfAnotherKeyOrName_IsNull()
+    public void A_proof_made_for_another_key_or_name_fails_verification()
     {
         using X509Certificate2 seen = Secret(One).IssueCertificate("node1", TestAuthority.Now);
         byte[] proof = seen.Extensions[ClusterSecret.ProofOid]!.RawData;

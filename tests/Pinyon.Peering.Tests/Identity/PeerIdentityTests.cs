@@ -36,7 +36,7 @@ public sealed class PeerIdentityTests : IAsyncLifetime
     [Theory]
     [InlineData(10)]
     [InlineData(3_000_000)]
-    public async Task Send_MemberWithTheSameSecret_IsAnswered(int length)
+    public async Task A_member_with_the_same_secret_is_served(int length)
     {
         await StartAsync(MemberFiles.WithSecret("node1", MemberFiles.Secret));
 
@@ -49,7 +49,8 @@ public sealed class PeerIdentityTests : IAsyncLifetime
     [InlineData("00", "11", false)]
     [InlineData("00", "00 11", true)]
     [InlineData("11 00", "00 11", true)]
-    public async Task Send_WhileTheSecretChanges_NeedsACommonOne(string owner, string asker, bool isAnswered)
+    public async Task Members_need_at_least_one_common_secret_during_a_rotation(
+        string owner, string asker, bool isAnswered)
     {
         await StartAsync(MemberFiles.WithSecret("node1", Secrets(owner)));
 
@@ -63,7 +64,7 @@ public sealed class PeerIdentityTests : IAsyncLifetime
     [Theory]
     [InlineData(10)]
     [InlineData(3_000_000)]
-    public async Task Send_AnotherMemberThanExpected_IsUnreachableAndReceivesNothing(int length)
+    public async Task A_member_with_an_unexpected_certificate_name_receives_no_request(int length)
     {
         await StartAsync(MemberFiles.WithSecret("node3", MemberFiles.Secret));
 
@@ -77,7 +78,7 @@ public sealed class PeerIdentityTests : IAsyncLifetime
 
     [Fact]
     [Trait("Tier", "integration")]
-    public async Task Certificates_ChangedUnderLoad_FailNoRequest()
+    public async Task Rotating_certificates_under_load_fails_no_request()
     {
         using var next = new TestAuthority();
         PeerIdentity owner = Begin(_owner, "node1");
@@ -105,7 +106,7 @@ public sealed class PeerIdentityTests : IAsyncLifetime
     [InlineData(true, 100_000)]
     [InlineData(false, 10)]
     [InlineData(false, 100_000)]
-    public async Task Secret_ThatEitherSideWithdraws_EndsTheOpenConnections(bool isOwner, int length)
+    public async Task Withdrawing_the_secret_on_either_side_closes_open_connections(bool isOwner, int length)
     {
         await StartAsync(BeginWithSecret(_owner, "node1"));
         using PeerTransport transport = CreateTransport(BeginWithSecret(_caller, "node2"));
@@ -119,7 +120,7 @@ public sealed class PeerIdentityTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Authority_ThatIsWithdrawn_EndsTheOpenConnections()
+    public async Task Withdrawing_a_certificate_authority_closes_open_connections()
     {
         using var next = new TestAuthority();
         await StartAsync(Begin(_owner, "node1"));
@@ -141,7 +142,7 @@ public sealed class PeerIdentityTests : IAsyncLifetime
     [Theory]
     [InlineData(10)]
     [InlineData(100_000)]
-    public async Task Secret_RotatedInThreeSteps_FailsNoRequest(int length)
+    public async Task Rotating_the_secret_in_three_steps_fails_no_request(int length)
     {
         await StartAsync(BeginWithSecret(_owner, "node1"));
         using PeerTransport transport = CreateTransport(BeginWithSecret(_caller, "node2"));
@@ -161,7 +162,7 @@ public sealed class PeerIdentityTests : IAsyncLifetime
     }
 
     [Fact]
-    public void Files_ThatBecomeUnusable_KeepTheOldIdentityAndLogOnce()
+    public void Unusable_credential_files_are_logged_once_and_the_old_identity_is_kept()
     {
         using PeerIdentity identity = Begin(_owner, "node1");
         string before = Thumbprint(identity);
@@ -174,12 +175,12 @@ public sealed class PeerIdentityTests : IAsyncLifetime
     }
 
     [Fact]
-    public void Files_ThatAreMissing_FailAtStartup() =>
+    public void A_missing_secret_file_fails_startup() =>
         Should.Throw<InvalidDataException>(() => PeerIdentity.FromSecret("node1", _owner.SecretFile))
             .Message.ShouldContain(_owner.SecretFile);
 
     [Fact]
-    public void Files_ThatAreEndless_FailAtStartup()
+    public void A_secret_file_of_endless_length_fails_startup()
     {
         if (!File.Exists("/dev/zero")) Assert.Skip("This system has no such device.");
 

@@ -10,7 +10,7 @@ public sealed class SecurityPageTests
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task Commands_InTheirOrder_MakeFilesThatMembersCanUse()
+    public async Task The_documented_commands_create_usable_secret_and_certificate_files()
     {
         Tier.RequireProgram("openssl");
         DirectoryInfo directory = Directory.CreateTempSubdirectory("pinyon");

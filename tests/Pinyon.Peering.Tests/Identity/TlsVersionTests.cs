@@ -23,7 +23,7 @@ public sealed class TlsVersionTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task Send_WhenOneSideHasOnlyTls12_IsAnswered(bool isServer)
+    public async Task A_request_succeeds_when_one_side_supports_only_TLS_1_2(bool isServer)
     {
         using PeerIdentity server = MemberFiles.WithSecret("node1", MemberFiles.Secret);
         using PeerIdentity client = MemberFiles.WithSecret("node2", MemberFiles.Secret);
@@ -37,7 +37,7 @@ public sealed class TlsVersionTests
     [Theory]
     [InlineData(OtherSecret, "its certificate was not created with the cluster's secret")]
     [InlineData(MemberFiles.Secret, "it refused this node's certificate")]
-    public async Task Send_OverTls12WithAnotherSecret_IsRefusedWithTheReason(string alsoTrusted, string reason)
+    public async Task A_wrong_secret_over_TLS_1_2_is_refused_with_the_reason(string alsoTrusted, string reason)
     {
         using PeerIdentity server = MemberFiles.WithSecret("node1", MemberFiles.Secret);
         using PeerIdentity client = MemberFiles.WithSecret("node2", OtherSecret, alsoTrusted);
@@ -53,7 +53,7 @@ public sealed class TlsVersionTests
     }
 
     [Fact]
-    public async Task Handshake_BetweenMembersWithBothVersions_UsesTls13()
+    public async Task Members_that_support_both_versions_negotiate_TLS_1_3()
     {
         Assert.SkipUnless(OperatingSystem.IsLinux(), "Other systems may lack TLS 1.3.");
 
@@ -61,7 +61,7 @@ public sealed class TlsVersionTests
     }
 
     [Fact]
-    public async Task Handshake_OverTls12WithoutAClientCertificate_IsRefusedByTheServer()
+    public async Task The_server_refuses_TLS_1_2_without_a_client_certificate()
     {
         var refusal = await Should.ThrowAsync<AuthenticationException>(HandshakeAsync(client =>
         {
@@ -73,7 +73,7 @@ public sealed class TlsVersionTests
     }
 
     [Fact]
-    public async Task Handshake_WithoutAuthenticatedEncryption_IsRefusedByTheServer()
+    public async Task The_server_refuses_a_cipher_suite_without_authenticated_encryption()
     {
         Assert.SkipUnless(OperatingSystem.IsLinux(), "The test chooses the cipher suites of OpenSSL.");
 

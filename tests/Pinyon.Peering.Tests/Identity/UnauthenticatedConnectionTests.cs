@@ -55,7 +55,7 @@ public sealed class UnauthenticatedConnectionTests : IAsyncLifetime
     [Theory]
     [InlineData("a peer connection")]
     [InlineData("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n")]
-    public async Task NonMember_WithoutTls_IsClosedBeforeTheHandler(string text)
+    public async Task A_connection_without_TLS_is_closed_before_it_reaches_the_handler(string text)
     {
         using RawPeerConnection connection = await RawPeerConnection.ConnectAsync(_host.Address);
 
@@ -72,7 +72,7 @@ public sealed class UnauthenticatedConnectionTests : IAsyncLifetime
     [InlineData("expired")]
     [InlineData("other CA")]
     [InlineData("proof by a secret")]
-    public async Task NonMember_WithTls_IsClosedBeforeTheHandler(string kind)
+    public async Task A_TLS_connection_without_a_valid_certificate_never_reaches_the_handler(string kind)
     {
         using X509Certificate2? shown = kind switch
         {
@@ -89,7 +89,7 @@ public sealed class UnauthenticatedConnectionTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Member_InTheSameWay_ReachesTheHandler()
+    public async Task A_connection_with_a_valid_certificate_reaches_the_handler()
     {
         using X509Certificate2 shown = _authority.Issue("node2");
 

@@ -10,7 +10,7 @@ public sealed class MemberAddressCacheTests
     [Theory]
     [InlineData("0.0.0.0:1")]
     [InlineData("[::]:1")]
-    public void Refresh_WithAnAddressThatNoHostHas_FindsTheOthers(string address)
+    public void An_unresolvable_address_does_not_prevent_resolving_the_others(string address)
     {
         var known = new MemberAddressCache(
             () => [new Member("liar", address), new Member("node1", "127.0.0.1:1")],

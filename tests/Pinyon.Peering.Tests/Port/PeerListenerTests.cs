@@ -31,7 +31,7 @@ public sealed class PeerListenerTests
     [InlineData(true, "")]
     [InlineData(true, "\x16\x03\x01\x02")]
     [Trait("Tier", "integration")]
-    public async Task UnauthenticatedConnections_ThatStayIdle_DoNotLockOutAMember(bool isEncrypted, string said)
+    public async Task Idle_unauthenticated_connections_do_not_lock_out_a_member(bool isEncrypted, string said)
     {
         PeerIdentity? owner = isEncrypted ? MemberFiles.WithSecret("node1", MemberFiles.Secret) : null;
         PeerIdentity? asker = isEncrypted ? MemberFiles.WithSecret("node2", MemberFiles.Secret) : null;
@@ -54,7 +54,7 @@ public sealed class PeerListenerTests
     [Theory]
     [InlineData("")]
     [InlineData("pinyon peer \x1\0\x1\0\x1E\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\x6\0pinyon")]
-    public async Task Connections_BeyondTheLimit_CloseTheOldest(string said)
+    public async Task A_connection_beyond_the_limit_closes_the_oldest_connection(string said)
     {
         await using PeerHost host = await PeerHost.StartAsync(
             new RecordingPeerHandler(), new PeeringOptions { MaxConnections = 3 });
@@ -74,7 +74,7 @@ public sealed class PeerListenerTests
     }
 
     [Fact]
-    public async Task Connection_ForWhichThereIsNoMemory_IsClosedAndTheNextServed()
+    public async Task Running_out_of_memory_closes_one_connection_and_the_next_is_served()
     {
         var time = new FailingTime();
         await using PeerHost host = await PeerHost.StartAsync(
@@ -93,7 +93,7 @@ public sealed class PeerListenerTests
     }
 
     [Fact]
-    public async Task Connection_OfAMember_GetsTheThreadOfAnUnauthenticatedConnection()
+    public async Task A_member_takes_over_the_thread_of_an_unauthenticated_connection()
     {
         const int Threads = 3;
         var threads = new SemaphoreSlim(Threads);   // not disposed: the threads end after the test

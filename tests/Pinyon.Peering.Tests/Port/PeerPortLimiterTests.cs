@@ -14,7 +14,7 @@ public sealed class PeerPortLimiterTests
     [InlineData(3, "ABCd", "d", "ABC")]
     [InlineData(24, "abc", "", "abc")]
     [InlineData(24, "AbCdEfgHi", "bd", "ACEfgHi")]
-    public void Admit_BeyondTheLimit_ClosesTheOldestUnauthenticatedConnectionFirst(
+    public void At_the_limit_the_oldest_unauthenticated_connection_is_closed_first(
         int most, string come, string leave, string stay)
     {
         var places = new PeerPortLimiter<string>(most, name => char.IsUpper(name[0]), _ => true);
@@ -28,7 +28,7 @@ public sealed class PeerPortLimiterTests
     [Theory]
     [InlineData(3, "ABCDE", "ADE")]
     [InlineData(24, "abcde", "ade")]
-    public void Admit_BeyondTheLimit_ClosesConnectionsWithoutAHelloFirst(int most, string come, string stay)
+    public void At_the_limit_connections_that_sent_no_hello_are_closed_first(int most, string come, string stay)
     {
         var places = new PeerPortLimiter<string>(most, name => char.IsUpper(name[0]), name => name is "a" or "A");
 

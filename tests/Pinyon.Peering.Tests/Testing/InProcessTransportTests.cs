@@ -22,7 +22,7 @@ public sealed class InProcessTransportTests
     }
 
     [Fact]
-    public async Task Send_Handler_GetsACopyAndAnswers()
+    public async Task The_handler_receives_a_copy_of_the_request_and_replies()
     {
         byte[] key = "k"u8.ToArray();
 
@@ -37,7 +37,7 @@ public sealed class InProcessTransportTests
     }
 
     [Fact]
-    public async Task Send_Refused_IsUnreachableAndCounted()
+    public async Task A_refused_request_fails_as_unreachable_and_is_counted()
     {
         _transport.SetLink(Node, InProcessLinkState.Refused);
 
@@ -48,7 +48,7 @@ public sealed class InProcessTransportTests
     }
 
     [Fact]
-    public async Task Send_NobodyAtTheAddress_IsUnreachable()
+    public async Task A_request_to_an_address_without_a_node_fails_as_unreachable()
     {
         IPeer unknown = _transport.Connect(new Member("node9", "127.0.0.1:9"));
 
@@ -59,7 +59,7 @@ public sealed class InProcessTransportTests
     }
 
     [Fact]
-    public async Task Send_Silent_TimesOutInVirtualTime()
+    public async Task A_request_to_a_silent_node_times_out_in_virtual_time()
     {
         _transport.SetLink(Node, InProcessLinkState.Silent);
         Task<PeerReply> asking = SendAsync(PeerRequests.Get("k"u8));
@@ -72,7 +72,7 @@ public sealed class InProcessTransportTests
     }
 
     [Fact]
-    public async Task Send_CallerCancels_IsCancelledAndNoFailure()
+    public async Task Cancellation_by_the_caller_is_not_reported_as_a_peer_failure()
     {
         _transport.SetLink(Node, InProcessLinkState.Silent);
         using var leaving = new CancellationTokenSource();
@@ -84,7 +84,7 @@ public sealed class InProcessTransportTests
     }
 
     [Fact]
-    public async Task Send_EmptyTag_IsRefusedByTheCodec()
+    public async Task The_codec_rejects_a_request_with_an_empty_tag()
     {
         var fault = await Should.ThrowAsync<PeerException>(SendAsync(PeerRequests.RemoveEmptyTag()));
 
@@ -93,7 +93,7 @@ public sealed class InProcessTransportTests
     }
 
     [Fact]
-    public async Task Send_TooLargeForTheWire_IsTooLarge()
+    public async Task A_request_above_the_wire_size_limit_fails_as_TooLarge()
     {
         var small = new InProcessTransport(_time) { MaxMessageBytes = 100 };
         small.Listen(Node, _handler);
@@ -105,7 +105,7 @@ public sealed class InProcessTransportTests
     }
 
     [Fact]
-    public async Task Send_HandlerThrowsOrMiscounts_IsInvalidMessage()
+    public async Task A_handler_exception_or_wrong_result_count_fails_as_InvalidMessage()
     {
         _handler.Answer = _ => throw new InvalidOperationException("bug");
         (await FailAsync()).Failure.ShouldBe(PeerFailure.InvalidMessage);
@@ -116,7 +116,7 @@ public sealed class InProcessTransportTests
     }
 
     [Fact]
-    public async Task Send_Hook_RunsBeforeTheHandler()
+    public async Task The_BeforeDelivery_hook_runs_before_the_handler()
     {
         int seen = -1;
         _transport.BeforeDelivery = (_, _) =>

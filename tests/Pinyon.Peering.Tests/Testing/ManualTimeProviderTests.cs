@@ -7,7 +7,7 @@ public sealed class ManualTimeProviderTests
     private readonly ManualTimeProvider _time = new();
 
     [Fact]
-    public void Advance_Time_MovesBothClocks()
+    public void Advance_moves_both_the_wall_clock_and_the_timestamp()
     {
         DateTimeOffset start = _time.GetUtcNow();
         long timestamp = _time.GetTimestamp();
@@ -19,7 +19,7 @@ public sealed class ManualTimeProviderTests
     }
 
     [Fact]
-    public void Advance_SeveralTimers_FireInOrderAtTheirOwnTimes()
+    public void Timers_fire_in_order_at_their_own_due_times()
     {
         List<string> fired = [];
         Set("c", 30);
@@ -41,7 +41,7 @@ public sealed class ManualTimeProviderTests
     }
 
     [Fact]
-    public void Advance_PeriodicTimer_FiresEveryPeriodUntilDisposed()
+    public void A_periodic_timer_fires_every_period_until_it_is_disposed()
     {
         int fired = 0;
         ITimer timer = _time.CreateTimer(
@@ -56,7 +56,7 @@ public sealed class ManualTimeProviderTests
     }
 
     [Fact]
-    public async Task Advance_TaskDelay_CompletesOnTimeAndNotBefore()
+    public async Task A_task_delay_completes_on_time_and_not_earlier()
     {
         var delay = Task.Delay(TimeSpan.FromSeconds(5), _time, TestContext.Current.CancellationToken);
 
@@ -68,7 +68,7 @@ public sealed class ManualTimeProviderTests
     }
 
     [Fact]
-    public void Advance_CancellationSource_CancelsOnTime()
+    public void A_CancellationTokenSource_with_a_timeout_cancels_on_time()
     {
         using var source = new CancellationTokenSource(TimeSpan.FromSeconds(5), _time);
 
@@ -80,7 +80,7 @@ public sealed class ManualTimeProviderTests
     }
 
     [Fact]
-    public async Task WhenTimers_TimerIsSet_Completes()
+    public async Task Waiting_for_a_timer_completes_once_the_timer_is_created()
     {
         Task reached = _time.WhenTimersAsync(1);
         reached.IsCompleted.ShouldBeFalse();

@@ -10,7 +10,7 @@ public sealed class FlowControlModelTests
     private const int MaxAdmitted = 2;
 
     [Fact]
-    public void Transfers_InAnyOrderAndWithAborts_EndWithinTheirMemoryAndReturnTheirCredit()
+    public void Random_transfers_and_aborts_stay_within_memory_and_return_their_credit()
     {
         for (int seed = 0; seed < 200; seed++) Should.NotThrow(new Model(new Random(seed)).Run, $"seed {seed}");
     }

@@ -21,7 +21,7 @@ public sealed class TransferFaultTests
     [InlineData("cancel")]
     [InlineData("client closes")]
     [InlineData("server closes")]
-    public void Transfer_InterruptedAtAnyMoment_IsNeverSentOnlyIfItWasNotExecuted(string how)
+    public void An_interrupted_transfer_is_reported_as_unsent_only_if_it_was_not_executed(string how)
     {
         foreach (PeerRequest request in new[] { Set, SetMany, Get, PeerRequests.Get([1], [2]) })
         {
@@ -52,23 +52,25 @@ public sealed class TransferFaultTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void Transfer_WithoutBudget_IsBusyWhileAThirdOfItsTimeIsLeft(bool isUpload) => Run(async pair =>
-    {
-        pair.Value = Large;
-        MemoryBudget budget = isUpload ? pair.Budgets.RequestsReceived : pair.Budgets.RepliesReceived;
-        using BudgetReservation? all = budget.ReserveNow(BudgetBytes);
-        PeerRequest request = isUpload ? Set with { Header = Set.Header with { WaitMilliseconds = 3_000 } } : Get;
+    public void A_transfer_without_budget_fails_as_busy_after_two_thirds_of_its_timeout(bool isUpload) =>
+        Run(async pair =>
+        {
+            pair.Value = Large;
+            MemoryBudget budget = isUpload ? pair.Budgets.RequestsReceived : pair.Budgets.RepliesReceived;
+            using BudgetReservation? all = budget.ReserveNow(BudgetBytes);
+            PeerRequest request = isUpload ? Set with { Header = Set.Header with { WaitMilliseconds = 3_000 } } : Get;
 
-        PeerException failure = await FailAsync(SendAsync());
+            PeerException failure = await FailAsync(SendAsync());
 
-        (failure.Failure, failure.IsReplyFailure).ShouldBe((PeerFailure.Busy, !isUpload));
-        pair.Time.Elapsed.TotalSeconds.ShouldBe(2, tolerance: 0.1);
+            (failure.Failure, failure.IsReplyFailure).ShouldBe((PeerFailure.Busy, !isUpload));
+            pair.Time.Elapsed.TotalSeconds.ShouldBe(2, tolerance: 0.1);
 
-        async Task SendAsync() => await pair.Client.SendAsync(request, TimeSpan.FromSeconds(3), CancellationToken.None);
-    });
+            async Task SendAsync() =>
+                await pair.Client.SendAsync(request, TimeSpan.FromSeconds(3), CancellationToken.None);
+        });
 
     [Fact]
-    public void Upload_ThatWaitsForTheBudget_DelaysNoUrgentRequestAndEndsWithItsConnection() => Run(async pair =>
+    public void An_upload_waiting_for_budget_delays_no_replication_and_ends_on_disconnect() => Run(async pair =>
     {
         await pair.SendAsync(Set);
         using BudgetReservation? all = pair.Budgets.RequestsReceived.ReserveNow(BudgetBytes);
@@ -86,7 +88,7 @@ public sealed class TransferFaultTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void Transfer_WhoseSenderStops_FailsLongBeforeItsDeadline(bool isUpload) => Run(async pair =>
+    public void A_transfer_whose_sender_stalls_fails_long_before_its_deadline(bool isUpload) => Run(async pair =>
     {
         pair.OnRequest = token => isUpload ? Task.CompletedTask : Task.Delay(TimeSpan.FromHours(1), pair.Time, token);
         Task sent = pair.SendAsync(isUpload ? SetMany : Get);
@@ -99,7 +101,7 @@ public sealed class TransferFaultTests
     });
 
     [Fact]
-    public void Stream_ThatIsNeitherReadNorDisposed_EndsAtTheTransferTimeout() => Run(async pair =>
+    public void An_abandoned_stream_is_released_at_the_transfer_timeout() => Run(async pair =>
     {
         pair.Value = Large;
         await pair.OpenAsync(Get);
@@ -108,7 +110,7 @@ public sealed class TransferFaultTests
     });
 
     [Fact]
-    public void Reply_WhoseValueIsReplacedMeanwhile_FailsAlone() => Run(async pair =>
+    public void Replacing_a_value_during_its_transfer_fails_only_that_reply() => Run(async pair =>
     {
         pair.Stream = new ReplacedValue();
 
@@ -119,7 +121,7 @@ public sealed class TransferFaultTests
     });
 
     [Fact]
-    public void Request_WhoseHandlerOutlivesItsDeadline_IsCancelledAndHoldsItsBudgetUntilItEnds() => Run(async pair =>
+    public void An_overdue_handler_is_cancelled_and_holds_its_budget_until_it_returns() => Run(async pair =>
     {
         var released = new TaskCompletionSource();
         CancellationToken handlersToken = default;
@@ -139,7 +141,7 @@ public sealed class TransferFaultTests
     });
 
     [Fact]
-    public void Request_WhoseHandlerThrows_IsLoggedButNotRevealed() => Run(async pair =>
+    public void A_handler_exception_is_logged_but_not_revealed_to_the_caller() => Run(async pair =>
     {
         pair.OnRequest = _ => throw new InvalidOperationException("secret");
 
@@ -155,21 +157,22 @@ public sealed class TransferFaultTests
     [InlineData(-1, 0, true)]
     [InlineData(100_000, 1, true)]
     [InlineData(100_000, -1, true)]
-    public void Start_ThatIsTooLongOrInvalid_TakesNoMemory(int length, int earlyBytes, bool closes) => Run(async pair =>
-    {
-        var start = new TransferStart(OutgoingTransfer.Create(Set).Head, length, earlyBytes);
+    public void An_oversized_or_invalid_transfer_header_reserves_no_memory(int length, int earlyBytes, bool closes) =>
+        Run(async pair =>
+        {
+            var start = new TransferStart(OutgoingTransfer.Create(Set).Head, length, earlyBytes);
 
-        Forge(pair.Client.Multiplexer, FirstId, FrameType.LargeRequest, Encode(start));
-        await pair.PassAsync(5);
+            Forge(pair.Client.Multiplexer, FirstId, FrameType.LargeRequest, Encode(start));
+            await pair.PassAsync(5);
 
-        pair.Client.IsClosed.ShouldBe(closes);
-        pair.Budgets.RequestsReceived.Statistics.PeakBytes.ShouldBe(0);
-    });
+            pair.Client.IsClosed.ShouldBe(closes);
+            pair.Budgets.RequestsReceived.Statistics.PeakBytes.ShouldBe(0);
+        });
 
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void Data_BeyondItsCredit_ClosesTheConnection(bool fromAcceptor) => Run(async pair =>
+    public void Data_beyond_the_flow_control_credit_closes_the_connection(bool fromAcceptor) => Run(async pair =>
     {
         using BudgetReservation? all = pair.Budgets.RequestsReceived.ReserveNow(BudgetBytes);
         Task sent = pair.SendAsync(Set, fromAcceptor);

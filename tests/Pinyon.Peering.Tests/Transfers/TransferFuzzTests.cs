@@ -27,11 +27,11 @@ public sealed class TransferFuzzTests
     ];
 
     [Fact]
-    public void ForgedFrames_AFewSeeds_ThrowNothingAndLeaveNothing() => RunSeeds(0, 100);
+    public void Forged_frames_cause_no_exception_or_leak_in_a_short_fuzz_run() => RunSeeds(0, 100);
 
     [Fact]
     [Trait("Tier", "integration")]
-    public void ForgedFrames_ManySeeds_ThrowNothingAndLeaveNothing() => RunSeeds(100, 2_000);
+    public void Forged_frames_cause_no_exception_or_leak_in_a_long_fuzz_run() => RunSeeds(100, 2_000);
 
     private static void RunSeeds(int first, int count)
     {

@@ -18,7 +18,7 @@ public sealed class TransferTests
     [InlineData(FrameWriter.MaxDataBytes)]
     [InlineData(IncomingTransfer.MinWindowBytes + 1)]
     [InlineData(IncomingTransfer.MaxWindowBytes + 1)]
-    public void Requests_FromBothSidesAtOnce_CarryTheirValues(int length) => Run(async pair =>
+    public void Concurrent_requests_from_both_sides_deliver_their_values_intact(int length) => Run(async pair =>
     {
         byte[] value = pair.Value = new byte[length];
         new Random(length).NextBytes(value);
@@ -42,7 +42,7 @@ public sealed class TransferTests
     [Theory]
     [InlineData(1)]
     [InlineData(2 << 20)]
-    public void Request_ToASideThatServesNone_IsRejected(int length) => Run(async pair =>
+    public void A_request_to_a_side_without_a_request_handler_is_rejected(int length) => Run(async pair =>
     {
         pair.Client.Multiplexer.Server = null;
 
@@ -54,7 +54,7 @@ public sealed class TransferTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void Page_AfterTheFirst_TakesOneRoundTrip(bool isUpload) => Run(async pair =>
+    public void Every_100_KB_transfer_after_the_first_takes_one_round_trip(bool isUpload) => Run(async pair =>
     {
         PeerRequest request = Prepare(pair, 100_000, isUpload);
         await pair.SendAsync(request);
@@ -68,7 +68,7 @@ public sealed class TransferTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void PingAndInvalidation_DuringFiftyMegabytes_OvertakeThem(bool isUpload) => Run(async pair =>
+    public void Pings_and_invalidations_overtake_a_50_MB_transfer(bool isUpload) => Run(async pair =>
     {
         Task transfer = pair.SendAsync(Prepare(pair, 50 << 20, isUpload));
         await pair.PassAsync(100);
@@ -86,13 +86,13 @@ public sealed class TransferTests
     [Theory]
     [InlineData(1, 1_000_000)]
     [InlineData(4, 1_000_000)]
-    public void Uploads_OverASlowLinkWithLargeBuffers_DoNotMakeTheMemberUnresponsive(int count, int length) => Run(
+    public void Uploads_over_a_slow_buffered_link_do_not_make_the_member_seem_down(int count, int length) => Run(
         pair => Task.WhenAll(
             Enumerable.Range(0, count).Select(_ => pair.SendAsync(Prepare(pair, length, isUpload: true)))),
         bytesPerSecond: count * 400_000);
 
     [Fact]
-    public void Stream_ThatIsNotRead_HoldsOneWindowAndDelaysNoOther() => Run(async pair =>
+    public void An_unread_stream_holds_one_flow_control_window_and_delays_no_others() => Run(async pair =>
     {
         using PeerReply unread = await pair.OpenAsync(Prepare(pair, 3 << 20, isUpload: false));
 
@@ -105,7 +105,7 @@ public sealed class TransferTests
     [Theory]
     [InlineData(1)]
     [InlineData(3)]
-    public void Reads_CancelledByTheThousand_FreeBothSidesAtOnce(int afterMilliseconds) => Run(async pair =>
+    public void Cancelling_a_thousand_reads_frees_both_sides_at_once(int afterMilliseconds) => Run(async pair =>
     {
         await pair.SendAsync(Prepare(pair, 100_000, isUpload: false));
         using var leaving = new CancellationTokenSource(TimeSpan.FromMilliseconds(afterMilliseconds), pair.Time);
@@ -120,7 +120,7 @@ public sealed class TransferTests
     });
 
     [Fact]
-    public void Drain_DuringALargeReply_CompletesWhenTheReplyHasArrived() => Run(async pair =>
+    public void Draining_waits_until_a_large_reply_has_arrived() => Run(async pair =>
     {
         pair.Server.DrainAsync().IsCompleted.ShouldBeTrue();
         Task<PeerReply> read = pair.SendAsync(Prepare(pair, 3 << 20, isUpload: false));
@@ -132,7 +132,7 @@ public sealed class TransferTests
     }, bytesPerSecond: 10 << 20);
 
     [Fact]
-    public void Drain_WhileTheLastDataIsInFlight_CompletesWhenTheReplyHasArrived() => Run(async pair =>
+    public void Draining_waits_for_reply_data_that_is_sent_but_still_in_flight() => Run(async pair =>
     {
         Task<PeerReply> read = pair.SendAsync(Prepare(pair, 1 << 20, isUpload: false));
         await pair.PassAsync(20);
@@ -146,7 +146,7 @@ public sealed class TransferTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void Drain_WhoseClientClosesOrFreezes_Ends(bool closes) => Run(async pair =>
+    public void Draining_completes_even_if_the_client_disconnects_or_freezes(bool closes) => Run(async pair =>
     {
         using PeerReply unread = await pair.OpenAsync(Prepare(pair, 3 << 20, isUpload: false));
         Task drained = pair.Server.DrainAsync();

@@ -13,11 +13,11 @@ public sealed class ClusterModeTests
     [InlineData("CLUSTER NODES")]
     [InlineData("CLUSTER KEYSLOT k")]
     [InlineData("READONLY")]
-    public void Command_OnTheStandalonePort_SaysThatClusterSupportIsDisabled(string command) => Run(async cluster =>
+    public void The_standalone_port_replies_that_cluster_support_is_disabled(string command) => Run(async cluster =>
         (await cluster.Connect().CallAsync(command)).ShouldBe("-ERR This instance has cluster support disabled"));
 
     [Fact]
-    public void KeySlot_OfAKeyOrItsHashTag_IsThatOfRedis() => Run(async cluster =>
+    public void CLUSTER_KEYSLOT_matches_Redis_for_keys_and_hash_tags() => Run(async cluster =>
     {
         TestClient client = cluster.Connect(isClusterMode: true);
 
@@ -27,7 +27,7 @@ public sealed class ClusterModeTests
     });
 
     [Fact]
-    public void Commands_SentAsTheSlotsSay_AreExecutedAndElsewhereMoved() => Run(async cluster =>
+    public void The_slot_owner_executes_a_command_and_other_nodes_reply_MOVED() => Run(async cluster =>
     {
         TestClient[] clients = ConnectToAll(cluster);
         int[] owners = await ReadOwnersAsync(clients[0]);
@@ -46,7 +46,7 @@ public sealed class ClusterModeTests
     });
 
     [Fact]
-    public void NodesShardsAndInfo_OfThreeNodes_AgreeWithTheSlots() => Run(async cluster =>
+    public void CLUSTER_NODES_and_SHARDS_and_INFO_agree_with_CLUSTER_SLOTS() => Run(async cluster =>
     {
         TestClient client = cluster.Connect(node: 1, isClusterMode: true);
         RespReply slots = await client.RequestAsync("CLUSTER SLOTS");
@@ -67,17 +67,18 @@ public sealed class ClusterModeTests
     });
 
     [Fact]
-    public void Slots_OfAMemberWithoutThePort_AreServedByTheOthers() => Run(portCount: 2, test: async cluster =>
-    {
-        TestClient client = cluster.Connect(isClusterMode: true);
-        string key = cluster.KeyOwnedBy(2);
+    public void Other_members_serve_the_slots_of_a_member_without_a_cluster_port() =>
+        Run(portCount: 2, test: async cluster =>
+        {
+            TestClient client = cluster.Connect(isClusterMode: true);
+            string key = cluster.KeyOwnedBy(2);
 
-        (await ReadOwnersAsync(client)).Distinct().ShouldBe([0, 1], ignoreOrder: true);
-        (await client.PipelineAsync($"SET {key} v", $"GET {key}")).ShouldBe(["OK", "v"]);
-    });
+            (await ReadOwnersAsync(client)).Distinct().ShouldBe([0, 1], ignoreOrder: true);
+            (await client.PipelineAsync($"SET {key} v", $"GET {key}")).ShouldBe(["OK", "v"]);
+        });
 
     [Fact]
-    public void Slots_OfANewMember_AreAnnouncedThereOnceItsPortIsOpen() => Run(async cluster =>
+    public void CLUSTER_SLOTS_lists_a_new_member_only_once_its_port_is_open() => Run(async cluster =>
     {
         TestClient client = cluster.Connect(isClusterMode: true);
         await cluster.AddAsync();
@@ -91,7 +92,7 @@ public sealed class ClusterModeTests
     });
 
     [Fact]
-    public void Slots_WhileAMemberIsFrozen_AnswersInTimeWithoutIt() => Run(async cluster =>
+    public void CLUSTER_SLOTS_replies_promptly_and_omits_a_frozen_member() => Run(async cluster =>
     {
         TestClient client = cluster.Connect(isClusterMode: true);
         string key = cluster.KeyOwnedBy(2);
@@ -111,7 +112,7 @@ public sealed class ClusterModeTests
     [Theory]
     [InlineData(3)]
     [InlineData(2)]
-    public void KeysAndDbSize_AddedUpOverTheNodes_HaveEveryKeyOnce(int portCount) => Run(portCount, async cluster =>
+    public void KEYS_and_DBSIZE_across_all_nodes_count_every_key_once(int portCount) => Run(portCount, async cluster =>
     {
         string[] written = [.. Enumerable.Range(0, 30).Select(number => $"key{number}")];
         await cluster.Connect().PipelineAsync([.. written.Select(key => $"SET {key} v")]);

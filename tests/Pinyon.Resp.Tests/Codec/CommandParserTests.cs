@@ -13,7 +13,7 @@ public sealed class CommandParserTests
     [InlineData("\r\n", "")]
     [InlineData("  SET  k\tv\n", "SET|k|v")]
     [InlineData("SET \"a b\\x41\\n\\\"\" 'c\\'\\n' \"\"\r\n", "SET|a bA\n\"|c'\\n|")]
-    public void Parse_CommandThatArrivesByteByByte_IsCompleteOnlyAtItsEnd(string input, string expected)
+    public void A_command_that_arrives_byte_by_byte_completes_only_at_its_last_byte(string input, string expected)
     {
         var parser = new CommandParser();
         byte[] bytes = Encoding.Latin1.GetBytes(input);
@@ -46,7 +46,7 @@ public sealed class CommandParserTests
     [InlineData("*1\r\n$2\r\nabcd\r\n", "a bulk string does not have its announced length")]
     [InlineData("set \"\"\"key\"\"\" value\r\n", "unbalanced quotes in request")]
     [InlineData("set 'key\r\n", "unbalanced quotes in request")]
-    public void Parse_MalformedInput_ReturnsAProtocolError(string input, string reason)
+    public void Malformed_input_causes_a_protocol_error(string input, string reason)
     {
         var parser = new CommandParser { Limits = new CommandLimits(MaxArguments: 100, MaxBytes: 1000) };
 
@@ -56,7 +56,7 @@ public sealed class CommandParserTests
     }
 
     [Fact]
-    public void Parse_EndlessInlineCommand_IsRefused()
+    public void An_inline_command_above_the_length_limit_is_rejected()
     {
         var parser = new CommandParser();
 
@@ -66,7 +66,7 @@ public sealed class CommandParserTests
     }
 
     [Fact]
-    public void Parse_ManyArgumentsInPieces_DoesNotScanEarlierOnesAgain()
+    public void Resumed_parsing_does_not_rescan_earlier_arguments()
     {
         object[] command = [.. Enumerable.Range(0, 1000).Cast<object>()];
         byte[] bytes = TestClient.Encode(command);
@@ -81,7 +81,7 @@ public sealed class CommandParserTests
     }
 
     [Fact]
-    public void Parse_DamagedCommands_NeverThrows()
+    public void Parsing_a_corrupt_command_never_throws()
     {
         var random = new Random(1);
         var alphabet = "*$\r\n-0129\"'\\x "u8;
@@ -108,7 +108,7 @@ public sealed class CommandParserTests
     [InlineData("1 ", null)]
     [InlineData("-", null)]
     [InlineData("", null)]
-    public void TryParseInt64_Text_AcceptsOnlyTheCanonicalForm(string text, long? expected)
+    public void TryParseInt64_accepts_only_canonical_integers(string text, long? expected)
     {
         long? actual = RespNumbers.TryParseInt64(Encoding.ASCII.GetBytes(text), out long value) ? value : null;
 

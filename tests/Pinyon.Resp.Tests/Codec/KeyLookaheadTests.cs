@@ -13,11 +13,11 @@ public sealed class KeyLookaheadTests
     ];
 
     [Fact]
-    public void TryReadKey_OfAPipeline_FindsTheFirstArgumentOfEachCommand() =>
+    public void Lookahead_finds_the_first_argument_of_each_pipelined_command() =>
         ReadKeys(Pipeline).ShouldBe(["first", "second", ""]);
 
     [Fact]
-    public void TryReadKey_OfAnIncompletePipeline_FindsOnlyCompleteCommands()
+    public void Lookahead_returns_the_keys_of_complete_commands_only()
     {
         int firstLength = TestClient.Encode("GET first").Length;
         for (int length = 0; length < Pipeline.Length; length++)
@@ -29,7 +29,7 @@ public sealed class KeyLookaheadTests
     }
 
     [Fact]
-    public void TryReadKey_OfCorruptInput_DoesNotThrow()
+    public void Lookahead_does_not_throw_on_corrupt_input()
     {
         var random = new Random(1);
         for (int round = 0; round < 20_000; round++)

@@ -9,7 +9,7 @@ public sealed class RespWriterTests
     [Theory]
     [InlineData(2, "*4 *1 *1 $-1 *-1 $2 é $3 -42 -ERR a_b ")]
     [InlineData(3, "%2 ~1 >1 _ _ =6 txt:é $3 -42 -ERR a_b ")]
-    public void Write_EachType_UsesTheEncodingOfTheProtocolVersion(int version, string expected)
+    public void Each_reply_type_uses_the_encoding_of_the_protocol_version(int version, string expected)
     {
         using var writer = new RespWriter((RespProtocol)version);
 
@@ -26,7 +26,7 @@ public sealed class RespWriterTests
     }
 
     [Fact]
-    public void Buffers_AfterABurst_AreMostlyNotRetained()
+    public void The_pool_retains_only_a_few_buffers_after_a_burst()
     {
         UseBuffers().Intersect(UseBuffers()).Count().ShouldBeLessThan(50);
 
@@ -44,7 +44,7 @@ public sealed class RespWriterTests
     [InlineData(100 << 10, true)]
     [InlineData(3 << 20, true)]
     [InlineData(3 << 20, false)]
-    public void LentOrSharedBytes_WhileBuffersAreReused_StayUnchanged(int length, bool isLent)
+    public void Lent_or_shared_bytes_stay_unchanged_when_their_buffer_is_reused(int length, bool isLent)
     {
         var buffer = new ByteBuffer(budget: null);
         Fill(1);
@@ -66,7 +66,7 @@ public sealed class RespWriterTests
     }
 
     [Fact]
-    public void WeakArrayPool_ReusesAnArrayOfASimilarLengthOnce()
+    public void WeakArrayPool_rents_a_returned_array_once_for_a_similar_length()
     {
         var pool = new WeakArrayPool();
         byte[] array = pool.Rent(1_000);
@@ -79,7 +79,7 @@ public sealed class RespWriterTests
     }
 
     [Fact]
-    public void Write_BeyondTheBudget_SucceedsForOneWriterAtATime()
+    public void Only_one_writer_at_a_time_may_exceed_the_memory_budget()
     {
         var budget = new MemoryBudget(256 << 10) { Spare = new MemoryBudget(1 << 20) };
         using var first = new RespWriter(budget: budget);

@@ -40,7 +40,7 @@ public sealed class CollectionFailoverTests
     [Theory]
     [MemberData(nameof(Seeds))]
     [Trait("Tier", "integration")]
-    public void Additions_DuringSingleFailures_SurviveUnlessTwoMembersServeTheKey(int seed) => ExecutionCluster.Run(
+    public void Added_items_survive_single_failures_unless_two_members_serve_the_key(int seed) => ExecutionCluster.Run(
         group => group.ReplicaCount = 1,
         async cluster =>
         {

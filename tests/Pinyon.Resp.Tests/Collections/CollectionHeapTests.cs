@@ -13,7 +13,7 @@ public sealed class CollectionHeapTests
     private static readonly MemoryPlan Plan = MemoryPlan.ForServer(limitBytes: 128 << 20, entryBytes: 256 << 20);
 
     [Fact]
-    public void Hash_WithAFewHugeValues_IsNotCopiedToCountItsFields() => Run(async client =>
+    public void HLEN_does_not_copy_a_hash_with_a_few_huge_values() => Run(async client =>
     {
         for (int i = 0; i < 4; i++) (await client.CallAsync("HSET", "h", i, new byte[2 * Megabyte])).ShouldBe(":1");
 
@@ -22,7 +22,7 @@ public sealed class CollectionHeapTests
 
     [Fact]
     [Trait("Tier", "integration")]
-    public void SortedSet_WithFewLargeMembers_IsNotScannedForAMember() => Run(async client =>
+    public void ZSCORE_does_not_scan_a_sorted_set_with_a_few_large_members() => Run(async client =>
     {
         for (int i = 0; i < 100; i++) (await client.CallAsync("ZADD", "z", i, Pad(i, 50_000))).ShouldBe(":1");
 
@@ -31,7 +31,7 @@ public sealed class CollectionHeapTests
 
     [Fact]
     [Trait("Tier", "integration")]
-    public void Lookups_AllOverASetThatExceedsTheLimit_Succeed() => Run(async client =>
+    public void SINTERCARD_succeeds_on_a_set_larger_than_the_heap_limit() => Run(async client =>
     {
         await AddAsync(client, "SADD", "large", 16_000, i => [Pad(i, 1_000)]);
         await AddAsync(client, "SADD", "small", 40_000, i => [$"{i}"]);
@@ -45,20 +45,21 @@ public sealed class CollectionHeapTests
     [InlineData("EVAL return(redis.call('lrem',KEYS[1],0,'x')) 1 list")]
     [InlineData("MULTI", "SET {list}written first", "LREM list 0 x", "EXEC")]
     [Trait("Tier", "integration")]
-    public void Change_AllOverALargeList_IsRefusedAndChangesNothing(params string[] commands) => Run(async client =>
-    {
-        await AddAsync(client, "RPUSH", "list", 16_000, i => ["x", Pad(i, 1_000)]);
+    public void An_edit_that_touches_all_of_a_large_list_is_refused_and_changes_nothing(params string[] commands) =>
+        Run(async client =>
+        {
+            await AddAsync(client, "RPUSH", "list", 16_000, i => ["x", Pad(i, 1_000)]);
 
-        (await client.PipelineAsync(commands))[^1].ShouldContain(Refusal);
+            (await client.PipelineAsync(commands))[^1].ShouldContain(Refusal);
 
-        (await client.CallAsync("LLEN list")).ShouldBe(":32000");
-        (await client.CallAsync("LREM list -1000 x")).ShouldBe(":1000");
-        (await client.CallAsync("LTRIM list 0 1")).ShouldBe("OK");
-    });
+            (await client.CallAsync("LLEN list")).ShouldBe(":32000");
+            (await client.CallAsync("LREM list -1000 x")).ShouldBe(":1000");
+            (await client.CallAsync("LTRIM list 0 1")).ShouldBe("OK");
+        });
 
     [Fact]
     [Trait("Tier", "integration")]
-    public void Removal_OfManyEqualElements_NeedsNoListOfTheirIndexes() => Run(async client =>
+    public void LREM_of_many_equal_elements_allocates_little_memory() => Run(async client =>
     {
         await AddAsync(client, "RPUSH", "list", 300_000, _ => ["x"]);
 
@@ -69,7 +70,7 @@ public sealed class CollectionHeapTests
     [InlineData("ZUNIONSTORE result 1 a")]
     [InlineData("ZINTER 2 a a")]
     [Trait("Tier", "integration")]
-    public void Combination_WhoseWorkingCopyExceedsTheLimit_IsRefused(string command) => Run(async client =>
+    public void A_set_operation_whose_working_copy_exceeds_the_limit_is_refused(string command) => Run(async client =>
     {
         await AddAsync(client, "SADD", "a", 10_000, i => [Pad(i, 500)]);
 
@@ -78,7 +79,7 @@ public sealed class CollectionHeapTests
     });
 
     [Fact]
-    public void Script_OnAListAboveTheLimitForCopies_CanGrowAndEmptyIt() => Run(async client =>
+    public void A_script_can_grow_and_empty_a_list_that_is_too_large_to_copy() => Run(async client =>
     {
         const string Push = "for i = 1, 20 do redis.call('rpush', KEYS[1], ARGV[1]) end return 1";
         const string Trim = "return redis.call('ltrim', KEYS[1], 1000, -1)";
@@ -91,14 +92,14 @@ public sealed class CollectionHeapTests
     });
 
     [Fact]
-    public void Push_ThatTheStoreRefuses_SaysWhatToDo() => RespCluster.Run(
+    public void The_error_for_an_oversized_push_suggests_using_several_keys() => RespCluster.Run(
         nodes: 1,
         async cluster => (await cluster.Connect().CallAsync("RPUSH", "list", new byte[Megabyte - 10_000]))
             .ShouldContain("Divide it among several keys"),
         node => node.Configure(options => options.MemoryBytes = Megabyte));
 
     [Fact]
-    public void Threads_ThatEachNeedMostOfTheBudget_TakeTurns()
+    public void Threads_that_each_need_most_of_the_budget_take_turns()
     {
         var budget = new MemoryBudget(Megabyte);
         int holders = 0;

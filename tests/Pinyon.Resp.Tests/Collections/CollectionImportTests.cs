@@ -28,7 +28,7 @@ public sealed class CollectionImportTests
     });
 
     [Fact]
-    public void Import_BeyondTheLimit_IsTooLarge() =>
+    public void Importing_a_collection_above_the_limit_fails_as_TooLarge() =>
         Should.Throw<CacheException>(() => Import(EntryType.List, 300_000)).Failure.ShouldBe(CacheFailure.TooLarge);
 
     [Theory]

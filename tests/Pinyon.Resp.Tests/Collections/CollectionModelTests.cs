@@ -23,7 +23,7 @@ public sealed class CollectionModelTests
     [Theory]
     [MemberData(nameof(MaxItemLengths))]
     [Trait("Tier", "integration")]
-    public void Hash_GrowingAndShrinking_MatchesADictionary(int maxLength) => Run(transact =>
+    public void A_hash_matches_a_reference_dictionary_as_it_grows_and_shrinks(int maxLength) => Run(transact =>
     {
         var random = new Random(maxLength);
         Dictionary<string, string> model = [];
@@ -59,7 +59,7 @@ public sealed class CollectionModelTests
     [Theory]
     [MemberData(nameof(MaxItemLengths))]
     [Trait("Tier", "integration")]
-    public void List_GrowingAndShrinking_MatchesAList(int maxLength) => Run(transact =>
+    public void A_list_matches_a_reference_list_as_it_grows_and_shrinks(int maxLength) => Run(transact =>
     {
         var random = new Random(maxLength);
         List<string> model = [];
@@ -104,7 +104,7 @@ public sealed class CollectionModelTests
     [Theory]
     [MemberData(nameof(MaxItemLengths))]
     [Trait("Tier", "integration")]
-    public void SortedSet_WithManyEqualScores_MatchesASortedList(int maxLength) => Run(transact =>
+    public void A_sorted_set_with_many_equal_scores_matches_a_reference_list(int maxLength) => Run(transact =>
     {
         var random = new Random(maxLength);
         double[] scores = [double.NegativeInfinity, -1.5, -0.0, 0, 1, 2, double.PositiveInfinity];
@@ -144,7 +144,7 @@ public sealed class CollectionModelTests
     });
 
     [Fact]
-    public void Scan_WhileOtherMembersComeAndGo_ReturnsEveryRemainingMember() => Run(transact =>
+    public void A_scan_returns_every_stable_member_while_others_are_added_and_removed() => Run(transact =>
     {
         string[] remaining = [.. Enumerable.Range(0, 2_000).Select(n => $"remaining-{n}")];
         transact(keyspace => ChangeSet(keyspace, added: remaining));
@@ -170,7 +170,7 @@ public sealed class CollectionModelTests
     });
 
     [Fact]
-    public void Set_ThatLosesMostMembers_ReturnsItsMemory() => Run(transact =>
+    public void A_set_releases_memory_when_most_of_its_members_are_removed() => Run(transact =>
     {
         string[] members = [.. Enumerable.Range(0, 20_000).Select(n => $"member-{n:D12}")];
         transact(keyspace => ChangeSet(keyspace, added: members).ShouldBeLessThan(40 * members.Length));
@@ -180,7 +180,7 @@ public sealed class CollectionModelTests
 
     [Fact]
     [Trait("Tier", "integration")]
-    public void Collection_WithRandomlyDamagedBytes_FailsOnlyWithACacheException() => Run(transact =>
+    public void A_randomly_corrupted_collection_throws_only_CacheException() => Run(transact =>
     {
         var random = new Random(1);
         byte[] intact = [];

@@ -11,7 +11,7 @@ public sealed class CollectionScanTests
     [InlineData("SINTERSTORE s s kept;SADD s OTHERS", false)]
     [InlineData("SUNIONSTORE new s;RENAME new s", false)]
     [InlineData("SUNIONSTORE s s kept", true)]
-    public void Scan_OfASetThatIsRebuilt_ReturnsEveryRemainingMember(string change, bool followsEachPage) =>
+    public void SSCAN_returns_every_remaining_member_when_the_set_is_rebuilt(string change, bool followsEachPage) =>
         RespCluster.Run(1, async cluster =>
         {
             TestClient client = cluster.Connect();
@@ -32,17 +32,18 @@ public sealed class CollectionScanTests
         });
 
     [Fact]
-    public void Scan_OfASetThatIsReplacedAfterEachPage_EndsWithAnError() => RespCluster.Run(1, async cluster =>
-    {
-        TestClient client = cluster.Connect();
-        string cursor = "0";
-        for (int page = 0; ; page++)
+    public void SSCAN_ends_with_an_error_if_the_set_is_replaced_after_every_page() =>
+        RespCluster.Run(1, async cluster =>
         {
-            page.ShouldBeLessThan(12);
-            await client.PipelineAsync("DEL s", $"SADD s {Others}");
-            RespReply reply = await client.RequestAsync("SSCAN", "s", cursor);
-            if (reply.ToString().Contains("replaced repeatedly", StringComparison.Ordinal)) break;
-            cursor = reply.Items[0].Text;
-        }
-    });
+            TestClient client = cluster.Connect();
+            string cursor = "0";
+            for (int page = 0; ; page++)
+            {
+                page.ShouldBeLessThan(12);
+                await client.PipelineAsync("DEL s", $"SADD s {Others}");
+                RespReply reply = await client.RequestAsync("SSCAN", "s", cursor);
+                if (reply.ToString().Contains("replaced repeatedly", StringComparison.Ordinal)) break;
+                cursor = reply.Items[0].Text;
+            }
+        });
 }

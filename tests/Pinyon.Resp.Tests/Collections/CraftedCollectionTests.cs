@@ -9,15 +9,15 @@ public sealed class CraftedCollectionTests
     private const int Page = ExtentAllocator.PageLength;
 
     [Fact]
-    public void List_WhoseBranchesShareTheirChildren_IsRefused() =>
+    public void A_list_whose_tree_branches_share_children_is_rejected() =>
         AssertRefused(CreateList(length: 20_000, levels: 2, childCount: 100));
 
     [Fact]
-    public void List_WithABranchAboveThePageSize_IsRefused() =>
+    public void A_list_with_a_tree_branch_larger_than_a_page_is_rejected() =>
         AssertRefused(CreateList(length: 1_000_000, levels: 1, childCount: 200));
 
     [Fact]
-    public void List_WithAllItsElementsInOneLargeLeaf_IsRefused() => AssertRefused(new byte[20_000]);
+    public void A_list_with_all_elements_in_one_oversized_leaf_is_rejected() => AssertRefused(new byte[20_000]);
 
     // All references of a branch lead to the same child. The only leaf is a zero byte, which is an empty element.
     private static byte[] CreateList(int length, byte levels, int childCount)
@@ -31,7 +31,8 @@ public sealed class CraftedCollectionTests
             node = new NodeReference(SortKey: 0, offset, childCount * NodeReference.Size, childCount * node.Count);
         }
 
-        MemoryMarshal.Write(value, new CollectionHeader { Format = 1, ItemsLevel = levels, End = length, Items = node });
+        MemoryMarshal.Write(
+            value, new CollectionHeader { Format = 1, ItemsLevel = levels, End = length, Items = node });
         return value;
     }
 

@@ -14,7 +14,7 @@ public sealed class CollectionLimitTests
     [InlineData("ZUNIONSTORE result 4 a b c d")]
     [InlineData("ZUNION 4 a b c d")]
     [Trait("Tier", "integration")]
-    public void Union_AboveTheLimitForCopies_IsRefused(string command) => Run(async client =>
+    public void A_union_whose_result_exceeds_the_size_limit_is_refused(string command) => Run(async client =>
     {
         const int MemberLength = 20_000;
         int membersPerKey = SmallPlan.MaxTransactionResultBytes / 3 / MemberLength;
@@ -34,7 +34,7 @@ public sealed class CollectionLimitTests
     [InlineData(3_000)]
     [InlineData(50_000)]
     [InlineData(100_000)]
-    public void RandomPositions_NeedLittleMemoryBesideTheResult(int count)
+    public void Picking_random_indexes_allocates_little_beyond_the_result(int count)
     {
         const int Size = 100_000;
         var heap = new HeapAccount { Budget = new MemoryBudget(long.MaxValue) };

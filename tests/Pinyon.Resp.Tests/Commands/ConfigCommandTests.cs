@@ -21,11 +21,11 @@ public sealed class ConfigCommandTests
     [InlineData(
         "CONFIG SET slowlog-max-len 513",
         $"{Failed} 'slowlog-max-len') - argument must be between 0 and 512 inclusive")]
-    public void Config_WithArguments_Replies(string command, string expected) =>
+    public void CONFIG_subcommands_return_the_expected_replies(string command, string expected) =>
         RespCluster.Run(nodes: 1, async cluster => (await cluster.Connect().CallAsync(command)).ShouldBe(expected));
 
     [Fact]
-    public void Set_OfSeveralParameters_SetsAllOrNone() => RespCluster.Run(nodes: 1, async cluster =>
+    public void CONFIG_SET_applies_all_of_its_parameters_or_none() => RespCluster.Run(nodes: 1, async cluster =>
     {
         TestClient client = cluster.Connect();
 
@@ -36,7 +36,7 @@ public sealed class ConfigCommandTests
     });
 
     [Fact]
-    public void Set_WithAReadWriteToken_TurnsOnNotificationsInTheClusterAndNothingElse()
+    public void A_read_write_token_can_configure_only_cluster_wide_keyspace_notifications()
     {
         TestTokens tokens = new TestTokens().Add("app", RespPermissions.Read | RespPermissions.Write);
         RespCluster.Run(nodes: 2, options: new RespOptions { Authenticator = tokens }, test: async cluster =>
@@ -54,7 +54,7 @@ public sealed class ConfigCommandTests
     }
 
     [Fact]
-    public void Config_WithTooMuchInput_IsRefused() => RespCluster.Run(nodes: 1, async cluster =>
+    public void CONFIG_rejects_too_many_patterns_and_oversized_values() => RespCluster.Run(nodes: 1, async cluster =>
     {
         TestClient client = cluster.Connect();
 
@@ -63,7 +63,7 @@ public sealed class ConfigCommandTests
     });
 
     [Fact]
-    public void Token_ForOneGroup_AllowsAHandshakeButShowsAndChangesNothingElse()
+    public void A_single_group_token_allows_a_handshake_but_no_statistics_or_admin_commands()
     {
         TestTokens tokens = new TestTokens().Add("app", RespPermissions.Read | RespPermissions.Write, "default");
         RespCluster.Run(nodes: 1, options: new RespOptions { Authenticator = tokens }, test: async cluster =>

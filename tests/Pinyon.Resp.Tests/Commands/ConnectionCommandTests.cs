@@ -19,11 +19,12 @@ public sealed class ConnectionCommandTests
     [InlineData("AUTH secret", "-ERR AUTH <password> called without any password configured")]
     [InlineData("AUTH default secret", "OK")]
     [InlineData("AUTH a b c", "-ERR syntax error")]
-    public void Command_WithoutTokens_RepliesAsRedisDoes(string command, string expected) =>
+    public void Connection_commands_reply_as_Redis_does_when_no_tokens_are_configured(
+        string command, string expected) =>
         RespCluster.Run(1, async cluster => (await cluster.Connect().CallAsync(command)).ShouldStartWith(expected));
 
     [Fact]
-    public void Quit_InAPipeline_RunsNoLaterCommand() => RespCluster.Run(1, async cluster =>
+    public void Pipelined_commands_after_QUIT_are_not_executed() => RespCluster.Run(1, async cluster =>
     {
         TestClient client = cluster.Connect();
         client.SendRaw("QUIT\r\nPING\r\n");
@@ -34,31 +35,33 @@ public sealed class ConnectionCommandTests
     });
 
     [Fact]
-    public void Subscriber_InResp2_MayOnlyPingAndReset() => RespCluster.Run(1, async cluster =>
-    {
-        TestClient client = cluster.Connect();
-        client.Session.IsSubscribed = true;
+    public void A_RESP2_subscriber_can_run_PING_and_RESET_but_not_regular_commands() =>
+        RespCluster.Run(1, async cluster =>
+        {
+            TestClient client = cluster.Connect();
+            client.Session.IsSubscribed = true;
 
-        (await client.CallAsync("ECHO x")).ShouldStartWith("-ERR Can't execute 'echo': only");
-        (await client.PipelineAsync("PING", "RESET", "ECHO x")).ShouldBe(["[pong, ]", "RESET", "x"]);
-    });
-
-    [Fact]
-    public void Auth_WithTokens_IsNeededUntilItSucceedsAndAfterReset() => RespCluster.Run(1, async cluster =>
-    {
-        TestClient client = cluster.Connect();
-
-        (await client.PipelineAsync("PING", "AUTH wrong", "HELLO 3 AUTH app wrong"))
-            .ShouldBe([NoAuth, WrongPassword, WrongPassword]);
-        (await client.CallAsync("HELLO 3")).ShouldStartWith("-NOAUTH HELLO must be called");
-        (await client.CallAsync("HELLO 3 AUTH app secret SETNAME web")).ShouldStartWith("{server: redis");
-        (client.Session.User, client.Session.Name).ShouldBe(("app", "web"));
-        (await client.PipelineAsync("AUTH wrong", "PING", "RESET", "PING"))
-            .ShouldBe([WrongPassword, "PONG", "RESET", NoAuth]);
-    }, options: new RespOptions { Authenticator = new TestTokens().Add("secret", RespPermissions.Read) });
+            (await client.CallAsync("ECHO x")).ShouldStartWith("-ERR Can't execute 'echo': only");
+            (await client.PipelineAsync("PING", "RESET", "ECHO x")).ShouldBe(["[pong, ]", "RESET", "x"]);
+        });
 
     [Fact]
-    public void Token_ThatIsChangedAndThenRevoked_AffectsOpenConnections()
+    public void Authentication_is_required_on_a_new_connection_and_again_after_RESET() =>
+        RespCluster.Run(1, async cluster =>
+        {
+            TestClient client = cluster.Connect();
+
+            (await client.PipelineAsync("PING", "AUTH wrong", "HELLO 3 AUTH app wrong"))
+                .ShouldBe([NoAuth, WrongPassword, WrongPassword]);
+            (await client.CallAsync("HELLO 3")).ShouldStartWith("-NOAUTH HELLO must be called");
+            (await client.CallAsync("HELLO 3 AUTH app secret SETNAME web")).ShouldStartWith("{server: redis");
+            (client.Session.User, client.Session.Name).ShouldBe(("app", "web"));
+            (await client.PipelineAsync("AUTH wrong", "PING", "RESET", "PING"))
+                .ShouldBe([WrongPassword, "PONG", "RESET", NoAuth]);
+        }, options: new RespOptions { Authenticator = new TestTokens().Add("secret", RespPermissions.Read) });
+
+    [Fact]
+    public void Changing_or_revoking_a_token_affects_open_connections()
     {
         var tokens = new TestTokens().Add("secret", RespPermissions.Read, "default");
         var read = new SessionCommand("read", 1, CommandFlags.ReadOnly, "Reads.", (_, _, _) => { });

@@ -11,7 +11,7 @@ public sealed class DatabaseCommandsTests
     [InlineData("one", false, "-ERR value is not an integer or out of range")]
     [InlineData("0", true, "OK")]
     [InlineData("1", true, "-ERR SELECT is not allowed in cluster mode")]
-    public void Select_RepliesAsRedisAndCreatesNoGroup(string database, bool isClusterMode, string reply) =>
+    public void SELECT_replies_as_Redis_does_and_creates_no_group(string database, bool isClusterMode, string reply) =>
         RespCluster.Run(nodes: 1, async cluster =>
         {
             (await cluster.Connect(0, isClusterMode).CallAsync($"SELECT {database}")).ShouldBe(reply);
@@ -20,7 +20,7 @@ public sealed class DatabaseCommandsTests
         });
 
     [Fact]
-    public void Select_NumberOfAConfiguredGroup_SelectsThatGroup() => RespCluster.Run(
+    public void SELECT_switches_to_the_group_configured_for_the_database_number() => RespCluster.Run(
         nodes: 1,
         async cluster =>
         {
@@ -34,7 +34,7 @@ public sealed class DatabaseCommandsTests
         pinyon => pinyon.AddGroup("default").AddGroup("users", group => group.RedisDatabase = 3));
 
     [Fact]
-    public void Select_WithATokenForOneGroup_RefusesOtherDatabases() => RespCluster.Run(
+    public void A_single_group_token_cannot_SELECT_other_databases() => RespCluster.Run(
         nodes: 1,
         async cluster =>
         {

@@ -6,7 +6,7 @@ namespace Pinyon.Resp.Tests.Commands;
 public sealed class FieldExpirationTests
 {
     [Fact]
-    public void Commands_ReplyAsRedisDoes() => Transcript.ExpectEverywhere("""
+    public void Field_expiration_commands_reply_as_Redis_does() => Transcript.ExpectEverywhere("""
         HTTL h FIELDS 2 a b => [:-2, :-2]
         HEXPIRE h 9 FIELDS 1 a => [:-2]
         HSET h a 1 b "" c 3 => :3
@@ -42,61 +42,65 @@ public sealed class FieldExpirationTests
     [InlineData(10, true)]
     [InlineData(600, false)]
     [InlineData(600, true)]
-    public void RandomCommands_MatchAModel(int fields, bool hasEmbeddedOwner) => RespCluster.Run(1, async cluster =>
-    {
-        var owner = hasEmbeddedOwner ? await cluster.Virtual.AddAsync() : cluster.Virtual.Nodes[0];
-        string key = Enumerable.Range(0, 99).Select(i => $"h{i}").First(k => cluster.Virtual.GetOwner(k) == owner);
-        TestClient client = cluster.Connect();
-        var random = new Random(fields);
-        Dictionary<string, int> lastRounds = [];
-        for (int round = 0; round < 40; round++)
+    public void Random_field_expiration_commands_match_a_reference_model(int fields, bool hasEmbeddedOwner) =>
+        RespCluster.Run(1, async cluster =>
         {
-            string[] added = Pick();
-            (await client.CallAsync(["HSET", key, .. added.SelectMany(name => new[] { name, $"{name,40}" })]))
-                .ShouldBe($":{added.Count(name => !lastRounds.ContainsKey(name))}");
-            foreach (string name in added) lastRounds[name] = int.MaxValue;
+            var owner = hasEmbeddedOwner ? await cluster.Virtual.AddAsync() : cluster.Virtual.Nodes[0];
+            string key = Enumerable.Range(0, 99).Select(i => $"h{i}").First(k => cluster.Virtual.GetOwner(k) == owner);
+            TestClient client = cluster.Connect();
+            var random = new Random(fields);
+            Dictionary<string, int> lastRounds = [];
+            for (int round = 0; round < 40; round++)
+            {
+                string[] added = Pick();
+                (await client.CallAsync(["HSET", key, .. added.SelectMany(name => new[] { name, $"{name,40}" })]))
+                    .ShouldBe($":{added.Count(name => !lastRounds.ContainsKey(name))}");
+                foreach (string name in added) lastRounds[name] = int.MaxValue;
 
-            int rounds = random.Next(4);
-            string[] expiring = [.. Pick().Union(Pick())];
-            await client.CallAsync(["HPEXPIRE", key, (1_000 * rounds) + 990, "FIELDS", expiring.Length, .. expiring]);
-            foreach (string name in expiring.Where(lastRounds.ContainsKey)) lastRounds[name] = round + rounds;
-            await cluster.Virtual.AdvanceAsync(TimeSpan.FromSeconds(1));
-            lastRounds = lastRounds.Where(field => field.Value > round).ToDictionary();
+                int rounds = random.Next(4);
+                string[] expiring = [.. Pick().Union(Pick())];
+                await client.CallAsync(
+                    ["HPEXPIRE", key, (1_000 * rounds) + 990, "FIELDS", expiring.Length, .. expiring]);
+                foreach (string name in expiring.Where(lastRounds.ContainsKey)) lastRounds[name] = round + rounds;
+                await cluster.Virtual.AdvanceAsync(TimeSpan.FromSeconds(1));
+                lastRounds = lastRounds.Where(field => field.Value > round).ToDictionary();
 
-            string[] removed = Pick()[..1];
-            await client.ExpectAsync($"HDEL {key} {removed[0]} => :{removed.Count(lastRounds.Remove)}");
-            await client.ExpectAsync($"HLEN {key} => :{lastRounds.Count}");
-            Check(await client.RequestAsync("HKEYS", key));
-            Check(await client.RequestAsync("HRANDFIELD", key, fields));
-            Check((await client.RequestAsync("HSCAN", key, 0, "COUNT", fields, "NOVALUES")).Items[1]);
-        }
+                string[] removed = Pick()[..1];
+                await client.ExpectAsync($"HDEL {key} {removed[0]} => :{removed.Count(lastRounds.Remove)}");
+                await client.ExpectAsync($"HLEN {key} => :{lastRounds.Count}");
+                Check(await client.RequestAsync("HKEYS", key));
+                Check(await client.RequestAsync("HRANDFIELD", key, fields));
+                Check((await client.RequestAsync("HSCAN", key, 0, "COUNT", fields, "NOVALUES")).Items[1]);
+            }
 
-        string[] Pick() => [.. Enumerable.Range(0, fields / 3).Select(_ => $"f{random.Next(fields)}").Distinct()];
-        void Check(RespReply names) => names.Items.Select(name => name.Text).Order().ShouldBe(lastRounds.Keys.Order());
-    });
+            string[] Pick() => [.. Enumerable.Range(0, fields / 3).Select(_ => $"f{random.Next(fields)}").Distinct()];
+            void Check(RespReply names) =>
+                names.Items.Select(name => name.Text).Order().ShouldBe(lastRounds.Keys.Order());
+        });
 
     [Theory]
     [InlineData(0)]
     [InlineData(1)]
-    public void Field_ThatExpiresUnread_ReachesTrackingWatchAndEvents(int owner) => RespCluster.Run(2, async cluster =>
-    {
-        string key = cluster.KeyOwnedBy(owner);
-        TestClient client = cluster.Connect();
-        TestClient subscriber = cluster.Connect();
-        await client.PipelineAsync("HSET h a 1 b 2", "HEXPIRE h 5 FIELDS 1 a", $"RENAME h {key}", $"WATCH {key}");
-        await subscriber.PipelineAsync("CONFIG SET notify-keyspace-events Kh", $"SUBSCRIBE __keyspace@0__:{key}");
-        await client.PipelineAsync("HELLO 3", "CLIENT TRACKING ON", $"EXISTS {key}");
-        (await client.IsSilentAsync(TimeSpan.FromSeconds(4))).ShouldBeTrue();
+    public void An_unread_field_that_expires_triggers_tracking_and_WATCH_and_events(int owner) =>
+        RespCluster.Run(2, async cluster =>
+        {
+            string key = cluster.KeyOwnedBy(owner);
+            TestClient client = cluster.Connect();
+            TestClient subscriber = cluster.Connect();
+            await client.PipelineAsync("HSET h a 1 b 2", "HEXPIRE h 5 FIELDS 1 a", $"RENAME h {key}", $"WATCH {key}");
+            await subscriber.PipelineAsync("CONFIG SET notify-keyspace-events Kh", $"SUBSCRIBE __keyspace@0__:{key}");
+            await client.PipelineAsync("HELLO 3", "CLIENT TRACKING ON", $"EXISTS {key}");
+            (await client.IsSilentAsync(TimeSpan.FromSeconds(4))).ShouldBeTrue();
 
-        (await client.ReadAsync()).ShouldBe($">[invalidate, [{key}]]");
-        (await subscriber.ReadAsync()).ShouldEndWith("hexpired]");
-        await client.ExpectAsync("MULTI => OK\nEXEC => (nil)");
-    });
+            (await client.ReadAsync()).ShouldBe($">[invalidate, [{key}]]");
+            (await subscriber.ReadAsync()).ShouldEndWith("hexpired]");
+            await client.ExpectAsync("MULTI => OK\nEXEC => (nil)");
+        });
 
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void Hash_ThatHasANewOwner_DisappearsWithItsLastField(bool isKilled) => RespCluster.Run(
+    public void A_hash_expires_with_its_last_field_after_its_owner_changes(bool isKilled) => RespCluster.Run(
         2,
         async cluster =>
         {
@@ -116,7 +120,7 @@ public sealed class FieldExpirationTests
         node => node.AddGroup(PinyonNodeOptions.DefaultGroup, group => group.ReplicaCount = 1));
 
     [Fact]
-    public void Hashes_OfAnEmbeddedOwner_DisappearWithTheirLastField() => RespCluster.Run(1, async cluster =>
+    public void Hashes_on_an_embedded_node_expire_with_their_last_field() => RespCluster.Run(1, async cluster =>
     {
         await cluster.Virtual.AddAsync();
         TestClient client = cluster.Connect();
@@ -128,7 +132,7 @@ public sealed class FieldExpirationTests
     });
 
     [Fact]
-    public void Hashes_ThatExceedTheSchedule_AreFoundByAScan() => RespCluster.Run(
+    public void A_scan_expires_hashes_that_overflow_the_expiration_queue() => RespCluster.Run(
         1,
         async cluster =>
         {
@@ -149,7 +153,7 @@ public sealed class FieldExpirationTests
         node => node.Configure(options => options.MemoryBytes = 64 << 20));
 
     [Fact]
-    public void Write_JustAfterTheLastFieldHasExpired_CreatesANewHash() => RespCluster.Run(1, async cluster =>
+    public void A_write_just_after_the_last_field_expires_creates_a_new_hash() => RespCluster.Run(1, async cluster =>
     {
         TestClient client = cluster.Connect();
         await client.PipelineAsync("HSET h a 1", "EXPIRE h 100", "HPEXPIRE h 2 FIELDS 1 a");
@@ -159,7 +163,7 @@ public sealed class FieldExpirationTests
     });
 
     [Fact]
-    public void ItemSequence_CarriesTheTimes() => RespCluster.Run(1, async cluster =>
+    public void The_import_format_of_a_hash_preserves_field_expiration_times() => RespCluster.Run(1, async cluster =>
     {
         byte[] sequence = [2, 1, (byte)'a', 0, 1, (byte)'b', 0, 1, (byte)'b', .. BitConverter.GetBytes(1L << 45)];
         byte[] stored = Import(sequence);

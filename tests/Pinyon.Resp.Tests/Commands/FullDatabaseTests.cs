@@ -26,7 +26,7 @@ public sealed class FullDatabaseTests
     [Theory]
     [MemberData(nameof(OwnersAndScopes))]
     [Trait("Tier", "integration")]
-    public void Commands_InAFullDatabase_FailOnlyIfTheyNeedMemory(Owner owner, EvictionScope scope) =>
+    public void Commands_in_a_full_database_fail_only_if_they_need_memory(Owner owner, EvictionScope scope) =>
         Run(owner, scope, async (client, tag) =>
         {
             await client.ExpectAsync($"MSET {tag}a 1 {tag}b 2 {tag}long {Long} => OK");
@@ -61,7 +61,7 @@ public sealed class FullDatabaseTests
 
     [Theory]
     [MemberData(nameof(Owners))]
-    public void Persist_WithoutMemoryForAnotherUnevictableKey_FailsAndKeepsTheExpiration(Owner owner) =>
+    public void PERSIST_fails_and_keeps_the_TTL_when_unevictable_memory_is_full(Owner owner) =>
         Run(owner, EvictionScope.Volatile, async (client, tag) =>
         {
             await FillAsync(client, tag, valueLength: 1000);
@@ -78,7 +78,7 @@ public sealed class FullDatabaseTests
 
     [Fact]
     [Trait("Tier", "integration")]
-    public void Expire_OfMoreKeysThanTheReserveAllows_SucceedsOnlyIfItTakesEffect() =>
+    public void EXPIRE_in_a_full_database_either_takes_effect_or_fails_with_OOM() =>
         Run(Owner.ClientsNode, EvictionScope.None, async (client, tag) =>
         {
             int count = await FillAsync(client, tag, valueLength: 100);
@@ -91,7 +91,7 @@ public sealed class FullDatabaseTests
 
     // Runs a test with a client, and with a hash tag whose keys belong to the given owner.
     [Fact]
-    public void MemoryDoctor_AfterARefusedWrite_ExplainsTheError() =>
+    public void MEMORY_DOCTOR_explains_why_a_write_was_refused() =>
         Run(Owner.ClientsNode, EvictionScope.None, async (client, tag) =>
         {
             (await client.CallAsync("MEMORY", "DOCTOR")).ShouldNotContain("OOM");

@@ -6,7 +6,7 @@ namespace Pinyon.Resp.Tests.Commands;
 public sealed class KeyCommandTests
 {
     [Fact]
-    public void Keys_OfAnyOwners_AreCountedRenamedAndCopied() => Transcript.ExpectEverywhere("""
+    public void Keys_are_counted_and_renamed_and_copied_whichever_node_owns_them() => Transcript.ExpectEverywhere("""
         MSET a 1 b 2 c 3 => OK
         EXISTS a a b x => :3
         TOUCH a x c => :2
@@ -31,7 +31,7 @@ public sealed class KeyCommandTests
         """);
 
     [Fact]
-    public void Copy_ToAnotherDatabase_WritesOnlyThere() => Transcript.ExpectEverywhere("""
+    public void COPY_to_another_database_writes_only_to_the_target_database() => Transcript.ExpectEverywhere("""
         SET a 1 EX 100 => OK
         COPY a a DB 0 => -ERR source and destination objects are the same
         COPY a a DB 16 => -ERR DB index is out of range
@@ -60,7 +60,7 @@ public sealed class KeyCommandTests
         """);
 
     [Fact]
-    public void Copy_ToADatabaseOutsideTheToken_IsRefused() => RespCluster.Run(
+    public void COPY_to_a_database_that_the_token_does_not_cover_is_refused() => RespCluster.Run(
         1,
         cluster => cluster.Connect().ExpectAsync("""
             AUTH limited => OK
@@ -74,7 +74,7 @@ public sealed class KeyCommandTests
         });
 
     [Fact]
-    public void Expire_WithConditionsAndExtremeTimes_RepliesAsRedisDoes() => Transcript.ExpectEverywhere("""
+    public void EXPIRE_handles_conditions_and_extreme_times_as_Redis_does() => Transcript.ExpectEverywhere("""
         EXPIRE a 10 => :0
         TTL a => :-2
         SET a 1 => OK
@@ -101,21 +101,22 @@ public sealed class KeyCommandTests
         """);
 
     [Fact]
-    public void ExpireTime_ThroughAnotherNodeAndLater_IsTheDateThatWasSet() => RespCluster.Run(3, async cluster =>
-    {
-        string key = cluster.KeyOwnedBy(2);
-        long date = cluster.Virtual.Time.GetUtcNow().ToUnixTimeMilliseconds() + 10_123;
-        cluster.Virtual.Delay(cluster.Virtual.Nodes[2], TimeSpan.FromMilliseconds(7));
-        await cluster.Connect(0).ExpectAsync($"SET {key} v PXAT {date} => OK");
-        await cluster.Virtual.AdvanceAsync(TimeSpan.FromSeconds(9));
-        await cluster.Connect(1).ExpectAsync($"PEXPIRETIME {key} => :{date}\nDBSIZE => :1");
+    public void PEXPIRETIME_later_returns_the_exact_time_set_through_another_node() =>
+        RespCluster.Run(3, async cluster =>
+        {
+            string key = cluster.KeyOwnedBy(2);
+            long date = cluster.Virtual.Time.GetUtcNow().ToUnixTimeMilliseconds() + 10_123;
+            cluster.Virtual.Delay(cluster.Virtual.Nodes[2], TimeSpan.FromMilliseconds(7));
+            await cluster.Connect(0).ExpectAsync($"SET {key} v PXAT {date} => OK");
+            await cluster.Virtual.AdvanceAsync(TimeSpan.FromSeconds(9));
+            await cluster.Connect(1).ExpectAsync($"PEXPIRETIME {key} => :{date}\nDBSIZE => :1");
 
-        await cluster.Virtual.AdvanceAsync(TimeSpan.FromMilliseconds(1123));
-        await cluster.Connect(1).ExpectAsync($"GET {key} => (nil)\nDBSIZE => :0");
-    });
+            await cluster.Virtual.AdvanceAsync(TimeSpan.FromMilliseconds(1123));
+            await cluster.Connect(1).ExpectAsync($"GET {key} => (nil)\nDBSIZE => :0");
+        });
 
     [Fact]
-    public void EmptyKey_ThroughEveryNode_IsAnOrdinaryKey() => RespCluster.Run(
+    public void The_empty_key_works_like_any_other_key_through_every_node() => RespCluster.Run(
         3,
         async cluster =>
         {
@@ -145,7 +146,7 @@ public sealed class KeyCommandTests
         pinyon => pinyon.AddGroup(PinyonNodeOptions.DefaultGroup, group => group.ReplicaCount = 1));
 
     [Fact]
-    public void Keys_BinaryOrTooLong_AreStoredOrRefused() => RespCluster.Run(3, async cluster =>
+    public void Binary_keys_are_stored_and_overlong_keys_are_refused() => RespCluster.Run(3, async cluster =>
     {
         TestClient client = cluster.Connect();
         byte[] key = [0, 0xFF, 13, 10, .. new byte[CacheKey.MaxLength - 4]];
@@ -158,7 +159,7 @@ public sealed class KeyCommandTests
     });
 
     [Fact]
-    public void Tags_OfAnyOwners_InvalidateTheirKeys() => Transcript.ExpectEverywhere("""
+    public void Deleting_by_tag_or_prefix_invalidates_keys_on_every_node() => Transcript.ExpectEverywhere("""
         PINYON.SET a 1 EX 100 TAGS red blue red => OK
         PINYON.SET a 2 NX TAGS green => (nil)
         PINYON.SET a 2 EX 100 TAGS => -ERR syntax error

@@ -3,26 +3,27 @@ namespace Pinyon.Resp.Tests.Commands;
 public sealed class LatencyCommandTests
 {
     [Fact]
-    public void SlowLog_WithManyLargeCommands_RetainsTheNewestShortened() => RespCluster.Run(nodes: 1, async cluster =>
-    {
-        TestClient client = cluster.Connect();
-        await client.CallAsync("CONFIG SET slowlog-log-slower-than 0 slowlog-max-len 2");
-        await client.CallAsync("PING");
-        await client.CallAsync(["EXISTS", new string('k', 130), .. Enumerable.Repeat("k", 40)]);
-        await client.CallAsync("AUTH jay secret");
+    public void The_slow_log_keeps_the_newest_commands_and_truncates_their_arguments() =>
+        RespCluster.Run(nodes: 1, async cluster =>
+        {
+            TestClient client = cluster.Connect();
+            await client.CallAsync("CONFIG SET slowlog-log-slower-than 0 slowlog-max-len 2");
+            await client.CallAsync("PING");
+            await client.CallAsync(["EXISTS", new string('k', 130), .. Enumerable.Repeat("k", 40)]);
+            await client.CallAsync("AUTH jay secret");
 
-        IReadOnlyList<RespReply> entries = (await client.RequestAsync("SLOWLOG GET -1")).Items;
+            IReadOnlyList<RespReply> entries = (await client.RequestAsync("SLOWLOG GET -1")).Items;
 
-        entries.Count.ShouldBe(2);
-        $"{entries[0].Items[3]}".ShouldBe("[AUTH, (redacted), (redacted)]");
-        IReadOnlyList<RespReply> arguments = entries[1].Items[3].Items;
-        arguments.Count.ShouldBe(32);
-        arguments[1].Text.ShouldBe(new string('k', 128) + "... (2 more bytes)");
-        arguments[^1].Text.ShouldBe("... (11 more arguments)");
-    });
+            entries.Count.ShouldBe(2);
+            $"{entries[0].Items[3]}".ShouldBe("[AUTH, (redacted), (redacted)]");
+            IReadOnlyList<RespReply> arguments = entries[1].Items[3].Items;
+            arguments.Count.ShouldBe(32);
+            arguments[1].Text.ShouldBe(new string('k', 128) + "... (2 more bytes)");
+            arguments[^1].Text.ShouldBe("... (11 more arguments)");
+        });
 
     [Fact]
-    public void Latency_OfManySlowCommands_RetainsTheNewestSamples() => RespCluster.Run(
+    public void The_latency_history_and_the_slow_log_keep_a_bounded_number_of_samples() => RespCluster.Run(
         nodes: 1,
         configure: node => node.Configure(options => options.AddGroup(
             "default", group => group.StampedeTimeout = TimeSpan.FromSeconds(1.5))),

@@ -4,7 +4,7 @@ namespace Pinyon.Resp.Tests.Commands;
 public sealed class ListCommandTests
 {
     [Fact]
-    public void PushAndPop_AtBothEnds_ReplyAsRedisDoes() => Transcript.ExpectEverywhere("""
+    public void Pushes_and_pops_at_both_ends_of_a_list_reply_as_in_Redis() => Transcript.ExpectEverywhere("""
         LPUSHX l a => :0
         RPUSH l c d => :2
         EXPIRE l 100 => :1
@@ -28,7 +28,7 @@ public sealed class ListCommandTests
         """);
 
     [Fact]
-    public void Edits_ByIndexAndValue_ReplyAsRedisDoes() => Transcript.ExpectEverywhere("""
+    public void List_edits_by_index_and_by_value_reply_as_in_Redis() => Transcript.ExpectEverywhere("""
         LSET l 0 a => -ERR no such key
         LINDEX l x => (nil)
         RPUSH l a b a c a => :5
@@ -55,7 +55,7 @@ public sealed class ListCommandTests
         """);
 
     [Fact]
-    public void Move_BetweenListsOrWithinOne_RepliesAsRedisDoes() => Transcript.ExpectEverywhere("""
+    public void Moves_between_lists_and_within_one_list_reply_as_in_Redis() => Transcript.ExpectEverywhere("""
         RPUSH a 1 2 3 => :3
         SET s v => OK
         RPOPLPUSH none s => (nil)
@@ -73,7 +73,7 @@ public sealed class ListCommandTests
         """);
 
     [Fact]
-    public void Trim_ThatRemovesNothing_IsNoticedByWatch() => Transcript.ExpectEverywhere("""
+    public void An_LTRIM_that_removes_nothing_still_aborts_a_watching_transaction() => Transcript.ExpectEverywhere("""
         RPUSH l a => :1
         WATCH l => OK
         LTRIM l 0 -1 => OK

@@ -39,7 +39,7 @@ public sealed class MalformedCollectionTests
     [Theory]
     [MemberData(nameof(Cases))]
     [Trait("Tier", "integration")]
-    public void Commands_OnADamagedCollection_ReplyWithoutAnInternalError(string type, int argumentCount) =>
+    public void Commands_on_a_corrupt_collection_cause_no_internal_error(string type, int argumentCount) =>
         RespCluster.Run(1, async cluster =>
         {
             TestClient client = cluster.Connect();

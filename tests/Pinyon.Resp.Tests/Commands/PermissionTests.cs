@@ -17,7 +17,7 @@ public sealed class PermissionTests
     };
 
     [Fact]
-    public void EveryCommand_BeforeAuthentication_IsRefusedExceptTheHandshake() => Run(async cluster =>
+    public void Only_handshake_commands_are_accepted_before_authentication() => Run(async cluster =>
     {
         TestClient client = cluster.Connect();
         IEnumerable<Command> rows = RespServerFactory.Commands.All
@@ -47,7 +47,7 @@ public sealed class PermissionTests
     [InlineData("PINYON.DELTAG t", "write", "operator")]
     [InlineData("PINYON.DELPREFIX p", "write", "operator")]
     [InlineData("KEYS *", "read", "write", "admin")]
-    public void Command_AloneOrInATransaction_NeedsItsPermissions(
+    public void A_command_needs_the_same_permissions_alone_and_in_a_transaction(
         string command, string allowed, params string[] refused) => Run(async cluster =>
     {
         foreach (string token in refused.Append(allowed))
@@ -62,7 +62,7 @@ public sealed class PermissionTests
     });
 
     [Fact]
-    public void Info_ShowsTheNodesActivityOnlyToAnAdministrator() => Run(async cluster =>
+    public void INFO_shows_node_activity_only_to_an_administrator() => Run(async cluster =>
     {
         TestClient app = await ConnectAsync(cluster, "app");
         TestClient admin = await ConnectAsync(cluster, "admin");
@@ -74,7 +74,7 @@ public sealed class PermissionTests
     });
 
     [Fact]
-    public void Get_WithoutTheWritePermission_TakesNoLoadLease() => RespCluster.Run(
+    public void GET_without_write_permission_acquires_no_load_lease() => RespCluster.Run(
         1,
         async cluster =>
         {
@@ -90,7 +90,7 @@ public sealed class PermissionTests
         Options);
 
     [Fact]
-    public void Invalidation_RedirectedToATokenForOtherGroups_NamesNoKey() => Run(async cluster =>
+    public void A_redirected_invalidation_hides_keys_that_the_receiver_may_not_read() => Run(async cluster =>
     {
         TestClient receiver = await ConnectAsync(cluster, "tenant");
         TestClient app = await ConnectAsync(cluster, "app");

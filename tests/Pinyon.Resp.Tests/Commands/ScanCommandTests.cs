@@ -10,7 +10,7 @@ public sealed class ScanCommandTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void Scan_ContinuedThroughChangingNodes_ListsEveryKeyOnce(bool isNodeDown) => RespCluster.Run(
+    public void A_SCAN_continued_through_different_nodes_lists_every_key_once(bool isNodeDown) => RespCluster.Run(
         3,
         async cluster =>
         {
@@ -43,7 +43,7 @@ public sealed class ScanCommandTests
     [InlineData("HSET moving {0} v", "HSCAN moving")]
     [InlineData("SADD moving {0}", "SSCAN moving")]
     [InlineData("ZADD moving 1 {0}", "ZSCAN moving")]
-    public void Scan_WhileNodesAreReplaced_ListsEverything(string add, string scan) => RespCluster.Run(
+    public void A_scan_misses_nothing_while_nodes_are_replaced(string add, string scan) => RespCluster.Run(
         3,
         async cluster =>
         {
@@ -72,21 +72,22 @@ public sealed class ScanCommandTests
     [InlineData("GET {0}", false)]
     [InlineData("HGETALL {0}", false)]
     [InlineData("SET {0} v", true)]
-    public void Timeout_MentionsAWrite_OnlyForAWrite(string command, bool isWrite) => RespCluster.Run(
-        2,
-        async cluster =>
-        {
-            string key = cluster.KeyOwnedBy(1);
-            cluster.Virtual.Delay(cluster.Virtual.Nodes[1], TimeSpan.FromSeconds(2));
+    public void A_timeout_error_warns_of_an_unknown_outcome_only_for_writes(string command, bool isWrite) =>
+        RespCluster.Run(
+            2,
+            async cluster =>
+            {
+                string key = cluster.KeyOwnedBy(1);
+                cluster.Virtual.Delay(cluster.Virtual.Nodes[1], TimeSpan.FromSeconds(2));
 
-            string reply = await cluster.Connect().CallAsync(command.Replace("{0}", key, StringComparison.Ordinal));
+                string reply = await cluster.Connect().CallAsync(command.Replace("{0}", key, StringComparison.Ordinal));
 
-            reply.ShouldStartWith("-ERR The command timed out.");
-            reply.Contains("may have been applied", StringComparison.Ordinal).ShouldBe(isWrite);
-        });
+                reply.ShouldStartWith("-ERR The command timed out.");
+                reply.Contains("may have been applied", StringComparison.Ordinal).ShouldBe(isWrite);
+            });
 
     [Fact]
-    public void Scan_OfASmallDatabase_EndsAfterOneCall() => Transcript.ExpectEverywhere("""
+    public void SCAN_of_a_small_database_finishes_in_one_call() => Transcript.ExpectEverywhere("""
         MSET a 1 b 2 c 3 d 4 => OK
         SCAN 0 MATCH [c] => [0, [c]]
         SCAN 0 TYPE list => [0, []]
@@ -99,14 +100,14 @@ public sealed class ScanCommandTests
         """);
 
     [Fact]
-    public void Keys_WithUnusualRanges_MatchesAsRedisDoes() => Transcript.ExpectEverywhere("""
+    public void KEYS_matches_unusual_character_ranges_as_Redis_does() => Transcript.ExpectEverywhere("""
         MSET - 1 ^ 2 b 3 => OK
         KEYS [a-] => [^]
         KEYS [\a-c] => [-]
         """);
 
     [Fact]
-    public void Keys_BeyondTheLimits_AreRefused() => RespCluster.Run(
+    public void KEYS_refuses_an_oversized_result_or_an_overlong_pattern() => RespCluster.Run(
         3,
         async cluster =>
         {
@@ -119,7 +120,7 @@ public sealed class ScanCommandTests
         options: new RespOptions { BufferBytes = 64 << 10 });
 
     [Fact]
-    public void RandomKey_OfALargeDatabase_ReturnsKeysOfEveryNode() => RespCluster.Run(3, async cluster =>
+    public void RANDOMKEY_returns_keys_from_every_node_of_the_cluster() => RespCluster.Run(3, async cluster =>
     {
         TestClient client = cluster.Connect();
         await FillAsync(client);

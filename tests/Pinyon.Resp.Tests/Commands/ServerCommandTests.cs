@@ -18,11 +18,11 @@ public sealed class ServerCommandTests
     [InlineData("MEMORY USAGE k SAMPLES", "-ERR syntax error")]
     [InlineData("MEMORY USAGE k SAMPLES 0", "(nil)")]
     [InlineData("OBJECT ENCODING k", "(nil)")]
-    public void Command_OnAnEmptyNode_Replies(string command, string expected) =>
+    public void Server_commands_return_the_expected_replies_on_an_empty_node(string command, string expected) =>
         RespCluster.Run(nodes: 1, async cluster => (await cluster.Connect().CallAsync(command)).ShouldBe(expected));
 
     [Fact]
-    public void Command_ForGet_HasTheShapeOfRedis() => RespCluster.Run(nodes: 1, async cluster =>
+    public void COMMAND_INFO_describes_GET_in_the_same_format_as_Redis() => RespCluster.Run(nodes: 1, async cluster =>
     {
         TestClient client = cluster.Connect();
 
@@ -36,7 +36,7 @@ public sealed class ServerCommandTests
     });
 
     [Fact]
-    public void Time_OfANode_IsItsWallClock() => RespCluster.Run(nodes: 1, async cluster =>
+    public void TIME_returns_the_wall_clock_time_of_the_node() => RespCluster.Run(nodes: 1, async cluster =>
     {
         RespReply time = await cluster.Connect().RequestAsync("TIME");
 
@@ -45,31 +45,32 @@ public sealed class ServerCommandTests
     });
 
     [Fact]
-    public void Info_AfterCommands_CountsThemUntilTheStatisticsAreReset() => RespCluster.Run(nodes: 1, async cluster =>
-    {
-        TestClient client = cluster.Connect();
-        await client.PipelineAsync(
-            "SET a x", "SET b x EX 100", "SET c x EX 100", "SET d x PX 1", "PERSIST c", "GET a", "GET z", "INCR a");
-        await cluster.Virtual.AdvanceAsync(TimeSpan.FromSeconds(2));
+    public void INFO_counts_commands_and_CONFIG_RESETSTAT_resets_the_counts() =>
+        RespCluster.Run(nodes: 1, async cluster =>
+        {
+            TestClient client = cluster.Connect();
+            await client.PipelineAsync(
+                "SET a x", "SET b x EX 100", "SET c x EX 100", "SET d x PX 1", "PERSIST c", "GET a", "GET z", "INCR a");
+            await cluster.Virtual.AdvanceAsync(TimeSpan.FromSeconds(2));
 
-        Dictionary<string, string> info = await ReadInfoAsync(client);
-        info["db0"].ShouldBe("keys=3,expires=1,avg_ttl=0");
-        info["expired_keys"].ShouldBe("1");
-        info["keyspace_hits"].ShouldBe("1");
-        info["keyspace_misses"].ShouldBe("1");
-        info["total_commands_processed"].ShouldBe("8");
-        info["cmdstat_incr"].ShouldBe("calls=1,usec=0,usec_per_call=0.00,rejected_calls=0,failed_calls=1");
-        info["maxmemory"].ShouldBe($"{cluster.Servers[0].Node.Statistics.BudgetBytes}");
+            Dictionary<string, string> info = await ReadInfoAsync(client);
+            info["db0"].ShouldBe("keys=3,expires=1,avg_ttl=0");
+            info["expired_keys"].ShouldBe("1");
+            info["keyspace_hits"].ShouldBe("1");
+            info["keyspace_misses"].ShouldBe("1");
+            info["total_commands_processed"].ShouldBe("8");
+            info["cmdstat_incr"].ShouldBe("calls=1,usec=0,usec_per_call=0.00,rejected_calls=0,failed_calls=1");
+            info["maxmemory"].ShouldBe($"{cluster.Servers[0].Node.Statistics.BudgetBytes}");
 
-        await client.CallAsync("CONFIG RESETSTAT");
-        info = await ReadInfoAsync(client);
-        info["keyspace_hits"].ShouldBe("0");
-        info.ShouldNotContainKey("cmdstat_incr");
-        cluster.Servers[0].Node.GetGroup("default").Statistics.Hits.ShouldBe(1, "metrics must not decrease");
-    });
+            await client.CallAsync("CONFIG RESETSTAT");
+            info = await ReadInfoAsync(client);
+            info["keyspace_hits"].ShouldBe("0");
+            info.ShouldNotContainKey("cmdstat_incr");
+            cluster.Servers[0].Node.GetGroup("default").Statistics.Hits.ShouldBe(1, "metrics must not decrease");
+        });
 
     [Fact]
-    public void MemoryUsageAndObject_OfAnotherMembersKey_DescribeItsEntry() => RespCluster.Run(3, async cluster =>
+    public void MEMORY_USAGE_and_OBJECT_describe_a_key_that_another_node_owns() => RespCluster.Run(3, async cluster =>
     {
         TestClient client = cluster.Connect();
         string key = cluster.KeyOwnedBy(1);

@@ -4,7 +4,7 @@ namespace Pinyon.Resp.Tests.Commands;
 public sealed class SetCommandTests
 {
     [Fact]
-    public void Members_AreAddedMovedAndRemoved() => Transcript.ExpectEverywhere("""
+    public void Set_members_can_be_added_and_moved_and_removed() => Transcript.ExpectEverywhere("""
         SADD a x y x z => :3
         SMISMEMBER a x w => [:1, :0]
         SET text 1 => OK
@@ -24,7 +24,7 @@ public sealed class SetCommandTests
         """);
 
     [Fact]
-    public void Sets_OfAnyOwners_AreCombined() => Transcript.ExpectEverywhere("""
+    public void Union_and_intersection_and_difference_work_on_sets_of_any_node() => Transcript.ExpectEverywhere("""
         SADD a p q r s => :4
         SADD b q r t => :3
         SADD c r q => :2
@@ -44,7 +44,7 @@ public sealed class SetCommandTests
         """);
 
     [Fact]
-    public void KeyCount_AsAnArgument_IsValidatedAlsoInATransaction() => Transcript.ExpectEverywhere("""
+    public void The_numkeys_argument_is_validated_inside_and_outside_a_transaction() => Transcript.ExpectEverywhere("""
         SADD a p q r => :3
         SADD b q r => :2
         SINTERCARD 2 a b => :2
@@ -61,23 +61,25 @@ public sealed class SetCommandTests
 
     [Fact]
     [Trait("Tier", "integration")]
-    public void RandomMembers_AreDistinctUnlessTheCountIsNegative() => RespCluster.Run(3, async cluster =>
-    {
-        TestClient client = cluster.Connect();
-        await client.CallAsync(["SADD", "s", .. Enumerable.Range(0, 3000).Select(i => $"member{i}")]);
+    public void SRANDMEMBER_returns_distinct_members_unless_the_count_is_negative() =>
+        RespCluster.Run(3, async cluster =>
+        {
+            TestClient client = cluster.Connect();
+            await client.CallAsync(["SADD", "s", .. Enumerable.Range(0, 3000).Select(i => $"member{i}")]);
 
-        (await client.RequestAsync("SRANDMEMBER s 2000")).Items.DistinctBy(item => item.Text).Count().ShouldBe(2000);
-        (await client.RequestAsync("SRANDMEMBER s 5000")).Items.Count.ShouldBe(3000);
-        (await client.RequestAsync("SRANDMEMBER s -5000")).Items.Count.ShouldBe(5000);
-        (await client.CallAsync("SRANDMEMBER s -100001")).ShouldStartWith("-ERR value is out of range");
-    });
+            (await client.RequestAsync("SRANDMEMBER s 2000")).Items.DistinctBy(item => item.Text).Count()
+                .ShouldBe(2000);
+            (await client.RequestAsync("SRANDMEMBER s 5000")).Items.Count.ShouldBe(3000);
+            (await client.RequestAsync("SRANDMEMBER s -5000")).Items.Count.ShouldBe(5000);
+            (await client.CallAsync("SRANDMEMBER s -100001")).ShouldStartWith("-ERR value is out of range");
+        });
 
     // The members are much longer than the owner's first estimate, so each SPOP is repeated with reserved memory.
     [Theory]
     [InlineData(0)]
     [InlineData(1)]
     [Trait("Tier", "integration")]
-    public void Pop_OfLargeMembers_ReturnsEachMemberOnce(int owner) => RespCluster.Run(3, async cluster =>
+    public void SPOP_returns_each_large_member_exactly_once(int owner) => RespCluster.Run(3, async cluster =>
     {
         string key = cluster.KeyOwnedBy(owner);
         string[] members = [.. "abcdef".Select(letter => new string(letter, 50_000))];
@@ -94,7 +96,7 @@ public sealed class SetCommandTests
     });
 
     [Fact]
-    public void Changes_OfHashesAndSets_AreReportedInTheirClasses() => RespCluster.Run(1, async cluster =>
+    public void Changes_to_hashes_and_sets_publish_keyspace_events() => RespCluster.Run(1, async cluster =>
     {
         TestClient client = cluster.Connect();
         TestClient subscriber = cluster.Connect();

@@ -4,7 +4,7 @@ namespace Pinyon.Resp.Tests.Commands;
 public sealed class SortedSetCommandTests
 {
     [Fact]
-    public void Add_WithOptions_RepliesAsRedisDoes() => Transcript.ExpectEverywhere("""
+    public void ZADD_handles_its_options_as_Redis_does() => Transcript.ExpectEverywhere("""
         ZADD z XX 1 a => :0
         EXISTS z => :0
         ZADD z 1 a 2 b 3 a => :2
@@ -38,7 +38,7 @@ public sealed class SortedSetCommandTests
         """);
 
     [Fact]
-    public void Scores_InAnyNotation_AreParsedAndFormattedAsInRedis() => Transcript.ExpectEverywhere("""
+    public void Scores_in_any_notation_are_parsed_and_formatted_as_in_Redis() => Transcript.ExpectEverywhere("""
         ZINCRBY z 0.1 a => 0.10000000000000001
         ZINCRBY z 1e17 b => 1e+17
         ZINCRBY z -1.5e-5 c => -1.5e-05
@@ -60,7 +60,7 @@ public sealed class SortedSetCommandTests
         """);
 
     [Fact]
-    public void Ranges_ByRankScoreAndMember_ReplyAsRedisDoes() => Transcript.ExpectEverywhere("""
+    public void Ranges_by_rank_or_score_or_lexical_order_reply_as_in_Redis() => Transcript.ExpectEverywhere("""
         ZADD z 1 a 2 b 2 c 3 d => :4
         ZRANGE z -3 99 => [b, c, d]
         ZRANGE z 0 1 REV WITHSCORES => [d, 3, c, 2]
@@ -92,7 +92,7 @@ public sealed class SortedSetCommandTests
         """);
 
     [Fact]
-    public void Pops_InBothProtocols_HaveTheShapesOfRedis() => Transcript.ExpectEverywhere("""
+    public void Pop_replies_have_the_Redis_format_in_both_RESP2_and_RESP3() => Transcript.ExpectEverywhere("""
         ZADD z 1 a 2 b 3 c 4 d 5 e 6 f 7 g 8 h => :8
         ZPOPMIN z => [a, 1]
         ZPOPMAX z 2 => [h, 8, g, 7]
@@ -118,29 +118,30 @@ public sealed class SortedSetCommandTests
         """);
 
     [Fact]
-    public void Algebra_OnSortedAndPlainSets_RepliesAsRedisDoes() => Transcript.ExpectEverywhere("""
-        ZADD a 1 x 2 y inf z => :3
-        ZADD b 5 y -inf z 7 w => :3
-        SADD s y w => :2
-        ZUNION 3 a b missing WITHSCORES => [z, 0, x, 1, w, 7, y, 7]
-        ZINTER 3 a b s WEIGHTS 2 1 10 WITHSCORES => [y, 19]
-        ZINTER 2 a b AGGREGATE MIN WITHSCORES => [z, -inf, y, 2]
-        ZUNION 1 a WEIGHTS 0 WITHSCORES => [x, 0, y, 0, z, 0]
-        ZDIFF 2 a s WITHSCORES => [x, 1, z, inf]
-        ZINTERCARD 2 a b => :2
-        ZINTERCARD 2 a b LIMIT 1 => :1
-        SET t v EX 100 => OK
-        ZUNION 2 a t => -WRONGTYPE Operation against a key holding the wrong kind of value
-        ZUNIONSTORE t 2 s b AGGREGATE MAX => :3
-        TTL t => :-1
-        ZRANGE t 0 -1 WITHSCORES => [z, -inf, y, 5, w, 7]
-        ZDIFFSTORE t 2 t s => :1
-        ZINTERSTORE t 2 a missing => :0
-        EXISTS t => :0
-        ZUNION 0 a => -ERR at least 1 input key is needed for 'zunion' command
-        ZUNION 3 a b => -ERR syntax error
-        ZUNION 1 a WEIGHTS x => -ERR weight value is not a float
-        ZDIFF 1 a WEIGHTS 1 => -ERR syntax error
-        ZINTERCARD 1 a LIMIT -1 => -ERR LIMIT can't be negative
-        """);
+    public void ZUNION_and_ZINTER_and_ZDIFF_combine_sorted_and_plain_sets_as_in_Redis() =>
+        Transcript.ExpectEverywhere("""
+            ZADD a 1 x 2 y inf z => :3
+            ZADD b 5 y -inf z 7 w => :3
+            SADD s y w => :2
+            ZUNION 3 a b missing WITHSCORES => [z, 0, x, 1, w, 7, y, 7]
+            ZINTER 3 a b s WEIGHTS 2 1 10 WITHSCORES => [y, 19]
+            ZINTER 2 a b AGGREGATE MIN WITHSCORES => [z, -inf, y, 2]
+            ZUNION 1 a WEIGHTS 0 WITHSCORES => [x, 0, y, 0, z, 0]
+            ZDIFF 2 a s WITHSCORES => [x, 1, z, inf]
+            ZINTERCARD 2 a b => :2
+            ZINTERCARD 2 a b LIMIT 1 => :1
+            SET t v EX 100 => OK
+            ZUNION 2 a t => -WRONGTYPE Operation against a key holding the wrong kind of value
+            ZUNIONSTORE t 2 s b AGGREGATE MAX => :3
+            TTL t => :-1
+            ZRANGE t 0 -1 WITHSCORES => [z, -inf, y, 5, w, 7]
+            ZDIFFSTORE t 2 t s => :1
+            ZINTERSTORE t 2 a missing => :0
+            EXISTS t => :0
+            ZUNION 0 a => -ERR at least 1 input key is needed for 'zunion' command
+            ZUNION 3 a b => -ERR syntax error
+            ZUNION 1 a WEIGHTS x => -ERR weight value is not a float
+            ZDIFF 1 a WEIGHTS 1 => -ERR syntax error
+            ZINTERCARD 1 a LIMIT -1 => -ERR LIMIT can't be negative
+            """);
 }

@@ -6,7 +6,7 @@ namespace Pinyon.Resp.Tests.Commands;
 public sealed class StringCommandTests
 {
     [Fact]
-    public void Set_WithOptions_RepliesAsRedisDoes() => Transcript.ExpectEverywhere("""
+    public void SET_handles_its_options_as_Redis_does() => Transcript.ExpectEverywhere("""
         SET a 1 XX => (nil)
         SET a 1 NX GET => (nil)
         SET a 2 nx => (nil)
@@ -36,7 +36,7 @@ public sealed class StringCommandTests
         """);
 
     [Fact]
-    public void GetEx_WithOptions_ChangesTheExpiration() => Transcript.ExpectEverywhere("""
+    public void GETEX_changes_the_expiration_according_to_its_options() => Transcript.ExpectEverywhere("""
         GETEX a EX 0 => (nil)
         SET a v => OK
         GETEX a EX 0 => -ERR invalid expire time in 'getex' command
@@ -51,7 +51,7 @@ public sealed class StringCommandTests
         """);
 
     [Fact]
-    public void Ranges_AtAndBeyondTheEnds_ReplyAsRedisDoes() => Transcript.ExpectEverywhere("""
+    public void Ranges_at_and_beyond_the_ends_of_a_string_reply_as_in_Redis() => Transcript.ExpectEverywhere("""
         GETRANGE a 0 -1 =>
         SETRANGE a 5 "" => :0
         EXISTS a => :0
@@ -76,7 +76,7 @@ public sealed class StringCommandTests
         """);
 
     [Fact]
-    public void SeveralKeys_OfAnyOwners_ReplyAsRedisDoes() => Transcript.ExpectEverywhere("""
+    public void MGET_and_MSET_and_MSETNX_reply_as_in_Redis_for_keys_on_any_node() => Transcript.ExpectEverywhere("""
         MSET a 1 b 2 c 3 a 4 => OK
         MGET a b x c => [4, 2, (nil), 3]
         MSET a 1 b => -ERR wrong number of arguments for 'mset' command
@@ -87,7 +87,7 @@ public sealed class StringCommandTests
         """);
 
     [Fact]
-    public void Counters_AtTheirLimits_ReplyAsRedisDoes() => Transcript.ExpectEverywhere("""
+    public void Counters_at_the_64_bit_limits_reply_as_in_Redis() => Transcript.ExpectEverywhere("""
         DECR a => :-1
         EXPIRE a 100 => :1
         INCRBY a -9223372036854775807 => :-9223372036854775808
@@ -118,7 +118,7 @@ public sealed class StringCommandTests
     [InlineData("1e", "1", "-ERR value is not a valid float")]
     [InlineData(" 1", "1", "-ERR value is not a valid float")]
     [InlineData("", "1", "-ERR value is not a valid float")]
-    public void IncrByFloat_Always_RoundsLikeALongDouble(string value, string amount, string expected) =>
+    public void INCRBYFLOAT_rounds_like_a_C_long_double(string value, string amount, string expected) =>
         RespCluster.Run(1, async cluster =>
         {
             TestClient client = cluster.Connect();
@@ -127,7 +127,7 @@ public sealed class StringCommandTests
         });
 
     [Fact]
-    public void Set_InAGroupWithADefaultTimeToLive_AppliesJitterOnlyToTheDefault() => RespCluster.Run(
+    public void SET_applies_jitter_to_the_default_TTL_but_not_to_an_explicit_TTL() => RespCluster.Run(
         1,
         async cluster =>
         {
@@ -148,7 +148,7 @@ public sealed class StringCommandTests
         }));
 
     [Fact]
-    public void Set_WithGetAndAWriteOnlyToken_DoesNotRevealTheValue() => RespCluster.Run(
+    public void A_write_only_token_cannot_use_writes_that_return_the_old_value() => RespCluster.Run(
         1,
         cluster => cluster.Connect().ExpectAsync("""
             AUTH writer => OK

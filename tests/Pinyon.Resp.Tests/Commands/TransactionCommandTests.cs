@@ -8,7 +8,7 @@ public sealed class TransactionCommandTests
     private const string Aborted = "-EXECABORT Transaction discarded because of previous errors.";
 
     [Fact]
-    public void Exec_WithCommandsOfEveryKind_RepliesInOrder() => Transcript.ExpectEverywhere("""
+    public void EXEC_returns_the_replies_of_all_kinds_of_commands_in_order() => Transcript.ExpectEverywhere("""
         MULTI => OK
         SET a x => QUEUED
         PING => QUEUED
@@ -29,30 +29,31 @@ public sealed class TransactionCommandTests
         """);
 
     [Fact]
-    public void Multi_Misused_RepliesAsRedisDoes() => RespCluster.Run(1, cluster => cluster.Connect().ExpectAsync($"""
-        EXEC => -ERR EXEC without MULTI
-        DISCARD => -ERR DISCARD without MULTI
-        MULTI => OK
-        MULTI => -ERR MULTI calls can not be nested
-        WATCH a => -ERR WATCH inside MULTI is not allowed
-        EXEC => []
-        MULTI => OK
-        GET => -ERR wrong number of arguments for 'get' command
-        SET a 1 => QUEUED
-        EXEC => {Aborted}
-        MULTI => OK
-        SET a 1 => QUEUED
-        DISCARD => OK
-        GET a => (nil)
-        MULTI => OK
-        EXEC now => -EXECABORT Transaction discarded because of: wrong number of arguments for 'exec' command
-        EXEC => -ERR EXEC without MULTI
-        WATCH a => OK
-        EXEC now => -EXECABORT Transaction discarded because of: wrong number of arguments for 'exec' command
-        SET a 1 => OK
-        MULTI => OK
-        EXEC => []
-        """));
+    public void Misused_transaction_commands_return_the_same_errors_as_in_Redis() =>
+        RespCluster.Run(1, cluster => cluster.Connect().ExpectAsync($"""
+            EXEC => -ERR EXEC without MULTI
+            DISCARD => -ERR DISCARD without MULTI
+            MULTI => OK
+            MULTI => -ERR MULTI calls can not be nested
+            WATCH a => -ERR WATCH inside MULTI is not allowed
+            EXEC => []
+            MULTI => OK
+            GET => -ERR wrong number of arguments for 'get' command
+            SET a 1 => QUEUED
+            EXEC => {Aborted}
+            MULTI => OK
+            SET a 1 => QUEUED
+            DISCARD => OK
+            GET a => (nil)
+            MULTI => OK
+            EXEC now => -EXECABORT Transaction discarded because of: wrong number of arguments for 'exec' command
+            EXEC => -ERR EXEC without MULTI
+            WATCH a => OK
+            EXEC now => -EXECABORT Transaction discarded because of: wrong number of arguments for 'exec' command
+            SET a 1 => OK
+            MULTI => OK
+            EXEC => []
+            """));
 
     [Theory]
     [InlineData("SET w 1", "SET w 1", true)]
@@ -63,7 +64,7 @@ public sealed class TransactionCommandTests
     [InlineData("PING", "SET w 1 EXAT 1", true)]
     [InlineData("PING", "DEL w;FLUSHALL", false)]
     [InlineData("SET w 1", "GET w;SETNX w 2;SET other 1", false)]
-    public void Exec_AfterWatch_RunsOnlyIfTheKeyIsUnchanged(string before, string meanwhile, bool isAborted) =>
+    public void EXEC_runs_only_if_the_watched_key_is_unchanged(string before, string meanwhile, bool isAborted) =>
         RespCluster.Run(3, async cluster =>
         {
             string[] onEveryNode = [.. Enumerable.Range(0, 3).Select(node => $"INCR {cluster.KeyOwnedBy(node)}")];
@@ -87,7 +88,7 @@ public sealed class TransactionCommandTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void Exec_OfCompetingClients_LosesNoUpdateOfTheWatchedKey(bool isOwnerEmbedded) =>
+    public void Competing_transactions_lose_no_update_of_a_watched_key(bool isOwnerEmbedded) =>
         RespCluster.Run(3, async cluster =>
         {
             var owner = isOwnerEmbedded ? await cluster.Virtual.AddAsync() : cluster.Virtual.Nodes[2];
@@ -111,7 +112,7 @@ public sealed class TransactionCommandTests
         });
 
     [Fact]
-    public void Exec_InOneSlot_IsNeverSeenInPart() => RespCluster.Run(3, async cluster =>
+    public void Concurrent_transactions_within_one_slot_never_interleave() => RespCluster.Run(3, async cluster =>
     {
         TestClient[] clients = [cluster.Connect(0), cluster.Connect(1), cluster.Connect(2)];
         await Task.WhenAll(clients.Select(async client =>
@@ -127,7 +128,7 @@ public sealed class TransactionCommandTests
     });
 
     [Fact]
-    public void Exec_WhileAnOwnerIsDown_RunsAtTheFallbackNode() => RespCluster.Run(3, async cluster =>
+    public void EXEC_runs_on_the_fallback_node_while_the_owner_is_down() => RespCluster.Run(3, async cluster =>
     {
         string up = cluster.KeyOwnedBy(1);
         string down = cluster.KeyOwnedBy(2);
@@ -140,7 +141,7 @@ public sealed class TransactionCommandTests
     });
 
     [Fact]
-    public void Exec_WhileAKeyCannotBeWritten_WritesNothing() => RespCluster.Run(3, async cluster =>
+    public void EXEC_writes_nothing_if_one_of_its_keys_cannot_be_written() => RespCluster.Run(3, async cluster =>
     {
         string up = cluster.KeyOwnedBy(1);
         string cut = await cluster.CutOffKeyAsync();
@@ -152,7 +153,7 @@ public sealed class TransactionCommandTests
     });
 
     [Fact]
-    public void Exec_AfterAQueuedAuth_ChecksThePermissionsAgain() => RespCluster.Run(
+    public void EXEC_checks_permissions_again_after_a_queued_AUTH() => RespCluster.Run(
         1,
         cluster => cluster.Connect().ExpectAsync("""
             AUTH writer => OK
@@ -167,7 +168,7 @@ public sealed class TransactionCommandTests
         });
 
     [Fact]
-    public void ClientReply_InATransaction_IsRefusedBecauseExecNeedsEveryReply() =>
+    public void CLIENT_REPLY_is_refused_inside_a_transaction() =>
         RespCluster.Run(1, cluster => cluster.Connect().ExpectAsync($"""
             MULTI => OK
             CLIENT REPLY SKIP => -ERR Command not allowed inside a transaction
@@ -175,7 +176,7 @@ public sealed class TransactionCommandTests
             """));
 
     [Fact]
-    public void Exec_WhoseConnectionIsClosedMeanwhile_RunsAllItsWrites() => RespCluster.Run(2, async cluster =>
+    public void EXEC_applies_all_writes_even_if_the_connection_closes_midway() => RespCluster.Run(2, async cluster =>
     {
         string key = cluster.KeyOwnedBy(1);
         TestClient client = cluster.Connect();
@@ -191,7 +192,7 @@ public sealed class TransactionCommandTests
     });
 
     [Fact]
-    public void Multi_BeyondItsLimits_IsAbortedAndFreesItsMemory() => RespCluster.Run(
+    public void A_transaction_that_exceeds_its_limits_aborts_and_frees_its_memory() => RespCluster.Run(
         1,
         async cluster =>
         {
@@ -210,7 +211,7 @@ public sealed class TransactionCommandTests
         options: new RespOptions { MaxCommandBytes = 4 << 20 });
 
     [Fact]
-    public void Watch_BeyondTheLimit_FailsAndAbortsTheNextExec() => RespCluster.Run(1, async cluster =>
+    public void Watching_too_many_keys_fails_and_aborts_the_next_EXEC() => RespCluster.Run(1, async cluster =>
     {
         TestClient client = cluster.Connect();
         object[] keys = [.. Enumerable.Range(0, MultiState.MaxWatchedKeys).Select(number => $"k{number}")];

@@ -8,7 +8,7 @@ public sealed class WaitCommandTests
     [InlineData(0)]
     [InlineData(1)]
     [InlineData(2)]
-    public void Wait_InAHealthyCluster_CountsTheReplicas(int replicas) => Run(replicas, cluster =>
+    public void WAIT_returns_the_replica_count_in_a_healthy_cluster(int replicas) => Run(replicas, cluster =>
         cluster.Connect().ExpectAsync($"""
             MSET a 1 b 2 c 3 => OK
             WAIT 5 0 => :{replicas}
@@ -22,7 +22,7 @@ public sealed class WaitCommandTests
             """));
 
     [Fact]
-    public void Write_ThatWaitHasConfirmed_SurvivesItsOwner() => Run(1, async cluster =>
+    public void A_write_confirmed_by_WAIT_survives_a_crash_of_the_owner() => Run(1, async cluster =>
     {
         string key = cluster.KeyOwnedBy(0);
         cluster.Virtual.Delay(cluster.Virtual.Nodes[0], TimeSpan.FromMilliseconds(20));
@@ -36,7 +36,7 @@ public sealed class WaitCommandTests
     });
 
     [Fact]
-    public void Wait_ForAFrozenReplica_EndsInTimeAndDoesNotCountIt() => Run(2, async cluster =>
+    public void WAIT_times_out_without_counting_a_frozen_replica() => Run(2, async cluster =>
     {
         TestClient client = cluster.Connect();
         cluster.Virtual.Freeze(cluster.Virtual.Nodes[2]);
@@ -49,7 +49,7 @@ public sealed class WaitCommandTests
     });
 
     [Fact]
-    public void Wait_AfterAnOwnerHasFailed_ConfirmsOnlyLaterWrites() => Run(1, async cluster =>
+    public void After_an_owner_crashes_WAIT_confirms_only_later_writes() => Run(1, async cluster =>
     {
         string key = cluster.KeyOwnedBy(1);
         TestClient client = cluster.Connect();

@@ -26,7 +26,7 @@ public sealed class CommandTableTests
     [InlineData("HTTL a", $"ERR unknown command 'HTTL': {Unsupported}")]
     [InlineData("client foo", "ERR unknown subcommand 'foo'. Try CLIENT HELP.")]
     [InlineData("client pause", $"ERR unknown subcommand 'pause': {Unsupported}. Try CLIENT HELP.")]
-    public void Resolve_Command_ReturnsItsRowOrAnError(string command, string expected)
+    public void A_command_resolves_to_its_table_row_or_to_an_error(string command, string expected)
     {
         new CommandParser().Parse(TestClient.Encode(command), out CommandArguments arguments, out _);
 
@@ -34,7 +34,7 @@ public sealed class CommandTableTests
     }
 
     [Fact]
-    public void Find_EveryRowOfTheServer_ReturnsItInUpperCaseToo()
+    public void Every_command_is_also_found_by_its_upper_case_name()
     {
         foreach (Command row in RespServerFactory.Commands.All)
         {

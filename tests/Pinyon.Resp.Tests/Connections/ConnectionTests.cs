@@ -6,7 +6,7 @@ namespace Pinyon.Resp.Tests.Connections;
 public sealed class ConnectionTests
 {
     [Fact]
-    public void Pipeline_WithErrorsAndInlineCommands_IsAnsweredInOrderWithOneReadAndOneWrite() =>
+    public void A_mixed_pipeline_is_answered_in_order_with_one_socket_read_and_write() =>
         RespCluster.Run(1, async cluster =>
         {
             TestClient client = cluster.Connect();
@@ -22,7 +22,7 @@ public sealed class ConnectionTests
         });
 
     [Fact]
-    public void Client_ThatEndsItsInput_StillGetsItsReplies() => RespCluster.Run(1, async cluster =>
+    public void A_client_that_half_closes_the_connection_still_gets_its_replies() => RespCluster.Run(1, async cluster =>
     {
         TestClient client = cluster.Connect();
         client.SendRaw("PING\r\n*1\r\n$4\r\nPI");
@@ -35,7 +35,7 @@ public sealed class ConnectionTests
     });
 
     [Fact]
-    public void Push_FromOutside_ArrivesBeforeLaterReplies() => RespCluster.Run(1, async cluster =>
+    public void A_push_message_arrives_before_the_replies_to_later_commands() => RespCluster.Run(1, async cluster =>
     {
         TestClient client = cluster.Connect();
 
@@ -49,7 +49,7 @@ public sealed class ConnectionTests
     });
 
     [Fact]
-    public void ReplyMode_SkipAndOff_DropReplies() => RespCluster.Run(1, async cluster =>
+    public void The_reply_modes_SKIP_and_OFF_suppress_replies() => RespCluster.Run(1, async cluster =>
     {
         TestClient client = cluster.Connect();
         client.Session.ReplyMode = ReplyMode.Skip;
@@ -64,36 +64,38 @@ public sealed class ConnectionTests
     });
 
     [Fact]
-    public void Close_FromOutside_DisposesTheFeaturesAndCancelsTheToken() => RespCluster.Run(1, async cluster =>
-    {
-        TestClient client = cluster.Connect();
-        MemoryStream feature = client.Session.Features.GetOrAdd<MemoryStream>();
+    public void Closing_a_session_disposes_its_features_and_signals_cancellation() =>
+        RespCluster.Run(1, async cluster =>
+        {
+            TestClient client = cluster.Connect();
+            MemoryStream feature = client.Session.Features.GetOrAdd<MemoryStream>();
 
-        client.Session.Close();
+            client.Session.Close();
 
-        cluster.Servers[0].FindSession(client.Session.Id).ShouldBeNull();
-        await client.WaitForCloseAsync();
-        feature.CanRead.ShouldBeFalse();
-        client.Session.Closed.IsCancellationRequested.ShouldBeTrue();
-        client.Session.TryPush("+late\r\n"u8).ShouldBeFalse();
-    });
+            cluster.Servers[0].FindSession(client.Session.Id).ShouldBeNull();
+            await client.WaitForCloseAsync();
+            feature.CanRead.ShouldBeFalse();
+            client.Session.Closed.IsCancellationRequested.ShouldBeTrue();
+            client.Session.TryPush("+late\r\n"u8).ShouldBeFalse();
+        });
 
     [Fact]
-    public void Stop_WithAnUnsentReply_DeliversItAndRefusesNewClients() => RespCluster.Run(1, async cluster =>
-    {
-        TestClient idle = cluster.Connect();
-        TestClient busy = cluster.Connect();
-        busy.IsReading = false;
-        busy.Send("ECHO", new byte[1 << 20]);
-        await cluster.Virtual.AdvanceAsync(TimeSpan.FromSeconds(1));
+    public void A_stopping_server_delivers_pending_replies_and_refuses_new_clients() =>
+        RespCluster.Run(1, async cluster =>
+        {
+            TestClient idle = cluster.Connect();
+            TestClient busy = cluster.Connect();
+            busy.IsReading = false;
+            busy.Send("ECHO", new byte[1 << 20]);
+            await cluster.Virtual.AdvanceAsync(TimeSpan.FromSeconds(1));
 
-        Task stopped = cluster.Servers[0].StopAsync(CancellationToken.None);
+            Task stopped = cluster.Servers[0].StopAsync(CancellationToken.None);
 
-        await idle.WaitForCloseAsync();
-        cluster.Connect().IsClosed.ShouldBeTrue();
-        stopped.IsCompleted.ShouldBeFalse();
-        busy.IsReading = true;
-        (await busy.ReadReplyAsync()).Bytes.Length.ShouldBe(1 << 20);
-        await stopped;
-    });
+            await idle.WaitForCloseAsync();
+            cluster.Connect().IsClosed.ShouldBeTrue();
+            stopped.IsCompleted.ShouldBeFalse();
+            busy.IsReading = true;
+            (await busy.ReadReplyAsync()).Bytes.Length.ShouldBe(1 << 20);
+            await stopped;
+        });
 }

@@ -11,7 +11,7 @@ public sealed class ExecutorContractTests
     private const int ChunkCount = 200;
 
     [Fact]
-    public void Command_ThatWaits_DelaysLaterRepliesErrorsAndPushesOfItsConnectionOnly() => Run(async (connect, _) =>
+    public void A_waiting_command_delays_later_output_only_on_its_own_connection() => Run(async (connect, _) =>
     {
         TestClient client = connect();
         client.SendRaw("WAIT\r\nECHO\r\nPING\r\n");
@@ -27,7 +27,7 @@ public sealed class ExecutorContractTests
     });
 
     [Fact]
-    public void Command_ThatStreamsToASlowClient_BuffersLittle() => Run(async (connect, _) =>
+    public void A_reply_streamed_to_a_slow_client_uses_little_buffer_memory() => Run(async (connect, _) =>
     {
         TestClient client = connect();
         client.IsReading = false;
@@ -43,7 +43,7 @@ public sealed class ExecutorContractTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void Command_ThatArrivesWhileAReplyIsStreamed_IsAnswered(bool endsInput) => Run(async (connect, _) =>
+    public void A_command_that_arrives_during_a_streamed_reply_is_answered(bool endsInput) => Run(async (connect, _) =>
     {
         TestClient client = connect();
         client.IsReading = false;
@@ -60,7 +60,7 @@ public sealed class ExecutorContractTests
     });
 
     [Fact]
-    public void Command_ThatThrows_GetsAnErrorInsteadOfItsPartialReply() => Run(async (connect, log) =>
+    public void A_command_that_throws_returns_an_error_instead_of_a_partial_reply() => Run(async (connect, log) =>
     {
         string[] replies = await connect().PipelineAsync("THROW", "PING");
 

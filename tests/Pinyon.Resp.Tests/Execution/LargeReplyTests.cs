@@ -6,7 +6,7 @@ namespace Pinyon.Resp.Tests.Execution;
 public sealed class LargeReplyTests
 {
     [Fact]
-    public void Get_OfAnotherMembersLargeValue_TakesOneRoundTrip() => Run(_ => { }, async cluster =>
+    public void GET_of_a_large_value_on_another_node_takes_one_round_trip() => Run(_ => { }, async cluster =>
     {
         string key = cluster.KeyOwnedBy(1);
         await cluster.Connect().CallAsync("SET", key, CreateBytes(100_000));
@@ -15,7 +15,7 @@ public sealed class LargeReplyTests
     });
 
     [Fact]
-    public void Sets_OfLargeValuesFromManyClients_StoreTheirOwnBytes() => Run(_ => { }, async cluster =>
+    public void Concurrent_SETs_of_large_values_do_not_corrupt_each_other() => Run(_ => { }, async cluster =>
     {
         await Task.WhenAll(Enumerable.Range(0, 20).Select(async seed =>
         {
@@ -33,7 +33,7 @@ public sealed class LargeReplyTests
     [InlineData(1, 50_000)]
     [InlineData(0, 300_000)]
     [InlineData(1, 300_000)]
-    public void Reads_OfValuesBeyondTheirShare_AreNotOvertakenByLaterWrites(int owner, int length) =>
+    public void Pipelined_reads_of_large_values_are_not_overtaken_by_later_writes(int owner, int length) =>
         Run(_ => { }, async cluster =>
         {
             TestClient client = cluster.Connect();
@@ -59,32 +59,33 @@ public sealed class LargeReplyTests
     [InlineData(60_000)]
     [InlineData(2_000_000)]
     [Trait("Tier", "integration")]
-    public void Gets_WhoseRepliesAreNotRead_StopReadingValues(int length) => Run(_ => { }, async cluster =>
-    {
-        string key = cluster.KeyOwnedBy(1);
-        TestClient client = cluster.Connect();
-        await client.CallAsync("SET", key, new byte[length]);
-        client.IsReading = false;
+    public void Pipelined_GETs_stop_fetching_values_while_the_client_does_not_read(int length) =>
+        Run(_ => { }, async cluster =>
+        {
+            string key = cluster.KeyOwnedBy(1);
+            TestClient client = cluster.Connect();
+            await client.CallAsync("SET", key, new byte[length]);
+            client.IsReading = false;
 
-        long before = GC.GetAllocatedBytesForCurrentThread();
-        for (int i = 0; i < 1000; i++) client.Send("GET", key);
-        await cluster.Virtual.AdvanceAsync(TimeSpan.FromSeconds(1));
+            long before = GC.GetAllocatedBytesForCurrentThread();
+            for (int i = 0; i < 1000; i++) client.Send("GET", key);
+            await cluster.Virtual.AdvanceAsync(TimeSpan.FromSeconds(1));
 
-        (GC.GetAllocatedBytesForCurrentThread() - before).ShouldBeLessThan(10 << 20);
-        client.Session.OutputBytes.ShouldBeInRange(1, 128 << 10);
-        client.IsReading = true;
-        (await client.ReadReplyAsync()).Bytes.Length.ShouldBe(length);
-        client.Dispose();
-        await cluster.Virtual.AdvanceAsync(TimeSpan.FromSeconds(1));
-        cluster.Servers[0].Buffers.UsedBytes.ShouldBe(0);
-    });
+            (GC.GetAllocatedBytesForCurrentThread() - before).ShouldBeLessThan(10 << 20);
+            client.Session.OutputBytes.ShouldBeInRange(1, 128 << 10);
+            client.IsReading = true;
+            (await client.ReadReplyAsync()).Bytes.Length.ShouldBe(length);
+            client.Dispose();
+            await cluster.Virtual.AdvanceAsync(TimeSpan.FromSeconds(1));
+            cluster.Servers[0].Buffers.UsedBytes.ShouldBe(0);
+        });
 
     [Theory]
     [InlineData(1, 100_000)]
     [InlineData(3, 100_000)]
     [InlineData(1, 700_000)]
     [InlineData(3, 700_000)]
-    public void MultiGet_OfLargeValuesInOneSlot_StreamsThem(int nodes, int length) => Run(
+    public void MGET_returns_large_values_of_one_slot_intact_and_frees_its_buffers(int nodes, int length) => Run(
         options => options.UseHashTags = true,
         async cluster =>
         {

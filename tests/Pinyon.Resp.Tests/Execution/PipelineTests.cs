@@ -16,7 +16,7 @@ public sealed class PipelineTests
     }
 
     [Fact]
-    public void Pipeline_OfManyCommands_SharesRequests() => Run(_ => { }, async cluster =>
+    public void A_long_pipeline_is_batched_into_few_round_trips_between_nodes() => Run(_ => { }, async cluster =>
     {
         (string[] replies, int roundTrips) =
             await cluster.CountRoundTripsAsync([.. CreateKeys(1000).Select(key => $"SET {key} v")]);
@@ -26,7 +26,7 @@ public sealed class PipelineTests
     });
 
     [Fact]
-    public void Pipeline_OfReplicatedWrites_WaitsForTheReplicasOnce() => Run(
+    public void A_pipeline_of_replicated_writes_takes_only_one_round_trip() => Run(
         options => options.ReplicaCount = 1,
         async cluster =>
         {
@@ -43,7 +43,8 @@ public sealed class PipelineTests
     [InlineData("INCR k|EXPIRE k 100|INCRBY k x|INCR k", ":1|:1|-ERR value is not an integer or out of range|:2", 1)]
     [InlineData("GET k|SET k 1|GET k|DEL k|GET k", "(nil)|OK|1|:1|(nil)", 5)]
     [InlineData("SET k 1 NX|SET k 2 NX|APPEND k 3|STRLEN k|GET k", "OK|(nil)|:2|:2|13", 3)]
-    public void Pipeline_OnOneKey_RunsInOrderWithFewRoundTrips(string commands, string expected, int roundTrips) =>
+    public void A_pipeline_on_one_key_runs_in_order_with_few_round_trips(
+        string commands, string expected, int roundTrips) =>
         Run(_ => { }, async cluster =>
         {
             string key = cluster.KeyOwnedBy(1);
@@ -61,7 +62,7 @@ public sealed class PipelineTests
     [InlineData("EVAL return(redis.call('getdel',KEYS[1])) 1 @", "@")]
     [InlineData("EVAL_RO return(redis.call('get',KEYS[1])) 1 @", "@")]
     [InlineData("MULTI|GET @|EXPIRE @ 100|EXEC", "OK|QUEUED|QUEUED|[@, :1]")]
-    public void Pipeline_OfAHundredCallsOnOneKeyEach_SharesRoundTrips(string call, string reply) =>
+    public void A_hundred_pipelined_single_key_calls_take_at_most_two_round_trips(string call, string reply) =>
         Run(_ => { }, async cluster =>
         {
             string[] keys = CreateKeys(100);
@@ -79,7 +80,8 @@ public sealed class PipelineTests
     [InlineData("EVAL return(redis.call('getdel',KEYS[1])) 1 @", "@", 20_000)]
     [InlineData("MULTI|GET @|DEL @|EXEC", "OK|QUEUED|QUEUED|[@, :1]", 20_000)]
     [InlineData("MULTI|GET @|DEL @|EXEC", "OK|QUEUED|QUEUED|[@, :1]", 70_000)]
-    public void Pipeline_OfWritesWhoseRepliesExceedItsMemory_LosesNoValue(string call, string reply, int length) =>
+    public void Pipelined_writes_lose_no_value_when_their_replies_exceed_the_memory_limit(
+        string call, string reply, int length) =>
         Run(_ => { }, async cluster =>
         {
             TestClient client = cluster.Connect();
@@ -94,7 +96,7 @@ public sealed class PipelineTests
         });
 
     [Fact]
-    public void Pipeline_OfScriptsThatGiveUpAtTheOwner_KeepsTheOrderOnTheirKeys() => Run(_ => { }, async cluster =>
+    public void Pipelined_scripts_stay_in_order_when_some_use_undeclared_keys() => Run(_ => { }, async cluster =>
     {
         const string Script = "if(ARGV[1]=='b')then;redis.call('incr','undeclared')end;"
             + "return(redis.call('append',KEYS[1],ARGV[1]))";
@@ -107,7 +109,7 @@ public sealed class PipelineTests
     });
 
     [Fact]
-    public void Pipeline_OfScriptsOnALargeValue_HoldsNoMemoryWhileAScriptWaitsForItsLock() =>
+    public void Pipelined_scripts_hold_no_value_memory_while_waiting_for_a_lock() =>
         Run(_ => { }, async cluster =>
         {
             string call = $"EVAL return#redis.call('get',KEYS[1]) 1 {cluster.KeyOwnedBy(1)}";
@@ -129,7 +131,7 @@ public sealed class PipelineTests
         });
 
     [Fact]
-    public void Pipeline_OfSimpleAndOtherTransactions_RunsAndRepliesInOrder() => Run(_ => { }, async cluster =>
+    public void Pipelined_transactions_of_different_kinds_run_and_reply_in_order() => Run(_ => { }, async cluster =>
     {
         const string Commands = "MULTI|INCR @|EXEC|MULTI|INCR @|INCR other|EXEC|MULTI|INCR @|EXEC|MULTI|INCR @|GET|EXEC"
             + "|MULTI|INCR @|EXEC|MULTI|MULTI|INCR @|DISCARD|MULTI|INCR @|EXEC|EXEC|GET @";
@@ -141,7 +143,7 @@ public sealed class PipelineTests
     });
 
     [Fact]
-    public void Pipeline_WithErrorsAndCommandsWithoutKeys_RepliesInOrder() => Run(_ => { }, async cluster =>
+    public void A_pipeline_with_errors_and_keyless_commands_replies_in_order() => Run(_ => { }, async cluster =>
     {
         string remote = cluster.KeyOwnedBy(1);
         string local = cluster.KeyOwnedBy(0);
@@ -161,7 +163,7 @@ public sealed class PipelineTests
     [InlineData(Change.Stop)]
     [InlineData(Change.Add)]
     [Trait("Tier", "integration")]
-    public void Pipelines_OfPlainCommandsWhileMembersChange_SeeTheirOwnWritesAndNoError(Change change) => Run(
+    public void Pipelines_read_their_own_writes_without_errors_while_members_change(Change change) => Run(
         options =>
         {
             options.ReplicaCount = 1;
@@ -189,7 +191,7 @@ public sealed class PipelineTests
         });
 
     [Fact]
-    public void Updates_WhileTheOwnerIsDown_RunInOrderAtTheFallbackNode() => Run(_ => { }, async cluster =>
+    public void Updates_run_in_order_on_the_fallback_node_while_the_owner_is_down() => Run(_ => { }, async cluster =>
     {
         string key = cluster.KeyOwnedBy(2);
         string other = cluster.KeyOwnedBy(1);
@@ -204,7 +206,7 @@ public sealed class PipelineTests
     });
 
     [Fact]
-    public void Update_ThatNoNodeMayRun_FailsAloneAndSaysWhatToDo() => Run(_ => { }, async cluster =>
+    public void An_update_of_an_unavailable_key_gets_TRYAGAIN_while_others_succeed() => Run(_ => { }, async cluster =>
     {
         string cut = await cluster.CutOffKeyAsync();
         string other = cluster.KeyOwnedBy(1);
@@ -216,7 +218,7 @@ public sealed class PipelineTests
     });
 
     [Fact]
-    public void Writes_OfAClientThatDisconnectsAtOnce_AreApplied() => Run(_ => { }, async cluster =>
+    public void Writes_are_applied_even_if_the_client_disconnects_immediately() => Run(_ => { }, async cluster =>
     {
         string key = cluster.KeyOwnedBy(1);
         TestClient client = cluster.Connect();
@@ -230,7 +232,7 @@ public sealed class PipelineTests
     });
 
     [Fact]
-    public void Get_OfAValueWithMetadata_ReturnsOnlyTheValueOnEveryNode() => Run(_ => { }, async cluster =>
+    public void GET_returns_a_value_without_its_metadata_through_every_node() => Run(_ => { }, async cluster =>
     {
         var value = new CacheValue("123456789"u8.ToArray()) { ContentType = "text/x-digits", Tags = ["numbers"] };
         await cluster.Virtual.Nodes[0].GetGroup().SetAsync("k", value);

@@ -9,7 +9,7 @@ public sealed class ReadThroughCommandTests
 
     [Fact]
     [Trait("Tier", "integration")]
-    public void Reads_OfMissingKeysOnAllNodes_LoadEachKeyOnce() => Run(UseLoader, async cluster =>
+    public void Concurrent_reads_through_all_nodes_load_each_missing_key_once() => Run(UseLoader, async cluster =>
     {
         string[][] replies = await Task.WhenAll(Enumerable.Range(0, 3).Select(
             node => cluster.Connect(node).PipelineAsync("GET a", "MGET {a}1 b {a}2 none a", "GET none")));
@@ -19,7 +19,7 @@ public sealed class ReadThroughCommandTests
     });
 
     [Fact]
-    public void OtherCommands_OfMissingKeys_DoNotLoad() => Run(UseLoader, async cluster =>
+    public void EXISTS_and_STRLEN_and_GETDEL_do_not_load_a_missing_key() => Run(UseLoader, async cluster =>
     {
         string[] replies =
             await cluster.Connect().PipelineAsync("EXISTS a", "STRLEN a", "GETDEL a", "SET b 1", "GET b");
@@ -29,7 +29,7 @@ public sealed class ReadThroughCommandTests
     });
 
     [Fact]
-    public void Reads_WhoseLoadFails_GetAnErrorAndAffectNoOtherCommand() => Run(UseLoader, async cluster =>
+    public void A_failed_load_fails_its_read_but_no_other_command_in_the_pipeline() => Run(UseLoader, async cluster =>
     {
         const string Error = "-ERR The key could not be loaded from its origin: the origin is down";
 

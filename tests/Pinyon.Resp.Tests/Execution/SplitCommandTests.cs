@@ -6,7 +6,7 @@ namespace Pinyon.Resp.Tests.Execution;
 public sealed class SplitCommandTests
 {
     [Fact]
-    public void Commands_WithRepeatedKeysAndHashTags_ReplyAsOnOneNode() => Run(
+    public void Commands_with_repeated_keys_and_hash_tags_reply_as_on_a_single_node() => Run(
         options => options.UseHashTags = true,
         async cluster =>
         {
@@ -24,7 +24,7 @@ public sealed class SplitCommandTests
     [Theory]
     [InlineData("")]
     [InlineData("{tag}")]
-    public void Commands_WithThousandsOfKeys_RunInSteps(string prefix) => Run(
+    public void Commands_with_thousands_of_keys_process_every_key(string prefix) => Run(
         options => options.UseHashTags = true,
         async cluster =>
         {
@@ -42,7 +42,7 @@ public sealed class SplitCommandTests
         });
 
     [Fact]
-    public void MultiGet_OfTwoSlots_ReadsEachInOneTransaction() => Run(
+    public void MGET_across_two_slots_reads_each_slot_atomically() => Run(
         options =>
         {
             options.UseHashTags = true;

@@ -12,7 +12,7 @@ public sealed class StampedeTests
     [Theory]
     [InlineData(0)]
     [InlineData(1)]
-    public void Gets_OfAMissingKey_WaitForTheFirstClientsSet(int owner) => Run(Protect, async cluster =>
+    public void Later_GETs_of_a_missing_key_wait_until_the_key_is_set(int owner) => Run(Protect, async cluster =>
     {
         string key = cluster.KeyOwnedBy(owner);
         TestClient first = cluster.Connect();
@@ -32,7 +32,7 @@ public sealed class StampedeTests
     });
 
     [Fact]
-    public void Gets_OfKeysThatAreNeverSet_WaitOneTimeoutTogether() => Run(Protect, async cluster =>
+    public void GETs_of_keys_that_are_never_set_wait_for_one_timeout_in_total() => Run(Protect, async cluster =>
     {
         string[] gets = [.. CreateKeys(5).Select(key => $"GET {key}")];
         await cluster.Connect().PipelineAsync(gets);
@@ -48,7 +48,7 @@ public sealed class StampedeTests
     });
 
     [Fact]
-    public void Get_OnAConnectionThatHoldsALease_WaitsOnlyAfterItsSet() => Run(Protect, async cluster =>
+    public void A_connection_waits_for_no_other_client_while_holding_a_load_lease() => Run(Protect, async cluster =>
     {
         TestClient client = cluster.Connect();
         await cluster.Connect().CallAsync("GET foreign");
@@ -63,7 +63,7 @@ public sealed class StampedeTests
     });
 
     [Fact]
-    public void Get_AfterMoreLeasesThanAreTracked_DoesNotWaitForItsOwnLease() => Run(Protect, async cluster =>
+    public void GET_does_not_wait_for_its_own_lease_after_lease_tracking_overflows() => Run(Protect, async cluster =>
     {
         TestClient client = cluster.Connect();
         string[] keys = CreateKeys(StampedeGuard.MaxTrackedLeases + 1);
@@ -74,7 +74,7 @@ public sealed class StampedeTests
     });
 
     [Fact]
-    public void Get_ThatWaits_SendsEarlierRepliesAndIsNotOvertakenByItsOwnSet() => Run(Protect, async cluster =>
+    public void A_waiting_GET_flushes_earlier_replies_and_is_not_overtaken_by_a_SET() => Run(Protect, async cluster =>
     {
         string key = cluster.KeyOwnedBy(1);
         TestClient first = cluster.Connect();
@@ -92,7 +92,7 @@ public sealed class StampedeTests
     });
 
     [Fact]
-    public void Get_WhoseOwnerIsKilledDuringTheWait_ReturnsNil() => Run(Protect, async cluster =>
+    public void A_waiting_GET_returns_nil_if_the_owner_of_the_key_crashes() => Run(Protect, async cluster =>
     {
         string key = cluster.KeyOwnedBy(2);
         TestClient client = cluster.Connect();

@@ -10,7 +10,7 @@ public sealed class DistributedTimeTests
     [InlineData(1, 0)]
     [InlineData(3, 0)]
     [InlineData(3, 2)]
-    public void Script_ThatOutlastsItsKeys_KeepsThemUntilItEnds(int nodes, int declared) => Run(nodes, async cluster =>
+    public void Keys_do_not_expire_in_the_middle_of_a_script(int nodes, int declared) => Run(nodes, async cluster =>
     {
         const string Script = $$"""
             local keys = #KEYS > 0 and KEYS or ARGV
@@ -38,7 +38,8 @@ public sealed class DistributedTimeTests
     [InlineData(3, "EXISTS <a> <b>", ":2")]
     [InlineData(3, "MSETNX <a> 5 <b> 5", ":0")]
     [InlineData(3, "COPY <b> copy DB 1", ":1")]
-    public void Exec_ThatIsSplit_KeepsItsKeysUntilItEnds(int nodes, string command, string expected) =>
+    public void Keys_do_not_expire_in_the_middle_of_an_EXEC_that_runs_in_several_parts(
+        int nodes, string command, string expected) =>
         Run(nodes, async cluster =>
         {
             string a = cluster.KeyOwnedBy(0, "a");
@@ -53,7 +54,7 @@ public sealed class DistributedTimeTests
         });
 
     [Fact]
-    public void Exec_ThatWaitsForItsClient_HoldsNoKey() => Run(2, async cluster =>
+    public void An_EXEC_that_waits_for_a_slow_client_does_not_delay_key_expiration() => Run(2, async cluster =>
     {
         string a = cluster.KeyOwnedBy(0, "a");
         string b = cluster.KeyOwnedBy(1, "b");

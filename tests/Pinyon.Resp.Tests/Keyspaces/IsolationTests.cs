@@ -22,11 +22,12 @@ public sealed class IsolationTests
     [InlineData(1, false)]
     [InlineData(3, false)]
     [InlineData(2, true)]
-    public void Transactions_AtRest_AreSerializable(int servers, bool hasEmbeddedOwner) => Run(servers, async cluster =>
-    {
-        if (hasEmbeddedOwner) await cluster.Virtual.AddAsync();
-        await CheckAsync(cluster, seed: 1, servers, () => Task.CompletedTask);
-    });
+    public void Transactions_are_serializable_in_a_stable_cluster(int servers, bool hasEmbeddedOwner) =>
+        Run(servers, async cluster =>
+        {
+            if (hasEmbeddedOwner) await cluster.Virtual.AddAsync();
+            await CheckAsync(cluster, seed: 1, servers, () => Task.CompletedTask);
+        });
 
     [Theory]
     [InlineData(1, 0)]
@@ -34,7 +35,7 @@ public sealed class IsolationTests
     [InlineData(3, 0)]
     [InlineData(4, 1)]
     [Trait("Tier", "integration")]
-    public void Transactions_WhileNodesLeaveAndJoin_AreSerializable(int seed, int replicas) => RespCluster.Run(
+    public void Transactions_are_serializable_while_nodes_leave_and_join(int seed, int replicas) => RespCluster.Run(
         3,
         cluster => CheckAsync(cluster, seed, servers: 2, async () =>
         {
@@ -48,7 +49,7 @@ public sealed class IsolationTests
         node => node.AddGroup(PinyonNodeOptions.DefaultGroup, group => group.ReplicaCount = replicas));
 
     [Fact]
-    public void Exec_OnTwoOwners_TakesTwoRoundTrips() => Run(3, async cluster =>
+    public void An_EXEC_across_two_owners_takes_two_round_trips() => Run(3, async cluster =>
     {
         TestClient client = cluster.Connect();
         string[] sets = [$"SET {cluster.KeyOwnedBy(1)} 1", $"SET {cluster.KeyOwnedBy(2)} 2"];
@@ -58,7 +59,7 @@ public sealed class IsolationTests
     });
 
     [Fact]
-    public void Scripts_OnOneBusyKey_TakeTurnsWithEachOtherAndWithCommands() => Run(3, async cluster =>
+    public void Scripts_and_commands_on_one_contended_key_are_served_fairly() => Run(3, async cluster =>
     {
         const string Script = "for i = 1, 3 do redis.call('set', ARGV[1] .. i, i) end redis.call('incr', KEYS[1])";
         List<TimeSpan> durations = [];
@@ -75,7 +76,7 @@ public sealed class IsolationTests
     });
 
     [Fact]
-    public void Locks_OfAKilledNode_EndWithinTwoSeconds() => Run(3, async cluster =>
+    public void The_locks_of_a_crashed_node_are_released_within_two_seconds() => Run(3, async cluster =>
     {
         string key = cluster.KeyOwnedBy(1);
         const string Script = Distributed + "redis.call('set', KEYS[1], 7)" + Wait;
@@ -89,7 +90,7 @@ public sealed class IsolationTests
     });
 
     [Fact]
-    public void Script_ThatLostItsLockInAFreeze_StartsAgain() => Run(3, async cluster =>
+    public void A_script_that_loses_its_lock_while_its_node_is_frozen_restarts() => Run(3, async cluster =>
     {
         const string Script = Distributed + "local n = redis.call('get', KEYS[1]) or 0" + Wait
             + "redis.call('set', KEYS[1], n + 1) return n + 1";
@@ -105,7 +106,7 @@ public sealed class IsolationTests
     });
 
     [Fact]
-    public void Exec_WhoseOwnerIsKilledDuringTheCommit_ReportsAnUnknownOutcome() => Run(3, async cluster =>
+    public void EXEC_reports_an_unknown_outcome_if_an_owner_crashes_during_the_commit() => Run(3, async cluster =>
     {
         TestClient client = cluster.Connect();
         string[] writes = [$"INCR {cluster.KeyOwnedBy(1)}", $"INCR {cluster.KeyOwnedBy(2)}"];
@@ -119,7 +120,7 @@ public sealed class IsolationTests
     });
 
     [Fact]
-    public void Requests_BehindAnEndlessScript_FailInTime() => RespCluster.Run(
+    public void Requests_that_are_blocked_by_an_endless_script_time_out() => RespCluster.Run(
         2,
         async cluster =>
         {
@@ -141,7 +142,7 @@ public sealed class IsolationTests
         options: new RespOptions { ScriptTimeout = TimeSpan.FromMinutes(1) });
 
     [Fact]
-    public void Script_OfAReadOnlyToken_DelaysNoWriterAndSeesOneState() => RespCluster.Run(
+    public void A_script_with_a_read_only_token_reads_consistently_and_blocks_no_writer() => RespCluster.Run(
         2,
         async cluster =>
         {
@@ -171,35 +172,36 @@ public sealed class IsolationTests
     [InlineData(50)]
     [InlineData(ScriptDriver.MaxUndeclaredKeys + 1_000)]
     [Trait("Tier", "integration")]
-    public void Purge_BesideWritersAndAJoin_LeavesNoUntaggedPage(int pages) => Run(3, async cluster =>
-    {
-        const string Purge = """
-            local pages = redis.call('smembers', KEYS[1])
-            for i = 1, #pages, 100 do redis.call('del', unpack(pages, i, math.min(i + 99, #pages))) end
-            return redis.call('del', KEYS[1])
-            """;
-        TestClient client = cluster.Connect();
-        string[] names = [.. Enumerable.Range(0, pages).Select(static i => $"page{i}")];
-        await client.CallAsync(["MSET", .. names.SelectMany(static name => new[] { name, "x" })]);
-        await client.CallAsync(["SADD", "tag", .. names]);
-
-        Task<string> purge = client.CallAsync("EVAL", Purge, 1, "tag");
-        Task? join = null;
-        TestClient writer = cluster.Connect(1);
-        for (int i = 0; !purge.IsCompleted; i++)
+    public void A_tag_purge_script_orphans_no_key_during_concurrent_writes_and_a_join(int pages) =>
+        Run(3, async cluster =>
         {
-            await writer.PipelineAsync("MULTI", $"SET page{i} new", $"SADD tag page{i}", "EXEC");
-            join ??= cluster.AddAsync();
-        }
+            const string Purge = """
+                local pages = redis.call('smembers', KEYS[1])
+                for i = 1, #pages, 100 do redis.call('del', unpack(pages, i, math.min(i + 99, #pages))) end
+                return redis.call('del', KEYS[1])
+                """;
+            TestClient client = cluster.Connect();
+            string[] names = [.. Enumerable.Range(0, pages).Select(static i => $"page{i}")];
+            await client.CallAsync(["MSET", .. names.SelectMany(static name => new[] { name, "x" })]);
+            await client.CallAsync(["SADD", "tag", .. names]);
 
-        await join!;
-        (await purge).ShouldBe(":1");
-        await client.CallAsync("EVAL", Purge, 1, "tag");
-        await client.ExpectAsync("DBSIZE => :0");
-    });
+            Task<string> purge = client.CallAsync("EVAL", Purge, 1, "tag");
+            Task? join = null;
+            TestClient writer = cluster.Connect(1);
+            for (int i = 0; !purge.IsCompleted; i++)
+            {
+                await writer.PipelineAsync("MULTI", $"SET page{i} new", $"SADD tag page{i}", "EXEC");
+                join ??= cluster.AddAsync();
+            }
+
+            await join!;
+            (await purge).ShouldBe(":1");
+            await client.CallAsync("EVAL", Purge, 1, "tag");
+            await client.ExpectAsync("DBSIZE => :0");
+        });
 
     [Fact]
-    public void Publication_OfAScriptThatRestarts_ArrivesOnceAfterItsWrites() => Run(2, async cluster =>
+    public void A_restarted_script_publishes_its_message_once_and_after_its_writes() => Run(2, async cluster =>
     {
         const string Script = "redis.call('set', KEYS[1], 1) local n = redis.call('publish', 'news', 'x') "
             + "redis.call('dbsize') return n";
@@ -218,49 +220,50 @@ public sealed class IsolationTests
     [InlineData(0, 0)]
     [InlineData(1, 0)]
     [InlineData(1, 1)]
-    public void Transaction_ForWhichAnOwnerHasNoMemory_AppliesNothing(int sourceOwner, int node) => RespCluster.Run(
-        2,
-        async cluster =>
-        {
-            TestClient client = cluster.Connect(node);
-            string source = cluster.KeyOwnedBy(sourceOwner, "source");
-            string target = cluster.KeyOwnedBy(1);
-            string filler = cluster.KeyOwnedBy(1, "0-");
-            string reply = await client.CallAsync("SETRANGE", source, 49_999, "x");
-            for (int i = 0; reply[0] != '-'; i++)
+    public void A_transaction_applies_nothing_if_one_owner_is_out_of_memory(int sourceOwner, int node) =>
+        RespCluster.Run(
+            2,
+            async cluster =>
             {
-                reply = await client.CallAsync("SETRANGE", cluster.KeyOwnedBy(1, $"{i}-"), 10_000, "x");
-            }
+                TestClient client = cluster.Connect(node);
+                string source = cluster.KeyOwnedBy(sourceOwner, "source");
+                string target = cluster.KeyOwnedBy(1);
+                string filler = cluster.KeyOwnedBy(1, "0-");
+                string reply = await client.CallAsync("SETRANGE", source, 49_999, "x");
+                for (int i = 0; reply[0] != '-'; i++)
+                {
+                    reply = await client.CallAsync("SETRANGE", cluster.KeyOwnedBy(1, $"{i}-"), 10_000, "x");
+                }
 
-            await client.ExpectAsync($"""
-                RENAME {source} {target} => -OOM…
-                EVAL redis.call('set',KEYS[1],1);redis.call('setrange',KEYS[2],5e4,'x') 2 {source} {target} => -OOM…
-                MULTI => OK
-                DEL {source} => QUEUED
-                SETRANGE {target} 50000 x => QUEUED
-                EXEC => -OOM…
-                MULTI => OK
-                EXPIRE {filler} 100 => QUEUED
-                SETRANGE {filler} 100000 x => QUEUED
-                EXEC => -OOM…
-                SELECT 1 => OK
-                MULTI => OK
-                SET other 1 => QUEUED
-                SELECT 0 => QUEUED
-                SETRANGE {target} 50000 x => QUEUED
-                EXEC => -OOM…
-                DBSIZE => :0
-                SELECT 0 => OK
-                TTL {filler} => :-1
-                STRLEN {source} => :50000
-                """);
-        },
-        node => node.Configure(options => options.MemoryBytes = 4 << 20)
-            .AddGroup(PinyonNodeOptions.DefaultGroup, group => group.EvictionScope = EvictionScope.None));
+                await client.ExpectAsync($"""
+                    RENAME {source} {target} => -OOM…
+                    EVAL redis.call('set',KEYS[1],1);redis.call('setrange',KEYS[2],5e4,'x') 2 {source} {target} => -OOM…
+                    MULTI => OK
+                    DEL {source} => QUEUED
+                    SETRANGE {target} 50000 x => QUEUED
+                    EXEC => -OOM…
+                    MULTI => OK
+                    EXPIRE {filler} 100 => QUEUED
+                    SETRANGE {filler} 100000 x => QUEUED
+                    EXEC => -OOM…
+                    SELECT 1 => OK
+                    MULTI => OK
+                    SET other 1 => QUEUED
+                    SELECT 0 => QUEUED
+                    SETRANGE {target} 50000 x => QUEUED
+                    EXEC => -OOM…
+                    DBSIZE => :0
+                    SELECT 0 => OK
+                    TTL {filler} => :-1
+                    STRLEN {source} => :50000
+                    """);
+            },
+            node => node.Configure(options => options.MemoryBytes = 4 << 20)
+                .AddGroup(PinyonNodeOptions.DefaultGroup, group => group.EvictionScope = EvictionScope.None));
 
     [Fact]
     [Trait("Tier", "integration")]
-    public void Exec_WhoseWritesExceedTheBuffers_AppliesNothingAndFreesThem() => Run(2, async cluster =>
+    public void An_oversized_transaction_applies_nothing_and_frees_its_buffers() => Run(2, async cluster =>
     {
         TestClient client = cluster.Connect();
         long count = (cluster.Virtual.Nodes[1].Node.MemoryPlan.TransactionBytes >> 20) + 1;
@@ -277,7 +280,7 @@ public sealed class IsolationTests
     [InlineData("SET other 1")]
     [InlineData("ECHO OK")] // makes the transactions irrevocable
     [Trait("Tier", "integration")]
-    public void Transactions_AcrossDatabasesDuringRestarts_AreNeverSplit(string last) => Run(3, async cluster =>
+    public void Transactions_across_databases_stay_atomic_while_nodes_restart(string last) => Run(3, async cluster =>
     {
         string[] increments = [.. Enumerable.Range(0, 12).Select(static i => $"INCR n{i}")];
         Task restarts = RestartAsync();
@@ -308,7 +311,7 @@ public sealed class IsolationTests
     });
 
     [Fact]
-    public void Exec_ThatIsIrrevocable_WaitsNeitherForPermitsNorForItsClient() => Run(1, async cluster =>
+    public void An_irrevocable_EXEC_waits_neither_for_script_permits_nor_for_its_client() => Run(1, async cluster =>
     {
         cluster.Servers[0].Features.GetRequired<ScriptEngine>().Permits.Reserve(ScriptEngine.MaxRunning);
         await cluster.Connect().CallAsync("SUBSCRIBE news");
@@ -327,7 +330,7 @@ public sealed class IsolationTests
     [Theory]
     [InlineData(2)]
     [InlineData(1)]
-    public void Key_ThatAReaderHasSeenExpire_IsNotRevivedByAScript(int declared) => Run(2, async cluster =>
+    public void A_script_cannot_revive_a_key_that_a_reader_has_seen_expire(int declared) => Run(2, async cluster =>
     {
         const string Script = "redis.call('exists', ARGV[2]) for i = 1, 30 do redis.call('exists', KEYS[1]) end "
             + "return redis.call('persist', ARGV[3])";
@@ -346,7 +349,7 @@ public sealed class IsolationTests
     });
 
     [Fact]
-    public void Pipelines_ThatTakeAndReleaseALock_LoseNoUpdate() => Run(3, async cluster =>
+    public void Pipelines_that_use_SET_NX_as_a_lock_lose_no_update() => Run(3, async cluster =>
     {
         string lockKey = cluster.KeyOwnedBy(0);
         string value = cluster.KeyOwnedBy(1);
@@ -369,22 +372,23 @@ public sealed class IsolationTests
     [Theory]
     [InlineData("MULTI|INCR {0}|DBSIZE|INCR {1}|EXEC")]
     [InlineData("EVAL redis.call('set','{0}',1)redis.call('dbsize')redis.call('set','{1}',1) 0")]
-    public void Transaction_ThatCannotBeBuffered_IsNeverReadInPart(string commands) => Run(2, async cluster =>
-    {
-        string first = cluster.KeyOwnedBy(1, "a");
-        string second = cluster.KeyOwnedBy(1, "b");
-        commands = string.Format(commands, first, second);
-        TestClient reader = cluster.Connect(1);
+    public void A_transaction_whose_writes_cannot_be_buffered_is_never_partly_visible(string commands) =>
+        Run(2, async cluster =>
+        {
+            string first = cluster.KeyOwnedBy(1, "a");
+            string second = cluster.KeyOwnedBy(1, "b");
+            commands = string.Format(commands, first, second);
+            TestClient reader = cluster.Connect(1);
 
-        Task transaction = cluster.Connect().PipelineAsync(commands.Split('|'));
-        while (await reader.CallAsync("GET", first) is not "1") await cluster.Virtual.AdvanceAsync(Delay / 5);
+            Task transaction = cluster.Connect().PipelineAsync(commands.Split('|'));
+            while (await reader.CallAsync("GET", first) is not "1") await cluster.Virtual.AdvanceAsync(Delay / 5);
 
-        await reader.ExpectAsync($"GET {second} => 1");
-        await transaction;
-    });
+            await reader.ExpectAsync($"GET {second} => 1");
+            await transaction;
+        });
 
     [Fact]
-    public void Script_WhoseUndeclaredKeysHaveTheSameOwner_TakesOneRoundTripAndIsReplicated() => RespCluster.Run(
+    public void A_script_writes_undeclared_keys_of_its_owner_in_one_round_trip_and_replicates() => RespCluster.Run(
         2,
         async cluster =>
         {
@@ -403,7 +407,7 @@ public sealed class IsolationTests
         node => node.AddGroup(PinyonNodeOptions.DefaultGroup, group => group.ReplicaCount = 1));
 
     [Fact]
-    public void Script_ThatWritesAnUndeclaredHotKey_InvalidatesNearCaches() => RespCluster.Run(
+    public void A_script_that_writes_an_undeclared_hot_key_invalidates_near_caches() => RespCluster.Run(
         2,
         async cluster =>
         {
@@ -425,42 +429,44 @@ public sealed class IsolationTests
     [InlineData("LPUSH", "LMOVE {0} {1} LEFT RIGHT => x")]
     [InlineData("RPUSH", "RPOPLPUSH {0} {1} => x")]
     [InlineData("RPUSH", "LMPOP 2 {1} {0} RIGHT => [{0}, [x]]")]
-    public void Move_BetweenOwners_DoesNotCopyTheCollection(string add, string move) => Run(3, async cluster =>
-    {
-        const int Items = 2_000;
-        TestClient client = cluster.Connect();
-        string source = cluster.KeyOwnedBy(1);
-        await client.CallAsync([add, source, .. Enumerable.Range(0, Items).Select(static i => $"{i,500}"), "x"]);
-        long allocated = GC.GetAllocatedBytesForCurrentThread();
+    public void Moving_an_element_between_owners_does_not_copy_the_collection(string add, string move) =>
+        Run(3, async cluster =>
+        {
+            const int Items = 2_000;
+            TestClient client = cluster.Connect();
+            string source = cluster.KeyOwnedBy(1);
+            await client.CallAsync([add, source, .. Enumerable.Range(0, Items).Select(static i => $"{i,500}"), "x"]);
+            long allocated = GC.GetAllocatedBytesForCurrentThread();
 
-        await client.ExpectAsync(string.Format(move, source, cluster.KeyOwnedBy(2)));
+            await client.ExpectAsync(string.Format(move, source, cluster.KeyOwnedBy(2)));
 
-        (GC.GetAllocatedBytesForCurrentThread() - allocated).ShouldBeLessThan(Items * 500);
-    });
+            (GC.GetAllocatedBytesForCurrentThread() - allocated).ShouldBeLessThan(Items * 500);
+        });
 
     [Theory]
     [InlineData(2)]
     [InlineData(1)]
-    public void Field_ThatAReaderHasSeenExpire_IsNotRevivedByAScript(int declared) => Run(2, async cluster =>
-    {
-        const string Script =
-            "redis.call('exists', ARGV[2])" + Wait + "redis.call('hpersist', ARGV[3], 'fields', 1, 0)";
-        string key = cluster.KeyOwnedBy(0);
-        string[] keys = [cluster.KeyOwnedBy(1), key];
-        TestClient reader = cluster.Connect();
-        await reader.PipelineAsync($"HSET {key} 0 x 1 y", $"HPEXPIRE {key} 45 FIELDS 1 0");
-        Task script = cluster.Connect()
-            .CallAsync(["EVAL", Script, declared, .. keys[..declared], 2, cluster.KeyOwnedBy(0, "other"), key]);
-        await cluster.Virtual.AdvanceAsync(TimeSpan.FromMilliseconds(50));
+    public void A_script_cannot_revive_a_hash_field_that_a_reader_has_seen_expire(int declared) =>
+        Run(2, async cluster =>
+        {
+            const string Script =
+                "redis.call('exists', ARGV[2])" + Wait + "redis.call('hpersist', ARGV[3], 'fields', 1, 0)";
+            string key = cluster.KeyOwnedBy(0);
+            string[] keys = [cluster.KeyOwnedBy(1), key];
+            TestClient reader = cluster.Connect();
+            await reader.PipelineAsync($"HSET {key} 0 x 1 y", $"HPEXPIRE {key} 45 FIELDS 1 0");
+            Task script = cluster.Connect()
+                .CallAsync(["EVAL", Script, declared, .. keys[..declared], 2, cluster.KeyOwnedBy(0, "other"), key]);
+            await cluster.Virtual.AdvanceAsync(TimeSpan.FromMilliseconds(50));
 
-        string during = await reader.CallAsync("HGET", key, 0);
-        await script;
+            string during = await reader.CallAsync("HGET", key, 0);
+            await script;
 
-        (await reader.CallAsync("HGET", key, 0)).ShouldBe(during);
-    });
+            (await reader.CallAsync("HGET", key, 0)).ShouldBe(during);
+        });
 
     [Fact]
-    public void PipelinedBlocks_BehindALongScript_StayInOrder() => Run(2, async cluster =>
+    public void Pipelined_transactions_blocked_by_a_long_script_stay_in_order() => Run(2, async cluster =>
     {
         string other = cluster.KeyOwnedBy(1, "other");
         string key = cluster.KeyOwnedBy(1);
@@ -474,7 +480,7 @@ public sealed class IsolationTests
     });
 
     [Fact]
-    public void Script_WithoutKeysOnAResumedOwner_SeesTheWritesOfItsFallbackNode() => Run(2, async cluster =>
+    public void A_keyless_script_on_a_resumed_owner_sees_writes_to_the_fallback_node() => Run(2, async cluster =>
     {
         string key = cluster.KeyOwnedBy(1);
         object[] script = ["EVAL", "return redis.call('incr', ARGV[1])", 0, key];
@@ -490,7 +496,7 @@ public sealed class IsolationTests
     });
 
     [Fact]
-    public void Write_ThatWaitsForALock_DoesNotStallAMigration() => Run(2, async cluster =>
+    public void A_write_that_waits_for_a_lock_does_not_stall_a_slot_migration() => Run(2, async cluster =>
     {
         string locked = cluster.KeyOwnedBy(1, "a");
         string[] others = [.. Enumerable.Range(0, 20).Select(i => cluster.KeyOwnedBy(1, $"{i}-"))];
@@ -509,7 +515,7 @@ public sealed class IsolationTests
     });
 
     [Fact]
-    public void Purge_WithOneCallPerKey_SharesRoundTripsAndKeepsItsOrder() => Run(3, async cluster =>
+    public void A_script_that_deletes_keys_one_by_one_is_batched_and_stays_in_order() => Run(3, async cluster =>
     {
         const string Script = """
             for i = 1, 600 do redis.call('del', i .. '') end
@@ -529,21 +535,22 @@ public sealed class IsolationTests
     [Theory]
     [InlineData("reader")]
     [InlineData("writer")]
-    public void Scripts_ThatOnlyReadOrWaitForOneKey_DelayNoOtherScript(string token) => RunWithTokens(async cluster =>
-    {
-        for (int i = 0; i < 2 * ScriptEngine.MaxRunning; i++)
+    public void Scripts_that_only_read_or_wait_for_one_key_delay_no_other_script(string token) =>
+        RunWithTokens(async cluster =>
         {
-            (await LogInAsync(cluster, token)).Send("EVAL", Distributed + Wait, 1, cluster.KeyOwnedBy(1), 200);
-        }
+            for (int i = 0; i < 2 * ScriptEngine.MaxRunning; i++)
+            {
+                (await LogInAsync(cluster, token)).Send("EVAL", Distributed + Wait, 1, cluster.KeyOwnedBy(1), 200);
+            }
 
-        await cluster.Virtual.AdvanceAsync(40 * Delay);
-        TestClient client = await LogInAsync(cluster, "writer");
+            await cluster.Virtual.AdvanceAsync(40 * Delay);
+            TestClient client = await LogInAsync(cluster, "writer");
 
-        (await TimeAsync(cluster, client.CallAsync("EVAL", Distributed, 0))).ShouldBeLessThan(40 * Delay);
-    });
+            (await TimeAsync(cluster, client.CallAsync("EVAL", Distributed, 0))).ShouldBeLessThan(40 * Delay);
+        });
 
     [Fact]
-    public void Read_OfAReadOnlyTokenOnBusyKeys_DoesNotStarve() => RunWithTokens(async cluster =>
+    public void A_read_with_a_read_only_token_is_not_starved_by_continuous_writes() => RunWithTokens(async cluster =>
     {
         string busy = cluster.KeyOwnedBy(0);
         TestClient writer = await LogInAsync(cluster, "writer");
@@ -572,7 +579,7 @@ public sealed class IsolationTests
     });
 
     [Fact]
-    public void Leave_DuringAnIrrevocableScript_WaitsBeyondItsTimeout() => Run(2, async cluster =>
+    public void A_leaving_node_waits_past_its_timeout_for_an_irrevocable_script() => Run(2, async cluster =>
     {
         const string Script = "redis.call('set', KEYS[1], 1) redis.call('dbsize')" + Wait;
         Task<string> script = cluster.Connect().CallAsync("EVAL", Script, 1, cluster.KeyOwnedBy(1), 150);

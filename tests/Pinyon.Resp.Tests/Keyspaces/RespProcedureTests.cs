@@ -14,7 +14,8 @@ public sealed class RespProcedureTests
     [InlineData(RespProcedure.Resp2Name, "*2\r\n$4\r\nINCR\r\n$10\r\nundeclared\r\n")]
     [InlineData(SnapshotProcedures.WriteChanges, "\u0001\0\0\0k")]
     [InlineData(SnapshotProcedures.ReadValues, "\u00FF\u00FF\u00FF\u00FF")]
-    public void Transaction_WithAMalformedArgument_FailsAndChangesNothing(string procedure, string argument) =>
+    public void A_peer_transaction_with_a_malformed_argument_fails_and_changes_nothing(
+        string procedure, string argument) =>
         RespCluster.Run(2, async cluster =>
         {
             (await SendAsync(cluster, procedure, argument)).Status.ShouldBe(PeerStatus.ProcedureFailed);
@@ -25,7 +26,7 @@ public sealed class RespProcedureTests
     [InlineData("*1\r\n$8\r\nFLUSHALL\r\n", "-ERR the command cannot run at a key's owner")]
     [InlineData("*1\r\n$3\r\nGET\r\n", "-ERR wrong number of arguments")]
     [InlineData("*1\r\n$3\r\nNEW\r\n", "-ERR unknown command")]
-    public void Transaction_WithAnInvalidCommand_RepliesWithAnError(string command, string expected) =>
+    public void A_peer_transaction_with_an_invalid_command_replies_with_an_error(string command, string expected) =>
         RespCluster.Run(2, async cluster =>
         {
             PeerResult result = await SendAsync(cluster, RespProcedure.Resp2Name, command);
@@ -33,32 +34,34 @@ public sealed class RespProcedureTests
         });
 
     [Fact]
-    public void Incr_ByManyClientsAtAnEmbeddedOwner_LosesNoUpdate() => RespCluster.Run(2, async cluster =>
-    {
-        var owner = await cluster.Virtual.AddAsync();
-        string key = Enumerable.Range(0, 100).Select(n => $"n{n}").First(k => cluster.Virtual.GetOwner(k) == owner);
+    public void Concurrent_INCRs_lose_no_update_when_an_embedded_node_owns_the_key() =>
+        RespCluster.Run(2, async cluster =>
+        {
+            var owner = await cluster.Virtual.AddAsync();
+            string key = Enumerable.Range(0, 100).Select(n => $"n{n}").First(k => cluster.Virtual.GetOwner(k) == owner);
 
-        string[] replies =
-            await Task.WhenAll(Enumerable.Range(0, 100).Select(n => cluster.Connect(n % 2).CallAsync("INCR", key)));
+            string[] replies =
+                await Task.WhenAll(Enumerable.Range(0, 100).Select(n => cluster.Connect(n % 2).CallAsync("INCR", key)));
 
-        replies.ShouldBe(Enumerable.Range(1, 100).Select(n => $":{n}"), ignoreOrder: true);
-    });
-
-    [Fact]
-    public void MSetNx_ByCompetingClientsAcrossOwners_SucceedsOnce() => RespCluster.Run(3, async cluster =>
-    {
-        string[] keys = [cluster.KeyOwnedBy(0), cluster.KeyOwnedBy(1), cluster.KeyOwnedBy(2)];
-
-        string[] replies = await Task.WhenAll(Enumerable.Range(0, 3).Select(n => cluster.Connect(n)
-            .CallAsync("MSETNX", keys[n], n, keys[(n + 1) % 3], n, keys[(n + 2) % 3], n)));
-
-        replies.Count(reply => reply == ":1").ShouldBe(1);
-        int winner = Array.IndexOf(replies, ":1");
-        (await cluster.Connect().CallAsync(["MGET", .. keys])).ShouldBe($"[{winner}, {winner}, {winner}]");
-    });
+            replies.ShouldBe(Enumerable.Range(1, 100).Select(n => $":{n}"), ignoreOrder: true);
+        });
 
     [Fact]
-    public void Rename_WhileTheTargetCannotBeWritten_KeepsTheSource() => RespCluster.Run(3, async cluster =>
+    public void Exactly_one_of_several_competing_MSETNX_calls_across_owners_succeeds() =>
+        RespCluster.Run(3, async cluster =>
+        {
+            string[] keys = [cluster.KeyOwnedBy(0), cluster.KeyOwnedBy(1), cluster.KeyOwnedBy(2)];
+
+            string[] replies = await Task.WhenAll(Enumerable.Range(0, 3).Select(n => cluster.Connect(n)
+                .CallAsync("MSETNX", keys[n], n, keys[(n + 1) % 3], n, keys[(n + 2) % 3], n)));
+
+            replies.Count(reply => reply == ":1").ShouldBe(1);
+            int winner = Array.IndexOf(replies, ":1");
+            (await cluster.Connect().CallAsync(["MGET", .. keys])).ShouldBe($"[{winner}, {winner}, {winner}]");
+        });
+
+    [Fact]
+    public void RENAME_keeps_the_source_key_if_the_target_cannot_be_written() => RespCluster.Run(3, async cluster =>
     {
         string source = cluster.KeyOwnedBy(1);
         string target = await cluster.CutOffKeyAsync();
@@ -73,22 +76,25 @@ public sealed class RespProcedureTests
     [Theory]
     [InlineData(1)]
     [InlineData(3)]
-    public void Commands_ThatChangeKeys_ReportRedisEventsOnce(int nodes) => RespCluster.Run(nodes, async cluster =>
-    {
-        var events = new EventLog();
-        foreach (var server in cluster.Servers) server.Features.GetRequired<RespProcedure>().Observer = events;
-        TestClient client = cluster.Connect();
+    public void Commands_that_change_keys_report_each_keyspace_event_once(int nodes) =>
+        RespCluster.Run(nodes, async cluster =>
+        {
+            var events = new EventLog();
+            foreach (var server in cluster.Servers) server.Features.GetRequired<RespProcedure>().Observer = events;
+            TestClient client = cluster.Connect();
 
-        string[] commands =
-        [
-            "SET a 1 NX EX 9", "SET a 1 NX", "INCR a", "INCRBYFLOAT a 1", "APPEND a 1", "SETRANGE a 0 1", "PERSIST a",
-            "PERSIST a", "RENAME a b", "COPY b c", "EXPIRE b -1", "GETDEL c", "GETDEL c",
-        ];
-        foreach (string command in commands) await client.CallAsync(command);
+            string[] commands =
+            [
+                "SET a 1 NX EX 9", "SET a 1 NX", "INCR a", "INCRBYFLOAT a 1", "APPEND a 1", "SETRANGE a 0 1",
+                "PERSIST a",
+                "PERSIST a", "RENAME a b", "COPY b c", "EXPIRE b -1", "GETDEL c", "GETDEL c",
+            ];
+            foreach (string command in commands) await client.CallAsync(command);
 
-        string.Join(", ", events).ShouldBe("set a, expire a, incrby a, incrbyfloat a, append a, setrange a, persist a, "
-            + "rename_from a, rename_to b, copy_to c, del b, del c");
-    });
+            string.Join(", ", events).ShouldBe(
+                "set a, expire a, incrby a, incrbyfloat a, append a, setrange a, persist a, "
+                + "rename_from a, rename_to b, copy_to c, del b, del c");
+        });
 
     private static async Task<PeerResult> SendAsync(RespCluster cluster, string procedure, string argument) =>
         (await cluster.Virtual.Nodes[0].GetGroup().TransactAsync(new ProcedureCall(

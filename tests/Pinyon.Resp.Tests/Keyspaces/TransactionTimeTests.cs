@@ -32,7 +32,7 @@ public sealed class TransactionTimeTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Exec_ThatOutlastsItsKey_KeepsTheKeyUntilItEnds()
+    public async Task A_key_whose_TTL_ends_during_an_EXEC_expires_only_afterwards()
     {
         _time.AutoAdvanceAmount = TimeSpan.FromMilliseconds(1);
         await _client.PipelineAsync(["MULTI", "SET k 0 PX 1", .. Enumerable.Repeat("INCR k", 50), "PTTL k"]);
@@ -48,7 +48,7 @@ public sealed class TransactionTimeTests : IAsyncDisposable
     [InlineData("RPUSH k a", "RPUSH k b")]
     [InlineData("SET k 1", "EVAL return(redis.call('exists',KEYS[1])+redis.call('incr',KEYS[1])*0+1) 1 k")]
     [InlineData("SET k 1", null)]
-    public async Task Update_WhileItsKeyExpires_SeesTheKeyThroughoutOrNotAtAll(string create, string? update)
+    public async Task An_update_sees_an_expiring_key_either_throughout_or_not_at_all(string create, string? update)
     {
         CacheGroup group = Node.GetGroup("default");
         for (int timeToLive = 1; timeToLive < 20; timeToLive++)
@@ -67,7 +67,7 @@ public sealed class TransactionTimeTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Key_ThatOtherThreadsFindExpired_RemainsForTheTransaction()
+    public async Task A_transaction_still_sees_a_key_that_has_expired_for_other_threads()
     {
         await _client.CallAsync("SET", "k", 1, "PX", 5);
         LocalGroup group = Node.GetLocalGroup("default");

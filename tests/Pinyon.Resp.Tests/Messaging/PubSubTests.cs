@@ -6,7 +6,7 @@ namespace Pinyon.Resp.Tests.Messaging;
 public sealed class PubSubTests
 {
     [Fact]
-    public void Publish_ReachesAndCountsTheSubscribersOfAllNodes() => RespCluster.Run(3, async cluster =>
+    public void PUBLISH_reaches_and_counts_the_subscribers_on_all_nodes() => RespCluster.Run(3, async cluster =>
     {
         TestClient publisher = cluster.Connect(0);
         TestClient local = cluster.Connect(0);
@@ -29,7 +29,7 @@ public sealed class PubSubTests
     });
 
     [Fact]
-    public void EmptyChannel_MatchesOnlyTheEmptyPattern() => RespCluster.Run(2, async cluster =>
+    public void An_empty_channel_name_matches_only_the_empty_pattern() => RespCluster.Run(2, async cluster =>
     {
         await cluster.Connect(1).ExpectAsync("""
             SSUBSCRIBE "" => [ssubscribe, , :1]
@@ -51,7 +51,7 @@ public sealed class PubSubTests
     [Theory]
     [InlineData("SUBSCRIBE", "UNSUBSCRIBE")]
     [InlineData("PSUBSCRIBE", "PUNSUBSCRIBE")]
-    public void Unsubscribe_WithoutNames_EndsAllSubscriptions(string subscribe, string unsubscribe) =>
+    public void Unsubscribing_without_arguments_ends_all_subscriptions(string subscribe, string unsubscribe) =>
         RespCluster.Run(2, async cluster =>
         {
             TestClient subscriber = cluster.Connect(1);
@@ -64,7 +64,7 @@ public sealed class PubSubTests
         });
 
     [Fact]
-    public void Publishes_InAPipeline_StayInOrderAndShareRequests() => RespCluster.Run(2, async cluster =>
+    public void Pipelined_PUBLISH_commands_are_batched_and_stay_in_order() => RespCluster.Run(2, async cluster =>
     {
         TestClient subscriber = cluster.Connect(1);
         await subscriber.CallAsync("SUBSCRIBE news");
@@ -79,7 +79,7 @@ public sealed class PubSubTests
     });
 
     [Fact]
-    public void Publish_WhileAMemberIsDown_CountsTheOthers() => RespCluster.Run(3, async cluster =>
+    public void PUBLISH_counts_only_reachable_subscribers_while_a_node_is_down() => RespCluster.Run(3, async cluster =>
     {
         await cluster.Connect(1).CallAsync("SUBSCRIBE news");
         await cluster.Connect(2).CallAsync("SUBSCRIBE news");
@@ -90,7 +90,7 @@ public sealed class PubSubTests
     });
 
     [Fact]
-    public void Publish_OfLargeMessages_WorksUpToTheLimit() => RespCluster.Run(2, async cluster =>
+    public void PUBLISH_accepts_messages_up_to_the_size_limit_and_no_larger() => RespCluster.Run(2, async cluster =>
     {
         TestClient publisher = cluster.Connect(0);
         TestClient subscriber = cluster.Connect(1);
@@ -106,7 +106,7 @@ public sealed class PubSubTests
     });
 
     [Fact]
-    public void Publish_ToManySubscribers_CopiesTheMessageOnlyWithinTheBudget() => RespCluster.Run(
+    public void Publishing_to_many_subscribers_copies_the_message_only_within_the_budget() => RespCluster.Run(
         1,
         async cluster =>
         {
@@ -121,7 +121,7 @@ public sealed class PubSubTests
         options: new RespOptions { BufferBytes = 8 << 20 });
 
     [Fact]
-    public void PubSub_DescribesTheWholeCluster() => RespCluster.Run(3, async cluster =>
+    public void PUBSUB_reports_the_subscriptions_of_the_whole_cluster() => RespCluster.Run(3, async cluster =>
     {
         await cluster.Connect(1).PipelineAsync("SUBSCRIBE news", "PSUBSCRIBE a*", "PSUBSCRIBE b*");
         await cluster.Connect(2).PipelineAsync("SUBSCRIBE news", "SUBSCRIBE sport", "PSUBSCRIBE a*");
@@ -133,7 +133,7 @@ public sealed class PubSubTests
     });
 
     [Fact]
-    public void PubSub_OfTooManyChannels_Fails() => RespCluster.Run(1, async cluster =>
+    public void PUBSUB_NUMSUB_with_too_many_channels_fails() => RespCluster.Run(1, async cluster =>
     {
         string names = string.Join(' ', Enumerable.Range(0, SubscriptionCollector.MaxCountedChannels + 1));
 
@@ -141,7 +141,7 @@ public sealed class PubSubTests
     });
 
     [Fact]
-    public void Subscribe_BeyondALimit_FailsUntilAClientLeaves() => RespCluster.Run(
+    public void Subscriptions_over_the_limit_fail_until_a_subscriber_disconnects() => RespCluster.Run(
         1,
         async cluster =>
         {
@@ -163,7 +163,7 @@ public sealed class PubSubTests
         options: new RespOptions { BufferBytes = 1 << 20 });
 
     [Fact]
-    public void Token_ForOneGroup_ReceivesOnlyThatGroupsMessages() => RespCluster.Run(
+    public void A_token_limited_to_one_group_receives_no_messages_from_other_groups() => RespCluster.Run(
         2,
         async cluster =>
         {

@@ -10,57 +10,60 @@ public sealed class TrackingTests
     [Theory]
     [InlineData(0)]
     [InlineData(1)]
-    public void Write_InvalidatesOnceAndBeforeItsReply(int owner) => RespCluster.Run(3, async cluster =>
-    {
-        string key = cluster.KeyOwnedBy(owner);
-        TestClient client = await ConnectAsync(cluster);
-        TestClient writer = cluster.Connect(0);
-        await client.CallAsync($"GET {key}");
+    public void A_write_sends_one_invalidation_before_the_write_is_acknowledged(int owner) =>
+        RespCluster.Run(3, async cluster =>
+        {
+            string key = cluster.KeyOwnedBy(owner);
+            TestClient client = await ConnectAsync(cluster);
+            TestClient writer = cluster.Connect(0);
+            await client.CallAsync($"GET {key}");
 
-        await writer.CallAsync($"SET {key} 1");
+            await writer.CallAsync($"SET {key} 1");
 
-        (await client.CallAsync("PING")).ShouldBe(Invalidation(key));
-        (await client.ReadAsync()).ShouldBe("PONG");
-        await writer.CallAsync($"INCR {key}");
-        (await client.IsSilentAsync(TimeSpan.FromMinutes(1))).ShouldBeTrue();
-    });
+            (await client.CallAsync("PING")).ShouldBe(Invalidation(key));
+            (await client.ReadAsync()).ShouldBe("PONG");
+            await writer.CallAsync($"INCR {key}");
+            (await client.IsSilentAsync(TimeSpan.FromMinutes(1))).ShouldBeTrue();
+        });
 
     [Theory]
     [InlineData(0)]
     [InlineData(1)]
-    public void Expiration_LongAfterTheRead_Invalidates(int owner) => RespCluster.Run(2, async cluster =>
-    {
-        string key = cluster.KeyOwnedBy(owner);
-        TestClient client = await ConnectAsync(cluster);
-        await client.CallAsync($"SET {key} 1 EX 30");
-        await client.CallAsync($"GET {key}");
+    public void A_key_that_expires_long_after_being_read_is_still_invalidated(int owner) =>
+        RespCluster.Run(2, async cluster =>
+        {
+            string key = cluster.KeyOwnedBy(owner);
+            TestClient client = await ConnectAsync(cluster);
+            await client.CallAsync($"SET {key} 1 EX 30");
+            await client.CallAsync($"GET {key}");
 
-        (await client.IsSilentAsync(TimeSpan.FromSeconds(29))).ShouldBeTrue();
-        (await client.ReadAsync()).ShouldBe(Invalidation(key));
-    });
+            (await client.IsSilentAsync(TimeSpan.FromSeconds(29))).ShouldBeTrue();
+            (await client.ReadAsync()).ShouldBe(Invalidation(key));
+        });
 
     [Theory]
     [InlineData("clear")]
     [InlineData("kill")]
     [InlineData("partition")]
     [InlineData("join")]
-    public void ChangeOfManyKeys_InvalidatesEverythingOnce(string change) => RespCluster.Run(3, async cluster =>
-    {
-        TestClient client = await ConnectAsync(cluster);
-        await client.CallAsync($"GET {cluster.KeyOwnedBy(1)}");
+    public void A_flush_or_a_cluster_change_sends_one_invalidation_for_all_keys(string change) =>
+        RespCluster.Run(3, async cluster =>
+        {
+            TestClient client = await ConnectAsync(cluster);
+            await client.CallAsync($"GET {cluster.KeyOwnedBy(1)}");
 
-        if (change is "clear") await cluster.Connect(2).CallAsync("FLUSHDB");
-        if (change is "kill") cluster.Virtual.Kill(cluster.Virtual.Nodes[1]);
-        if (change is "partition") cluster.Virtual.Partition(cluster.Virtual.Nodes[1]);
-        if (change is "join") await cluster.AddAsync();
+            if (change is "clear") await cluster.Connect(2).CallAsync("FLUSHDB");
+            if (change is "kill") cluster.Virtual.Kill(cluster.Virtual.Nodes[1]);
+            if (change is "partition") cluster.Virtual.Partition(cluster.Virtual.Nodes[1]);
+            if (change is "join") await cluster.AddAsync();
 
-        (await client.IsSilentAsync(TimeSpan.FromSeconds(2))).ShouldBeFalse();
-        (await client.ReadAsync()).ShouldBe(Everything);
-        (await client.IsSilentAsync(TimeSpan.FromSeconds(5))).ShouldBeTrue();
-    });
+            (await client.IsSilentAsync(TimeSpan.FromSeconds(2))).ShouldBeFalse();
+            (await client.ReadAsync()).ShouldBe(Everything);
+            (await client.IsSilentAsync(TimeSpan.FromSeconds(5))).ShouldBeTrue();
+        });
 
     [Fact]
-    public void Read_WhileTheOwnerIsDown_IsInvalidatedAtOnce() => RespCluster.Run(3, async cluster =>
+    public void A_key_read_while_its_owner_is_down_is_invalidated_immediately() => RespCluster.Run(3, async cluster =>
     {
         string key = cluster.KeyOwnedBy(1);
         TestClient client = await ConnectAsync(cluster);
@@ -72,61 +75,64 @@ public sealed class TrackingTests
     });
 
     [Fact]
-    public void Broadcast_ReportsThePrefixesOfAllOwnersAndEveryGap() => RespCluster.Run(3, async cluster =>
-    {
-        TestClient client = await ConnectAsync(cluster, " BCAST PREFIX user:");
-        for (int owner = 0; owner < 3; owner++)
+    public void BCAST_covers_all_owners_and_invalidates_everything_during_a_partition() =>
+        RespCluster.Run(3, async cluster =>
         {
-            string key = cluster.KeyOwnedBy(owner, "user:");
-            await cluster.Connect(2).PipelineAsync($"SET {cluster.KeyOwnedBy(owner)} 1", $"SET {key} 1");
-            (await client.ReadAsync()).ShouldBe(Invalidation(key));
-        }
+            TestClient client = await ConnectAsync(cluster, " BCAST PREFIX user:");
+            for (int owner = 0; owner < 3; owner++)
+            {
+                string key = cluster.KeyOwnedBy(owner, "user:");
+                await cluster.Connect(2).PipelineAsync($"SET {cluster.KeyOwnedBy(owner)} 1", $"SET {key} 1");
+                (await client.ReadAsync()).ShouldBe(Invalidation(key));
+            }
 
-        cluster.Virtual.Partition(cluster.Virtual.Nodes[1]);
+            cluster.Virtual.Partition(cluster.Virtual.Nodes[1]);
 
-        for (int i = 0; i < 3; i++) (await client.ReadAsync()).ShouldBe(Everything);
-    });
+            for (int i = 0; i < 3; i++) (await client.ReadAsync()).ShouldBe(Everything);
+        });
 
     [Theory]
     [InlineData(0)]
     [InlineData(1)]
-    public void NoLoop_HidesOnlyTheClientsOwnWrites(int owner) => RespCluster.Run(2, async cluster =>
-    {
-        string key = cluster.KeyOwnedBy(owner);
-        TestClient client = await ConnectAsync(cluster, " BCAST NOLOOP");
-        TestClient other = await ConnectAsync(cluster, " BCAST NOLOOP");
+    public void NOLOOP_hides_an_invalidation_only_from_the_client_that_wrote_the_key(int owner) =>
+        RespCluster.Run(2, async cluster =>
+        {
+            string key = cluster.KeyOwnedBy(owner);
+            TestClient client = await ConnectAsync(cluster, " BCAST NOLOOP");
+            TestClient other = await ConnectAsync(cluster, " BCAST NOLOOP");
 
-        (await client.CallAsync($"SET {key} 1")).ShouldBe("OK");
+            (await client.CallAsync($"SET {key} 1")).ShouldBe("OK");
 
-        (await other.ReadAsync()).ShouldBe(Invalidation(key));
-        (await client.IsSilentAsync()).ShouldBeTrue();
-    });
-
-    [Fact]
-    public void NoLoop_WhenTheReportOfAnOwnWriteIsLate_MissesNoLaterWrite() => RespCluster.Run(2, async cluster =>
-    {
-        string key = cluster.KeyOwnedBy(1);
-        string other = cluster.KeyOwnedBy(1, "other");
-        TestClient client = await ConnectAsync(cluster, " NOLOOP");
-        TestClient neighbor = await ConnectAsync(cluster);
-        TestClient writer = cluster.Connect(1);
-        await client.CallAsync($"GET {key}");
-        await neighbor.CallAsync($"GET {other}");
-        cluster.Virtual.Delay(cluster.Virtual.Nodes[1], TimeSpan.FromMilliseconds(200));
-
-        // The report of the client's write waits behind that of the other key, so the write's reply overtakes it.
-        client.Send($"SET {key} 1");
-        await cluster.Virtual.AdvanceAsync(TimeSpan.FromMilliseconds(190));
-        await writer.CallAsync($"SET {other} 1");
-        (await client.ReadAsync()).ShouldBe("OK");
-        (await client.CallAsync($"GET {key}")).ShouldBe("1");
-        await writer.CallAsync($"SET {key} 2");
-
-        (await client.ReadAsync()).ShouldBe(Invalidation(key));
-    });
+            (await other.ReadAsync()).ShouldBe(Invalidation(key));
+            (await client.IsSilentAsync()).ShouldBeTrue();
+        });
 
     [Fact]
-    public void Removal_OfAMissingKey_InvalidatesNothing() => RespCluster.Run(1, async cluster =>
+    public void NOLOOP_misses_no_later_write_when_the_event_for_its_own_write_is_delayed() =>
+        RespCluster.Run(2, async cluster =>
+        {
+            string key = cluster.KeyOwnedBy(1);
+            string other = cluster.KeyOwnedBy(1, "other");
+            TestClient client = await ConnectAsync(cluster, " NOLOOP");
+            TestClient neighbor = await ConnectAsync(cluster);
+            TestClient writer = cluster.Connect(1);
+            await client.CallAsync($"GET {key}");
+            await neighbor.CallAsync($"GET {other}");
+            cluster.Virtual.Delay(cluster.Virtual.Nodes[1], TimeSpan.FromMilliseconds(200));
+
+            // The report of the client's write waits behind that of the other key, so the write's reply overtakes it.
+            client.Send($"SET {key} 1");
+            await cluster.Virtual.AdvanceAsync(TimeSpan.FromMilliseconds(190));
+            await writer.CallAsync($"SET {other} 1");
+            (await client.ReadAsync()).ShouldBe("OK");
+            (await client.CallAsync($"GET {key}")).ShouldBe("1");
+            await writer.CallAsync($"SET {key} 2");
+
+            (await client.ReadAsync()).ShouldBe(Invalidation(key));
+        });
+
+    [Fact]
+    public void Deleting_a_missing_key_sends_no_invalidation() => RespCluster.Run(1, async cluster =>
     {
         TestClient writer = cluster.Connect();
         await writer.CallAsync("SET b 1");
@@ -139,21 +145,22 @@ public sealed class TrackingTests
     });
 
     [Fact]
-    public void OptIn_TracksOnlyTheNextCommandOrTransaction() => RespCluster.Run(1, async cluster =>
-    {
-        TestClient client = await ConnectAsync(cluster, " OPTIN");
-        await client.PipelineAsync("GET a", "CLIENT CACHING yes", "GET b", "GET c");
-        await client.PipelineAsync("CLIENT CACHING yes", "MULTI", "PING", "GET d", "EXEC", "GET e");
+    public void OPTIN_tracks_only_the_command_or_transaction_after_CLIENT_CACHING() =>
+        RespCluster.Run(1, async cluster =>
+        {
+            TestClient client = await ConnectAsync(cluster, " OPTIN");
+            await client.PipelineAsync("GET a", "CLIENT CACHING yes", "GET b", "GET c");
+            await client.PipelineAsync("CLIENT CACHING yes", "MULTI", "PING", "GET d", "EXEC", "GET e");
 
-        await cluster.Connect().PipelineAsync("SET a 1", "SET b 1", "SET c 1", "SET d 1", "SET e 1");
+            await cluster.Connect().PipelineAsync("SET a 1", "SET b 1", "SET c 1", "SET d 1", "SET e 1");
 
-        (await client.ReadAsync()).ShouldBe(Invalidation("b"));
-        (await client.ReadAsync()).ShouldBe(Invalidation("d"));
-        (await client.IsSilentAsync()).ShouldBeTrue();
-    });
+            (await client.ReadAsync()).ShouldBe(Invalidation("b"));
+            (await client.ReadAsync()).ShouldBe(Invalidation("d"));
+            (await client.IsSilentAsync()).ShouldBeTrue();
+        });
 
     [Fact]
-    public void Redirect_SendsMessagesUntilItsTargetCloses() => RespCluster.Run(1, async cluster =>
+    public void REDIRECT_forwards_invalidations_until_the_target_disconnects() => RespCluster.Run(1, async cluster =>
     {
         TestClient target = cluster.Connect();
         TestClient writer = cluster.Connect();
@@ -173,25 +180,27 @@ public sealed class TrackingTests
     });
 
     [Fact]
-    public void Redirect_ToAnUnknownIdInACluster_SaysWhatToDo() => RespCluster.Run(2, async cluster =>
-        (await cluster.Connect().CallAsync("CLIENT TRACKING ON REDIRECT 99")).ShouldEndWith("to the same node"));
+    public void REDIRECT_to_an_unknown_client_ID_advises_connecting_to_the_same_node() =>
+        RespCluster.Run(2, async cluster =>
+            (await cluster.Connect().CallAsync("CLIENT TRACKING ON REDIRECT 99")).ShouldEndWith("to the same node"));
 
     [Fact]
-    public void TrackingAndCaching_InATransaction_ApplyToItsLaterCommands() => RespCluster.Run(2, async cluster =>
-    {
-        TestClient client = cluster.Connect();
-        await client.PipelineAsync("HELLO 3", "MULTI", "GET a", "CLIENT TRACKING ON OPTIN", "GET b");
-        await client.PipelineAsync("CLIENT CACHING yes", "GET c", "PING", "FLUSHDB now", "GET d", "EXEC", "GET e");
+    public void Tracking_enabled_inside_a_transaction_applies_to_its_later_commands() =>
+        RespCluster.Run(2, async cluster =>
+        {
+            TestClient client = cluster.Connect();
+            await client.PipelineAsync("HELLO 3", "MULTI", "GET a", "CLIENT TRACKING ON OPTIN", "GET b");
+            await client.PipelineAsync("CLIENT CACHING yes", "GET c", "PING", "FLUSHDB now", "GET d", "EXEC", "GET e");
 
-        foreach (char key in "abcde") await cluster.Connect().CallAsync($"SET {key} 1");
+            foreach (char key in "abcde") await cluster.Connect().CallAsync($"SET {key} 1");
 
-        (await client.ReadAsync()).ShouldBe(Invalidation("c"));
-        (await client.ReadAsync()).ShouldBe(Invalidation("d"));
-        (await client.IsSilentAsync()).ShouldBeTrue();
-    });
+            (await client.ReadAsync()).ShouldBe(Invalidation("c"));
+            (await client.ReadAsync()).ShouldBe(Invalidation("d"));
+            (await client.IsSilentAsync()).ShouldBeTrue();
+        });
 
     [Fact]
-    public void Group_ThatIsDisabled_InvalidatesEverything() => RespCluster.Run(1, async cluster =>
+    public void Disabling_a_group_invalidates_all_tracked_keys() => RespCluster.Run(1, async cluster =>
     {
         TestClient client = await ConnectAsync(cluster);
         await client.PipelineAsync("SET a 1", "GET a");
@@ -202,7 +211,7 @@ public sealed class TrackingTests
     });
 
     [Fact]
-    public void Table_ThatIsFull_InvalidatesTheKeysThatItDrops() => RespCluster.Run(2, async cluster =>
+    public void A_full_tracking_table_sends_invalidations_for_evicted_keys() => RespCluster.Run(2, async cluster =>
     {
         ClientTracker tracker = cluster.Servers[0].Features.GetRequired<ClientTracker>();
         tracker.MaxKeys = 3;
@@ -218,7 +227,7 @@ public sealed class TrackingTests
     });
 
     [Fact]
-    public void Prefixes_BeyondTheLimit_AreRefused() => RespCluster.Run(1, async cluster =>
+    public void Too_many_or_overlapping_BCAST_prefixes_are_refused() => RespCluster.Run(1, async cluster =>
     {
         string prefixes = string.Concat(Enumerable.Range(0, KeyWatcher.MaxPrefixes).Select(i => $" PREFIX {i}:"));
         await ConnectAsync(cluster, $" BCAST{prefixes}");

@@ -10,7 +10,8 @@ public sealed class LuaCallbackTests
     [Theory]
     [InlineData("pcall(redis.log, redis.LOG_WARNING, 'x') return 1", false)]
     [InlineData("while true do end", true)]
-    public void Callback_ThatThrows_FailsOnlyTheScript(string source, bool breaksClock)
+    public void An_exception_in_a_callback_fails_the_script_without_crashing_the_process(
+        string source, bool breaksClock)
     {
         var clock = new BreakableClock();
         using var state = new LuaState(new MemoryBudget(1 << 20), clock, _ => throw new IOException("broken"));

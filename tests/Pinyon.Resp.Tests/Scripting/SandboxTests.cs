@@ -50,7 +50,7 @@ public sealed class SandboxTests
     [InlineData("return string.char(65.5, '66') .. string.format('%.1f', '2')", "AB2.0")]
     [InlineData("return setmetatable({}, {__concat = function(_, right) return right end}) .. 'x'", "x")]
     [InlineData("return {type(cjson.null), cjson.decode('null')}", "[userdata, (nil)]")]
-    public void Script_WrittenForLua51_RepliesAsInRedis(string script, string expected) =>
+    public void A_script_written_for_Lua_5_1_replies_as_in_Redis(string script, string expected) =>
         RespCluster.Run(1, async cluster => (await cluster.Connect().CallAsync("EVAL", script, 0)).ShouldBe(expected));
 
     [Theory]
@@ -94,7 +94,7 @@ public sealed class SandboxTests
     [InlineData("getmetatable('').__index.rep = nil", "attempt to index")]
     [InlineData("redis.call('config', 'get', '*')", "not allowed from script")]
     [Trait("Tier", "integration")]
-    public void HostileScript_Fails_AndChangesNothing(string script, string error) => RespCluster.Run(
+    public void A_hostile_script_fails_and_changes_nothing(string script, string error) => RespCluster.Run(
         1,
         async cluster =>
         {
@@ -108,12 +108,13 @@ public sealed class SandboxTests
         options: Limits);
 
     [Fact]
-    public void Reply_ThatContainsItself_EndsWithAnError() => RespCluster.Run(1, async cluster =>
-        (await cluster.Connect().CallAsync("EVAL", "local t = {} t[1] = t return t", 0))
-            .ShouldContain("[[-ERR reached lua stack limit]]"));
+    public void Returning_a_table_that_contains_itself_yields_a_stack_limit_error() =>
+        RespCluster.Run(1, async cluster =>
+            (await cluster.Connect().CallAsync("EVAL", "local t = {} t[1] = t return t", 0))
+                .ShouldContain("[[-ERR reached lua stack limit]]"));
 
     [Fact]
-    public void Script_ThatIsSlowToCompile_IsRefused() => RespCluster.Run(1, async cluster =>
+    public void A_script_that_would_be_slow_to_compile_is_refused() => RespCluster.Run(1, async cluster =>
     {
         string chain = string.Concat(Enumerable.Repeat("a or ", 5000));
         (await cluster.Connect().CallAsync("EVAL", $"local a return {chain} 1", 0)).ShouldContain("at most 4096");
@@ -125,18 +126,19 @@ public sealed class SandboxTests
     [InlineData("local t = {} pcall(function() for i = 1, 65537 do t[-i] = i end end)", "at most 65536 keys")]
     [InlineData("local t = {} for i = 1, 2e5 do t[i] = i end return #t", ":200000")]
     [InlineData("return #('x'):rep(24 * 2^17)", ":3145728")]
-    public void HashPartOfATable_IsLimited_UnlikeSequencesAndStrings(string script, string expected) =>
+    public void The_size_limit_on_the_hash_part_of_a_table_spares_arrays_and_strings(string script, string expected) =>
         RespCluster.Run(1, async cluster =>
             (await cluster.Connect().CallAsync("EVAL", script, 0)).ShouldContain(expected));
 
     [Theory]
     [InlineData(90, ":90")]
     [InlineData(100, "Error compiling")]
-    public void Concatenation_HasLimitedOperands(int count, string expected) => RespCluster.Run(1, async cluster =>
-    {
-        string chain = string.Join(" .. ", Enumerable.Repeat("'x'", count));
-        (await cluster.Connect().CallAsync("EVAL", $"return #({chain})", 0)).ShouldContain(expected);
-    });
+    public void The_number_of_operands_in_a_concatenation_is_limited(int count, string expected) =>
+        RespCluster.Run(1, async cluster =>
+        {
+            string chain = string.Join(" .. ", Enumerable.Repeat("'x'", count));
+            (await cluster.Connect().CallAsync("EVAL", $"return #({chain})", 0)).ShouldContain(expected);
+        });
 
     // The first attempt gives up on this work, and the script must not be able to notice that.
     [Theory]
@@ -144,7 +146,7 @@ public sealed class SandboxTests
     [InlineData("return #select(2, pcall(string.rep, 'x', 3e6))", ":3000000")]
     [InlineData("return tostring(setmetatable({}, {__tostring = function() for i = 1, 2e5 do end return 'x' end}))",
         "x")]
-    public void Work_ThatCannotPause_CompletesInTheSecondAttempt(string script, string expected) =>
+    public void A_long_Lua_operation_that_cannot_yield_still_completes(string script, string expected) =>
         RespCluster.Run(1, async cluster =>
         {
             TestClient client = cluster.Connect();
@@ -153,7 +155,7 @@ public sealed class SandboxTests
         });
 
     [Fact]
-    public void Script_LeavesNothingForTheNextOne() => RespCluster.Run(1, async cluster =>
+    public void A_script_leaks_no_interpreter_state_to_the_next_script() => RespCluster.Run(1, async cluster =>
     {
         TestClient client = cluster.Connect();
         const string Change = "redis.setresp(3) cjson.encode_max_depth(1) math.randomseed(1) KEYS.x = 1 ARGV.x = 1";
@@ -169,7 +171,7 @@ public sealed class SandboxTests
     });
 
     [Fact]
-    public void AbandonedScript_LeavesNothingForTheNextOne() => RespCluster.Run(
+    public void A_timed_out_script_leaks_no_interpreter_state_to_the_next_script() => RespCluster.Run(
         1,
         async cluster =>
         {
@@ -199,7 +201,7 @@ public sealed class SandboxTests
         options: Limits);
 
     [Fact]
-    public void HugeReply_ThatTheClientDoesNotRead_CountsAgainstTheBuffers() => RespCluster.Run(1, async cluster =>
+    public void A_huge_unread_script_reply_counts_against_the_buffer_budget() => RespCluster.Run(1, async cluster =>
     {
         TestClient client = cluster.Connect();
         client.IsReading = false;

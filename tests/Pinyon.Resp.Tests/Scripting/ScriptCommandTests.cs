@@ -10,7 +10,7 @@ public sealed class ScriptCommandTests
     private const string Delay = "for i = 1, 2e6 do end ";
 
     [Fact]
-    public void Eval_WhereverItsKeysAre_RepliesAsRedisDoes() => Transcript.ExpectEverywhere("""
+    public void EVAL_replies_as_in_Redis_whichever_nodes_own_its_keys() => Transcript.ExpectEverywhere("""
         EVAL return(redis.call('set',KEYS[1],ARGV[1],'EX',100)) 1 a 10 => OK
         EVAL return(redis.call('incrby',KEYS[1],10/2)) 1 a => :15
         EVAL redis.call('append',KEYS[1],'x');return(redis.call('get',KEYS[1])) 1 a => 15x
@@ -38,22 +38,23 @@ public sealed class ScriptCommandTests
         """);
 
     [Fact]
-    public void Script_LoadedThroughOneNode_RunsThroughOthersUntilFlushed() => RespCluster.Run(2, async cluster =>
-    {
-        string sha = await cluster.Connect(0).CallAsync("SCRIPT", "LOAD", "return 7");
-        TestClient joined = cluster.Connect(await cluster.AddAsync());
-        (await cluster.Connect(1).CallAsync("EVALSHA", sha, 0)).ShouldBe(":7");
-        (await joined.CallAsync("EVALSHA", sha, 0)).ShouldBe(":7");
-        (await joined.CallAsync("SCRIPT", "FLUSH")).ShouldBe("OK");
-        (await cluster.Connect(0).CallAsync("EVALSHA", sha, 0)).ShouldStartWith("-NOSCRIPT");
-    });
+    public void A_script_loaded_on_one_node_runs_on_all_nodes_until_SCRIPT_FLUSH() =>
+        RespCluster.Run(2, async cluster =>
+        {
+            string sha = await cluster.Connect(0).CallAsync("SCRIPT", "LOAD", "return 7");
+            TestClient joined = cluster.Connect(await cluster.AddAsync());
+            (await cluster.Connect(1).CallAsync("EVALSHA", sha, 0)).ShouldBe(":7");
+            (await joined.CallAsync("EVALSHA", sha, 0)).ShouldBe(":7");
+            (await joined.CallAsync("SCRIPT", "FLUSH")).ShouldBe("OK");
+            (await cluster.Connect(0).CallAsync("EVALSHA", sha, 0)).ShouldStartWith("-NOSCRIPT");
+        });
 
     [Theory]
     [InlineData("")]
     [InlineData(Delay)]
     [InlineData("redis.call('get', 'undeclared') " + Delay)]
     [Trait("Tier", "integration")]
-    public void Scripts_WithOverlappingKeysOfSeveralOwners_ExcludeEachOther(string middle) =>
+    public void Scripts_with_overlapping_keys_on_several_owners_run_one_at_a_time(string middle) =>
         RespCluster.Run(3, async cluster =>
         {
             string script = $"local n = redis.call('get', KEYS[1]) or 0 {middle} redis.call('set', KEYS[1], n + 1) "
@@ -69,68 +70,74 @@ public sealed class ScriptCommandTests
     [InlineData(0)]
     [InlineData(1)]
     [InlineData(2)]
-    public void EndlessScript_DelaysNoOtherKey_AndAnyNodeKillsIt(int killer) => RespCluster.Run(2, async cluster =>
-    {
-        await cluster.AddAsync();
-        string key = cluster.KeyOwnedBy(1);
-        TestClient looping = cluster.Connect();
-        looping.Send("EVAL", "redis.call('set', KEYS[1], 1) while true do end", 1, key);
-        (await looping.IsSilentAsync(TimeSpan.FromMilliseconds(10))).ShouldBeTrue();
+    public void An_endless_script_blocks_no_other_key_and_can_be_killed_from_any_node(int killer) =>
+        RespCluster.Run(2, async cluster =>
+        {
+            await cluster.AddAsync();
+            string key = cluster.KeyOwnedBy(1);
+            TestClient looping = cluster.Connect();
+            looping.Send("EVAL", "redis.call('set', KEYS[1], 1) while true do end", 1, key);
+            (await looping.IsSilentAsync(TimeSpan.FromMilliseconds(10))).ShouldBeTrue();
 
-        await cluster.Connect(killer).ExpectAsync($"GET {cluster.KeyOwnedBy(1, "other")} => (nil)\nSCRIPT KILL => OK");
-        (await looping.ReadAsync()).ShouldStartWith("-ERR Script killed by user");
-        await looping.ExpectAsync($"EVAL return(redis.call('get',KEYS[1])) 1 {key} => (nil)");
-    });
+            await cluster.Connect(killer).ExpectAsync(
+                $"GET {cluster.KeyOwnedBy(1, "other")} => (nil)\nSCRIPT KILL => OK");
+            (await looping.ReadAsync()).ShouldStartWith("-ERR Script killed by user");
+            await looping.ExpectAsync($"EVAL return(redis.call('get',KEYS[1])) 1 {key} => (nil)");
+        });
 
     [Theory]
     [InlineData(0)]
     [InlineData(1)]
     [Trait("Tier", "integration")]
-    public void Script_OnSeveralOwners_LosesNoWriteToACommand(int owner) => RespCluster.Run(2, async cluster =>
-    {
-        const string Script = "redis.call('incr', KEYS[1]) redis.call('incr', KEYS[2]) for i = 1, 4e7 do end return 1";
-        string[] keys = [cluster.KeyOwnedBy(0), cluster.KeyOwnedBy(1)];
-        TestClient running = cluster.Connect();
-        running.Send("EVAL", Script, 2, keys[0], keys[1]);
-        (await running.IsSilentAsync(TimeSpan.FromMilliseconds(10))).ShouldBeTrue();
+    public void A_script_across_owners_and_a_concurrent_command_lose_no_write(int owner) =>
+        RespCluster.Run(2, async cluster =>
+        {
+            const string Script =
+                "redis.call('incr', KEYS[1]) redis.call('incr', KEYS[2]) for i = 1, 4e7 do end return 1";
+            string[] keys = [cluster.KeyOwnedBy(0), cluster.KeyOwnedBy(1)];
+            TestClient running = cluster.Connect();
+            running.Send("EVAL", Script, 2, keys[0], keys[1]);
+            (await running.IsSilentAsync(TimeSpan.FromMilliseconds(10))).ShouldBeTrue();
 
-        await cluster.Connect(1).CallAsync("INCRBY", keys[owner], 10);
+            await cluster.Connect(1).CallAsync("INCRBY", keys[owner], 10);
 
-        (await running.ReadAsync()).ShouldBe(":1");
-        await running.ExpectAsync($"GET {keys[owner]} => 11\nGET {keys[1 - owner]} => 1");
-    });
-
-    [Fact]
-    public void LongScript_WithoutAPermit_GetsTryAgain() => RespCluster.Run(1, async cluster =>
-    {
-        TestClient client = cluster.Connect();
-        MemoryBudget permits = TakeAllPermits(cluster.Servers[0]);
-
-        client.Send("EVAL", Delay, 1, "k");
-        await cluster.Virtual.AdvanceAsync(RespOptions.DefaultScriptTimeout);
-        (await client.ReadAsync()).ShouldStartWith("-TRYAGAIN The node is busy");
-        permits.Statistics.Waiting.ShouldBe(0);
-
-        permits.Release(1);
-        (await client.CallAsync("EVAL", Delay, 1, "k")).ShouldBe("(nil)");
-    });
+            (await running.ReadAsync()).ShouldBe(":1");
+            await running.ExpectAsync($"GET {keys[owner]} => 11\nGET {keys[1 - owner]} => 1");
+        });
 
     [Fact]
-    public void ShortScript_ThatIsPreempted_DoesNotBecomeLong() => RespCluster.Run(1, async cluster =>
-    {
-        StallingTime? time = null;
-        cluster.WrapTime = inner => time = new StallingTime(inner);
-        TestClient client = cluster.Connect(await cluster.AddAsync());
-        TakeAllPermits(cluster.Servers[1]);
-        time!.Stalls = 2;
+    public void A_long_script_gets_TRYAGAIN_when_the_concurrency_limit_is_reached() =>
+        RespCluster.Run(1, async cluster =>
+        {
+            TestClient client = cluster.Connect();
+            MemoryBudget permits = TakeAllPermits(cluster.Servers[0]);
 
-        const string Script = "local n = redis.call('incr', KEYS[1]) redis.call('time') return n";
-        (await client.CallAsync("EVAL", Script, 1, cluster.KeyOwnedBy(1))).ShouldBe(":1");
-        time.Stalls.ShouldBe(0);
-    });
+            client.Send("EVAL", Delay, 1, "k");
+            await cluster.Virtual.AdvanceAsync(RespOptions.DefaultScriptTimeout);
+            (await client.ReadAsync()).ShouldStartWith("-TRYAGAIN The node is busy");
+            permits.Statistics.Waiting.ShouldBe(0);
+
+            permits.Release(1);
+            (await client.CallAsync("EVAL", Delay, 1, "k")).ShouldBe("(nil)");
+        });
 
     [Fact]
-    public void LongScript_WhoseSlotsMigrateApart_WritesOnce() => RespCluster.Run(
+    public void A_short_script_whose_thread_is_preempted_is_not_treated_as_long_running() =>
+        RespCluster.Run(1, async cluster =>
+        {
+            StallingTime? time = null;
+            cluster.WrapTime = inner => time = new StallingTime(inner);
+            TestClient client = cluster.Connect(await cluster.AddAsync());
+            TakeAllPermits(cluster.Servers[1]);
+            time!.Stalls = 2;
+
+            const string Script = "local n = redis.call('incr', KEYS[1]) redis.call('time') return n";
+            (await client.CallAsync("EVAL", Script, 1, cluster.KeyOwnedBy(1))).ShouldBe(":1");
+            time.Stalls.ShouldBe(0);
+        });
+
+    [Fact]
+    public void A_long_script_writes_once_when_a_migration_splits_its_keys_across_nodes() => RespCluster.Run(
         1,
         async cluster =>
         {
@@ -154,7 +161,7 @@ public sealed class ScriptCommandTests
         options: new RespOptions { ScriptTimeout = TimeSpan.FromMinutes(1) });
 
     [Fact]
-    public void LongScript_ThatRestartsAfterAMigration_ExcludesScriptsAtTheNewOwner() => RespCluster.Run(
+    public void A_long_script_restarted_by_a_migration_blocks_scripts_on_the_new_owner() => RespCluster.Run(
         1,
         async cluster =>
         {
@@ -185,7 +192,7 @@ public sealed class ScriptCommandTests
         options: new RespOptions { ScriptTimeout = TimeSpan.FromMinutes(1) });
 
     [Fact]
-    public void LongScript_OnValuesTooLargeToCopy_ReadsOnlyWhatItNeeds() => RespCluster.Run(
+    public void A_long_script_can_read_part_of_values_that_are_too_large_to_copy() => RespCluster.Run(
         1,
         async cluster =>
         {
@@ -200,33 +207,36 @@ public sealed class ScriptCommandTests
         node => node.Configure(options => options.MemoryBytes = 256 << 20));
 
     [Fact]
-    public void Script_ThatHasPublishedWrites_IsNotKilled() => RespCluster.Run(2, async cluster =>
-    {
-        TestClient running = cluster.Connect();
-        running.Send("EVAL", "redis.call('set', 'k', 1) redis.call('dbsize') for i = 1, 4e7 do end return 1", 0);
-        (await running.IsSilentAsync(TimeSpan.FromMilliseconds(10))).ShouldBeTrue();
-        await cluster.Connect(1).ExpectAsync("SCRIPT KILL => -UNKILLABLE…");
-        (await running.ReadAsync()).ShouldBe(":1");
-    });
+    public void SCRIPT_KILL_refuses_to_kill_a_script_whose_writes_are_already_applied() =>
+        RespCluster.Run(2, async cluster =>
+        {
+            TestClient running = cluster.Connect();
+            running.Send("EVAL", "redis.call('set', 'k', 1) redis.call('dbsize') for i = 1, 4e7 do end return 1", 0);
+            (await running.IsSilentAsync(TimeSpan.FromMilliseconds(10))).ShouldBeTrue();
+            await cluster.Connect(1).ExpectAsync("SCRIPT KILL => -UNKILLABLE…");
+            (await running.ReadAsync()).ShouldBe(":1");
+        });
 
     [Fact]
-    public void ShortScript_BehindALongOne_WaitsWithoutBecomingLong() => RespCluster.Run(1, async cluster =>
-    {
-        TestClient looping = cluster.Connect();
-        TestClient waiting = cluster.Connect();
-        looping.Send("EVAL", "while true do end", 1, "k");
-        (await looping.IsSilentAsync(TimeSpan.FromMilliseconds(2))).ShouldBeTrue();
-        waiting.Send("EVAL", "return redis.call('incr', KEYS[1])", 1, "k");
-        (await waiting.IsSilentAsync(TimeSpan.FromMilliseconds(2))).ShouldBeTrue();
+    public void A_short_script_blocked_by_a_long_script_is_not_treated_as_long_running() =>
+        RespCluster.Run(1, async cluster =>
+        {
+            TestClient looping = cluster.Connect();
+            TestClient waiting = cluster.Connect();
+            looping.Send("EVAL", "while true do end", 1, "k");
+            (await looping.IsSilentAsync(TimeSpan.FromMilliseconds(2))).ShouldBeTrue();
+            waiting.Send("EVAL", "return redis.call('incr', KEYS[1])", 1, "k");
+            (await waiting.IsSilentAsync(TimeSpan.FromMilliseconds(2))).ShouldBeTrue();
 
-        // SCRIPT KILL stops only scripts that have left the first attempt.
-        await cluster.Connect().ExpectAsync("EVAL return(redis.call('incr',KEYS[1])) 1 other => :1\nSCRIPT KILL => OK");
-        (await waiting.ReadAsync()).ShouldBe(":1");
-    });
+            // SCRIPT KILL stops only scripts that have left the first attempt.
+            await cluster.Connect().ExpectAsync(
+                "EVAL return(redis.call('incr',KEYS[1])) 1 other => :1\nSCRIPT KILL => OK");
+            (await waiting.ReadAsync()).ShouldBe(":1");
+        });
 
     [Fact]
     [Trait("Tier", "integration")]
-    public void ManyEndlessScripts_AllEnd_AndDelayNoShortScript() => RespCluster.Run(
+    public void Many_endless_scripts_all_terminate_and_block_no_short_script() => RespCluster.Run(
         1,
         async cluster =>
         {
@@ -242,7 +252,7 @@ public sealed class ScriptCommandTests
 
     [Fact]
     [Trait("Tier", "integration")]
-    public void Script_ThatKeepsRoutingWrites_HoldsItsLocksUntilALaterTimeLimit() => RespCluster.Run(
+    public void A_script_that_keeps_writing_holds_its_locks_until_an_extended_timeout() => RespCluster.Run(
         1,
         async cluster =>
         {
@@ -263,7 +273,7 @@ public sealed class ScriptCommandTests
 
     [Fact]
     [Trait("Tier", "integration")]
-    public void Eval_OnCollections_SeesItsOwnPatches() => RespCluster.Run(1, async cluster =>
+    public void A_script_reads_its_own_changes_to_a_large_collection() => RespCluster.Run(1, async cluster =>
     {
         TestClient client = cluster.Connect();
         await client.CallAsync(["SADD", "set", .. Enumerable.Range(0, 5000).Select(static i => $"member{i}")]);
@@ -282,7 +292,7 @@ public sealed class ScriptCommandTests
     });
 
     [Fact]
-    public void ScriptCache_WhenFull_DropsTheOldestScripts() => RespCluster.Run(
+    public void A_full_script_cache_evicts_the_oldest_scripts() => RespCluster.Run(
         1,
         async cluster =>
         {
@@ -294,7 +304,7 @@ public sealed class ScriptCommandTests
         options: new RespOptions { BufferBytes = 8 << 20 });
 
     [Fact]
-    public void Script_WithAReadOnlyToken_CannotWrite() => RespCluster.Run(
+    public void A_script_that_runs_with_a_read_only_token_cannot_write() => RespCluster.Run(
         2,
         cluster => cluster.Connect().ExpectAsync($"""
             AUTH reader => OK
@@ -307,7 +317,7 @@ public sealed class ScriptCommandTests
         options: new RespOptions { Authenticator = new TestTokens().Add("reader", RespPermissions.Read) });
 
     [Fact]
-    public void Script_WithATokenForOneDatabase_CannotReachAnother() => RespCluster.Run(
+    public void A_script_cannot_access_a_database_that_its_token_does_not_cover() => RespCluster.Run(
         1,
         cluster => cluster.Connect().ExpectAsync("""
             AUTH own => OK

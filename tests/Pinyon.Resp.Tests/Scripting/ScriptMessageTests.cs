@@ -12,7 +12,7 @@ public sealed class ScriptMessageTests
     private static readonly CacheKey[] Keys = [new("key")];
 
     [Fact]
-    public void Request_WithAWrongLength_IsRefused() => RespCluster.Run(1, async cluster =>
+    public void A_truncated_script_request_from_a_peer_is_refused_as_malformed() => RespCluster.Run(1, async cluster =>
     {
         PeerResult result = await SendAsync(cluster, ScriptProcedure.Name, new byte[5]);
 
@@ -23,7 +23,8 @@ public sealed class ScriptMessageTests
     [InlineData(2, 0, "EVAL")]
     [InlineData(9, 0, "EVAL return(1) 0")]
     [InlineData(2, 100_000, "EVAL return(1) 0")]
-    public void Script_WithAnInvalidPart_IsRefused(byte protocol, int padding, string command) =>
+    public void A_script_request_with_an_invalid_field_is_refused_as_malformed(
+        byte protocol, int padding, string command) =>
         RespCluster.Run(1, async cluster =>
         {
             byte[] header = [protocol, (byte)RespPermissions.Read, 0, .. new byte[ScriptCache.ShaLength]];
@@ -36,13 +37,15 @@ public sealed class ScriptMessageTests
         });
 
     [Fact]
-    public void BigNumber_FromAnotherOwner_IsAValidReply() => RespCluster.Run(2, async cluster =>
-    {
-        TestClient client = cluster.Connect(0);
-        await client.CallAsync("HELLO 3");
+    public void A_script_that_runs_on_another_node_can_return_a_RESP3_big_number() =>
+        RespCluster.Run(2, async cluster =>
+        {
+            TestClient client = cluster.Connect(0);
+            await client.CallAsync("HELLO 3");
 
-        (await client.CallAsync("EVAL", "return {big_number = '12'}", 1, cluster.KeyOwnedBy(1))).ShouldEndWith("12");
-    });
+            (await client.CallAsync("EVAL", "return {big_number = '12'}", 1, cluster.KeyOwnedBy(1)))
+                .ShouldEndWith("12");
+        });
 
     private static async Task<PeerResult> SendAsync(RespCluster cluster, string procedure, byte[] request)
     {

@@ -34,7 +34,7 @@ public sealed class TransportTests : IAsyncDisposable
 
     [Theory]
     [MemberData(nameof(Kinds))]
-    public async Task Pipeline_WrittenBeforeAnyReplyIsRead_IsAnsweredCompletely(string kind)
+    public async Task A_pipeline_written_before_any_reply_is_read_is_answered_completely(string kind)
     {
         const int Count = 200;
         Listen(kind);
@@ -58,7 +58,7 @@ public sealed class TransportTests : IAsyncDisposable
 
     [Theory]
     [MemberData(nameof(Kinds))]
-    public async Task Clients_WithConcurrentCommandsAndPushes_MissNothing(string kind)
+    public async Task Concurrent_clients_receive_every_reply_and_every_push_message(string kind)
     {
         const int Count = 200;
         Listen(kind);
@@ -84,7 +84,7 @@ public sealed class TransportTests : IAsyncDisposable
 
     [Theory]
     [MemberData(nameof(Kinds))]
-    public async Task ProtocolError_WhileTheClientKeepsSending_ReachesTheClient(string kind)
+    public async Task A_protocol_error_reaches_a_client_that_is_still_sending(string kind)
     {
         Listen(kind);
         await using Stream client = await ConnectAsync();
@@ -99,7 +99,7 @@ public sealed class TransportTests : IAsyncDisposable
     [Theory]
     [InlineData("native")]
     [InlineData("portable")]
-    public async Task Client_ThatEndsItsInputWithTheCommand_GetsTheReplyAndTheEnd(string kind)
+    public async Task A_client_that_half_closes_after_a_command_gets_the_reply_and_then_EOF(string kind)
     {
         Listen(kind);
         await using var client = (NetworkStream)await ConnectAsync();
@@ -112,7 +112,7 @@ public sealed class TransportTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task TlsHandshake_ThatStalls_TimesOut()
+    public async Task A_stalled_TLS_handshake_times_out_and_closes_the_connection()
     {
         Listen("tls");
         using var client = new TcpClient();
@@ -129,7 +129,7 @@ public sealed class TransportTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task TlsPort_ClientWithoutTls_IsLoggedUnlikeAPortProbe()
+    public async Task The_TLS_port_logs_a_plaintext_client_but_not_a_port_probe()
     {
         Listen("tls");
         using var probe = new TcpClient();

@@ -68,7 +68,7 @@ public sealed class GroupTokenTests : IAsyncLifetime
     [InlineData("vault")]
     [InlineData("carts")]
     [Trait("Tier", "integration")]
-    public async Task EveryRoute_WithATokenForOneGroup_NeitherUsesNorRevealsAnother(string own)
+    public async Task No_route_lets_a_token_for_one_group_use_or_discover_another_group(string own)
     {
         string[] others = [.. Groups.Where(group => group != own)];
         string before = DescribeUse(others);
@@ -98,7 +98,7 @@ public sealed class GroupTokenTests : IAsyncLifetime
     // Also proves that the requests of the previous test are valid ones, which only the token can have stopped.
     [Fact]
     [Trait("Tier", "integration")]
-    public async Task EveryRoute_ThatAnUnlimitedTokenCanUse_RefusesATokenForAnotherGroup()
+    public async Task Every_protected_route_refuses_a_token_for_another_group()
     {
         List<string> refused = [];
         List<string> unusable = [];
@@ -116,7 +116,7 @@ public sealed class GroupTokenTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task EveryRestOperation_WithATokenForAnotherGroup_IsRefused()
+    public async Task Every_protected_REST_operation_refuses_a_token_for_another_group()
     {
         foreach (RestOperation operation in RestOperations)
         {
@@ -155,7 +155,7 @@ public sealed class GroupTokenTests : IAsyncLifetime
     [InlineData("reader", "GET", "ui/api/state", 403)]
     [InlineData("reader", "GET", "ui/api/analysis", 403)]
     [Trait("Tier", "integration")]
-    public async Task Request_ForTheTokensOwnGroup_FollowsItsPermissions(
+    public async Task The_permissions_of_a_token_govern_requests_to_its_own_group(
         string token, string method, string path, int status) =>
         (await SendAsync(method, $"{_port}/{path}", token)).Status.ShouldBe(status);
 
@@ -163,7 +163,8 @@ public sealed class GroupTokenTests : IAsyncLifetime
     [InlineData(Unlimited, "", new[] { "carts", "default", "vault" })]
     [InlineData(Unlimited, "?group=vault", new[] { "vault" })]
     [InlineData("carts", "", new[] { "carts" })]
-    public async Task Analysis_ForSomeGroups_NeitherListsNorCountsTheOthers(string token, string query, string[] seen)
+    public async Task An_analysis_limited_to_some_groups_neither_lists_nor_counts_the_others(
+        string token, string query, string[] seen)
     {
         foreach (string group in Groups) await Node.GetGroup(group).GetAsync("pine", Cancellation);
 
@@ -175,7 +176,7 @@ public sealed class GroupTokenTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Reports_ForALimitedAdmin_HaveOnlyItsGroup()
+    public async Task An_administrator_of_one_group_sees_no_other_group_in_reports()
     {
         foreach (string group in Groups)
         {

@@ -41,7 +41,8 @@ public sealed class RequestSourceTests
     [InlineData("GET /ui/api/state", "Origin: http://proxy.example|X-Forwarded-Host: proxy.example", 200)]
     [InlineData("GET /ui/api/state", $"Referer: http://proxy.example/ui/|{Browser}", 200)]
     [Trait("Tier", "integration")]
-    public async Task Request_ThatAnotherSiteMayHaveCaused_IsRefused(string request, string headers, int status) =>
+    public async Task Possible_cross_site_requests_are_refused_and_others_are_served(
+        string request, string headers, int status) =>
         (await SendAsync("", request, headers)).Status.ShouldBe(status);
 
     [Theory]
@@ -65,11 +66,11 @@ public sealed class RequestSourceTests
     [InlineData("--http 0.0.0.0:8080 --allowed-hosts a.example", "cache.example", 403)]
     [InlineData("--tokens tokens --allowed-hosts a.example", "cache.example", 403)]
     [Trait("Tier", "integration")]
-    public async Task Host_OfEachListener_IsCheckedAsConfigured(string flags, string host, int status) =>
+    public async Task Each_listener_validates_the_Host_header_as_configured(string flags, string host, int status) =>
         (await SendAsync(flags, "GET /healthz", $"Host: {host}")).Status.ShouldBe(status);
 
     [Fact]
-    public async Task Host_OnALoopbackApiPort_IsCheckedAlthoughTheMainPortIsOpen() =>
+    public async Task A_loopback_API_port_validates_the_Host_header_even_if_the_main_port_is_public() =>
         (await SendAsync("--http 0.0.0.0:1 --api-port 8080", "GET /api?key=a", "Host: evil.example"))
             .Status.ShouldBe(403);
 
@@ -77,7 +78,7 @@ public sealed class RequestSourceTests
     [InlineData("cache.example:8080")]
     [InlineData("cache.*")]
     [InlineData("*example")]
-    public void AllowedHosts_ThatIsNoHostName_IsAnError(string pattern) =>
+    public void An_allowed_host_that_is_not_a_host_name_is_a_configuration_error(string pattern) =>
         new TestMachine().ErrorsOf("--allowed-hosts", pattern)
             .ShouldBe([$"--allowed-hosts takes {HostFilter.PatternForm}, not '{pattern}'."]);
 
@@ -88,12 +89,12 @@ public sealed class RequestSourceTests
     [InlineData("--allow-leave", "POST", "Origin: http://evil.example", 403)]
     [InlineData("--tokens tokens --allow-leave", "POST", "", 401)]
     [InlineData("--tokens tokens", "POST", "Authorization: Bearer ADMIN", 202)]
-    public async Task Leave_FromLoopback_NeedsATokenOrTheFlag(
+    public async Task A_leave_request_from_loopback_needs_a_token_or_an_explicit_flag(
         string flags, string method, string headers, int status) =>
         (await SendAsync(flags, $"{method} /leavez", headers)).ShouldBe((status, status == 202));
 
     [Fact]
-    public void Tokens_WithoutPeerAuthentication_AreAWarning()
+    public void Using_client_tokens_without_peer_authentication_causes_a_warning()
     {
         using TestMachine machine = new TestMachine().WithFile("tokens", "").WithFile("secret", new string('a', 64));
 
@@ -102,7 +103,7 @@ public sealed class RequestSourceTests
     }
 
     [Fact]
-    public void Tokens_ForAnUnknownGroup_AreAWarning()
+    public void A_token_for_an_unknown_group_causes_a_warning()
     {
         using TestMachine machine = new TestMachine().WithFile("secret", new string('a', 64));
         machine.WithFile("tokens", machine.Read("--new-token", "shop:read:default,carts").Text!);

@@ -20,7 +20,7 @@ public sealed class TokenAuthenticatorTests : IDisposable
     [InlineData("Bearer{0}", false)]
     [InlineData("{0}", false)]
     [InlineData("Bearer ", false)]
-    public void Authenticate_Header_GrantsThePermissionsOfItsBearerToken(string header, bool isKnown)
+    public void Only_a_header_with_one_known_bearer_token_grants_permissions(string header, bool isKnown)
     {
         using TokenAuthenticator access = Open(_one.Line);
 
@@ -31,7 +31,7 @@ public sealed class TokenAuthenticatorTests : IDisposable
     }
 
     [Fact]
-    public void Authenticate_WithoutAFile_GrantsAll()
+    public void Without_a_token_file_every_client_has_all_permissions()
     {
         using var access = new TokenAuthenticator(null, [], _log, _time);
 
@@ -39,7 +39,7 @@ public sealed class TokenAuthenticatorTests : IDisposable
     }
 
     [Fact]
-    public void File_ThatChanges_TakesEffectWhileTheNodeRuns()
+    public void A_changed_token_file_takes_effect_without_a_restart()
     {
         using TokenAuthenticator access = Open(_one.Line);
 
@@ -51,7 +51,7 @@ public sealed class TokenAuthenticatorTests : IDisposable
     }
 
     [Fact]
-    public void File_ThatIsEmptied_LeavesNoPermissions()
+    public void Emptying_the_token_file_revokes_its_tokens()
     {
         using TokenAuthenticator access = Open(_one.Line);
 
@@ -61,7 +61,7 @@ public sealed class TokenAuthenticatorTests : IDisposable
     }
 
     [Fact]
-    public void File_ThatCannotBeUsed_ChangesNothingAndIsLoggedOnceWithoutItsContent()
+    public void An_invalid_token_file_is_ignored_and_logged_once_without_its_content()
     {
         using TokenAuthenticator access = Open(_one.Line);
 
@@ -75,7 +75,7 @@ public sealed class TokenAuthenticatorTests : IDisposable
     }
 
     [Fact]
-    public void File_ThatLimitsATokenToAnUnknownGroup_TakesEffectWithOneWarning()
+    public void A_token_file_that_names_an_unknown_group_is_applied_with_one_warning()
     {
         using TokenAuthenticator access = Open(_one.Line);
 

@@ -12,7 +12,7 @@ public sealed class TokenListTests
     [InlineData($"a read,write {Hash}", ClientPermissions.Read | ClientPermissions.Write)]
     [InlineData($"# ours\r\n\r\n\ta  admin  {Hash}  # until May\r\n", ClientPermissions.Admin)]
     [InlineData($"old read {Hash}\nnew write {Hash}", ClientPermissions.Read | ClientPermissions.Write)]
-    public void GetGrant_TokenOfTheFile_HasThePermissionsOfItsLines(string file, object permissions)
+    public void A_token_has_the_permissions_that_its_lines_in_the_file_grant(string file, object permissions)
     {
         TokenList list = Parse(file);
 
@@ -23,7 +23,7 @@ public sealed class TokenListTests
     }
 
     [Fact]
-    public void GetGrant_SeveralLinesWithGroups_AddUpForEachGroupSeparately()
+    public void Permissions_from_several_lines_are_combined_separately_for_each_group()
     {
         string file = $"a read {Hash}\na write:carts,a%2Cb%20c,x:y {Hash}\na admin:users {Hash.ToUpperInvariant()}";
 
@@ -54,7 +54,7 @@ public sealed class TokenListTests
     [InlineData($"a read {Hash}0", "64 hexadecimal")]
     [InlineData("a read 2bb80d537b1da3e38bd30361aa855686bde0eacd7162fef6a25fe97bf527a2", "64 hexadecimal")]
     [InlineData("a read zbb80d537b1da3e38bd30361aa855686bde0eacd7162fef6a25fe97bf527a25b", "64 hexadecimal")]
-    public void Parse_LineOfAnotherForm_IsNamedWithTheRule(string line, string rule)
+    public void The_error_for_a_malformed_line_names_the_line_and_the_violated_rule(string line, string rule)
     {
         string message = Should.Throw<InvalidDataException>(() => Parse($"\n{line}\n")).Message;
 
@@ -63,7 +63,7 @@ public sealed class TokenListTests
     }
 
     [Fact]
-    public void Parse_MoreTokensThanAllowed_IsRefused()
+    public void A_file_with_more_than_1000_tokens_is_refused()
     {
         string[] lines = [.. Enumerable.Repeat($"a read {Hash}", 1_001)];
 
@@ -72,7 +72,7 @@ public sealed class TokenListTests
     }
 
     [Fact]
-    public void Make_Token_IsNewAndKnownByItsLine()
+    public void A_generated_token_is_unique_and_matches_its_generated_file_line()
     {
         (string token, string line) = TokenList.Generate("shop", "read,write");
 

@@ -11,7 +11,7 @@ namespace Pinyon.Server.Tests.Access;
 public sealed class WithdrawnTokenTests
 {
     [Fact]
-    public async Task WaitingRequests_OfAWithdrawnToken_AreAbortedWhileOthersContinue()
+    public async Task Revoking_a_token_aborts_its_waiting_requests_but_no_others()
     {
         (string withdrawn, string withdrawnLine) = TokenList.Generate("withdrawn", "read,write");
         (string kept, string keptLine) = TokenList.Generate("kept", "read,write");

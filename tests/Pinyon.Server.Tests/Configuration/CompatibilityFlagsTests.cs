@@ -25,12 +25,13 @@ public sealed class CompatibilityFlagsTests : IDisposable
     [InlineData("-name svc1 -peer svc1,svc2", "springcache",
         "--http 0.0.0.0:9999 --peer-listen 0.0.0.0:8888 --advertise 10.0.0.7:8888 --insecure-peers "
         + "--etcd 127.0.0.1:2379 --demo --groups 'scores;share=9;ttl=30s' --peer-transport grpc")]
-    public void Flags_OfAnotherCache_StandForSettings(string flags, string cache, string settings) =>
+    public void The_flags_of_other_caches_are_translated_to_Pinyon_settings(
+        string flags, string cache, string settings) =>
         _scene.WithVariable("IP_ADDRESS", "10.0.0.7").OptionsOf(flags.Split(' ')).Translation
             .ShouldBe($"The flags of {cache} stand for: {settings}");
 
     [Fact]
-    public void Flags_OfPinyonAlone_AreLeftAsTheyAre() =>
+    public void A_command_line_with_only_Pinyon_flags_is_not_translated() =>
         _scene.WithVariable("IP_ADDRESS", "10.0.0.7").OptionsOf("--name", "a", "--etcd", "localhost:2379").Translation
             .ShouldBeNull();
 
@@ -48,7 +49,7 @@ public sealed class CompatibilityFlagsTests : IDisposable
     [InlineData("--api-port 8080", "--http (default) and --api-port both use port 8080;")]
     [InlineData("--api-group users", "--api-group is 'users', but the groups are default.")]
     [InlineData("--basepath /", "--basepath takes a path of letters")]
-    public void Flags_ThatCannotWork_AreOneErrorMessage(string flags, string fault) =>
+    public void Unusable_compatibility_flags_produce_a_single_error(string flags, string fault) =>
         _scene.WithVariable("IP_ADDRESS", "10.0.0.7").ErrorsOf(flags.Split(' ')).ShouldHaveSingleItem()
             .ShouldStartWith(fault);
 
@@ -56,12 +57,13 @@ public sealed class CompatibilityFlagsTests : IDisposable
     [InlineData("--replicas 1 --demo --groups a,b;replicas=0", "default=1 a=1 b=0 scores=1")]
     [InlineData("--replicas 1 --address 127.0.0.1", "default=0")]
     [InlineData("--replicas 50 --address 127.0.0.1", "default=0")]
-    public void Replicas_UnlessThePythonCacheIsMeant_IsTheDefaultOfAllGroups(string flags, string expected) =>
+    public void The_replicas_flag_sets_the_group_default_except_among_Python_cache_flags(
+        string flags, string expected) =>
         _scene.OptionsOf(flags.Split(' ')).Node.Groups.Select(group => $"{group.Name}={group.ReplicaCount}")
             .ShouldBe(expected.Split(' '));
 
     [Fact]
-    public void Port_OfRedis_WarnsThatItDoesNotServeRedisClients()
+    public void Using_a_Redis_port_number_without_the_resp_flag_causes_a_warning()
     {
         _scene.OptionsOf("--port", "6379").Warnings.ShouldHaveSingleItem().ShouldContain("use --resp 6379");
         _scene.OptionsOf("--port", "6380", "--resp", "6379").Warnings.ShouldBeEmpty();
@@ -69,12 +71,12 @@ public sealed class CompatibilityFlagsTests : IDisposable
     }
 
     [Fact]
-    public void Springcache_WithoutItsVariable_AsksForIt() =>
+    public void SpringCache_flags_require_the_IP_ADDRESS_environment_variable() =>
         _scene.ErrorsOf("--name", "a", "--peer", "a").ShouldHaveSingleItem()
             .ShouldStartWith("please set env IP_ADDRESS");
 
     [Fact]
-    public void Alias_AgainstAnotherSource_IsAsStrongAsItsOwn()
+    public void A_flag_alias_overrides_the_environment_but_not_the_native_flag()
     {
         _scene.WithVariable("PINYON__HTTP", "1000").WithVariable("PINYON__NAME", "jay");
 
@@ -86,27 +88,27 @@ public sealed class CompatibilityFlagsTests : IDisposable
     }
 
     [Fact]
-    public void Address_BeyondLoopbackWithASecret_IsNotOpenToUnauthenticatedPeers() =>
+    public void A_public_address_with_a_peer_secret_does_not_allow_insecure_peers() =>
         _scene.WithFile("secret", new string('a', 64)).OptionsOf("-ip=10.0.0.7", "--peer-secret-file", "secret")
             .Node.InsecurePeers.ShouldBeFalse();
 
     [Theory]
     [InlineData("--tokens", "tokens")]
     [InlineData("--http", "127.0.0.1:8080")]
-    public void Address_BeyondLoopbackWhereClientsAreKeptOut_NeedsASecret(string flag, string value) =>
+    public void A_public_address_needs_a_peer_secret_when_client_access_is_restricted(string flag, string value) =>
         _scene.WithFile("tokens", _scene.Read("--new-token", "a:read").Text!).ErrorsOf("-ip=10.0.0.7", flag, value)
             .ShouldHaveSingleItem().ShouldContain("give all members --peer-secret-file");
 
     [Fact]
-    public void Springcache_InAnImageThatSetsAnotherPort_HasItsOwn() =>
+    public void The_SpringCache_default_port_overrides_the_port_from_the_environment() =>
         _scene.WithVariable("IP_ADDRESS", "10.0.0.7").WithVariable("PINYON__HTTP", "0.0.0.0:8000")
             .OptionsOf("--name", "a", "--peer", "a").Http.Port.ShouldBe(9999);
 
     [Fact]
-    public void Address_ThatStandsForAll_LeavesTheNodeTheNameOfItsMachine() =>
+    public void A_node_with_a_wildcard_address_is_named_after_its_machine() =>
         _scene.OptionsOf("--address", "0.0.0.0").Node.Name.ShouldBe("host7-8080");
 
     [Fact]
-    public void Peer_WithTheOwnNameInDigits_IsNoPort() =>
+    public void A_numeric_peer_flag_that_equals_the_node_name_is_not_read_as_a_port() =>
         _scene.WithVariable("IP_ADDRESS", "::1").OptionsOf("--name", "1", "--peer", "1").Peer.Port.ShouldBe(8888);
 }

@@ -3,6 +3,6 @@ namespace Pinyon.Server.Tests.Configuration;
 public sealed class ConfigurationPageTests
 {
     [Fact]
-    public void ConfigurationPage_Committed_IsWhatTheTableSays() =>
+    public void The_committed_configuration_page_matches_the_settings_table() =>
         GeneratedPage.ShouldBeCurrent("reference/configuration.md", _ => ConfigurationPage.Write());
 }

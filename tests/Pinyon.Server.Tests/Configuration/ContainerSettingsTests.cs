@@ -16,7 +16,7 @@ public sealed class ContainerSettingsTests
     [InlineData("--peer-listen 0.0.0.0:1 --advertise a:2", "a:2")]
     [InlineData("--peer-listen 0.0.0.0:1 --static host7=a:1", "a:1")]
     [InlineData("--peer-listen 1", "127.0.0.1:1")]
-    public void Advertise_MachineWithOneAddress_IsThatUnlessAnotherIsGiven(string flags, string expected)
+    public void A_machine_with_one_usable_address_advertises_the_address_by_default(string flags, string expected)
     {
         using var scene = new TestMachine { Addresses = ["127.0.0.1", "::1", "fe80::5", "fd00::5", "10.0.0.5"] };
 
@@ -26,7 +26,7 @@ public sealed class ContainerSettingsTests
     }
 
     [Fact]
-    public void Advertise_MachineWithTwoAddresses_IsNotGuessed() =>
+    public void A_machine_with_two_addresses_needs_an_explicit_advertise_address() =>
         new TestMachine { Addresses = ["10.0.0.5", "172.17.0.1"] }.ErrorsOf(
             "--peer-listen", "0.0.0.0:1", "--insecure-peers")
             .ShouldHaveSingleItem().ShouldContain("; set --advertise to ");
@@ -34,7 +34,7 @@ public sealed class ContainerSettingsTests
     [Theory]
     [InlineData("--health", "http://127.0.0.1:8000/healthz")]
     [InlineData("--health --http [::]:1 --http-cert node.pem", "https://[::1]:1/healthz")]
-    public void Health_WhileTheNodeHasItsPorts_ProbesTheListenAddress(string flags, string expected)
+    public void The_health_check_targets_the_listen_address_although_the_port_is_in_use(string flags, string expected)
     {
         using TestMachine scene =
             new TestMachine { Probe = _ => "is in use" }.WithVariable("PINYON__HTTP", "0.0.0.0:8000");
@@ -48,11 +48,11 @@ public sealed class ContainerSettingsTests
     [InlineData("--health --http x", "--http ")]
     [InlineData("--generate-secret", "--generate-secret needs --peer-secret-file too.")]
     [InlineData("--generate-secret --peer-secret-file secret", "--generate-secret cannot write the secret: ")]
-    public void Flags_ThatCannotWork_AreRefused(string flags, string beginning) =>
+    public void Unusable_container_flags_produce_a_single_error(string flags, string beginning) =>
         new TestMachine().ErrorsOf(flags.Split(' ')).ShouldHaveSingleItem().ShouldStartWith(beginning);
 
     [Fact]
-    public async Task Secret_MadeByManyAtOnce_IsTheSameForAllAndPrivate()
+    public async Task Concurrent_secret_generation_yields_one_file_that_only_its_owner_can_read()
     {
         const int Members = 8;
         using TestMachine scene = new TestMachine().WithFile("other", "");

@@ -30,7 +30,7 @@ public sealed class CredentialsTests
     [Theory]
     [MemberData(nameof(Values))]
     [Trait("Tier", "integration")]
-    public void Errors_OfAUrlInAnyFlag_HaveNoCredentials(string value)
+    public void No_flag_error_reveals_the_credentials_in_a_URL(string value)
     {
         IEnumerable<string[]> commands = Settings.All.Select(setting => setting.Flag)
             .Select(flag => new[] { flag, value })
@@ -51,7 +51,7 @@ public sealed class CredentialsTests
     [InlineData("--tokens", Key)]
     [InlineData("--demo", Key)]
     [InlineData("--etcd-key", $"-----BEGIN PRIVATE KEY-----\n{Secret}\n-----END PRIVATE KEY-----")]
-    public void Flag_WithCredentialsThatItCannotUse_IsRefusedWithoutThem(string flag, string value) =>
+    public void A_flag_with_unsupported_credentials_is_refused_without_revealing_them(string flag, string value) =>
         new TestMachine().ErrorsOf($"{flag}={value}").ShouldHaveSingleItem().ShouldNotContain(Secret);
 
     [Theory]
@@ -65,7 +65,7 @@ public sealed class CredentialsTests
     [InlineData($"--{Key}")]
     [InlineData($"-p{Secret}")]
     [InlineData($"peer-secret:{Secret}")]
-    public void Flag_ThatIsUnknown_IsRefusedWithoutItsValue(params string[] arguments) =>
+    public void The_error_for_an_unknown_flag_does_not_reveal_its_value(params string[] arguments) =>
         ShouldHaveNoCredentials(new TestMachine().ErrorsOf(arguments));
 
     [Theory]
@@ -82,7 +82,7 @@ public sealed class CredentialsTests
     [InlineData($$$"""{"redis://jay:{{{Secret}}}@db": {}}""")]
     [InlineData($$$"""{"Host=db;Password={{{Secret}}}": {"ttl": "x"}}""")]
     [InlineData($$$"""{"a": {"Password {{{Secret}}}": "x"}}""")]
-    public void Groups_WithMisplacedCredentials_AreRefusedWithoutThem(string groups)
+    public void Group_errors_do_not_reveal_misplaced_credentials(string groups)
     {
         ShouldHaveNoCredentials(new TestMachine().ErrorsOf("--groups", groups));
         ShouldHaveNoCredentials(new TestMachine().WithVariable("PINYON__GROUPS", groups).ErrorsOf());
@@ -97,7 +97,7 @@ public sealed class CredentialsTests
     [InlineData($"Groups:Password={Secret}:TimeToLive")]
     [InlineData($"Groups:a:Password={Secret}")]
     [InlineData($"PeerCertificate:{Key}")]
-    public void Key_ThatIsUnknown_IsRefusedWithoutCredentials(string key)
+    public void The_error_for_an_unknown_configuration_key_reveals_no_credentials(string key)
     {
         string variable = $"PINYON__{key.Replace(":", "__")}";
 
@@ -108,12 +108,12 @@ public sealed class CredentialsTests
     }
 
     [Fact]
-    public void CollectorHeaders_ThatAreMalformed_AreRefusedWithoutTheirValue() =>
+    public void The_error_for_malformed_OTLP_headers_does_not_reveal_their_value() =>
         new TestMachine().WithVariable("OTEL_EXPORTER_OTLP_HEADERS", $"Bearer {Secret}")
             .ErrorsOf("--otlp", "http://127.0.0.1:4318").ShouldHaveSingleItem().ShouldNotContain(Secret);
 
     [Fact]
-    public void PeerSecret_IsAcceptedFromTheEnvironmentButNotFromTheCommandLine()
+    public void The_peer_secret_is_accepted_from_the_environment_but_not_as_a_flag()
     {
         string hex = new('7', 64);
         new TestMachine().WithVariable("PINYON__PEER_SECRET", hex)
@@ -126,7 +126,7 @@ public sealed class CredentialsTests
     }
 
     [Fact]
-    public void Errors_OfAnApplication_HaveNoCredentials()
+    public void Option_errors_in_an_embedding_application_reveal_no_credentials()
     {
         const string Url = $"http://jay:{Secret}@127.0.0.1:2379";
         var services = new ServiceCollection();

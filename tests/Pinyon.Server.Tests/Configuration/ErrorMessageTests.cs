@@ -79,7 +79,7 @@ public sealed class ErrorMessageTests
     [InlineData(
         "--drain-timeout 300000000h",
         "--drain-timeout takes a duration such as 500ms, 3s, 2m or 00:02:00, not '300000000h'.")]
-    public void Read_OneMistakeOnTheCommandLine_IsOneErrorMessage(string line, string sentence)
+    public void One_mistake_on_the_command_line_produces_one_error(string line, string sentence)
     {
         Assert.SkipWhen(OperatingSystem.IsWindows() && line.Contains("/dev/"), "Windows has no such devices.");
         using var scene = new TestMachine();
@@ -101,7 +101,7 @@ public sealed class ErrorMessageTests
         "--groups (group 'a') refresh-after must be greater than zero and less than the time to live, not 2m.")]
     [InlineData("--groups a;load-timeout=36h",
         "--groups (group 'a') load-timeout must be greater than zero and at most 24h, not 36h.")]
-    public void Read_GroupsThatBreakARuleOfTheLibrary_AreOneErrorMessageAboutFlags(string line, string sentence)
+    public void Invalid_group_options_produce_one_error_that_uses_the_flag_names(string line, string sentence)
     {
         using var scene = new TestMachine();
 
@@ -156,7 +156,7 @@ public sealed class ErrorMessageTests
     [InlineData(
         "--advertise nowhere",
         "--advertise takes HOST:PORT, such as cache1:7946 or [::1]:7946, not 'nowhere'.")]
-    public void Read_ClusterThatDoesNotFit_IsOneErrorMessage(string line, string sentence)
+    public void Inconsistent_cluster_settings_produce_one_error(string line, string sentence)
     {
         using var scene = new TestMachine();
 
@@ -177,7 +177,7 @@ public sealed class ErrorMessageTests
     [InlineData("--http-cert a --http-key b",
         "--http-cert cannot be used: {0}a, {0}b: The certificate contents do not contain "
             + "a PEM with a CERTIFICATE label, or the content is malformed.")]
-    public void Read_EmptyFilesOfIdentities_AreOneErrorMessage(string line, string sentence)
+    public void Empty_credential_files_produce_one_error(string line, string sentence)
     {
         using TestMachine scene =
             new TestMachine().WithFile("a", "").WithFile("b", "").WithFile("c", "").WithFile("d", "");
@@ -201,7 +201,8 @@ public sealed class ErrorMessageTests
         "PINYON__CONFIG",
         "none.json",
         "--config (environment variable PINYON__CONFIG) names none.json, which does not exist.")]
-    public void Read_MistakeInTheEnvironment_NamesTheVariable(string variable, string value, string sentence)
+    public void The_error_for_a_mistake_in_the_environment_names_the_variable(
+        string variable, string value, string sentence)
     {
         using TestMachine scene = new TestMachine().WithVariable(variable, value);
 
@@ -209,7 +210,7 @@ public sealed class ErrorMessageTests
     }
 
     [Fact]
-    public void Read_TwoSpellingsInTheEnvironment_AreReported()
+    public void Two_spellings_of_one_environment_variable_are_reported_as_a_duplicate()
     {
         using TestMachine scene =
             new TestMachine().WithVariable("PINYON__MAXBODY", "1MB").WithVariable("PINYON__MAX_BODY", "2MB");
@@ -242,7 +243,7 @@ public sealed class ErrorMessageTests
     [InlineData(
         """{"MembersFile": "a\u0000b"}""",
         "--members-file (MembersFile in c.json) takes a file name, which cannot contain U+0000.")]
-    public void Read_MistakeInTheFile_NamesKeyAndFile(string content, string sentence)
+    public void The_error_for_a_mistake_in_a_file_names_the_key_and_the_file(string content, string sentence)
     {
         using TestMachine scene = new TestMachine().WithFile("c.json", content);
 
@@ -250,7 +251,7 @@ public sealed class ErrorMessageTests
     }
 
     [Fact]
-    public void Read_FileThatIsAList_IsReportedWithTheReason()
+    public void A_config_file_with_a_JSON_array_is_reported_as_not_being_an_object()
     {
         using TestMachine scene = new TestMachine().WithFile("c.json", "[1]");
 
@@ -259,7 +260,7 @@ public sealed class ErrorMessageTests
     }
 
     [Fact]
-    public void Read_DirectoryAsFile_CannotBeRead()
+    public void A_directory_given_as_the_config_file_is_reported_as_unreadable()
     {
         using TestMachine scene = new TestMachine().WithFile("c.json", "{}");
 
@@ -271,7 +272,7 @@ public sealed class ErrorMessageTests
     [InlineData("--config")]
     [InlineData("--members-file")]
     [Trait("Tier", "integration")]
-    public async Task Read_PipeAsFile_CannotBeRead(string flag)
+    public async Task A_named_pipe_given_as_a_file_is_reported_as_unreadable(string flag)
     {
         using TestMachine scene = new TestMachine().WithFile("c.json", "{}");
         string path = Path.Combine(scene.Directory, "pipe");
@@ -284,7 +285,7 @@ public sealed class ErrorMessageTests
     }
 
     [Fact]
-    public void Read_BrokenAppsettings_IsReported()
+    public void Invalid_JSON_in_appsettings_is_reported_with_its_line_number()
     {
         using TestMachine scene = new TestMachine().WithFile("appsettings.json", "{");
 
@@ -292,7 +293,7 @@ public sealed class ErrorMessageTests
     }
 
     [Fact]
-    public void Read_HostNameThatIsNoMemberName_SaysWhereItIsFrom()
+    public void The_error_for_an_invalid_default_node_name_mentions_the_host_name()
     {
         using var scene = new TestMachine { HostName = "host seven" };
 
@@ -301,7 +302,7 @@ public sealed class ErrorMessageTests
     }
 
     [Fact]
-    public void Read_BothPortsTaken_ReportsBoth()
+    public void Both_the_HTTP_port_and_the_peer_port_are_reported_when_in_use()
     {
         using var scene = new TestMachine { Probe = address => $"cannot listen at {address}: the port is in use" };
 
@@ -313,7 +314,7 @@ public sealed class ErrorMessageTests
     }
 
     [Fact]
-    public void Read_FlagWithoutValue_DoesNotFallBackToWeakerSources()
+    public void A_flag_without_a_value_does_not_fall_back_to_lower_priority_sources()
     {
         using var scene = new TestMachine { Probe = address => $"cannot listen at {address}" };
         scene.WithVariable("PINYON__PEER_ENDPOINT", "nonsense");
@@ -323,7 +324,7 @@ public sealed class ErrorMessageTests
     }
 
     [Fact]
-    public void Read_ManyMistakesEverywhere_ReportsCommandLineThenFileThenValueErrors()
+    public void Command_line_errors_are_listed_before_file_errors_and_value_errors()
     {
         using TestMachine scene = new TestMachine()
             .WithFile("appsettings.json", """{"Pinyon": {"Drain": "5s"}}""")

@@ -12,7 +12,7 @@ public sealed class HelpTextTests
         string.Join(' ', HelpText.GetFullHelp().Split([' ', '\n'], StringSplitOptions.RemoveEmptyEntries));
 
     [Fact]
-    public void Help_EverySetting_IsReportedWithMeaningDefaultAndVariable()
+    public void The_help_lists_the_description_and_variable_and_default_of_each_setting()
     {
         foreach (Setting setting in Settings.All)
         {
@@ -22,12 +22,12 @@ public sealed class HelpTextTests
     }
 
     [Fact]
-    public void Help_EveryGroupOption_IsExplained() =>
+    public void The_help_describes_every_group_option() =>
         GroupOptionTable.All.ShouldAllBe(option =>
             UnwrappedText.Contains($" ;{GroupList.GetOptionName(option.Key)}= {option.Description.Replace("`", "")} "));
 
     [Fact]
-    public void ShortHelp_FitsOneScreenAndPointsToTheRest()
+    public void The_short_help_fits_one_screen_and_points_to_the_full_help()
     {
         string[] lines = HelpText.GetShortHelp().TrimEnd().Split('\n');
 
@@ -38,13 +38,13 @@ public sealed class HelpTextTests
     }
 
     [Fact]
-    public void Help_NoLine_IsWiderThanATerminal() => Lines.Where(static line => line.Length > 80).ShouldBeEmpty();
+    public void No_help_line_is_wider_than_80_columns() => Lines.Where(static line => line.Length > 80).ShouldBeEmpty();
 
     [Theory]
     [InlineData("--memory 1GB")]
     [InlineData("--name n1 --http 9527 --peer-listen 7946")]
     [InlineData("--name n2 --http 9528 --peer-listen 7947 --join 127.0.0.1:7946")]
-    public void Help_Examples_AreThereAndStart(string example)
+    public void The_examples_in_the_short_help_are_valid_command_lines(string example)
     {
         using var scene = new TestMachine();
         string told = HelpText.GetShortHelp();

@@ -17,7 +17,7 @@ public sealed class MemoryDefaultsTests
     [InlineData(256)]
     [InlineData(512)]
     [InlineData(4096)]
-    public void Defaults_InAContainer_FitItsLimitTogether(long megabytes)
+    public void The_default_budgets_together_fit_the_memory_limit_of_a_container(long megabytes)
     {
         using var machine = new TestMachine { MemoryLimit = megabytes * Megabyte };
 
@@ -34,7 +34,7 @@ public sealed class MemoryDefaultsTests
     [Theory]
     [InlineData(256)]
     [InlineData(1024)]
-    public void LeaseWaiters_WithGrpc_LeaveCallsForTheLeaseHolders(long megabytes)
+    public void Lease_waiters_may_use_only_half_of_the_concurrent_gRPC_calls(long megabytes)
     {
         using var machine = new TestMachine { MemoryLimit = megabytes * Megabyte };
 
@@ -47,7 +47,8 @@ public sealed class MemoryDefaultsTests
     [Theory]
     [InlineData(false, 168)]
     [InlineData(true, 212)]
-    public void Shares_InContainersOfManySizes_AddUpToTheWorkingMemory(bool hasGrpcPort, long smallestMegabytes)
+    public void The_budgets_add_up_to_the_working_memory_in_containers_of_many_sizes(
+        bool hasGrpcPort, long smallestMegabytes)
     {
         for (long limit = 128 * Megabyte; limit < 1L << 40; limit += limit / 100)
         {
@@ -64,7 +65,7 @@ public sealed class MemoryDefaultsTests
     }
 
     [Fact]
-    public async Task Budgets_OfAllFrontEndsAndMembers_ShareTheRequestMemory()
+    public async Task All_front_ends_and_peer_connections_share_one_request_memory_budget()
     {
         using var machine = new TestMachine { MemoryLimit = 256 * Megabyte };
         ServerOptions options = machine.OptionsOf("--resp", $"{Ports.Next()}", "--grpc", $"{Ports.Next()}");
@@ -92,7 +93,7 @@ public sealed class MemoryDefaultsTests
     }
 
     [Fact]
-    public void Defaults_BesideALargerBudget_AreLower()
+    public void A_larger_cache_memory_budget_lowers_the_default_body_size_limit()
     {
         using var machine = new TestMachine { MemoryLimit = 512 * Megabyte };
 
@@ -103,7 +104,7 @@ public sealed class MemoryDefaultsTests
     [InlineData("--memory", "100MB")]
     [InlineData("--max-body", "64MB")]
     [InlineData("--max-in-flight", "72MB")]
-    public void Setting_ThatDoesNotFitTheContainer_IsWarnedAbout(string flag, string size)
+    public void A_size_that_does_not_fit_the_container_causes_a_warning(string flag, string size)
     {
         using var machine = new TestMachine { MemoryLimit = 128 * Megabyte };
 

@@ -5,7 +5,7 @@ namespace Pinyon.Server.Tests.Configuration;
 public sealed class OtlpOptionsTests
 {
     [Fact]
-    public void Collector_WithoutAFlag_IsThatOfTheStandardVariables()
+    public void The_standard_OTEL_variables_configure_the_collector_unless_flags_do()
     {
         using TestMachine scene = new TestMachine().WithVariable("OTEL_EXPORTER_OTLP_PROTOCOL", "grpc");
         scene.OptionsOf().Otlp.ShouldBeNull();
@@ -18,7 +18,7 @@ public sealed class OtlpOptionsTests
     }
 
     [Fact]
-    public void Settings_ThatAreWrong_AreAllNamed() =>
+    public void Every_invalid_OTLP_setting_gets_its_own_error() =>
         new TestMachine().ErrorsOf("--otlp", "a:4318", "--otlp-protocol", "udp", "--trace-sample-ratio", "2").ShouldBe(
         [
             "--otlp takes an address such as http://collector:4318, not 'a:4318'.",

@@ -13,7 +13,7 @@ namespace Pinyon.Server.Tests.Configuration;
 public sealed class ServerOptionsReaderTests
 {
     [Fact]
-    public void Read_NothingGiven_IsAClusterOfOneWithTheDefaults()
+    public void An_empty_configuration_yields_a_single_node_cluster_with_the_defaults()
     {
         using var scene = new TestMachine();
 
@@ -36,7 +36,7 @@ public sealed class ServerOptionsReaderTests
     [Theory]
     [InlineData("--key-patterns user:*:cart,price:* --groups shop;audit-ratio=0.01")]
     [InlineData("--config shop.json")]
-    public void Read_KeyPatternsAndAuditRatio_ReachTheirOptions(string flags)
+    public void Key_patterns_and_the_audit_ratio_are_read_into_the_options(string flags)
     {
         using var scene = new TestMachine();
         scene.WithFile(
@@ -49,7 +49,7 @@ public sealed class ServerOptionsReaderTests
     }
 
     [Fact]
-    public void Read_InvalidKeyPatternsOrAuditRatio_NamesTheLimit()
+    public void Errors_for_too_many_key_patterns_or_a_bad_audit_ratio_state_the_limit()
     {
         using var scene = new TestMachine();
 
@@ -59,7 +59,7 @@ public sealed class ServerOptionsReaderTests
     }
 
     [Fact]
-    public void Read_EveryFlag_ReachesItsOption()
+    public void Each_flag_sets_its_corresponding_option()
     {
         using var scene = new TestMachine();
 
@@ -88,7 +88,7 @@ public sealed class ServerOptionsReaderTests
     [InlineData("--advertise cache.example:1 --peer-listen 0.0.0.0:1", "cache.example:1")]
     [InlineData("--peer-listen 10.0.0.5:1", "10.0.0.5:1")]
     [InlineData("--peer-listen 1", "127.0.0.1:1")]
-    public void Read_Advertise_IsGivenOrListedOrWhereItListens(string line, string advertise)
+    public void The_advertise_address_defaults_to_the_member_list_entry_or_listen_address(string line, string advertise)
     {
         using var scene = new TestMachine();
 
@@ -98,7 +98,7 @@ public sealed class ServerOptionsReaderTests
     }
 
     [Fact]
-    public void Read_Join_IsThereUnlessThereIsAList()
+    public void Discovery_is_enabled_unless_a_static_member_list_is_given()
     {
         using var scene = new TestMachine();
 
@@ -110,7 +110,7 @@ public sealed class ServerOptionsReaderTests
     }
 
     [Fact]
-    public void Read_PeerFiles_OpenThePortToMembersElsewhere()
+    public void A_peer_secret_or_certificate_allows_a_public_peer_port()
     {
         using var authority = new TestAuthority();
         using X509Certificate2 own = authority.Issue("host7");
@@ -133,7 +133,7 @@ public sealed class ServerOptionsReaderTests
     }
 
     [Fact]
-    public void Read_MembersFile_NamesTheMembersAndTheFileToFollow()
+    public void A_members_file_supplies_the_members_and_the_path_to_watch()
     {
         using TestMachine scene = new TestMachine().WithFile("members", "# two\nn1=a:1\nn2=b:2\n");
 
@@ -146,7 +146,7 @@ public sealed class ServerOptionsReaderTests
     }
 
     [Fact]
-    public void Read_MembersFileThatCannotBeUsed_IsReportedWithEverythingElse()
+    public void An_invalid_members_file_is_reported_together_with_other_errors()
     {
         using TestMachine scene =
             new TestMachine().WithFile("members", "n1=a:1,n1=b:2,x").WithFile("others", "n1=a:1\n");
@@ -167,7 +167,7 @@ public sealed class ServerOptionsReaderTests
     }
 
     [Fact]
-    public void Read_FewOpenFilesAllowed_LowersTheDefaultAndRefusesMore()
+    public void A_low_open_file_limit_caps_the_number_of_client_connections()
     {
         using var scene = new TestMachine { MaxDescriptors = 1_024 };
 
@@ -186,7 +186,7 @@ public sealed class ServerOptionsReaderTests
     }
 
     [Fact]
-    public void Read_FewerOpenFilesThanTheNodeNeeds_IsAnError()
+    public void An_open_file_limit_that_leaves_nothing_for_clients_is_an_error()
     {
         using var scene = new TestMachine { MaxDescriptors = 256 };
 
@@ -195,7 +195,7 @@ public sealed class ServerOptionsReaderTests
     }
 
     [Fact]
-    public void Read_AllSourcesGiveIt_TheStrongestWins()
+    public void A_setting_comes_from_the_source_with_the_highest_priority()
     {
         using TestMachine scene = new TestMachine()
             .WithFile("appsettings.json", """{"Pinyon": {"MaxConnections": 1}, "Logging": {"Console": "not ours"}}""");
@@ -211,7 +211,7 @@ public sealed class ServerOptionsReaderTests
     }
 
     [Fact]
-    public void Read_DifferentSources_AddUp()
+    public void Settings_from_different_sources_are_merged()
     {
         using TestMachine scene = new TestMachine()
             .WithFile("appsettings.json", """{"pinyon": {"memoryBytes": "32MB"}}""")
@@ -231,7 +231,7 @@ public sealed class ServerOptionsReaderTests
     }
 
     [Fact]
-    public void Read_ListInAFile_IsTheSameAsCommas()
+    public void A_JSON_array_is_equivalent_to_a_comma_separated_list()
     {
         using TestMachine scene = new TestMachine()
             .WithFile("cache.json", """{"Name": "n1", "Members": ["n1=a:1", "n2=b:2"], "MemoryBytes": null}""");
@@ -245,7 +245,7 @@ public sealed class ServerOptionsReaderTests
     [InlineData("{}")]
     [InlineData("null")]
     [InlineData("\"\"")]
-    public void Read_NothingInAFile_IsTheSameAsNoKey(string nothing)
+    public void An_empty_value_in_a_config_file_is_treated_as_an_absent_key(string nothing)
     {
         using TestMachine scene = new TestMachine().WithFile(
             "cache.json", $$"""{"Groups": {{nothing}}, "Members": {{nothing}}, "MemoryBytes": {{nothing}}}""");
@@ -254,7 +254,7 @@ public sealed class ServerOptionsReaderTests
     }
 
     [Fact]
-    public void Read_WrongValueHiddenByAStrongerSource_DoesNotMatter()
+    public void An_invalid_value_is_ignored_when_a_higher_priority_source_overrides_it()
     {
         using TestMachine scene = new TestMachine().WithVariable("PINYON__MEMORY_BYTES", "lots");
 
@@ -266,7 +266,7 @@ public sealed class ServerOptionsReaderTests
     [InlineData("-h")]
     [InlineData("-?")]
     [InlineData("--help --memory nonsense --version")]
-    public void Read_Help_WinsOverEverything(string line)
+    public void The_help_flag_takes_precedence_over_all_other_arguments(string line)
     {
         using var scene = new TestMachine();
 
@@ -286,7 +286,7 @@ public sealed class ServerOptionsReaderTests
     [InlineData("shop:read:")]
     [InlineData("shop:read:carts, users")]
     [InlineData("shop:read:carts#1")]
-    public void Read_NewTokenWithoutNameOrPermissions_IsRefused(string wanted)
+    public void Generating_a_token_requires_a_name_and_permissions(string wanted)
     {
         using var scene = new TestMachine();
 
@@ -295,7 +295,7 @@ public sealed class ServerOptionsReaderTests
     }
 
     [Fact]
-    public void Read_NewToken_KeepsTheTokenOutOfTheLineForTheFile()
+    public void A_new_token_is_printed_separately_from_its_line_for_the_token_file()
     {
         using var scene = new TestMachine();
 
@@ -308,7 +308,7 @@ public sealed class ServerOptionsReaderTests
     }
 
     [Fact]
-    public void Read_Version_IsPrintedAlone()
+    public void The_version_flag_prints_only_the_program_name_and_version()
     {
         using var scene = new TestMachine();
 

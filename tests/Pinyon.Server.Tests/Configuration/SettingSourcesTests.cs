@@ -4,7 +4,7 @@ namespace Pinyon.Server.Tests.Configuration;
 public sealed class SettingSourcesTests
 {
     [Fact]
-    public void Switch_WithAnEmptyValue_IsNotTurnedOn() =>
+    public void A_boolean_flag_with_an_empty_value_is_an_error() =>
         new TestMachine().ErrorsOf("--insecure-peers=")
             .ShouldBe(["--insecure-peers needs a value: --insecure-peers on|off."]);
 
@@ -12,7 +12,7 @@ public sealed class SettingSourcesTests
     [InlineData("""{"Pinyon:Groups:users:MaxEntries": 7}""")]
     [InlineData("""{"Pinyon": {"Groups:users": {"MaxEntries": 7}}}""")]
     [InlineData("""{"Pinyon": {"Groups:users:MaxEntries": 7, "Groups": {"users": {"TimeToLive": "1s"}}}}""")]
-    public void KeyWithColons_InAFile_IsAPath(string json)
+    public void A_JSON_key_with_colons_is_read_as_a_nested_path(string json)
     {
         using TestMachine machine = new TestMachine().WithFile("appsettings.json", json);
 
@@ -20,7 +20,7 @@ public sealed class SettingSourcesTests
     }
 
     [Fact]
-    public void KeyWithColons_ThatIsInvalid_IsNamedWithoutItsSection()
+    public void The_error_for_a_key_with_colons_omits_the_Pinyon_section_prefix()
     {
         using TestMachine machine = new TestMachine().WithFile("appsettings.json", """{"Pinyon:MaxBody": "1B"}""");
 
@@ -28,7 +28,7 @@ public sealed class SettingSourcesTests
     }
 
     [Fact]
-    public void GroupVariable_InAnotherCaseThanTheGroup_IsReported()
+    public void A_variable_that_spells_a_group_name_in_another_case_is_an_error()
     {
         using TestMachine machine = new TestMachine()
             .WithFile("appsettings.json", """{"Pinyon": {"Groups": {"users": {}}}}""")
@@ -42,7 +42,7 @@ public sealed class SettingSourcesTests
     }
 
     [Fact]
-    public void GroupVariable_BesideAGroupListVariable_NamesBoth()
+    public void Combining_a_group_variable_with_the_group_list_variable_is_an_error()
     {
         using TestMachine machine = new TestMachine()
             .WithVariable("PINYON__GROUPS", "users")
@@ -56,7 +56,7 @@ public sealed class SettingSourcesTests
     }
 
     [Fact]
-    public void PeerCertificate_WithOnlyEmptyValues_IsNotSet()
+    public void A_peer_certificate_section_with_only_empty_values_counts_as_unset()
     {
         using TestMachine machine = new TestMachine()
             .WithFile("c.json", """{"PeerCertificate": {"Certificate": "", "Key": "", "CaCertificate": null}}""");
@@ -65,7 +65,7 @@ public sealed class SettingSourcesTests
     }
 
     [Fact]
-    public void Section_WithAnErrorInALowerSource_CausesNoFollowUpError()
+    public void An_error_in_a_lower_priority_source_causes_no_follow_up_error()
     {
         using TestMachine machine =
             new TestMachine().WithFile("a", "").WithVariable("PINYON__PEER_CERTIFICATE__KEY", "none");
@@ -78,11 +78,11 @@ public sealed class SettingSourcesTests
     [InlineData("--otlp", "https://jay:secret@collector")]
     [InlineData("--otlp", "https://collector?api-key=secret")]
     [InlineData("--etcd", "grpc://jay:secret@etcd")]
-    public void InvalidUrl_WithCredentials_IsNotRepeated(string flag, string url) =>
+    public void The_error_for_an_invalid_URL_does_not_reveal_its_credentials(string flag, string url) =>
         new TestMachine().ErrorsOf(flag, url).ShouldHaveSingleItem().ShouldNotContain("secret");
 
     [Fact]
-    public void File_ThatIsNotUtf8_IsReported()
+    public void A_config_file_that_is_not_UTF8_is_an_error()
     {
         using TestMachine machine = new TestMachine().WithFile("c.json", "");
         File.WriteAllBytes(Path.Combine(machine.Directory, "c.json"), [.. "{\"ClusterName\": \""u8, 0xE9, .. "\"}"u8]);

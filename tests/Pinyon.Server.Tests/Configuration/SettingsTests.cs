@@ -11,7 +11,8 @@ public sealed class SettingsTests
     [InlineData("--memory", "PINYON__MEMORY_BYTES", "MemoryBytes")]
     [InlineData("--etcd-key", "PINYON__ETCD__KEY_FILE", "Etcd:KeyFile")]
     [InlineData("--max-connections", "PINYON__MAX_CONNECTIONS", "MaxConnections")]
-    public void Names_Flag_MakesTheOthers(string flag, string environmentName, string fileKey)
+    public void A_flag_has_the_expected_environment_variable_and_file_key(
+        string flag, string environmentName, string fileKey)
     {
         Setting setting = Settings.All.Single(setting => string.Equals(setting.Flag, flag, StringComparison.Ordinal));
 
@@ -21,7 +22,7 @@ public sealed class SettingsTests
 
     [Theory]
     [MemberData(nameof(Flags))]
-    public void KeysEqual_ItsOwnNames_MeanItAndNoOther(string flag)
+    public void The_variable_and_key_of_a_setting_match_no_other_setting(string flag)
     {
         Setting setting = Settings.All.Single(setting => string.Equals(setting.Flag, flag, StringComparison.Ordinal));
         string variable = setting.Variable["PINYON__".Length..].Replace("__", ":", StringComparison.Ordinal);
@@ -42,7 +43,7 @@ public sealed class SettingsTests
     [InlineData("--max-in-flight 512KB", "must be 1MB or more, not 512KB")]
     [InlineData("--request-timeout 9ms", "must be from 10ms to 30s, not 9ms")]
     [InlineData("--drain-timeout 2h", "must be from 0s to 1h, not 2h")]
-    public void Parse_OutsideTheBounds_IsReported(string given, string problem)
+    public void A_value_outside_the_allowed_range_is_an_error(string given, string problem)
     {
         string[] words = given.Split(' ');
 
@@ -60,6 +61,6 @@ public sealed class SettingsTests
     [InlineData("--memory 4GB")]
     [InlineData("--memory 4GB --max-in-flight 128MB")]
     [InlineData("--memory 3GB --max-in-flight 1GB")]
-    public void Parse_OnTheBounds_IsAccepted(string given) =>
+    public void A_value_at_either_end_of_the_allowed_range_is_accepted(string given) =>
         new TestMachine().ErrorsOf(given.Split(' ')).ShouldBeEmpty();
 }

@@ -22,7 +22,7 @@ public sealed class SharedSectionTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void Json_WithEveryKindOfValue_IsBound(bool inServer)
+    public void The_server_and_the_library_both_bind_every_kind_of_JSON_value(bool inServer)
     {
         PinyonOptions options = Read(inServer);
 
@@ -43,7 +43,7 @@ public sealed class SharedSectionTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void Variables_OverrideSingleKeysOfTheJson(bool inServer)
+    public void Environment_variables_override_individual_JSON_keys(bool inServer)
     {
         PinyonOptions options =
             Read(inServer, ("PINYON__MEMORY_BYTES", "32MB"), ("PINYON__GROUPS__users__TIME_TO_LIVE", "5s"));
@@ -56,11 +56,11 @@ public sealed class SharedSectionTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void GroupList_InAVariable_ReplacesTheGroupsOfTheJson(bool inServer) =>
+    public void A_group_list_in_an_environment_variable_replaces_the_JSON_groups(bool inServer) =>
         Read(inServer, ("PINYON__GROUPS", "default;replicas=1")).Groups.ShouldHaveSingleItem().ReplicaCount.ShouldBe(1);
 
     [Fact]
-    public void Variables_OfNestedKeysAndArrayItems_AreBoundByTheServer()
+    public void The_server_binds_variables_for_nested_keys_and_array_items()
     {
         using TestMachine scene = new TestMachine().WithVariable("Pinyon__Seeds__0", "localhost:1")
             .WithVariable("PINYON__SEEDS__1", "localhost:2");
@@ -72,7 +72,7 @@ public sealed class SharedSectionTests
     [Theory]
     [InlineData("PINYON__JOIN", "is not a setting; did you mean PINYON__SEEDS (--join)?")]
     [InlineData("PINYON__ETCD", "takes nested keys, not a single value; the keys are Endpoints, ")]
-    public void Variable_NamedAfterAFlag_PointsToTheKey(string variable, string error) =>
+    public void The_error_for_a_variable_named_after_a_flag_suggests_the_correct_name(string variable, string error) =>
         new TestMachine().WithVariable(variable, "a:1").ErrorsOf().ShouldHaveSingleItem()
             .ShouldStartWith($"The environment variable {variable} {error}");
 

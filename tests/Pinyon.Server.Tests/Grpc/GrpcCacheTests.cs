@@ -13,7 +13,7 @@ public sealed class GrpcCacheTests(GrpcServer server) : IClassFixture<GrpcServer
     private readonly Cache.CacheClient _cache = server.Client;
 
     [Fact]
-    public async Task Set_WithOptions_IsReturnedByGetAndByRest()
+    public async Task An_entry_set_with_options_is_readable_through_gRPC_and_REST()
     {
         var key = ByteString.CopyFrom(0xFF, (byte)'/', (byte)'k');
         var options = new EntryOptions { Ttl = Seconds(600), ContentType = "text/csv" };
@@ -30,7 +30,7 @@ public sealed class GrpcCacheTests(GrpcServer server) : IClassFixture<GrpcServer
     }
 
     [Fact]
-    public async Task Get_EmptyValue_DiffersFromAMiss()
+    public async Task Get_distinguishes_an_empty_value_from_a_miss()
     {
         await _cache.SetAsync("empty", ByteString.Empty);
 
@@ -39,7 +39,7 @@ public sealed class GrpcCacheTests(GrpcServer server) : IClassFixture<GrpcServer
     }
 
     [Fact]
-    public async Task Get_InAGroupWithALoader_LoadsUnlessToldNotTo()
+    public async Task Get_loads_a_missing_key_unless_SkipLoad_is_set()
     {
         var request = new GetRequest { Group = "files", Key = Bytes("a.txt"), SkipLoad = true };
 
@@ -48,7 +48,7 @@ public sealed class GrpcCacheTests(GrpcServer server) : IClassFixture<GrpcServer
     }
 
     [Fact]
-    public async Task Writes_WithConditions_ReportAnUnmetConditionAsAField()
+    public async Task A_failed_write_condition_is_a_response_field_rather_than_an_error()
     {
         SetResponse first = await _cache.SetAsync("cas", Bytes("1"), new() { Absent = true });
         SetResponse present = await _cache.SetAsync("cas", Bytes("2"), new() { Absent = true });
@@ -69,7 +69,7 @@ public sealed class GrpcCacheTests(GrpcServer server) : IClassFixture<GrpcServer
     }
 
     [Fact]
-    public async Task Get_WithALease_MakesOthersWaitForTheHolder()
+    public async Task Get_with_a_load_lease_makes_other_callers_wait_for_the_lease_holder()
     {
         var request = new GetRequest { Key = Bytes("leased"), Lease = Seconds(50) };
         string released = (await _cache.GetAsync(request, Options)).LeaseToken;
@@ -85,7 +85,7 @@ public sealed class GrpcCacheTests(GrpcServer server) : IClassFixture<GrpcServer
     }
 
     [Fact]
-    public async Task Get_WaitingForALeaseBeyondItsDeadline_EndsAndHoldsNothing()
+    public async Task A_Get_that_waits_for_a_lease_ends_at_its_deadline_and_frees_its_resources()
     {
         var request = new GetRequest { Key = Bytes("deadline"), Lease = Seconds(50) };
         await _cache.GetAsync(request, Options);
@@ -98,7 +98,7 @@ public sealed class GrpcCacheTests(GrpcServer server) : IClassFixture<GrpcServer
     }
 
     [Fact]
-    public async Task GetAndIncrement_OfAHash_FailAsWrongType()
+    public async Task Get_and_Increment_on_a_hash_fail_with_a_wrong_type_error()
     {
         await server.App.Services.GetRequiredService<PinyonNode>().GetGroup("default").SetHashAsync("hash");
 
@@ -109,7 +109,7 @@ public sealed class GrpcCacheTests(GrpcServer server) : IClassFixture<GrpcServer
     }
 
     [Fact]
-    public async Task Increment_OfVariousValues_AddsOrExplainsWhyNot()
+    public async Task Increment_adds_to_a_number_and_rejects_overflow_and_text()
     {
         var request = new IncrementRequest { Key = Bytes("counter"), Options = new() { Ttl = Seconds(600) } };
 
@@ -124,7 +124,7 @@ public sealed class GrpcCacheTests(GrpcServer server) : IClassFixture<GrpcServer
     }
 
     [Fact]
-    public async Task UpdateExpiration_OfAnEntry_SetsAndRemovesItsTimeToLive()
+    public async Task UpdateExpiration_sets_and_removes_the_time_to_live()
     {
         var request = new UpdateExpirationRequest { Key = Bytes("expiring"), Ttl = Seconds(600) };
         (await _cache.UpdateExpirationAsync(request, Options)).ShouldBe(new UpdateExpirationResponse());
@@ -145,7 +145,7 @@ public sealed class GrpcCacheTests(GrpcServer server) : IClassFixture<GrpcServer
     [InlineData(0, 1 << 10)]
     [InlineData(100_000, 1 << 10)]
     [InlineData(GrpcServer.MaxBodyBytes, 3 << 20)]
-    public async Task Upload_OfAnySize_IsReturnedByDownload(int length, int chunkBytes)
+    public async Task Download_returns_an_uploaded_value_of_any_size(int length, int chunkBytes)
     {
         ByteString value = RandomBytes(length);
         var header = new UploadHeader { Key = Bytes("up"), Length = length, Options = new() { ContentType = "a/b" } };
@@ -163,7 +163,8 @@ public sealed class GrpcCacheTests(GrpcServer server) : IClassFixture<GrpcServer
     [InlineData(-500, 0, 199_500, 500)]
     [InlineData(long.MinValue, 7, 0, 7)]
     [InlineData(200_000, 0, 200_000, 0)]
-    public async Task Download_OfARange_ReturnsItsBytes(long offset, long limit, int start, int count)
+    public async Task Download_of_a_range_returns_only_the_bytes_in_the_range(
+        long offset, long limit, int start, int count)
     {
         ByteString value = RandomBytes(200_000);
         await _cache.SetAsync("range", value);
@@ -175,7 +176,7 @@ public sealed class GrpcCacheTests(GrpcServer server) : IClassFixture<GrpcServer
     }
 
     [Fact]
-    public async Task Download_OfNothing_Fails()
+    public async Task Download_fails_for_a_missing_key_or_an_offset_beyond_the_value()
     {
         await _cache.SetAsync("short", Bytes("v"));
 
@@ -185,7 +186,7 @@ public sealed class GrpcCacheTests(GrpcServer server) : IClassFixture<GrpcServer
     }
 
     [Fact]
-    public async Task Get_OfALargeValue_ReturnsItOnlyIfItFitsIntoAMessage()
+    public async Task Get_returns_a_large_value_only_if_the_value_fits_one_gRPC_message()
     {
         ByteString largest = RandomBytes((4 << 20) - (1 << 10));
         await _cache.SetAsync("large", largest);
@@ -200,7 +201,7 @@ public sealed class GrpcCacheTests(GrpcServer server) : IClassFixture<GrpcServer
     }
 
     [Fact]
-    public async Task Batches_OfSeveralKeys_HaveAResultForEachInOrder()
+    public async Task A_batch_call_returns_one_result_per_key_in_request_order()
     {
         ulong existing = (await _cache.SetAsync("b1", Bytes("old"))).Version;
         await _cache.SetAsync("b-large", RandomBytes(4_194_000));
@@ -222,7 +223,7 @@ public sealed class GrpcCacheTests(GrpcServer server) : IClassFixture<GrpcServer
     }
 
     [Fact]
-    public async Task Scans_AfterInvalidations_ListTheRemainingEntries()
+    public async Task Scans_list_only_the_entries_that_remain_after_invalidations()
     {
         foreach (string key in (string[])["a:1", "a:2", "b:1", "c:1"])
         {
@@ -257,7 +258,7 @@ public sealed class GrpcCacheTests(GrpcServer server) : IClassFixture<GrpcServer
     }
 
     [Fact]
-    public async Task Explain_BeforeAndAfterADelete_DescribesTheEntryAndThenItsRemoval()
+    public async Task Explain_describes_a_stored_entry_and_later_reports_its_deletion()
     {
         var request = new ExplainRequest { Key = Bytes("removed") };
         await _cache.SetAsync(
@@ -273,7 +274,7 @@ public sealed class GrpcCacheTests(GrpcServer server) : IClassFixture<GrpcServer
     }
 
     [Fact]
-    public async Task Reports_OfOneNode_DescribeTheKeyTheGroupsAndTheMember()
+    public async Task Report_calls_describe_the_key_and_groups_and_member_of_a_single_node()
     {
         ulong version = (await _cache.SetAsync("explained", Bytes("v"))).Version;
 

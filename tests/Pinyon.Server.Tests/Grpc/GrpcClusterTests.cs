@@ -15,7 +15,7 @@ public sealed class GrpcClusterTests(ITestOutputHelper output)
 
     [Fact]
     [Trait("Tier", "integration")]
-    public async Task Calls_DuringAJoinALeaveAndAKill_SucceedAndReadTheirWrites()
+    public async Task Clients_read_their_own_writes_while_nodes_join_and_leave_and_crash()
     {
         await using var cluster = LocalCluster.WithFreePorts(3);
         ServerNode entry = cluster.Nodes[0];
@@ -53,7 +53,7 @@ public sealed class GrpcClusterTests(ITestOutputHelper output)
     [Trait("Tier", "full")]
     [InlineData(1)]
     [InlineData(3)]
-    public async Task HundredConcurrentCalls_OfMaximumSize_StayWithin128Megabytes(int nodes)
+    public async Task A_hundred_concurrent_calls_of_maximum_size_fit_in_128_MB_per_node(int nodes)
     {
         var cluster = LocalCluster.WithFreePorts(nodes);
         try

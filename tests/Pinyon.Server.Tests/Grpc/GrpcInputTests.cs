@@ -22,7 +22,7 @@ public sealed class GrpcInputTests(GrpcServer server) : IClassFixture<GrpcServer
     public void Dispose() => _http.Dispose();
 
     [Fact]
-    public async Task Request_WithAnInvalidField_IsInvalidArgument()
+    public async Task A_request_with_an_invalid_field_fails_with_InvalidArgument()
     {
         var valid = new BatchSetRequest.Types.Item { Key = Key };
         var leased = new BatchSetRequest.Types.Item { Key = Key, Condition = new() { LeaseToken = new('1', 24) } };
@@ -76,7 +76,8 @@ public sealed class GrpcInputTests(GrpcServer server) : IClassFixture<GrpcServer
     [InlineData("Set", "0000000003" + "0A01FF", "UTF-8")]
     [InlineData("Upload", "0000000005" + "0A0312016B" + "0000000009" + "12", "without a complete message")]
     [InlineData("Upload", "0000000005" + "0A0312016B" + "0000000002" + "0A00", "only once")]
-    public async Task Request_WithAMalformedEncoding_IsInvalidArgument(string method, string hex, string hint)
+    public async Task A_request_with_a_malformed_encoding_fails_with_InvalidArgument(
+        string method, string hex, string hint)
     {
         (StatusCode status, string message) = await CallAsync(method, Convert.FromHexString(hex));
 
@@ -86,7 +87,7 @@ public sealed class GrpcInputTests(GrpcServer server) : IClassFixture<GrpcServer
     }
 
     [Fact]
-    public async Task Request_WithDamagedBytes_NeverFailsInternally()
+    public async Task A_randomly_corrupted_request_never_causes_an_internal_error()
     {
         var item = new BatchSetRequest.Types.Item
         {
@@ -107,7 +108,7 @@ public sealed class GrpcInputTests(GrpcServer server) : IClassFixture<GrpcServer
     }
 
     [Fact]
-    public async Task TimeToLive_AboveTheRangeOfADuration_IsReturnedAsTheLongestDuration()
+    public async Task A_TTL_too_long_for_a_protobuf_Duration_is_returned_as_the_maximum()
     {
         var url = new Uri($"http://127.0.0.1:{server.HttpPort}/v1/groups/default/keys/long-lived?ttl=9000000d");
         using HttpResponseMessage stored = await _http.PutAsync(url, content: null, Cancellation);
@@ -116,7 +117,7 @@ public sealed class GrpcInputTests(GrpcServer server) : IClassFixture<GrpcServer
     }
 
     [Fact]
-    public async Task Request_AboveALimit_IsResourceExhausted()
+    public async Task A_request_over_a_size_limit_fails_with_ResourceExhausted()
     {
         byte[] header = Frame(new UploadRequest { Header = new() { Key = Key } }.ToByteArray());
         byte[] megabyte = Frame(new UploadRequest { Data = RandomBytes(1 << 20) }.ToByteArray());
@@ -158,16 +159,16 @@ public sealed class GrpcInputTests(GrpcServer server) : IClassFixture<GrpcServer
     [InlineData("Nothing", "0000000000")]
     [InlineData("get", "0000000000")]
     [InlineData("Get", "0100000000")]
-    public async Task Request_ForAnUnknownMethodOrCompressed_IsUnimplemented(string method, string hex) =>
+    public async Task An_unknown_method_or_a_compressed_request_fails_with_Unimplemented(string method, string hex) =>
         (await CallAsync(method, Convert.FromHexString(hex))).Status.ShouldBe(StatusCode.Unimplemented);
 
     [Fact]
-    public async Task Request_ForAnUnknownGroup_IsNotFound() =>
+    public async Task A_request_for_an_unknown_group_fails_with_NotFound() =>
         (await server.Client.GetAsync("k", group: "none").ShouldFailAsync(StatusCode.NotFound, "group_not_found"))
             .ShouldContain("'none'");
 
     [Fact]
-    public async Task Upload_ThatIsCancelled_StoresNothing()
+    public async Task An_upload_that_is_cancelled_midway_stores_nothing()
     {
         using (AsyncClientStreamingCall<UploadRequest, SetResponse> call = server.Client.Upload(Options))
         {
@@ -182,7 +183,8 @@ public sealed class GrpcInputTests(GrpcServer server) : IClassFixture<GrpcServer
     [Theory]
     [InlineData("1.1", HttpStatusCode.BadRequest)]
     [InlineData("2.0", HttpStatusCode.UnsupportedMediaType)]
-    public async Task HttpRequest_ToTheGrpcPort_IsToldWhereToGo(string version, HttpStatusCode status)
+    public async Task A_plain_HTTP_request_to_the_gRPC_port_gets_a_wrong_protocol_message(
+        string version, HttpStatusCode status)
     {
         using var request = new HttpRequestMessage(HttpMethod.Get, "/v1/groups")
         {

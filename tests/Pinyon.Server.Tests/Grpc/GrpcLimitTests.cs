@@ -32,7 +32,7 @@ public sealed class GrpcLimitTests : IAsyncLifetime
 
     [Fact]
     [Trait("Tier", "integration")]
-    public async Task Connections_BeyondTheLimit_EvictIdleOnes()
+    public async Task A_connection_over_the_limit_evicts_the_oldest_idle_connection()
     {
         for (int i = 1; i <= MaxConnections; i++)
         {
@@ -48,7 +48,8 @@ public sealed class GrpcLimitTests : IAsyncLifetime
     [Theory]
     [InlineData(false, RawGrpcClient.RefusedStream)]
     [InlineData(true, RawGrpcClient.EnhanceYourCalm)]
-    public async Task StalledCalls_BeyondTheLimit_AreEvictedAndBlockNobody(bool sendsRequest, int resetCode)
+    public async Task Stalled_calls_are_evicted_at_the_call_limit_and_block_no_other_client(
+        bool sendsRequest, int resetCode)
     {
         for (int i = 0; i < GrpcServer.MaxCalls; i++)
         {
@@ -75,7 +76,7 @@ public sealed class GrpcLimitTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Calls_OfAClosedConnection_ReleaseTheirPermits()
+    public async Task Closing_a_connection_releases_the_permits_of_its_calls()
     {
         RawGrpcClient client = await ConnectAsync();
         await client.CallAsync("Get", new GetRequest { Key = Bytes("k") });
@@ -88,7 +89,7 @@ public sealed class GrpcLimitTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Client_ThatOnlyResetsCalls_LosesItsConnection()
+    public async Task A_client_that_only_opens_and_resets_calls_is_disconnected()
     {
         RawGrpcClient client = await ConnectAsync();
 
@@ -98,7 +99,7 @@ public sealed class GrpcLimitTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Upload_ThatStalls_TimesOutAndReleasesItsMemory()
+    public async Task A_stalled_upload_times_out_and_releases_its_memory()
     {
         RawGrpcClient client = await ConnectAsync();
         await client.SendDataAsync(await client.StartAsync("Set"), RawGrpcClient.Frame(new byte[10_000], 4 << 20));
@@ -115,7 +116,7 @@ public sealed class GrpcLimitTests : IAsyncLifetime
 
     [Fact]
     [Trait("Tier", "integration")]
-    public async Task Upload_ThatStallsWithAReservation_GivesItsMemoryToAWaitingCall()
+    public async Task A_stalled_upload_loses_its_reserved_memory_to_a_waiting_call()
     {
         using AsyncClientStreamingCall<UploadRequest, SetResponse> stalled = _server.Client.Upload(Options);
         var first = new UploadRequest { Header = new() { Key = Bytes("k") }, Data = RandomBytes(3 << 20) };
@@ -132,7 +133,7 @@ public sealed class GrpcLimitTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Upload_ThatIsRefusedAndNeverEnds_GetsItsStatusAtTheTimeout()
+    public async Task A_refused_upload_that_never_finishes_gets_its_status_at_the_timeout()
     {
         using AsyncClientStreamingCall<UploadRequest, SetResponse> call = _server.Client.Upload(WithTooMuchMetadata);
         await call.RequestStream.WriteAsync(new UploadRequest { Data = RandomBytes(1 << 20) }, Cancellation);
@@ -144,7 +145,7 @@ public sealed class GrpcLimitTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Uploads_ThatAreRefusedWhileTheyWrite_FailWithTheStatus()
+    public async Task Uploads_that_are_refused_while_still_sending_receive_the_error_status()
     {
         var message = new UploadRequest { Data = RandomBytes(256 << 10) };
 
@@ -161,7 +162,7 @@ public sealed class GrpcLimitTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Reports_ThatAreNotRead_ShareTheLimitOfTheRestApi()
+    public async Task Unread_gRPC_reports_count_against_the_same_limit_as_REST_reports()
     {
         RawGrpcClient client = await ConnectAsync();
         for (int i = 0; i < 16; i++)
@@ -180,7 +181,7 @@ public sealed class GrpcLimitTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Response_ThatIsReadSteadily_KeepsItsMemoryWhileAnotherCallWaits()
+    public async Task A_steadily_read_response_keeps_its_memory_while_another_call_waits()
     {
         await _server.Client.SetAsync("k", RandomBytes(4_000_000));
         RawGrpcClient client = await ConnectAsync();
@@ -201,7 +202,7 @@ public sealed class GrpcLimitTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Response_ThatIsNotRead_GivesItsMemoryToAWaitingCall()
+    public async Task An_unread_response_loses_its_memory_to_a_waiting_call()
     {
         ByteString value = RandomBytes(4_000_000);
         await _server.Client.SetAsync("k", value);
@@ -221,7 +222,7 @@ public sealed class GrpcLimitTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Download_ThatIsNotRead_IsResetAtItsTimeout()
+    public async Task A_download_that_the_client_does_not_read_is_reset_at_the_timeout()
     {
         await _server.Client.SetAsync("k", RandomBytes(1 << 20));
         RawGrpcClient client = await ConnectAsync();
@@ -236,7 +237,7 @@ public sealed class GrpcLimitTests : IAsyncLifetime
 
     [Fact]
     [Trait("Tier", "integration")]
-    public async Task LargeRequests_MoreThanFitInMemoryOnOneConnection_AllSucceed()
+    public async Task Large_requests_on_one_connection_succeed_even_if_they_exceed_memory_together()
     {
         ByteString value = RandomBytes(300_000);
 

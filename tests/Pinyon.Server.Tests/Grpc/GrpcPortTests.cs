@@ -22,7 +22,7 @@ public sealed class GrpcPortTests
     private static readonly Marshaller<byte[]> RawBytes = new(bytes => bytes, bytes => bytes);
 
     [Fact]
-    public void Flag_OrItsVariable_SetsTheEndpointUnlessThePortIsTaken()
+    public void The_gRPC_port_is_off_by_default_and_must_differ_from_the_HTTP_port()
     {
         using var machine = new TestMachine();
 
@@ -33,7 +33,7 @@ public sealed class GrpcPortTests
 
     [Fact]
     [Trait("Tier", "integration")]
-    public async Task Methods_WithEachKindOfToken_AllowOnlyTheDocumentedCalls()
+    public async Task Each_kind_of_token_can_call_only_the_documented_methods()
     {
         string[] scopes = ["read:other", "write:other", "admin:other", "read,write,admin:default", "admin"];
         var tokens = scopes.ToDictionary(scope => scope, scope => TokenList.Generate("test", scope));
@@ -74,7 +74,7 @@ public sealed class GrpcPortTests
     }
 
     [Fact]
-    public async Task Port_WithAnHttpCertificate_UsesTls()
+    public async Task The_gRPC_port_uses_TLS_when_an_HTTP_certificate_is_configured()
     {
         using var authority = new TestAuthority();
         using X509Certificate2 certificate = authority.Issue("localhost");
@@ -104,7 +104,7 @@ public sealed class GrpcPortTests
     }
 
     [Fact]
-    public async Task Shutdown_WithAWatcherAndALeaseWaiter_EndsBothCalls()
+    public async Task Shutdown_ends_a_health_watch_and_a_call_that_waits_for_a_lease()
     {
         await using var server = new GrpcServer { Flags = ["--drain-timeout", "5m"] };
         await server.InitializeAsync();
@@ -135,7 +135,7 @@ public sealed class GrpcPortTests
     }
 
     [Fact]
-    public async Task Reflection_ForTheCacheService_ReturnsItsFileAndTheImport()
+    public async Task Reflection_returns_the_proto_file_of_the_cache_service_and_its_import()
     {
         await using var server = new GrpcServer();
         await server.InitializeAsync();
@@ -150,7 +150,7 @@ public sealed class GrpcPortTests
     }
 
     [Fact]
-    public void Page_ForEachErrorCode_ShowsTheStatusThatTheServerSends()
+    public void The_reference_page_lists_the_actual_gRPC_status_of_each_error_code()
     {
         string[] httpOnly = ["path_not_found", "method_not_allowed", "lease_refused", "condition_failed"];
         string[] rows = File.ReadAllLines(Path.Combine(GeneratedPage.Root(), "docs", "reference", "grpc.md"));

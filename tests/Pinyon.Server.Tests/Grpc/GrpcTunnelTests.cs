@@ -43,7 +43,7 @@ public sealed class GrpcTunnelTests : IAsyncDisposable
     [InlineData(true, true)]
     [InlineData(false, false)]
     [InlineData(false, true)]
-    public async Task Member_ThatRestartsWithAnotherTransport_UsesGrpcOnlyIfBothDo(bool clientUsesGrpc, bool usesTls)
+    public async Task Peers_use_gRPC_only_while_both_enable_it_even_across_restarts(bool clientUsesGrpc, bool usesTls)
     {
         IPeer peer = Connect(CreateOptions("client", clientUsesGrpc, usesTls));
         foreach (bool serverUsesGrpc in (bool[])[true, false, true])
@@ -65,7 +65,7 @@ public sealed class GrpcTunnelTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Member_OfAnotherCluster_CountsAsExited()
+    public async Task A_member_of_another_cluster_is_treated_as_refusing_the_connection()
     {
         await using PeerServer server = await StartAsync(CreateOptions("server"));
         var other = new ClusterVerifier("other", new(NullLogger.Instance, _time));
@@ -76,7 +76,7 @@ public sealed class GrpcTunnelTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Member_ThatIsFrozen_IsUnresponsive()
+    public async Task A_frozen_member_is_reported_as_unresponsive_at_the_connect_timeout()
     {
         using var frozen = new TcpListener(_endpoint);
         frozen.Start();
@@ -90,7 +90,7 @@ public sealed class GrpcTunnelTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Client_WithoutTheSecret_IsRefused()
+    public async Task A_client_without_the_peer_secret_is_refused()
     {
         await using PeerServer server = await StartAsync(CreateOptions("server", usesTls: true));
 
@@ -101,7 +101,7 @@ public sealed class GrpcTunnelTests : IAsyncDisposable
     [Theory]
     [InlineData("server")]
     [InlineData("client")]
-    public async Task Secret_ThatEitherSideWithdraws_EndsTheCall(string name)
+    public async Task Revoking_the_peer_secret_on_either_side_closes_the_tunnel(string name)
     {
         await using PeerServer server = await StartAsync(CreateOptions("server", usesTls: true));
         IPeer peer = Connect(CreateOptions("client", usesTls: true));
@@ -116,7 +116,7 @@ public sealed class GrpcTunnelTests : IAsyncDisposable
 
     [Fact]
     [Trait("Tier", "integration")]
-    public async Task Handler_ThatBlocksLongerThanAPingTimeout_KeepsTheConnection()
+    public async Task A_handler_that_blocks_past_the_ping_timeout_does_not_break_the_tunnel()
     {
         PeeringOptions options = CreateOptions("server") with { TimeProvider = TimeProvider.System };
         await using PeerServer server = await StartAsync(options);
@@ -126,7 +126,7 @@ public sealed class GrpcTunnelTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Connections_BeyondTheLimit_EvictThoseWithoutAHello()
+    public async Task A_connection_over_the_limit_evicts_one_that_has_sent_no_handshake()
     {
         await using PeerServer server = await StartAsync(CreateOptions("server") with { MaxConnections = 2 });
         IPeer peer = Connect(CreateOptions("client"));
@@ -142,7 +142,7 @@ public sealed class GrpcTunnelTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Connection_WithoutACall_ClosesAtTheHelloTimeout()
+    public async Task A_connection_that_starts_no_call_is_closed_at_the_handshake_timeout()
     {
         await using PeerServer server = await StartAsync(CreateOptions("server"));
         using RawGrpcClient client = await RawGrpcClient.ConnectAsync(_endpoint.Port);
@@ -154,7 +154,7 @@ public sealed class GrpcTunnelTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Connection_WhoseCallHasEnded_ClosesAtTheLingerTimeout()
+    public async Task A_connection_whose_call_has_ended_is_closed_at_the_linger_timeout()
     {
         await using PeerServer server = await StartAsync(CreateOptions("server"));
         using RawGrpcClient client = await RawGrpcClient.ConnectAsync(_endpoint.Port);
@@ -168,7 +168,7 @@ public sealed class GrpcTunnelTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task SecondCall_OnAConnection_ClosesIt()
+    public async Task A_second_call_on_a_tunnel_connection_closes_the_connection()
     {
         await using PeerServer server = await StartAsync(CreateOptions("server"));
         PeerTunnel.PeerTunnelClient client = CreateClient();
@@ -182,7 +182,7 @@ public sealed class GrpcTunnelTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Chunk_ThatIsTooLarge_EndsTheCall()
+    public async Task An_oversized_chunk_ends_the_tunnel_call()
     {
         await using PeerServer server = await StartAsync(CreateOptions("server"));
         using var call = CreateClient().Open(cancellationToken: Token);

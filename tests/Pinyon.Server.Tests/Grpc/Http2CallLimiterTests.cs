@@ -5,7 +5,7 @@ namespace Pinyon.Server.Tests.Grpc;
 public sealed class Http2CallLimiterTests
 {
     [Fact]
-    public void HasPermit_WhenAllPermitsAreTaken_LeavesNewConnectionsTheirFairShare()
+    public void A_new_connection_gets_its_fair_share_even_when_all_permits_are_taken()
     {
         var places = new Http2CallLimiter(100);
         using Http2CallLimiter.ConnectionQuota greedy = places.AddConnection();
@@ -17,7 +17,7 @@ public sealed class Http2CallLimiterTests
     }
 
     [Fact]
-    public async Task Wait_ForAPermit_CompletesWhenACallOfTheConnectionCompletes()
+    public async Task A_wait_for_a_permit_ends_when_a_call_on_the_same_connection_completes()
     {
         using Http2CallLimiter.ConnectionQuota one = new Http2CallLimiter(100).AddConnection();
         TakeAll(one);

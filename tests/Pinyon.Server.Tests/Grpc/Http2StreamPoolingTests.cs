@@ -24,7 +24,7 @@ public sealed class Http2StreamPoolingTests
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task Calls_OnOneConnection_GetWholeResponsesAndNeverShareAStream()
+    public async Task Calls_get_complete_responses_and_never_reuse_a_stream_object()
     {
         var loggers = NullLoggerFactory.Instance;
         await using ServiceProvider services = new ServiceCollection().AddLogging().BuildServiceProvider();

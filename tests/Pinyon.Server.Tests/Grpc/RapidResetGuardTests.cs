@@ -27,7 +27,7 @@ public sealed class RapidResetGuardTests
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task Calls_ThatAreCancelledBeforeTheirMessages_AreNotSeenAtAll()
+    public async Task Calls_reset_before_their_first_message_never_reach_the_server()
     {
         await SendAsync(4096, [.. Numbers(RapidResetGuard.MaxExcessResets).SelectMany(
             static call => (byte[])[.. Frame(Headers, call, 100), .. Frame(Reset, call, 4)])]);
@@ -41,7 +41,7 @@ public sealed class RapidResetGuardTests
     [InlineData(1)]
     [InlineData(10)]
     [InlineData(4096)]
-    public async Task Calls_ThatComeTogether_AreSeenOneByOneAndWhole(int chunkSize)
+    public async Task Calls_that_arrive_together_are_passed_on_intact_and_one_at_a_time(int chunkSize)
     {
         byte[] bytes = [.. Numbers(50).SelectMany(static call => Frame(Headers, call, 100))];
         Task sending = SendAsync(chunkSize, bytes);
@@ -60,7 +60,7 @@ public sealed class RapidResetGuardTests
     }
 
     [Fact]
-    public async Task Calls_BeyondTheLimit_AreSeenWhenOthersHaveCompleted()
+    public async Task A_call_over_the_limit_is_held_back_until_another_call_completes()
     {
         await SendAsync(4096, [.. Numbers(2).SelectMany(static call => Frame(Headers, call, 100))]);
         for (int i = 0; i < MaxCalls; i++) _limiter.Acquire();
@@ -77,7 +77,7 @@ public sealed class RapidResetGuardTests
     }
 
     [Fact]
-    public void Calls_ThatAreCancelledWithTheirMessages_AreAllowed()
+    public void Resetting_calls_that_have_sent_data_does_not_close_the_connection()
     {
         foreach (int call in Numbers(100)) _cancelled.OnHeaders(call);
         foreach (int call in Numbers(100)) _cancelled.OnData(call);
@@ -88,7 +88,7 @@ public sealed class RapidResetGuardTests
     }
 
     [Fact]
-    public void Calls_ThatComplete_OffsetCancelledCalls()
+    public void Completed_calls_offset_reset_calls_so_the_connection_stays_open()
     {
         foreach (int call in Numbers(10 * RapidResetGuard.MaxExcessResets))
         {

@@ -6,7 +6,7 @@ namespace Pinyon.Server.Tests.Grpc;
 public sealed class TunnelConnectionTests
 {
     [Fact]
-    public async Task Abort_AfterTheEnd_FailsNowhere()
+    public async Task Aborting_a_disposed_connection_does_not_throw()
     {
         var connection = new TunnelConnection(new MemoryStream(), close: _ => { });
         CancellationToken closed = connection.ConnectionClosed;

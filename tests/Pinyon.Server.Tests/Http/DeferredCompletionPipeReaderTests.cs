@@ -13,7 +13,7 @@ public sealed class DeferredCompletionPipeReaderTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task Read_EndThatComesWithTheLastBytes_IsShownAfterThem(bool isAwaited)
+    public async Task End_of_stream_is_reported_only_after_the_last_bytes_are_examined(bool isAwaited)
     {
         var reader = new DeferredCompletionPipeReader(_pipe.Reader);
         ValueTask<ReadResult> early = isAwaited ? reader.ReadAsync(Cancellation) : default;
@@ -35,7 +35,7 @@ public sealed class DeferredCompletionPipeReaderTests
     }
 
     [Fact]
-    public async Task Read_EndAfterBytesThatWereLookedAt_ShowsWhatIsNewFirst()
+    public async Task New_bytes_after_examined_bytes_are_returned_before_end_of_stream()
     {
         var reader = new DeferredCompletionPipeReader(_pipe.Reader);
         await _pipe.Writer.WriteAsync("ab"u8.ToArray(), Cancellation);

@@ -49,13 +49,14 @@ public sealed class HttpFrontEndTests : IDisposable
     [InlineData("GET", "/sdcs", "keys:sdcs")]
     [InlineData("POST", "/", "keys:")]
     [InlineData("GET", "http://host/healthz", "health:")]
-    public async Task Target_AsItWasSent_IsAnsweredByItsApi(string method, string target, string answer) =>
+    public async Task The_raw_request_target_determines_which_API_answers(
+        string method, string target, string answer) =>
         (await AnswerAsync(method, target)).ShouldBe((StatusCodes.Status200OK, answer));
 
     [Theory]
     [InlineData("POST", "/healthz")]
     [InlineData("DELETE", "/lookup/users/Ann")]
-    public async Task Method_OfAPathThatIsOnlyRead_IsRefused(string method, string target)
+    public async Task A_read_only_path_refuses_methods_other_than_GET_and_HEAD(string method, string target)
     {
         (int status, string text) = await AnswerAsync(method, target);
 
@@ -65,7 +66,7 @@ public sealed class HttpFrontEndTests : IDisposable
 
     [Theory]
     [MemberData(nameof(Failures))]
-    public async Task Failure_OfEachKind_IsReportedWithoutTheExceptionMessage(CacheFailure failure)
+    public async Task The_response_to_a_cache_failure_hides_the_exception_message(CacheFailure failure)
     {
         var error = new CacheException(failure, $"{Secret} is down", new IOException(Secret));
 
@@ -74,14 +75,14 @@ public sealed class HttpFrontEndTests : IDisposable
     }
 
     [Fact]
-    public async Task Exception_OfAnotherKind_IsReportedWithoutItsMessage()
+    public async Task The_response_to_an_unexpected_exception_hides_its_message()
     {
         await ShouldHideAsync(new IOException(Secret));
         await ShouldHideAsync(new InvalidOperationException(Secret));
     }
 
     [Fact]
-    public async Task Value_ThatItsOwnerStopsSending_IsRetryableInTheRestApi()
+    public async Task An_interrupted_transfer_from_the_owner_is_a_retryable_REST_error()
     {
         _exception = new IOException(Secret);
 

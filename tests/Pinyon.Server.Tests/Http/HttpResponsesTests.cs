@@ -11,6 +11,6 @@ public sealed class HttpResponsesTests
     [InlineData(CacheFailure.OwnerUnreachable, StatusCodes.Status503ServiceUnavailable)]
     [InlineData(CacheFailure.TimedOut, StatusCodes.Status504GatewayTimeout)]
     [InlineData(CacheFailure.LoadFailed, StatusCodes.Status502BadGateway)]
-    public void GetStatusCode_Failure_SaysWhetherToTryAgain(CacheFailure failure, int status) =>
+    public void Each_cache_failure_maps_to_the_expected_HTTP_status_code(CacheFailure failure, int status) =>
         HttpResponses.GetStatusCode(failure).ShouldBe(status);
 }

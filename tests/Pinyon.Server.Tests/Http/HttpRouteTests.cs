@@ -6,7 +6,7 @@ namespace Pinyon.Server.Tests.Http;
 public sealed class HttpRouteTests
 {
     [Fact]
-    public void GetRequiredPermission_ByDefault_IsReadOrWrite()
+    public void By_default_reads_need_read_permission_and_writes_need_write_permission()
     {
         var route = new HttpRoute("new/", _ => Task.CompletedTask);
 

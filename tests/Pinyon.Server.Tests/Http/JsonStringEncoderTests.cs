@@ -12,7 +12,7 @@ public sealed class JsonStringEncoderTests
     [InlineData("中文 🌲 é \u2028 </script>", "\"中文 🌲 é \u2028 </script>\"")]
     [InlineData("\"\\/", "\"\\\"\\\\/\"")]
     [InlineData("\n\r\t\u0000\u001f\u007f", "\"\\n\\r\\t\\u0000\\u001f\u007f\"")]
-    public void Quote_OfText_EscapesOnlyWhatJsonDemands(string text, string quoted)
+    public void Quote_escapes_only_the_characters_that_JSON_requires(string text, string quoted)
     {
         byte[] found = JsonStringEncoder.Quote(Encoding.UTF8.GetBytes(text));
 
@@ -21,6 +21,6 @@ public sealed class JsonStringEncoderTests
     }
 
     [Fact]
-    public void Quote_OfWhatIsNotUtf8_IsStillJson() =>
+    public void Quote_replaces_invalid_UTF8_and_still_produces_valid_JSON() =>
         JsonSerializer.Deserialize<string>(JsonStringEncoder.Quote([(byte)'a', 0xFF, (byte)'b'])).ShouldBe("a\uFFFDb");
 }

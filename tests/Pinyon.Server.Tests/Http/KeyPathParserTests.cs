@@ -22,7 +22,7 @@ public sealed class KeyPathParserTests
     [InlineData("/%3Fquery=1", "?query=1")]
     [InlineData("http://host/key", "key")]
     [InlineData("http://host:80/a/b?c", "a/b")]
-    public void Decode_OfATarget_IsTheKeyAsItWasSent(string target, string key)
+    public void A_request_path_decodes_to_the_exact_key_that_the_client_sent(string target, string key)
     {
         KeyPathParser.Decode(KeyPathParser.GetPath(target), out CacheKey found).ShouldBeNull();
 
@@ -39,7 +39,7 @@ public sealed class KeyPathParserTests
     [InlineData("/%FF", "not UTF-8")]
     [InlineData("/%C3%28", "not UTF-8")]
     [InlineData("/user:%ED%A0%BD", "not UTF-8")]
-    public void Decode_OfWhatIsNoKey_ReportsWhy(string target, string reason)
+    public void A_path_that_is_not_a_valid_key_gets_status_400_with_the_reason(string target, string reason)
     {
         RequestError fault = KeyPathParser.Decode(KeyPathParser.GetPath(target), out _).ShouldNotBeNull();
 
@@ -51,7 +51,7 @@ public sealed class KeyPathParserTests
     [Theory]
     [InlineData(0xD83D)]
     [InlineData(0xDE00)]
-    public void Decode_OfAPathCutInsideACharacter_IsRefused(int half)
+    public void A_path_with_a_lone_surrogate_is_refused_as_invalid_UTF8(int half)
     {
         RequestError fault = KeyPathParser.Decode($"user:{(char)half}", out _).ShouldNotBeNull();
 
@@ -59,7 +59,7 @@ public sealed class KeyPathParserTests
     }
 
     [Fact]
-    public void Decode_OfAKeyBeyondTheLimit_IsTooLarge()
+    public void A_key_over_the_length_limit_gets_status_413()
     {
         KeyPathParser.Decode(new string('k', 65_535), out _).ShouldBeNull();
         KeyPathParser.Decode(new string('k', 65_536), out _).ShouldNotBeNull().Status.ShouldBe(413);

@@ -18,7 +18,7 @@ public sealed class SdcsBodyParserTests
     [InlineData("""{"k": [1, "two", []]}""", """[1, "two", []]""", 1u)]
     [InlineData("""{"k": {"a": {}}}""", """{"a": {}}""", 1u)]
     [InlineData("""{"k": "\ud800"}""", "\"\\ud800\"", 1u)]
-    public void Parse_AValueOfEachKind_KeepsTextAsTextAndTheRestAsJson(string json, string value, uint flags)
+    public void String_values_are_stored_as_text_and_all_other_values_as_JSON(string json, string value, uint flags)
     {
         IReadOnlyList<BatchWrite> pairs = PairsOf(json);
 
@@ -29,12 +29,12 @@ public sealed class SdcsBodyParserTests
     }
 
     [Fact]
-    public void Parse_ManyFields_KeepsTheirOrder() =>
+    public void Fields_are_returned_in_order_including_duplicates() =>
         PairsOf("""{"a": 1, "b": [{}], "a": 2, "\u0063": "d"}""").Select(pair => pair.Key.ToString())
             .ShouldBe(["a", "b", "a", "c"]);
 
     [Fact]
-    public void Parse_NoFields_IsValid() => PairsOf(" {} ").ShouldBeEmpty();
+    public void An_empty_JSON_object_is_valid_and_yields_no_writes() => PairsOf(" {} ").ShouldBeEmpty();
 
     [Theory]
     [InlineData("", "not JSON")]
@@ -48,20 +48,20 @@ public sealed class SdcsBodyParserTests
     [InlineData("""{"": 1}""", "Key 1 is empty")]
     [InlineData("""{"a": 1, "\udc00": 1}""", "Key 2 is not Unicode text")]
     [InlineData("""{"a\u0000b": 1}""", "Key 1 has a NUL")]
-    public void Parse_WhatIsNoObjectOfFields_ReportsWhy(string json, string reason) =>
+    public void An_invalid_body_gets_status_400_with_the_reason(string json, string reason) =>
         GetError(json).ShouldNotBeNull().ShouldSatisfyAllConditions(
             fault => fault.Status.ShouldBe(400),
             fault => fault.Reason.ShouldContain(reason));
 
     [Fact]
-    public void Parse_AKeyBeyondTheLimit_IsTooLarge()
+    public void A_key_over_the_length_limit_gets_status_413()
     {
         GetError($$"""{"{{new string('k', 65_535)}}": 1}""").ShouldBeNull();
         GetError($$"""{"{{new string('k', 65_536)}}": 1}""").ShouldNotBeNull().Status.ShouldBe(413);
     }
 
     [Fact]
-    public void Parse_MoreFieldsThanTheLimit_IsTooLarge()
+    public void A_body_with_too_many_fields_gets_status_413()
     {
         GetError($"{{{Fields(BatchLimiter.MaxKeysLimit)}}}").ShouldBeNull();
         GetError($"{{{Fields(BatchLimiter.MaxKeysLimit + 1)}}}").ShouldNotBeNull().Status.ShouldBe(413);

@@ -23,7 +23,7 @@ public sealed class StreamingResponseTests
     [InlineData("é")]
     [InlineData("a\"\\\n")]
     [InlineData("€🌲x")]
-    public async Task Text_ThatIsCutAnywhere_ArrivesWhole(string part)
+    public async Task Text_arrives_intact_wherever_the_chunk_boundaries_fall(string part)
     {
         for (int shift = 0; shift < 4; shift++)
         {
@@ -36,7 +36,7 @@ public sealed class StreamingResponseTests
     }
 
     [Fact]
-    public async Task Text_WithBytesThatAreNoText_ArrivesWithReplacements()
+    public async Task Invalid_UTF8_in_text_arrives_as_replacement_characters()
     {
         byte[] value = [.. Enumerable.Repeat((byte)'x', (64 << 10) - 1), 0xE2, (byte)'y', 0xFF, .. new byte[70_000]];
 
@@ -48,7 +48,7 @@ public sealed class StreamingResponseTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task Bytes_OfAStreamOrInMemory_AreAnnouncedAndArrive(bool inMemory)
+    public async Task Streamed_and_buffered_values_arrive_intact_with_a_content_length(bool inMemory)
     {
         byte[] value = new byte[200_001];
         new Random(7).NextBytes(value);
@@ -61,7 +61,7 @@ public sealed class StreamingResponseTests
     }
 
     [Fact]
-    public Task Client_ThatReadsSlowly_LosesItsConnection() => ShouldAbortAsync((streaming, context) =>
+    public Task A_client_that_reads_a_value_too_slowly_is_disconnected() => ShouldAbortAsync((streaming, context) =>
         streaming.SendAsync(context, new CacheEntry
         {
             Bytes = new byte[10 << 20],
@@ -69,15 +69,17 @@ public sealed class StreamingResponseTests
         }, default, default, false));
 
     [Fact]
-    public Task Json_ThatTheClientDoesNotRead_EndsItsConnection() => ShouldAbortAsync(async (streaming, context) =>
-    {
-        using BatchReservation memory = new BatchLimiter(1 << 20, _time).TryReserve(1 << 20)!;
-        await streaming.SendJsonAsync(
-            context, new IncrementResponse { Value = 1 }, RestJsonContext.Strict.IncrementResponse, 10 << 20, memory);
-    });
+    public Task A_client_that_does_not_read_a_JSON_response_is_disconnected() =>
+        ShouldAbortAsync(async (streaming, context) =>
+        {
+            using BatchReservation memory = new BatchLimiter(1 << 20, _time).TryReserve(1 << 20)!;
+            await streaming.SendJsonAsync(
+                context, new IncrementResponse { Value = 1 }, RestJsonContext.Strict.IncrementResponse, 10 << 20,
+                memory);
+        });
 
     [Fact]
-    public async Task Json_WhileAnotherRequestWaitsForItsMemory_IsAbortedOnceItsClientStalls()
+    public async Task A_stalled_JSON_response_is_aborted_when_another_request_needs_its_memory()
     {
         CancellationToken cancellation = TestContext.Current.CancellationToken;
         var pipe = new Pipe(new PipeOptions(pauseWriterThreshold: 1, resumeWriterThreshold: 1));
@@ -112,7 +114,7 @@ public sealed class StreamingResponseTests
     }
 
     [Fact]
-    public async Task OpenApiDocument_ThatTheClientDoesNotRead_EndsItsConnection()
+    public async Task A_client_that_does_not_read_the_OpenAPI_document_is_disconnected()
     {
         var streaming = new StreamingResponse(_time);
         var described = new DataEndpoints(null!, null!, null!, streaming, _time, NullLogger<DataEndpoints>.Instance);

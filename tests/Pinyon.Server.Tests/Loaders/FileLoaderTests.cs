@@ -23,7 +23,7 @@ public sealed class FileLoaderTests : IDisposable
     [Theory]
     [InlineData("sub/a b.txt", "text")]
     [InlineData("empty", "")]
-    public async Task Load_File_ReturnsItsBytes(string key, string content)
+    public async Task Loading_a_key_returns_the_content_of_its_file(string key, string content)
     {
         LoadResult result = await LoadAsync(key);
 
@@ -41,13 +41,13 @@ public sealed class FileLoaderTests : IDisposable
     [InlineData("sub/../empty")]
     [InlineData("sub\\a b.txt")]
     [InlineData("large/x")]
-    public async Task Load_WhatIsNoFileBelowTheDirectory_IsNotFound(string key) =>
+    public async Task A_key_that_names_no_file_inside_the_directory_is_not_found(string key) =>
         (await LoadAsync(key)).Status.ShouldBe(LoadStatus.NotFound);
 
     [Theory]
     [InlineData("link")]
     [InlineData("up/outside.txt")]
-    public async Task Load_ThroughASymbolicLink_IsNotFound(string key)
+    public async Task A_file_behind_a_symbolic_link_is_not_found(string key)
     {
         SpecialFiles.MakeLink(Path.Combine(_root, "docs", "link"), Path.Combine(_root, "outside.txt"));
         SpecialFiles.MakeLink(Path.Combine(_root, "docs", "up"), _root);
@@ -57,7 +57,7 @@ public sealed class FileLoaderTests : IDisposable
 
     [Fact]
     [Trait("Tier", "integration")]
-    public async Task Load_PipeSocketOrDevice_IsNotFoundAndNotOpened()
+    public async Task Pipes_and_sockets_and_devices_are_reported_as_not_found_without_blocking()
     {
         string docs = Path.Combine(_root, "docs");
         await SpecialFiles.MakePipeAsync(Path.Combine(docs, "pipe"));
@@ -76,7 +76,7 @@ public sealed class FileLoaderTests : IDisposable
     }
 
     [Fact]
-    public async Task Load_NameWithSignsOfOtherSystems_IsAFileHere()
+    public async Task A_file_name_with_a_colon_and_a_backslash_is_loaded_on_Linux()
     {
         Assert.SkipUnless(OperatingSystem.IsLinux(), "only Linux has such names");
         await File.WriteAllTextAsync(
@@ -86,11 +86,11 @@ public sealed class FileLoaderTests : IDisposable
     }
 
     [Fact]
-    public async Task Load_KeyThatIsNoText_IsNotFound() =>
+    public async Task A_key_that_is_not_valid_UTF8_is_not_found() =>
         (await LoadAsync(new CacheKey(new byte[] { 0xFF, 0x00 }))).Status.ShouldBe(LoadStatus.NotFound);
 
     [Fact]
-    public async Task Load_TooLarge_FailsWithTheReason()
+    public async Task Loading_an_oversized_file_fails_with_the_size_and_the_limit()
     {
         LoadResult result = await LoadAsync("large");
 

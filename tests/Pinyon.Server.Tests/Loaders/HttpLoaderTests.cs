@@ -40,7 +40,7 @@ public sealed class HttpLoaderTests : IAsyncLifetime
     [Theory]
     [InlineData(0, "text/html; charset=utf-8")]
     [InlineData(300, null)]
-    public async Task Load_WithAContentType_StoresItUnlessItIsTooLong(int padding, string? expected)
+    public async Task The_content_type_of_a_response_is_kept_unless_too_long(int padding, string? expected)
     {
         _respond = context =>
         {
@@ -54,7 +54,7 @@ public sealed class HttpLoaderTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Load_Found_ReturnsTheBody()
+    public async Task A_successful_response_yields_its_body_as_a_cacheable_value()
     {
         _respond = context => context.Response.WriteAsync("value", context.RequestAborted);
 
@@ -77,7 +77,8 @@ public sealed class HttpLoaderTests : IAsyncLifetime
     [InlineData("no-cache", null, 0)]
     [InlineData("max-age=0", null, 0)]
     [InlineData("max-age=60", "60", 0)]
-    public async Task Load_CacheControl_SetsTheTimeToLive(string control, string? age, int? seconds)
+    public async Task The_Cache_Control_and_Age_headers_determine_the_time_to_live(
+        string control, string? age, int? seconds)
     {
         _respond = context =>
         {
@@ -126,7 +127,7 @@ public sealed class HttpLoaderTests : IAsyncLifetime
     [InlineData("Expires: -1", 0)]
     [InlineData("Vary: *", 0)]
     [InlineData("X: y", null)]
-    public async Task Load_AnyHeaders_AreCachedAsRfc9111Specifies(string headers, int? seconds)
+    public async Task Response_headers_control_caching_as_RFC_9111_specifies(string headers, int? seconds)
     {
         _respond = context =>
         {
@@ -149,7 +150,7 @@ public sealed class HttpLoaderTests : IAsyncLifetime
     [Theory]
     [InlineData(404)]
     [InlineData(410)]
-    public async Task Load_Missing_IsNotFoundForItsMaxAge(int status)
+    public async Task A_not_found_response_uses_its_max_age_as_the_time_to_live(int status)
     {
         _respond = context =>
         {
@@ -169,7 +170,7 @@ public sealed class HttpLoaderTests : IAsyncLifetime
     [InlineData(500, "The origin responded with 500 Internal Server Error.")]
     [InlineData(204, "The origin responded with 204 No Content.")]
     [InlineData(401, "The origin responded with 401 Unauthorized.")]
-    public async Task Load_OtherStatus_FailsWithIt(int status, string message)
+    public async Task An_unexpected_HTTP_status_fails_the_load_and_appears_in_the_message(int status, string message)
     {
         _respond = context =>
         {
@@ -187,7 +188,7 @@ public sealed class HttpLoaderTests : IAsyncLifetime
     [InlineData(301, "moved")]
     [InlineData(302, "/x/moved")]
     [InlineData(308, "http://127.0.0.1:PORT/x/moved")]
-    public async Task Load_RedirectWithinTheOrigin_IsFollowed(int status, string location)
+    public async Task A_redirect_within_the_same_origin_is_followed(int status, string location)
     {
         RedirectKey(status, location);
 
@@ -202,7 +203,7 @@ public sealed class HttpLoaderTests : IAsyncLifetime
     [InlineData("https://127.0.0.1:PORT/x/moved")]
     [InlineData("http://127.0.0.1:1/x/moved")]
     [InlineData("file:///etc/passwd")]
-    public async Task Load_RedirectToAnotherOrigin_FailsWithoutARequest(string location)
+    public async Task A_redirect_to_another_origin_fails_without_being_followed(string location)
     {
         RedirectKey(302, location);
 
@@ -214,7 +215,7 @@ public sealed class HttpLoaderTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Load_RedirectLoop_Fails()
+    public async Task A_redirect_loop_fails_after_five_redirects()
     {
         RedirectKey(307, "k");
 
@@ -222,7 +223,7 @@ public sealed class HttpLoaderTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Load_ReasonPhraseOfTheOrigin_IsNotRepeated()
+    public async Task The_error_message_omits_a_custom_reason_phrase_from_the_origin()
     {
         _respond = context =>
         {
@@ -237,7 +238,7 @@ public sealed class HttpLoaderTests : IAsyncLifetime
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task Load_BodyTooLarge_FailsWithOrWithoutContentLength(bool isTold)
+    public async Task An_oversized_body_fails_the_load_with_or_without_a_content_length(bool isTold)
     {
         _respond = context =>
         {
@@ -252,7 +253,7 @@ public sealed class HttpLoaderTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Load_BodyWithoutLimit_FailsAtTheLimit()
+    public async Task An_endless_response_body_fails_the_load_at_the_size_limit()
     {
         _respond = async context =>
         {
@@ -268,7 +269,7 @@ public sealed class HttpLoaderTests : IAsyncLifetime
     [Theory]
     [InlineData(50)]
     [InlineData(null)] // chunked
-    public async Task Load_ResponseIsTruncated_Fails(int? length)
+    public async Task A_truncated_response_fails_the_load(int? length)
     {
         _respond = async context =>
         {
@@ -282,7 +283,7 @@ public sealed class HttpLoaderTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Load_NothingThere_Fails()
+    public async Task A_load_fails_when_the_origin_refuses_the_connection()
     {
         using var unused = new TcpListener(IPAddress.Loopback, 0);
         unused.Start();
@@ -296,7 +297,7 @@ public sealed class HttpLoaderTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Load_Cancelled_Ends()
+    public async Task A_cancelled_load_throws_OperationCanceledException()
     {
         using var gone = new CancellationTokenSource();
         _respond = async context =>

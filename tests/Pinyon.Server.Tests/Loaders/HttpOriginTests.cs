@@ -21,7 +21,7 @@ public sealed class HttpOriginTests(HttpOriginTests.Deployment web) : IClassFixt
     [InlineData("deflate", false)]
     [InlineData("deflate", true)]
     [InlineData("br", false)]
-    public async Task CompressedBody_IsCachedOnlyIfItIsComplete(string encoding, bool isRaw)
+    public async Task A_compressed_origin_response_is_cached_only_when_complete(string encoding, bool isRaw)
     {
         byte[] value = new Random(1).GetItems("pinyon"u8, 50_000);
         using var compressed = new MemoryStream();
@@ -55,7 +55,7 @@ public sealed class HttpOriginTests(HttpOriginTests.Deployment web) : IClassFixt
     [Theory]
     [InlineData("private")]
     [InlineData("no-store")]
-    public async Task PrivateResponse_ReachesOneCallerWithItsDirective(string directive)
+    public async Task A_private_response_goes_to_only_one_caller_and_stays_marked_private(string directive)
     {
         web.Respond = async context =>
         {
@@ -88,7 +88,8 @@ public sealed class HttpOriginTests(HttpOriginTests.Deployment web) : IClassFixt
     [InlineData("proxy-revalidate", 10, false)]
     [InlineData("s-maxage=0", 10, false)]
     [InlineData("no-cache", 10, false)]
-    public async Task FailingOrigin_GetsAMarkedStaleValueIfItAllowsThat(string directives, int length, bool isServed)
+    public async Task A_failing_origin_yields_a_value_marked_stale_only_if_its_directives_allow(
+        string directives, int length, bool isServed)
     {
         web.Respond = context =>
         {
@@ -122,7 +123,8 @@ public sealed class HttpOriginTests(HttpOriginTests.Deployment web) : IClassFixt
     [Theory]
     [InlineData("ETag", "If-None-Match", "W/\"1\"")]
     [InlineData("Last-Modified", "If-Modified-Since", "Sun, 01 Mar 2020 12:00:00 GMT")]
-    public async Task Reload_IsConditionalAndRetainsTheStoredHeaders(string header, string condition, string value)
+    public async Task A_reload_uses_a_conditional_request_and_keeps_the_stored_headers(
+        string header, string condition, string value)
     {
         int confirmations = 0;
         web.Respond = context =>

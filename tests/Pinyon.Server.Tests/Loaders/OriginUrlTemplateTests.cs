@@ -10,7 +10,7 @@ public sealed class OriginUrlTemplateTests
     [InlineData("%2F", "http://h:1/x/%252F.json")]
     [InlineData("é", "http://h:1/x/%C3%A9.json")]
     [InlineData("@evil:2/y", "http://h:1/x/%40evil%3A2%2Fy.json")]
-    public void GetUrl_AnyKey_StaysOnePartOfThePath(string key, string address) =>
+    public void Any_key_is_escaped_to_stay_within_one_path_segment(string key, string address) =>
         OriginUrlTemplate.TryParse("http://h:1/x/{key}.json")!.GetUrl(key)!.OriginalString.ShouldBe(address);
 
     [Theory]
@@ -25,7 +25,7 @@ public sealed class OriginUrlTemplateTests
     [InlineData("{key}", "..\\y")]
     [InlineData("{key}", "..;/y")]
     [InlineData("{key}", "%2e%2e%2fy")]
-    public void GetUrl_KeyThatTraversesThePath_IsNull(string template, string key) =>
+    public void A_key_that_would_cause_path_traversal_yields_no_URL(string template, string key) =>
         OriginUrlTemplate.TryParse($"http://h/x/{template}")!.GetUrl(key).ShouldBeNull();
 
     [Theory]
@@ -35,7 +35,7 @@ public sealed class OriginUrlTemplateTests
     [InlineData("user-{key}.json", "..")]
     [InlineData("{key}.json", ".")]
     [InlineData(".{key}", "..")]
-    public void GetUrl_DotsThatDoNotTraverseThePath_AreAKey(string template, string key) =>
+    public void Dots_that_cause_no_path_traversal_are_allowed_in_a_key(string template, string key) =>
         OriginUrlTemplate.TryParse($"http://h/x/{template}")!.GetUrl(key)!.OriginalString
             .ShouldBe($"http://h/x/{template.Replace("{key}", key, StringComparison.Ordinal)}");
 
@@ -55,5 +55,6 @@ public sealed class OriginUrlTemplateTests
     [InlineData("http://user:word@h/{key}")]
     [InlineData("http://h/#{key}")]
     [InlineData("file:///etc/{key}")]
-    public void TryParse_NoOrigin_IsRefused(string text) => OriginUrlTemplate.TryParse(text).ShouldBeNull();
+    public void A_template_that_is_not_a_valid_origin_URL_is_refused(string text) =>
+        OriginUrlTemplate.TryParse(text).ShouldBeNull();
 }

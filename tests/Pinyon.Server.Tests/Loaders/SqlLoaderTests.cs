@@ -27,7 +27,7 @@ public sealed class SqlLoaderTests(SqlLoaderTests.Databases databases) : IClassF
 
     [Theory]
     [MemberData(nameof(Kinds))]
-    public async Task Load_Keys_AreParametersAndFindTheirRows(string kind)
+    public async Task Keys_are_passed_as_query_parameters_and_cannot_inject_SQL(string kind)
     {
         using SqlLoader loader = await LoaderAsync(kind, ByKey + " -- a comment");
 
@@ -41,7 +41,7 @@ public sealed class SqlLoaderTests(SqlLoaderTests.Databases databases) : IClassF
 
     [Theory]
     [MemberData(nameof(Kinds))]
-    public async Task Load_Numbers_AreKeysAndValuesAsText(string kind)
+    public async Task Numeric_columns_work_as_keys_and_are_returned_as_text(string kind)
     {
         using SqlLoader loader = await LoaderAsync(kind, "SELECT id * -1.5 FROM t WHERE id = @key");
 
@@ -60,7 +60,8 @@ public sealed class SqlLoaderTests(SqlLoaderTests.Databases databases) : IClassF
     [InlineData("postgres", "ARRAY[id, 2]", "{1,2}")]
     [InlineData("postgres", "jsonb_build_object('id', id)", """{"id": 1}""")]
     [InlineData("mariadb", "json_object('id', id)", """{"id": 1}""")]
-    public async Task Load_OtherTypes_AreBytesOrTheTextOfTheDatabase(string kind, string column, string bytes)
+    public async Task Other_column_types_load_as_raw_bytes_or_in_the_database_text_format(
+        string kind, string column, string bytes)
     {
         using SqlLoader loader = await LoaderAsync(kind, $"SELECT {column} FROM t WHERE k = @key");
 
@@ -71,7 +72,7 @@ public sealed class SqlLoaderTests(SqlLoaderTests.Databases databases) : IClassF
 
     [Theory]
     [MemberData(nameof(Kinds))]
-    public async Task Load_WrongQueries_FailWithTheReasonAndChangeNothing(string kind)
+    public async Task An_invalid_or_writing_query_fails_with_a_reason_and_changes_no_data(string kind)
     {
         (await OnceAsync(kind, "SELECT v FROM gone WHERE k = @key")).ShouldMatch("^Failed: The query failed: .*gone");
         (await OnceAsync(kind, "SELECT k, v FROM t WHERE k = @key")).ShouldContain("must return one column");
@@ -85,7 +86,7 @@ public sealed class SqlLoaderTests(SqlLoaderTests.Databases databases) : IClassF
     [InlineData("sqlite", $"{Endless} SELECT i FROM n WHERE @key <> ''")]
     [InlineData("postgres", $"{Endless} SELECT i FROM n WHERE @key <> ''")]
     [InlineData("mariadb", "SELECT seq FROM seq_1_to_9000000000000 WHERE @key <> ''")]
-    public async Task Load_RowsWithoutLimit_FailsAtTheSecond(string kind, string query) =>
+    public async Task A_query_with_endless_rows_fails_at_the_second_row(string kind, string query) =>
         (await OnceAsync(kind, query)).ShouldBe("Failed: The query returned more than one row for the key.");
 
     [Theory]
@@ -93,7 +94,7 @@ public sealed class SqlLoaderTests(SqlLoaderTests.Databases databases) : IClassF
     [InlineData("postgres", "SELECT repeat('x', @key)")]
     [InlineData("postgres", "SELECT repeat('x', @key)::bytea")]
     [InlineData("mariadb", "SELECT repeat('x', @key)")]
-    public async Task Load_HugeValue_FailsAtTheLimit(string kind, string query)
+    public async Task A_value_over_the_size_limit_fails_the_load(string kind, string query)
     {
         using SqlLoader loader = await LoaderAsync(kind, query);
 
@@ -109,7 +110,8 @@ public sealed class SqlLoaderTests(SqlLoaderTests.Databases databases) : IClassF
     [Theory]
     [InlineData("postgres", "pg_sleep", "pg_stat_activity WHERE wait_event = @key", "PgSleep")]
     [InlineData("mariadb", "sleep", "information_schema.processlist WHERE state = @key", "User sleep")]
-    public async Task Load_QueryHangs_IsCancelledAtTheServer(string kind, string sleep, string sleepers, string state)
+    public async Task Cancelling_a_load_also_cancels_the_query_on_the_database_server(
+        string kind, string sleep, string sleepers, string state)
     {
         using SqlLoader loader = await LoaderAsync(kind, $"SELECT {sleep}(@key)");
         using SqlLoader count = await LoaderAsync(kind, $"SELECT count(*) FROM {sleepers}");
@@ -125,7 +127,7 @@ public sealed class SqlLoaderTests(SqlLoaderTests.Databases databases) : IClassF
     }
 
     [Fact]
-    public async Task Load_SqliteComputesWithoutLimit_GivesItsThreadBackWhenCancelled()
+    public async Task Cancelling_an_endless_SQLite_query_releases_its_database_lock()
     {
         using SqlLoader loader = await LoaderAsync("sqlite", $"{Endless} SELECT max(i) FROM n, t WHERE k = @key");
         await using SqliteConnection writer = await WriterAsync();
@@ -144,7 +146,7 @@ public sealed class SqlLoaderTests(SqlLoaderTests.Databases databases) : IClassF
     }
 
     [Fact]
-    public async Task Load_SqliteStaysLocked_Fails()
+    public async Task A_load_fails_when_the_SQLite_database_stays_locked()
     {
         using SqlLoader loader = await LoaderAsync("sqlite", ByKey);
         await using SqliteConnection writer = await WriterAsync();
@@ -156,7 +158,7 @@ public sealed class SqlLoaderTests(SqlLoaderTests.Databases databases) : IClassF
     [Theory]
     [InlineData("postgres", "SELECT pg_backend_pid() FROM pg_sleep(@key)")]
     [InlineData("mariadb", "SELECT connection_id() + sleep(@key)")]
-    public async Task Load_ManyAtOnce_ShareTheGroupsConnections(string kind, string query)
+    public async Task Concurrent_loads_share_the_limited_connection_pool_of_the_group(string kind, string query)
     {
         using SqlLoader loader = await LoaderAsync(kind, query, text => text + ";Maximum Pool Size=50;Pooling=false");
 
@@ -166,7 +168,7 @@ public sealed class SqlLoaderTests(SqlLoaderTests.Databases databases) : IClassF
     }
 
     [Fact]
-    public async Task Load_ServerClosedAnIdleConnection_OpensAnother()
+    public async Task The_loader_reconnects_after_PostgreSQL_closes_an_idle_connection()
     {
         using SqlLoader loader = await LoaderAsync("postgres", "SELECT pg_backend_pid() WHERE @key <> ''");
         using SqlLoader closer = await LoaderAsync("postgres", "SELECT pg_terminate_backend(@key, 20000)");
@@ -176,7 +178,7 @@ public sealed class SqlLoaderTests(SqlLoaderTests.Databases databases) : IClassF
     }
 
     [Fact]
-    public async Task Load_ServerClosedAllIdleConnections_OpensAnother()
+    public async Task The_loader_reconnects_after_MariaDB_closes_all_idle_connections()
     {
         using SqlLoader loader = await LoaderAsync("mariadb", "SELECT connection_id() + sleep(@key)");
         HashSet<string> ids = [];
@@ -187,7 +189,7 @@ public sealed class SqlLoaderTests(SqlLoaderTests.Databases databases) : IClassF
     }
 
     [Fact]
-    public async Task Load_QueryBreaksItsOwnConnection_Fails()
+    public async Task A_query_that_terminates_its_own_connection_fails_the_load()
     {
         using SqlLoader loader = await LoaderAsync(
             "postgres", "SELECT pg_terminate_backend(pg_backend_pid()) WHERE @key <> ''");
@@ -196,7 +198,7 @@ public sealed class SqlLoaderTests(SqlLoaderTests.Databases databases) : IClassF
     }
 
     [Fact]
-    public async Task Load_ServerWithoutBackslashEscapes_GetsTheKeyAsItIs()
+    public async Task A_server_without_backslash_escapes_receives_the_key_unchanged()
     {
         using SqlLoader loader = await LoaderAsync("mariadb", "SELECT @key");
         await CommandMariaDbAsync("SET GLOBAL sql_mode = 'NO_BACKSLASH_ESCAPES'");
@@ -211,12 +213,12 @@ public sealed class SqlLoaderTests(SqlLoaderTests.Databases databases) : IClassF
     [InlineData("SELECT v FROM t WHERE k LIKE '%@key%'", false)]
     [InlineData("SELECT 1 /* @key */ -- @key", false)]
     [InlineData("SELECT v FROM t WHERE k = 'it''s'||@key||'x'", true)]
-    public void Query_WithTheKeyInQuotesOrComments_HasNoParameter(string query, bool isGood) =>
+    public void A_key_placeholder_in_quotes_or_comments_does_not_count_as_a_parameter(string query, bool isGood) =>
         ConfiguredGroup.ParseQuery(query).IsValid.ShouldBe(isGood);
 
     [Theory]
     [MemberData(nameof(Servers))]
-    public async Task Load_NetworkFallsSilent_GivesTheConnectionUp(string kind)
+    public async Task A_load_can_be_cancelled_when_the_network_stops_responding(string kind)
     {
         using var relay = new TcpListener(IPAddress.Loopback, 0);
         relay.Start();
@@ -244,7 +246,7 @@ public sealed class SqlLoaderTests(SqlLoaderTests.Databases databases) : IClassF
 
     [Theory]
     [MemberData(nameof(Servers))]
-    public async Task Load_NoConnection_ReportsWhyWithoutThePassword(string kind)
+    public async Task A_connection_failure_states_the_reason_without_the_password(string kind)
     {
         const string Begin = "Failed: The database cannot be opened: ";
         const string Lost = $" Password={TestDatabase.Password}";   // without its semicolon
@@ -259,7 +261,7 @@ public sealed class SqlLoaderTests(SqlLoaderTests.Databases databases) : IClassF
     }
 
     [Fact]
-    public async Task Load_SqliteFileIsMissing_FailsAndMakesNone() =>
+    public async Task A_load_fails_when_the_SQLite_file_is_missing() =>
         (await OnceAsync("sqlite", ByKey, file => file + "2"))
             .ShouldBe("Failed: The database cannot be opened: its file is missing or not readable.");
 

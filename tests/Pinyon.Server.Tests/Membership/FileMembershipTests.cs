@@ -27,7 +27,7 @@ public sealed class FileMembershipTests : MembershipTests, IDisposable
     [InlineData("a=a.test:7946,b=b.test:7946")]
     [InlineData("b=b.test:7946\na=a.test:7946\n")]
     [InlineData("# all of them\r\na=a.test:7946,   # the first\r\n\r\n  b=b.test:7946 ,\r\n")]
-    public void File_WithLinesCommasAndComments_IsAList(string text)
+    public void A_member_file_may_use_newlines_and_commas_and_comments(string text)
     {
         Write(text);
 
@@ -35,7 +35,7 @@ public sealed class FileMembershipTests : MembershipTests, IDisposable
     }
 
     [Fact]
-    public void File_ThatIsWrong_ReportsEveryError()
+    public void Every_error_in_an_invalid_member_file_is_reported()
     {
         Write("a=a.test:7946\na=b.test:7946\nb:c\nd=0.0.0.0:1");
 
@@ -47,7 +47,7 @@ public sealed class FileMembershipTests : MembershipTests, IDisposable
     }
 
     [Fact]
-    public void File_ThatIsOnlyReformatted_ChangesNothing()
+    public void Reformatting_the_file_does_not_change_the_membership()
     {
         FileMembership source = Start(A, B);
         MembershipSnapshot before = source.Current;
@@ -64,7 +64,7 @@ public sealed class FileMembershipTests : MembershipTests, IDisposable
     [InlineData("# nobody\n")]
     [InlineData("a=a.test:7946\na=elsewhere:1")]
     [InlineData("a=")]
-    public void File_ThatCannotBeUsed_KeepsTheLastListAndIsReportedOnce(string text)
+    public void An_invalid_file_is_logged_once_and_the_last_member_list_is_kept(string text)
     {
         FileMembership source = Start(A, B);
 
@@ -80,7 +80,7 @@ public sealed class FileMembershipTests : MembershipTests, IDisposable
     }
 
     [Fact]
-    public void File_ThatGoesAndComesBack_IsReportedEachTimeThatItGoes()
+    public void A_warning_is_logged_each_time_the_file_disappears()
     {
         FileMembership source = Start(A, B);
         for (int i = 0; i < 2; i++)
@@ -98,7 +98,7 @@ public sealed class FileMembershipTests : MembershipTests, IDisposable
     }
 
     [Fact]
-    public void Log_ThatThrows_EndsNeitherTheProcessNorTheReading()
+    public void Polling_of_the_file_continues_after_the_logger_throws()
     {
         FileMembership source = Start(A, B);
         _log.Fault = new InvalidOperationException("the disk is full");
@@ -114,7 +114,7 @@ public sealed class FileMembershipTests : MembershipTests, IDisposable
     }
 
     [Fact]
-    public void Dispose_ReadsNoMore()
+    public void A_disposed_provider_ignores_later_changes_to_the_file()
     {
         var source = Start(A, B);
         source.Dispose();
@@ -126,7 +126,7 @@ public sealed class FileMembershipTests : MembershipTests, IDisposable
     }
 
     [Fact]
-    public void File_ThatIsHalfWrittenForLessThanTwoSeconds_ChangesNothing()
+    public void A_file_that_is_half_written_for_under_two_seconds_changes_nothing()
     {
         FileMembership source = Start(A, B);
         MembershipSnapshot before = source.Current;
@@ -141,7 +141,7 @@ public sealed class FileMembershipTests : MembershipTests, IDisposable
     }
 
     [Fact]
-    public void File_ThatIsWrittenLineByLine_IsPublishedOnceAndWhole()
+    public void A_file_written_line_by_line_is_applied_once_when_complete()
     {
         FileMembership source = Start(A);
 
@@ -157,7 +157,7 @@ public sealed class FileMembershipTests : MembershipTests, IDisposable
     }
 
     [Fact]
-    public void File_WhoseLastLineIsCutInItsPort_KeepsTheLastListAndIsReported()
+    public void A_truncated_last_line_is_logged_and_the_last_member_list_is_kept()
     {
         FileMembership source = Start(A, B);
 
@@ -173,7 +173,7 @@ public sealed class FileMembershipTests : MembershipTests, IDisposable
 
     [Fact]
     [Trait("Tier", "integration")]
-    public async Task File_ThatIsAPipeForAWhile_IsReportedAndReadAgainLater()
+    public async Task A_file_briefly_replaced_by_a_pipe_is_logged_and_read_again_later()
     {
         FileMembership source = Start(A, B);
         System.IO.File.Delete(File);

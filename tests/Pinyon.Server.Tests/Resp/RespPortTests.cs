@@ -20,7 +20,7 @@ public sealed class RespPortTests : IDisposable
     private readonly int _httpPort = Ports.Next();
 
     [Fact]
-    public void Flag_OrItsVariable_SetsTheEndpointUnlessThePortIsTaken()
+    public void The_RESP_port_is_off_by_default_and_must_differ_from_the_HTTP_port()
     {
         _machine.OptionsOf().Resp.ShouldBeNull();
         _machine.ErrorsOf("--resp", "8080").ShouldHaveSingleItem().ShouldContain("both use port 8080");
@@ -31,13 +31,13 @@ public sealed class RespPortTests : IDisposable
     [InlineData("--resp-cluster 7000", "Set --groups 'default;hash-tags=on' on every member.")]
     [InlineData("--resp-cluster-advertise cache:7000", "needs --resp-cluster too")]
     [InlineData("--resp-cluster 7000 --resp 7000 --groups default;hash-tags=on", "both use port 7000")]
-    public void ClusterFlags_WithoutWhatTheyNeed_AreRefused(string flags, string expected) =>
+    public void Redis_Cluster_flags_are_refused_without_their_required_settings(string flags, string expected) =>
         _machine.ErrorsOf(flags.Split(' ')).ShouldHaveSingleItem().ShouldContain(expected);
 
     [Theory]
     [InlineData(null)]
     [InlineData("cache.example:7000")]
-    public async Task ClusterPort_OfOneNode_AnnouncesAllSlotsAtItsAddress(string? advertised)
+    public async Task A_single_node_announces_all_slots_at_its_Redis_Cluster_address(string? advertised)
     {
         int port = Ports.Next();
         string[] advertise = advertised is null ? [] : ["--resp-cluster-advertise", advertised];
@@ -55,7 +55,7 @@ public sealed class RespPortTests : IDisposable
 
     [Fact]
     [Trait("Tier", "integration")]
-    public async Task Port_WithACertificateAndTokens_NeedsBothUntilTheTokenIsRevoked()
+    public async Task A_TLS_client_needs_a_token_and_is_disconnected_on_its_revocation()
     {
         using var authority = new TestAuthority();
         using X509Certificate2 certificate = authority.Issue("localhost");
@@ -79,7 +79,7 @@ public sealed class RespPortTests : IDisposable
     }
 
     [Fact]
-    public async Task Port_AtTheConnectionLimit_LeavesRoomForHttpAndClosesAtShutdown()
+    public async Task A_RESP_port_at_its_connection_limit_spares_HTTP_and_closes_at_shutdown()
     {
         await using WebApplication app = await StartAsync("--max-connections", "1");
         await using Stream client = await ConnectAsync();
@@ -99,7 +99,7 @@ public sealed class RespPortTests : IDisposable
     }
 
     [Fact]
-    public async Task Redirect_ToAnIdOfAnEarlierProcess_IsRefused()
+    public async Task A_tracking_redirect_to_a_client_ID_from_before_a_restart_is_refused()
     {
         string id;
         await using (WebApplication earlier = await StartAsync())
@@ -116,7 +116,7 @@ public sealed class RespPortTests : IDisposable
     }
 
     [Fact]
-    public async Task KeyspaceEventsFlag_WithoutConfigSet_TurnsNotificationsOn()
+    public async Task The_keyspace_events_flag_enables_notifications_without_CONFIG_SET()
     {
         await using WebApplication app = await StartAsync("--notify-keyspace-events", "E$");
         await using Stream client = await ConnectAsync();

@@ -58,7 +58,7 @@ public sealed class OpenApiTests(RestServer server) : IClassFixture<RestServer>
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task Document_ForEveryOperation_HasItsParametersAndErrors()
+    public async Task The_document_lists_the_parameters_and_errors_of_every_operation()
     {
         JsonElement document = (await server.Client.SendAsync("GET /v1/openapi.json")).ShouldHaveStatus(200).Json;
 
@@ -82,7 +82,7 @@ public sealed class OpenApiTests(RestServer server) : IClassFixture<RestServer>
 
     [Fact]
     [Trait("Tier", "full")]
-    public async Task Client_GeneratedFromTheDocument_WorksWithAServerProcess()
+    public async Task A_client_generated_from_the_document_works_against_a_real_server()
     {
         await using LocalCluster cluster = await LocalCluster.StartAsync(1, "--memory", "64MB");
         using var http = new RestClient(cluster.Nodes[0].Http);

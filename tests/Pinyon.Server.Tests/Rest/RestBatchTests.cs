@@ -15,7 +15,7 @@ public sealed class RestBatchTests(RestServer server) : IClassFixture<RestServer
     public ValueTask DisposeAsync() => ValueTask.CompletedTask;
 
     [Fact]
-    public async Task Batches_OfSeveralKeys_HaveAResultForEachInOrder()
+    public async Task A_batch_request_returns_one_result_per_key_in_request_order()
     {
         string taken = (await _client.SendAsync($"PUT {Group}/keys/taken", "old")).ETag;
         string swapped = (await _client.SendAsync($"PUT {Group}/keys/swapped", "old")).ETag;
@@ -46,7 +46,7 @@ public sealed class RestBatchTests(RestServer server) : IClassFixture<RestServer
     [InlineData("get", "keys")]
     [InlineData("delete", "keys")]
     [InlineData("set", "entries")]
-    public async Task Batch_WithoutKeys_ChangesNothing(string operation, string list)
+    public async Task An_empty_batch_returns_no_results_and_changes_nothing(string operation, string list)
     {
         await _client.SendAsync($"PUT {Group}/keys/kept", "x");
 
@@ -56,7 +56,7 @@ public sealed class RestBatchTests(RestServer server) : IClassFixture<RestServer
     }
 
     [Fact]
-    public async Task BatchGet_GroupWithAnOrigin_Loads()
+    public async Task A_batch_get_loads_missing_keys_from_the_origin()
     {
         RestReply reply = await _client.SendAsync("POST /v1/groups/files/batch/get", """{"keys": ["b.txt"]}""");
 
@@ -65,7 +65,7 @@ public sealed class RestBatchTests(RestServer server) : IClassFixture<RestServer
     }
 
     [Fact]
-    public async Task BatchGet_OfMoreBytesThanFit_ReturnsTheOtherValuesAsErrors()
+    public async Task A_batch_get_returns_errors_for_values_that_do_not_fit_the_response()
     {
         await _client.SendBytesAsync($"PUT {Group}/keys/large", new byte[1 << 20]);
         await _client.SendAsync($"PUT {Group}/keys/small", "x");
@@ -80,7 +80,7 @@ public sealed class RestBatchTests(RestServer server) : IClassFixture<RestServer
     }
 
     [Fact]
-    public async Task Batch_AboveItsLimits_IsRefused()
+    public async Task A_batch_over_its_limits_gets_status_413()
     {
         (await BatchAsync("get", Body(1_000, "k"))).Length.ShouldBe(1_000);
         string tags = JsonSerializer.Serialize(new { entries = new[] { new { tags = new int[100_000] } } });
@@ -116,7 +116,7 @@ public sealed class RestBatchTests(RestServer server) : IClassFixture<RestServer
     [InlineData("""{"key": "b", "value": "", "ifVersion": "1", "ifAbsent": true}""", "both")]
     [InlineData("null", "entries[1]")]
     [InlineData("{", "line 1")]
-    public async Task BatchSet_WithAMalformedEntry_WritesNothing(string entry, string detail)
+    public async Task A_batch_set_with_one_malformed_entry_writes_nothing(string entry, string detail)
     {
         string body = $$"""{"entries": [{"key": "a", "value": ""}, {{entry}}]}""";
 
@@ -134,7 +134,7 @@ public sealed class RestBatchTests(RestServer server) : IClassFixture<RestServer
     [InlineData("""{"entries": null}""")]
     [InlineData("""{"keys": [null]}""")]
     [InlineData("""{"keys": ["a"], "keysBase64": []}""")]
-    public async Task Batch_WithAMalformedBody_IsRefused(string body)
+    public async Task A_batch_with_a_malformed_body_gets_status_400(string body)
     {
         foreach (string operation in new[] { "get", "set", "delete" })
         {
@@ -143,7 +143,7 @@ public sealed class RestBatchTests(RestServer server) : IClassFixture<RestServer
     }
 
     [Fact]
-    public async Task Scan_InSmallPages_FindsTheMatchingKeys()
+    public async Task A_paged_scan_finds_all_keys_that_match_a_prefix_or_pattern()
     {
         string[] keys = [.. Enumerable.Range(10, 90).Select(number => $"user:{number}")];
         var entries = keys.Select(key => new { key, value = "" });
@@ -155,7 +155,7 @@ public sealed class RestBatchTests(RestServer server) : IClassFixture<RestServer
     }
 
     [Fact]
-    public async Task ScanEntries_OfSmallAndLargeValues_HasAllMetadata()
+    public async Task An_entry_scan_returns_all_metadata_but_omits_large_values()
     {
         await _client.SendAsync(
             $"PUT {Group}/keys/%FF?ttl=1h&idle=1m&tag=a+b&tag=c&flags=6", "hi", "Content-Type: a/b");
@@ -175,7 +175,7 @@ public sealed class RestBatchTests(RestServer server) : IClassFixture<RestServer
     }
 
     [Fact]
-    public async Task ScanEntries_OfTwoPages_RepeatsTheCursorInAHeader()
+    public async Task An_entry_scan_also_sends_the_next_cursor_in_a_response_header()
     {
         for (int i = 0; i < 10; i++) await _client.SendBytesAsync($"PUT {Group}/keys/{i}", new byte[60_000]);
 
@@ -188,7 +188,7 @@ public sealed class RestBatchTests(RestServer server) : IClassFixture<RestServer
     }
 
     [Fact]
-    public async Task Invalidate_ByTagOrPrefix_RemovesOnlyThoseEntries()
+    public async Task Invalidating_by_tag_or_prefix_removes_only_matching_entries()
     {
         string[] paths = ["a?tag=x&tag=y", "b?tag=x", "user:1", "user:2", "users"];
         foreach (string path in paths) await _client.SendAsync($"PUT {Group}/keys/{path}", "x");

@@ -35,7 +35,7 @@ public sealed class RestClusterTests : IAsyncDisposable
 
     [Fact]
     [Trait("Tier", "integration")]
-    public async Task Group_InAClusterOfTwo_HasItsSettingsAndTheSumOfBothMembers()
+    public async Task A_group_report_has_its_settings_and_the_summed_statistics_of_all_nodes()
     {
         (RestClient a, RestClient b) = await StartBothAsync("--groups", "users;ttl=5m");
         for (int i = 0; i < 20; i++) await a.SendAsync($"PUT /v1/groups/users/keys/key{i}", "value");
@@ -55,7 +55,7 @@ public sealed class RestClusterTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Members_WithOneThatIsNotRunning_ListsItWithAnError()
+    public async Task The_member_list_shows_a_stopped_member_as_unreachable_with_an_error()
     {
         RestClient a = await StartAsync("a");
 
@@ -70,7 +70,7 @@ public sealed class RestClusterTests : IAsyncDisposable
 
     [Fact]
     [Trait("Tier", "integration")]
-    public async Task Members_WithReportsAbove64KB_AreComplete()
+    public async Task Member_reports_larger_than_64_KB_arrive_complete()
     {
         string groups = string.Join(',', Enumerable.Range(0, 150).Select(i => $"group{i}"));
         (RestClient a, _) = await StartBothAsync("--groups", groups);
@@ -82,7 +82,7 @@ public sealed class RestClusterTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Groups_WithLimitedTokens_HaveStatisticsOnlyWithAdminOnThatGroup()
+    public async Task Group_statistics_require_admin_permission_on_the_group()
     {
         (string token, string line) = TokenList.Generate("mixed", "admin:carts");
         _machine.WithFile("tokens", $"{line}\n{line.Replace("admin:carts", "read:users")}");
@@ -105,7 +105,7 @@ public sealed class RestClusterTests : IAsyncDisposable
     }
 
     [Fact]
-    public void Report_OfANodeWithCertificates_HasTheirExpirationTimes()
+    public void A_node_report_includes_the_expiration_times_of_its_certificates()
     {
         using var authority = new TestAuthority();
         using X509Certificate2 peer = authority.Issue("a", to: 2);
@@ -128,7 +128,7 @@ public sealed class RestClusterTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Responses_ThatAreNotRead_AreBoundedAndLeaveTheGroupListAvailable()
+    public async Task Unread_reports_are_limited_while_the_plain_group_list_stays_available()
     {
         RestClient a = await StartAsync("a");
         _servers[0].App.Services.GetRequiredService<PinyonNode>().Reporter.AddSource(new PaddingSource());
@@ -149,7 +149,7 @@ public sealed class RestClusterTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task AnalysisAndMetrics_OfTwoNodes_CountEachReadOnceAndLabelOnlyConfiguredPatterns()
+    public async Task Analysis_and_metrics_count_reads_once_and_label_only_configured_patterns()
     {
         (RestClient a, RestClient b) = await StartBothAsync("--key-patterns=price:*");
         for (int i = 0; i < 20; i++)
@@ -180,7 +180,7 @@ public sealed class RestClusterTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Leave_WithWait_RespondsAfterTheMigrationAndThenStopsTheNode()
+    public async Task Leave_with_wait_responds_after_the_migration_and_then_stops_the_node()
     {
         (RestClient a, RestClient b) = await StartBothAsync("--allow-leave");
         for (int i = 0; i < 50; i++) await a.SendAsync($"PUT /v1/groups/default/keys/key{i}", "value");
@@ -197,7 +197,7 @@ public sealed class RestClusterTests : IAsyncDisposable
 
     [Fact]
     [Trait("Tier", "integration")]
-    public async Task Leave_WhoseMigrationIsCutShort_SaysSoAndExplainsTheNodesStateMeanwhile()
+    public async Task Leave_reports_the_remaining_slots_when_its_migration_is_cancelled()
     {
         (RestClient a, _) = await StartBothAsync("--allow-leave", "--migration-rate=1KB");
         for (int i = 0; i < 40; i++) await a.SendAsync($"PUT /v1/groups/default/keys/key{i}", new string('v', 50_000));
@@ -216,7 +216,8 @@ public sealed class RestClusterTests : IAsyncDisposable
     [InlineData("on", "?name=b", 412)]
     [InlineData("on", "?wait=soon", 400)]
     [InlineData("on", "", 202)]
-    public async Task Leave_Request_StopsTheNodeOnlyIfItIsAccepted(string allowLeave, string query, int status)
+    public async Task A_node_starts_draining_only_if_the_leave_request_is_accepted(
+        string allowLeave, string query, int status)
     {
         RestClient a = await StartAsync("a", "--allow-leave", allowLeave);
 

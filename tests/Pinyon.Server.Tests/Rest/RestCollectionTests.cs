@@ -22,7 +22,8 @@ public sealed class RestCollectionTests(RestServer server) : IClassFixture<RestS
     [InlineData("set", "02 0162 00", null)]
     [InlineData("list", "03 0162 00 0162", null)]
     [InlineData("zset", $"02 0161 {One} 0162 {MinusInfinity}", $"02 0162 {MinusInfinity} 0161 {One}")]
-    public async Task Put_OfItems_ReplacesTheKeyAndIsExported(string type, string items, string? sorted)
+    public async Task PUT_of_a_collection_replaces_the_key_and_GET_exports_the_items(
+        string type, string items, string? sorted)
     {
         string put = $"PUT {Key}?type={type}&ttl=1h&tag=t";
         (await _client.SendBytesAsync(put, Bytes(items), "If-None-Match: *")).ShouldHaveStatus(412);
@@ -55,7 +56,8 @@ public sealed class RestCollectionTests(RestServer server) : IClassFixture<RestS
     [InlineData("list", "FFFFFFFF07 FFFFFFFF07", "ends before")]
     [InlineData("list", "01 8080808010", "below 2^31")]
     [InlineData("stream", "01 00", "type must be")]
-    public async Task Import_OfInvalidItems_IsRefusedAndChangesNothing(string type, string items, string reason)
+    public async Task Importing_invalid_collection_items_is_refused_and_changes_nothing(
+        string type, string items, string reason)
     {
         string base64 = Convert.ToBase64String(Bytes(items));
         string batch = $$"""{"entries":[{"key":"k","type":"{{type}}","value":"{{base64}}"}]}""";
@@ -69,7 +71,7 @@ public sealed class RestCollectionTests(RestServer server) : IClassFixture<RestS
     }
 
     [Fact]
-    public async Task Get_OfAListWithManyAndLargeElements_ReturnsThemInOrder()
+    public async Task GET_returns_the_elements_of_a_large_list_in_order()
     {
         using var items = new MemoryStream();
         await using var writer = new BinaryWriter(items);

@@ -51,7 +51,7 @@ public sealed class RestErrorTests(RestServer server) : IClassFixture<RestServer
     [InlineData("POST /invalidate?tag=a&prefix=k", null, "either a tag or a prefix")]
     [InlineData("POST /invalidate?prefix=", null, "clear the group")]
     [InlineData("POST /clear?prefix=a", null, "takes none")]
-    public async Task Request_WithAMalformedArgument_IsExplainedAndChangesNothing(
+    public async Task A_malformed_argument_gets_an_explanation_and_changes_nothing(
         string request, string? header, string detail)
     {
         string tag = (await _client.SendAsync($"PUT {Key}", "1")).ETag;
@@ -65,7 +65,7 @@ public sealed class RestErrorTests(RestServer server) : IClassFixture<RestServer
     }
 
     [Fact]
-    public async Task Body_ThatTheOperationWouldIgnore_IsRefused()
+    public async Task A_body_sent_to_an_operation_that_takes_none_is_refused()
     {
         await _client.SendAsync($"PUT {Key}", "1");
 
@@ -76,7 +76,7 @@ public sealed class RestErrorTests(RestServer server) : IClassFixture<RestServer
     }
 
     [Fact]
-    public async Task Request_ForAnUnknownPathGroupOrMethod_SaysWhichIsWrong()
+    public async Task An_unknown_path_or_group_or_method_each_has_its_own_error_code()
     {
         (await _client.SendAsync("GET /v1/")).ShouldBeProblem(404, "path_not_found");
         (await _client.SendAsync($"GET {RestServer.Group}/keysx")).ShouldBeProblem(404, "path_not_found");
@@ -90,7 +90,7 @@ public sealed class RestErrorTests(RestServer server) : IClassFixture<RestServer
     }
 
     [Fact]
-    public async Task Errors_OfTheSharedHttpLayer_AreProblemDetailsToo()
+    public async Task Errors_from_the_shared_HTTP_layer_also_use_problem_details()
     {
         (await _client.SendAsync($"GET {Key}", null, "Host: evil.test")).ShouldBeProblem(403, "permission_denied");
         (await _client.SendAsync($"PUT {Key}", "x", "Content-Encoding: gzip"))
@@ -99,7 +99,7 @@ public sealed class RestErrorTests(RestServer server) : IClassFixture<RestServer
     }
 
     [Fact]
-    public void Errors_OnTheirPage_AreThoseOfTheTable()
+    public void The_REST_reference_page_matches_the_error_table()
     {
         string rows = string.Concat(ApiError.All.Select(error =>
             $"| `{error.Code}` | {error.Status} | {(error.IsRetryable ? "yes" : "no")} | {error.Message} |\n"));

@@ -18,7 +18,7 @@ public sealed class RestKeyTests(RestServer server) : IClassFixture<RestServer>
     private string Key => Keys + _name;
 
     [Fact]
-    public async Task Get_AfterPut_ReturnsTheValueWithItsTypeVersionAndTimeToLive()
+    public async Task GET_returns_a_stored_value_with_its_content_type_and_ETag_and_TTL()
     {
         RestReply put = await _client.SendAsync($"PUT {Key}?ttl=7d", "a,b", "Content-Type: text/csv; header=absent");
 
@@ -34,7 +34,7 @@ public sealed class RestKeyTests(RestServer server) : IClassFixture<RestServer>
     }
 
     [Fact]
-    public async Task Delete_Twice_RemovesTheEntryAndThenFindsNone()
+    public async Task DELETE_removes_the_entry_and_a_second_DELETE_gets_status_404()
     {
         await _client.SendAsync($"PUT {Key}", "");
         (await _client.SendAsync($"GET {Key}")).ShouldHaveStatus(200).Body.ShouldBeEmpty();
@@ -53,7 +53,8 @@ public sealed class RestKeyTests(RestServer server) : IClassFixture<RestServer>
     [InlineData("100%25+x", "100%25%2Bx", "MTAwJSt4")]
     [InlineData("%E6%9D%BE", "%e6%9d%be", "5p2-")]
     [InlineData("%FF%FE", "%ff%fe", "__4")]
-    public async Task Key_InAnyEncoding_NamesTheSameEntry(string written, string escaped, string base64Url)
+    public async Task Different_encodings_of_a_key_address_the_same_entry(
+        string written, string escaped, string base64Url)
     {
         (await _client.SendAsync($"PUT {Keys}{written}", _name)).ShouldHaveStatus(204);
 
@@ -62,14 +63,14 @@ public sealed class RestKeyTests(RestServer server) : IClassFixture<RestServer>
     }
 
     [Fact]
-    public async Task Key_AboveTheLengthLimit_IsRefused()
+    public async Task A_key_over_the_length_limit_gets_status_413()
     {
         (await _client.SendAsync($"PUT {Keys}{new string('k', 65_535)}", "x")).ShouldHaveStatus(204);
         (await _client.SendAsync($"PUT {Keys}{new string('k', 65_536)}", "x")).ShouldBeProblem(413, "too_large");
     }
 
     [Fact]
-    public async Task Get_GroupWithAnOrigin_LoadsUnlessTheClientDeclines()
+    public async Task GET_loads_a_missing_key_from_the_origin_unless_load_is_false()
     {
         const string key = "/v1/groups/files/keys/a.txt";
 
@@ -94,7 +95,8 @@ public sealed class RestKeyTests(RestServer server) : IClassFixture<RestServer>
     [InlineData("If-Match:", 400, 400)]
     [InlineData("If-Match: *, TAG", 400, 400)]
     [InlineData("If-None-Match: \"1", 400, 400)]
-    public async Task Condition_OnAnEntry_FollowsRfc9110(string header, int readStatus, int writeStatus)
+    public async Task Conditional_requests_on_an_existing_key_follow_RFC_9110(
+        string header, int readStatus, int writeStatus)
     {
         (string Request, string? Body, int Status)[] cases =
         [
@@ -118,7 +120,7 @@ public sealed class RestKeyTests(RestServer server) : IClassFixture<RestServer>
     [InlineData("If-Match: *", 412)]
     [InlineData("If-Match: \"0\"", 412)]
     [InlineData("If-Match: \"1\", \"2\"", 412)]
-    public async Task Condition_OnAnAbsentKey_FollowsRfc9110(string header, int status)
+    public async Task A_conditional_PUT_on_a_missing_key_follows_RFC_9110(string header, int status)
     {
         (await _client.SendAsync($"PUT {Key}", "new", header)).ShouldHaveStatus(status);
 
@@ -128,7 +130,7 @@ public sealed class RestKeyTests(RestServer server) : IClassFixture<RestServer>
     [Theory]
     [InlineData(1_000)]
     [InlineData(300_000)]
-    public async Task Range_OfASmallOrLargeValue_ReturnsThoseBytes(int length)
+    public async Task A_range_request_returns_the_requested_bytes_of_a_small_or_large_value(int length)
     {
         byte[] value = new byte[length];
         new Random(length).NextBytes(value);
@@ -171,7 +173,7 @@ public sealed class RestKeyTests(RestServer server) : IClassFixture<RestServer>
     }
 
     [Fact]
-    public async Task Patch_OneLimit_KeepsTheOther()
+    public async Task PATCH_changes_the_time_to_live_and_the_time_to_idle_independently()
     {
         await _client.SendAsync($"PUT {Key}?ttl=1h&idle=1h", "x");
 
@@ -187,7 +189,7 @@ public sealed class RestKeyTests(RestServer server) : IClassFixture<RestServer>
     }
 
     [Fact]
-    public async Task GetAndIncrement_OfAHash_FailAsWrongType()
+    public async Task GET_and_increment_on_a_hash_fail_with_a_wrong_type_error()
     {
         await server.App.Services.GetRequiredService<PinyonNode>().GetGroup("default").SetHashAsync(_name);
 
@@ -197,7 +199,7 @@ public sealed class RestKeyTests(RestServer server) : IClassFixture<RestServer>
     }
 
     [Fact]
-    public async Task Increment_OfCountersAndOtherValues_AddsOrFails()
+    public async Task Increment_adds_to_a_number_and_rejects_overflow_and_text()
     {
         string increment = $"POST {RestServer.Group}/increment/{_name}";
 
@@ -210,7 +212,7 @@ public sealed class RestKeyTests(RestServer server) : IClassFixture<RestServer>
     }
 
     [Fact]
-    public async Task Explain_StoredKey_NamesItsOwnerAndVersion()
+    public async Task Explain_reports_the_owner_and_version_of_a_stored_key()
     {
         string tag = (await _client.SendAsync($"PUT {Key}", "x")).ETag;
 
@@ -221,7 +223,7 @@ public sealed class RestKeyTests(RestServer server) : IClassFixture<RestServer>
     }
 
     [Fact]
-    public async Task Get_StoredPageOrScript_IsNeverExecuted()
+    public async Task Browsers_are_prevented_from_executing_a_stored_script()
     {
         await _client.SendAsync($"PUT {Key}", "alert(1)", "Content-Type: text/javascript");
 
@@ -240,7 +242,7 @@ public sealed class RestKeyTests(RestServer server) : IClassFixture<RestServer>
     }
 
     [Fact]
-    public async Task Values_SharedWithACompatibilityApi_StayValidJsonThere()
+    public async Task Values_written_through_REST_stay_valid_JSON_in_the_compatibility_API()
     {
         await _client.SendAsync("POST /", $$"""{"{{_name}}": [1]}""");
         (await _client.SendAsync($"GET {Key}")).Headers["Content-Type"].ShouldBe("application/json");
@@ -255,7 +257,7 @@ public sealed class RestKeyTests(RestServer server) : IClassFixture<RestServer>
     }
 
     [Fact]
-    public async Task Upload_InChunksAfterContinue_IsStored()
+    public async Task A_chunked_upload_after_100_Continue_is_stored()
     {
         await using NetworkStream connection = await server.ConnectAsync(
             $"PUT {Key} HTTP/1.1\r\nHost: localhost\r\nExpect: 100-continue\r\nTransfer-Encoding: chunked\r\n\r\n");
@@ -271,7 +273,7 @@ public sealed class RestKeyTests(RestServer server) : IClassFixture<RestServer>
     [Theory]
     [InlineData("Content-Length: 100000\r\n\r\nnew")]
     [InlineData("Transfer-Encoding: chunked\r\n\r\n3\r\nnew\r\n")]
-    public async Task Upload_ThatBreaksOff_KeepsTheOldValueAndNoMemory(string rest)
+    public async Task An_interrupted_upload_keeps_the_old_value_and_frees_its_memory(string rest)
     {
         await _client.SendAsync($"PUT {Key}", "old");
         await using NetworkStream connection =
@@ -286,7 +288,7 @@ public sealed class RestKeyTests(RestServer server) : IClassFixture<RestServer>
     }
 
     [Fact]
-    public async Task Upload_AboveTheBodyLimit_IsRefusedBeforeItIsSent()
+    public async Task An_oversized_upload_is_refused_before_its_body_is_sent()
     {
         await using NetworkStream connection = await server.ConnectAsync(
             $"PUT {Key} HTTP/1.1\r\nHost: localhost\r\nExpect: 100-continue\r\n"

@@ -13,7 +13,7 @@ public sealed class RestLeaseTests(RestServer server) : IClassFixture<RestServer
     private string Key => $"{RestServer.Group}/keys/{_name}";
 
     [Fact]
-    public async Task Get_OfManyCallers_LetsOneLoadAndTheOthersWait()
+    public async Task One_caller_gets_the_load_lease_and_the_others_wait_for_its_value()
     {
         Task<RestReply>[] callers = [.. Enumerable.Range(0, 8).Select(_ => _client.SendAsync($"GET {Key}?lease=60s"))];
 
@@ -26,7 +26,7 @@ public sealed class RestLeaseTests(RestServer server) : IClassFixture<RestServer
     }
 
     [Fact]
-    public async Task Put_AfterANewerWrite_IsRefused()
+    public async Task A_PUT_with_a_lease_is_refused_after_a_newer_write()
     {
         string lease = LeaseHeader(await _client.SendAsync($"GET {Key}?lease=60s"));
         await _client.SendAsync($"PUT {Key}", "newer");
@@ -37,7 +37,7 @@ public sealed class RestLeaseTests(RestServer server) : IClassFixture<RestServer
     }
 
     [Fact]
-    public async Task Lease_WhoseHolderVanishesOrGivesUp_GoesToTheNextCaller()
+    public async Task An_expired_or_released_lease_passes_to_the_next_caller()
     {
         string vanished = LeaseHeader(await _client.SendAsync($"GET {Key}?lease=100ms"));
         string second = LeaseHeader(await _client.SendAsync($"GET {Key}?lease=60s"));
@@ -51,7 +51,7 @@ public sealed class RestLeaseTests(RestServer server) : IClassFixture<RestServer
     }
 
     [Fact]
-    public async Task Waiter_ThatClosesItsConnection_StopsWaiting()
+    public async Task A_waiter_that_closes_its_connection_is_not_granted_the_lease()
     {
         LeaseHeader(await _client.SendAsync($"GET {Key}?lease=60s"));
         await using NetworkStream waiter =
@@ -63,7 +63,7 @@ public sealed class RestLeaseTests(RestServer server) : IClassFixture<RestServer
     }
 
     [Fact]
-    public async Task Waiter_WhenTheServerStops_IsToldToUseAnotherNode()
+    public async Task A_waiter_gets_a_retryable_503_when_the_server_stops()
     {
         await using var stopping = new RestServer();
         await stopping.InitializeAsync();
@@ -83,7 +83,7 @@ public sealed class RestLeaseTests(RestServer server) : IClassFixture<RestServer
     }
 
     [Fact]
-    public async Task Waiters_WithALowConnectionLimit_LeaveRoomForTheHolder()
+    public async Task Waiters_cannot_use_up_the_connections_that_the_lease_holder_needs()
     {
         const int MaxConnections = 8;
         await using var small = new RestServer { Flags = ["--max-connections", $"{MaxConnections}"] };

@@ -37,11 +37,11 @@ public sealed class ShellInterpreterTests : IAsyncLifetime
     [InlineData("fly", "There is no such command; help lists them.")]
     [InlineData(" \r", "")]
     [InlineData("quit", null)]
-    public async Task Lines_OneAfterTheOther_PrintTheirResults(string lines, string? answer) =>
+    public async Task A_sequence_of_shell_commands_prints_the_expected_result(string lines, string? answer) =>
         (await RunAsync(lines.Split(" | "))).ShouldBe(answer);
 
     [Fact]
-    public async Task Line_TooLong_IsRefusedAndNotRunInPart()
+    public async Task An_overlong_line_is_refused_instead_of_being_partly_executed()
     {
         (await RunAsync($"set a {new string('x', ShellTerminal.MaxLineLength)}")).ShouldStartWith("A line has at most");
         (await RunAsync($"get {new string('x', CacheKey.MaxLength + 1)}")).ShouldStartWith("A key is text of at most");
@@ -49,7 +49,7 @@ public sealed class ShellInterpreterTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Value_Large_IsShownInPart() =>
+    public async Task A_large_value_is_displayed_truncated_with_its_total_size() =>
         (await RunAsync($"set a {new string('x', 100_000)}", "get a"))
             .ShouldBe($"{new string('x', ShellText.MaxDisplayedBytes)}… (100,000 bytes)");
 

@@ -11,7 +11,7 @@ public sealed class ConsistencyTests
     [InlineData("set 1 |------|\nget nothing |-|", false)]
     [InlineData("set 1 |------?\nget nothing |-|", true)]
     [InlineData("set 1 |----|\nset 2  |---|\nget 1         |--|", false)]
-    public void Allows_OverlappingOperationsOfOnePipeline_RequiresTheirOrder(string text, bool isInOrder)
+    public void Overlapping_operations_of_one_pipeline_must_take_effect_in_order(string text, bool isInOrder)
     {
         IReadOnlyList<Operation> concurrent = HistoryText.Parse(text);
 
@@ -60,7 +60,7 @@ public sealed class ConsistencyTests
         set 2 v9   |--------|
         get 2 v9               |--|
         """)]
-    public void Allows_ValidHistory_PassesEveryRule(string text) => ShouldAllAllow(text);
+    public void A_valid_history_satisfies_every_consistency_model(string text) => ShouldAllAllow(text);
 
     [Theory]
     [InlineData(
@@ -90,7 +90,7 @@ public sealed class ConsistencyTests
         get 7        |--?
         get 7        |--x
         """)]
-    public void Allows_FailedOperations_MayOrMayNotHaveTakenEffect(string text) => ShouldAllAllow(text);
+    public void A_failed_operation_may_or_may_not_have_taken_effect(string text) => ShouldAllAllow(text);
 
     [Theory]
     [InlineData(
@@ -140,7 +140,7 @@ public sealed class ConsistencyTests
         get 1 v9               |--|
         get 2 v7                     |--|
         """)]
-    public void Allows_GetOlderThanAnAcknowledgedWrite_FailsEveryRule(string text)
+    public void A_read_older_than_an_acknowledged_write_violates_every_model(string text)
     {
         IReadOnlyList<Operation> history = HistoryText.Parse(text);
 
@@ -174,7 +174,7 @@ public sealed class ConsistencyTests
         get 2                    |--|
         get 1                          |--|
         """)]
-    public void Allows_ValuesThatReappear_PassOnlyTheWeakRule(string text)
+    public void A_value_that_reappears_is_allowed_only_by_the_NeverStale_models(string text)
     {
         IReadOnlyList<Operation> history = HistoryText.Parse(text);
 
@@ -202,7 +202,7 @@ public sealed class ConsistencyTests
         set 1             |--|
         get nothing            |--|
         """)]
-    public void Allows_MissingEntry_PassesOnlyLossyRules(string text)
+    public void A_lost_entry_is_allowed_only_by_the_lossy_models(string text)
     {
         IReadOnlyList<Operation> history = HistoryText.Parse(text);
 
@@ -243,7 +243,7 @@ public sealed class ConsistencyTests
         load 1          |--|
         get 2                |--|
         """)]
-    public void Allows_Load_TakesEffectAtItsStart(bool isGood, string text)
+    public void A_load_is_treated_as_taking_effect_when_it_starts(bool isGood, string text)
     {
         IReadOnlyList<Operation> history = HistoryText.Parse(text);
 

@@ -6,11 +6,11 @@ namespace Pinyon.Simulation.Tests.Histories;
 public sealed class DisputesTests
 {
     [Fact]
-    public void Write_ThatLastsLongerThanAChange_MayBeLostInIt() => Allows(
+    public void A_write_that_spans_a_membership_change_may_be_lost() => Allows(
         Set(1, 0, 50), Change(10, 20, OperationOutcome.Unknown), Get(null, 30, 31), Get(null, 60, 61)).ShouldBeTrue();
 
     [Fact]
-    public void Write_WhoseMemberIsLost_MayTakeEffectTwice()
+    public void A_write_in_flight_when_a_member_fails_may_take_effect_twice()
     {
         Operation lost = Change(10, 20, OperationOutcome.Failed);
 
@@ -25,14 +25,14 @@ public sealed class DisputesTests
     [InlineData(3, true)]
     [InlineData(4, false)] // written after the read
     [InlineData(5, false)] // never written
-    public void Read_DuringAFailure_ReturnsOnlyAValueThatWasCurrentSinceItBegan(long value, bool isAllowed) =>
+    public void A_read_during_a_failure_may_return_only_values_current_since_its_onset(long value, bool isAllowed) =>
         Allows(Set(1, 0, 1), Set(2, 2, 3), Failure(), Set(3, 11, 12), Get(value, 13, 14), Set(4, 15, 16))
             .ShouldBe(isAllowed);
 
     [Theory]
     [InlineData(1, false)]
     [InlineData(2, true)]
-    public void Read_FromAMigrationTarget_LacksOnlyTheLatestWritesBeforeAFailure(long value, bool isAllowed)
+    public void A_migration_target_may_lack_only_the_last_writes_before_a_failure(long value, bool isAllowed)
     {
         Operation failure = Failure(new() { MaxCopyLag = TimeSpan.FromSeconds(4) });
         Operation[] history = [Set(1, 0, 1), Set(2, 2, 3), Set(3, 7, 8), failure];
@@ -42,7 +42,7 @@ public sealed class DisputesTests
     }
 
     [Fact]
-    public void Write_BeforeADelete_ReturnsOnlyIfAnExpiringLoadHasReplacedTheDelete()
+    public void A_deleted_value_may_reappear_only_if_an_expiring_load_replaced_the_tombstone()
     {
         Operation failure = Failure(new() { LoadsExpire = true });
         Operation load = Set(2, 15, 16) with { Kind = OperationKind.Load };
@@ -54,19 +54,19 @@ public sealed class DisputesTests
     }
 
     [Fact]
-    public void Read_DuringAFailure_DoesNotReturnAKeyThatWasDeletedBeforeIt() =>
+    public void A_read_during_a_failure_must_not_return_a_key_deleted_beforehand() =>
         Allows(Set(1, 0, 1), Delete(2, 3), Failure(), Get(1, 13, 14)).ShouldBeFalse();
 
     [Theory]
     [InlineData(9, false)]
     [InlineData(12, true)]
-    public void Read_DuringAFailure_MissesAWriteThatWasReadBeforeOnlyIfItWasUnacknowledged(int end, bool isAllowed) =>
+    public void A_failure_may_hide_an_already_observed_write_only_if_unacknowledged(int end, bool isAllowed) =>
         Allows(Set(1, 0, 1), Set(2, 2, end), Get(2, 3, 4), Failure(), Get(1, 13, 14)).ShouldBe(isAllowed);
 
     [Theory]
     [InlineData(9, false)]
     [InlineData(12, true)]
-    public void GetAndRemove_ThatFindsNothing_ProvesNoMoreThanARead(int deleteEnd, bool isAllowed)
+    public void A_GetAndRemove_that_finds_nothing_is_checked_like_a_plain_read(int deleteEnd, bool isAllowed)
     {
         Operation take = Get(null, 3, 4) with { Kind = OperationKind.GetAndRemove };
 
@@ -76,7 +76,7 @@ public sealed class DisputesTests
     }
 
     [Fact]
-    public void Write_ThatOutlastsAFailure_MayOverwriteThePreviousOneAfterTheFailure()
+    public void A_write_that_outlasts_a_failure_may_take_effect_after_the_failure()
     {
         Operation[] history = [Failure(), Set(1, 11, 12), Set(2, 13, 14), Set(3, 18, 25)];
 
@@ -86,7 +86,7 @@ public sealed class DisputesTests
     }
 
     [Fact]
-    public void Read_DuringASecondFailure_DoesNotReturnTheWriteThatLostInTheFirst()
+    public void A_second_failure_must_not_revive_a_write_that_lost_during_the_first()
     {
         Operation second = Change(30, 40, OperationOutcome.Failed);
         Operation[] history = [Failure(), Set(1, 11, 14), Set(2, 12, 13), Get(2, 21, 22), second];
@@ -98,13 +98,13 @@ public sealed class DisputesTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void Read_DuringAFailure_MissesOnlyWithAnExcuse(bool mayMiss) =>
+    public void A_read_during_a_failure_may_miss_only_if_the_failure_permits_misses(bool mayMiss) =>
         Allows(Set(1, 0, 1), Failure(new() { MayMiss = mayMiss }), Get(null, 13, 14)).ShouldBe(mayMiss);
 
     [Theory]
     [InlineData(14, true)]
     [InlineData(16, false)]
-    public void Read_FromANearCacheDuringAChange_IsStaleOnlyForTheLease(int start, bool isAllowed)
+    public void A_near_cache_read_during_a_change_may_be_stale_for_one_lease_at_most(int start, bool isAllowed)
     {
         Operation change = Failure(new() { MaxStaleness = TimeSpan.FromSeconds(2) });
 
@@ -114,14 +114,14 @@ public sealed class DisputesTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void Write_ThatIsDeletedDuringAFailure_ReturnsOnlyIfClocksDiffer(bool mayReorder) =>
+    public void A_value_deleted_during_a_failure_may_reappear_only_with_clock_skew(bool mayReorder) =>
         Allows(Failure(new() { MayReorderWrites = mayReorder }), Set(1, 11, 12), Delete(13, 14), Get(1, 21, 22))
             .ShouldBe(mayReorder);
 
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void Write_DuringAFailure_IsLostOnlyWithAnExcuse(bool mayLose) =>
+    public void A_write_during_a_failure_may_be_lost_only_if_the_failure_permits_loss(bool mayLose) =>
         Allows(Set(1, 0, 1), Failure(new() { MayLoseWrites = mayLose }), Set(2, 11, 12), Get(1, 21, 22))
             .ShouldBe(mayLose);
 
@@ -132,7 +132,7 @@ public sealed class DisputesTests
     [InlineData(135, true)]
     [InlineData(101, false)]
     [InlineData(1032, false)] // based on an overwritten value
-    public void Counter_AfterAFailure_HasAValueThatItsIncrementsCanProduce(long value, bool isAllowed)
+    public void After_a_failure_a_counter_must_have_a_value_its_increments_can_produce(long value, bool isAllowed)
     {
         Operation unanswered = Add(30, null, 13, 14) with { Outcome = OperationOutcome.Unknown };
         Operation[] history = [Set(1002, 0, 1), Set(100, 2, 3), Failure(), Add(5, 105, 11, 12), unanswered];
@@ -143,11 +143,11 @@ public sealed class DisputesTests
     }
 
     [Fact]
-    public void Increment_DuringAFailure_IsNotBasedOnAValueThatWasOverwrittenBeforeIt() =>
+    public void An_increment_must_not_use_a_value_overwritten_before_the_failure() =>
         Allows(Set(1002, 0, 1), Set(100, 2, 3), Failure(), Add(5, 1007, 11, 12)).ShouldBeFalse();
 
     [Fact]
-    public void Removals_WithDifferentLatestEffectTimes_AreNotInterchangeable()
+    public void The_checker_distinguishes_equal_removals_that_end_at_different_times()
     {
         Operation slow = Get(null, 11, 50) with { Kind = OperationKind.GetAndRemove };
         Operation fast = Get(null, 12, 13) with { Kind = OperationKind.GetAndRemove };
@@ -159,7 +159,7 @@ public sealed class DisputesTests
     }
 
     [Fact]
-    public void Write_ThatIsSentAgain_MayFollowALoad()
+    public void A_write_retried_after_a_failure_may_take_effect_again_after_a_load()
     {
         Operation load = Set(2, 24, 25) with { Kind = OperationKind.Load };
         Operation[] history = [Set(1, 11, 40), Get(1, 21, 22), Get(2, 23, 30), load, Get(1, 26, 27)];

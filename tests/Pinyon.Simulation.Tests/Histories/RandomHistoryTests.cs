@@ -7,7 +7,7 @@ public sealed class RandomHistoryTests(ITestOutputHelper output)
     private const int Operations = 60;
 
     [Fact]
-    public void Allows_HistoryOfACorrectRegister_Passes()
+    public void The_history_of_a_correct_register_satisfies_every_model()
     {
         foreach (int seed in Seeds.All)
         {
@@ -21,7 +21,7 @@ public sealed class RandomHistoryTests(ITestOutputHelper output)
     }
 
     [Fact]
-    public void Allows_HistoryWithOneStaleGet_Fails()
+    public void A_history_with_one_stale_read_violates_every_model()
     {
         foreach (int seed in Seeds.All)
         {
@@ -37,7 +37,7 @@ public sealed class RandomHistoryTests(ITestOutputHelper output)
     }
 
     [Fact]
-    public void Allows_HistoryThatPassesTheStrictRule_PassesTheWeakRule()
+    public void A_linearizable_history_also_satisfies_the_NeverStale_model()
     {
         foreach (int seed in Seeds.All)
         {
@@ -53,7 +53,7 @@ public sealed class RandomHistoryTests(ITestOutputHelper output)
     }
 
     [Fact]
-    public void Allows_ShortHistories_MatchesTheBruteForceSearch()
+    public void The_checker_agrees_with_a_brute_force_search_on_short_histories()
     {
         const int length = 7;
         int good = 0;
@@ -75,7 +75,7 @@ public sealed class RandomHistoryTests(ITestOutputHelper output)
     }
 
     [Fact]
-    public void Find_InALongHistory_ReturnsAMinimalCounterexample()
+    public void A_long_invalid_history_is_reduced_to_a_minimal_counterexample()
     {
         foreach (int seed in Seeds.All.Take(5))
         {
@@ -91,7 +91,7 @@ public sealed class RandomHistoryTests(ITestOutputHelper output)
     }
 
     [Fact]
-    public void Find_ViolationOfOnlyTheStrictRule_ReturnsAMinimalCounterexample()
+    public void A_violation_of_linearizability_alone_yields_a_minimal_counterexample()
     {
         IReadOnlyList<Operation> history = HistoryText.Parse(
             """
@@ -112,7 +112,7 @@ public sealed class RandomHistoryTests(ITestOutputHelper output)
     }
 
     [Fact]
-    public void Find_MissingEntry_OmitsOlderDeletes()
+    public void The_counterexample_for_a_lost_entry_omits_earlier_deletes()
     {
         IReadOnlyList<Operation> history = HistoryText.Parse(
             """
@@ -129,7 +129,7 @@ public sealed class RandomHistoryTests(ITestOutputHelper output)
     }
 
     [Fact]
-    public void Message_OfAnInvalidHistory_ContainsATimeDiagram()
+    public void The_error_for_an_invalid_history_contains_a_timing_diagram()
     {
         var history = new HistoryRecorder(TimeProvider.System);
         IReadOnlyList<Operation> operations = HistoryText.Parse(

@@ -6,7 +6,7 @@ namespace Pinyon.Simulation.Tests.Histories;
 public sealed class UpdateHistoryTests
 {
     [Fact]
-    public void Allows_HistoryOfACorrectRegister_Passes()
+    public void The_checker_accepts_the_update_history_of_a_correct_register()
     {
         foreach (int seed in Seeds.All)
         {
@@ -18,7 +18,7 @@ public sealed class UpdateHistoryTests
     }
 
     [Fact]
-    public void Allows_IncrementAppliedTwice_Fails()
+    public void The_checker_rejects_an_increment_that_was_applied_twice()
     {
         foreach (int seed in Seeds.All)
         {
@@ -36,7 +36,7 @@ public sealed class UpdateHistoryTests
     }
 
     [Fact]
-    public void Allows_TwoIncrementsOfWhichOneWasLost_Fails()
+    public void The_checker_rejects_a_lost_update_between_two_increments()
     {
         Operation[] history =
         [
@@ -54,7 +54,7 @@ public sealed class UpdateHistoryTests
     [InlineData(5, true, true)] // it was never applied
     [InlineData(20, false, false)] // it was applied twice
     [InlineData(10, false, true)] // the entry was lost before it was applied
-    public void Allows_IncrementWithUnknownOutcome_AppliesAtMostOnce(long seen, bool strictly, bool lossy)
+    public void An_increment_with_an_unknown_outcome_may_apply_at_most_once(long seen, bool strictly, bool lossy)
     {
         Operation[] history =
         [
@@ -71,7 +71,7 @@ public sealed class UpdateHistoryTests
     [InlineData(6, 101_102, true)]
     [InlineData(3, 102, false)] // the length shows that the append followed an existing value
     [InlineData(6, 102_101, false)]   // not at the beginning
-    public void Allows_Append_MustFollowTheExistingValue(int length, long seen, bool isGood)
+    public void An_append_must_extend_the_existing_value(int length, long seen, bool isGood)
     {
         Operation[] history =
         [
@@ -87,7 +87,7 @@ public sealed class UpdateHistoryTests
     [InlineData(7L, null, true)]
     [InlineData(null, 7L, false)]     // the first came after the set
     [InlineData(7L, 7L, false)]
-    public void Allows_TwoGetAndRemoves_OnlyOneReturnsTheValue(long? first, long? second, bool isGood)
+    public void Only_one_of_two_GetAndRemove_calls_may_return_the_value(long? first, long? second, bool isGood)
     {
         Operation[] history =
         [
@@ -102,7 +102,7 @@ public sealed class UpdateHistoryTests
     [Theory]
     [InlineData(200, true)]
     [InlineData(450, false)]
-    public void ExpiryRule_GetOfAnExpiredValue_IsReported(int millisecond, bool isGood)
+    public void A_read_that_returns_an_expired_value_is_reported_as_a_violation(int millisecond, bool isGood)
     {
         Operation[] history =
         [

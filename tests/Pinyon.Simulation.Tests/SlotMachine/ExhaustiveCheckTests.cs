@@ -34,7 +34,7 @@ public sealed class ExhaustiveCheckTests(ITestOutputHelper output)
     [InlineData("Leave FlushTimeout")]
     [InlineData("Leave Kill")]
     [Trait("Tier", "integration")]
-    public void Faults_InEveryOrder_KeepTheInvariants(string faults)
+    public void The_invariants_hold_for_every_ordering_of_faults(string faults)
     {
         Check(new ModelOptions(Replicas: 0, faults)).ShouldBeNull();
         Check(new ModelOptions(Replicas: 1, faults)).ShouldBeNull();
@@ -61,7 +61,7 @@ public sealed class ExhaustiveCheckTests(ITestOutputHelper output)
     [InlineData(0, "Freeze Freeze")]
     [InlineData(1, "Suspect Suspect")]
     [InlineData(1, "Partition Overflow")]
-    public void FaultsWithManyStates_InEveryOrder_KeepTheInvariants(int replicas, string faults) =>
+    public void The_invariants_hold_for_every_ordering_of_faults_in_large_state_spaces(int replicas, string faults) =>
         Check(new ModelOptions(replicas, faults)).ShouldBeNull();
 
     [Theory]
@@ -70,7 +70,7 @@ public sealed class ExhaustiveCheckTests(ITestOutputHelper output)
     [InlineData("transfers are not acknowledged", 0, "Leave")]
     [InlineData("owners are not introduced", 0, "Join Remove")]
     [Trait("Tier", "integration")]
-    public void PlantedBug_IsFound(string bug, int replicas, string faults)
+    public void The_model_checker_finds_a_deliberately_injected_bug(string bug, int replicas, string faults)
     {
         var options = new ModelOptions(replicas, faults) { Distort = (sent, sender) => Plant(bug, sent, sender) };
 

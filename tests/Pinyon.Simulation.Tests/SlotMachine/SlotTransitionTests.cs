@@ -91,7 +91,8 @@ public sealed class SlotTransitionTests
     [InlineData(Draining, "the stream overflows, the scan completes, the flush completes", None)]
     [InlineData(Draining, "A is down", Owner)]
     [InlineData(Draining, "A leaves, A transfers", Owner)]
-    public void Events_InAState_LeadToTheNextState(SlotRole state, string events, SlotRole next)
+    public void Events_move_a_slot_from_each_state_to_the_expected_next_state(
+        SlotRole state, string events, SlotRole next)
     {
         _machine.OnRoundRequested();
         Raise("all answer");

@@ -7,7 +7,7 @@ public sealed class NodeTimeProviderTests
     private readonly ManualTimeProvider _world = new();
 
     [Fact]
-    public void Clocks_OfANodeAhead_DifferOnlyInWallClockTime()
+    public void Clock_skew_shifts_the_wall_clock_but_not_the_monotonic_clock()
     {
         var node = new NodeTimeProvider(_world, TimeSpan.FromSeconds(7));
 
@@ -16,7 +16,7 @@ public sealed class NodeTimeProviderTests
     }
 
     [Fact]
-    public void Timer_DisposedWhileItsNodeIsFrozen_NeverFires()
+    public void A_timer_disposed_while_its_node_is_frozen_never_fires()
     {
         var node = new NodeTimeProvider(_world);
         int ticks = 0;
@@ -31,7 +31,7 @@ public sealed class NodeTimeProviderTests
     }
 
     [Fact]
-    public void Timers_OfAFrozenNode_FireOnceWhenItResumes()
+    public void A_periodic_timer_fires_only_once_for_all_ticks_missed_during_a_freeze()
     {
         var node = new NodeTimeProvider(_world);
         int ticks = 0;

@@ -18,7 +18,7 @@ public sealed class SimulatedNetworkTests : IPeerHandler
     [Theory]
     [InlineData(10)]
     [InlineData(200_000)]
-    public void Value_OfAnyLength_RoundTrips(int length) => Run(async (_, server) =>
+    public void A_value_of_any_length_survives_a_round_trip(int length) => Run(async (_, server) =>
     {
         byte[] value = [.. Enumerable.Range(0, length).Select(i => (byte)i)];
 
@@ -30,7 +30,7 @@ public sealed class SimulatedNetworkTests : IPeerHandler
     });
 
     [Fact]
-    public void Connection_ThatBreaks_LosesTheReplyOfAnExecutedRequest() => Run(async (network, server) =>
+    public void A_broken_connection_loses_the_reply_to_an_executed_request() => Run(async (network, server) =>
     {
         await server.SendAsync(Set([1]), Large, CancellationToken.None);
         Task<PeerReply> asked = server.SendAsync(Set([1, 2]), Large, CancellationToken.None).AsTask();
@@ -45,21 +45,22 @@ public sealed class SimulatedNetworkTests : IPeerHandler
     [Theory]
     [InlineData(10)]
     [InlineData(200_000)]
-    public void Request_OverACutLink_FailsAsUnreachableInTwoSeconds(int length) => Run(async (network, server) =>
-    {
-        await server.SendAsync(Set([1]), Large, CancellationToken.None);
-        TimeSpan began = _time.Elapsed;
-        network.SetLink(Server, Client, InProcessLinkState.Silent);
+    public void A_request_over_a_partitioned_link_fails_in_about_two_seconds(int length) =>
+        Run(async (network, server) =>
+        {
+            await server.SendAsync(Set([1]), Large, CancellationToken.None);
+            TimeSpan began = _time.Elapsed;
+            network.SetLink(Server, Client, InProcessLinkState.Silent);
 
-        PeerException fault = await FaultAsync(
-            server.SendAsync(Set(new byte[length]), Large, CancellationToken.None).AsTask());
+            PeerException fault = await FaultAsync(
+                server.SendAsync(Set(new byte[length]), Large, CancellationToken.None).AsTask());
 
-        fault.Failure.ShouldBe(PeerFailure.Unreachable);
-        (_time.Elapsed - began).ShouldBeInRange(TimeSpan.FromSeconds(1), TimeSpan.FromSeconds(3));
-    });
+            fault.Failure.ShouldBe(PeerFailure.Unreachable);
+            (_time.Elapsed - began).ShouldBeInRange(TimeSpan.FromSeconds(1), TimeSpan.FromSeconds(3));
+        });
 
-    ValueTask<PeerReply> IPeerHandler.HandleAsync(PeerRequest request, CancellationToken cancellationToken) =>
-        AnswerAsync(request, cancellationToken);
+        ValueTask<PeerReply> IPeerHandler.HandleAsync(PeerRequest request, CancellationToken cancellationToken) =>
+            AnswerAsync(request, cancellationToken);
 
     private async ValueTask<PeerReply> AnswerAsync(PeerRequest request, CancellationToken cancellationToken)
     {

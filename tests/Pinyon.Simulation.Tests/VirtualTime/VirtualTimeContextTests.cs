@@ -9,7 +9,7 @@ public sealed class VirtualTimeContextTests
     private readonly ManualTimeProvider _time = new();
 
     [Fact]
-    public void Run_DelayedTasks_ResumeInOrderOfDueTime()
+    public void Delayed_tasks_resume_in_the_order_of_their_due_times()
     {
         List<int> order = [];
 
@@ -26,7 +26,7 @@ public sealed class VirtualTimeContextTests
     }
 
     [Fact]
-    public void Run_CodeThatThrows_PropagatesTheException() =>
+    public void An_exception_in_the_simulated_code_propagates_to_the_caller() =>
         Should.Throw<FormatException>(() => VirtualTimeContext.Run(_time, Hour, async () =>
         {
             await Task.Yield();
@@ -34,13 +34,13 @@ public sealed class VirtualTimeContextTests
         }));
 
     [Fact]
-    public void Run_DeadlockedCode_Throws() =>
+    public void Deadlocked_code_is_reported_as_hung() =>
         Should.Throw<InvalidOperationException>(() =>
             VirtualTimeContext.Run(_time, Hour, () => new TaskCompletionSource().Task))
             .Message.ShouldContain("is hung");
 
     [Fact]
-    public void Run_CodeKeptAliveOnlyByTimers_ThrowsAtTheTimeLimit()
+    public void Code_kept_alive_only_by_timers_is_reported_as_hung_at_the_time_limit()
     {
         using ITimer ticks = _time.CreateTimer(_ => { }, state: null, TimeSpan.Zero, TimeSpan.FromMinutes(1));
 
@@ -50,7 +50,7 @@ public sealed class VirtualTimeContextTests
     }
 
     [Fact]
-    public void Run_CodeThatContinuesOnAnotherThread_Throws() =>
+    public void A_continuation_posted_from_another_thread_fails_the_run() =>
         Should.Throw<InvalidOperationException>(() => VirtualTimeContext.Run(_time, Hour, () =>
         {
             SynchronizationContext run = SynchronizationContext.Current.ShouldNotBeNull();

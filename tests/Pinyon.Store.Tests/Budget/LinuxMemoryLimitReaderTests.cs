@@ -10,7 +10,7 @@ public sealed class LinuxMemoryLimitReaderTests : IDisposable
     public void Dispose() => Directory.Delete(_root, recursive: true);
 
     [Fact]
-    public void ReadAvailableMemory_NoGroups_IsWhatTheMachineHasLeft()
+    public void Without_cgroups_the_limit_is_the_available_memory_of_the_machine()
     {
         Write("proc/meminfo", "MemTotal:       9000 kB\nMemAvailable:   1000 kB\n");
 
@@ -18,14 +18,14 @@ public sealed class LinuxMemoryLimitReaderTests : IDisposable
     }
 
     [Fact]
-    public void ReadAvailableMemory_NothingToRead_IsNoLimit() => Lowest().Bytes.ShouldBe(long.MaxValue);
+    public void Memory_is_unlimited_when_no_system_files_can_be_read() => Lowest().Bytes.ShouldBe(long.MaxValue);
 
     [Theory]
     [InlineData("max", 1_024_000)]
     [InlineData("500000", 500_000 - (70_000 - 20_000))]
     [InlineData("60000", 10_000)]
     [InlineData("40000", 0)]
-    public void ReadAvailableMemory_GroupOfVersionTwo_CountsWhatItUsesWithoutIdleFiles(string limit, long left)
+    public void Inactive_file_pages_do_not_count_against_a_cgroup_v2_limit(string limit, long left)
     {
         Write("proc/meminfo", "MemAvailable:   1000 kB\n");
         Write("proc/self/cgroup", "0::/some/group\n");
@@ -37,7 +37,7 @@ public sealed class LinuxMemoryLimitReaderTests : IDisposable
     }
 
     [Fact]
-    public void ReadAvailableMemory_GroupAboveIsTighter_IsThatOne()
+    public void A_lower_limit_on_a_parent_cgroup_takes_precedence()
     {
         Write("proc/self/cgroup", "0::/some/group\n");
         Write("sys/fs/cgroup/some/group/memory.max", "5000\n");
@@ -50,7 +50,7 @@ public sealed class LinuxMemoryLimitReaderTests : IDisposable
     }
 
     [Fact]
-    public void ReadAvailableMemory_GroupOfVersionOneSeenFromInside_IsFoundAtTheTop()
+    public void Inside_a_container_the_cgroup_v1_limit_is_found_at_the_mount_root()
     {
         Write("proc/self/cgroup", "9:name=systemd:/\n4:cpu,memory:/not/visible/here\n0::/\n");
         Write("sys/fs/cgroup/memory/memory.limit_in_bytes", "8000\n");

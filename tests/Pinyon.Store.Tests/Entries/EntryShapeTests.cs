@@ -16,7 +16,8 @@ public sealed class EntryShapeTests
     [InlineData(256, 100, 0, 0, 0, 32)]
     [InlineData(20, 16_384, 0, 0, 0, 32)]
     [InlineData(20, 16_384, 1, 1, 1, 68)]
-    public void Of_BlocksThatItNeeds_TakesNoOthers(int key, int value, int flags, int expires, int idle, int head)
+    public void An_entry_header_contains_only_the_sections_that_its_options_need(
+        int key, int value, int flags, int expires, int idle, int head)
     {
         var options = new WriteOptions(1, (uint)flags, expires, idle);
 
@@ -31,7 +32,7 @@ public sealed class EntryShapeTests
     [InlineData(65_535)]
     [InlineData(1_000_000)]
     [InlineData(StoreOptions.MaxValueBytesLimit)]
-    public void PlanBlocks_AnyLength_HoldsThePayloadExactlyAndWastesLittle(int length)
+    public void The_planned_blocks_hold_a_payload_of_any_length_with_little_waste(int length)
     {
         for (int value = length; value < Math.Min(length + 20_000, StoreOptions.MaxValueBytesLimit + 1); value += 97)
         {
@@ -48,7 +49,7 @@ public sealed class EntryShapeTests
     }
 
     [Fact]
-    public void PayloadOffsets_EveryState_IsTheSumOfItsBlocks()
+    public void Each_payload_offset_equals_the_total_size_of_the_header_sections()
     {
         for (int state = 0; state <= EntryLayout.StateMask; state++)
         {

@@ -8,21 +8,21 @@ public sealed class AdmissionPolicyTests
     [InlineData(1, 0)]
     [InlineData(2, 1)]
     [InlineData(3, 2)]
-    public void Decide_CandidateRequestedMoreOften_IsAdmittedInBothModes(int candidate, int victim)
+    public void A_candidate_more_frequent_than_the_victim_is_admitted_in_both_modes(int candidate, int victim)
     {
         new AdmissionPolicy(isStrict: false).Decide(candidate, victim).ShouldBe(AdmissionDecision.Admit);
         new AdmissionPolicy(isStrict: true).Decide(candidate, victim).ShouldBe(AdmissionDecision.Admit);
     }
 
     [Fact]
-    public void Decide_ThreeTimesEach_IsAdmittedOnlyInLenientMode()
+    public void A_tie_at_frequency_three_admits_the_candidate_only_in_lenient_mode()
     {
         new AdmissionPolicy(isStrict: false).Decide(3, 3).ShouldBe(AdmissionDecision.Admit);
         new AdmissionPolicy(isStrict: true).Decide(3, 3).ShouldNotBe(AdmissionDecision.Admit);
     }
 
     [Fact]
-    public void Decide_StrictAndKnownCandidatesLose_AgesTheVictimEverySecondTime()
+    public void Strict_mode_ages_the_victim_on_every_second_rejection_of_a_frequent_key()
     {
         var gate = new AdmissionPolicy(isStrict: true);
 
@@ -37,7 +37,7 @@ public sealed class AdmissionPolicyTests
     }
 
     [Fact]
-    public void Decide_StrictAndCandidatesOfAScan_NeverAgesTheVictim()
+    public void Strict_mode_never_ages_the_victim_for_keys_that_were_seen_only_once()
     {
         var gate = new AdmissionPolicy(isStrict: true);
 
@@ -45,7 +45,7 @@ public sealed class AdmissionPolicyTests
     }
 
     [Fact]
-    public void Decide_LenientAndCandidateLoses_NeverAgesTheVictim()
+    public void Lenient_mode_never_ages_the_victim_when_rejecting_a_candidate()
     {
         var gate = new AdmissionPolicy(isStrict: false);
 

@@ -5,7 +5,7 @@ namespace Pinyon.Store.Tests.Eviction;
 public sealed class EvictionPoliciesTests
 {
     [Fact]
-    public void Names_EveryKind_HasOneInTheOrderOfTheKinds()
+    public void Every_policy_has_a_name_and_the_names_follow_the_enum_order()
     {
         EvictionPolicies.Names.ShouldBe(["w-tinylfu", "lru", "midpoint-lru", "s3-fifo"]);
         EvictionPolicies.Names
@@ -15,5 +15,5 @@ public sealed class EvictionPoliciesTests
     }
 
     [Fact]
-    public void TryParse_OtherName_IsRefused() => EvictionPolicies.TryParse("arc", out _).ShouldBeFalse();
+    public void An_unknown_policy_name_is_refused() => EvictionPolicies.TryParse("arc", out _).ShouldBeFalse();
 }

@@ -5,7 +5,7 @@ namespace Pinyon.Store.Tests.Eviction;
 public sealed class FlatTableTests
 {
     [Fact]
-    public void Table_RandomOperations_IsADictionary()
+    public void The_table_behaves_like_a_dictionary_under_random_operations()
     {
         const int Seed = 5;
         var random = new Random(Seed);

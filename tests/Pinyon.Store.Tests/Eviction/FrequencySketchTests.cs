@@ -7,7 +7,7 @@ public sealed class FrequencySketchTests
     private const int EntriesPerBlock = 21;
 
     [Fact]
-    public void Estimate_FewKeys_IsTheirCountUpToThree()
+    public void With_few_keys_the_estimate_is_the_exact_count_capped_at_three()
     {
         var sketch = new FrequencySketch(10_000, EntriesPerBlock);
         for (uint key = 1; key <= 100; key++)
@@ -22,7 +22,7 @@ public sealed class FrequencySketchTests
     }
 
     [Fact]
-    public void EnsureCapacity_Larger_LosesNoCount()
+    public void Growing_the_sketch_loses_no_counts()
     {
         var sketch = new FrequencySketch(1_000, EntriesPerBlock);
         for (uint key = 0; key < 60; key++)
@@ -41,7 +41,7 @@ public sealed class FrequencySketchTests
     }
 
     [Fact]
-    public void Count_ManyOthersAfterwards_FadesAway()
+    public void The_count_of_a_key_decays_as_many_other_keys_are_counted()
     {
         var sketch = new FrequencySketch(1_000, EntriesPerBlock);
         for (int times = 0; times < 3; times++) sketch.Increment(Fingerprint(0));
@@ -57,7 +57,7 @@ public sealed class FrequencySketchTests
     }
 
     [Fact]
-    public void RaiseTo_Count_IsTheMinimumEstimate()
+    public void RaiseTo_raises_an_estimate_but_never_lowers_one()
     {
         var sketch = new FrequencySketch(1_000, EntriesPerBlock);
         for (int times = 1; times <= 3; times++) sketch.RaiseTo(Fingerprint((uint)times), times);
@@ -69,7 +69,7 @@ public sealed class FrequencySketchTests
     [Theory]
     [InlineData(21, 3.05)]
     [InlineData(42, 1.53)]
-    public void Bytes_ManyEntries_IsOneCacheLinePerBlockOfEntries(int entriesPerBlock, double bytes) =>
+    public void The_sketch_uses_one_cache_line_per_block_of_entries(int entriesPerBlock, double bytes) =>
         ((double)new FrequencySketch(1_000_000, entriesPerBlock).Bytes / 1_000_000).ShouldBe(bytes, 0.01);
 
     private static uint Fingerprint(uint key) => FrequencySketch.GetFingerprint((key + 1) * 0xD6E8_FEB8_6659_FD93);

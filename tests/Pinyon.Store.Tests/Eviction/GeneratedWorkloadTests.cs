@@ -18,7 +18,7 @@ public sealed class GeneratedWorkloadTests
 
     [Theory]
     [MemberData(nameof(Workloads))]
-    public void Lru_Workload_MissesAsOftenAsAPlainList(string workload)
+    public void LRU_misses_exactly_as_often_as_a_simple_list_implementation(string workload)
     {
         Trace trace = Generate(workload);
         List<uint> oldestFirst = [];
@@ -35,7 +35,7 @@ public sealed class GeneratedWorkloadTests
 
     [Theory]
     [MemberData(nameof(Workloads))]
-    public void S3Fifo_Workload_MissesAsOftenAsThePublishedAlgorithm(string workload)
+    public void S3Fifo_misses_exactly_as_often_as_the_published_algorithm(string workload)
     {
         Trace trace = Generate(workload);
         foreach (int threshold in (int[])[1, 2])
@@ -55,7 +55,7 @@ public sealed class GeneratedWorkloadTests
     [InlineData("scan-bursts", 0, 7266)]
     [InlineData("scan-bursts", 100, 7264)]
     [InlineData("scan-twice", 100, 6639)]
-    public void Midpoint_Workload_MissesAsOftenAsRecorded(string workload, int promotionDelay, int expected)
+    public void Midpoint_LRU_matches_its_recorded_miss_counts(string workload, int promotionDelay, int expected)
     {
         var settings = new MidpointSettings { PromotionMilliseconds = promotionDelay, MovesWhileFilling = true };
 
@@ -66,7 +66,7 @@ public sealed class GeneratedWorkloadTests
     [Theory]
     [InlineData("phase-mixed")]
     [InlineData("scan-bursts")]
-    public void WTinyLfu_SkewedWorkload_ClosesMuchOfTheGapBetweenLruAndTheOptimum(string workload)
+    public void WTinyLfu_narrows_the_gap_between_LRU_and_the_optimum_on_skewed_workloads(string workload)
     {
         Trace trace = Generate(workload);
         long optimum = Optimum.Misses(trace, EntryCharge.Budget(trace, Capacity));

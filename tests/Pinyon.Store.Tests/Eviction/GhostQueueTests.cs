@@ -7,7 +7,7 @@ public sealed class GhostQueueTests
     private readonly GhostQueue _ghosts = new(3);
 
     [Fact]
-    public void Add_OneTooMany_ForgetsTheOldest()
+    public void Adding_to_a_full_queue_drops_the_oldest_key()
     {
         Add(1, 2, 3, 4);
 
@@ -16,7 +16,7 @@ public sealed class GhostQueueTests
     }
 
     [Fact]
-    public void Remove_Twice_FindsItOnce()
+    public void Removing_a_key_succeeds_only_the_first_time()
     {
         Add(1);
 
@@ -25,7 +25,7 @@ public sealed class GhostQueueTests
     }
 
     [Fact]
-    public void Remove_FromTheMiddle_FreesSpaceForOne()
+    public void Removing_a_key_from_the_middle_makes_room_for_another()
     {
         Add(1, 2, 3);
         _ghosts.Remove(2).ShouldBeTrue();
@@ -36,7 +36,7 @@ public sealed class GhostQueueTests
     }
 
     [Fact]
-    public void Resize_More_KeepsWhatIsThereInOrder()
+    public void Growing_the_queue_keeps_its_keys_in_order()
     {
         Add(1, 2, 3);
         _ghosts.Resize(5);
@@ -48,7 +48,7 @@ public sealed class GhostQueueTests
     }
 
     [Fact]
-    public void Resize_Less_ForgetsTheOldest()
+    public void Shrinking_the_queue_drops_the_oldest_keys()
     {
         Add(1, 2, 3);
         _ghosts.Resize(1);
@@ -58,7 +58,7 @@ public sealed class GhostQueueTests
     }
 
     [Fact]
-    public void Queue_RandomOperations_RemembersTheLatestEvictedKeys()
+    public void The_queue_keeps_the_most_recent_keys_under_random_operations()
     {
         const int Seed = 7;
         const int Capacity = 500;
@@ -85,7 +85,7 @@ public sealed class GhostQueueTests
     }
 
     [Fact]
-    public void Bytes_AnyCapacity_AreUnderNinePerKey()
+    public void The_queue_uses_less_than_nine_bytes_per_key()
     {
         foreach (int capacity in (int[])[1_000, 10_007, 1_000_000])
         {

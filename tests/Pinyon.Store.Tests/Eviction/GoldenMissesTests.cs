@@ -22,7 +22,7 @@ public sealed class GoldenMissesTests
     [InlineData("corda", 905, 90468)]
     [InlineData("mooncake-conv", 1828, 273420)]
     [InlineData("mooncake-conv", 18279, 208177)]
-    public void Lru_Trace_MissesAsOftenAsOthers(string trace, int size, int misses) =>
+    public void LRU_matches_the_reference_miss_counts_on_real_traces(string trace, int size, int misses) =>
         Misses(trace, size, entries => new LruPolicy(entries) { Capacity = size }).ShouldBe(misses);
 
     [Theory]
@@ -48,7 +48,8 @@ public sealed class GoldenMissesTests
     [InlineData("corda", 905, 2, 90468)]
     [InlineData("mooncake-conv", 1828, 2, 266878)]
     [InlineData("mooncake-conv", 18279, 2, 217651)]
-    public void S3Fifo_Trace_MissesAsOftenAsOthers(string trace, int size, int threshold, int misses) =>
+    public void S3Fifo_matches_the_reference_miss_counts_on_real_traces(
+        string trace, int size, int threshold, int misses) =>
         Misses(trace, size, entries => new S3FifoPolicy(entries, size, size, threshold)).ShouldBe(misses);
 
     [Theory]
@@ -97,7 +98,8 @@ public sealed class GoldenMissesTests
     [InlineData("mooncake-conv", 54837, 0, 191036)]
     [InlineData("mooncake-conv", 54837, 100, 191036)]
     [InlineData("mooncake-conv", 54837, 1000, 191037)]
-    public void Midpoint_Trace_MissesAsOftenAsOthers(string trace, int size, int wait, int misses)
+    public void Midpoint_LRU_matches_the_reference_miss_counts_on_real_traces(
+        string trace, int size, int wait, int misses)
     {
         var settings = new MidpointSettings { PromotionMilliseconds = wait, MovesWhileFilling = true };
 
@@ -108,7 +110,8 @@ public sealed class GoldenMissesTests
     [InlineData("web12", 1376, 0.30)]
     [InlineData("oltp", 1000, 0.35)]
     [InlineData("scarab", 2584, 0.40)]
-    public void WTinyLfu_Trace_ClosesMuchOfTheGap(string trace, int size, double share)
+    public void WTinyLfu_narrows_the_gap_between_LRU_and_the_optimum_on_real_traces(
+        string trace, int size, double share)
     {
         (int lru, int optimum) = (trace, size) switch
         {

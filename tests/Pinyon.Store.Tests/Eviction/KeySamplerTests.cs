@@ -5,7 +5,7 @@ namespace Pinyon.Store.Tests.Eviction;
 public sealed class KeySamplerTests
 {
     [Fact]
-    public void AdjustRate_CacheNoLargerThanTheShadowCache_SamplesEveryKey()
+    public void Every_key_is_sampled_when_the_cache_fits_in_the_shadow_cache()
     {
         KeySampler sample = new();
 
@@ -20,7 +20,7 @@ public sealed class KeySamplerTests
     [InlineData(8_000, 896)]
     [InlineData(100_000, 112)]
     [InlineData(4_000_000, 896)]
-    public void AdjustRate_LargerCache_SamplesAboutAsManyAsTheShadowCacheHolds(int entries, int most)
+    public void A_larger_cache_samples_about_as_many_keys_as_the_shadow_cache_holds(int entries, int most)
     {
         KeySampler sample = new();
         sample.AdjustRate(entries, most);
@@ -32,7 +32,7 @@ public sealed class KeySamplerTests
     }
 
     [Fact]
-    public void ScaleCapacity_AfterAddsAndRemovals_IsTheSampledShareOfCurrentEntries()
+    public void The_scaled_capacity_tracks_the_sampled_entries_through_adds_and_removals()
     {
         KeySampler sample = new();
         sample.AdjustRate(2000, 300);
@@ -45,7 +45,7 @@ public sealed class KeySamplerTests
     }
 
     [Fact]
-    public void AdjustRate_OtherCapacity_RecountsEntriesByTheNewThreshold()
+    public void Changing_the_sampling_rate_recounts_the_sampled_entries()
     {
         KeySampler sample = new();
         sample.AdjustRate(1000, 1000);
@@ -57,7 +57,7 @@ public sealed class KeySamplerTests
     }
 
     [Fact]
-    public void ScaleCapacity_LoopALittleLargerThanTheCache_NeverHoldsTheWholeLoop()
+    public void A_loop_slightly_larger_than_the_cache_never_fits_the_scaled_capacity()
     {
         // The cache holds all but 30 keys of the loop. If the capacity were scaled by the nominal sampling rate, half
         // of all samples would fit.

@@ -16,7 +16,7 @@ public sealed class LinkedQueueTests : IDisposable
     }
 
     [Fact]
-    public void MoveToFront_IdleEntries_ClearsOnlyTheirMarks()
+    public void MoveToFront_clears_the_idle_mark_of_only_the_moved_entry()
     {
         _queue.MoveToFront(FakeEntries.Reference(3));
         _queue.MoveToFront(FakeEntries.Reference(1));
@@ -25,7 +25,7 @@ public sealed class LinkedQueueTests : IDisposable
     }
 
     [Fact]
-    public void PushIdle_AfterANewEntry_InsertsBehindIt()
+    public void PushIdle_inserts_an_entry_behind_the_entries_that_are_not_idle()
     {
         _queue.PushFront(Create(4));
         _queue.PushIdle(Create(5), charge: 1);
@@ -34,7 +34,7 @@ public sealed class LinkedQueueTests : IDisposable
     }
 
     [Fact]
-    public void OnRelocated_FirstIdleEntry_KeepsTheMarks()
+    public void Relocating_the_first_idle_entry_keeps_all_idle_marks()
     {
         _queue.PushFront(Create(4));
         _entries.Copy(3, 9);

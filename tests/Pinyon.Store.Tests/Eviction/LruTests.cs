@@ -21,7 +21,7 @@ public sealed class LruTests : IDisposable
     }
 
     [Fact]
-    public void Write_FourthEntry_EvictsTheFirst()
+    public void A_write_to_a_full_store_evicts_the_oldest_entry()
     {
         Fill(_three, "abcd");
 
@@ -30,7 +30,7 @@ public sealed class LruTests : IDisposable
     }
 
     [Fact]
-    public void Read_Entry_MakesItMostRecent()
+    public void A_read_makes_an_entry_the_most_recently_used()
     {
         Fill(_three, "abc");
         _three.Get("a");
@@ -40,7 +40,7 @@ public sealed class LruTests : IDisposable
     }
 
     [Fact]
-    public void Write_EntryAgain_MakesItMostRecent()
+    public void An_overwrite_makes_an_entry_the_most_recently_used()
     {
         Fill(_three, "abcad");
 
@@ -48,7 +48,7 @@ public sealed class LruTests : IDisposable
     }
 
     [Fact]
-    public void Write_EntryAgainInAnotherSize_MakesItMostRecent()
+    public void An_overwrite_with_another_size_makes_an_entry_the_most_recently_used()
     {
         Fill(_three, "abc");
         Fill(_three, "a", 5000);
@@ -58,7 +58,7 @@ public sealed class LruTests : IDisposable
     }
 
     [Fact]
-    public void Expire_Entry_MakesItMostRecent()
+    public void Changing_the_expiration_makes_an_entry_the_most_recently_used()
     {
         Fill(_three, "abc");
         _three.Renew("a", default);
@@ -68,7 +68,7 @@ public sealed class LruTests : IDisposable
     }
 
     [Fact]
-    public void Scan_Entries_TouchesNone()
+    public void A_scan_does_not_change_the_eviction_order()
     {
         Fill(_three, "abc");
         _three.ScanAll();
@@ -78,7 +78,7 @@ public sealed class LruTests : IDisposable
     }
 
     [Fact]
-    public void Write_LargerEntry_EvictsAsManyAsItTakes()
+    public void A_large_entry_evicts_only_as_many_entries_as_needed()
     {
         Fill(_small, "abc", ThirdOfAll);
         Fill(_small, "d", 2 * ThirdOfAll);
@@ -87,7 +87,7 @@ public sealed class LruTests : IDisposable
     }
 
     [Fact]
-    public void Write_OldestGrowing_EvictsTheOthersInTurn()
+    public void Growing_the_oldest_entry_evicts_the_other_entries_in_LRU_order()
     {
         Fill(_small, "abc", ThirdOfAll);
         Fill(_small, "a", ThirdOfAll + (ThirdOfAll / 2));
@@ -98,7 +98,7 @@ public sealed class LruTests : IDisposable
     }
 
     [Fact]
-    public void Write_ThatCanNeverFit_EvictsNothing()
+    public void A_value_that_can_never_fit_evicts_nothing()
     {
         Fill(_small, "abc", ThirdOfAll);
 
@@ -108,7 +108,7 @@ public sealed class LruTests : IDisposable
     }
 
     [Fact]
-    public void Write_RefusedByItsCondition_EvictsNothing()
+    public void A_write_whose_condition_fails_evicts_nothing()
     {
         Fill(_three, "abc");
 

@@ -23,7 +23,7 @@ public sealed class MidpointLruPolicyTests : IDisposable
     public void Dispose() => _entries.Dispose();
 
     [Fact]
-    public void Add_UntilFull_KeepsThreeEighthsOldWithinTheTolerance()
+    public void The_old_sublist_holds_about_three_eighths_of_a_full_cache()
     {
         Add(1, Capacity);
 
@@ -31,7 +31,7 @@ public sealed class MidpointLruPolicyTests : IDisposable
     }
 
     [Fact]
-    public void Hit_BeforeTheFirstEviction_MovesNothing()
+    public void A_hit_before_the_first_eviction_promotes_nothing()
     {
         Add(1, Capacity);
         _now += Wait;
@@ -42,7 +42,7 @@ public sealed class MidpointLruPolicyTests : IDisposable
     }
 
     [Fact]
-    public void Hit_WhileFillingIfThatIsWanted_MovesToTheFront()
+    public void With_MovesWhileFilling_a_hit_promotes_an_entry_before_the_cache_is_full()
     {
         var settings = new MidpointSettings { PromotionMilliseconds = 0, MovesWhileFilling = true };
         var policy = new MidpointLruPolicy(_entries.Entries, Capacity, Capacity, settings);
@@ -54,7 +54,7 @@ public sealed class MidpointLruPolicyTests : IDisposable
     }
 
     [Fact]
-    public void Evict_OldPart_GoesFromItsEnd()
+    public void Eviction_takes_older_entries_before_a_newly_inserted_entry()
     {
         // New entries start at the head of the old part, behind the former young ones: 17 is not the next victim.
         Add(1, Capacity + 1);
@@ -64,7 +64,7 @@ public sealed class MidpointLruPolicyTests : IDisposable
     }
 
     [Fact]
-    public void Hit_OldTooEarly_StaysAndIsCounted()
+    public void A_hit_before_the_promotion_delay_is_counted_but_does_not_promote()
     {
         Add(1, Capacity + 1);
         _now += Wait - 1;
@@ -75,7 +75,7 @@ public sealed class MidpointLruPolicyTests : IDisposable
     }
 
     [Fact]
-    public void Hit_OldLongEnough_BecomesYoungAndIsCounted()
+    public void A_hit_after_the_promotion_delay_promotes_an_old_entry()
     {
         Add(1, Capacity + 1);
         _now += Wait;
@@ -86,7 +86,7 @@ public sealed class MidpointLruPolicyTests : IDisposable
     }
 
     [Fact]
-    public void Scan_AsLongAsYouLike_LeavesTheYoungPart()
+    public void A_long_scan_does_not_evict_an_entry_in_the_young_sublist()
     {
         Add(1, Capacity + 1);
         _now += Wait;
@@ -98,7 +98,7 @@ public sealed class MidpointLruPolicyTests : IDisposable
     }
 
     [Fact]
-    public void Hit_YoungInItsFirstQuarter_Stays()
+    public void A_hit_in_the_first_quarter_of_the_young_sublist_moves_nothing()
     {
         Add(1, Capacity + 1);
         _now += Wait;
@@ -112,7 +112,7 @@ public sealed class MidpointLruPolicyTests : IDisposable
     }
 
     [Fact]
-    public void Hit_YoungThatDrifted_MovesToTheFront()
+    public void A_hit_moves_a_young_entry_that_has_drifted_back_to_the_front()
     {
         Add(1, Capacity + 1);
         _now += Wait;
@@ -130,7 +130,7 @@ public sealed class MidpointLruPolicyTests : IDisposable
     [InlineData(5, 1000, 50)]
     [InlineData(95, 1000, 949)]
     [InlineData(50, 1000, 500)]
-    public void GetTargetOldCount_Percent_IsTheNearestPartOf1024(int percent, int entries, int old) =>
+    public void The_target_size_of_the_old_sublist_approximates_OldPercent(int percent, int entries, int old) =>
         new MidpointSettings { OldPercent = percent }.GetTargetOldCount(entries).ShouldBe(old);
 
     private void Add(int first, int last)

@@ -7,7 +7,7 @@ public sealed class MidpointOptionsTests
     [Theory]
     [InlineData(10)]
     [InlineData(80)]
-    public void Statistics_EveryEntryIsUsedTooEarly_CountTheOldPart(int percent)
+    public void Hits_before_the_promotion_delay_count_each_old_entry_as_NotMadeYoung(int percent)
     {
         StoreStatistics counts = UseAll(percent, TimeSpan.FromHours(1));
 
@@ -16,7 +16,7 @@ public sealed class MidpointOptionsTests
     }
 
     [Fact]
-    public void Statistics_WithoutOldTime_CountOnlyMadeYoung()
+    public void Without_a_promotion_delay_hits_count_only_as_MadeYoung()
     {
         StoreStatistics counts = UseAll(37, TimeSpan.Zero);
 

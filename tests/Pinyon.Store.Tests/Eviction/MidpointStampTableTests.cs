@@ -10,7 +10,7 @@ public sealed class MidpointStampTableTests
     private readonly MidpointStampTable _stamps = new(16, new MidpointSettings { PromotionMilliseconds = Wait });
 
     [Fact]
-    public void CanPromote_UntilTheWaitIsOver_IsFalse()
+    public void An_entry_can_be_promoted_only_after_the_promotion_delay()
     {
         _stamps.RecordAdded(1, now: 5);
 
@@ -19,7 +19,7 @@ public sealed class MidpointStampTableTests
     }
 
     [Fact]
-    public void CanPromote_ClockBeyond31Bits_WrapsAround()
+    public void The_promotion_delay_works_when_the_clock_wraps_at_31_bits()
     {
         const long Late = (1L << 31) - 1;
         _stamps.RecordAdded(1, Late);
@@ -29,7 +29,7 @@ public sealed class MidpointStampTableTests
     }
 
     [Fact]
-    public void CanPromote_OfOneThatMoved_IsTrue()
+    public void An_entry_that_was_already_moved_can_be_promoted_without_delay()
     {
         _stamps.RecordAdded(1, now: 5);
         _stamps.RecordMoved(1, evictions: 5);
@@ -38,7 +38,7 @@ public sealed class MidpointStampTableTests
     }
 
     [Fact]
-    public void EvictionsSince_NeverMoved_AreAll()
+    public void EvictionsSince_counts_all_evictions_for_an_entry_that_never_moved()
     {
         _stamps.RecordAdded(1, now: 5);
 
@@ -47,7 +47,7 @@ public sealed class MidpointStampTableTests
     }
 
     [Fact]
-    public void EvictionsSince_Moved_CountsFromThere()
+    public void EvictionsSince_counts_from_the_last_move_of_the_entry()
     {
         _stamps.RecordMoved(1, evictions: 60);
 
@@ -55,7 +55,7 @@ public sealed class MidpointStampTableTests
     }
 
     [Fact]
-    public void Rename_TakesTheStampAlong()
+    public void A_relocated_entry_keeps_the_record_of_its_last_move()
     {
         _stamps.RecordMoved(1, evictions: 60);
         _stamps.OnRelocated(1, 2);
@@ -65,7 +65,7 @@ public sealed class MidpointStampTableTests
     }
 
     [Fact]
-    public void Sweep_RemovesOnlyExpiredStamps()
+    public void A_sweep_removes_only_the_expired_records()
     {
         _stamps.RecordAdded(1, now: 0);
         _stamps.RecordAdded(2, now: 1);
@@ -81,7 +81,7 @@ public sealed class MidpointStampTableTests
     }
 
     [Fact]
-    public void Bytes_ManyThatComeAndWait_DoNotGrow()
+    public void Sweeping_keeps_the_table_small_while_entries_are_continuously_added()
     {
         for (uint i = 1; i < 100_000; i++)
         {

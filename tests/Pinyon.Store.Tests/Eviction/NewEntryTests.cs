@@ -34,7 +34,7 @@ public sealed class NewEntryTests(ITestOutputHelper output) : IDisposable
     [InlineData("long tail", 5_000, 600_000, 1_000, SessionTtl, 0.55)]
     [InlineData("long tail", 5_000, SessionTtl, 200, SessionTtl, 0.55)]
     [Trait("Tier", "integration")]
-    public void SessionsAndLocks_AmongPages_Survive(
+    public void New_sessions_and_locks_survive_heavy_page_traffic_until_first_read(
         string pattern, int pagesPerSecond, int pageTtl, int sessionBytes, int sessionTtl, double maxMissRatio)
     {
         const int Sessions = 200;
@@ -79,7 +79,8 @@ public sealed class NewEntryTests(ITestOutputHelper output) : IDisposable
     [InlineData("long tail", "/{4}", "session:{0}", SessionTtl)]
     [InlineData("loop", "page:{0}", "session:{0}", 0)]
     [Trait("Tier", "integration")]
-    public void Sessions_DuringAFloodOfTheSameSizeAndTtl_Survive(string pattern, string page, string session, int ttl)
+    public void Sessions_survive_a_flood_of_entries_with_the_same_size_and_TTL(
+        string pattern, string page, string session, int ttl)
     {
         const int Steps = 200;
         const int StepsUntilRead = 3 * StepsPerSecond;
@@ -96,7 +97,7 @@ public sealed class NewEntryTests(ITestOutputHelper output) : IDisposable
     }
 
     [Fact]
-    public void Locks_DuringAFloodOfManySizesAndTtls_Survive()
+    public void Locks_survive_a_flood_of_entries_with_many_sizes_and_TTLs()
     {
         const int StepsUntilRead = 3 * StepsPerSecond;
         RequestPages("loop", 6 * LoopPages, ttl: 0);
@@ -114,7 +115,7 @@ public sealed class NewEntryTests(ITestOutputHelper output) : IDisposable
     [Theory]
     [InlineData(0)]
     [InlineData(50)]
-    public void OneTimeWrites_AtAnyRate_LeaveTheHotKeys(int millisecondsPerWrite)
+    public void Hot_keys_survive_one_time_writes_at_any_rate(int millisecondsPerWrite)
     {
         string[] hot = CreateKeys("hot", 5_000);
         for (int pass = 0; pass < 8; pass++) Array.ForEach(hot, key => GetOrSet(key, bytes: 1_000, ttl: 0));
@@ -129,7 +130,7 @@ public sealed class NewEntryTests(ITestOutputHelper output) : IDisposable
     }
 
     [Fact]
-    public void Sessions_BeforeABurstOfOneTimeWrites_Survive()
+    public void Unread_sessions_survive_a_later_burst_of_one_time_writes()
     {
         RequestPages("loop", 8 * LoopPages, ttl: 0);
         string[] sessions = CreateKeys("session", 200);
@@ -141,7 +142,7 @@ public sealed class NewEntryTests(ITestOutputHelper output) : IDisposable
     }
 
     [Fact]
-    public void Sessions_ThatMigrateToAFullCache_Survive()
+    public void Unread_sessions_survive_being_migrated_into_a_full_cache()
     {
         RequestPages("loop", 8 * LoopPages, ttl: 0);
         string[] sessions = CreateKeys("session", 200);
@@ -159,7 +160,7 @@ public sealed class NewEntryTests(ITestOutputHelper output) : IDisposable
     }
 
     [Fact]
-    public void Sessions_NeverRead_GiveTheirSpaceBackAndCanBeWrittenAgain()
+    public void Unread_sessions_are_eventually_evicted_but_survive_when_written_again()
     {
         RequestPages("loop", 8 * LoopPages, ttl: 0);
         string[] sessions = CreateKeys("session", 200);

@@ -14,7 +14,7 @@ public sealed class OptimumTests
     [InlineData("oltp", 1000, 423990)]
     [InlineData("scarab", 2584, 580849)]
     [Trait("Tier", "full")]
-    public void Misses_EntriesOfOneSize_IsBeladys(string trace, int size, int misses)
+    public void With_equal_entry_sizes_the_miss_count_matches_the_Belady_algorithm(string trace, int size, int misses)
     {
         Trace requests = TraceFolder.Trace(trace) with { Sizes = null };
 
@@ -22,7 +22,7 @@ public sealed class OptimumTests
     }
 
     [Fact]
-    public void Misses_OneLargeAndTwoSmall_KeepsWhatFits()
+    public void The_optimum_bypasses_a_large_entry_to_keep_two_small_entries()
     {
         // Capacity for two small entries. The large one never fits beside them and is bypassed.
         var trace = new Trace("by hand", [0, 1, 2, 0, 1, 2], 3, [10, 10, 200, 10, 10, 200]);

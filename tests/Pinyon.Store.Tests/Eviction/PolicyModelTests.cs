@@ -14,21 +14,22 @@ public sealed class PolicyModelTests
 
     [Theory]
     [MemberData(nameof(PolicyFactory.Names), MemberType = typeof(PolicyFactory))]
-    public void Policy_CountedEntries_KeepsItsListsWhole(string name) =>
+    public void Each_policy_keeps_its_lists_consistent_with_entries_of_equal_size(string name) =>
         Run(name, capacity: 200, mostCharge: 1, seed: 11);
 
     [Theory]
     [MemberData(nameof(PolicyFactory.Names), MemberType = typeof(PolicyFactory))]
-    public void Policy_ChargesOfAllSizes_KeepsItsListsWhole(string name) =>
+    public void Each_policy_keeps_its_lists_consistent_with_entries_of_varied_sizes(string name) =>
         Run(name, capacity: 20_000, mostCharge: 900, seed: 12);
 
     [Theory]
     [MemberData(nameof(PolicyFactory.Names), MemberType = typeof(PolicyFactory))]
-    public void Policy_CapacityForOne_KeepsOne(string name) => Run(name, capacity: 1, mostCharge: 1, seed: 13);
+    public void Each_policy_stays_consistent_with_a_capacity_of_one_entry(string name) =>
+        Run(name, capacity: 1, mostCharge: 1, seed: 13);
 
     [Theory]
     [MemberData(nameof(PolicyFactory.Names), MemberType = typeof(PolicyFactory))]
-    public void Evict_UntilNothingIsLeft_ReturnsEveryEntryOnce(string name)
+    public void Evicting_until_empty_returns_every_entry_exactly_once(string name)
     {
         using var entries = new FakeEntries(Slots);
         IEvictionPolicy policy = PolicyFactory.Make(name, entries.Entries, 100, 100);

@@ -17,7 +17,7 @@ public sealed class S3FifoPolicyTests : IDisposable
     public void Dispose() => _entries.Dispose();
 
     [Fact]
-    public void Evict_NobodyHit_TakesTheOldestOfTheSmallQueue()
+    public void Without_hits_the_oldest_entry_of_the_small_queue_is_evicted()
     {
         Add(1, 11);
 
@@ -25,7 +25,7 @@ public sealed class S3FifoPolicyTests : IDisposable
     }
 
     [Fact]
-    public void Evict_HitTwice_MovesToMain()
+    public void An_entry_with_two_hits_survives_eviction_from_the_small_queue()
     {
         Add(1, 11);
         Hit(1);
@@ -35,7 +35,7 @@ public sealed class S3FifoPolicyTests : IDisposable
     }
 
     [Fact]
-    public void Evict_HitOnce_IsEvicted()
+    public void An_entry_with_only_one_hit_is_evicted_from_the_small_queue()
     {
         Add(1, 11);
         Hit(1);
@@ -44,7 +44,7 @@ public sealed class S3FifoPolicyTests : IDisposable
     }
 
     [Fact]
-    public void Add_Ghost_StaysAmongManyNewOnes()
+    public void A_key_readmitted_from_the_ghost_queue_outlasts_many_new_keys()
     {
         Add(1, 11);
         Evict().ShouldBe(1);

@@ -7,19 +7,19 @@ public sealed class ShadowCacheTests
     private const int Capacity = 100;
 
     [Fact]
-    public void Access_LoopAndStrictAdmission_KeepsNearlyAllThatFits() =>
+    public void Strict_admission_keeps_nearly_a_full_cache_of_hits_on_an_oversized_loop() =>
         HitsOfALastRound(new WTinyLfuParameters(0.01, IsStrict: true), 150).ShouldBeGreaterThan(90);
 
     [Fact]
-    public void Access_LoopAndWindowOfEverything_IsLru() =>
+    public void A_full_size_window_always_misses_on_an_oversized_loop_like_LRU() =>
         HitsOfALastRound(new WTinyLfuParameters(1, IsStrict: false), Capacity + 1).ShouldBe(0);
 
     [Fact]
-    public void Access_LoopThatFits_HitsAlways() =>
+    public void A_loop_that_fits_in_the_cache_always_hits() =>
         HitsOfALastRound(new WTinyLfuParameters(0.4, IsStrict: false), Capacity).ShouldBe(Capacity);
 
     [Fact]
-    public void Capacity_Smaller_EvictsEntriesDuringTheNextRequests()
+    public void Reducing_the_capacity_evicts_entries_on_the_next_access()
     {
         var shadow = new ShadowCache(Capacity, new WTinyLfuParameters(0.4, IsStrict: false)) { Capacity = Capacity };
         for (uint print = 1; print <= Capacity; print++) shadow.Access(print, 1);

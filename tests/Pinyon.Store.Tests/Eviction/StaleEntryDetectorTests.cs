@@ -21,7 +21,7 @@ public sealed class StaleEntryDetectorTests : IDisposable
     }
 
     [Fact]
-    public void FindStaleEntry_WhileALoopRefaults_ReturnsOnlyEntriesWithoutAHit()
+    public void While_evicted_keys_keep_returning_only_entries_without_a_hit_are_stale()
     {
         for (int pass = 0; pass < 3; pass++) AddKeys(first: 1, LoopKeys);
 
@@ -32,7 +32,7 @@ public sealed class StaleEntryDetectorTests : IDisposable
     }
 
     [Fact]
-    public void FindStaleEntry_OneTimeKeysAfterAShift_ReturnsNone()
+    public void No_entry_is_stale_once_one_time_keys_replace_a_repeating_workload()
     {
         for (int pass = 0; pass < 10; pass++) AddKeys(first: 1, LoopKeys);
         _detector.FindStaleEntry().ShouldNotBe(0u);
@@ -43,7 +43,7 @@ public sealed class StaleEntryDetectorTests : IDisposable
     }
 
     [Fact]
-    public void FindStaleEntry_KeysThatAreRemovedAndAddedAgain_ReturnsNone()
+    public void Removing_and_adding_the_same_keys_makes_no_entry_stale()
     {
         for (int pass = 0; pass < 10; pass++)
         {

@@ -15,7 +15,7 @@ public sealed class WTinyLfuPolicyTests
     private const int LastHot = 20_000;
 
     [Fact]
-    public void Scan_ThroughHotEntries_LeavesThem()
+    public void Hot_entries_survive_a_scan_of_one_time_keys()
     {
         using PolicyCache cache = Make();
         long now = 0;
@@ -31,7 +31,7 @@ public sealed class WTinyLfuPolicyTests
     }
 
     [Fact]
-    public void Window_RequestsThatRepeatSoonAndNeverAgain_BecomesNearlyAll()
+    public void The_window_grows_large_when_each_key_repeats_once_soon_afterwards()
     {
         // Every key is requested once, and once more 400 keys later: only LRU gets this right.
         using PolicyCache cache = Make();
@@ -45,7 +45,7 @@ public sealed class WTinyLfuPolicyTests
     }
 
     [Fact]
-    public void Window_LoopLargerThanTheCapacity_BecomesSmallAndTheAdmissionStrict()
+    public void An_oversized_loop_shrinks_the_window_and_makes_admission_strict()
     {
         using PolicyCache cache = Make();
         int hits = 0;
@@ -61,7 +61,7 @@ public sealed class WTinyLfuPolicyTests
     }
 
     [Fact]
-    public void Loop_FollowedByAnother_IsForgotten()
+    public void A_new_loop_displaces_the_once_popular_keys_of_an_earlier_loop()
     {
         // Strict admission retains entries that were once popular. Aging by the clock hand removes that advantage.
         using PolicyCache cache = Make();
@@ -78,7 +78,7 @@ public sealed class WTinyLfuPolicyTests
 
     [Fact]
     [Trait("Tier", "integration")]
-    public void Window_ThatGrewToTheWholeStore_ShrinksDuringAScan()
+    public void A_window_that_grew_to_the_whole_store_shrinks_during_a_scan()
     {
         // A full shard reports most hits between a write and its eviction, so the window must be able to shrink then
         // too. LRU evicts each hot key before it is requested again. The keys that the shadow caches sample depend on
@@ -90,7 +90,7 @@ public sealed class WTinyLfuPolicyTests
     }
 
     [Fact]
-    public void Access_SameSeed_SameHits()
+    public void The_same_seed_produces_the_same_number_of_hits()
     {
         Trace trace = StreamKinds.Create("phase-mixed", 300, seed: 5);
 
@@ -105,7 +105,7 @@ public sealed class WTinyLfuPolicyTests
     }
 
     [Fact]
-    public void Add_KeyThatWasOftenRequested_IsAdmittedAgain()
+    public void Frequently_requested_keys_keep_hitting_across_repeated_scans()
     {
         // All of main was requested three times. New keys leave at once; a key that was in main comes back and stays.
         using PolicyCache cache = Make();
@@ -124,7 +124,7 @@ public sealed class WTinyLfuPolicyTests
     }
 
     [Fact]
-    public void Hit_HalfOfTheCapacityFree_CountsAndMovesNothing()
+    public void A_hit_in_a_mostly_empty_cache_is_counted_but_moves_no_entry()
     {
         using var entries = new FakeEntries(4);
         var policy = new WTinyLfuPolicy(entries.Entries, 100, 100);
@@ -142,7 +142,7 @@ public sealed class WTinyLfuPolicyTests
     }
 
     [Fact]
-    public void OverheadBytes_ManyEntries_IsLessThanFourForEach()
+    public void The_policy_overhead_is_less_than_four_bytes_per_entry()
     {
         using var entries = new FakeEntries(1);
         var policy = new WTinyLfuPolicy(entries.Entries, 1_000_000, 1_000_000);

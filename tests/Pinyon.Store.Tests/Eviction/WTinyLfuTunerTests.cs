@@ -8,7 +8,7 @@ public sealed class WTinyLfuTunerTests
     private const int Filling = Entries / 4;
 
     [Fact]
-    public void Tune_NothingSeen_StaysWhereItBegins()
+    public void Tuning_without_any_requests_leaves_the_parameters_unchanged()
     {
         var tuner = new WTinyLfuTuner(Entries, Entries);
         WTinyLfuParameters before = tuner.Parameters;
@@ -19,7 +19,7 @@ public sealed class WTinyLfuTunerTests
     }
 
     [Fact]
-    public void Tune_Loop_EndsWithTheSmallestWindowAndTheStrictAdmission()
+    public void An_oversized_loop_leads_to_the_smallest_window_and_strict_admission()
     {
         var tuner = new WTinyLfuTuner(Entries, Entries);
 
@@ -29,7 +29,7 @@ public sealed class WTinyLfuTunerTests
     }
 
     [Fact]
-    public void Tune_LoopThenKeysRequestedTwice_JumpsToAWindowOfNearlyAll()
+    public void The_window_grows_quickly_when_a_loop_gives_way_to_a_recency_workload()
     {
         var tuner = new WTinyLfuTuner(Entries, Entries);
         Run(tuner, request => (uint)(request % (Entries * 2)), 100 * Entries);
@@ -42,7 +42,7 @@ public sealed class WTinyLfuTunerTests
     }
 
     [Fact]
-    public void Bytes_FewBytesToManage_AreAboutAThirtySecondOfThem()
+    public void The_tuner_uses_less_than_four_percent_of_a_small_cache()
     {
         const long Capacity = 2 << 20;
 
@@ -50,7 +50,7 @@ public sealed class WTinyLfuTunerTests
     }
 
     [Fact]
-    public void Bytes_ManyEntries_AreAtMost120KiB() =>
+    public void The_tuner_uses_less_than_130_KiB_for_millions_of_entries() =>
         new WTinyLfuTuner(4_000_000, 1L << 30).Bytes.ShouldBeLessThan(130 << 10);
 
     private static void Run(WTinyLfuTuner tuner, Func<int, uint> key, int requests)

@@ -27,7 +27,7 @@ public sealed class WorkingSetShiftTests : IDisposable
     [InlineData(MaxValueBytes, 0.75, 30, MaxValueBytes, 0.75)]
     [InlineData(MixedSizes, 1.5, 30, MixedSizes, 0.75)]
     [Trait("Tier", "integration")]
-    public void Loop_AfterAnotherWorkingSet_HitsByTheFifthPass(
+    public void A_new_working_set_hits_90_percent_by_the_fifth_pass(
         int oldValueBytes, double oldShare, int oldPasses, int newValueBytes, double newShare)
     {
         Loop(CreateKeys(oldValueBytes, oldShare), oldPasses);
@@ -40,7 +40,7 @@ public sealed class WorkingSetShiftTests : IDisposable
     [InlineData(MaxValueBytes)]
     [InlineData(200_000)]
     [InlineData(30_000)]
-    public void Loop_SlightlyLargerThanTheShard_MostlyHitsByTheFifthPass(int valueBytes)
+    public void A_working_set_slightly_larger_than_the_shard_mostly_hits_by_pass_five(int valueBytes)
     {
         Loop(CreateKeys(valueBytes, share: 0.75), passes: 5);
 
@@ -50,7 +50,7 @@ public sealed class WorkingSetShiftTests : IDisposable
     // Each of the four shards holds about 20 values, so some shards get more keys than fit. The keys' shards depend on
     // the hash, which differs per process, so the test averages many shifts.
     [Fact]
-    public void Loop_SpreadUnevenlyOverShards_HitsByTheFifthPass()
+    public void A_working_set_spread_unevenly_over_shards_hits_90_percent_by_pass_five()
     {
         const int ValueBytes = 200_000;
         _store.Dispose();
@@ -68,7 +68,7 @@ public sealed class WorkingSetShiftTests : IDisposable
     [InlineData(0.75, 200)]
     [InlineData(0.75, 30_000)]
     [Trait("Tier", "integration")]
-    public void OneTimeWrites_RightAfterAShift_LeaveTheNewWorkingSet(double share, int scanValueBytes)
+    public void A_new_working_set_survives_one_time_writes_right_after_the_shift(double share, int scanValueBytes)
     {
         Loop(CreateKeys(8000, share: 0.9), passes: 5);
         List<(long Key, int Bytes)> workingSet = CreateKeys(8000, share);

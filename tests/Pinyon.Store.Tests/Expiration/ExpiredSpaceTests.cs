@@ -14,7 +14,7 @@ public sealed class ExpiredSpaceTests
 
     [Theory]
     [MemberData(nameof(Policies))]
-    public void Write_ToAStoreWithExpiredEntries_EvictsNothing(EvictionPolicyKind policy)
+    public void A_write_reclaims_expired_entries_instead_of_evicting_live_entries(EvictionPolicyKind policy)
     {
         using var store = new EntryStore(new StoreOptions { BudgetBytes = BudgetBytes, Eviction = policy });
         Fill(store, "old", percent: 20);
@@ -28,7 +28,7 @@ public sealed class ExpiredSpaceTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void Write_ToABudgetWithExpiredEntries_EvictsNothing(bool writesToBorrower)
+    public void Stores_that_share_a_budget_reclaim_expired_entries_instead_of_evicting(bool writesToBorrower)
     {
         using EntryStore lender = CreateStore();
         using EntryStore borrower = CreateStore();

@@ -12,6 +12,7 @@ public sealed class ExpiryTests
     [InlineData(20, 9, 5, 14)]
     [InlineData(0, long.MaxValue, 5, long.MaxValue)]
     [InlineData(9, long.MaxValue, 5, 9)]
-    public void Of_BothTimes_IsTheEarlierExpiration(long expiresAt, long idle, long now, long expected) =>
+    public void The_earlier_of_the_absolute_and_the_idle_expiration_applies(
+        long expiresAt, long idle, long now, long expected) =>
         Expiry.Compute(expiresAt, idle, now).ShouldBe(expected);
 }

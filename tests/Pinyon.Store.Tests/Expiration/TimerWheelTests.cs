@@ -17,7 +17,7 @@ public sealed class TimerWheelTests
     [InlineData(4096)]
     [InlineData(1L << 60)]
     [InlineData(long.MaxValue - 1)]
-    public void Advance_OneEntry_FiresAtItsExpirationAndNotBefore(long end)
+    public void A_timer_fires_at_its_expiration_time_and_not_before(long end)
     {
         var wheel = new TimerWheel(_entries.Memory);
         uint entry = EndingAt(end);
@@ -29,7 +29,7 @@ public sealed class TimerWheelTests
     }
 
     [Fact]
-    public void Schedule_NeverExpiring_IsInNoBucket()
+    public void An_entry_without_an_expiration_never_fires()
     {
         var wheel = new TimerWheel(_entries.Memory);
         uint entry = EndingAt(10);
@@ -42,7 +42,7 @@ public sealed class TimerWheelTests
     }
 
     [Fact]
-    public void Schedule_ExpirationInThePast_FiresAtTheNextStep()
+    public void An_expiration_in_the_past_fires_at_the_next_advance()
     {
         var wheel = new TimerWheel(_entries.Memory);
         Fire(wheel, 1000);
@@ -54,7 +54,7 @@ public sealed class TimerWheelTests
     }
 
     [Fact]
-    public void Unschedule_Twice_LeavesTheOthers()
+    public void Unscheduling_an_entry_twice_does_not_affect_other_entries()
     {
         var wheel = new TimerWheel(_entries.Memory);
         uint[] entries = [EndingAt(70), EndingAt(71), EndingAt(72)];
@@ -68,7 +68,7 @@ public sealed class TimerWheelTests
 
     [Theory]
     [MemberData(nameof(Seeds))]
-    public void Advance_RandomSchedulesAndJumps_FiresWhatAListWouldFire(int seed)
+    public void The_wheel_matches_a_simple_list_under_random_schedules_and_time_jumps(int seed)
     {
         var random = new Random(seed);
         var wheel = new TimerWheel(_entries.Memory);

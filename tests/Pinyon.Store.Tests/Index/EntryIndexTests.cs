@@ -12,7 +12,7 @@ public sealed class EntryIndexTests
     [Theory]
     [InlineData(0)]
     [InlineData(5)]
-    public void Index_GrowingAndShrinking_FindsExactlyWhatIsThere(int shardBits)
+    public void The_index_finds_exactly_its_entries_after_growing_and_shrinking(int shardBits)
     {
         EntryIndex index = NewIndex(shardBits);
         (byte[] Key, uint Entry)[] added = [.. Enumerable.Range(0, 20_000).Select(number => Add(index, number))];
@@ -29,7 +29,7 @@ public sealed class EntryIndexTests
     }
 
     [Fact]
-    public void Index_SameHash_TellsKeysApart()
+    public void The_index_distinguishes_keys_that_have_the_same_hash()
     {
         EntryIndex index = NewIndex(0);
         ulong hash = new EntryKey([1]).Hash;
@@ -46,7 +46,7 @@ public sealed class EntryIndexTests
 
     // Measures the bytes per entry at every size, counting all pages of the index, including partly used ones.
     [Fact]
-    public void Index_AnySize_StaysBelowSevenBytesPerEntry()
+    public void A_large_index_uses_less_than_seven_bytes_per_entry()
     {
         EntryIndex index = NewIndex(0);
         for (int number = 0; number < 300_000; number++)
@@ -64,7 +64,7 @@ public sealed class EntryIndexTests
     [InlineData(0, 0)]
     [InlineData(1, 100)]
     [InlineData(3, 20_000)]
-    public void CopyGroup_FollowedFromZero_CrossesAllOfHashSpaceOnce(int shardBits, int entries)
+    public void A_scan_with_CopyGroup_covers_the_whole_hash_space_once(int shardBits, int entries)
     {
         EntryIndex index = NewIndex(shardBits);
         for (int number = 0; number < entries; number++) Add(index, number);
@@ -84,7 +84,7 @@ public sealed class EntryIndexTests
     }
 
     [Fact]
-    public void Remove_AllEntries_GivesAllPagesBack()
+    public void Removing_all_entries_frees_all_pages_but_one()
     {
         EntryIndex index = NewIndex(0);
         List<(byte[] Key, uint Entry)> added = [.. Enumerable.Range(0, 100_000).Select(number => Add(index, number))];
@@ -100,7 +100,7 @@ public sealed class EntryIndexTests
     }
 
     [Fact]
-    public void CopyGroup_GroupsAreMergedDuringTheScan_ReturnsEachRemainingEntryOnce()
+    public void A_scan_returns_each_remaining_entry_once_while_the_index_shrinks()
     {
         EntryIndex index = NewIndex(0);
         (byte[] Key, uint Entry)[] added = [.. Enumerable.Range(0, 5000).Select(number => Add(index, number))];

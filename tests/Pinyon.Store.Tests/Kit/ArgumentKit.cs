@@ -3,7 +3,7 @@ namespace Pinyon.Store.Tests.Kit;
 public abstract class ArgumentKit(StoreSetup setup) : StoreKit(setup)
 {
     [Fact]
-    public void DefaultKey_IsTheEmptyKey()
+    public void The_default_EntryKey_is_the_empty_key()
     {
         EntryStore store = Create();
 
@@ -35,11 +35,11 @@ public abstract class ArgumentKit(StoreSetup setup) : StoreKit(setup)
     }
 
     [Fact]
-    public void EntryKey_TooManyBytes_Throws() =>
+    public void Creating_a_key_over_the_length_limit_throws() =>
         Should.Throw<ArgumentOutOfRangeException>(() => new EntryKey(new byte[EntryKey.MaxLength + 1]).Hash);
 
     [Fact]
-    public void Operation_ValueThatNoStoreTakes_ThrowsAndEvictsNothing()
+    public void A_value_length_outside_the_supported_range_throws_and_evicts_nothing()
     {
         EntryStore store = Create();
         store.Put("key", "value");
@@ -54,7 +54,7 @@ public abstract class ArgumentKit(StoreSetup setup) : StoreKit(setup)
     }
 
     [Fact]
-    public void Operation_TimeToLiveThatOverflowed_Throws()
+    public void An_overflowed_expiration_throws_but_the_maximum_time_to_idle_works()
     {
         EntryStore store = Create();
         long expiresAt = unchecked(10 + long.MaxValue);   // as a careless sum of now and time to live
@@ -68,7 +68,7 @@ public abstract class ArgumentKit(StoreSetup setup) : StoreKit(setup)
     }
 
     [Fact]
-    public void Operation_NegativeClockOrCount_Throws()
+    public void A_negative_time_or_an_invalid_count_throws()
     {
         EntryStore store = Create();
         var sink = new ScanList();
@@ -81,7 +81,7 @@ public abstract class ArgumentKit(StoreSetup setup) : StoreKit(setup)
     }
 
     [Fact]
-    public void Operation_DisposedStore_Throws()
+    public void Operations_on_a_disposed_store_throw_ObjectDisposedException()
     {
         EntryStore store = Create();
         store.Put("key", "value");

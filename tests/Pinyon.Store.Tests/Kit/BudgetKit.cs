@@ -9,7 +9,7 @@ public abstract class BudgetKit(StoreSetup setup) : StoreKit(setup)
     [InlineData(3, 1)]
     [InlineData(0, 5000)]
     [InlineData(5000, 5000)]
-    public void Write_SecondValue_ChangesTheCountByTheDifference(int first, int second)
+    public void An_overwrite_changes_the_used_bytes_by_the_size_difference(int first, int second)
     {
         EntryStore store = Create();
         store.Put("key", new string('a', first));
@@ -21,7 +21,7 @@ public abstract class BudgetKit(StoreSetup setup) : StoreKit(setup)
     }
 
     [Fact]
-    public void Write_MoreThanFits_EvictsUntilItFits()
+    public void Writes_to_a_full_store_evict_entries_to_stay_within_the_budget()
     {
         EntryStore store = Create(Budget);
         for (int i = 0; i < 5000; i++)
@@ -39,7 +39,7 @@ public abstract class BudgetKit(StoreSetup setup) : StoreKit(setup)
     }
 
     [Fact]
-    public void Write_ValueThatGrowsInAFullStore_KeepsTheBudget()
+    public void A_full_store_stays_within_its_budget_while_one_value_grows()
     {
         EntryStore store = Create(Budget);
         for (int i = 0; i < 2000; i++) store.Put($"key{i}", new string('v', 1000));
@@ -54,7 +54,7 @@ public abstract class BudgetKit(StoreSetup setup) : StoreKit(setup)
     }
 
     [Fact]
-    public void Write_ValueThatCanNeverFit_IsRefusedAndNothingIsEvicted()
+    public void A_value_larger_than_the_budget_is_refused_and_evicts_nothing()
     {
         EntryStore store = Create(Budget);
         for (int i = 0; i < 100; i++) store.Put($"key{i}", "value", new WriteOptions(8));
@@ -69,7 +69,7 @@ public abstract class BudgetKit(StoreSetup setup) : StoreKit(setup)
     }
 
     [Fact]
-    public void Write_FullOfExpiredEntries_CountsThemAsExpired()
+    public void Expired_entries_reclaimed_by_writes_count_as_expired_and_not_as_evicted()
     {
         EntryStore store = Create(Budget);
         for (int i = 0; i < 1000; i++) store.Put($"old{i}", new string('v', 1000), new WriteOptions(1, ExpiresAt: 10));

@@ -9,7 +9,7 @@ public abstract class ConcurrencyKit(StoreSetup setup) : StoreKit(setup)
     private const long Budget = 512 << 10;
 
     [Fact]
-    public void Operations_ManyThreads_TearNoValueAndKeepTheAccount()
+    public void Concurrent_operations_cause_no_torn_values_and_keep_statistics_exact()
     {
         EntryStore store = Create(Budget);
         long empty = store.Statistics.Bytes;

@@ -41,7 +41,7 @@ public abstract class ConditionKit(StoreSetup setup) : StoreKit(setup)
     [InlineData("old", false)]
     [InlineData("olc", false)]
     [InlineData("", false)]
-    public void IfNewer_EqualVersions_KeepsTheGreaterBytes(string value, bool wins)
+    public void IfNewer_breaks_a_version_tie_in_favor_of_the_bytewise_greater_value(string value, bool wins)
     {
         EntryStore store = WithVersionFive();
 
@@ -57,7 +57,8 @@ public abstract class ConditionKit(StoreSetup setup) : StoreKit(setup)
     [InlineData("olda", "a", true)]
     [InlineData("ol", "d", false)]
     [InlineData("n", "zzz", false)]
-    public void IfNewer_EqualVersions_ComparesThePrefixAndTheValueAsOne(string prefix, string value, bool wins)
+    public void IfNewer_compares_the_concatenated_prefix_and_value_on_a_version_tie(
+        string prefix, string value, bool wins)
     {
         EntryStore store = WithVersionFive();
         var options = new WriteOptions(5, When: Condition.IfNewer);
@@ -69,7 +70,7 @@ public abstract class ConditionKit(StoreSetup setup) : StoreKit(setup)
     }
 
     [Fact]
-    public void IfNewer_EqualVersions_LetsARemovalWinAndAChangeOfExpiryLose()
+    public void On_a_version_tie_IfNewer_accepts_a_removal_but_not_an_expiration_change()
     {
         EntryStore store = WithVersionFive();
         var options = new WriteOptions(5, When: Condition.IfNewer);
@@ -100,7 +101,7 @@ public abstract class ConditionKit(StoreSetup setup) : StoreKit(setup)
     }
 
     [Fact]
-    public void IfVersion_LoopOfTwoCounters_LosesNoCount()
+    public void The_loser_of_an_IfVersion_race_can_retry_with_the_returned_version()
     {
         EntryStore store = Create();
         store.Put("n", "0", new WriteOptions(1));

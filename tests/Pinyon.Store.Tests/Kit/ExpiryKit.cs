@@ -14,7 +14,8 @@ public abstract class ExpiryKit(StoreSetup setup) : StoreKit(setup)
     [InlineData(60, 90, 60, false)]
     [InlineData(long.MaxValue, long.MaxValue, long.MaxValue - 1, true)]
     [InlineData(0, long.MaxValue - 10, long.MaxValue - 1, true)]
-    public void Read_EntryWrittenAtTen_LivesUntilTheEarlierExpiration(long expiresAt, long idle, long now, bool found)
+    public void An_entry_expires_at_the_earlier_of_its_TTL_and_its_time_to_idle(
+        long expiresAt, long idle, long now, bool found)
     {
         EntryStore store = Create();
         store.Put("key", "value", new WriteOptions(1, ExpiresAt: expiresAt, TimeToIdle: idle), 10);
@@ -24,7 +25,7 @@ public abstract class ExpiryKit(StoreSetup setup) : StoreKit(setup)
     }
 
     [Fact]
-    public void Read_EntryWithTimeToIdle_RestartsTheIdleTime()
+    public void A_read_restarts_the_time_to_idle_but_not_the_time_to_live()
     {
         EntryStore store = Create();
         store.Put("key", "value", new WriteOptions(1, ExpiresAt: 250, TimeToIdle: 100));
@@ -37,7 +38,7 @@ public abstract class ExpiryKit(StoreSetup setup) : StoreKit(setup)
     }
 
     [Fact]
-    public void Write_TimeThatIsOver_IsStoredAndGoneAtOnce()
+    public void A_write_with_a_past_expiration_succeeds_and_expires_immediately()
     {
         EntryStore store = Create();
         long empty = store.Statistics.Bytes;
@@ -52,7 +53,7 @@ public abstract class ExpiryKit(StoreSetup setup) : StoreKit(setup)
     }
 
     [Fact]
-    public void Expire_NewTimes_ReplaceTheOldOnes()
+    public void SetExpiration_replaces_both_the_time_to_live_and_the_time_to_idle()
     {
         EntryStore store = Create();
         store.Put("key", "value", new WriteOptions(1, Flags: 9, ExpiresAt: 100));
@@ -70,7 +71,7 @@ public abstract class ExpiryKit(StoreSetup setup) : StoreKit(setup)
     }
 
     [Fact]
-    public void Expire_MarkedEntry_StaysMarkedUntilItIsWrittenAgain()
+    public void IsMarked_survives_an_expiration_change_but_not_an_overwrite()
     {
         EntryStore store = Create();
         store.Put("key", "value", new WriteOptions(1, ExpiresAt: 100) { IsMarked = true });
@@ -89,7 +90,7 @@ public abstract class ExpiryKit(StoreSetup setup) : StoreKit(setup)
     }
 
     [Fact]
-    public void Expire_LargeValueThatExpires_CanBeMadePermanent()
+    public void The_expiration_of_a_large_value_can_be_removed()
     {
         EntryStore store = Create();
         store.Put("key", new string('v', 100_000), new WriteOptions(1, ExpiresAt: 100));
@@ -100,7 +101,7 @@ public abstract class ExpiryKit(StoreSetup setup) : StoreKit(setup)
     }
 
     [Fact]
-    public void Tick_TimeIsOver_GivesTheMemoryBackWithoutARead()
+    public void RemoveExpired_frees_expired_entries_that_are_never_read()
     {
         EntryStore store = Create();
         long empty = store.Statistics.Bytes;
@@ -119,7 +120,7 @@ public abstract class ExpiryKit(StoreSetup setup) : StoreKit(setup)
     }
 
     [Fact]
-    public void Tick_LittleWork_TakesAsManyTicksAsItNeeds()
+    public void RemoveExpired_obeys_its_work_limit_and_finishes_over_several_calls()
     {
         EntryStore store = Create();
         for (int i = 0; i < 1000; i++) store.Put($"key{i}", "value", new WriteOptions(1, ExpiresAt: 1000 + i));
@@ -133,7 +134,7 @@ public abstract class ExpiryKit(StoreSetup setup) : StoreKit(setup)
     }
 
     [Fact]
-    public void Tick_EntryTouchedMeanwhile_StaysUntilItIsIdle()
+    public void RemoveExpired_keeps_an_entry_as_long_as_reads_restart_its_idle_time()
     {
         EntryStore store = Create();
         store.Put("key", "value", new WriteOptions(1, TimeToIdle: 100));
@@ -150,7 +151,7 @@ public abstract class ExpiryKit(StoreSetup setup) : StoreKit(setup)
     }
 
     [Fact]
-    public void Tick_EndMovedEarlier_ComesEarlier()
+    public void RemoveExpired_honors_an_expiration_that_was_moved_earlier()
     {
         EntryStore store = Create();
         store.Put("key", "value", new WriteOptions(1, ExpiresAt: Year));

@@ -7,7 +7,7 @@ namespace Pinyon.Store.Tests.Kit;
 public abstract class FilteredScanKit(StoreSetup setup) : StoreKit(setup)
 {
     [Fact]
-    public void Scan_Filter_RunsBeforeTheSinkAndSelectsTheConsumers()
+    public void The_scan_filter_selects_the_entries_and_the_consumers_of_each_entry()
     {
         EntryStore store = Create();
         for (int i = 0; i < 2000; i++) store.Put($"key{i}", $"value{i}", new WriteOptions((ulong)i + 1));
@@ -31,7 +31,7 @@ public abstract class FilteredScanKit(StoreSetup setup) : StoreKit(setup)
     }
 
     [Fact]
-    public void Scan_LongKeysAndValues_ComeWholeOrAreLeftToAPin()
+    public void A_scan_returns_long_keys_whole_and_omits_values_over_the_copy_limit()
     {
         EntryStore store = Create();
         int[] lengths = [1, 255, 256, 5000, 20_000, EntryKey.MaxLength];
@@ -55,7 +55,7 @@ public abstract class FilteredScanKit(StoreSetup setup) : StoreKit(setup)
     [Theory]
     [InlineData(1)]
     [InlineData(2)]
-    public void Scan_BesideWriters_VisitsEverythingThatStaysAndSeesWholeKeys(int seed)
+    public void A_scan_during_writes_visits_every_stable_key_and_sees_no_torn_key(int seed)
     {
         EntryStore store = Create();
         string[] staying = [.. Enumerable.Range(0, 1000).Select(KeyOf)];
@@ -86,7 +86,7 @@ public abstract class FilteredScanKit(StoreSetup setup) : StoreKit(setup)
     }
 
     [Fact]
-    public void Scan_EntriesThatTheFilterDoesNotWant_AllocateNothing()
+    public void A_scan_allocates_nothing_for_entries_that_the_filter_rejects()
     {
         EntryStore store = Create();
         for (int i = 0; i < 20_000; i++) store.Put($"key{i}", "value", new WriteOptions(1));

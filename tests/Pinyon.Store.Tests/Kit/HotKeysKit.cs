@@ -6,7 +6,7 @@ namespace Pinyon.Store.Tests.Kit;
 public abstract class HotKeysKit(StoreSetup setup) : StoreKit(setup)
 {
     [Fact]
-    public void GetHotKeys_AfterSkewedReads_IsTheKeysThatWereReadMost()
+    public void GetHotKeys_returns_the_most_read_keys_with_their_read_rates()
     {
         EntryStore store = Create();
         for (int i = 0; i < 1000; i++) store.Put($"key-{i}", "value", now: 1);
@@ -27,7 +27,7 @@ public abstract class HotKeysKit(StoreSetup setup) : StoreKit(setup)
     }
 
     [Fact]
-    public void GetHotKeys_OfAKeyThatWasRemoved_IsNotReturned()
+    public void GetHotKeys_omits_a_key_that_was_removed()
     {
         EntryStore store = Create();
         store.Put("key", "value", now: 1);

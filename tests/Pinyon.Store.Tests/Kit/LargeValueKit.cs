@@ -13,7 +13,7 @@ public abstract class LargeValueKit(StoreSetup setup) : StoreKit(setup)
     [InlineData(100_000)]
     [InlineData(1 << 20)]
     [Trait("Tier", "integration")]
-    public void BeginWrite_FilledInSegments_IsReadBackAndPinned(int length)
+    public void A_value_written_in_chunks_can_be_read_and_pinned_after_the_commit(int length)
     {
         EntryStore store = Create();
         byte[] value = BytesOf(length);
@@ -38,7 +38,7 @@ public abstract class LargeValueKit(StoreSetup setup) : StoreKit(setup)
     }
 
     [Fact]
-    public void BeginWrite_WrittenWithoutTimes_NeverExpiresAndIsRenewedInPlace()
+    public void A_chunked_value_without_a_TTL_never_expires_but_can_be_given_a_TTL()
     {
         EntryStore store = Create();
         Publish(store, "key", BytesOf(100_000), new WriteOptions(1));
@@ -55,7 +55,7 @@ public abstract class LargeValueKit(StoreSetup setup) : StoreKit(setup)
     }
 
     [Fact]
-    public void BeginWrite_Disposed_GivesEverythingBack()
+    public void Disposing_an_uncommitted_entry_frees_all_of_its_memory()
     {
         EntryStore store = Create();
         long before = store.Statistics.Bytes;
@@ -75,7 +75,7 @@ public abstract class LargeValueKit(StoreSetup setup) : StoreKit(setup)
     }
 
     [Fact]
-    public void BeginWrite_MoreThanAnEighth_IsBusyAndEvictsNothing()
+    public void Uncommitted_entries_may_use_at_most_an_eighth_of_the_budget()
     {
         EntryStore store = Create(Budget);
         store.Put("key", "value");
@@ -98,7 +98,7 @@ public abstract class LargeValueKit(StoreSetup setup) : StoreKit(setup)
     }
 
     [Fact]
-    public void Write_UncommittedEntryThatIsNotWholeOrAnotherStores_Throws()
+    public void Committing_an_incomplete_entry_or_one_from_another_store_throws()
     {
         EntryStore store = Create();
         using UncommittedEntry uncommitted = Begin(store, "key", 10);
@@ -120,7 +120,7 @@ public abstract class LargeValueKit(StoreSetup setup) : StoreKit(setup)
     [InlineData(5, "m", false)]
     [InlineData(5, "z", true)]
     [InlineData(6, "a", true)]
-    public void Write_UncommittedEntryUnderIfNewer_IsComparedLikeAnyValue(ulong version, string letter, bool wins)
+    public void IfNewer_compares_a_chunked_value_like_any_other_value(ulong version, string letter, bool wins)
     {
         EntryStore store = Create();
         string old = new('m', 50_000);
@@ -139,7 +139,7 @@ public abstract class LargeValueKit(StoreSetup setup) : StoreKit(setup)
     }
 
     [Fact]
-    public void Write_UncommittedEntryWhoseTimeIsOver_ReplacesAndIsGone()
+    public void Committing_an_already_expired_entry_removes_the_old_value()
     {
         EntryStore store = Create();
         long empty = store.Statistics.Bytes;
@@ -155,7 +155,7 @@ public abstract class LargeValueKit(StoreSetup setup) : StoreKit(setup)
     [Theory]
     [InlineData(10)]
     [InlineData(100_000)] // three of these fit one shard's pin limit, should they all hash to it
-    public void Pin_EntryRemovedReplacedOrEvicted_StaysAsItWas(int length)
+    public void A_pinned_value_stays_intact_after_removal_or_overwrite_or_eviction(int length)
     {
         EntryStore store = Create(Budget);
         byte[] value = BytesOf(length);
@@ -186,7 +186,7 @@ public abstract class LargeValueKit(StoreSetup setup) : StoreKit(setup)
     }
 
     [Fact]
-    public void TryPin_MoreThanAnEighth_FailsUntilOneIsUnpinned()
+    public void Pins_over_an_eighth_of_the_budget_fail_until_others_are_released()
     {
         EntryStore store = Create(Budget);
         for (int i = 0; i < 20; i++) Publish(store, $"key{i}", BytesOf(100_000), default);
@@ -202,7 +202,7 @@ public abstract class LargeValueKit(StoreSetup setup) : StoreKit(setup)
     }
 
     [Fact]
-    public void TryPin_TheSameEntryTwice_CountsItOnceAndNeedsBothToUnpin()
+    public void An_entry_pinned_many_times_is_charged_once_and_held_until_the_last_unpin()
     {
         EntryStore store = Create(Budget);
         byte[] value = BytesOf(300_000);
@@ -220,7 +220,7 @@ public abstract class LargeValueKit(StoreSetup setup) : StoreKit(setup)
     }
 
     [Fact]
-    public void TryPin_NoEntry_IsAMiss()
+    public void Pinning_a_missing_key_fails_and_counts_as_a_miss()
     {
         EntryStore store = Create();
 
@@ -234,7 +234,7 @@ public abstract class LargeValueKit(StoreSetup setup) : StoreKit(setup)
     [InlineData(0, 100)]
     [InlineData(65_000, 64 << 10)]
     [InlineData(299_999, 1)]
-    public void TryReadPart_OfAVersion_CopiesIt(int start, int length)
+    public void TryReadRange_copies_the_requested_bytes_when_the_version_matches(int start, int length)
     {
         EntryStore store = Create(Budget);
         byte[] value = BytesOf(300_000);
@@ -248,7 +248,7 @@ public abstract class LargeValueKit(StoreSetup setup) : StoreKit(setup)
     }
 
     [Fact]
-    public void TryReadPart_OfAnotherVersionOrBehindTheEnd_IsNone()
+    public void TryReadRange_fails_for_another_version_or_a_range_past_the_end()
     {
         EntryStore store = Create(Budget);
         Publish(store, "key", BytesOf(300_000), new WriteOptions(7));
@@ -260,7 +260,7 @@ public abstract class LargeValueKit(StoreSetup setup) : StoreKit(setup)
     }
 
     [Fact]
-    public void Dispose_StoreBeforePinAndUncommittedEntry_LeavesTheirBytesAlone()
+    public void Pinned_and_uncommitted_memory_stays_valid_after_the_store_is_disposed()
     {
         EntryStore store = Create();
         byte[] value = BytesOf(300_000);

@@ -8,7 +8,7 @@ public abstract class ModelKit(StoreSetup setup) : StoreKit(setup)
     [Theory]
     [MemberData(nameof(Seeds))]
     [Trait("Tier", "integration")]
-    public void Operations_LittleCapacity_KeepTheBudgetAndLoseNothingUncounted(int seed)
+    public void Random_operations_on_a_small_store_keep_the_budget_and_exact_statistics(int seed)
     {
         const long Budget = 512 << 10;
         var random = new Random(seed);

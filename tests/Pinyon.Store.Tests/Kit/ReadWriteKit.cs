@@ -3,7 +3,7 @@ namespace Pinyon.Store.Tests.Kit;
 public abstract class ReadWriteKit(StoreSetup setup) : StoreKit(setup)
 {
     [Fact]
-    public void Read_AbsentKey_LeavesTheSinkAlone()
+    public void A_read_of_a_missing_key_never_calls_the_sink()
     {
         var sink = new CopySink();
 
@@ -19,7 +19,7 @@ public abstract class ReadWriteKit(StoreSetup setup) : StoreKit(setup)
     [InlineData(100)]
     [InlineData(100_000)]
     [InlineData(1 << 20)]
-    public void Read_StoredValue_GivesItsBytesAndInfo(int length)
+    public void A_read_returns_the_stored_bytes_and_their_metadata(int length)
     {
         EntryStore store = Create();
         byte[] value = new byte[length];
@@ -36,7 +36,7 @@ public abstract class ReadWriteKit(StoreSetup setup) : StoreKit(setup)
     }
 
     [Fact]
-    public void Write_Mark_CostsNothingAndIsReadBack()
+    public void The_IsMarked_flag_is_stored_without_using_extra_memory()
     {
         EntryStore store = Create();
         long before = store.Statistics.Bytes;
@@ -53,7 +53,7 @@ public abstract class ReadWriteKit(StoreSetup setup) : StoreKit(setup)
     }
 
     [Fact]
-    public void Read_SinkOnTheStack_IsFilled()
+    public void A_read_can_copy_the_value_into_a_stack_allocated_buffer()
     {
         EntryStore store = Create();
         store.Put("key", "value");
@@ -66,7 +66,7 @@ public abstract class ReadWriteKit(StoreSetup setup) : StoreKit(setup)
     }
 
     [Fact]
-    public void Read_EmptyReservation_ReturnsTheInfoAlone()
+    public void A_read_into_an_empty_buffer_returns_only_the_metadata()
     {
         EntryStore store = Create();
         store.Put("key", "value", new WriteOptions(3));
@@ -79,7 +79,7 @@ public abstract class ReadWriteKit(StoreSetup setup) : StoreKit(setup)
     }
 
     [Fact]
-    public void Read_ShortReservation_ThrowsAndHarmsNothing()
+    public void A_read_into_a_buffer_that_is_too_short_throws_and_keeps_the_entry()
     {
         EntryStore store = Create();
         store.Put("key", "value");
@@ -97,7 +97,7 @@ public abstract class ReadWriteKit(StoreSetup setup) : StoreKit(setup)
     [InlineData(5)]
     [InlineData(300)]
     [InlineData(100_000)] // stored in segments
-    public void Read_SinkThatTakesFirstBytes_GetsThoseAndTheWholeLength(int length)
+    public void A_partial_read_returns_the_first_bytes_and_the_full_length(int length)
     {
         EntryStore store = Create();
         byte[] value = new byte[length];
@@ -120,7 +120,7 @@ public abstract class ReadWriteKit(StoreSetup setup) : StoreKit(setup)
     [InlineData("value", "")]
     [InlineData("", "value")]
     [InlineData("one", "two")]
-    public void Write_SecondValue_ReplacesTheFirst(string first, string second)
+    public void A_second_write_replaces_the_value_and_its_metadata(string first, string second)
     {
         EntryStore store = Create();
         store.Put("key", first, new WriteOptions(1, Flags: 1, ExpiresAt: 50));
@@ -133,7 +133,7 @@ public abstract class ReadWriteKit(StoreSetup setup) : StoreKit(setup)
     }
 
     [Fact]
-    public void Write_KeysThatLookAlike_AreDifferentEntries()
+    public void Nearly_identical_keys_address_different_entries()
     {
         EntryStore store = Create();
         string longest = new('k', EntryKey.MaxLength);
@@ -149,7 +149,7 @@ public abstract class ReadWriteKit(StoreSetup setup) : StoreKit(setup)
     }
 
     [Fact]
-    public void Write_BytesChangedAfterwards_DoNotChangeTheEntry()
+    public void Changing_the_input_buffers_after_a_write_does_not_change_the_entry()
     {
         EntryStore store = Create();
         byte[] key = [1, 2, 3];
@@ -164,7 +164,7 @@ public abstract class ReadWriteKit(StoreSetup setup) : StoreKit(setup)
     }
 
     [Fact]
-    public void Remove_StoredEntry_IsGoneAndGivesItsBytesBack()
+    public void Removing_an_entry_makes_the_key_miss_and_frees_its_memory()
     {
         EntryStore store = Create();
         long empty = store.Statistics.Bytes;
@@ -179,7 +179,7 @@ public abstract class ReadWriteKit(StoreSetup setup) : StoreKit(setup)
     }
 
     [Fact]
-    public void Read_SinkCalled_HoldsNoLock()
+    public void A_read_holds_no_lock_while_it_calls_the_sink()
     {
         EntryStore store = Create();
         store.Put("key", "value");
@@ -195,7 +195,7 @@ public abstract class ReadWriteKit(StoreSetup setup) : StoreKit(setup)
     [InlineData("one", "two")]
     [InlineData("one", "longer")]
     [InlineData("longer", "one")]
-    public void Read_EntryReplacedWhileTheSinkReserves_GivesOneOfTheTwoWhole(string first, string second)
+    public void A_read_that_races_with_an_overwrite_returns_one_of_the_values_intact(string first, string second)
     {
         EntryStore store = Create();
         store.Put("key", first, new WriteOptions(1));
@@ -210,7 +210,7 @@ public abstract class ReadWriteKit(StoreSetup setup) : StoreKit(setup)
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void Read_EntryRemovedWhileTheSinkReserves_GivesItWholeOrNotAtAll(bool writesAnother)
+    public void A_read_that_races_with_a_removal_returns_the_whole_value_or_a_miss(bool writesAnother)
     {
         EntryStore store = Create();
         store.Put("key", "value");
@@ -227,7 +227,7 @@ public abstract class ReadWriteKit(StoreSetup setup) : StoreKit(setup)
     }
 
     [Fact]
-    public void Statistics_OneOfEach_CountsEach()
+    public void The_statistics_count_each_kind_of_operation()
     {
         EntryStore store = Create();
         store.Put("a", "1");

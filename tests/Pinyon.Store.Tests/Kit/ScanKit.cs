@@ -3,7 +3,7 @@ namespace Pinyon.Store.Tests.Kit;
 public abstract class ScanKit(StoreSetup setup) : StoreKit(setup)
 {
     [Fact]
-    public void Scan_EmptyStore_EndsAtOnce()
+    public void A_scan_of_an_empty_store_finishes_in_one_call()
     {
         var list = new ScanList();
 
@@ -16,7 +16,7 @@ public abstract class ScanKit(StoreSetup setup) : StoreKit(setup)
     [InlineData(1)]
     [InlineData(10)]
     [InlineData(100_000)]
-    public void Scan_QuietStore_VisitsEveryEntryOnce(int count)
+    public void A_scan_of_an_unchanging_store_visits_every_entry_once(int count)
     {
         EntryStore store = Create();
         string[] keys = [.. Enumerable.Range(0, 3000).Select(i => $"key{i}")];
@@ -30,7 +30,7 @@ public abstract class ScanKit(StoreSetup setup) : StoreKit(setup)
     }
 
     [Fact]
-    public void Scan_SmallCount_ReturnsBeforeTheEnd()
+    public void A_scan_with_a_small_count_returns_one_page_and_a_cursor()
     {
         EntryStore store = Create();
         for (int i = 0; i < 3000; i++) store.Put($"key{i}", "value");
@@ -42,7 +42,7 @@ public abstract class ScanKit(StoreSetup setup) : StoreKit(setup)
     }
 
     [Fact]
-    public void Scan_ExpiredEntry_IsNotVisited()
+    public void A_scan_skips_entries_that_have_expired()
     {
         EntryStore store = Create();
         store.Put("old", "value", new WriteOptions(1, ExpiresAt: 10));
@@ -54,7 +54,7 @@ public abstract class ScanKit(StoreSetup setup) : StoreKit(setup)
     [Theory]
     [InlineData(100, 50_000)]
     [InlineData(50_000, 100)]
-    public void Scan_StoreThatGrowsOrShrinksMeanwhile_MissesNothingThatStays(int before, int after)
+    public void A_scan_misses_no_stable_key_while_the_store_grows_or_shrinks(int before, int after)
     {
         EntryStore store = Create();
         for (int i = 0; i < before; i++) store.Put($"passing{i}", "value");

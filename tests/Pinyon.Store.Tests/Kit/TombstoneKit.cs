@@ -33,7 +33,8 @@ public abstract class TombstoneKit(StoreSetup setup) : StoreKit(setup)
     [InlineData(0, End, 0)]
     [InlineData(10, 0, 0)]
     [InlineData(10, 5, 5)]
-    public void Remove_WithoutVersionOrEnd_LeavesNothing(ulong version, long expiresAt, long now)
+    public void A_removal_without_a_version_or_future_expiration_leaves_no_tombstone(
+        ulong version, long expiresAt, long now)
     {
         EntryStore store = Create();
         store.Put("key", "value");
@@ -66,7 +67,7 @@ public abstract class TombstoneKit(StoreSetup setup) : StoreKit(setup)
     }
 
     [Fact]
-    public void Write_AfterTheTombstoneHasExpired_IsRejectedByTheWatermark()
+    public void The_watermark_rejects_a_stale_write_after_the_tombstone_expires()
     {
         EntryStore store = Create();
         long empty = store.Statistics.Bytes;
@@ -89,7 +90,7 @@ public abstract class TombstoneKit(StoreSetup setup) : StoreKit(setup)
     }
 
     [Fact]
-    public void Scan_ExpiredTombstoneThatIsNotRemovedYet_RaisesTheWatermarkToItsVersion()
+    public void A_scan_raises_the_watermark_to_the_version_of_an_expired_tombstone()
     {
         EntryStore store = Create();
         store.Delete("removed", Removal);
@@ -102,7 +103,7 @@ public abstract class TombstoneKit(StoreSetup setup) : StoreKit(setup)
     }
 
     [Fact]
-    public void RemoveExpired_Tombstone_RaisesTheWatermarkToItsVersion()
+    public void RemoveExpired_raises_the_watermark_to_the_version_of_a_dropped_tombstone()
     {
         EntryStore store = Create();
         store.Delete("removed", Removal);
@@ -136,7 +137,7 @@ public abstract class TombstoneKit(StoreSetup setup) : StoreKit(setup)
     }
 
     [Fact]
-    public void Remove_OnATombstoneBelowTheWatermark_ExtendsItLikeAnyOther()
+    public void A_repeated_removal_extends_a_tombstone_even_below_the_watermark()
     {
         EntryStore store = Create();
         store.Delete("key", Removal);
@@ -148,7 +149,7 @@ public abstract class TombstoneKit(StoreSetup setup) : StoreKit(setup)
     }
 
     [Fact]
-    public void Scan_WithTombstones_MarksThem()
+    public void A_scan_that_includes_tombstones_flags_them_as_tombstones()
     {
         EntryStore store = Create();
         store.Put("here", "value", new WriteOptions(3));
@@ -163,7 +164,7 @@ public abstract class TombstoneKit(StoreSetup setup) : StoreKit(setup)
     }
 
     [Fact]
-    public void Remove_MoreThanTombstonesMayTake_RaisesTheWatermarkToTheOldest()
+    public void Tombstones_over_the_limit_are_dropped_early_and_raise_the_watermark()
     {
         EntryStore store = Create(Budget);
         const int Count = 5000;
@@ -182,7 +183,7 @@ public abstract class TombstoneKit(StoreSetup setup) : StoreKit(setup)
     }
 
     [Fact]
-    public void Remove_KeyThatIsTooLongForATombstone_RaisesTheWatermarkAtOnce()
+    public void Removing_a_key_too_long_for_a_tombstone_raises_the_watermark_at_once()
     {
         EntryStore store = Create(Budget);
         for (int i = 0; i < 100; i++) store.Put($"key{i}", "value");
@@ -196,7 +197,7 @@ public abstract class TombstoneKit(StoreSetup setup) : StoreKit(setup)
     }
 
     [Fact]
-    public void Write_TombstonesInTheWay_TakesTheirPagesInTheEnd()
+    public void Ever_larger_values_can_be_written_to_a_store_full_of_tombstones()
     {
         EntryStore store = Create(Budget);
         for (int i = 1; i <= 5000; i++) store.Delete($"key{i}", new WriteOptions((ulong)i, ExpiresAt: End));
@@ -214,7 +215,7 @@ public abstract class TombstoneKit(StoreSetup setup) : StoreKit(setup)
     }
 
     [Fact]
-    public void RaiseWatermark_LowerThanItIs_ChangesNothing()
+    public void RaiseWatermark_never_lowers_the_watermark()
     {
         EntryStore store = Create();
         store.RaiseWatermark(0, 7);
@@ -226,7 +227,7 @@ public abstract class TombstoneKit(StoreSetup setup) : StoreKit(setup)
     }
 
     [Fact]
-    public void RaiseWatermark_EntriesBelow_StayAndMayBeReplacedOrRemoved()
+    public void Entries_below_the_watermark_remain_and_can_be_replaced_or_removed()
     {
         EntryStore store = Create();
         store.Put("key", "value", new WriteOptions(5));
@@ -253,7 +254,7 @@ public abstract class TombstoneKit(StoreSetup setup) : StoreKit(setup)
     }
 
     [Fact]
-    public void WatermarkSelector_SeveralWatermarks_RaisesThatOfTheKeyAlone()
+    public void A_dropped_tombstone_raises_only_the_watermark_selected_for_its_key()
     {
         EntryStore store = Create(new StoreOptions
         {

@@ -9,7 +9,7 @@ public sealed class PageRegionTests
     private const int PageCount = 1024;
 
     [Fact]
-    public void Rent_CommitsOnlyTheUsedPagesAndTheGuard()
+    public void Renting_commits_memory_only_for_the_used_pages_and_the_guard_area()
     {
         var region = new PageRegion(PageCount, PageBytes);
 
@@ -22,7 +22,7 @@ public sealed class PageRegionTests
 
     // A lock-free reader can see any number as a reference. A failure of this test ends the process.
     [Fact]
-    public unsafe void Read_OfReturnedAndUnusedPages_IsSafeOrOutOfRange()
+    public unsafe void Returned_and_unused_pages_are_either_safe_to_read_or_out_of_range()
     {
         var region = new PageRegion(PageCount, PageBytes);
         var memory = new EntryMemory(region.Memory, new SizeClasses(PageBytes, PageCount));

@@ -8,7 +8,8 @@ public sealed class SizeClassesTests
     [InlineData(64 << 10, 4096, 3, 16)]
     [InlineData(16 << 10, 2048, 3, 16)]
     [InlineData(4 << 10, 200, 15, 8)]
-    public void OfEntry_EverySize_IsTheSmallestBlockAndWastesLittle(int pageBytes, int pages, int step, int share)
+    public void Every_entry_size_maps_to_the_smallest_fitting_block_with_little_waste(
+        int pageBytes, int pages, int step, int share)
     {
         var classes = new SizeClasses(pageBytes, pages);
         for (int bytes = 24; bytes <= classes.MaxBlockBytes; bytes++)

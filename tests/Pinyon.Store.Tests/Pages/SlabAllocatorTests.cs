@@ -17,7 +17,7 @@ public sealed class SlabAllocatorTests
 
     [Theory]
     [MemberData(nameof(Seeds))]
-    public void Blocks_TakenAndFreedAtRandom_NeverOverlapAndAlwaysCount(int seed)
+    public void Randomly_allocated_and_freed_blocks_never_overlap_or_leak(int seed)
     {
         var random = new Random(seed);
         List<uint> taken = [];
@@ -45,7 +45,7 @@ public sealed class SlabAllocatorTests
     }
 
     [Fact]
-    public void BeginCompaction_ClassWithAPageOfFreeBlocks_FreesThePage()
+    public void Compacting_a_fragmented_size_class_frees_a_page()
     {
         int sizeClass = _classes.GetEntryClass(128);
         int slots = 3 * _classes.GetBlocksPerPage(sizeClass);
@@ -71,7 +71,7 @@ public sealed class SlabAllocatorTests
     }
 
     [Fact]
-    public void TryReservePages_MoreThanIsLeft_ChangesNothing()
+    public void Reserving_more_pages_than_are_available_fails_and_changes_nothing()
     {
         _pages.Allocate(0);
 

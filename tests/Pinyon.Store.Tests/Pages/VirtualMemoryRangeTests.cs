@@ -6,7 +6,7 @@ public sealed class VirtualMemoryRangeTests
 {
     // A store's pages can be smaller than the system's: some ARM64 kernels have pages of 16 or 64 KiB.
     [Fact]
-    public unsafe void Decommit_PartOfASystemPage_PreservesTheRestOfThatPage()
+    public unsafe void Decommitting_part_of_an_OS_page_preserves_the_rest_of_the_page()
     {
         int systemPageBytes = Environment.SystemPageSize;
         using var range = new VirtualMemoryRange(2L * systemPageBytes);

@@ -23,7 +23,7 @@ public sealed class OperationTests
     [Theory]
     [MemberData(nameof(Stores))]
     [Trait("Tier", "integration")]
-    public void Operations_CapacityEnough_AgreeWithAPlainDictionary(EvictionPolicyKind policy, int shards)
+    public void A_store_with_enough_capacity_behaves_like_a_plain_dictionary(EvictionPolicyKind policy, int shards)
     {
         var options = new StoreOptions { BudgetBytes = Budget, Eviction = policy };
         Prop.ForAll(StoreOperationsArbitrary.Make(), operations => Run(options, shards, operations))

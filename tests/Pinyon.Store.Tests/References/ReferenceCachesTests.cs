@@ -18,7 +18,7 @@ public sealed class ReferenceCachesTests
     [InlineData("web12", 138, 0.6295)]
     [InlineData("web12", 1376, 0.2977)]
     [InlineData("mooncake-conv", 18279, 0.7698)]
-    public void Lirs_Trace_MissesAsOftenAsOthers(string trace, int size, double ratio) =>
+    public void The_LIRS_cache_matches_the_reference_miss_ratios_on_real_traces(string trace, int size, double ratio) =>
         MissRatio(trace, unique => new LirsCache(size, unique)).ShouldBe(ratio, 0.01 * ratio);
 
     [Theory]
@@ -30,7 +30,8 @@ public sealed class ReferenceCachesTests
     [InlineData("web12", 138, 0.5723)]
     [InlineData("web12", 1376, 0.2772)]
     [InlineData("mooncake-conv", 18279, 0.7762)]
-    public void Density_Trace_MissesAsOftenAsOthers(string trace, int size, double ratio) =>
+    public void The_hit_density_cache_matches_the_reference_miss_ratios_on_real_traces(
+        string trace, int size, double ratio) =>
         MissRatio(trace, unique => new DensityCache(size, unique, seed: 0)).ShouldBe(ratio, 0.02 * ratio);
 
     private static double MissRatio(string name, Func<int, ITracedCache> make)

@@ -15,7 +15,8 @@ public sealed class ShardPlannerTests
     [InlineData(256, 1, 3, 8)]
     [InlineData(256, 1, 8, 32)]
     [InlineData(1 << 20, 64, 64, 256)]
-    public void GetShardCount_BudgetAndGreatestValue_IsWhatBothAllow(long budget, int maxValue, int cores, int expected)
+    public void The_shard_count_is_limited_by_the_budget_and_the_maximum_value_size(
+        long budget, int maxValue, int cores, int expected)
     {
         var options = new StoreOptions { BudgetBytes = budget * Megabyte, MaxValueBytes = maxValue * (int)Megabyte };
 
@@ -29,7 +30,7 @@ public sealed class ShardPlannerTests
     [InlineData(8_000, 2)]
     [InlineData(22_905, 4)]
     [InlineData(1_000_000, 8)]
-    public void GetShardCount_EntriesCounted_LeavesThousandsToEachShard(long entries, int expected)
+    public void With_an_entry_limit_the_shard_count_leaves_thousands_of_entries_per_shard(long entries, int expected)
     {
         var options = new StoreOptions { BudgetBytes = 256 * Megabyte, MaxValueBytes = 1 << 20, MaxEntries = entries };
 

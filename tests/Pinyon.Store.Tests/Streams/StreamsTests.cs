@@ -13,7 +13,7 @@ public sealed class StreamsTests
     [Theory]
     [MemberData(nameof(Names))]
     [Trait("Tier", "integration")]
-    public void DefaultPolicy_Stream_MissesAtMostATenthMoreThanTheBest(string name)
+    public void The_default_policy_misses_at_most_10_percent_more_than_the_best_policy(string name)
     {
         StreamsOptions options = new()
         {
@@ -30,7 +30,7 @@ public sealed class StreamsTests
     }
 
     [Fact]
-    public void Make_SameSeed_SameRequests()
+    public void The_same_seed_generates_the_same_requests()
     {
         uint[] keys = StreamKinds.Create("phase-mixed", 100, seed: 7).Keys;
 
@@ -39,7 +39,7 @@ public sealed class StreamsTests
     }
 
     [Fact]
-    public void Loop_Length_RequestsEachKeyAsOften()
+    public void A_loop_workload_requests_every_key_equally_often()
     {
         var writer = new RequestWriter(100, seed: 0);
 

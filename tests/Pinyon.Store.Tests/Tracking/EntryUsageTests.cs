@@ -13,7 +13,7 @@ public sealed class EntryUsageTests
     private static EntryKey Key => new("key"u8);
 
     [Fact]
-    public void PeekAndPin_WithoutAccess_LeaveNoTrace()
+    public void Peeks_and_pins_without_access_change_neither_statistics_nor_idle_time()
     {
         using EntryStore store = CreateStore();
         store.Put("key", "value", Idle);
@@ -32,7 +32,7 @@ public sealed class EntryUsageTests
 
     [Theory]
     [MemberData(nameof(Policies))]
-    public void Log_OfAKeyThatIsReadOften_HasTheKeyOncePerPeriod(EvictionPolicyKind policy)
+    public void The_read_log_reports_a_frequently_read_key_once_per_period(EvictionPolicyKind policy)
     {
         using EntryStore store = CreateStore(policy);
         store.Put("key", "value");
@@ -51,7 +51,7 @@ public sealed class EntryUsageTests
     }
 
     [Fact]
-    public void Log_OfAnEntryWithATimeToIdle_LagsByAtMostAnEighth()
+    public void The_read_log_lags_by_at_most_an_eighth_of_the_time_to_idle()
     {
         using EntryStore store = CreateStore();
         store.Put("key", "value", Idle);
@@ -74,7 +74,7 @@ public sealed class EntryUsageTests
     }
 
     [Fact]
-    public void Log_OfMoreReadsThanFit_IsBounded()
+    public void The_read_log_stays_bounded_under_a_flood_of_reads()
     {
         using EntryStore store = CreateStore(budgetBytes: 32 << 20);
         for (int i = 0; i < 100_000; i++) store.Put($"key{i}", "", Idle);
@@ -87,7 +87,7 @@ public sealed class EntryUsageTests
     }
 
     [Fact]
-    public void MergeUsage_OnlyExtendsTheSameVersion_WithinItsLimits()
+    public void MergeUsage_extends_idle_time_only_for_the_same_version_and_up_to_the_limit()
     {
         using EntryStore store = CreateStore();
         store.Put("key", "value", Idle with { Version = 5, IdleRemaining = 2_000 });
@@ -105,7 +105,7 @@ public sealed class EntryUsageTests
 
     [Theory]
     [MemberData(nameof(Policies))]
-    public void Copies_InAFullStore_DisplaceOnlyEntriesThatWereNeverRead(EvictionPolicyKind policy)
+    public void Entries_imported_as_frequently_read_survive_a_flood_of_unread_imports(EvictionPolicyKind policy)
     {
         using EntryStore store = CreateStore(policy);
         string value = new('x', 1_000);

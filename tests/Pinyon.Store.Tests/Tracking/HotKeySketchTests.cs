@@ -7,7 +7,7 @@ public sealed class HotKeySketchTests
     private readonly HotKeySketch _sketch = new();
 
     [Fact]
-    public void GetTop_OfASkewedStream_IsItsHottestKeysInOrder()
+    public void GetTop_returns_the_hottest_keys_of_a_skewed_workload_in_order()
     {
         // Key k is read 1/k as often as key 1, among 20,000 keys: the classic skew.
         const int seed = 7;
@@ -29,7 +29,7 @@ public sealed class HotKeySketchTests
     }
 
     [Fact]
-    public void GetTop_OfASteadyStream_ReturnsReadsPerSecond()
+    public void GetTop_estimates_the_reads_per_second_of_a_steady_workload()
     {
         for (int second = 1; second <= 120; second++)
         {
@@ -47,7 +47,7 @@ public sealed class HotKeySketchTests
     }
 
     [Fact]
-    public void GetTop_AfterTheLoadMoved_IsTheNewOne()
+    public void GetTop_returns_the_new_hot_key_after_the_workload_shifts()
     {
         for (int i = 0; i < 10_000; i++)
         {
@@ -64,7 +64,7 @@ public sealed class HotKeySketchTests
     }
 
     [Fact]
-    public void GetTop_OfAStreamInWhichNoKeyComesTwice_IsEmpty()
+    public void No_key_has_a_high_read_rate_when_every_key_is_read_only_once()
     {
         for (uint key = 1; key <= 10_000; key++)
         {
@@ -75,7 +75,7 @@ public sealed class HotKeySketchTests
     }
 
     [Fact]
-    public void Touch_OfAnEntryThatMoved_UsesItsNewAddress()
+    public void The_sketch_reports_the_new_address_of_a_relocated_entry()
     {
         _sketch.RecordReads(1, 10);
         _sketch.RecordReads(1, 20);
@@ -84,7 +84,7 @@ public sealed class HotKeySketchTests
     }
 
     [Fact]
-    public void Touch_AllocatesNothing()
+    public void Recording_reads_allocates_no_memory()
     {
         _sketch.RecordReads(1, 1);
         long before = GC.GetAllocatedBytesForCurrentThread();

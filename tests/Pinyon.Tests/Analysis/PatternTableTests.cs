@@ -27,7 +27,7 @@ public sealed class PatternTableTests
     [InlineData("17:18", "*")]
     [InlineData("42", "*")]
     [InlineData("", "*")]
-    public void PatternMatchesItsKey_AndIsItsOwnPattern(string key, string pattern)
+    public void A_derived_pattern_matches_its_key_and_maps_to_itself(string key, string pattern)
     {
         Count(key).Pattern.ShouldBe(pattern);
         Count(pattern).Pattern.ShouldBe(pattern);
@@ -35,7 +35,7 @@ public sealed class PatternTableTests
     }
 
     [Fact]
-    public void IdentifiersThatAreWords_AreLearned_AndOtherTablesAdoptThem()
+    public void Key_segments_with_varying_words_become_wildcards_that_other_tables_adopt()
     {
         for (int i = 0; i < 200; i++) Count($"user:{CreateWord()}:cart:{i}");
         PatternTable learned = _table;
@@ -48,7 +48,7 @@ public sealed class PatternTableTests
     }
 
     [Fact]
-    public void FirstConfiguredPatternWins_AndKeepsItsRow()
+    public void The_first_matching_configured_pattern_wins_and_is_never_trimmed()
     {
         _table = new(new ConfiguredPatterns(["*:eur", "price:*"]));
         Array.ForEach(["price:1:eur", "price:1:usd", "other:1"], key => Count(key));
@@ -59,7 +59,7 @@ public sealed class PatternTableTests
     }
 
     [Fact]
-    public void FloodOfPatterns_StaysBounded_AndHidesNoFrequentPattern()
+    public void A_flood_of_patterns_neither_overflows_the_table_nor_hides_a_frequent_one()
     {
         for (int i = 1; i <= 10_000; i++)
         {

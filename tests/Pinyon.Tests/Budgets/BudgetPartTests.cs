@@ -22,7 +22,7 @@ public sealed class BudgetPartTests
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Fact]
-    public void Parts_ThatBothBorrow_StopAtTheirMaximumAndAtTheWhole()
+    public void A_part_can_borrow_only_up_to_its_own_maximum_and_the_total_budget()
     {
         _first.TryReserve(71).ShouldBeFalse();
         _first.TryReserve(70).ShouldBeTrue();
@@ -32,7 +32,7 @@ public sealed class BudgetPartTests
     }
 
     [Fact]
-    public void Part_DuringAnOverdraft_KeepsItsGuaranteeAndServesOneCallerAlone()
+    public void In_an_overdrawn_budget_only_a_sole_caller_may_exceed_the_guarantee_of_a_part()
     {
         _first.Reserve(200);
 
@@ -44,7 +44,7 @@ public sealed class BudgetPartTests
     }
 
     [Fact]
-    public async Task LaterStage_WhileAnEarlierStageHoldsEverything_ServesItsWaitersInTurn()
+    public async Task A_part_serves_its_waiters_in_turn_while_another_holds_the_whole_budget()
     {
         _first.Reserve(100);
         Task<bool>[] waits = [.. Enumerable.Range(0, 3).Select(_ => _second.WaitAsync(30, Second, Token).AsTask())];
@@ -58,7 +58,7 @@ public sealed class BudgetPartTests
     }
 
     [Fact]
-    public async Task Release_OfBorrowedMemory_WakesTheOtherPart()
+    public async Task Releasing_borrowed_memory_wakes_the_waiters_of_another_part()
     {
         _first.Reserve(70);
         _second.Reserve(30);
@@ -75,7 +75,7 @@ public sealed class BudgetPartTests
     }
 
     [Fact]
-    public void Parts_OnManyThreads_NeverExceedTheWhole()
+    public void Parts_used_by_many_threads_never_exceed_the_total_budget()
     {
         long total = 0;
 

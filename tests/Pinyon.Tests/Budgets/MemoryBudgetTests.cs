@@ -21,7 +21,7 @@ public sealed class MemoryBudgetTests
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task Reserve_WithFreeBudget_SucceedsImmediately()
+    public async Task A_reservation_succeeds_immediately_while_the_budget_has_room()
     {
         using BudgetReservation first = (await ReserveAsync(Half)).ShouldNotBeNull();
         using BudgetReservation second = (await ReserveAsync(Half)).ShouldNotBeNull();
@@ -31,7 +31,7 @@ public sealed class MemoryBudgetTests
     }
 
     [Fact]
-    public async Task Reserve_SmallMessage_IsNeitherCountedNorDelayed()
+    public async Task A_small_reservation_is_neither_counted_nor_delayed()
     {
         using BudgetReservation all = (await ReserveAsync(Capacity)).ShouldNotBeNull();
         Task<BudgetReservation?> large = ReserveAsync(MemoryBudget.MaxUncountedBytes + 1);
@@ -43,7 +43,7 @@ public sealed class MemoryBudgetTests
     }
 
     [Fact]
-    public async Task Reserve_BudgetExhausted_ServesWaitersInOrder()
+    public async Task Waiters_for_an_exhausted_budget_are_served_in_arrival_order()
     {
         BudgetReservation holder = (await ReserveAsync(Half + 1)).ShouldNotBeNull();
         Task<BudgetReservation?> large = ReserveAsync(Capacity);
@@ -62,7 +62,7 @@ public sealed class MemoryBudgetTests
     }
 
     [Fact]
-    public async Task Reserve_LargerThanTheCapacity_IsAdmittedAlone()
+    public async Task A_reservation_larger_than_the_budget_is_granted_only_alone()
     {
         BudgetReservation some = (await ReserveAsync(Half)).ShouldNotBeNull();
         Task<BudgetReservation?> giant = ReserveAsync(3 * Capacity);
@@ -75,7 +75,7 @@ public sealed class MemoryBudgetTests
     }
 
     [Fact]
-    public async Task Reserve_BudgetExhausted_CancelsTheLongestStalledMessagesFirst()
+    public async Task An_exhausted_budget_cancels_the_longest_stalled_reservations_first()
     {
         List<int> givenUp = [];
         BudgetReservation[] slow =
@@ -101,7 +101,7 @@ public sealed class MemoryBudgetTests
     }
 
     [Fact]
-    public async Task Reserve_BudgetExhausted_FailsExactlyAtTheTimeout()
+    public async Task A_wait_for_an_exhausted_budget_fails_exactly_at_the_timeout()
     {
         using BudgetReservation all = (await ReserveAsync(Capacity)).ShouldNotBeNull();
         Task<BudgetReservation?> waiting = ReserveAsync(Half);
@@ -116,7 +116,7 @@ public sealed class MemoryBudgetTests
     }
 
     [Fact]
-    public async Task Reserve_WithZeroTimeout_FailsImmediately()
+    public async Task A_reservation_with_zero_timeout_fails_at_once_on_an_exhausted_budget()
     {
         using BudgetReservation all = (await ReserveAsync(Capacity)).ShouldNotBeNull();
 
@@ -126,7 +126,7 @@ public sealed class MemoryBudgetTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task Reserve_FirstWaiterCancels_AdmitsTheNext(bool isCancelled)
+    public async Task The_next_waiter_is_served_when_the_first_cancels_or_times_out(bool isCancelled)
     {
         using BudgetReservation half = (await ReserveAsync(Half)).ShouldNotBeNull();
         using var leaving = new CancellationTokenSource();
@@ -149,7 +149,7 @@ public sealed class MemoryBudgetTests
     }
 
     [Fact]
-    public async Task Reserve_AlreadyCancelled_ReservesNothing()
+    public async Task A_request_that_is_already_cancelled_reserves_nothing()
     {
         await Should.ThrowAsync<OperationCanceledException>(
             async () => await _budget.ReserveAsync(Half, Second, new CancellationToken(canceled: true)));
@@ -158,7 +158,7 @@ public sealed class MemoryBudgetTests
     }
 
     [Fact]
-    public async Task Reservation_DisposedTwice_IsReleasedOnce()
+    public async Task A_reservation_that_is_disposed_twice_is_released_only_once()
     {
         BudgetReservation first = (await ReserveAsync(Half)).ShouldNotBeNull();
         using BudgetReservation second = (await ReserveAsync(Half)).ShouldNotBeNull();
@@ -170,7 +170,7 @@ public sealed class MemoryBudgetTests
     }
 
     [Fact]
-    public async Task Reservation_Shrunk_AdmitsWaiters()
+    public async Task Shrinking_a_reservation_frees_memory_for_waiters()
     {
         using BudgetReservation share = (await ReserveAsync(Capacity)).ShouldNotBeNull();
         Task<BudgetReservation?> waiting = ReserveAsync(Half);
@@ -183,7 +183,7 @@ public sealed class MemoryBudgetTests
     }
 
     [Fact]
-    public async Task Reservation_Transferred_IsReleasedByItsNewOwner()
+    public async Task A_transferred_reservation_is_released_only_by_its_new_owner()
     {
         BudgetReservation share = (await ReserveAsync(Half)).ShouldNotBeNull();
 
@@ -196,7 +196,7 @@ public sealed class MemoryBudgetTests
     }
 
     [Fact]
-    public async Task Reserve_ManyThreadsThatReleaseAndCancel_StayWithinTheBudgetAndLeakNothing()
+    public async Task Concurrent_reservations_neither_exceed_the_budget_nor_leak_memory()
     {
         var budget = new MemoryBudget(Capacity, TimeProvider.System);
 

@@ -17,7 +17,7 @@ public sealed class ClientTests
     public static TheoryData<string> Removals => ["key", "tag", "prefix", "clear"];
 
     [Fact]
-    public void Clients_ComeAndGo_WithoutAChangeOfTheView() => Run(async cluster =>
+    public void Clients_connect_and_disconnect_without_changing_the_cluster_membership() => Run(async cluster =>
     {
         await cluster.PassAsync(5_000);
         ClusterView view = cluster['a'].View;
@@ -34,7 +34,7 @@ public sealed class ClientTests
 
     [Theory]
     [MemberData(nameof(Removals))]
-    public void Removal_InvalidatesTheCopyOfAClient_WithoutWaiting(string kind) => Run(async cluster =>
+    public void A_removal_invalidates_the_near_cache_of_a_client_without_delay(string kind) => Run(async cluster =>
     {
         await CacheAsync(cluster);
 
@@ -45,25 +45,26 @@ public sealed class ClientTests
 
     [Theory]
     [MemberData(nameof(Removals))]
-    public void FrozenClient_DelaysWritersByOneLease_AndIsNotStaleWhenItWakes(string kind) => Run(async cluster =>
-    {
-        await CacheAsync(cluster);
-        cluster.Freeze('X');
-
-        double delay = await TimeAsync(cluster, async () =>
+    public void A_frozen_client_delays_writes_by_at_most_one_lease_and_never_reads_stale_data(string kind) =>
+        Run(async cluster =>
         {
-            for (int i = 0; i < 5; i++) await RemoveAsync(cluster.On('b'), kind);
-        });
-        Task<string?> read = cluster.GetAsync('X', Key);
-        cluster.Thaw('X');
+            await CacheAsync(cluster);
+            cluster.Freeze('X');
 
-        delay.ShouldBeInRange(1, ReadLeaseTimes.Duration + 1);
-        (await read).ShouldBeNull();
-    });
+            double delay = await TimeAsync(cluster, async () =>
+            {
+                for (int i = 0; i < 5; i++) await RemoveAsync(cluster.On('b'), kind);
+            });
+            Task<string?> read = cluster.GetAsync('X', Key);
+            cluster.Thaw('X');
+
+            delay.ShouldBeInRange(1, ReadLeaseTimes.Duration + 1);
+            (await read).ShouldBeNull();
+        });
 
     [Theory]
     [MemberData(nameof(Removals))]
-    public void FrozenClient_WithoutALocalCache_DelaysNobody(string kind) => Run(async cluster =>
+    public void A_frozen_client_without_a_local_cache_delays_no_other_caller(string kind) => Run(async cluster =>
     {
         cluster.HasLocalCache = false;
         await cluster.StartAsync('Y', "abc");
@@ -80,7 +81,7 @@ public sealed class ClientTests
 
     [Theory]
     [MemberData(nameof(Removals))]
-    public void Removal_AfterAClientHasLostItsConnections_WaitsForTheLease(string kind) => Run(async cluster =>
+    public void A_removal_waits_out_the_read_lease_of_a_disconnected_client(string kind) => Run(async cluster =>
     {
         await CacheAsync(cluster);
         cluster.SetLinks("X", "abc", InProcessLinkState.Silent);
@@ -95,7 +96,7 @@ public sealed class ClientTests
     });
 
     [Fact]
-    public void OptionsOfAMember_WinOverThoseOfALaterClient_OnAllMembers() => Run(async cluster =>
+    public void Group_options_from_a_member_take_precedence_over_those_from_a_later_client() => Run(async cluster =>
     {
         await cluster.RestartAsync('b', "abc", Deployment.UsersWith(group => group.ReplicaCount = 1));
         await cluster.StartAsync('Y', "abc", Deployment.UsersWith());
@@ -106,7 +107,7 @@ public sealed class ClientTests
     });
 
     [Fact]
-    public void ClientThatStopsGracefully_DelaysNobody_AndServesNoMoreCopies() => Run(async cluster =>
+    public void A_client_that_leaves_delays_no_write_and_stops_using_its_near_cache() => Run(async cluster =>
     {
         await CacheAsync(cluster);
         await cluster['X'].LeaveAsync();
@@ -119,7 +120,7 @@ public sealed class ClientTests
     });
 
     [Fact]
-    public void RemovalOfAnotherTag_KeepsTheCopyOfAClient() => Run(async cluster =>
+    public void Removing_an_unrelated_tag_keeps_the_near_cache_entry_of_a_client() => Run(async cluster =>
     {
         await CacheAsync(cluster);
         int gets = CountGets(cluster);
@@ -131,7 +132,7 @@ public sealed class ClientTests
     });
 
     [Fact]
-    public void SilentClient_IsDisconnected_AndAnIdleOneIsNot() => Run(async cluster =>
+    public void An_unresponsive_client_is_disconnected_but_an_idle_client_is_not() => Run(async cluster =>
     {
         await cluster.StartAsync('Y', "abc");
         ClientLink idle = cluster['a'].Views.Clients.Links[0];
@@ -145,7 +146,7 @@ public sealed class ClientTests
     });
 
     [Fact]
-    public void Client_AvoidsAMemberThatHasLeft_EvenIfItIsStillListed() => Run(async cluster =>
+    public void A_client_avoids_a_member_that_has_left_but_is_still_listed() => Run(async cluster =>
     {
         await cluster.SetAsync('X', Key, "one");
         await cluster['a'].LeaveAsync();
@@ -160,7 +161,7 @@ public sealed class ClientTests
     [InlineData(3_000)]
     [InlineData(3_300)]
     [InlineData(3_600)]
-    public void Reads_WhileTheOwnerRestarts_NeitherMissNorWait(int downtime) => Run(async cluster =>
+    public void Reads_neither_miss_nor_wait_while_the_owner_restarts(int downtime) => Run(async cluster =>
     {
         await cluster.SetAsync('X', Key, "one");
         await cluster['a'].LeaveAsync();
@@ -176,7 +177,7 @@ public sealed class ClientTests
     });
 
     [Fact]
-    public void Read_JustAfterAnInterruptionOfTheClient_DoesNotMiss() => Run(async cluster =>
+    public void A_read_right_after_a_brief_network_partition_does_not_miss() => Run(async cluster =>
     {
         await cluster.SetAsync('b', Key, "one");
         await cluster.CutOffAsync('X', "a");
@@ -188,7 +189,7 @@ public sealed class ClientTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void Requests_ForAnOwnerThatOnlyTheClientCannotReach_FailAtOnce(bool isSilent) => Run(async cluster =>
+    public void Requests_fail_fast_when_only_the_client_cannot_reach_the_owner(bool isSilent) => Run(async cluster =>
     {
         await cluster.SetAsync('b', Key, "one");
         cluster.SetLinks("X", "a", isSilent ? InProcessLinkState.Silent : InProcessLinkState.Refused);
@@ -205,19 +206,20 @@ public sealed class ClientTests
 
     [Theory]
     [MemberData(nameof(Removals))]
-    public void FirstRequest_OfAClientThatSleptThroughTheEndOfAnOutage_Succeeds(string kind) => Run(async cluster =>
-    {
-        cluster.SetLinks("X", "abc", InProcessLinkState.Refused);
-        await Assert.ThrowsAsync<CacheException>(() => cluster.GetAsync('X', Key));
-        cluster.Freeze('X');
-        await cluster.PassAsync(10_000);
-        cluster.Thaw('X');
+    public void The_first_request_succeeds_after_a_client_sleeps_past_the_end_of_an_outage(string kind) =>
+        Run(async cluster =>
+        {
+            cluster.SetLinks("X", "abc", InProcessLinkState.Refused);
+            await Assert.ThrowsAsync<CacheException>(() => cluster.GetAsync('X', Key));
+            cluster.Freeze('X');
+            await cluster.PassAsync(10_000);
+            cluster.Thaw('X');
 
-        await RemoveAsync(cluster.On('X'), kind);
-    });
+            await RemoveAsync(cluster.On('X'), kind);
+        });
 
     [Fact]
-    public void Read_WhileTheOwnerIsFrozen_FindsTheReplica() =>
+    public void A_read_uses_the_replica_while_the_owner_is_frozen() =>
         ChangingCluster.Run("abcX", ChangingCluster.Group(replicas: 1), async cluster =>
         {
             await cluster.SetAsync('X', Key, "one");
@@ -229,7 +231,7 @@ public sealed class ClientTests
         });
 
     [Fact]
-    public void Read_AfterTheOwnerHasCrashed_FindsTheReplica() =>
+    public void A_read_uses_the_replica_after_the_owner_crashes() =>
         ChangingCluster.Run("abcX", ChangingCluster.Group(replicas: 1), async cluster =>
         {
             await cluster.SetAsync('X', Key, "one");
@@ -241,7 +243,7 @@ public sealed class ClientTests
         });
 
     [Fact]
-    public void Write_ThatReachesAMemberAsItExits_IsRetried() => Run(async cluster =>
+    public void A_write_that_reaches_an_exiting_member_is_retried() => Run(async cluster =>
     {
         cluster.Transport.BeforeDelivery = async (member, request) =>
         {
@@ -258,7 +260,7 @@ public sealed class ClientTests
     });
 
     [Fact]
-    public void IdleClient_FollowsTheReplacementOfAllMembers_WithoutItsConfiguredAddress() => Run(async cluster =>
+    public void An_idle_client_stays_connected_while_all_members_are_replaced() => Run(async cluster =>
     {
         cluster.ServerAddresses = [cluster['a'].Self.Address];
         await cluster.StartAsync('Y', "abc");
@@ -271,23 +273,24 @@ public sealed class ClientTests
 
     [Theory]
     [MemberData(nameof(Removals))]
-    public void FirstRequest_OfAClientThatSleptThroughTheReplacement_Succeeds(string kind) => Run(async cluster =>
-    {
-        await cluster.SetAsync('X', Key, "one");
-        cluster.Freeze('X');
-        cluster.SetLinks("X", "abc", InProcessLinkState.Silent);
-        await ReplaceMembersAsync(cluster);
-        await cluster.PassAsync(30_000);
+    public void The_first_request_succeeds_after_a_client_sleeps_while_all_members_are_replaced(string kind) =>
+        Run(async cluster =>
+        {
+            await cluster.SetAsync('X', Key, "one");
+            cluster.Freeze('X');
+            cluster.SetLinks("X", "abc", InProcessLinkState.Silent);
+            await ReplaceMembersAsync(cluster);
+            await cluster.PassAsync(30_000);
 
-        cluster.Thaw('X');
-        await RemoveAsync(cluster.On('X'), kind);
+            cluster.Thaw('X');
+            await RemoveAsync(cluster.On('X'), kind);
 
-        (await cluster.GetAsync('d', Key)).ShouldBeNull();
-    });
+            (await cluster.GetAsync('d', Key)).ShouldBeNull();
+        });
 
     [Theory]
     [MemberData(nameof(Removals))]
-    public void Removal_FailsWithoutServers_AndSucceedsWhenTheyReturn(string kind) => Run(async cluster =>
+    public void Removals_fail_while_no_server_is_reachable_and_succeed_afterwards(string kind) => Run(async cluster =>
     {
         await cluster.SetAsync('X', Key, "one");
         cluster.SetLinks("X", "abc", InProcessLinkState.Refused);
@@ -307,7 +310,7 @@ public sealed class ClientTests
     });
 
     [Fact]
-    public void Loader_RunsUncached_FromTheFirstRequestWithoutServers() => Run(async cluster =>
+    public void A_client_that_reaches_no_server_runs_its_loader_without_caching() => Run(async cluster =>
     {
         int loads = 0;
         await cluster.StartAsync('Y', "abc", Deployment.UsersWith(
@@ -323,7 +326,7 @@ public sealed class ClientTests
     [InlineData('a')]
     [InlineData('X')]
     [InlineData('Y')]
-    public void PublishedMessage_ReachesAClientOnce(char publisher) => Run(async cluster =>
+    public void A_published_message_reaches_a_subscribed_client_exactly_once(char publisher) => Run(async cluster =>
     {
         await cluster.StartAsync('Y', "abc");
         int received = 0;
@@ -336,7 +339,7 @@ public sealed class ClientTests
     });
 
     [Fact]
-    public void MoreMessagesThanAClientRemembers_EachArriveOnce() => Run(async cluster =>
+    public void Each_message_arrives_once_even_beyond_the_deduplication_window() => Run(async cluster =>
     {
         const int Count = PubSubService.MaxConcurrentMessages + 100;
         int received = 0;

@@ -14,7 +14,7 @@ namespace Pinyon.Tests.Cluster;
 public sealed class BrokenChangeTests
 {
     [Fact]
-    public void Observer_ThatThrowsAfterAViewIsPublished_DoesNotInterruptTheChange() =>
+    public void An_observer_that_throws_after_publication_does_not_interrupt_the_view_change() =>
         PublisherWorld.Run(async world =>
     {
         ClusterView before = world.Views.Current;
@@ -40,7 +40,7 @@ public sealed class BrokenChangeTests
     });
 
     [Fact]
-    public void Observer_ThatThrowsBeforeAViewIsPublished_LeaksNoLinksAndIsCalledAgain() => PublisherWorld.Run(
+    public void An_observer_that_throws_before_publication_is_retried_and_leaks_no_links() => PublisherWorld.Run(
         async world =>
         {
             int failures = 3;
@@ -62,7 +62,7 @@ public sealed class BrokenChangeTests
         });
 
     [Fact]
-    public void Transport_ThatFailsToConnectToAMember_LeaksNoLinksToTheOthers() => PublisherWorld.Run(async world =>
+    public void A_failure_to_connect_to_one_member_leaks_no_links_to_the_others() => PublisherWorld.Run(async world =>
     {
         world.Unreachable = "e";
 
@@ -77,7 +77,7 @@ public sealed class BrokenChangeTests
     });
 
     [Fact]
-    public void Member_WhoseAddressChanges_DoesNotRebuildTheSlotTable() => PublisherWorld.Run(async world =>
+    public void A_member_address_change_does_not_rebuild_the_slot_table() => PublisherWorld.Run(async world =>
     {
         ClusterView before = world.Views.Current;
         before.Slots.Replicas(slot: 7, count: 2);
@@ -94,7 +94,7 @@ public sealed class BrokenChangeTests
     });
 
     [Fact]
-    public void Dispose_WithAProviderThatIgnoresCancellation_TimesOutAndPublishesNothingMore()
+    public void Dispose_times_out_and_stops_publishing_if_the_provider_ignores_cancellation()
     {
         PublisherWorld? ended = null;
         ClusterView? last = null;
@@ -119,7 +119,7 @@ public sealed class BrokenChangeTests
     }
 
     [Fact]
-    public void Node_WhoseLoggerThrows_FollowsChangesAndStops()
+    public void A_node_whose_logger_throws_still_follows_membership_changes_and_stops()
     {
         var time = new ManualTimeProvider();
         VirtualTimeContext.Run(time, TimeSpan.FromHours(1), async () =>

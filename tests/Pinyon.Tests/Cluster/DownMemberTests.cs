@@ -47,7 +47,7 @@ public sealed class DownMemberTests
         });
 
     [Fact]
-    public void Clear_ThatTheRelayCannotDeliverToAReachableMember_Fails() =>
+    public void A_clear_fails_if_the_relay_cannot_deliver_to_a_reachable_member() =>
         ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
         {
             cluster.SetLinks("a", "b", InProcessLinkState.Refused);
@@ -90,7 +90,7 @@ public sealed class DownMemberTests
         });
 
     [Fact]
-    public void Count_WhoseFallbackNodeFailsToo_UsesTheNextOne() =>
+    public void A_count_uses_the_next_fallback_node_when_the_first_fallback_fails() =>
         ChangingCluster.Run("abc", ChangingCluster.Group(replicas: 2), async cluster =>
         {
             await FillAsync(cluster);
@@ -106,7 +106,7 @@ public sealed class DownMemberTests
         });
 
     [Fact]
-    public void Scan_ByTheOnlyNodeThatCannotReachAnOwner_FailsInsteadOfMissingKeys() =>
+    public void A_scan_fails_if_only_the_scanning_node_cannot_reach_an_owner() =>
         ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
         {
             await cluster.CutOffAsync('a', "b");
@@ -117,7 +117,7 @@ public sealed class DownMemberTests
         });
 
     [Fact]
-    public void Scan_WhoseMemberIsKilledHalfway_ListsEveryKey() =>
+    public void A_scan_lists_every_key_even_if_a_member_is_killed_midway() =>
         ChangingCluster.Run("abc", ChangingCluster.Group(replicas: 1), async cluster =>
         {
             await FillAsync(cluster);
@@ -133,7 +133,7 @@ public sealed class DownMemberTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void ScanOfEntries_WhileAMemberIsDown_IsMarkedUnlessTheMemberHasMigratedItsSlots(bool hasLeft) =>
+    public void An_entry_scan_flags_fallback_pages_unless_the_down_member_left_gracefully(bool hasLeft) =>
         ChangingCluster.Run("abc", ChangingCluster.Group(replicas: 1), async cluster =>
         {
             await FillAsync(cluster);
@@ -148,7 +148,7 @@ public sealed class DownMemberTests
         });
 
     [Fact]
-    public void ScanAndCount_ByAClientThatReachesNoOwner_Fail() =>
+    public void Scan_and_count_fail_on_a_client_that_reaches_no_owner() =>
         ChangingCluster.Run("Cab", ChangingCluster.Group(), async cluster =>
         {
             await cluster.CutOffAsync('C', "ab");
@@ -158,7 +158,7 @@ public sealed class DownMemberTests
         });
 
     [Fact]
-    public void Slots_ThatWaitForTheirStoppedOwner_DoNotCountAsMigrating() =>
+    public void Slots_that_wait_for_their_stopped_owner_do_not_count_as_migrating() =>
         ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
         {
             await cluster['b'].LeaveAsync();

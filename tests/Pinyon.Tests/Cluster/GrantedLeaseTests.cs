@@ -10,7 +10,7 @@ public sealed class GrantedLeaseTests
     private readonly GrantedLease _lease = new("b", index: 0);
 
     [Fact]
-    public void Request_WithinTheLease_RenewsTheSameNumber()
+    public void A_request_before_expiration_renews_the_lease_under_the_same_number()
     {
         _lease.GrantOrRenew(now: 5000, newNumber: 7).ShouldBe(new ReadLeaseGrant(7, 1000));
         _lease.GrantOrRenew(now: 5999, newNumber: 8).ShouldBe(new ReadLeaseGrant(7, 1000));
@@ -21,7 +21,7 @@ public sealed class GrantedLeaseTests
     [InlineData(6001, false)] // the lease expires a second after the reply, rounded up
     [InlineData(15_999, false)]
     [InlineData(16_001, true)]
-    public void Request_AfterALeaseExpired_IsRejectedForTenSeconds(long now, bool isGranted)
+    public void Requests_are_rejected_for_ten_seconds_after_a_lease_expires(long now, bool isGranted)
     {
         _lease.GrantOrRenew(now: 5000, newNumber: 7);
 
@@ -35,7 +35,7 @@ public sealed class GrantedLeaseTests
     [InlineData(5000, true)]
     [InlineData(6000, true)]
     [InlineData(6001, false)]
-    public void IsHeld_FromTheReply_LastsTheWholeLeasePlusClockRounding(long now, bool isHeld)
+    public void A_lease_stays_active_for_its_full_duration_plus_clock_rounding(long now, bool isHeld)
     {
         _lease.GrantOrRenew(now: 5000, newNumber: 7);
 
@@ -43,7 +43,7 @@ public sealed class GrantedLeaseTests
     }
 
     [Fact]
-    public void Stop_OfALease_PreventsRenewalAndNearCacheGrantsUntilItExpires()
+    public void StopRenewing_blocks_renewals_and_grants_but_lets_the_lease_run_out()
     {
         _lease.GrantOrRenew(now: 5000, newNumber: 7);
 
@@ -57,7 +57,7 @@ public sealed class GrantedLeaseTests
     }
 
     [Fact]
-    public void Grants_ForSixtyFiveLeaseHolders_TwoShareAMarkAndBothAreFound()
+    public void Two_of_65_lease_holders_share_a_holder_bit_and_both_are_found()
     {
         var time = new ManualTimeProvider();
         var grants = new ReadLeaseGrantor(new HybridClock(time), new MonotonicTime(time));

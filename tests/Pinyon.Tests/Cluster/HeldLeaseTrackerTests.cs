@@ -16,7 +16,7 @@ public sealed class HeldLeaseTrackerTests
     [InlineData(5000, true)]
     [InlineData(5989, true)]
     [InlineData(5990, false)]   // a hundredth less than was granted
-    public void Lease_FromSending_IsHeldSlightlyShorterThanGranted(long now, bool isHeld)
+    public void A_lease_counts_from_the_request_and_expires_slightly_early(long now, bool isHeld)
     {
         _leases.ApplyGrant(Ring, new ReadLeaseGrant(7, 1000), sentAt: 5000, now: 5900);
 
@@ -24,7 +24,7 @@ public sealed class HeldLeaseTrackerTests
     }
 
     [Fact]
-    public void Lease_GrantedForAnHour_IsCappedAtASecond()
+    public void A_lease_granted_for_an_hour_is_capped_at_one_second()
     {
         HeldLease lease = Take(7, sentAt: 5000, milliseconds: 3_600_000).ShouldNotBeNull();
 
@@ -34,7 +34,7 @@ public sealed class HeldLeaseTrackerTests
     [Theory]
     [InlineData(5332, false)]
     [InlineData(5333, true)]
-    public void Lease_AfterAThirdOfItsDuration_IsRenewed(long now, bool isDue)
+    public void A_lease_is_due_for_renewal_after_a_third_of_its_duration(long now, bool isDue)
     {
         Take(7, sentAt: 5000);
 
@@ -42,7 +42,7 @@ public sealed class HeldLeaseTrackerTests
     }
 
     [Fact]
-    public void Lease_RenewedUnderTheSameNumber_StaysTheSameOne()
+    public void A_grant_with_the_same_number_extends_the_existing_lease()
     {
         HeldLease? first = Take(7, sentAt: 5000);
 
@@ -52,7 +52,7 @@ public sealed class HeldLeaseTrackerTests
     }
 
     [Fact]
-    public void Lease_UnderAnotherNumber_IsAnotherOne()
+    public void A_grant_with_a_new_number_starts_a_new_lease()
     {
         HeldLease first = Take(7, sentAt: 5000).ShouldNotBeNull();
 
@@ -63,7 +63,7 @@ public sealed class HeldLeaseTrackerTests
     }
 
     [Fact]
-    public void Lease_OutdatedReply_IsIgnored()
+    public void An_outdated_grant_does_not_replace_a_newer_lease()
     {
         HeldLease? second = Take(8, sentAt: 5100);
 
@@ -73,7 +73,7 @@ public sealed class HeldLeaseTrackerTests
     }
 
     [Fact]
-    public void Lease_OfARestartedOwnerWithAnEarlierClock_IsAcceptedOnceTheOldLeaseExpires()
+    public void A_lower_lease_number_is_accepted_once_the_old_lease_has_expired()
     {
         Take(8, sentAt: 5000);
 
@@ -81,7 +81,7 @@ public sealed class HeldLeaseTrackerTests
     }
 
     [Fact]
-    public void Lease_ReorderedReplies_DoNotShortenIt()
+    public void Reordered_replies_do_not_shorten_a_lease()
     {
         HeldLease lease = Take(7, sentAt: 5400).ShouldNotBeNull();
 
@@ -92,7 +92,7 @@ public sealed class HeldLeaseTrackerTests
     }
 
     [Fact]
-    public void Lease_AfterARingChange_IsLostForGood()
+    public void A_ring_change_invalidates_a_lease_permanently()
     {
         HeldLease first = Take(7, sentAt: 5000).ShouldNotBeNull();
 
@@ -103,7 +103,7 @@ public sealed class HeldLeaseTrackerTests
     }
 
     [Fact]
-    public void Tick_LeasesThatAreRead_AreRenewedAtAThirdAndCountedWhenLost()
+    public void Only_leases_in_use_are_renewed_by_a_tick_or_counted_as_lost()
     {
         var unused = new HeldLeaseTracker(_counts);
         unused.ApplyGrant(Ring, new ReadLeaseGrant(7, 1000), sentAt: 5000, now: 5000).ShouldNotBeNull();
@@ -119,7 +119,7 @@ public sealed class HeldLeaseTrackerTests
     }
 
     [Fact]
-    public void Tick_LeaseNotReadForTenSeconds_IsDropped()
+    public void A_lease_that_is_unused_for_ten_seconds_is_no_longer_renewed()
     {
         HeldLease lease = Take(7, sentAt: 5000).ShouldNotBeNull();
         lease.MarkUsed(5000);

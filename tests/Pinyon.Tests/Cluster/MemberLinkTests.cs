@@ -15,7 +15,7 @@ public sealed class MemberLinkTests : ILinkObserver, IPeerTransport
     private Func<IPeer> _connect = () => new NoTransport();
 
     [Fact]
-    public void Opened_FirstReplyAfterTheHello_ReportsRunIdAndVersionsAndAdvancesTheClock()
+    public void A_hello_advances_the_clock_and_is_reported_after_the_first_reply()
     {
         NodeContext node = Links.NodeAt(_time);
         MemberLink link = Make(node);
@@ -30,7 +30,7 @@ public sealed class MemberLinkTests : ILinkObserver, IPeerTransport
     }
 
     [Fact]
-    public void Opened_ReconnectedMember_ReportsItsLatestHello()
+    public void A_link_reports_the_latest_hello_of_a_reconnected_member()
     {
         Make(Links.NodeAt(_time));
         _connection.OnConnected(new PeerHello("b", 1, 0));
@@ -44,7 +44,7 @@ public sealed class MemberLinkTests : ILinkObserver, IPeerTransport
     }
 
     [Fact]
-    public void State_OfAMemberThatHasNotJoined_IsDownIfItHadAnsweredBefore()
+    public void An_unjoined_member_counts_as_down_only_if_it_had_joined_before()
     {
         MemberLink link = Make(Links.NodeAt(_time));
         var unjoined = new PeerReply(RingChecksum: 0, 0, []);
@@ -61,7 +61,7 @@ public sealed class MemberLinkTests : ILinkObserver, IPeerTransport
     }
 
     [Fact]
-    public async Task Member_OffTheListWhoseConnectionsOnlyBreak_IsNotDown()
+    public async Task Broken_connections_do_not_mark_a_removed_member_as_down()
     {
         MemberLink link = Make(Links.NodeAt(_time));
         link.Retire();
@@ -75,7 +75,7 @@ public sealed class MemberLinkTests : ILinkObserver, IPeerTransport
     [InlineData(1.0, 1, false)]
     [InlineData(2.0, 1, true)]
     [InlineData(2.0, 100, false)]
-    public async Task Ping_WhoseTimeoutComesLateBecauseThisNodeWasPaused_IsRepeated(
+    public async Task A_ping_that_times_out_during_a_local_pause_is_retried(
         double seconds, int timeouts, bool answers)
     {
         _connect = () => new LatePeer(_time, TimeSpan.FromSeconds(seconds), timeouts);
@@ -87,7 +87,7 @@ public sealed class MemberLinkTests : ILinkObserver, IPeerTransport
     }
 
     [Fact]
-    public void Hello_OfALink_DescribesThisNode()
+    public void The_hello_carries_the_name_and_run_ID_and_clock_of_the_local_node()
     {
         NodeContext node = Links.NodeAt(_time);
         node.Self = new Member("a", "a.test:1") { RunId = 9 };

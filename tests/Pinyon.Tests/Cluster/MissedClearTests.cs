@@ -21,7 +21,7 @@ public sealed class MissedClearTests
     [InlineData(false, 1)]
     [InlineData(true, 0)]
     [InlineData(true, 1)]
-    public async Task Owner_CutOffDuringAClear_DoesNotServeClearedEntries(bool isTag, int replicas)
+    public async Task An_owner_that_is_partitioned_during_a_clear_serves_no_cleared_entries(bool isTag, int replicas)
     {
         await using ReplicaCluster cluster = With(replicas);
         await SetAsync(cluster, cluster.Owner, "old");
@@ -34,7 +34,7 @@ public sealed class MissedClearTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task Replica_CutOffDuringAClear_DoesNotServeClearedEntriesAsFallback(bool isTag)
+    public async Task A_replica_that_missed_a_clear_serves_no_cleared_entries_as_fallback(bool isTag)
     {
         await using ReplicaCluster cluster = With(replicas: 1);
         await SetAsync(cluster, cluster.Owner, "old");
@@ -47,7 +47,7 @@ public sealed class MissedClearTests
     }
 
     [Fact]
-    public async Task Owner_ThatSendsTheFirstRequest_ReceivesTheMissedClearFromItsPeer()
+    public async Task An_owner_learns_of_a_missed_clear_when_it_first_contacts_a_peer()
     {
         await using ReplicaCluster cluster = With(replicas: 0);
         await SetAsync(cluster, cluster.Owner, "old");
@@ -60,7 +60,7 @@ public sealed class MissedClearTests
     }
 
     [Fact]
-    public async Task Owner_CutOffDuringAClear_RetainsLaterWrites()
+    public async Task An_owner_that_is_partitioned_during_a_clear_keeps_later_writes()
     {
         await using ReplicaCluster cluster = With(replicas: 0);
         cluster.Run(async () =>
@@ -81,7 +81,7 @@ public sealed class MissedClearTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task Entry_WrittenAfterAClearByAMemberWhoseClockIsBehind_StaysWhenConnectionsOpen(bool isTag)
+    public async Task A_write_after_a_clear_survives_a_watermark_exchange_despite_clock_skew(bool isTag)
     {
         await using var cluster = new ReplicaCluster(
             ReplicaCluster.Group.With(group => group.ReplicaCount = 0),
@@ -102,7 +102,7 @@ public sealed class MissedClearTests
     [InlineData(ulong.MaxValue, 0UL, 0UL)]
     [InlineData(0UL, ulong.MaxValue, 0UL)]
     [InlineData(0UL, 0UL, ulong.MaxValue)]
-    public async Task Watermark_MoreThanADayAhead_IsIgnored(ulong all, ulong otherTags, ulong tag)
+    public async Task A_watermark_more_than_a_day_in_the_future_is_ignored(ulong all, ulong otherTags, ulong tag)
     {
         await using ReplicaCluster cluster = With(replicas: 0);
         ulong hash = MemberHash.Of("tag"u8);

@@ -12,7 +12,7 @@ public sealed class PingTests : IAsyncDisposable
     public ValueTask DisposeAsync() => _cluster.DisposeAsync();
 
     [Fact]
-    public void Ping_OfAMemberThatIsBack_OpensItsLinkAtOnce() => _cluster.Run(async () =>
+    public void Pinging_a_recovered_member_reopens_its_link_immediately() => _cluster.Run(async () =>
     {
         long began = _cluster.Time.GetTimestamp();
         _cluster.Set("b", InProcessLinkState.Refused);
@@ -26,7 +26,7 @@ public sealed class PingTests : IAsyncDisposable
     });
 
     [Fact]
-    public void Pings_OfManyCallers_AreShared() => _cluster.Run(async () =>
+    public void Concurrent_callers_share_pings_to_the_same_member() => _cluster.Run(async () =>
     {
         bool[] answers = await Task.WhenAll(Enumerable.Range(0, 1000).Select(_ => PingAsync("b")));
 

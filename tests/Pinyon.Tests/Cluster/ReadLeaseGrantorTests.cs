@@ -19,7 +19,7 @@ public sealed class ReadLeaseGrantorTests
     }
 
     [Fact]
-    public void Lease_OfALeaseHolderThatLeft_IsAwaitedAndThenRemoved()
+    public void The_lease_of_a_departed_holder_is_kept_until_it_expires()
     {
         MemberLink left = LinkTo("b");
         left.GrantedLease.GrantOrRenew(_node.Time.Now, newNumber: 7);
@@ -36,7 +36,7 @@ public sealed class ReadLeaseGrantorTests
     }
 
     [Fact]
-    public void Lease_OfALeaseHolderThatLeft_IsNotGrantedAgain()
+    public void A_departed_lease_holder_is_granted_no_new_lease()
     {
         MemberLink left = LinkTo("b");
         left.Retire();
@@ -48,7 +48,7 @@ public sealed class ReadLeaseGrantorTests
     }
 
     [Fact]
-    public void Mark_OfARemovedLeaseHolder_IsReused()
+    public void The_holder_bit_of_a_removed_lease_holder_is_reused()
     {
         MemberLink b = LinkTo("b");
         MemberLink c = LinkTo("c");
@@ -61,7 +61,7 @@ public sealed class ReadLeaseGrantorTests
     }
 
     [Fact]
-    public void Renumber_OfAHeldLease_ChangesItsNumberButNotItsExpiration()
+    public void Renumbering_gives_a_held_lease_a_new_number_and_keeps_the_lease_active()
     {
         GrantedLease lease = LinkTo("b").GrantedLease;
         lease.GrantOrRenew(_node.Time.Now, newNumber: 7);
@@ -75,7 +75,7 @@ public sealed class ReadLeaseGrantorTests
     }
 
     [Fact]
-    public void Renumber_OfALeaseThatWasNeverGranted_BlocksNoRequest()
+    public void Renumbering_does_not_block_the_first_grant_of_a_lease()
     {
         GrantedLease lease = LinkTo("b").GrantedLease;
 

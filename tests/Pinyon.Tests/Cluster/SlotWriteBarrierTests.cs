@@ -13,11 +13,11 @@ public sealed class SlotWriteBarrierTests
     private readonly SlotWriteBarrier _barrier = new();
 
     [Fact]
-    public void Close_WithoutWrites_CompletesImmediately() =>
+    public void A_drain_completes_immediately_when_no_write_is_in_flight() =>
         _barrier.DrainAsync(Moved).IsCompletedSuccessfully.ShouldBeTrue();
 
     [Fact]
-    public void Close_WithoutSlots_CompletesImmediatelyDespiteWritesInFlight()
+    public void Draining_no_slots_completes_immediately_despite_writes_in_flight()
     {
         _barrier.Enter(Slot);
 
@@ -25,7 +25,7 @@ public sealed class SlotWriteBarrierTests
     }
 
     [Fact]
-    public async Task Close_WithWritesThatEnteredBefore_WaitsForTheLastOfThem()
+    public async Task A_drain_waits_for_all_writes_that_entered_earlier()
     {
         int first = _barrier.Enter(Slot);
         int second = _barrier.Enter(Slot);
@@ -40,7 +40,7 @@ public sealed class SlotWriteBarrierTests
     }
 
     [Fact]
-    public async Task Close_WithWritesThatEnterLater_DoesNotWaitForThem()
+    public async Task A_drain_does_not_wait_for_writes_that_enter_later()
     {
         int before = _barrier.Enter(Slot);
         Task closed = _barrier.DrainAsync(Moved);
@@ -53,7 +53,7 @@ public sealed class SlotWriteBarrierTests
     }
 
     [Fact]
-    public async Task Close_AfterAClose_WaitsForTheWritesInBetween()
+    public async Task A_second_drain_waits_for_writes_that_entered_after_the_first()
     {
         await _barrier.DrainAsync(Moved);
         int epoch = _barrier.Enter(Slot);
@@ -66,7 +66,7 @@ public sealed class SlotWriteBarrierTests
     }
 
     [Fact]
-    public void Close_OfASlot_LeavesTheOthersAlone()
+    public void A_drain_does_not_wait_for_writes_to_other_slots()
     {
         int epoch = _barrier.Enter(Slot + 1);
 
@@ -76,7 +76,7 @@ public sealed class SlotWriteBarrierTests
     }
 
     [Fact]
-    public async Task Close_UnderConcurrency_NeverMissesAWriteAndAlwaysCompletes()
+    public async Task A_drain_always_completes_and_never_misses_a_concurrent_write()
     {
         // A view is a number here, and each write records the view that it saw. When a change completes, no write that
         // saw an earlier view may still be inside the barrier. Each writer publishes its write's view in its own array

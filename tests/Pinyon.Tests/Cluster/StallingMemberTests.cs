@@ -22,7 +22,8 @@ public sealed class StallingMemberTests
     [InlineData(1_600, 1_000, 1, 100_000)]
     [InlineData(1_600, 400, 1, 300_000)]
     [Trait("Tier", "integration")]
-    public void PlainRequests_ThroughTheOtherMembers_NeverFail(int stallMs, int gapMs, int replicas, int length)
+    public void Gets_sets_and_removes_through_healthy_members_never_fail(
+        int stallMs, int gapMs, int replicas, int length)
     {
         List<string> failures = [];
         var random = new Random(1);
@@ -75,7 +76,7 @@ public sealed class StallingMemberTests
     [InlineData(20_000_000, 100)]
     [InlineData(20_000_000, 201)]
     [Trait("Tier", "integration")]
-    public void LargeWrite_WhoseOwnerFreezes_FailsOverAndIsNotAppliedLate(int length, int freezeAtMs) =>
+    public void A_large_write_to_a_frozen_owner_fails_over_and_is_not_applied_late(int length, int freezeAtMs) =>
         RunWithIdleLink(bytesPerSecond: 100e6, async (network, clock, writer, owner, key) =>
         {
             CacheGroup group = writer.GetGroup(PinyonNodeOptions.DefaultGroup);
@@ -106,7 +107,7 @@ public sealed class StallingMemberTests
     [InlineData(2_500_000, 1e6)]
     [InlineData(1_700_000, 0.7e6)]
     [InlineData(20_000_000, 10e6)]
-    public void LargeWrite_OverASlowLink_Succeeds(int length, double bytesPerSecond) =>
+    public void A_large_write_succeeds_over_a_slow_link(int length, double bytesPerSecond) =>
         RunWithIdleLink(bytesPerSecond, async (_, _, writer, owner, key) =>
         {
             await writer.GetGroup(PinyonNodeOptions.DefaultGroup).SetAsync(key, new CacheValue(new byte[length]));

@@ -10,7 +10,7 @@ namespace Pinyon.Tests.Cluster;
 public sealed class ViewPublisherTests
 {
     [Fact]
-    public void Snapshot_WithOtherMembers_IsPublishedBetweenTheTwoCallsOfTheObserver() =>
+    public void The_observer_is_notified_before_and_after_a_new_view_is_published() =>
         PublisherWorld.Run(async world =>
         {
             ulong before = world.Views.Current.RingChecksum;
@@ -22,7 +22,7 @@ public sealed class ViewPublisherTests
         });
 
     [Fact]
-    public void Snapshot_WithTheSameMembers_ChangesNothing() => PublisherWorld.Run(async world =>
+    public void A_snapshot_with_the_same_members_publishes_no_new_view() => PublisherWorld.Run(async world =>
     {
         ClusterView before = world.Views.Current;
 
@@ -33,7 +33,7 @@ public sealed class ViewPublisherTests
     });
 
     [Fact]
-    public void Snapshot_ThatArrivesAfterANewerOneWasFollowed_ChangesNothing() => PublisherWorld.Run(async world =>
+    public void A_snapshot_that_arrives_after_a_newer_snapshot_is_ignored() => PublisherWorld.Run(async world =>
     {
         var delivery = new TaskCompletionSource();
         world.Source.Delivery = delivery.Task;
@@ -49,7 +49,7 @@ public sealed class ViewPublisherTests
     });
 
     [Fact]
-    public void Member_ThatIsSuspected_IsShownSoAndChangesNothing() => PublisherWorld.Run(async world =>
+    public void A_suspect_member_shows_in_the_snapshot_without_changing_the_view() => PublisherWorld.Run(async world =>
     {
         ClusterView before = world.Views.Current;
         Member[] members = PublisherWorld.MembersOf("abc");
@@ -63,7 +63,7 @@ public sealed class ViewPublisherTests
     });
 
     [Fact]
-    public void Links_OfMembersThatStay_AreTheSame() => PublisherWorld.Run(async world =>
+    public void A_view_change_reuses_the_links_of_the_remaining_members() => PublisherWorld.Run(async world =>
     {
         MemberLink b = world.Views.Current.FindLink("b")!;
 
@@ -79,7 +79,8 @@ public sealed class ViewPublisherTests
     [InlineData("b.test:7946", 7, false)]
     [InlineData("moved.test:7946", 0, false)]
     [InlineData("b.test:7946", 0, true)]
-    public void Link_OfAMemberWithAnotherRunIdOrAddress_IsReplaced(string address, ulong runId, bool isSame) =>
+    public void A_link_is_replaced_when_the_run_ID_or_address_of_its_member_changes(
+        string address, ulong runId, bool isSame) =>
         PublisherWorld.Run(async world =>
         {
             MemberLink before = world.Views.Current.FindLink("b")!;
@@ -95,7 +96,7 @@ public sealed class ViewPublisherTests
         });
 
     [Fact]
-    public void Link_OfAMemberThatLeft_IsClosedWhenNoRequestCanBeInFlight() => PublisherWorld.Run(async world =>
+    public void Connections_to_a_departed_member_close_after_the_request_timeout() => PublisherWorld.Run(async world =>
     {
         MemberLink left = world.Views.Current.FindLink("c")!;
 
@@ -110,7 +111,7 @@ public sealed class ViewPublisherTests
     });
 
     [Fact]
-    public void Link_OfAMemberThatLeft_WithRequestsOfDays_IsClosedAfterAMinute() => PublisherWorld.Run(
+    public void Connections_to_a_departed_member_close_within_a_minute_despite_long_timeouts() => PublisherWorld.Run(
         async world =>
         {
             await world.SetAsync(PublisherWorld.MembersOf("ab"));
@@ -122,19 +123,20 @@ public sealed class ViewPublisherTests
         requestTimeout: TimeSpan.FromDays(2));
 
     [Fact]
-    public void Snapshot_WithoutThisNode_RetainsItsSlotsAndLinksToAllMembers() => PublisherWorld.Run(async world =>
-    {
-        ClusterView before = world.Views.Current;
-        await world.SetAsync(PublisherWorld.MembersOf("bc"));
+    public void A_node_missing_from_the_snapshot_keeps_its_slots_and_links_to_all_owners() =>
+        PublisherWorld.Run(async world =>
+        {
+            ClusterView before = world.Views.Current;
+            await world.SetAsync(PublisherWorld.MembersOf("bc"));
 
-        ClusterView view = world.Views.Current;
-        view.Self.Name.ShouldBe("a");
-        Enumerable.Range(0, 16_384).ShouldAllBe(slot => view.IsServing(slot) == before.IsServing(slot)
-            && !view.IsAssignedOwner(slot) && view.GetOwnerLink(slot) != null);
-    });
+            ClusterView view = world.Views.Current;
+            view.Self.Name.ShouldBe("a");
+            Enumerable.Range(0, 16_384).ShouldAllBe(slot => view.IsServing(slot) == before.IsServing(slot)
+                && !view.IsAssignedOwner(slot) && view.GetOwnerLink(slot) != null);
+        });
 
     [Fact]
-    public void Snapshot_InWhichNobodyOwnsSlots_LeavesTheLastView() => PublisherWorld.Run(async world =>
+    public void A_snapshot_without_slot_owners_leaves_the_last_view_in_place() => PublisherWorld.Run(async world =>
     {
         ClusterView before = world.Views.Current;
 
@@ -149,7 +151,7 @@ public sealed class ViewPublisherTests
     [InlineData(MemberState.Suspect, "abc")]
     [InlineData(MemberState.Dead, "ac")]
     [InlineData(MemberState.Left, "ac")]
-    public void Member_InAnotherState_KeepsItsSlotsOrLosesThem(MemberState state, string owners) =>
+    public void The_state_of_a_member_decides_whether_it_keeps_its_slots(MemberState state, string owners) =>
         PublisherWorld.Run(async world =>
         {
             ulong ring = world.Views.Current.RingChecksum;
@@ -164,36 +166,37 @@ public sealed class ViewPublisherTests
         });
 
     [Fact]
-    public void Provider_ThatThrows_IsCountedAndRetriedASecondLater() => PublisherWorld.Run(async world =>
-    {
-        world.Source.Failures = 2;
-        await EndWatchAsync(world);
-        ClusterView before = world.Views.Current;
-        int watches = world.Source.Watches;
-
-        await world.PassAsync(TimeSpan.FromMilliseconds(998));
-        world.Source.Watches.ShouldBe(watches);
-        world.Views.Current.ShouldBeSameAs(before);
-        world.Node.Counters.MembershipErrors.Value.ShouldBe(1);
-        world.Views.LastMembershipError.ShouldBeOfType<InvalidOperationException>();
-
-        world.List.Set(PublisherWorld.MembersOf("ab"));
-        await world.PassAsync(TimeSpan.FromSeconds(2.1));
-        world.Source.Watches.ShouldBe(watches + 3);
-        world.Node.Counters.MembershipErrors.Value.ShouldBe(3);
-        world.Names.ShouldBe("ab");
-
-        // Makes the provider throw at its next snapshot.
-        static async Task EndWatchAsync(PublisherWorld world)
+    public void A_membership_provider_failure_is_counted_and_retried_after_a_second() =>
+        PublisherWorld.Run(async world =>
         {
-            world.Source.ThrowsNext = true;
-            world.List.Set(PublisherWorld.MembersOf("abc"));
-            await world.PassAsync(TimeSpan.FromMilliseconds(1));
-        }
-    });
+            world.Source.Failures = 2;
+            await EndWatchAsync(world);
+            ClusterView before = world.Views.Current;
+            int watches = world.Source.Watches;
+
+            await world.PassAsync(TimeSpan.FromMilliseconds(998));
+            world.Source.Watches.ShouldBe(watches);
+            world.Views.Current.ShouldBeSameAs(before);
+            world.Node.Counters.MembershipErrors.Value.ShouldBe(1);
+            world.Views.LastMembershipError.ShouldBeOfType<InvalidOperationException>();
+
+            world.List.Set(PublisherWorld.MembersOf("ab"));
+            await world.PassAsync(TimeSpan.FromSeconds(2.1));
+            world.Source.Watches.ShouldBe(watches + 3);
+            world.Node.Counters.MembershipErrors.Value.ShouldBe(3);
+            world.Names.ShouldBe("ab");
+
+            // Makes the provider throw at its next snapshot.
+            static async Task EndWatchAsync(PublisherWorld world)
+            {
+                world.Source.ThrowsNext = true;
+                world.List.Set(PublisherWorld.MembersOf("abc"));
+                await world.PassAsync(TimeSpan.FromMilliseconds(1));
+            }
+        });
 
     [Fact]
-    public void Provider_ThatYieldsNull_CountsAsFailedAndIsRetried() => PublisherWorld.Run(async world =>
+    public void A_membership_provider_that_yields_null_is_reported_and_retried() => PublisherWorld.Run(async world =>
     {
         world.Source.NextIsNull = true;
         await world.SetAsync(PublisherWorld.MembersOf("ab"));
@@ -207,7 +210,7 @@ public sealed class ViewPublisherTests
     });
 
     [Fact]
-    public void Dispose_WithActiveAndRetiredLinks_ClosesBoth()
+    public void Dispose_closes_both_active_and_retired_links()
     {
         PublisherWorld? ended = null;
 
@@ -222,30 +225,32 @@ public sealed class ViewPublisherTests
     }
 
     [Fact]
-    public void AThousandJoinsAndLeaves_LeaveNothingBehind() => PublisherWorld.Run(async world =>
-    {
-        List<WeakReference> views = [];
-        for (int round = 0; round < Tier.Size(usual: 150, full: 1000); round++)
+    public void Repeated_joins_and_leaves_leak_no_links_or_leases_or_timers_or_views() =>
+        PublisherWorld.Run(async world =>
         {
-            var joiner = new Member($"joiner-{round % 70}", "d.test:7946") { RunId = (ulong)round };
-            await world.SetAsync([.. PublisherWorld.MembersOf("abc"), joiner]);
-            views.Add(JoinedBy(world, joiner.Name, fresh: (ulong)round + 1));
-            await world.SetAsync(PublisherWorld.MembersOf("abc"));
-        }
+            List<WeakReference> views = [];
+            for (int round = 0; round < Tier.Size(usual: 150, full: 1000); round++)
+            {
+                var joiner = new Member($"joiner-{round % 70}", "d.test:7946") { RunId = (ulong)round };
+                await world.SetAsync([.. PublisherWorld.MembersOf("abc"), joiner]);
+                views.Add(JoinedBy(world, joiner.Name, fresh: (ulong)round + 1));
+                await world.SetAsync(PublisherWorld.MembersOf("abc"));
+            }
 
-        await world.PassAsync(PublisherWorld.RequestTimeout);
-        world.Views.ReadLeases.Add("next");
+            await world.PassAsync(PublisherWorld.RequestTimeout);
+            world.Views.ReadLeases.Add("next");
 
-        world.Open.ShouldBe(PublisherWorld.MembersOf("bc"), ignoreOrder: true);
-        world.Views.RetiredLinkCount.ShouldBe(0);
-        world.Views.ReadLeases.Count.ShouldBe(3, "b, c and the next one");
-        world.Time.PendingTimers.ShouldBeLessThanOrEqualTo(1, "no round left a timer");
-        GC.Collect();
-        views.Count(view => view.IsAlive).ShouldBeLessThanOrEqualTo(2, "a view holds its links and 128 KB of slots");
-    });
+            world.Open.ShouldBe(PublisherWorld.MembersOf("bc"), ignoreOrder: true);
+            world.Views.RetiredLinkCount.ShouldBe(0);
+            world.Views.ReadLeases.Count.ShouldBe(3, "b, c and the next one");
+            world.Time.PendingTimers.ShouldBeLessThanOrEqualTo(1, "no round left a timer");
+            GC.Collect();
+            views.Count(view => view.IsAlive)
+                .ShouldBeLessThanOrEqualTo(2, "a view holds its links and 128 KB of slots");
+        });
 
     [Fact]
-    public void Member_ThatHasSlotsAndLeavesAThousandTimes_KeepsOneLink() => PublisherWorld.Run(async world =>
+    public void A_slot_owner_that_repeatedly_joins_and_leaves_keeps_only_one_link() => PublisherWorld.Run(async world =>
     {
         var none = new SlotStates(SlotSet.Empty, SlotSet.Empty);
         var owner = new PeerSlots(new Member("d", "d.test:7946"), IsUp: true) { Served = SlotSet.All };

@@ -19,7 +19,7 @@ public sealed class BackgroundTasksTests : IDisposable
     }
 
     [Fact]
-    public async Task Run_CallerHoldsALockInATrace_WorkHasNeither()
+    public async Task Background_work_inherits_neither_the_lock_nor_the_trace_of_its_caller()
     {
         var callerLock = new Lock();
         var seen = new TaskCompletionSource<(bool HoldsLock, Activity? Activity)>();
@@ -35,7 +35,7 @@ public sealed class BackgroundTasksTests : IDisposable
     }
 
     [Fact]
-    public async Task Run_WorkThrows_LogsTheFailure()
+    public async Task An_exception_in_background_work_is_logged()
     {
         _tasks.Run(() => throw new InvalidOperationException());
 
@@ -43,7 +43,7 @@ public sealed class BackgroundTasksTests : IDisposable
     }
 
     [Fact]
-    public void Observe_AtShutdown_IgnoresOnlyCancellationAndDisposal()
+    public void Only_cancellation_and_disposal_errors_are_ignored_at_shutdown()
     {
         _tasks.Observe(Task.FromException(new ObjectDisposedException("while the node runs")));
         _log.Events.ShouldBe([Failed]);

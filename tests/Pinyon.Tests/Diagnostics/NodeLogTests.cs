@@ -14,7 +14,7 @@ public sealed class NodeLogTests
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task Link_ThatGoesDownAndComesBack_IsLoggedOnceEach()
+    public async Task A_link_failure_and_its_recovery_are_each_logged_once()
     {
         var log = new RecordedLog();
         await using var cluster = new TestCluster { LoggerFactory = log };
@@ -35,7 +35,7 @@ public sealed class NodeLogTests
     }
 
     [Fact]
-    public async Task Members_ThatChange_AreLogged()
+    public async Task Members_that_join_or_depart_are_logged()
     {
         var log = new RecordedLog();
         Member[] both = [TestCluster.MemberNamed("a"), TestCluster.MemberNamed("b")];
@@ -64,7 +64,7 @@ public sealed class NodeLogTests
     [Theory]
     [InlineData(2)]
     [InlineData(1)]
-    public async Task Members_ThatRestartOrChangeTheirWeight_AreNotLoggedAsGone(int weight)
+    public async Task A_restart_or_weight_change_is_not_logged_as_a_departure(int weight)
     {
         var log = new RecordedLog();
         Member other = TestCluster.MemberNamed("b") with { RunId = 1 };
@@ -85,7 +85,7 @@ public sealed class NodeLogTests
     }
 
     [Fact]
-    public async Task Problems_WithinOneSecond_AreLoggedInTheNext()
+    public async Task An_unanswered_request_is_logged_once_within_two_seconds()
     {
         var log = new RecordedLog();
         await using var cluster = new TestCluster { LoggerFactory = log };
@@ -99,7 +99,7 @@ public sealed class NodeLogTests
     }
 
     [Fact]
-    public async Task Problems_EverySecond_AreLoggedOnceAMinuteWithACount()
+    public async Task A_recurring_problem_is_logged_once_a_minute_with_a_count()
     {
         var log = new RecordedLog();
         await using var cluster = new TestCluster { LoggerFactory = log };
@@ -122,7 +122,7 @@ public sealed class NodeLogTests
     [Theory]
     [InlineData("a", "b")] // the caller
     [InlineData("b", "a")] // the callee
-    public async Task RingMismatch_ForMoreThan10Seconds_IsLoggedAndReported(string name, string other)
+    public async Task A_ring_mismatch_that_lasts_over_ten_seconds_is_logged_and_reported(string name, string other)
     {
         var log = new RecordedLog();
         await using var cluster = new TestCluster { LoggerFactory = log };
@@ -149,7 +149,7 @@ public sealed class NodeLogTests
     }
 
     [Fact]
-    public void RingMismatches_AtEachOfManyChanges_AreNotReportedAsLasting()
+    public void Ring_mismatches_across_successive_view_changes_are_not_persistent()
     {
         var disagreement = new Pinyon.Diagnostics.RingMismatchDetector();
 
@@ -162,7 +162,7 @@ public sealed class NodeLogTests
     }
 
     [Fact]
-    public void RingMismatches_SeenBrieflyEveryFewSeconds_AreNotReportedAsLasting()
+    public void Brief_ring_mismatches_every_few_seconds_are_not_persistent()
     {
         var disagreement = new Pinyon.Diagnostics.RingMismatchDetector();
 

@@ -23,7 +23,7 @@ public sealed class StatisticsSnapshotCacheTests : IDisposable
     }
 
     [Fact]
-    public void Scrape_OfAllInstruments_ReadsTheCountersOnce()
+    public void A_scrape_of_all_instruments_reads_the_counters_once()
     {
         using MeterListener all = Listen(_ => true);
 
@@ -34,7 +34,7 @@ public sealed class StatisticsSnapshotCacheTests : IDisposable
     }
 
     [Fact]
-    public void Scrape_Repeated_ReadsCurrentCounters()
+    public void Each_scrape_reads_the_current_counters()
     {
         using MeterListener all = Listen(_ => true);
 
@@ -49,7 +49,7 @@ public sealed class StatisticsSnapshotCacheTests : IDisposable
     }
 
     [Fact]
-    public void Scrape_ByListenersToDifferentInstruments_NeverReturnsStaleCounters()
+    public void A_listener_gets_no_stale_counters_from_the_scrape_of_another_listener()
     {
         using MeterListener writes = Listen(name => name == "pinyon.writes");
         using MeterListener reads = Listen(name => name == "pinyon.reads");
@@ -63,7 +63,7 @@ public sealed class StatisticsSnapshotCacheTests : IDisposable
     }
 
     [Fact]
-    public void Dispose_DuringAScrape_WaitsForTheSnapshotAndPreventsFurtherOnes()
+    public void Dispose_waits_for_a_running_snapshot_and_prevents_further_snapshots()
     {
         using MeterListener all = Listen(_ => true);
         (bool hasBegun, bool hasEnded, bool hasEndedEarly) = (false, false, false);

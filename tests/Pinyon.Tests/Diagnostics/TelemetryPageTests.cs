@@ -5,7 +5,7 @@ namespace Pinyon.Tests.Diagnostics;
 public sealed class TelemetryPageTests
 {
     [Fact]
-    public async Task TelemetryPage_Committed_MatchesTheMetricsAndLogEvents()
+    public async Task The_committed_telemetry_page_matches_the_metrics_and_log_events()
     {
         using var measured = new RecordedMeasurements("page");
         await using var cluster = TestCluster.Of("page");

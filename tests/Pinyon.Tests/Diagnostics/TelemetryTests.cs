@@ -17,7 +17,7 @@ public sealed class TelemetryTests
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task Requests_WithAListener_AreMeasuredByOperationAndResult()
+    public async Task Requests_are_measured_by_operation_and_result()
     {
         await using var cluster = TestCluster.Of("measured");
         CacheGroup group = cluster["measured"].GetGroup("default");
@@ -46,7 +46,7 @@ public sealed class TelemetryTests
     }
 
     [Fact]
-    public async Task Requests_ToAMemberThatIsDown_AreMeasuredAsFailures()
+    public async Task Requests_to_a_down_member_are_measured_as_failures()
     {
         await using var cluster = TestCluster.Of("failing", "lost");
         PinyonNode node = cluster["failing"];
@@ -69,7 +69,7 @@ public sealed class TelemetryTests
     }
 
     [Fact]
-    public async Task Counters_WithAListener_MatchTheStatistics()
+    public async Task The_exported_counters_match_the_group_statistics()
     {
         await using var cluster = TestCluster.Of("counting");
         CacheGroup group = cluster["counting"].GetGroup("default");
@@ -85,7 +85,7 @@ public sealed class TelemetryTests
     }
 
     [Fact]
-    public async Task Counters_OfUnusableHitsAndAudits_CountEachEventOnce()
+    public async Task Each_unusable_hit_and_each_audit_is_counted_once()
     {
         await using var cluster = TestCluster.Of("auditing");
         CacheGroup group = cluster["auditing"].GetGroup("default");
@@ -109,7 +109,7 @@ public sealed class TelemetryTests
     }
 
     [Fact]
-    public async Task Counters_OfADisposedNode_AreRemoved()
+    public async Task A_disposed_node_no_longer_exports_counters()
     {
         using var measured = new RecordedMeasurements("ended");
         await TestCluster.Of("ended").DisposeAsync();
@@ -118,7 +118,7 @@ public sealed class TelemetryTests
     }
 
     [Fact]
-    public async Task Hop_WithAListener_IsOneTrace()
+    public async Task A_request_to_a_remote_owner_forms_a_single_trace()
     {
         await using var cluster = TestCluster.Of("asking", "owning");
         PinyonNode node = cluster["asking"];
@@ -145,7 +145,7 @@ public sealed class TelemetryTests
     }
 
     [Fact]
-    public async Task Load_OfAMissingKey_IsOneCall()
+    public async Task Loading_a_missing_key_is_traced_as_a_single_peer_call()
     {
         await using var cluster = TestCluster.With(
             new GroupOptions { Name = "users", Loader = (_, _, _) => new(LoadResult.NotFound) });
@@ -166,7 +166,7 @@ public sealed class TelemetryTests
     }
 
     [Fact]
-    public async Task Hop_NothingListens_CarriesNoTrace()
+    public async Task A_peer_request_carries_no_trace_parent_when_nothing_listens()
     {
         await using var cluster = TestCluster.Of("a", "b");
         PinyonNode node = cluster["a"];
@@ -188,7 +188,7 @@ public sealed class TelemetryTests
     [Theory]
     [InlineData("nonsense")]
     [InlineData("00-00000000000000000000000000000000-0000000000000000-01")]
-    public async Task PeerRequest_WithAnInvalidTraceParent_IsServedWithoutATrace(string trace)
+    public async Task A_peer_request_with_an_invalid_trace_parent_is_served_untraced(string trace)
     {
         await using var cluster = TestCluster.Of("judging");
         var ended = new ConcurrentQueue<Activity>();
@@ -207,7 +207,7 @@ public sealed class TelemetryTests
     }
 
     [Fact]
-    public async Task PeerRequest_ForAGroupThatIsNotHere_IsMeasuredWithoutItsName()
+    public async Task A_peer_request_for_an_unknown_group_is_measured_without_the_group_name()
     {
         await using var cluster = TestCluster.Of("strange");
         using var measured = new RecordedMeasurements("strange");

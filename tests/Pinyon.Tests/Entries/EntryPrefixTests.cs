@@ -10,7 +10,7 @@ public sealed class EntryPrefixTests
     [InlineData(false, 5, 0, new string[0], 19)]
     [InlineData(false, 5, long.MaxValue, new[] { "tree", "" }, 19 + 1 + 5 + 1)]
     [InlineData(true, 0, 0, new[] { "a", "b", "c" }, 1 + 1 + 6)]
-    public void Prefix_BeforeAValue_RoundTrips(
+    public void A_prefix_and_the_value_that_follows_both_round_trip(
         bool isAbsent, long refreshAt, long expiresAt, string[] tags, int length)
     {
         var prefix = new EntryPrefix
@@ -31,7 +31,7 @@ public sealed class EntryPrefixTests
     }
 
     [Fact]
-    public void Prefix_WithTheLongestTags_RoundTrips()
+    public void A_prefix_with_the_longest_tags_is_read_at_its_full_length()
     {
         string[] tags = [.. Enumerable.Range(0, 16).Select(i => new string((char)('a' + i), 255))];
         var prefix = new EntryPrefix { Tags = TagList.Encode(tags) };

@@ -19,7 +19,7 @@ public sealed class EntryReaderTests : IDisposable
     [InlineData(0, 3000, 0, 1000)] // renewing the near-cache entry resets the time to idle
     [InlineData(60_001, 0, 5001, 5000)] // the refresh is due then
     [InlineData(60_001, 0, 1, 0)] // the entry is being reloaded
-    public void NearCacheLifetime_OfAnEntry_DoesNotExceedTheEntrysLifetime(
+    public void The_near_cache_lifetime_never_exceeds_the_lifetime_of_the_entry(
         long expiresAt, long idle, long refreshAt, long expected)
     {
         // the monotonic time is 1
@@ -37,7 +37,7 @@ public sealed class EntryReaderTests : IDisposable
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void Peek_OfALargeValue_ReturnsMetadataWithoutCopyingTheValue(bool isTagged)
+    public void Peek_returns_the_metadata_of_a_large_value_without_copying_the_value(bool isTagged)
     {
         using var store = new EntryStore(new StoreOptions { BudgetBytes = 32 << 20 });
         var reader = new EntryReader(store, new InvalidationWatermarks(bytes: 1 << 16), new MonotonicTime(_time));
@@ -60,7 +60,7 @@ public sealed class EntryReaderTests : IDisposable
     }
 
     [Fact]
-    public void Peek_WithTheLongestTags_ReadsThemAll()
+    public void Peek_returns_all_tags_of_the_longest_possible_tag_list()
     {
         var reader = new EntryReader(_store, new InvalidationWatermarks(bytes: 1 << 16), new MonotonicTime(_time));
         byte[] tags = TagList.Encode([.. Enumerable.Repeat(new string('t', 255), 16)]);
@@ -74,7 +74,7 @@ public sealed class EntryReaderTests : IDisposable
     }
 
     [Fact]
-    public void Lookup_ValueAboveTheRequestedLength_IsNotRead()
+    public void Lookup_reports_a_value_above_the_length_limit_as_too_large()
     {
         var reader = new EntryReader(_store, new InvalidationWatermarks(bytes: 1 << 16), new MonotonicTime(_time));
         _store.Write(new EntryKey("k"u8), "value"u8, new WriteOptions(7), now: 1);

@@ -32,7 +32,7 @@ public sealed class InvalidationSweeperTests : IDisposable
     [Theory]
     [InlineData(10)]
     [InlineData(100_000)] // too large for a scan to copy
-    public void Step_AfterARemovalByTag_RemovesOnlyTaggedEntries(int length)
+    public void A_sweep_after_a_tag_removal_deletes_only_entries_with_the_tag(int length)
     {
         Write("plain", length);
         Write("tree", length, "tree", "green");
@@ -47,7 +47,7 @@ public sealed class InvalidationSweeperTests : IDisposable
     }
 
     [Fact]
-    public void Step_AfterAClear_RemovesEarlierEntries()
+    public void A_sweep_after_a_clear_deletes_only_earlier_entries()
     {
         Write("plain", 10);
         Write("tree", 10, "tree");
@@ -61,7 +61,7 @@ public sealed class InvalidationSweeperTests : IDisposable
     }
 
     [Fact]
-    public void Step_AfterEveryRemovalOfATag_DoesNotTouchLiveEntries()
+    public void A_sweep_neither_counts_as_a_read_nor_resets_the_time_to_idle()
     {
         Write("plain", 10);
         Write("bush", 10, "bush");
@@ -82,7 +82,7 @@ public sealed class InvalidationSweeperTests : IDisposable
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void Watermark_LearnedOfAfterAHigherOneWasSwept_IsSweptBeforeItIsDropped(bool isTag)
+    public void A_lower_watermark_that_arrives_late_is_swept_before_being_dropped(bool isTag)
     {
         _writer.Write("tree", new EntryPrefix { Tags = TagList.Encode(["tree"]) }, [], new WriteOptions(_clock.Next()));
         ulong missed = _clock.Next();
@@ -105,7 +105,7 @@ public sealed class InvalidationSweeperTests : IDisposable
     }
 
     [Fact]
-    public async Task Watermarks_RaisedWhileAPassBegins_AreNotDroppedByIt()
+    public async Task A_sweep_does_not_drop_watermarks_that_are_raised_as_it_starts()
     {
         SlotSet all = SlotSet.All;
         for (int round = 0; round < Tier.Size(usual: 50, full: 500); round++)

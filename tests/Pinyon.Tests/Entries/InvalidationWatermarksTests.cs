@@ -12,7 +12,7 @@ public sealed class InvalidationWatermarksTests
     private readonly InvalidationWatermarks _watermarks = new(bytes: MaxTags * InvalidationWatermarks.BytesPerTag);
 
     [Fact]
-    public void GroupWatermark_Raised_InvalidatesEntriesAtOrBelowIt()
+    public void A_group_watermark_invalidates_all_entries_up_to_its_version()
     {
         _watermarks.RaiseGroup(10);
         _watermarks.RaiseGroup(5);
@@ -23,7 +23,7 @@ public sealed class InvalidationWatermarksTests
     }
 
     [Fact]
-    public void TagWatermark_Raised_InvalidatesTaggedEntriesAtOrBelowIt()
+    public void A_tag_watermark_invalidates_tagged_entries_up_to_its_version()
     {
         _watermarks.RaiseTag("tree"u8, 10);
         _watermarks.RaiseTag("tree"u8, 5);
@@ -36,7 +36,7 @@ public sealed class InvalidationWatermarksTests
     }
 
     [Fact]
-    public void SlotWatermark_Raised_InvalidatesTheSlotsEntriesAtOrBelowIt()
+    public void A_slot_watermark_invalidates_entries_of_the_slot_up_to_its_version()
     {
         _watermarks.RaiseSlots(SlotSet.Of([7, 16_383]), 10);
 
@@ -47,7 +47,7 @@ public sealed class InvalidationWatermarksTests
     }
 
     [Fact]
-    public void TagWatermarks_BeyondCapacity_OverInvalidateAndAreCounted()
+    public void Excess_tag_watermarks_are_merged_conservatively_and_counted()
     {
         for (int i = 1; i <= MaxTags + 1; i++) Raise(i, (ulong)i);
 
@@ -65,7 +65,7 @@ public sealed class InvalidationWatermarksTests
     }
 
     [Fact]
-    public void Forget_UpToAVersion_DistrustsOnlyOlderEntriesThatWereCheckedEarlier()
+    public void A_forgotten_watermark_rejects_only_old_entries_that_were_read_beforehand()
     {
         Raise(1, 10);
         Raise(2, 20);
@@ -81,7 +81,7 @@ public sealed class InvalidationWatermarksTests
     }
 
     [Fact]
-    public void ForgottenTags_BeyondTheLimit_CoverAllOlderLoads()
+    public void Forgotten_tags_beyond_the_memory_limit_cover_older_loads_with_any_tag()
     {
         var tags = new ForgottenTags();
         tags.Add([new(1, 10)], maxBytes: 4);
@@ -94,7 +94,7 @@ public sealed class InvalidationWatermarksTests
     }
 
     [Fact]
-    public void Prefixes_ThatAreLongAndUnrelated_StayWithinTheLimit()
+    public void Long_unrelated_prefixes_stay_within_the_memory_limit()
     {
         const int MaxBytes = 768 << 10;
         var random = new Random(1);
@@ -113,7 +113,7 @@ public sealed class InvalidationWatermarksTests
     }
 
     [Fact]
-    public void Forget_SharedTagWatermark_StopsInvalidatingOtherTags()
+    public void Forgetting_the_merged_tag_watermark_stops_invalidating_unrelated_tags()
     {
         for (int i = 1; i <= MaxTags + 1; i++) Raise(i, (ulong)i);
         IsInvalidated(1, TagOf(-1)).ShouldBeTrue();

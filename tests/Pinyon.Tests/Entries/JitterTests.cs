@@ -5,7 +5,7 @@ namespace Pinyon.Tests.Entries;
 public sealed class JitterTests
 {
     [Fact]
-    public void Shorten_ManyTimes_SpreadsOverExactlyTheJitterRange()
+    public void Shortened_durations_spread_over_exactly_the_jitter_range()
     {
         var jitter = new Jitter(0.10, seed: 7);
 
@@ -18,7 +18,7 @@ public sealed class JitterTests
     }
 
     [Fact]
-    public void Shorten_WithEqualSeeds_IsTheSame()
+    public void Equal_seeds_produce_the_same_durations()
     {
         var first = new Jitter(0.10, seed: 7);
         var second = new Jitter(0.10, seed: 7);
@@ -34,9 +34,9 @@ public sealed class JitterTests
     [InlineData(0, 0)]
     [InlineData(1, 1)]
     [InlineData(2, 2)]
-    public void Shorten_TinyDuration_StaysPositive(long time, long expected) =>
+    public void A_tiny_duration_stays_positive_when_shortened(long time, long expected) =>
         new Jitter(0.10, seed: 1).Shorten(time).ShouldBe(expected);
 
     [Fact]
-    public void Shorten_WithoutJitter_IsExact() => new Jitter(0, seed: 1).Shorten(1000).ShouldBe(1000);
+    public void Zero_jitter_leaves_a_duration_unchanged() => new Jitter(0, seed: 1).Shorten(1000).ShouldBe(1000);
 }

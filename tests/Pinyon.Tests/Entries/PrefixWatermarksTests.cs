@@ -11,7 +11,7 @@ public sealed class PrefixWatermarksTests
     [InlineData(1)]
     [InlineData(2)]
     [InlineData(3)]
-    public void Covers_AfterRandomRaisesAndDrops_AgreesWithAList(int seed)
+    public void Covers_agrees_with_a_list_model_after_random_raises_and_drops(int seed)
     {
         var random = new Random(seed);
         var watermarks = new PrefixWatermarks();
@@ -42,7 +42,7 @@ public sealed class PrefixWatermarksTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void Prefixes_BeyondTheLimit_AreMergedWithoutAffectingOtherKindsOfKeys(bool areRandom)
+    public void Excess_prefixes_are_merged_without_invalidating_unrelated_keys(bool areRandom)
     {
         var random = new Random(1);
         var watermarks = new PrefixWatermarks();

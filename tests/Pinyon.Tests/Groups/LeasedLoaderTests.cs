@@ -15,7 +15,7 @@ public sealed class LeasedLoaderTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void Key_RequestedByManyCallers_IsLoadedOnce(bool exists) => Run(async cluster =>
+    public void A_key_requested_by_many_callers_is_loaded_once(bool exists) => Run(async cluster =>
     {
         if (!exists) _result = LoadResult.NotFound;
 
@@ -27,7 +27,7 @@ public sealed class LeasedLoaderTests
     });
 
     [Fact]
-    public void Batches_ThatOverlap_LoadEachKeyOnce() => Run(async cluster =>
+    public void Overlapping_batches_load_each_key_once() => Run(async cluster =>
     {
         _result = LoadResult.Found(new byte[100_000]);
 
@@ -40,7 +40,7 @@ public sealed class LeasedLoaderTests
     });
 
     [Fact]
-    public void Batch_OfVeryManyKeys_IsLoadedInParts() => Run(async cluster =>
+    public void A_large_batch_loads_at_most_256_keys_at_a_time() => Run(async cluster =>
     {
         CacheKey[] keys = [.. ChangingCluster.KeysOf(("abc", 'a')).Take(300)];
 
@@ -53,7 +53,7 @@ public sealed class LeasedLoaderTests
     });
 
     [Fact]
-    public void PartialReads_OfAKeyThatIsBeingLoaded_GetTheirPartsAndTheContentType() => Run(async cluster =>
+    public void Range_reads_of_a_loading_key_get_their_range_and_the_content_type() => Run(async cluster =>
     {
         _result = LoadResult.Found(new byte[100_000]) with { ContentType = "image/png" };
 
@@ -70,7 +70,7 @@ public sealed class LeasedLoaderTests
     });
 
     [Fact]
-    public void Write_DuringTheLoad_Wins() => Run(async cluster =>
+    public void A_write_during_a_load_wins_over_the_loaded_value() => Run(async cluster =>
     {
         Task<string?> load = GetAsync(cluster, 'b');
         await cluster.PassAsync(10);
@@ -82,7 +82,7 @@ public sealed class LeasedLoaderTests
     });
 
     [Fact]
-    public void Load_SlowerThanItsCallers_IsStoredWithoutASecondLoad() => Run(async cluster =>
+    public void A_load_that_outlasts_its_caller_serves_the_next_caller_without_reloading() => Run(async cluster =>
     {
         _loadMilliseconds = 5_000;
 
@@ -93,7 +93,7 @@ public sealed class LeasedLoaderTests
     });
 
     [Fact]
-    public void Load_ThatFails_IsReportedAndNotCached() => Run(async cluster =>
+    public void A_failed_load_is_reported_and_not_cached() => Run(async cluster =>
     {
         _result = LoadResult.Failed("The database is offline.");
         (await FailAsync(cluster, 'b')).Message.ShouldBe("The database is offline.");
@@ -104,7 +104,7 @@ public sealed class LeasedLoaderTests
     });
 
     [Fact]
-    public void PrivateResult_OfASlowOrigin_ReachesEveryCaller() => Run(async cluster =>
+    public void A_private_result_from_a_slow_origin_is_loaded_for_every_caller() => Run(async cluster =>
     {
         _loadMilliseconds = 1_700;
         _result = _result with { IsPrivate = true };
@@ -115,7 +115,7 @@ public sealed class LeasedLoaderTests
     });
 
     [Fact]
-    public void Value_ThatIsDueForARefresh_IsLoadedAgain() => Run(
+    public void A_value_that_is_due_for_a_refresh_is_loaded_again() => Run(
         async cluster =>
         {
             await GetAsync(cluster, 'b');

@@ -37,7 +37,7 @@ public sealed class RollingChangeTests
     [InlineData("two replicas", "one replica")]
     [InlineData("two replicas", "plain")]
     [Trait("Tier", "integration")]
-    public void Change_DeployedAndRolledBack_FailsNoRequestAndLosesNoWrite(string before, string after) =>
+    public void Deploying_and_rolling_back_settings_fails_no_request_and_loses_no_write(string before, string after) =>
         Run(Versions[before], async (cluster, client) =>
         {
             foreach (char name in Members) await DeployAsync(cluster, client, name, Versions[after]);
@@ -53,7 +53,8 @@ public sealed class RollingChangeTests
     [InlineData("two replicas", "none", 'a')]
     [InlineData("none", "one replica", 'b')]
     [Trait("Tier", "integration")]
-    public void Kill_WhileOneNodeHasOtherSettings_ReturnsNoOldValue(string others, string onlyA, char killed) =>
+    public void A_crash_while_one_node_has_different_settings_exposes_no_stale_value(
+        string others, string onlyA, char killed) =>
         Run(Versions[others], async (cluster, client) =>
         {
             await DeployAsync(cluster, client, 'a', Versions[onlyA]);
@@ -69,18 +70,19 @@ public sealed class RollingChangeTests
         });
 
     [Fact]
-    public void Kill_OfANodeWithoutReplicas_LosesNothing() => Run(Versions["one replica"], async (cluster, client) =>
-    {
-        await DeployAsync(cluster, client, 'a', Versions["plain"]);
-        for (int i = 0; i < 600; i++) await client.StepAsync(Declaring(cluster, Members));
+    public void Killing_the_one_node_configured_without_replicas_loses_nothing() =>
+        Run(Versions["one replica"], async (cluster, client) =>
+        {
+            await DeployAsync(cluster, client, 'a', Versions["plain"]);
+            for (int i = 0; i < 600; i++) await client.StepAsync(Declaring(cluster, Members));
 
-        await cluster.StopAsync('a');
+            await cluster.StopAsync('a');
 
-        (await client.CountMissingAsync(cluster.UsersOn('b'))).ShouldBe(0);
-    });
+            (await client.CountMissingAsync(cluster.UsersOn('b'))).ShouldBe(0);
+        });
 
     [Fact]
-    public async Task Replica_FromAnOwnerThatOverestimatesTheReplicaCount_IsRefused()
+    public async Task A_node_that_is_not_a_replica_by_its_own_settings_refuses_replication()
     {
         await using var cluster = new ReplicaCluster(ChangingCluster.Group(replicas: 0));
         var item = new PeerItem(cluster.Key, "old"u8.ToArray()) { State = new PeerEntryState(Version: 7) };
@@ -93,21 +95,23 @@ public sealed class RollingChangeTests
     }
 
     [Fact]
-    public void Settings_ThatDiffer_AreReportedUntilTheyMatch() => Run(Versions["one replica"], async (cluster, _) =>
-    {
-        cluster['b'].GroupProblem.ShouldBeNull();
+    public void Group_settings_that_differ_between_nodes_are_reported_until_they_match() =>
+        Run(Versions["one replica"], async (cluster, _) =>
+        {
+            cluster['b'].GroupProblem.ShouldBeNull();
 
-        await cluster.RestartAsync('a', Members, UsersWith(group => group.TimeToLive = TimeSpan.FromMinutes(5)));
+            await cluster.RestartAsync('a', Members, UsersWith(group => group.TimeToLive = TimeSpan.FromMinutes(5)));
 
-        string problem = cluster['b'].GroupProblem.ShouldNotBeNull();
-        problem.ShouldContain("'users' has different settings on a: ReplicaCount is 1 here and 0 there; TimeToLive");
-        cluster['a'].GroupProblem.ShouldNotBeNull().ShouldContain("TimeToLive is 5m here and not set there");
-        cluster.Log.Texts.ShouldContain(text => text.Contains(problem));
+            string problem = cluster['b'].GroupProblem.ShouldNotBeNull();
+            problem.ShouldContain(
+                "'users' has different settings on a: ReplicaCount is 1 here and 0 there; TimeToLive");
+            cluster['a'].GroupProblem.ShouldNotBeNull().ShouldContain("TimeToLive is 5m here and not set there");
+            cluster.Log.Texts.ShouldContain(text => text.Contains(problem));
 
-        await cluster.RestartAsync('a', Members, Versions["one replica"]!);
+            await cluster.RestartAsync('a', Members, Versions["one replica"]!);
 
-        Members.ShouldAllBe(name => cluster[name].GroupProblem == null);
-    });
+            Members.ShouldAllBe(name => cluster[name].GroupProblem == null);
+        });
 
     private static void Run(GroupOptions? first, Func<ChangingCluster, CheckedClient, Task> test) =>
         ChangingCluster.Run(Members, first ?? ChangingCluster.Group(), async cluster =>

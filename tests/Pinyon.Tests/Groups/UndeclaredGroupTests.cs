@@ -9,7 +9,7 @@ namespace Pinyon.Tests.Groups;
 public sealed class UndeclaredGroupTests
 {
     [Fact]
-    public void ClientGroup_OutlivesAllClientsAndServers_UntilItIsEmpty() => Run(async cluster =>
+    public void A_group_declared_by_a_client_survives_all_restarts_until_it_is_empty() => Run(async cluster =>
     {
         var client = new CheckedClient(seed: 1);
         await cluster.StartAsync('X', "abcX", UsersWith());
@@ -31,24 +31,25 @@ public sealed class UndeclaredGroupTests
     [Theory]
     [InlineData(0)]
     [InlineData(1)]
-    public void Group_RemovedByARollingRestart_IsDroppedAMinuteAfterTheLastRestart(int replicas) => Run(async cluster =>
-    {
-        GroupOptions users = UsersWith(group => group.ReplicaCount = replicas);
-        foreach (char name in "abc") await cluster.RestartAsync(name, "abc", users);
-        await FillAsync(cluster, new CheckedClient(seed: 1), 'a');
-
-        foreach (char name in "abcab")
+    public void A_group_removed_by_a_rolling_restart_is_dropped_after_the_retention_time(int replicas) =>
+        Run(async cluster =>
         {
-            await cluster.PassAsync(20_000);
-            await cluster.RestartAsync(name, "abc");
-        }
+            GroupOptions users = UsersWith(group => group.ReplicaCount = replicas);
+            foreach (char name in "abc") await cluster.RestartAsync(name, "abc", users);
+            await FillAsync(cluster, new CheckedClient(seed: 1), 'a');
 
-        await cluster.PassAsync(GroupRegistry.RetentionTime + 2_000);
-        "abc".ShouldAllBe(name => !cluster.StoredGroups(name).Contains(Users));
-    });
+            foreach (char name in "abcab")
+            {
+                await cluster.PassAsync(20_000);
+                await cluster.RestartAsync(name, "abc");
+            }
+
+            await cluster.PassAsync(GroupRegistry.RetentionTime + 2_000);
+            "abc".ShouldAllBe(name => !cluster.StoredGroups(name).Contains(Users));
+        });
 
     [Fact]
-    public void LargeValue_OfAnOldGroup_IsStillStoredAfterGroupsAreAdded() => Run(async cluster =>
+    public void An_existing_group_still_stores_large_values_after_groups_are_added() => Run(async cluster =>
     {
         GroupOptions[] added = [.. Enumerable.Range(0, 3).Select(i => new GroupOptions { Name = $"group-{i}" })];
         await cluster.StartAsync('X', "abcX", added);
@@ -62,7 +63,7 @@ public sealed class UndeclaredGroupTests
     });
 
     [Fact]
-    public void Group_ThatAnIdleClientDeclares_IsRetainedAndMigratesBetweenServers() => Run(async cluster =>
+    public void The_group_of_an_idle_client_is_retained_and_migrates_between_servers() => Run(async cluster =>
     {
         var client = new CheckedClient(seed: 1);
         await cluster.StartAsync('X', "abcX", UsersWith());
@@ -84,26 +85,27 @@ public sealed class UndeclaredGroupTests
     [InlineData(0, 1)]
     [InlineData(1, 0)]
     [InlineData(2, 1)]
-    public void ReplicaCount_OfTheLatestDeployment_IsAppliedByTheServers(int before, int after) => Run(async cluster =>
-    {
-        var client = new CheckedClient(seed: 1);
-        await cluster.StartAsync('X', "abcX", UsersWith(group => group.ReplicaCount = before));
-        await FillAsync(cluster, client, 'X');
-        await cluster.StartAsync('Y', "abcXY", UsersWith(group => group.ReplicaCount = after));
-        for (int i = 0; i < 200; i++) await client.StepAsync([cluster.UsersOn('X'), cluster.UsersOn('Y')]);
-        await cluster.PassAsync(3_000);
-        for (int i = 0; i < 200; i++) await client.StepAsync([cluster.UsersOn('X'), cluster.UsersOn('Y')]);
+    public void Servers_apply_the_replica_count_of_the_latest_client_deployment(int before, int after) =>
+        Run(async cluster =>
+        {
+            var client = new CheckedClient(seed: 1);
+            await cluster.StartAsync('X', "abcX", UsersWith(group => group.ReplicaCount = before));
+            await FillAsync(cluster, client, 'X');
+            await cluster.StartAsync('Y', "abcXY", UsersWith(group => group.ReplicaCount = after));
+            for (int i = 0; i < 200; i++) await client.StepAsync([cluster.UsersOn('X'), cluster.UsersOn('Y')]);
+            await cluster.PassAsync(3_000);
+            for (int i = 0; i < 200; i++) await client.StepAsync([cluster.UsersOn('X'), cluster.UsersOn('Y')]);
 
-        await cluster.StopAsync('a');
-        cluster.Set("bcXY");
-        await cluster.PassAsync(2_000);
+            await cluster.StopAsync('a');
+            cluster.Set("bcXY");
+            await cluster.PassAsync(2_000);
 
-        int missing = await client.CountMissingAsync(cluster.UsersOn('Y'));
-        (missing == 0).ShouldBe(after > 0, $"{missing} keys are missing");
-    });
+            int missing = await client.CountMissingAsync(cluster.UsersOn('Y'));
+            (missing == 0).ShouldBe(after > 0, $"{missing} keys are missing");
+        });
 
     [Fact]
-    public void Options_OfTheLatestDeployment_AreAppliedOrReported() => Run(async cluster =>
+    public void Servers_apply_the_latest_client_options_or_report_the_difference() => Run(async cluster =>
     {
         await cluster.StartAsync('X', "abcX", UsersWith(group => group.TimeToLive = TimeSpan.FromHours(1)));
         await FillAsync(cluster, new CheckedClient(seed: 1), 'X');
@@ -122,7 +124,7 @@ public sealed class UndeclaredGroupTests
     });
 
     [Fact]
-    public void Groups_BeyondTheLimit_AreRefusedAndReported() => Run(async cluster =>
+    public void Undeclared_groups_beyond_the_limit_are_refused_and_reported() => Run(async cluster =>
     {
         GroupOptions[] groups = [.. Enumerable.Range(0, GroupRegistry.MaxUndeclaredGroups + 1)
             .Select(i => new GroupOptions { Name = $"group-{i}", EnableNearCache = false })];
@@ -139,7 +141,7 @@ public sealed class UndeclaredGroupTests
     });
 
     [Fact]
-    public void Announcements_OfUnlistedNodes_AreLimitedAndExpire() => Run(cluster =>
+    public void Group_announcements_from_nonmembers_are_capped_and_expire() => Run(cluster =>
     {
         var directory = new GroupDirectory();
         var groups = new Dictionary<string, GroupDefinition> { [Users] = new(IsDeclared: true, []) };
@@ -157,7 +159,7 @@ public sealed class UndeclaredGroupTests
     [Theory]
     [InlineData('d')]
     [InlineData('X')]
-    public void Join_WithOtherHashTags_IsRefusedAndHarmsNobody(char newcomer) =>
+    public void A_node_with_a_different_hash_tag_setting_cannot_join_and_causes_no_loss(char newcomer) =>
         ChangingCluster.Run("abc", UsersWith(), async cluster =>
         {
             var client = new CheckedClient(seed: 1);
@@ -174,7 +176,7 @@ public sealed class UndeclaredGroupTests
         });
 
     [Fact]
-    public void HashTags_ThatDifferBetweenRunningMembers_DisableTheGroupOnTheLaterOne() =>
+    public void A_hash_tag_setting_conflict_disables_the_group_on_the_newer_member() =>
         ChangingCluster.Run("a", UsersWith(), async cluster =>
         {
             await cluster.PassAsync(1_000);
@@ -190,7 +192,7 @@ public sealed class UndeclaredGroupTests
         });
 
     [Fact]
-    public void Settings_OfEveryOption_AreExchangedAndSurviveInvalidValues()
+    public void Exchanged_settings_cover_every_shared_option_and_tolerate_invalid_values()
     {
         string[] local = [nameof(GroupOptions.Name), nameof(GroupOptions.BatchLoader)];
         GroupSettings.All.Select(setting => setting.Name).Concat(local)

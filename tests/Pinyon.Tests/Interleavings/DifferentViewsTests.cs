@@ -20,7 +20,7 @@ public sealed class DifferentViewsTests
     [InlineData("abc")]
     [InlineData("bca")]
     [InlineData("cab")]
-    public void Join_SeenByOneMemberAfterAnother_LosesNoWrite(string order) =>
+    public void A_join_that_members_see_one_after_another_loses_no_write(string order) =>
         ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
         {
             await cluster.SetAsync('a', Joined, "before");
@@ -36,7 +36,7 @@ public sealed class DifferentViewsTests
         });
 
     [Fact]
-    public void Read_ThatBeganBeforeItsLostOwnerWasKnown_FindsTheFallback() =>
+    public void A_read_that_began_before_its_dead_owner_was_known_finds_the_fallback() =>
         ChangingCluster.Run("ab", ChangingCluster.Group(replicas: 1), async cluster =>
         {
             await cluster.SetAsync('b', Lost, "kept");
@@ -51,7 +51,7 @@ public sealed class DifferentViewsTests
         });
 
     [Fact]
-    public void Write_WhoseMemberIsKilledAfterAnotherOneNamedIt_IsRetried() =>
+    public void A_write_is_retried_when_its_redirect_target_is_killed() =>
         ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
         {
             await cluster['a'].LeaveAsync();
@@ -69,7 +69,7 @@ public sealed class DifferentViewsTests
         });
 
     [Fact]
-    public void Write_WhenTheNewOwnerHasMigratedTheSlotAgainAndIsLost_FindsTheOwner() =>
+    public void A_write_finds_the_owner_after_the_slot_moves_back_and_the_interim_owner_dies() =>
         ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
         {
             await cluster['a'].LeaveAsync();
@@ -86,7 +86,7 @@ public sealed class DifferentViewsTests
         });
 
     [Fact]
-    public void Requests_OfANodeThatDoesNotKnowTheNewFallback_AreRedirectedToIt() =>
+    public void A_node_with_an_outdated_view_is_redirected_to_the_new_fallback_node() =>
         ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
         {
             CacheKey key = ChangingCluster.KeyOf(("abc", 'a'), ("abcd", 'a'), ("bc", 'b'), ("bcd", 'd'));
@@ -101,7 +101,7 @@ public sealed class DifferentViewsTests
         });
 
     [Fact]
-    public void Write_WhoseMemberIsKilledBeforeThisNodeKnowsIt_IsRetried() =>
+    public void A_write_is_retried_when_a_target_unknown_to_the_sender_is_killed() =>
         ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
         {
             cluster.Start("d", "abcd");
@@ -120,7 +120,7 @@ public sealed class DifferentViewsTests
         });
 
     [Fact]
-    public void Read_RedirectedToAnUnknownMemberAtItsSecondStep_FollowsTheRedirect() =>
+    public void A_read_follows_a_second_redirect_to_an_unknown_member() =>
         ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
         {
             CacheKey key = ChangingCluster.KeyOf(("abc", 'a'), ("bc", 'b'), ("bcd", 'd'));
@@ -136,7 +136,7 @@ public sealed class DifferentViewsTests
     [Theory]
     [InlineData("bc")]
     [InlineData("cb")]
-    public void Member_FalselyDeclaredDead_LosesNothingAndReturns(string order) =>
+    public void A_member_falsely_declared_dead_rejoins_without_losing_data(string order) =>
         ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
         {
             await cluster.SetAsync('a', Lost, "before");
@@ -157,7 +157,7 @@ public sealed class DifferentViewsTests
         });
 
     [Fact]
-    public void Read_ThatBeganBeforeTwoMembersJoined_FindsTheSecondOne() =>
+    public void A_read_that_began_before_two_joins_finds_the_newest_owner() =>
         ChangingCluster.Run("ab", ChangingCluster.Group(), async cluster =>
         {
             CacheKey key = ChangingCluster.KeyOf(("ab", 'b'), ("abc", 'c'), ("abcd", 'd'));
@@ -180,7 +180,7 @@ public sealed class DifferentViewsTests
         });
 
     [Fact]
-    public void Join_WhileARemovedMemberStillServes_AsksThatMemberInsteadOfTakingOver() =>
+    public void A_joining_node_defers_to_a_removed_member_that_still_serves_the_slot() =>
         ChangingCluster.Run("ab", ChangingCluster.Group(), async cluster =>
         {
             CacheKey key = ChangingCluster.KeyOf(("ab", 'a'), ("bc", 'c'));
@@ -201,7 +201,7 @@ public sealed class DifferentViewsTests
     [InlineData("tag", 0)]
     [InlineData("prefix", 0)]
     [InlineData("clear", 200)]
-    public void Invalidation_ThroughANodeThatKnowsTheOwnerOnlyByIntroduction_ReachesTheOwner(
+    public void An_invalidation_reaches_an_owner_that_is_known_only_through_a_peer(
         string kind, int ownerClockAhead) => ChangingCluster.Run(
         "ab",
         ChangingCluster.Group(),
@@ -219,7 +219,7 @@ public sealed class DifferentViewsTests
         ahead: name => TimeSpan.FromMilliseconds(name == "a" ? ownerClockAhead : 0));
 
     [Fact]
-    public void Clear_ThatCannotReachAnIntroducedOwner_TakesEffectWhenTheListsAgree() =>
+    public void A_clear_that_misses_a_removed_owner_takes_effect_once_views_converge() =>
         ChangingCluster.Run("ab", ChangingCluster.Group(), async cluster =>
         {
             CacheKey key = await IntroduceRemovedOwnerAsync(cluster);
@@ -236,7 +236,7 @@ public sealed class DifferentViewsTests
         });
 
     [Fact]
-    public void Explain_ThroughANodeThatKnowsTheOwnerOnlyByIntroduction_NamesTheOwner() =>
+    public void Explain_names_an_owner_that_is_known_only_through_a_peer() =>
         ChangingCluster.Run("ab", ChangingCluster.Group(), async cluster =>
         {
             CacheKey key = await IntroduceRemovedOwnerAsync(cluster);
@@ -245,7 +245,7 @@ public sealed class DifferentViewsTests
         });
 
     [Fact]
-    public void Join_OfTwoNodesThatDoNotListEachOther_KeepsOneOwner() =>
+    public void A_slot_keeps_one_owner_when_two_nodes_join_unaware_of_each_other() =>
         ChangingCluster.Run("ab", ChangingCluster.Group(), async cluster =>
         {
             CacheKey key = ChangingCluster.KeyOf(("ab", 'a'), ("abc", 'c'), ("abd", 'd'));
@@ -261,7 +261,7 @@ public sealed class DifferentViewsTests
         });
 
     [Fact]
-    public void Read_AtThePendingOwnerBeforeItKnowsOfTheChange_IsServedByTheCurrentOwner() =>
+    public void The_current_owner_serves_reads_until_the_pending_owner_sees_the_change() =>
         ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
         {
             await cluster.SetAsync('a', Lost, "value");
@@ -281,7 +281,7 @@ public sealed class DifferentViewsTests
         });
 
     [Fact]
-    public void Requests_ForASlotThatNoMemberWillEverHold_WaitOnlyAtFirst() =>
+    public void Only_initial_requests_wait_for_a_slot_assigned_to_a_nonexistent_member() =>
         ChangingCluster.Run("", ChangingCluster.Group(), async cluster =>
         {
             cluster.Start("a", "abcd", joins: false); // the list contains d, which does not exist
@@ -297,7 +297,7 @@ public sealed class DifferentViewsTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void Key_WhoseOwnerEachMemberSeesInTheOther_IsServedAndLoadedByOneOfThem(bool startsEmpty)
+    public void One_member_serves_and_loads_a_key_that_two_members_assign_to_each_other(bool startsEmpty)
     {
         var loader = new ScriptedLoader();
         GroupOptions group = ChangingCluster.Group().With(options =>

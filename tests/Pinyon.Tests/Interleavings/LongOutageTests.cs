@@ -21,7 +21,8 @@ public sealed class LongOutageTests
     [InlineData("abc", "abc", 0)] // the member's list is unchanged: it was frozen, or cut off from etcd
     [InlineData("abc", "abc", 1)]
     [Trait("Tier", "integration")]
-    public void Member_ThatReturnsTooLate_MigratesOnlyRecentEntries(string itsList, string order, int replicas) =>
+    public void A_member_back_from_a_long_outage_migrates_only_recent_entries(
+        string itsList, string order, int replicas) =>
         ChangingCluster.Run("abc", ChangingCluster.Group(replicas), async cluster =>
         {
             foreach (CacheKey key in OfC.Concat(OfA)) await cluster.SetAsync('a', key, "old");
@@ -42,7 +43,7 @@ public sealed class LongOutageTests
     [Theory]
     [InlineData("ab")]
     [InlineData("abc")]
-    public void Entry_ThatTheOwnerRejectsAsTooOld_IsRemovedFromTheReplicas(string members) =>
+    public void An_entry_that_the_owner_rejects_as_too_old_is_removed_from_replicas(string members) =>
         ChangingCluster.Run(members, ChangingCluster.Group(replicas: members.Length - 1), async cluster =>
         {
             CacheKey key = ChangingCluster.KeyInOrder(members);
@@ -59,7 +60,7 @@ public sealed class LongOutageTests
         });
 
     [Fact]
-    public void Member_ThatReturnsInTime_RetainsOldEntries() =>
+    public void A_member_back_from_a_short_outage_keeps_its_old_entries() =>
         ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
         {
             await cluster.SetAsync('a', OfC[0], "old");
@@ -78,7 +79,7 @@ public sealed class LongOutageTests
     [InlineData("abc", 0)]
     [InlineData("abc", 1)]
     [Trait("Tier", "integration")]
-    public void Member_ThatReturnsAfterTombstonesWereDroppedEarly_ResurrectsNoKey(string itsList, int replicas) =>
+    public void A_member_that_returns_after_early_tombstone_eviction_resurrects_no_key(string itsList, int replicas) =>
         ChangingCluster.Run("abc", ChangingCluster.Group(replicas), async cluster =>
         {
             foreach (CacheKey key in OfC.Concat(OfA)) await cluster.SetAsync('a', key, "old");
@@ -99,7 +100,7 @@ public sealed class LongOutageTests
     [Theory]
     [InlineData("ab")]
     [InlineData("abc")]
-    public void SmallerSide_WhoseTombstonesWereDroppedEarly_CausesNoLossOnTheLargerSide(string listOfLarger) =>
+    public void Tombstone_eviction_in_the_minority_partition_loses_no_majority_data(string listOfLarger) =>
         ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
         {
             await cluster.SetAsync('a', OfA[0], "old");
@@ -112,7 +113,7 @@ public sealed class LongOutageTests
         });
 
     [Fact]
-    public void Partition_WithoutRemovals_DropsNoEntryOnEitherSide() =>
+    public void A_partition_without_removals_drops_no_entry_on_either_side() =>
         ChangingCluster.Run("abcd", ChangingCluster.Group(), async cluster =>
         {
             CacheKey[] keys = [.. "abcd".Select(name => ChangingCluster.KeyOf(("abcd", name)))];
@@ -126,7 +127,7 @@ public sealed class LongOutageTests
         });
 
     [Fact]
-    public void Members_ThatAreGoneInGreatNumbers_AreRememberedUpToALimit() =>
+    public void The_outage_history_remembers_a_limited_number_of_members() =>
         ChangingCluster.Run("a", ChangingCluster.Group(), async cluster =>
         {
             OutageHistory outages = cluster['a'].Replication.Outages;

@@ -18,7 +18,7 @@ public sealed class MovingSlotsTests
     });
 
     [Fact]
-    public void SecondJoin_BeforeTheFirstMigrationHasEnded_LosesNothing() =>
+    public void A_second_join_during_the_first_migration_loses_nothing() =>
         ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
         {
             CacheKey twice = ChangingCluster.KeyOf(("abc", 'a'), ("abcd", 'd'), ("abcde", 'e'));
@@ -50,7 +50,7 @@ public sealed class MovingSlotsTests
         });
 
     [Fact]
-    public void Leave_DuringALoad_ServesItsCallerAndRetainsConcurrentWrites() =>
+    public void A_leave_during_a_load_answers_the_caller_and_keeps_concurrent_writes() =>
         ChangingCluster.Run("abc", Loading, async cluster =>
         {
             CacheKey key = ChangingCluster.KeyOf(("abc", 'a'), ("bc", 'b'));
@@ -71,7 +71,7 @@ public sealed class MovingSlotsTests
         });
 
     [Fact]
-    public void NewOwner_KilledAndRestartedImmediately_RecoversEverythingFromItsReplica() =>
+    public void A_new_owner_that_crashes_and_restarts_recovers_from_its_replica() =>
         ChangingCluster.Run("bc", ChangingCluster.Group(replicas: 1), async cluster =>
         {
             CacheKey key = ChangingCluster.KeyOf(("abc", 'a'), ("bc", 'b'));
@@ -89,7 +89,7 @@ public sealed class MovingSlotsTests
         });
 
     [Fact]
-    public void Join_ThatRequestsItsSlotsAgainAfterImportingThem_UndoesNothing() =>
+    public void A_repeated_slot_request_from_a_joining_node_does_not_undo_the_migration() =>
         ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
         {
             CacheKey key = ChangingCluster.KeyOf(("abc", 'a'), ("abd", 'd'));
@@ -118,7 +118,7 @@ public sealed class MovingSlotsTests
         });
 
     [Fact]
-    public void Join_ThatLeavesAgainAtOnce_MigratesItsEntriesBack() =>
+    public void A_node_that_leaves_right_after_joining_migrates_its_entries_back() =>
         ChangingCluster.Run("ab", ChangingCluster.Group(), async cluster =>
         {
             CacheKey key = ChangingCluster.KeyOf(("ab", 'a'), ("abc", 'c'));
@@ -145,7 +145,7 @@ public sealed class MovingSlotsTests
         });
 
     [Fact]
-    public void Leave_WhileTheReplicaLeavesToo_RetainsTheEntriesSentToTheNextMember() =>
+    public void Migrated_entries_survive_when_the_replica_stops_while_the_owner_leaves() =>
         ChangingCluster.Run("abcd", ChangingCluster.Group(replicas: 1), async cluster =>
         {
             CacheKey key = ChangingCluster.KeyOf(("abcd", 'c'), ("abd", 'd'), ("ab", 'a'));
@@ -171,7 +171,7 @@ public sealed class MovingSlotsTests
     [Theory]
     [InlineData(0)]
     [InlineData(1)]
-    public void Restart_InPlace_ReceivesTheWritesAndRemovalsOfItsFallback(int replicas) =>
+    public void A_restarted_owner_receives_the_writes_and_removals_of_its_fallback(int replicas) =>
         ChangingCluster.Run("abc", ChangingCluster.Group(replicas), async cluster =>
         {
             CacheKey[] keys = [.. ChangingCluster.KeysOf(("abc", 'a'), ("bc", 'b')).Take(2)];

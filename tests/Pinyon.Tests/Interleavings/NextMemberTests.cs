@@ -12,7 +12,7 @@ public sealed class NextMemberTests : IAsyncDisposable
     public ValueTask DisposeAsync() => _cluster.DisposeAsync();
 
     [Fact]
-    public void Replica_ThatReturnsWithoutTheOwner_ReceivesTheWritesOfTheirFallback() => _cluster.Run(async () =>
+    public void A_replica_that_returns_before_the_owner_receives_the_fallback_writes() => _cluster.Run(async () =>
     {
         await _cluster.SetAsync(_cluster.Other, "old");
         _cluster.Set(_cluster.Owner, InProcessLinkState.Refused);
@@ -26,7 +26,7 @@ public sealed class NextMemberTests : IAsyncDisposable
     });
 
     [Fact]
-    public void LargeWrite_ToAFrozenOwner_FailsOverAndUndoesNoLaterWrite() => _cluster.Run(async () =>
+    public void A_large_write_to_a_frozen_owner_fails_over_and_undoes_no_later_write() => _cluster.Run(async () =>
     {
         await _cluster.SetAsync(_cluster.Replica, "old");
         _cluster.Set(_cluster.Owner, InProcessLinkState.Held);
@@ -40,7 +40,7 @@ public sealed class NextMemberTests : IAsyncDisposable
     });
 
     [Fact]
-    public void Request_RedirectedToAMemberThatDoesNotOwnTheSlot_IsRedirectedBack() => _cluster.Run(async () =>
+    public void A_request_redirected_to_a_nonowner_is_redirected_back_to_the_owner() => _cluster.Run(async () =>
     {
         PinyonNode next = _cluster[_cluster.Replica];
         var header = new PeerHeader(next.RingChecksum, Clock: 0, IsRedirected: true, NotAfter: 0);

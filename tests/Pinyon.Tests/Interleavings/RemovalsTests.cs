@@ -15,7 +15,7 @@ public sealed class RemovalsTests
     [InlineData("remove")]
     [InlineData("remove by tag")]
     [InlineData("clear")]
-    public void Removal_WhileTheEntryIsOnItsWayToAnotherMember_IsNotUndoneByIt(string removal) =>
+    public void An_entry_in_migration_does_not_undo_a_concurrent_removal(string removal) =>
         ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
         {
             await cluster.SetAsync('b', Key, "old");
@@ -48,7 +48,7 @@ public sealed class RemovalsTests
     [InlineData("remove", 1)]
     [InlineData("clear", 0)]
     [Trait("Tier", "integration")]
-    public void Member_ThatReturnsAfterTheTombstoneLifetime_ResurrectsNoKey(string removal, int replicas) =>
+    public void A_member_that_returns_after_the_tombstone_lifetime_resurrects_no_key(string removal, int replicas) =>
         ChangingCluster.Run("abc", ChangingCluster.Group(replicas), async cluster =>
         {
             await cluster.SetAsync('b', Key, "old");

@@ -6,7 +6,7 @@ namespace Pinyon.Tests.KeyEvents;
 public sealed class WatchGrantorTests
 {
     [Fact]
-    public async Task Watches_OfMembersThatArriveOneByOne_StayWithinOneLimit()
+    public async Task Watches_from_successive_members_share_one_memory_limit()
     {
         const int KeyLength = 1_000;
         string[] watchers = ["b", "c", "d"];

@@ -28,7 +28,7 @@ public sealed class AbandonedFlightTests : IAsyncDisposable
     public ValueTask DisposeAsync() => _cluster.DisposeAsync();
 
     [Fact]
-    public async Task Flight_AbandonedByAllCallers_ServesALaterCaller()
+    public async Task A_load_abandoned_by_all_callers_still_serves_a_later_caller()
     {
         (Call first, Task<CacheEntry?> wanted) = await LeaveAsync();
 
@@ -40,7 +40,7 @@ public sealed class AbandonedFlightTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Flight_AbandonedByAllCallers_IsNotStoredAfterAWrite()
+    public async Task An_abandoned_load_is_not_stored_after_a_write_to_its_key()
     {
         // The written entry is gone again when the load completes.
         (Call call, Task<CacheEntry?> wanted) = await LeaveAsync();

@@ -29,7 +29,7 @@ public sealed class BatchLoaderTests : IAsyncDisposable
     public ValueTask DisposeAsync() => _cluster.DisposeAsync();
 
     [Fact]
-    public async Task GetMany_OfMissingKeys_IsOneBatchAtEachOwner()
+    public async Task GetMany_loads_missing_keys_in_one_batch_per_owner()
     {
         IReadOnlyList<BatchGetResult> found = await On('a').GetManyAsync(Keys, Cancellation);
 
@@ -48,7 +48,7 @@ public sealed class BatchLoaderTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task GetMany_OfKnownAndMissingKeys_LoadsTheMissingOnes()
+    public async Task GetMany_loads_only_the_keys_that_are_missing()
     {
         await On('a').SetAsync(Keys[3], new CacheValue("set"u8.ToArray()), Cancellation);
 
@@ -59,7 +59,7 @@ public sealed class BatchLoaderTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task GetMany_WithSomeKeysFailing_FailsOnlyThose()
+    public async Task GetMany_fails_only_the_keys_whose_loads_failed()
     {
         _script = key => int.Parse(key.ToString()[4..]) switch
         {
@@ -80,7 +80,7 @@ public sealed class BatchLoaderTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task BatchLoader_ThatReturnsTooFewResults_FailsTheWholeBatch()
+    public async Task A_batch_loader_that_returns_too_few_results_fails_the_whole_batch()
     {
         await using var cluster = TestCluster.With(new GroupOptions
         {
@@ -96,7 +96,7 @@ public sealed class BatchLoaderTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task GetMany_WithAKeyInFlight_JoinsItAndLoadsTheRest()
+    public async Task GetMany_joins_a_load_in_flight_and_loads_the_remaining_keys()
     {
         _single.Hold();
         Task<CacheEntry?> alone = On('b').GetAsync(Keys[0], Cancellation).AsTask();
@@ -112,7 +112,7 @@ public sealed class BatchLoaderTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task GetMany_OfOneKeyTwice_LoadsItOnce()
+    public async Task GetMany_loads_a_duplicated_key_once()
     {
         IReadOnlyList<BatchGetResult> found = await On('a').GetManyAsync([Keys[0], Keys[1], Keys[0]], Cancellation);
 
@@ -121,7 +121,7 @@ public sealed class BatchLoaderTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task GetMany_WithoutABatchLoader_LoadsEachKeyOnce()
+    public async Task GetMany_without_a_batch_loader_loads_each_key_once()
     {
         var loader = new ScriptedLoader
         {

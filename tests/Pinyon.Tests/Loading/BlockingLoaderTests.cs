@@ -17,7 +17,7 @@ public sealed class BlockingLoaderTests : IDisposable
     [InlineData(false)]
     [InlineData(true)]
     [Trait("Tier", "integration")]
-    public async Task BlockingLoaders_ManyMoreThanThreadsOfThePool_DelayNothingElse(bool awaitsFirst)
+    public async Task Hundreds_of_blocking_loaders_do_not_starve_the_thread_pool(bool awaitsFirst)
     {
         const int loads = 800; // the thread pool would take a minute to grow to this size
         _loader.Script = (_, _) => awaitsFirst ? AwaitAndBlockAsync() : ValueTask.FromResult(Block());
@@ -46,7 +46,7 @@ public sealed class BlockingLoaderTests : IDisposable
     }
 
     [Fact]
-    public async Task BlockedLoader_WhoseCallerHasGivenUp_RetainsItsPermit()
+    public async Task A_blocked_loader_keeps_its_permit_after_its_caller_times_out()
     {
         _loader.Script = (_, _) => ValueTask.FromResult(Block());
         await using var cluster = TestCluster.With(new GroupOptions
@@ -73,7 +73,7 @@ public sealed class BlockingLoaderTests : IDisposable
     }
 
     [Fact]
-    public async Task Loader_ThatWaitsForItsOwnAsynchronousPart_Completes()
+    public async Task A_loader_that_blocks_on_its_own_async_work_does_not_deadlock()
     {
         _mayGoOn.Set();
         _loader.Script = (_, _) => ValueTask.FromResult(AwaitAndBlockAsync().AsTask().GetAwaiter().GetResult());
@@ -91,7 +91,7 @@ public sealed class BlockingLoaderTests : IDisposable
     }
 
     [Fact]
-    public async Task BlockedLoader_AfterManyQuickOnes_DelaysNoOtherLoad()
+    public async Task A_loader_that_blocks_after_many_quick_loads_delays_no_other_load()
     {
         // While loaders are quick, one thread runs them one after another.
         _loader.Script = (key, _) => ValueTask.FromResult(key == "{t}blocks" ? Block() : ScriptedLoader.Text("nut"));
@@ -118,7 +118,7 @@ public sealed class BlockingLoaderTests : IDisposable
     }
 
     [Fact]
-    public async Task Caller_ThatBlocksOnceItHasItsValue_HoldsNoLoadPermit()
+    public async Task A_caller_that_blocks_after_receiving_its_value_holds_no_load_permit()
     {
         _loader.Hold();
         await using var cluster = TestCluster.With(new GroupOptions

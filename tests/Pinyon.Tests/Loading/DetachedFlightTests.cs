@@ -19,7 +19,7 @@ public sealed class DetachedFlightTests : IAsyncDisposable
     public ValueTask DisposeAsync() => _cluster.DisposeAsync();
 
     [Fact]
-    public async Task Set_DuringALoad_WinsOverTheLoadedValue()
+    public async Task A_set_during_a_load_wins_over_the_loaded_value()
     {
         Task<CacheEntry?> before = await BeginLoadAsync();
 
@@ -32,7 +32,7 @@ public sealed class DetachedFlightTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Set_DuringALoadAndExpiredBeforeItCompletes_NeverExposesTheOldValue()
+    public async Task A_set_during_a_load_prevents_storing_the_result_even_if_the_set_expires()
     {
         // Entry versions do not help here: the written entry is gone when the load completes.
         Task<CacheEntry?> before = await BeginLoadAsync();
@@ -54,7 +54,7 @@ public sealed class DetachedFlightTests : IAsyncDisposable
     [InlineData("remove")]
     [InlineData("clear")]
     [InlineData("remove by tag")]
-    public async Task Remove_DuringALoad_NeverExposesTheOldValueAfterwards(string write)
+    public async Task Reads_after_a_removal_never_get_the_result_of_an_earlier_load(string write)
     {
         Task<CacheEntry?> before = await BeginLoadAsync();
 
@@ -76,7 +76,7 @@ public sealed class DetachedFlightTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Flight_TakesItsVersionWhenItStarts()
+    public async Task A_load_takes_its_version_when_it_starts()
     {
         Task<CacheEntry?> asked = await BeginLoadAsync();
         SetResult meanwhile = await On('b').TrySetAsync(
@@ -90,7 +90,7 @@ public sealed class DetachedFlightTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task FailedCondition_ChangesNothing_AndDetachesNothing()
+    public async Task A_failed_conditional_write_does_not_discard_a_load_in_flight()
     {
         Task<CacheEntry?> before = await BeginLoadAsync();
 

@@ -14,7 +14,7 @@ public sealed class FailingOriginTests
     private static readonly string[] Keys = ["{t}pine", "{t}oak", "{t}elm"];
 
     [Fact]
-    public void HangingOrigin_AfterEachKeysFirstRead_DelaysNoKeyUntilItRecovers() => Run(async origin =>
+    public void A_hanging_origin_delays_only_the_first_read_of_each_stale_key() => Run(async origin =>
     {
         origin.Latency = _ => Hangs;
         foreach (string key in Keys) (await origin.GetAsync(key)).Text.ShouldBe("nut");
@@ -31,7 +31,7 @@ public sealed class FailingOriginTests
     });
 
     [Fact]
-    public void FailingOrigin_IsRetriedLessAndLessOften() => Run(async origin =>
+    public void A_failing_origin_is_retried_with_increasing_backoff() => Run(async origin =>
     {
         origin.Respond = (_, _) => LoadResult.Failed("down");
 
@@ -45,7 +45,7 @@ public sealed class FailingOriginTests
     });
 
     [Fact]
-    public void OneHangingKey_WhileOthersLoad_IsTheOnlyStaleKey() => Run(async origin =>
+    public void Only_the_hanging_key_is_served_stale_while_other_keys_load() => Run(async origin =>
     {
         origin.Latency = key => key == Keys[0] ? Hangs : 200;
         await origin.GetAsync(Keys[0]);
@@ -60,7 +60,7 @@ public sealed class FailingOriginTests
     });
 
     [Fact]
-    public void PartlyHangingOrigin_AfterTheFirstTimeout_DelaysStaleKeysOnlyBriefly() => Run(async origin =>
+    public void After_one_timeout_a_partly_hanging_origin_delays_stale_reads_only_briefly() => Run(async origin =>
     {
         origin.Latency = key => key == Keys[2] ? 200 : Hangs;
         await origin.GetAsync(Keys[0]);
@@ -72,7 +72,7 @@ public sealed class FailingOriginTests
     });
 
     [Fact]
-    public void HangingOrigin_ForManyKeysInARow_DelaysNoOtherKey() => Run(async origin =>
+    public void After_many_loads_hang_other_keys_are_served_stale_without_delay() => Run(async origin =>
     {
         origin.Latency = _ => Hangs;
         await Task.WhenAll(Enumerable.Range(0, 16).Select(i => origin.GetAsync($"{{t}}{i}")));
@@ -84,22 +84,24 @@ public sealed class FailingOriginTests
     [InlineData(100, 10, 2000)]
     [InlineData(15, 1500, 400)]
     [InlineData(15, Hangs, 400)]
-    public void BrokenKeys_LeaveOtherKeysFreshAndAreReported(int count, int broken, int healthy) => Run(async origin =>
-    {
-        origin.Latency = key => Keys.Contains($"{key}") ? healthy : broken;
-        origin.Respond = (key, _) => Keys.Contains($"{key}") ? ScriptedLoader.Text("new") : LoadResult.Failed("bad");
-        await Task.WhenAll(Enumerable.Range(0, count).Select(i => origin.GetAsync($"{{t}}{i}")));
+    public void Failing_keys_are_reported_while_other_keys_stay_fresh(int count, int broken, int healthy) =>
+        Run(async origin =>
+        {
+            origin.Latency = key => Keys.Contains($"{key}") ? healthy : broken;
+            origin.Respond = (key, _) =>
+                Keys.Contains($"{key}") ? ScriptedLoader.Text("new") : LoadResult.Failed("bad");
+            await Task.WhenAll(Enumerable.Range(0, count).Select(i => origin.GetAsync($"{{t}}{i}")));
 
-        foreach (string key in Keys) (await origin.GetAsync(key)).Text.ShouldBe("new");
+            foreach (string key in Keys) (await origin.GetAsync(key)).Text.ShouldBe("new");
 
-        IEnumerable<string> problems = origin.Cluster.Nodes.SelectMany(node => node.Node.OriginProblems);
-        problems.ShouldHaveSingleItem().ShouldContain($"for {count} of its keys");
-        await origin.PassAsync(75_000);
-        problems.ShouldBeEmpty();
-    });
+            IEnumerable<string> problems = origin.Cluster.Nodes.SelectMany(node => node.Node.OriginProblems);
+            problems.ShouldHaveSingleItem().ShouldContain($"for {count} of its keys");
+            await origin.PassAsync(75_000);
+            problems.ShouldBeEmpty();
+        });
 
     [Fact]
-    public void HangingOrigin_BehindASlowOwner_GivesTheStaleValueInTime() => Run(async origin =>
+    public void A_slow_owner_with_a_hanging_origin_returns_the_stale_value_in_time() => Run(async origin =>
     {
         origin.Latency = _ => Hangs;
         origin.Cluster.Delay(origin.Cluster.GetOwner(Keys[0], "loaded"), TimeSpan.FromMilliseconds(200));
@@ -112,7 +114,7 @@ public sealed class FailingOriginTests
     [Theory]
     [InlineData(100)]
     [InlineData(2000)]
-    public void HangingOrigin_WhileTheOwnerIsReplaced_FailsNoRead(int leavesAfter) => Run(async origin =>
+    public void No_read_fails_when_the_owner_is_replaced_while_the_origin_hangs(int leavesAfter) => Run(async origin =>
     {
         origin.Latency = _ => Hangs;
         VirtualNode owner = origin.Cluster.GetOwner(Keys[0], "loaded");
@@ -131,7 +133,7 @@ public sealed class FailingOriginTests
     });
 
     [Fact]
-    public void BatchReads_AfterAFailure_StartTheReload() => Run(async origin =>
+    public void A_batch_read_starts_a_reload_after_a_failed_load() => Run(async origin =>
     {
         origin.Respond = (_, _) => LoadResult.Failed("down");
         await origin.GetAsync(Keys[0]);
@@ -145,7 +147,7 @@ public sealed class FailingOriginTests
     });
 
     [Fact]
-    public void FailingKeys_BeyondTheLimit_ShareOneBackoff()
+    public void Failing_keys_beyond_the_tracking_limit_share_one_backoff()
     {
         var time = new ManualTimeProvider();
         var health = new OriginHealth(new MonotonicTime(time), maxConcurrentLoads: 256);

@@ -13,7 +13,7 @@ public sealed class GetOrLeaseTests
     private static readonly TimeSpan Duration = TimeSpan.FromSeconds(20);
 
     [Fact]
-    public void Callers_OnAllNodes_GetOneLeaseAndThenItsValue() => Run(async cluster =>
+    public void One_caller_in_the_cluster_gets_the_lease_and_the_others_get_its_value() => Run(async cluster =>
     {
         Task<GetOrLeaseResult>[] calls = [.. Enumerable.Range(0, 90).Select(i => GetAsync(cluster, "bca"[i % 3]))];
         await cluster.PassAsync(19_000); // Several request timeouts.
@@ -36,7 +36,7 @@ public sealed class GetOrLeaseTests
     });
 
     [Fact]
-    public void Waiter_ForALargeValue_GetsAStream() => Run(async cluster =>
+    public void A_waiter_receives_a_large_value_as_a_stream() => Run(async cluster =>
     {
         LoadLeaseToken lease = await LeaseAsync(cluster, 'b');
         Task<GetOrLeaseResult> waiter = cluster.On('a').OpenOrLeaseAsync(Key, Duration, load: true).AsTask();
@@ -51,7 +51,7 @@ public sealed class GetOrLeaseTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void Lease_ThatIsReleasedOrExpires_PassesToOneWaiter(bool isReleased) => Run(async cluster =>
+    public void A_released_or_expired_lease_passes_to_exactly_one_waiter(bool isReleased) => Run(async cluster =>
     {
         LoadLeaseToken first = await LeaseAsync(cluster, 'b');
         Task<GetOrLeaseResult>[] waiters = [.. "abc".Select(node => GetAsync(cluster, node))];
@@ -71,7 +71,7 @@ public sealed class GetOrLeaseTests
     [Theory]
     [InlineData(9, true)]
     [InlineData(11, false)]
-    public void Set_AfterAnUncontestedLeaseHasExpired_IsStoredForTenSeconds(int seconds, bool isStored) =>
+    public void An_uncontested_lease_still_allows_a_set_for_ten_seconds_after_expiring(int seconds, bool isStored) =>
         Run(async cluster =>
         {
             LoadLeaseToken lease = await LeaseAsync(cluster, 'b');
@@ -89,7 +89,7 @@ public sealed class GetOrLeaseTests
     [InlineData("prefix", false)]
     [InlineData("other tag", true)]
     [InlineData("other prefix", true)]
-    public void Set_AfterAnotherWrite_IsRefusedIfThatWriteConcernsTheKey(string write, bool isStored) =>
+    public void A_leased_set_is_refused_only_if_another_write_affected_the_key(string write, bool isStored) =>
         Run(async cluster =>
         {
             LoadLeaseToken lease = await LeaseAsync(cluster, 'b');
@@ -113,21 +113,22 @@ public sealed class GetOrLeaseTests
     [InlineData("0000000000000000")]
     [InlineData("0200000000000000")]
     [InlineData("ffffffffffffffff")]
-    public void Token_WithAForgedVersion_ChangesNeitherTheLeaseNorTheClock(string version) => Run(async cluster =>
-    {
-        LoadLeaseToken lease = await LeaseAsync(cluster, 'b');
-        LoadLeaseToken.TryParse(version + $"{lease}"[version.Length..], out LoadLeaseToken forged).ShouldBeTrue();
+    public void A_token_with_a_forged_version_changes_neither_the_lease_nor_the_clock(string version) =>
+        Run(async cluster =>
+        {
+            LoadLeaseToken lease = await LeaseAsync(cluster, 'b');
+            LoadLeaseToken.TryParse(version + $"{lease}"[version.Length..], out LoadLeaseToken forged).ShouldBeTrue();
 
-        (await SetAsync(cluster, 'b', forged)).ShouldBe(new SetResult { IsStored = false, Version = 0 });
-        (await cluster.On('b').ReleaseLeaseAsync(Key, forged)).ShouldBeFalse();
+            (await SetAsync(cluster, 'b', forged)).ShouldBe(new SetResult { IsStored = false, Version = 0 });
+            (await cluster.On('b').ReleaseLeaseAsync(Key, forged)).ShouldBeFalse();
 
-        SetResult stored = await SetAsync(cluster, 'b', lease);
-        SetResult next = await cluster.On('b').TrySetAsync(Key, default, WriteCondition.IfVersion(stored.Version));
-        next.Version.ShouldBeInRange(stored.Version + 1, stored.Version + 1000);
-    });
+            SetResult stored = await SetAsync(cluster, 'b', lease);
+            SetResult next = await cluster.On('b').TrySetAsync(Key, default, WriteCondition.IfVersion(stored.Version));
+            next.Version.ShouldBeInRange(stored.Version + 1, stored.Version + 1000);
+        });
 
     [Fact]
-    public void Token_OfAnotherKeyWithTheSameVersion_IsRefused() => Run(async cluster =>
+    public void A_token_for_another_key_is_refused_even_with_the_same_version() => Run(async cluster =>
     {
         await cluster.PassAsync(1050);
         LoadLeaseToken own = await LeaseAsync(cluster, 'a');
@@ -144,12 +145,13 @@ public sealed class GetOrLeaseTests
     [InlineData("0123456789abcdef012345678")]
     [InlineData("0123456789abcdef0123456g")]
     [InlineData("0123456789abcdef0123456\0")]
-    public void TryParse_MalformedToken_Fails(string? text) => LoadLeaseToken.TryParse(text, out _).ShouldBeFalse();
+    public void TryParse_rejects_a_malformed_lease_token(string? text) =>
+        LoadLeaseToken.TryParse(text, out _).ShouldBeFalse();
 
     [Theory]
     [InlineData(99)]
     [InlineData(60_001)]
-    public void Duration_OutOfRange_Throws(int milliseconds) => Run(async cluster =>
+    public void A_lease_duration_that_is_out_of_range_throws(int milliseconds) => Run(async cluster =>
         await Assert.ThrowsAsync<ArgumentOutOfRangeException>(
             () => cluster.On('b')
                 .GetOrLeaseAsync(Key, TimeSpan.FromMilliseconds(milliseconds), TestContext.Current.CancellationToken)
@@ -158,7 +160,7 @@ public sealed class GetOrLeaseTests
     [Theory]
     [InlineData('a')]
     [InlineData('c')]
-    public void Waiter_ThatIsCancelled_IsNotGrantedTheNextLease(char node) => Run(async cluster =>
+    public void A_cancelled_waiter_is_not_granted_the_next_lease(char node) => Run(async cluster =>
     {
         LoadLeaseToken lease = await LeaseAsync(cluster, 'b');
         using var cancellation = new CancellationTokenSource(TimeSpan.FromSeconds(1), cluster.Time);
@@ -172,7 +174,7 @@ public sealed class GetOrLeaseTests
     });
 
     [Fact]
-    public void Caller_CancelledWhileItsGrantIsInTransit_ReleasesTheLease() => Run(async cluster =>
+    public void A_caller_cancelled_while_its_grant_is_in_transit_releases_the_lease() => Run(async cluster =>
     {
         var held = new TaskCompletionSource();
         cluster.Transport.BeforeReply = (_, request) =>
@@ -188,7 +190,7 @@ public sealed class GetOrLeaseTests
     });
 
     [Fact]
-    public void Waiters_BehindHoldersThatVanish_TimeOutAfterTwoMinutes() => Run(async cluster =>
+    public void Waiters_time_out_after_two_minutes_if_lease_holders_keep_vanishing() => Run(async cluster =>
     {
         Task<GetOrLeaseResult>[] calls = [.. Enumerable.Range(0, 10).Select(_ => GetAsync(cluster, 'b'))];
         await cluster.PassAsync(119_000);
@@ -203,7 +205,7 @@ public sealed class GetOrLeaseTests
 
     [Fact]
     [Trait("Tier", "integration")]
-    public void Waiters_BeyondTheLimit_FailAsBusyWhileOtherKeysAreLeased() => Run(async cluster =>
+    public void Waiters_beyond_the_limit_fail_as_busy_while_other_keys_can_be_leased() => Run(async cluster =>
     {
         int limit = MemoryPlan.Embedded.LeaseWaiters;
         for (int round = 0; round < 2; round++) // The second round shows that all permits have been returned.
@@ -225,7 +227,7 @@ public sealed class GetOrLeaseTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void Group_WithALoader_GrantsALeaseOnlyIfTheLoaderFindsNothing(bool isFound)
+    public void A_group_with_a_loader_grants_a_lease_only_if_the_loader_finds_nothing(bool isFound)
     {
         GroupOptions group = ChangingCluster.Group();
         group.LoadScheduler = new ImmediateScheduler();
@@ -245,24 +247,25 @@ public sealed class GetOrLeaseTests
     [InlineData("leave")]
     [InlineData("kill")]
     [InlineData("freeze")]
-    public void Owner_ThatChanges_PassesTheLeaseToOneWaiterAndFailsNoRequest(string change) => Run(async cluster =>
-    {
-        CacheKey key = ChangingCluster.KeyOf(("abc", 'a'), ("abcd", 'd'));
-        LoadLeaseToken first = await LeaseAsync(cluster, 'b', key);
-        Task<GetOrLeaseResult>[] waiters = [.. "bcbc".Select(node => GetAsync(cluster, node, key))];
-        await cluster.PassAsync(2500); // The change comes near the end of a request timeout.
+    public void An_owner_change_passes_the_lease_to_one_waiter_and_fails_no_request(string change) =>
+        Run(async cluster =>
+        {
+            CacheKey key = ChangingCluster.KeyOf(("abc", 'a'), ("abcd", 'd'));
+            LoadLeaseToken first = await LeaseAsync(cluster, 'b', key);
+            Task<GetOrLeaseResult>[] waiters = [.. "bcbc".Select(node => GetAsync(cluster, node, key))];
+            await cluster.PassAsync(2500); // The change comes near the end of a request timeout.
 
-        if (change is "join") cluster.Start("d", "abcd");
-        if (change is "join" or "leave") await cluster.ChangeAsync(change is "join" ? "abcd" : "bc");
-        if (change is "kill") await cluster.StopAsync('a');
-        if (change is "freeze") cluster.Transport.SetLink(TestCluster.MemberNamed("a"), InProcessLinkState.Silent);
-        await cluster.PassAsync(5000);
+            if (change is "join") cluster.Start("d", "abcd");
+            if (change is "join" or "leave") await cluster.ChangeAsync(change is "join" ? "abcd" : "bc");
+            if (change is "kill") await cluster.StopAsync('a');
+            if (change is "freeze") cluster.Transport.SetLink(TestCluster.MemberNamed("a"), InProcessLinkState.Silent);
+            await cluster.PassAsync(5000);
 
-        GetOrLeaseResult next = await waiters.Where(waiter => waiter.IsCompleted).ShouldHaveSingleItem();
-        (await SetAsync(cluster, 'b', first, key)).IsStored.ShouldBeFalse();
-        (await SetAsync(cluster, 'c', next.Lease.ShouldNotBeNull(), key)).IsStored.ShouldBeTrue();
-        (await Task.WhenAll(waiters)).Count(waiter => waiter.Entry is not null).ShouldBe(waiters.Length - 1);
-    });
+            GetOrLeaseResult next = await waiters.Where(waiter => waiter.IsCompleted).ShouldHaveSingleItem();
+            (await SetAsync(cluster, 'b', first, key)).IsStored.ShouldBeFalse();
+            (await SetAsync(cluster, 'c', next.Lease.ShouldNotBeNull(), key)).IsStored.ShouldBeTrue();
+            (await Task.WhenAll(waiters)).Count(waiter => waiter.Entry is not null).ShouldBe(waiters.Length - 1);
+        });
 
     private static void Run(Func<ChangingCluster, Task> test) =>
         ChangingCluster.Run("abc", ChangingCluster.Group(), test);

@@ -20,7 +20,7 @@ public sealed class HangingLoaderTests : IAsyncDisposable
     [InlineData('a')]
     [InlineData('b')]
     [InlineData('c')]
-    public async Task HangingLoader_AtTheCallersDeadline_TimesOutAndIsReplacedAtTheLoadTimeout(char node)
+    public async Task A_hanging_load_times_out_its_caller_and_is_replaced_after_the_load_timeout(char node)
     {
         TestCluster cluster = Start(new GroupOptions { Name = "default", Loader = _loader.LoadAsync });
         CacheGroup group = cluster[$"{node}"].GetGroup("default");
@@ -38,7 +38,7 @@ public sealed class HangingLoaderTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task HangingLoader_AtTheLoadTimeout_IsCancelledAndReleasesItsPermit()
+    public async Task A_hanging_load_is_cancelled_and_frees_its_permit_at_the_load_timeout()
     {
         TestCluster cluster = Start(new GroupOptions
         {
@@ -64,7 +64,7 @@ public sealed class HangingLoaderTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Callers_BeyondTheLoadLimit_QueueOrFailAsBusy()
+    public async Task Callers_beyond_the_load_limit_queue_or_fail_as_busy()
     {
         TestCluster cluster = Start(new GroupOptions
         {
@@ -96,7 +96,7 @@ public sealed class HangingLoaderTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task GetMany_WithOneKeyHanging_AnswersTheOthers()
+    public async Task GetMany_returns_the_other_keys_when_one_load_hangs()
     {
         TestCluster cluster = Start(new GroupOptions { Name = "default", Loader = _loader.LoadAsync });
         _loader.Script = (key, _) => key == "{t}hangs"
@@ -126,7 +126,7 @@ public sealed class HangingLoaderTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Loader_WhoseCancellationCallbackThrows_HarmsNobody()
+    public async Task The_caller_times_out_normally_if_the_loader_has_a_throwing_cancellation_callback()
     {
         TestCluster cluster = Start(new GroupOptions { Name = "default", Loader = _loader.LoadAsync });
         _loader.Script = (_, token) =>
@@ -144,7 +144,7 @@ public sealed class HangingLoaderTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Node_DisposedWhileALoaderHangs_StopsImmediately()
+    public async Task Disposing_a_node_does_not_wait_for_a_hanging_loader()
     {
         var cluster = TestCluster.With(new GroupOptions { Name = "default", Loader = _loader.LoadAsync });
         CacheGroup owner = cluster[cluster["a"].GetOwner("pine").Name].GetGroup("default");

@@ -12,7 +12,7 @@ public sealed class InvalidLoadResultTests
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task Value_WhoseMemoryWasDisposed_FailsOnlyItsKeyAndCanBeReloaded()
+    public async Task A_value_in_disposed_memory_fails_only_its_key_and_can_be_reloaded()
     {
         bool isGone = true;
         await using var cluster = new TestCluster
@@ -45,7 +45,7 @@ public sealed class InvalidLoadResultTests
     }
 
     [Fact]
-    public async Task Tags_InAListThatChangesAfterwards_AreStoredAsTheLoaderReturnedThem()
+    public async Task A_load_succeeds_even_if_its_tag_list_changes_after_being_read()
     {
         List<string> tags = ["tree"];
         await using var cluster = TestCluster.With(new GroupOptions
@@ -63,7 +63,7 @@ public sealed class InvalidLoadResultTests
     }
 
     [Fact]
-    public async Task Scheduler_ThatRefusesTheLoad_FailsIt()
+    public async Task A_load_fails_when_the_scheduler_rejects_its_task()
     {
         await using var cluster = TestCluster.With(new GroupOptions
         {
@@ -82,7 +82,7 @@ public sealed class InvalidLoadResultTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task Exception_WithoutAMessage_FailsItsCallersAndLetsTheNodeStop(bool throws)
+    public async Task An_exception_without_a_message_fails_the_load_with_its_type_name(bool throws)
     {
         await using var cluster = TestCluster.With(new GroupOptions
         {
@@ -98,13 +98,13 @@ public sealed class InvalidLoadResultTests
     }
 
     [Fact]
-    public void Failed_WithoutAMessage_IsRejected() =>
+    public void A_failed_load_result_requires_a_message() =>
         Should.Throw<ArgumentNullException>(() => LoadResult.Failed(null!));
 
     [Theory]
     [InlineData(2)]
     [InlineData(4)]
-    public async Task Results_InAListWithAWrongCount_FailAllKeys(int length)
+    public async Task A_result_list_with_a_wrong_count_fails_all_keys(int length)
     {
         await using var cluster = new TestCluster
         {

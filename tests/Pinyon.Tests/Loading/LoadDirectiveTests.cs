@@ -8,7 +8,7 @@ public sealed class LoadDirectiveTests
     private static readonly LoadResult Nut = ScriptedLoader.Text("nut") with { Validator = "v1", Tags = ["tree"] };
 
     [Fact]
-    public void PrivateResult_IsLoadedForEachCallerWithinTheLimit() => Run(async origin =>
+    public void A_private_result_is_loaded_per_caller_within_the_concurrency_limit() => Run(async origin =>
     {
         origin.Respond = (_, _) => ScriptedLoader.Text($"{origin.Requests}") with { IsPrivate = true };
 
@@ -23,37 +23,39 @@ public sealed class LoadDirectiveTests
     [Theory]
     [InlineData(1700)]
     [InlineData(2800)]
-    public void PrivateResult_OfASlowOrigin_ReachesTheWholeFirstBurst(int latency) => Run(async origin =>
-    {
-        origin.Latency = _ => latency;
-        origin.Respond = (_, _) => ScriptedLoader.Text($"{origin.Requests}") with { IsPrivate = true };
+    public void Every_caller_in_the_first_burst_gets_a_private_result_from_a_slow_origin(int latency) =>
+        Run(async origin =>
+        {
+            origin.Latency = _ => latency;
+            origin.Respond = (_, _) => ScriptedLoader.Text($"{origin.Requests}") with { IsPrivate = true };
 
-        Task<Reply>[] reads = [.. Enumerable.Range(0, 4).Select(node => origin.GetAsync("pine", node))];
-        string batch = ScriptedLoader.TextOf((await origin[1].GetManyAsync(["oak", "pine"]))[1].Entry);
+            Task<Reply>[] reads = [.. Enumerable.Range(0, 4).Select(node => origin.GetAsync("pine", node))];
+            string batch = ScriptedLoader.TextOf((await origin[1].GetManyAsync(["oak", "pine"]))[1].Entry);
 
-        string[] values = [batch, .. (await Task.WhenAll(reads)).Select(reply => reply.Text)];
-        values.ShouldAllBe(value => value.All(char.IsDigit));
-        values.ShouldBeUnique();
-        origin.Requests.ShouldBe(6);
-    });
+            string[] values = [batch, .. (await Task.WhenAll(reads)).Select(reply => reply.Text)];
+            values.ShouldAllBe(value => value.All(char.IsDigit));
+            values.ShouldBeUnique();
+            origin.Requests.ShouldBe(6);
+        });
 
     [Theory]
     [InlineData(null, 5, "nut")]
     [InlineData(null, 15, "LoadFailed")]
     [InlineData(0, 5, "LoadFailed")]
     [InlineData(20, 15, "nut")]
-    public void StaleIfError_OfAResult_OverridesTheGroups(int? period, int age, string expected) => Run(async origin =>
-    {
-        origin.Respond = (_, _) => Nut with { StaleIfError = period * TimeSpan.FromSeconds(1) };
-        await origin.GetAsync("pine");
-        await origin.PassAsync(1000 * age);
-        origin.Respond = (_, _) => LoadResult.Failed("down");
+    public void StaleIfError_on_a_load_result_overrides_the_group_setting(int? period, int age, string expected) =>
+        Run(async origin =>
+        {
+            origin.Respond = (_, _) => Nut with { StaleIfError = period * TimeSpan.FromSeconds(1) };
+            await origin.GetAsync("pine");
+            await origin.PassAsync(1000 * age);
+            origin.Respond = (_, _) => LoadResult.Failed("down");
 
-        for (int node = 0; node < 3; node++) (await origin.GetAsync("pine", node)).Text.ShouldBe(expected);
-    });
+            for (int node = 0; node < 3; node++) (await origin.GetAsync("pine", node)).Text.ShouldBe(expected);
+        });
 
     [Fact]
-    public void NotModified_AtTheOwnerAndAfterAFailover_RenewsTheValueWithItsTags() => Run(async origin =>
+    public void NotModified_renews_the_value_and_its_tags_even_after_a_failover() => Run(async origin =>
     {
         origin.Respond = (_, _) => Nut;
         await origin.GetAsync("pine");
@@ -71,7 +73,7 @@ public sealed class LoadDirectiveTests
     });
 
     [Fact]
-    public void NotModified_ForAValueThatWasRemovedMeanwhile_LoadsTheWholeValue() => Run(async origin =>
+    public void NotModified_triggers_a_full_load_if_the_value_was_removed_meanwhile() => Run(async origin =>
     {
         origin.Respond = (_, _) => Nut with { TimeToLive = TimeSpan.Zero };
         await origin.GetAsync("pine");

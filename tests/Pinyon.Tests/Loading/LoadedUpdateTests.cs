@@ -24,7 +24,7 @@ public sealed class LoadedUpdateTests : IAsyncDisposable
     public ValueTask DisposeAsync() => _cluster.DisposeAsync();
 
     [Fact]
-    public async Task Increment_OfALoadedNumber_KeepsItsTimeToLiveAndIsNotReloaded()
+    public async Task An_incremented_loaded_value_keeps_its_time_to_live_and_is_not_refreshed()
     {
         await LoadAsync(ScriptedLoader.Text("41"));
 
@@ -42,7 +42,7 @@ public sealed class LoadedUpdateTests : IAsyncDisposable
     [InlineData(500, 2)] // the refresh is still due after 50 s
     [InlineData(52, 2)]
     [InlineData(40, 1)] // the entry expires first
-    public async Task Expire_OfALoadedEntry_IsReloadedIfTheRefreshIsDueBeforeItExpires(int seconds, int loads)
+    public async Task A_loaded_entry_is_still_refreshed_if_its_new_expiration_is_late_enough(int seconds, int loads)
     {
         await LoadAsync(ScriptedLoader.Text("nut"));
 
@@ -63,7 +63,7 @@ public sealed class LoadedUpdateTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Persist_OfALoadedEntry_RemovesItsExpiration()
+    public async Task Persisting_a_loaded_entry_removes_its_expiration()
     {
         await LoadAsync(ScriptedLoader.Text("nut"));
 
@@ -73,7 +73,7 @@ public sealed class LoadedUpdateTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Increment_OfANegativeCacheEntry_CreatesAnEntry()
+    public async Task Incrementing_a_negative_cache_entry_creates_an_entry()
     {
         await LoadAsync(LoadResult.NotFound);
 
@@ -85,7 +85,7 @@ public sealed class LoadedUpdateTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Update_OfAKeyThatIsBeingLoaded_DetachesTheLoad()
+    public async Task An_update_during_a_load_wins_over_the_loaded_value()
     {
         _loader.Hold();
         Task<CacheEntry?> get = On('a').GetAsync("pine", Cancellation).AsTask();

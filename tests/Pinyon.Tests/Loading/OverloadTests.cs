@@ -15,7 +15,7 @@ public sealed class OverloadTests
     [InlineData(200, 10)]
     [InlineData(1000, 1.5)]
     [InlineData(2000, 3)]
-    public void NewKeys_BeyondCapacity_SucceedAtCapacityAndTheRestFailEarly(int latency, double load) =>
+    public void Under_overload_loads_succeed_at_capacity_and_the_rest_fail_early(int latency, double load) =>
         Run(async origin =>
         {
             origin.Latency = _ => latency;
@@ -34,7 +34,7 @@ public sealed class OverloadTests
     [Theory]
     [InlineData(1000)]
     [InlineData(Timeout.Infinite)] // the node does not learn that a client has given up
-    public void Clients_ThatGiveUpAfterASecond_StillSucceedAtCapacity(int patience) => Run(async origin =>
+    public void Loads_still_succeed_at_capacity_when_clients_give_up_after_a_second(int patience) => Run(async origin =>
     {
         origin.Latency = _ => _random.Next(50, 350);
 
@@ -48,18 +48,19 @@ public sealed class OverloadTests
     [InlineData(0)]
     [InlineData(200)]
     [InlineData(60_000)]
-    public void Burst_ThatFitsTheDeadline_SucceedsWhateverCameBefore(int earlierLatency) => Run(async origin =>
-    {
-        origin.Latency = _ => earlierLatency;
-        await OfferAsync(origin, perSecond: 200, seconds: 3);
-        origin.Latency = _ => 200;
-        await origin.PassAsync(10_000);
+    public void A_burst_that_fits_the_deadline_succeeds_regardless_of_earlier_latency(int earlierLatency) =>
+        Run(async origin =>
+        {
+            origin.Latency = _ => earlierLatency;
+            await OfferAsync(origin, perSecond: 200, seconds: 3);
+            origin.Latency = _ => 200;
+            await origin.PassAsync(10_000);
 
-        (await BurstAsync(origin, 14 * Limit)).ShouldAllBe(reply => reply.Text == "nut");
-    });
+            (await BurstAsync(origin, 14 * Limit)).ShouldAllBe(reply => reply.Text == "nut");
+        });
 
     [Fact]
-    public void Burst_WhoseFirstLoadsOpenConnections_Succeeds() => Run(async origin =>
+    public void A_burst_succeeds_even_if_its_first_loads_are_slow() => Run(async origin =>
     {
         origin.Latency = _ => origin.Requests <= Limit ? 700 : 10;
 
@@ -67,14 +68,14 @@ public sealed class OverloadTests
     });
 
     [Fact]
-    public void Workers_ThatKeepTheQueueLongButWithinTheDeadline_NeverFail() => Run(origin =>
+    public void A_long_queue_fails_no_load_that_fits_the_deadline() => Run(origin =>
         Task.WhenAll(Enumerable.Range(0, 100).Select(async _ =>
         {
             for (int i = 0; i < 10; i++) (await origin.GetAsync($"{_keys++}")).Text.ShouldBe("nut");
         })));
 
     [Fact]
-    public void Load_ThatOutlastsItsCaller_ServesTheNextCaller() => Run(async origin =>
+    public void A_load_that_outlasts_its_caller_serves_the_next_caller() => Run(async origin =>
     {
         origin.Latency = _ => 4000;
 
@@ -85,7 +86,7 @@ public sealed class OverloadTests
     });
 
     [Fact]
-    public void Miss_WhileManyRefreshesAreQueued_IsLoadedFirst() => Run(async origin =>
+    public void A_miss_is_loaded_ahead_of_queued_refreshes() => Run(async origin =>
     {
         await OfferAsync(origin, perSecond: 50, seconds: 10);
         await origin.PassAsync(60_000);

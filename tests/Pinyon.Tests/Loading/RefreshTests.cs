@@ -23,7 +23,7 @@ public sealed class RefreshTests : IAsyncDisposable
     public ValueTask DisposeAsync() => _cluster.DisposeAsync();
 
     [Fact]
-    public async Task Refresh_OfAnOldValue_LoadsOnceAndServesTheOldValueMeanwhile()
+    public async Task A_refresh_loads_once_and_serves_the_old_value_meanwhile()
     {
         await LoadAsync("first");
         _loader.Hold();
@@ -43,7 +43,7 @@ public sealed class RefreshTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Refresh_BeforeItIsDue_DoesNotLoad()
+    public async Task A_read_before_the_refresh_is_due_starts_no_load()
     {
         await LoadAsync("first");
         _cluster.Time.Advance(TimeSpan.FromSeconds(49));
@@ -55,7 +55,7 @@ public sealed class RefreshTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Refresh_ThatFails_IsTriedAgainASecondLater()
+    public async Task A_failed_refresh_is_retried_a_second_later()
     {
         await LoadAsync("first");
         _loader.Hold();
@@ -73,7 +73,7 @@ public sealed class RefreshTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Refresh_ThatFindsNothing_InvalidatesTheOldValue()
+    public async Task A_refresh_that_finds_nothing_invalidates_the_old_value()
     {
         await LoadAsync("first");
         _loader.Hold();
@@ -86,7 +86,7 @@ public sealed class RefreshTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task StaleIfError_WithAFailingLoad_ServesTheOldValueForALimitedTime()
+    public async Task StaleIfError_serves_the_old_value_for_a_limited_time_while_loads_fail()
     {
         await LoadAsync("first");
         _cluster.Time.Advance(TimeSpan.FromSeconds(101));
@@ -105,7 +105,7 @@ public sealed class RefreshTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task StaleIfError_WithALoadThatWorks_ServesTheNewValue()
+    public async Task StaleIfError_serves_the_new_value_when_the_load_succeeds()
     {
         await LoadAsync("first");
         _cluster.Time.Advance(TimeSpan.FromSeconds(101));
@@ -117,7 +117,7 @@ public sealed class RefreshTests : IAsyncDisposable
     [InlineData('a')]
     [InlineData('b')]
     [InlineData('c')]
-    public async Task StaleIfError_WithALoadThatHangs_ServesTheOldValueAtTheDeadline(char node)
+    public async Task StaleIfError_serves_the_old_value_at_the_deadline_when_the_load_hangs(char node)
     {
         await LoadAsync("first");
         _cluster.Time.Advance(TimeSpan.FromSeconds(101));

@@ -19,7 +19,7 @@ public sealed class SingleFlightTests : IAsyncDisposable
     public ValueTask DisposeAsync() => _cluster.DisposeAsync();
 
     [Fact]
-    public async Task Callers_TenThousandOnThreeNodes_ShareOneLoad()
+    public async Task Ten_thousand_callers_on_three_nodes_share_one_load()
     {
         _loader.Hold();
         Task<CacheEntry?>[][] asked = await Task.WhenAll("abc".Select(node => Task.Run(
@@ -40,7 +40,7 @@ public sealed class SingleFlightTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Value_OnceLoaded_IsReadThroughEveryNodeWithoutLoading()
+    public async Task A_loaded_value_is_readable_through_every_node_without_reloading()
     {
         foreach (char node in "abcabc")
         {
@@ -52,7 +52,7 @@ public sealed class SingleFlightTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task GetIfPresent_OfAMissingKey_LoadsNothing()
+    public async Task GetIfPresent_does_not_load_a_missing_key()
     {
         foreach (char node in "abc")
         {
@@ -66,7 +66,7 @@ public sealed class SingleFlightTests : IAsyncDisposable
     [InlineData("Pinyon throws at once")]
     [InlineData("Pinyon throws later")]
     [InlineData("The loader returned null.")]
-    public async Task ThrowingLoader_ReachesEveryWaiter_AndLeavesNoFlightBehind(string message)
+    public async Task A_loader_exception_reaches_every_waiter_and_the_next_read_loads_again(string message)
     {
         var release = new TaskCompletionSource();
         _loader.Script = async (_, _) =>
@@ -94,7 +94,7 @@ public sealed class SingleFlightTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task ThrowingLoader_BeforeItReturnsATask_IsALoadThatFailed()
+    public async Task A_loader_that_throws_synchronously_fails_the_load()
     {
         _loader.Script = (_, _) => throw new InvalidOperationException("at once");
 
@@ -107,7 +107,7 @@ public sealed class SingleFlightTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task ThrowingLoader_IsNeverRetriedByASecondNode()
+    public async Task A_loader_that_throws_is_not_retried_on_a_second_node()
     {
         _loader.Script = (_, _) => throw new InvalidOperationException("down");
         char asking = "abc".First(node => $"{node}" != OwnerOf("pine"));
@@ -120,7 +120,7 @@ public sealed class SingleFlightTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task CancelledFirstCaller_LeavesTheLoadToTheOthers()
+    public async Task A_load_continues_for_other_callers_when_the_first_caller_cancels()
     {
         _loader.Hold();
         using var leaving = new CancellationTokenSource();
@@ -143,7 +143,7 @@ public sealed class SingleFlightTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Load_WhoseLastCallerLeaves_IsCancelledAtTheLoadTimeout()
+    public async Task A_load_with_no_callers_left_is_cancelled_at_the_load_timeout()
     {
         _loader.Hold();
         foreach (char node in "abc")
@@ -167,7 +167,7 @@ public sealed class SingleFlightTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Flight_WhenTheEntryArrivesAfterTheLookup_RepeatsTheLookup()
+    public async Task An_entry_written_just_before_the_load_request_arrives_is_not_loaded()
     {
         CacheKey key = TestCluster.KeysOf(_cluster["a"], "b").First();
         _cluster.Transport.BeforeDelivery = async (_, request) =>
@@ -184,7 +184,7 @@ public sealed class SingleFlightTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Loader_WhateverTheContextOfItsCaller_StartsOnALoaderThread()
+    public async Task A_loader_starts_on_a_loader_thread_regardless_of_the_caller_context()
     {
         // On a loader thread, a blocking loader delays neither the caller nor other work in the caller's context.
         var seen = new TaskCompletionSource<(SynchronizationContext?, TaskScheduler)>();

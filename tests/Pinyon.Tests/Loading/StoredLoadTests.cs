@@ -20,7 +20,7 @@ public sealed class StoredLoadTests : IAsyncDisposable
     public ValueTask DisposeAsync() => _cluster.DisposeAsync();
 
     [Fact]
-    public async Task Load_WithItsOwnTimesAndFlags_IsStoredWithThem()
+    public async Task A_load_result_is_stored_with_its_own_time_to_live_and_flags()
     {
         _loader.Script = (_, _) => ValueTask.FromResult(ScriptedLoader.Text("nut") with
         {
@@ -42,7 +42,7 @@ public sealed class StoredLoadTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Load_WithoutTimes_UsesTheGroupsLifetime()
+    public async Task A_load_without_a_time_to_live_uses_the_group_default()
     {
         (await On('a').GetAsync("pine", Cancellation))!.Value.TimeToLive.ShouldBe(TimeSpan.FromSeconds(100));
         _cluster.Time.Advance(TimeSpan.FromSeconds(100));
@@ -50,14 +50,14 @@ public sealed class StoredLoadTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Set_WithoutTimes_UsesTheGroupsLifetime()
+    public async Task A_set_without_a_time_to_live_uses_the_group_default()
     {
         await On('a').SetAsync("pine", new CacheValue("nut"u8.ToArray()), Cancellation);
         (await On('b').GetIfPresentAsync("pine", Cancellation))!.Value.TimeToLive.ShouldBe(TimeSpan.FromSeconds(100));
     }
 
     [Fact]
-    public async Task NotFound_FromTheLoader_IsCachedForItsOwnTimeToLive()
+    public async Task A_NotFound_result_is_cached_for_its_own_time_to_live()
     {
         _loader.Script = (_, _) => ValueTask.FromResult(LoadResult.NotFound);
         foreach (char node in "abcabc")
@@ -72,7 +72,7 @@ public sealed class StoredLoadTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task NotFound_InConditionsAndRemovals_CountsAsMissing()
+    public async Task A_negative_cache_entry_counts_as_missing_for_conditions_and_removals()
     {
         _loader.Script = (_, _) => ValueTask.FromResult(LoadResult.NotFound);
         await On('a').GetAsync("pine", Cancellation);
@@ -88,7 +88,7 @@ public sealed class StoredLoadTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Load_NotCacheable_IsReturnedOnlyToWaitingCallers()
+    public async Task An_uncacheable_load_result_is_returned_but_not_stored()
     {
         _loader.Script = (_, _) => ValueTask.FromResult(ScriptedLoader.Text("nut") with { IsCacheable = false });
 
@@ -100,7 +100,7 @@ public sealed class StoredLoadTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Load_TooLargeForTheStore_IsReturnedOnlyToWaitingCallers()
+    public async Task A_load_result_too_large_for_the_store_is_returned_but_not_stored()
     {
         _loader.Script = (_, _) => ValueTask.FromResult(LoadResult.Found(new byte[20 << 20]));
 
@@ -109,7 +109,7 @@ public sealed class StoredLoadTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Load_WithAnInvalidResult_Fails()
+    public async Task An_invalid_loader_result_fails_the_load()
     {
         LoadResult[] nonsense =
         [

@@ -10,7 +10,7 @@ public sealed class DiscoveredMemberListTests : IMemberProbe
     ValueTask<Member?> IMemberProbe.ProbeAsync(HostPort address, CancellationToken cancellationToken) => default;
 
     [Fact]
-    public void Others_ThatGoAfterThisNodeHasLeft_LeaveTheLastSnapshot()
+    public void The_last_snapshot_remains_when_all_peers_vanish_after_the_local_node_left()
     {
         Member self = new("a", "a.test:7946");
         Member other = new("b", "b.test:7946");

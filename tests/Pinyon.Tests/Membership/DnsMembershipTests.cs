@@ -50,7 +50,7 @@ public sealed class DnsMembershipTests : MembershipTests, IMemberIntroducer, IAs
     }
 
     [Fact]
-    public void Addresses_ThatAreNew_BecomeMembersWithTheNameThatTheyReport()
+    public void A_new_address_becomes_a_member_under_the_name_it_reports()
     {
         Answer("10.0.0.1", "10.0.0.2");
 
@@ -61,7 +61,7 @@ public sealed class DnsMembershipTests : MembershipTests, IMemberIntroducer, IAs
     }
 
     [Fact]
-    public void Address_ThatIsMissing_IsSuspectWhileItsMemberAnswersAndGoneAfterwards()
+    public void A_member_missing_from_DNS_is_suspect_until_it_stops_answering_and_is_removed()
     {
         Answer("10.0.0.1", "10.0.0.2");
 
@@ -74,7 +74,7 @@ public sealed class DnsMembershipTests : MembershipTests, IMemberIntroducer, IAs
     }
 
     [Fact]
-    public void Address_ThatIsMissingOnce_IsBackWithTheNextAnswer()
+    public void A_member_missing_from_one_DNS_answer_recovers_with_the_next()
     {
         Answer("10.0.0.1", "10.0.0.2");
 
@@ -85,7 +85,7 @@ public sealed class DnsMembershipTests : MembershipTests, IMemberIntroducer, IAs
     }
 
     [Fact]
-    public void Member_WithAnotherAddress_Moves()
+    public void A_member_that_appears_at_a_new_address_is_updated()
     {
         Answer("10.0.0.1", "10.0.0.2");
 
@@ -97,7 +97,7 @@ public sealed class DnsMembershipTests : MembershipTests, IMemberIntroducer, IAs
     }
 
     [Fact]
-    public void Member_WhoseDeadAddressStaysListed_Moves()
+    public void A_member_moves_to_its_new_address_even_if_DNS_still_lists_the_dead_one()
     {
         _living["10.0.0.9"] = "b";
         Answer("10.0.0.1", "10.0.0.8", "10.0.0.9");
@@ -110,7 +110,7 @@ public sealed class DnsMembershipTests : MembershipTests, IMemberIntroducer, IAs
     }
 
     [Fact]
-    public void Member_WithTwoAddresses_StaysWhereItIsAfterALostProbe()
+    public void A_member_with_two_addresses_does_not_switch_after_a_lost_probe()
     {
         _living["10.0.0.8"] = _living["10.0.0.9"] = "b";
         Answer("10.0.0.1", "10.0.0.8", "10.0.0.9");
@@ -122,7 +122,7 @@ public sealed class DnsMembershipTests : MembershipTests, IMemberIntroducer, IAs
     }
 
     [Fact]
-    public void Member_WhoseOldAddressAnotherOneGot_MovesAtOnce()
+    public void A_member_moves_at_once_when_another_member_takes_its_old_address()
     {
         _living["10.0.0.9"] = "b";
         Answer("10.0.0.1", "10.0.0.9");
@@ -134,7 +134,7 @@ public sealed class DnsMembershipTests : MembershipTests, IMemberIntroducer, IAs
     }
 
     [Fact]
-    public void Address_ThatAnotherMemberGot_IsProbedAgainWithinAMinute()
+    public void An_address_reused_by_another_member_is_detected_within_a_minute()
     {
         Answer("10.0.0.1", "10.0.0.2");
 
@@ -145,7 +145,7 @@ public sealed class DnsMembershipTests : MembershipTests, IMemberIntroducer, IAs
     }
 
     [Fact]
-    public void Address_ThatComesBackWithAnotherMember_IsThatMembersAtOnce()
+    public void An_address_that_returns_to_DNS_is_assigned_to_its_new_member_at_once()
     {
         Answer("10.0.0.1", "10.0.0.2");
 
@@ -157,7 +157,7 @@ public sealed class DnsMembershipTests : MembershipTests, IMemberIntroducer, IAs
     }
 
     [Fact]
-    public void Probe_ThatThrows_ChangesNothingAndIsRetried()
+    public void A_probe_that_throws_changes_nothing_and_is_retried()
     {
         _isBroken = true;
         Answer("10.0.0.1", "10.0.0.2");
@@ -170,7 +170,7 @@ public sealed class DnsMembershipTests : MembershipTests, IMemberIntroducer, IAs
     }
 
     [Fact]
-    public async Task Join_WhileAnotherMemberStartsToo_WaitsForItAndNoLonger()
+    public async Task A_join_waits_for_another_starting_member_only_until_the_member_answers()
     {
         _answer = ["10.0.0.1", "10.0.0.2"];
         _living.Remove("10.0.0.2");
@@ -186,7 +186,7 @@ public sealed class DnsMembershipTests : MembershipTests, IMemberIntroducer, IAs
     }
 
     [Fact]
-    public async Task Node_ThatIntroducesItself_IsAMemberWithinAQuarterOfASecond()
+    public async Task A_node_that_introduces_itself_becomes_a_member_within_250_ms()
     {
         Introduce("b", "10.0.0.2").ShouldContain(new HostPort("10.0.0.2", 7946), "the next node learns of it at once");
         Members.ShouldBe("a=10.0.0.1:7946", "it has just resolved the name");
@@ -197,7 +197,7 @@ public sealed class DnsMembershipTests : MembershipTests, IMemberIntroducer, IAs
     }
 
     [Fact]
-    public void Node_ThatDiesBeforeItIsListed_IsRemoved()
+    public void A_node_that_dies_before_it_appears_in_DNS_is_removed()
     {
         Introduce("b", "10.0.0.2");
         Answer(null);
@@ -211,7 +211,7 @@ public sealed class DnsMembershipTests : MembershipTests, IMemberIntroducer, IAs
     }
 
     [Fact]
-    public void UnlistedNode_ThatAnotherMemberKnows_BecomesAMember()
+    public void A_node_missing_from_DNS_but_known_to_a_peer_becomes_a_member()
     {
         _living["10.0.0.3"] = "c";
         _knownAddresses = [new HostPort("10.0.0.3", 7946), new HostPort("10.0.0.4", 7946)];
@@ -222,7 +222,7 @@ public sealed class DnsMembershipTests : MembershipTests, IMemberIntroducer, IAs
     }
 
     [Fact]
-    public void UnlistedNode_ThatIgnoresTheIntroduction_IsNoMember()
+    public void A_node_missing_from_DNS_that_ignores_introductions_is_not_a_member()
     {
         _knownAddresses = null;
 
@@ -233,7 +233,7 @@ public sealed class DnsMembershipTests : MembershipTests, IMemberIntroducer, IAs
     }
 
     [Fact]
-    public void UnlistedNode_WithTheNameOfARunningMember_DoesNotDisplaceIt()
+    public void A_node_missing_from_DNS_cannot_displace_a_running_member_of_the_same_name()
     {
         Introduce("b", "10.0.0.2");
         Answer("10.0.0.1");
@@ -246,7 +246,7 @@ public sealed class DnsMembershipTests : MembershipTests, IMemberIntroducer, IAs
     }
 
     [Fact]
-    public void ThisNode_WhileUnlisted_RepeatsItsIntroduction()
+    public void The_local_node_keeps_introducing_itself_while_it_is_missing_from_DNS()
     {
         Answer("10.0.0.2");
         int asked = _asked;
@@ -257,7 +257,7 @@ public sealed class DnsMembershipTests : MembershipTests, IMemberIntroducer, IAs
     }
 
     [Fact]
-    public void Introductions_WithoutLimit_AreBoundedAndForgotten()
+    public void Addresses_from_a_flood_of_introductions_are_capped_and_then_forgotten()
     {
         for (int i = 0; i < 1000; i++) Introduce($"n{i}", $"10.1.{i / 250}.{i % 250}");
         Introduce("a", "10.0.0.1").Count.ShouldBe(DnsMemberTable.MaxUnlistedAddresses + 1);
@@ -270,7 +270,7 @@ public sealed class DnsMembershipTests : MembershipTests, IMemberIntroducer, IAs
     }
 
     [Fact]
-    public void Problem_NamesAFailedLookupOrASilentAddress()
+    public void The_problem_report_names_a_failed_lookup_or_an_unresponsive_address()
     {
         Answer(null);
         _source.Problem.ShouldNotBeNull().ShouldContain("The DNS name cache cannot be resolved");
@@ -283,7 +283,7 @@ public sealed class DnsMembershipTests : MembershipTests, IMemberIntroducer, IAs
     }
 
     [Fact]
-    public void Member_ThatRestartsAtItsAddressInAnotherZone_IsProbedAgainOnce()
+    public void A_member_that_restarts_in_another_zone_is_probed_once_more()
     {
         Answer("10.0.0.1", "10.0.0.2");
         int asked = _asked;
@@ -299,7 +299,7 @@ public sealed class DnsMembershipTests : MembershipTests, IMemberIntroducer, IAs
     }
 
     [Fact]
-    public async Task Join_WhereAnOlderNodeHasTheName_IsRejected()
+    public async Task A_join_is_rejected_if_an_older_node_has_the_same_name()
     {
         (_answer, _living[Older]) = (["10.0.0.1", Older], "a");
         await using DnsMembership source = Start(ResolveAsync);
@@ -312,7 +312,7 @@ public sealed class DnsMembershipTests : MembershipTests, IMemberIntroducer, IAs
     [Theory]
     [InlineData(Older, true)]
     [InlineData("10.0.0.3", false)]
-    public void Name_ThatAnotherNodeTurnsOutToHave_IsLeftToTheOlderOne(string address, bool separates)
+    public void The_older_node_wins_a_name_conflict_that_is_found_after_the_join(string address, bool separates)
     {
         _living[address] = "a";
 
@@ -329,7 +329,7 @@ public sealed class DnsMembershipTests : MembershipTests, IMemberIntroducer, IAs
     }
 
     [Fact]
-    public void Name_ThatTwoOtherNodesHave_LeadsToTheOlderOne()
+    public void A_name_shared_by_two_other_nodes_resolves_to_the_older_node()
     {
         _living[Older] = _living["10.0.1.1"] = "c";
 
@@ -339,7 +339,7 @@ public sealed class DnsMembershipTests : MembershipTests, IMemberIntroducer, IAs
     }
 
     [Fact]
-    public void Self_WithAWeight_IsRejected() =>
+    public void A_custom_weight_for_the_local_member_is_rejected() =>
         Should.Throw<ArgumentException>(() => Start(ResolveAsync, weight: 2)).Message.ShouldContain("weight");
 
     public ValueTask DisposeAsync() => _source.DisposeAsync();

@@ -6,7 +6,7 @@ public sealed class HostPortTests
     [InlineData("127.0.0.1:7946", "127.0.0.1", 7946)]
     [InlineData("node1.example:1", "node1.example", 1)]
     [InlineData("[::1]:65535", "::1", 65535)]
-    public void TryParse_HostAndPort_KeepsBoth(string text, string host, int port)
+    public void A_valid_host_and_port_round_trip_through_TryParse_and_ToString(string text, string host, int port)
     {
         HostPort.TryParse(text, out HostPort parsed).ShouldBeTrue();
 
@@ -26,9 +26,10 @@ public sealed class HostPortTests
     [InlineData("a b:1")]
     [InlineData("::1:7946")]
     [InlineData("[host]:7946")]
-    public void TryParse_AnythingElse_IsRejected(string? text) => HostPort.TryParse(text, out _).ShouldBeFalse();
+    public void TryParse_rejects_text_that_is_not_a_host_and_port(string? text) =>
+        HostPort.TryParse(text, out _).ShouldBeFalse();
 
     [Fact]
-    public void TryParse_HostLongerThanDnsAllows_IsRejected() =>
+    public void TryParse_rejects_a_host_name_longer_than_DNS_allows() =>
         HostPort.TryParse($"{string.Concat(Enumerable.Repeat("a.", 128))}test:1", out _).ShouldBeFalse();
 }

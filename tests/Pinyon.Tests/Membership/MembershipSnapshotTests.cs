@@ -11,7 +11,7 @@ public sealed class MembershipSnapshotTests
     [InlineData(3)]
     [InlineData(100)]
     [InlineData(1000)]
-    public void IndexOf_EveryMember_ReturnsItsIndexAndFindsNoOtherName(int count)
+    public void IndexOf_finds_every_member_and_no_other_name(int count)
     {
         string[] names = [.. Enumerable.Range(0, count).Select(i => $"Node{i}é").Reverse()];
         var snapshot = new MembershipSnapshot(names.Select(name => new Member(name, "h:1")));
@@ -26,7 +26,7 @@ public sealed class MembershipSnapshotTests
     }
 
     [Fact]
-    public void Owners_WhereAllAreAlive_AreTheSnapshotItself()
+    public void SlotOwners_is_the_snapshot_itself_when_all_members_are_alive()
     {
         var snapshot = new MembershipSnapshot(Members);
 
@@ -34,7 +34,7 @@ public sealed class MembershipSnapshotTests
     }
 
     [Fact]
-    public void Owners_AmongAllStates_AreTheAliveAndTheSuspect()
+    public void SlotOwners_contains_only_alive_and_suspect_members()
     {
         MemberState[] states = [MemberState.Left, MemberState.Alive, MemberState.Dead, MemberState.Suspect];
 
@@ -46,6 +46,6 @@ public sealed class MembershipSnapshotTests
     [Theory]
     [InlineData(MemberState.Dead)]
     [InlineData(MemberState.Left)]
-    public void Owners_WhereNobodyOwns_AreNone(MemberState state) =>
+    public void SlotOwners_is_null_when_no_member_can_own_slots(MemberState state) =>
         new MembershipSnapshot(Members.Select(member => member with { State = state })).SlotOwners.ShouldBeNull();
 }

@@ -34,7 +34,7 @@ public abstract class MembershipTests
     }
 
     [Fact]
-    public async Task Start_BeforeAnyResponse_ListsThisNodeAndDelaysItForFiveSeconds()
+    public async Task An_unanswered_provider_lists_only_the_local_node_and_joins_after_the_timeout()
     {
         if (StartUnanswered() is not { } source) return;
         NamesOf(source.Current).ShouldBe("a");
@@ -49,7 +49,7 @@ public abstract class MembershipTests
     }
 
     [Fact]
-    public async Task Watch_FromTheBeginning_YieldsTheCurrentSnapshotFirst()
+    public async Task A_watch_yields_the_current_snapshot_first()
     {
         IMembershipProvider source = await StartAsync(B, A);
         await using IAsyncEnumerator<MembershipSnapshot> watch = Watch(source);
@@ -61,7 +61,7 @@ public abstract class MembershipTests
     }
 
     [Fact]
-    public async Task Watch_WhileMembersJoinAndLeave_YieldsEachStepInOrder()
+    public async Task A_watch_yields_each_join_and_leave_in_order()
     {
         IMembershipProvider source = await StartAsync(A);
         await using IAsyncEnumerator<MembershipSnapshot> watch = Watch(source);
@@ -88,7 +88,7 @@ public abstract class MembershipTests
     }
 
     [Fact]
-    public async Task Watch_ByTwoAtOnce_NotifiesBoth()
+    public async Task Two_concurrent_watchers_are_both_notified_of_a_change()
     {
         IMembershipProvider source = await StartAsync(A, B);
         await using IAsyncEnumerator<MembershipSnapshot> one = Watch(source);
@@ -105,7 +105,7 @@ public abstract class MembershipTests
     }
 
     [Fact]
-    public async Task Discovery_ThatFailsOrMissesMembers_RemovesNobody()
+    public async Task A_failed_or_incomplete_discovery_removes_no_member()
     {
         IMembershipProvider source = await StartAsync(A, B);
         if (!await TryFailAsync(source)) return;
@@ -116,7 +116,7 @@ public abstract class MembershipTests
     }
 
     [Fact]
-    public async Task Leave_OfThisNode_LeavesTheOthersAsOwners()
+    public async Task Only_the_other_members_remain_owners_after_the_local_node_leaves()
     {
         if (await StartAsync(A, B) is not IJoinableMembershipProvider source) return;
 
@@ -128,7 +128,7 @@ public abstract class MembershipTests
     }
 
     [Fact]
-    public async Task Watch_Cancelled_CompletesImmediately()
+    public async Task A_cancelled_watch_ends_immediately()
     {
         IMembershipProvider source = await StartAsync(A, B);
         using var end = new CancellationTokenSource();

@@ -13,7 +13,7 @@ public sealed class MutableMembershipTests : MembershipTests
     }
 
     [Fact]
-    public async Task Set_SeveralTimesBeforeTheWatcherReads_SkipsOutdatedSnapshots()
+    public async Task A_watcher_that_starts_after_several_changes_skips_outdated_snapshots()
     {
         var source = new MutableMembership([A]);
         source.Set([A, B]);
@@ -27,7 +27,7 @@ public sealed class MutableMembershipTests : MembershipTests
     }
 
     [Fact]
-    public void Set_InvalidList_ThrowsAndChangesNothing()
+    public void Setting_an_invalid_member_list_throws_and_changes_nothing()
     {
         var source = new MutableMembership([A]);
 

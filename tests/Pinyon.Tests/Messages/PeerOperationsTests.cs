@@ -7,26 +7,26 @@ public sealed class PeerOperationsTests
     private static readonly PeerOperation[] All = Enum.GetValues<PeerOperation>();
 
     [Fact]
-    public void Operations_AllHaveARowAtTheirNumber() =>
+    public void Every_operation_maps_to_its_own_definition() =>
         All.Select(operation => operation.GetDefinition().Operation).ShouldBe(All);
 
     [Fact]
-    public void Operations_DoNotContradictThemselves()
+    public void No_operation_has_contradictory_flags()
     {
         All.ShouldAllBe(operation => !(operation.IsRead() && operation.IsWrite()));
         All.ShouldAllBe(operation => !(operation.IsForOwner() && operation.IsBroadcast()));
     }
 
     [Fact]
-    public void Operations_AllCanBeAnsweredByAMemberWithoutTheGroup() => All.ShouldAllBe(operation =>
+    public void NoSuchGroup_is_a_valid_reply_to_every_operation() => All.ShouldAllBe(operation =>
         operation.IsValidResult(default, PeerStatus.NoSuchGroup));
 
     [Fact]
-    public void Moved_ForViewDependentOperations_IsAValidReply() => All.ShouldAllBe(operation =>
+    public void Moved_is_a_valid_reply_only_to_operations_addressed_to_an_owner() => All.ShouldAllBe(operation =>
         operation.IsValidResult(default, PeerStatus.Moved) == operation.IsForOwner());
 
     [Fact]
-    public void Applied_IsAValidReply()
+    public void Every_status_that_counts_as_applied_is_a_valid_reply()
     {
         foreach (PeerOperation operation in All)
         {

@@ -13,7 +13,7 @@ public sealed class ChangeDuringLossTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void Fallback_ThatHasLeft_SendsWritesToTheNextOne(bool isOwnerLostFirst) =>
+    public void A_fallback_node_that_has_left_passes_writes_to_the_next_fallback(bool isOwnerLostFirst) =>
         ChangingCluster.Run("abcd", ChangingCluster.Group(), async cluster =>
         {
             CacheKey key = ChangingCluster.KeyInOrder("abcd");
@@ -31,7 +31,7 @@ public sealed class ChangeDuringLossTests
         });
 
     [Fact]
-    public void Fallback_ThatHasMigratedItsSlots_RedirectsReadsToTheCurrentOwner() =>
+    public void A_fallback_node_that_migrated_its_slots_redirects_reads_to_the_current_owner() =>
         ChangingCluster.Run("abcd", ChangingCluster.Group(), async cluster =>
         {
             CacheKey key = ChangingCluster.KeyInOrder("abcd");
@@ -47,7 +47,7 @@ public sealed class ChangeDuringLossTests
     [Theory]
     [InlineData('b')]
     [InlineData('L')]
-    public void Fallback_ThatIsStillJoining_DoesNotReportAReplicatedKeyAsMissing(char reader) =>
+    public void A_joining_fallback_node_does_not_report_a_replicated_key_as_missing(char reader) =>
         ChangingCluster.Run("abcL", ChangingCluster.Group(replicas: 2), async cluster =>
         {
             CacheKey key = ChangingCluster.KeyInOrder("abc");
@@ -69,7 +69,7 @@ public sealed class ChangeDuringLossTests
 
     [Fact]
     [Trait("Tier", "integration")]
-    public void Write_OfAFallback_ThatTheNewOwnerHasRemoved_StaysRemovedWhenTheOwnerReturns() =>
+    public void A_fallback_write_that_was_later_removed_stays_removed_when_the_owner_returns() =>
         ChangingCluster.Run("ac", ChangingCluster.Group(), async cluster =>
         {
             CacheKey key = ChangingCluster.KeyInOrder("abc");
@@ -93,7 +93,7 @@ public sealed class ChangeDuringLossTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void Load_AsFallbackForAFrozenOwner_YieldsToTheOwnersValueAfterTheFallbackHasLeft(bool loadsFirst) =>
+    public void The_value_of_a_frozen_owner_wins_over_a_fallback_load_after_the_fallback_leaves(bool loadsFirst) =>
         ChangingCluster.Run("abc", Loading(replicas: 0), async cluster =>
         {
             CacheKey key = ChangingCluster.KeyInOrder("abc");
@@ -111,7 +111,7 @@ public sealed class ChangeDuringLossTests
         });
 
     [Fact]
-    public void Write_OfAFallback_ForAnOwnerThatHasLeft_GoesToTheCurrentOwner() =>
+    public void A_hint_for_an_owner_that_has_left_goes_to_the_current_owner() =>
         ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
         {
             CacheKey key = ChangingCluster.KeyInOrder("abc");
@@ -130,7 +130,7 @@ public sealed class ChangeDuringLossTests
         });
 
     [Fact]
-    public void Write_OfAFallback_ForAnOwnerThatGoesOffTheList_GoesToTheNextOwner() =>
+    public void A_hint_for_an_owner_removed_from_the_membership_goes_to_the_next_owner() =>
         ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
         {
             // The hint stays queued, although `c` again reaches both members that precede it in the preference list.
@@ -150,7 +150,7 @@ public sealed class ChangeDuringLossTests
         });
 
     [Fact]
-    public void Write_OfAFallback_OutlastsItsSpareReplica() =>
+    public void A_fallback_write_survives_when_its_node_stops_being_a_spare_replica() =>
         ChangingCluster.Run("ac", ChangingCluster.Group(replicas: 1), async cluster =>
         {
             CacheKey key = ChangingCluster.KeyInOrder("abc");
@@ -173,7 +173,7 @@ public sealed class ChangeDuringLossTests
     [Theory]
     [InlineData(0)]
     [InlineData(1)]
-    public void Load_OfAFallback_YieldsToTheValueOfAnOwnerThatLeaves(int replicas) =>
+    public void The_value_of_a_leaving_owner_wins_over_a_fallback_load(int replicas) =>
         ChangingCluster.Run("abc", Loading(replicas), async cluster =>
         {
             CacheKey key = ChangingCluster.KeyInOrder("abc");
@@ -194,7 +194,7 @@ public sealed class ChangeDuringLossTests
         });
 
     [Fact]
-    public void Load_OfAFallback_AfterItsOwnRemoval_DoesNotYield() =>
+    public void A_fallback_load_that_follows_a_removal_wins_over_the_value_of_the_owner() =>
         ChangingCluster.Run("abc", Loading(replicas: 0), async cluster =>
         {
             CacheKey key = ChangingCluster.KeyInOrder("abc");
@@ -210,7 +210,7 @@ public sealed class ChangeDuringLossTests
         });
 
     [Fact]
-    public void Replica_ThatHasMissedALeave_DoesNotReplaceANewerWrite() =>
+    public void A_replica_that_missed_a_leave_does_not_overwrite_a_newer_write() =>
         ChangingCluster.Run("abc", ChangingCluster.Group(replicas: 1), async cluster =>
         {
             CacheKey key = ChangingCluster.KeyInOrder("abc");
@@ -231,7 +231,7 @@ public sealed class ChangeDuringLossTests
     [Theory]
     [InlineData("a")]
     [InlineData("ac")]
-    public void Replica_ThatIsCutOffWhileItsOwnerRestarts_SendsItsEntriesLater(string from) =>
+    public void A_replica_partitioned_during_an_owner_restart_sends_its_entries_later(string from) =>
         ChangingCluster.Run("abc", ChangingCluster.Group(replicas: 1), async cluster =>
         {
             CacheKey key = ChangingCluster.KeyInOrder("abc");
@@ -249,7 +249,7 @@ public sealed class ChangeDuringLossTests
         });
 
     [Fact]
-    public void Member_ThatMissedARestart_ReturnsTheSlotsOfEachMemberThatItReachesAgain() =>
+    public void A_member_that_missed_a_restart_returns_slots_to_each_peer_it_reaches_again() =>
         ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
         {
             await cluster.SetAsync('b', ChangingCluster.KeyInOrder("bac"), "any");
@@ -271,7 +271,7 @@ public sealed class ChangeDuringLossTests
     [InlineData(true)]
     [InlineData(false)]
     [Trait("Tier", "integration")]
-    public void Replica_ThatWasCutOffForLong_ResurrectsNoKeyAfterALeave(bool missesTheStart) =>
+    public void A_replica_back_from_a_long_partition_resurrects_no_key_after_a_leave(bool missesTheStart) =>
         ChangingCluster.Run("abc", ChangingCluster.Group(replicas: 1), async cluster =>
         {
             CacheKey key = ChangingCluster.KeyInOrder("abc");
@@ -291,7 +291,7 @@ public sealed class ChangeDuringLossTests
         });
 
     [Fact]
-    public void Replica_ThatLeaves_ServesReadsAsFallback() =>
+    public void A_leaving_replica_still_serves_reads_as_fallback() =>
         ChangingCluster.Run("abc", ChangingCluster.Group(replicas: 1), async cluster =>
         {
             CacheKey key = ChangingCluster.KeyInOrder("abc");
@@ -306,7 +306,7 @@ public sealed class ChangeDuringLossTests
     [Theory]
     [InlineData(0)]
     [InlineData(1)]
-    public void Slots_OfAMemberThatStaysAway_MoveToAFallbackThatHasWrittenAlready(int replicas) =>
+    public void A_fallback_node_keeps_its_writes_when_it_gets_the_slots_of_an_absent_member(int replicas) =>
         ChangingCluster.Run("abc", ChangingCluster.Group(replicas), async cluster =>
         {
             CacheKey key = ChangingCluster.KeyInOrder("abc");
@@ -323,7 +323,7 @@ public sealed class ChangeDuringLossTests
         });
 
     [Fact]
-    public void Replica_ThatNeverMetTheKilledOwner_SendsTheEntriesThatAnEmptyOwnerLacks() =>
+    public void A_replica_restores_an_owner_that_restarts_empty_before_its_crash_is_noticed() =>
         ChangingCluster.Run("abc", ChangingCluster.Group(replicas: 1), async cluster =>
         {
             CacheKey key = ChangingCluster.KeyInOrder("abc");
@@ -338,7 +338,7 @@ public sealed class ChangeDuringLossTests
         });
 
     [Fact]
-    public void Read_AtAMemberThatJoins_DoesNotWaitForASilentOne() =>
+    public void A_read_at_a_joining_member_does_not_wait_for_an_unresponsive_member() =>
         ChangingCluster.Run("bcd", ChangingCluster.Group(), async cluster =>
         {
             CacheKey key = ChangingCluster.KeyInOrder("abcd");
@@ -357,7 +357,7 @@ public sealed class ChangeDuringLossTests
         });
 
     [Fact]
-    public void Replica_ThatLearnsOfItsRoleAfterTheOwner_RetainsTheReplicatedEntries() =>
+    public void A_replica_keeps_entries_that_arrive_before_it_learns_of_its_role() =>
         ChangingCluster.Run("abcd", ChangingCluster.Group(replicas: 1), async cluster =>
         {
             CacheKey key = ChangingCluster.KeyInOrder("abcd");
@@ -373,7 +373,7 @@ public sealed class ChangeDuringLossTests
         });
 
     [Fact]
-    public void Leave_AfterAClearThatASilentMemberHasMissed_WaitsForIt() =>
+    public void A_leave_waits_until_an_unresponsive_member_receives_a_missed_clear() =>
         ChangingCluster.Run("ab", ChangingCluster.Group(), async cluster =>
         {
             CacheKey key = ChangingCluster.KeyInOrder("ba");

@@ -11,7 +11,7 @@ public sealed class ClearDuringChangeTests
     [InlineData(true)]
     [InlineData(false)]
     [Trait("Tier", "integration")]
-    public void Clear_WhileAMemberJoins_ReachesThatMemberToo(bool isByTag) =>
+    public void A_clear_also_reaches_a_member_that_joins_meanwhile(bool isByTag) =>
         ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
         {
             CacheKey moved = ChangingCluster.KeyOf(("abc", 'a'), ("abcd", 'd'));
@@ -40,7 +40,7 @@ public sealed class ClearDuringChangeTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void Clear_WhileAMemberLeaves_DoesNotMissIt(bool isByTag) =>
+    public void A_clear_completes_when_an_unresponsive_member_is_removed_meanwhile(bool isByTag) =>
         ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
         {
             CacheKey key = ChangingCluster.KeyOf(("abc", 'a'), ("ab", 'a'));
@@ -57,7 +57,7 @@ public sealed class ClearDuringChangeTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void Clear_BetweenALeaveAndAReturn_AlsoInvalidatesThatMembersEntries(bool isByTag) =>
+    public void A_clear_also_invalidates_the_entries_of_a_member_that_rejoins_later(bool isByTag) =>
         ChangingCluster.Run("abc", ChangingCluster.Group(replicas: 1), async cluster =>
         {
             CacheKey key = ChangingCluster.KeyOf(("abc", 'c'), ("ab", 'a'));

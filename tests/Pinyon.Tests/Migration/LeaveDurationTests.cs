@@ -12,16 +12,17 @@ public sealed class LeaveDurationTests
     private static readonly TimeSpan MigrationTimeout = TimeSpan.FromSeconds(3);
 
     [Fact]
-    public void Leave_ThatMakesProgress_OutlastsItsTimeoutAndLosesNothing() => RunSlowLeave(async (cluster, leave) =>
-    {
-        await leave;
-        await cluster.StopAsync('b');
+    public void A_leave_that_makes_progress_outlasts_its_timeout_and_loses_nothing() =>
+        RunSlowLeave(async (cluster, leave) =>
+        {
+            await leave;
+            await cluster.StopAsync('b');
 
-        foreach (CacheKey key in Keys) (await cluster.GetAsync('a', key)).ShouldBe(Value);
-    });
+            foreach (CacheKey key in Keys) (await cluster.GetAsync('a', key)).ShouldBe(Value);
+        });
 
     [Fact]
-    public void Leave_WhoseRateLimitDelaysEachBatchBeyondTheTimeout_LosesNothing() => RunSlowLeave(
+    public void A_leave_loses_nothing_when_throttling_delays_each_batch_beyond_the_timeout() => RunSlowLeave(
         async (cluster, leave) =>
         {
             await leave;
@@ -32,7 +33,7 @@ public sealed class LeaveDurationTests
         bytesPerSecond: 15_000);
 
     [Fact]
-    public void Leave_WhoseScanStallsWhileClientsWrite_EndsAfterItsTimeout() => RunSlowLeave(async (cluster, leave) =>
+    public void A_stalled_leave_times_out_even_while_clients_keep_writing() => RunSlowLeave(async (cluster, leave) =>
     {
         await cluster.PassAsync(5_000);
         RefuseEntries(cluster, request => request.Items.Length > 1);
@@ -42,7 +43,7 @@ public sealed class LeaveDurationTests
     });
 
     [Fact]
-    public void Leave_WhoseScanKeepsStartingOver_EndsAfterFourPasses() => RunSlowLeave(async (cluster, leave) =>
+    public void A_leave_whose_scan_keeps_restarting_ends_after_four_passes() => RunSlowLeave(async (cluster, leave) =>
     {
         // The flush of this write times out after every scan.
         await cluster.PassAsync(100);
@@ -59,7 +60,7 @@ public sealed class LeaveDurationTests
     [InlineData(0, 10_000)]
     [InlineData(1, 10_000)]
     [InlineData(1, 100_000)]
-    public void Leave_WithTenTimesTheRoundTrip_TakesAtMostHalfAsLongAgain(int replicas, int valueLength)
+    public void A_tenfold_round_trip_time_slows_a_leave_by_less_than_50_percent(int replicas, int valueLength)
     {
         TimeSpan near = MeasureLeave(replicas, valueLength, TimeSpan.FromMilliseconds(2));
         TimeSpan far = MeasureLeave(replicas, valueLength, TimeSpan.FromMilliseconds(20));
@@ -68,7 +69,7 @@ public sealed class LeaveDurationTests
     }
 
     [Fact]
-    public void Leave_OfANodeWithLittleMemory_SharesOneWindowAmongAllMembers() =>
+    public void A_leaving_node_with_little_memory_shares_one_send_window_among_all_targets() =>
         ChangingCluster.Run("ab", ChangingCluster.Group(), async cluster =>
         {
             cluster.MemoryPlan = MemoryPlan.Largest with { WorkingBytes = MemoryPlan.MinWorkingBytes };

@@ -3,7 +3,7 @@ namespace Pinyon.Tests.Migration;
 public sealed class LeaveDuringTransferTests
 {
     [Fact]
-    public void Target_ThatLeavesDuringTheOwnershipTransfer_LosesNothing() =>
+    public void Nothing_is_lost_when_the_target_leaves_during_the_ownership_transfer() =>
         ChangingCluster.Run("a", ChangingCluster.Group(), async cluster =>
         {
             CacheKey key = ChangingCluster.KeyOf(("ab", 'b'));
@@ -26,7 +26,7 @@ public sealed class LeaveDuringTransferTests
         });
 
     [Fact]
-    public void LargeWrite_WhoseReplicaLeavesBeforeTheValueArrives_DoesNotWaitForItsTimeout() =>
+    public void A_large_write_does_not_wait_for_a_replica_that_leaves_mid_transfer() =>
         ChangingCluster.Run("abc", ChangingCluster.Group(replicas: 1), async cluster =>
         {
             CacheKey key = ChangingCluster.KeyInOrder("abc");

@@ -8,7 +8,7 @@ namespace Pinyon.Tests.Migration;
 public sealed class LeaveTests
 {
     [Fact]
-    public void Leave_WhileImportingTheSlotsOfASilentOwner_MigratesItsReplicas() =>
+    public void A_node_that_leaves_while_importing_from_a_silent_owner_migrates_its_replicas() =>
         ChangingCluster.Run("abc", ChangingCluster.Group(replicas: 1), async cluster =>
         {
             CacheKey key = ChangingCluster.KeyInOrder("abc");
@@ -25,7 +25,7 @@ public sealed class LeaveTests
         });
 
     [Fact]
-    public void Leave_OfAnEmptyNode_WaitsForAMemberThatIsBackInAMoment() =>
+    public void An_empty_leaving_node_waits_to_hand_its_slots_to_a_briefly_unreachable_peer() =>
         ChangingCluster.Run("ab", ChangingCluster.Group(), async cluster =>
         {
             await cluster.CutOffAsync('a', "b");
@@ -39,7 +39,7 @@ public sealed class LeaveTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void Write_WhileAnEmptyNodeLeavesBesideAFrozenMember_IsNotLost(bool hasNewRunId) =>
+    public void A_write_to_an_empty_leaving_node_is_not_lost_while_its_peer_is_frozen(bool hasNewRunId) =>
         ChangingCluster.Run("ab", ChangingCluster.Group(), async cluster =>
         {
             CacheKey key = ChangingCluster.KeyInOrder("ab");
@@ -60,7 +60,7 @@ public sealed class LeaveTests
         });
 
     [Fact]
-    public void Leave_OfAnEmptyNode_WaitsOnlyASecondForAMemberThatNeverAnswered() =>
+    public void An_empty_leaving_node_waits_only_a_second_for_a_peer_that_never_answered() =>
         ChangingCluster.Run("", ChangingCluster.Group(), async cluster =>
         {
             cluster.Start("b", "ab", isReady: false);

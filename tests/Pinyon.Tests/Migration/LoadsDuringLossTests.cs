@@ -8,7 +8,7 @@ namespace Pinyon.Tests.Migration;
 public sealed class LoadsDuringLossTests
 {
     [Fact]
-    public void Fallback_ThatNoticesTheLossLate_RetainsItsLoadedEntries()
+    public void A_fallback_node_that_notices_the_owner_failure_late_keeps_its_loaded_entries()
     {
         var loader = new ScriptedLoader();
         ChangingCluster.Run("abc", GroupOf(loader.LoadAsync), async cluster =>
@@ -25,7 +25,7 @@ public sealed class LoadsDuringLossTests
     }
 
     [Fact]
-    public void Load_AfterAFallbacksWriteHasExpired_DoesNotResurrectTheOlderValue() =>
+    public void A_load_after_a_fallback_write_expires_does_not_resurrect_the_older_value() =>
         ChangingCluster.Run("ab", GroupOf(new ScriptedLoader().LoadAsync), async cluster =>
         {
             CacheKey key = ChangingCluster.KeyInOrder("ab");
@@ -43,7 +43,7 @@ public sealed class LoadsDuringLossTests
         });
 
     [Fact]
-    public void Requests_ThatAMemberCancelsOneAfterTheOther_ShareOneLoad()
+    public void Successive_requests_that_a_peer_cancels_share_one_load()
     {
         int calls = 0;
         var origin = new TaskCompletionSource<LoadResult>();
@@ -73,7 +73,7 @@ public sealed class LoadsDuringLossTests
     }
 
     [Fact]
-    public void Loads_ThatAMemberCancels_GoOnOnlyIfTheyHaveStarted()
+    public void Loads_cancelled_by_a_peer_continue_only_if_they_have_started()
     {
         const int DefaultLimit = 256;
         var never = new TaskCompletionSource<LoadResult>();

@@ -8,7 +8,7 @@ public sealed class MigrationCountTests
     private const int Count = 2_000;
 
     [Fact]
-    public void Entries_ThatWereScannedButNotAccepted_AreReportedAsRemaining() => ChangingCluster.Run(
+    public void Entries_scanned_but_not_yet_accepted_are_reported_as_remaining() => ChangingCluster.Run(
         "ab", ChangingCluster.Group(), async cluster =>
         {
             await FillAsync(cluster);
@@ -23,7 +23,7 @@ public sealed class MigrationCountTests
         });
 
     [Fact]
-    public void Removals_ThatAreMigrated_AreNotCounted() => Run(async cluster =>
+    public void Migrated_tombstones_are_not_counted_as_entries() => Run(async cluster =>
     {
         CacheKey[] keys = await FillAsync(cluster);
         foreach (CacheKey key in keys[..^10]) await cluster.On('a').RemoveAsync(key);

@@ -15,7 +15,7 @@ public sealed class MigrationFaultTests
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
-    public void Node_ThatStopsDuringAMigration_LeavesTheSentEntriesAtTheTarget() => Run("abc", async cluster =>
+    public void The_target_keeps_received_entries_when_the_source_stops_mid_migration() => Run("abc", async cluster =>
     {
         await FillAsync(cluster);
         cluster.Transport.BeforeDelivery = (_, request) => ChangingCluster.IsTransfer(request)
@@ -34,7 +34,7 @@ public sealed class MigrationFaultTests
     [Theory]
     [InlineData(0)]
     [InlineData(1)]
-    public void Source_ThatDiesHalfwayThroughItsScan_LosesOnlyUnsentEntriesWithoutAReplica(int replicas) =>
+    public void A_source_crash_mid_scan_loses_only_unsent_entries_that_have_no_replica(int replicas) =>
         Run("ab", replicas: replicas, test: async cluster =>
         {
             CacheKey[] keys = [.. ChangingCluster.KeysOf(("ab", 'a'), ("abc", 'c')).Take(Count)];
@@ -60,7 +60,7 @@ public sealed class MigrationFaultTests
         });
 
     [Fact]
-    public void Transfer_RepeatedAfterItsTargetHasLeft_IsIgnored() => Run("abc", async cluster =>
+    public void A_repeated_ownership_transfer_is_ignored_after_the_target_has_left() => Run("abc", async cluster =>
     {
         PeerRequest? commit = null;
         cluster.Transport.BeforeDelivery = (to, request) =>
@@ -77,7 +77,7 @@ public sealed class MigrationFaultTests
     });
 
     [Fact]
-    public void FallbackRead_AtTheFormerOwner_DoesNotFindItsLeftoverEntry() => Run("ab", async cluster =>
+    public void A_fallback_read_at_the_former_owner_does_not_return_a_leftover_entry() => Run("ab", async cluster =>
     {
         CacheKey key = ChangingCluster.KeyInOrder("cab");
         await cluster.SetAsync('a', key, "old");
@@ -93,7 +93,7 @@ public sealed class MigrationFaultTests
 
     // Otherwise an earlier status without the slots could arrive after the entries, and make the target drop them.
     [Fact]
-    public void Scan_WhileItsStatusIsInTransit_SendsNoEntries() => Run("ab", async cluster =>
+    public void A_source_sends_no_entries_until_its_slot_status_is_delivered() => Run("ab", async cluster =>
     {
         await FillAsync(cluster);
         var arrival = new TaskCompletionSource();
@@ -114,7 +114,7 @@ public sealed class MigrationFaultTests
     });
 
     [Fact]
-    public void Status_ThatChangesWhileAMemberIsSlow_HasOneRequestInFlight() => Run("ab", async cluster =>
+    public void Only_one_slot_status_request_to_a_slow_member_is_in_flight() => Run("ab", async cluster =>
     {
         var arrival = new TaskCompletionSource();
         List<SlotStatus> sent = [];
@@ -138,26 +138,28 @@ public sealed class MigrationFaultTests
     });
 
     [Fact]
-    public void Status_OfAnotherProcessWithAMembersName_DoesNotSilenceThatMember() => Run("ab", async cluster =>
-    {
-        await FillAsync(cluster);
-        await cluster['a'].JoinAsync();
-        var status = new SlotStatusMessage(new SlotStatus(RunId: 7), Sequence: 1, cluster['b'].Self, OutageStart: 0);
-        PeerRequest request = PeerRequest.CreatePing(clock: 0) with
+    public void A_status_from_another_process_with_the_same_name_does_not_silence_a_member() =>
+        Run("ab", async cluster =>
         {
-            Operation = PeerOperation.ExchangeSlotStatus,
-            Items = [new PeerItem { Detail = status }],
-        };
+            await FillAsync(cluster);
+            await cluster['a'].JoinAsync();
+            var status = new SlotStatusMessage(
+                new SlotStatus(RunId: 7), Sequence: 1, cluster['b'].Self, OutageStart: 0);
+            PeerRequest request = PeerRequest.CreatePing(clock: 0) with
+            {
+                Operation = PeerOperation.ExchangeSlotStatus,
+                Items = [new PeerItem { Detail = status }],
+            };
 
-        await cluster['a'].Handler.HandleAsync(request, Cancellation);
-        await cluster.PassAsync(5_000);
+            await cluster['a'].Handler.HandleAsync(request, Cancellation);
+            await cluster.PassAsync(5_000);
 
-        cluster.ShouldBeSettled("ab");
-        await ShouldHaveAllAsync(cluster, "ab");
-    });
+            cluster.ShouldBeSettled("ab");
+            await ShouldHaveAllAsync(cluster, "ab");
+        });
 
     [Fact]
-    public void Entries_ThatAreReadMost_GoFirst() => Run("ab", async cluster =>
+    public void The_most_frequently_read_entries_migrate_first() => Run("ab", async cluster =>
     {
         await FillAsync(cluster);
         CacheKey hot = ChangingCluster.KeyOf(("ab", 'a'));
@@ -176,7 +178,7 @@ public sealed class MigrationFaultTests
     });
 
     [Fact]
-    public void Members_ThatLeaveAtOnce_MigrateEverythingToTheRemainingMember() => Run("abcdef", async cluster =>
+    public void Members_that_leave_together_migrate_everything_to_the_last_member() => Run("abcdef", async cluster =>
     {
         await FillAsync(cluster);
         TimeSpan before = cluster.Time.Elapsed;
@@ -189,7 +191,7 @@ public sealed class MigrationFaultTests
     });
 
     [Fact]
-    public void Node_ThatTheOthersCannotReach_JoinsInTime() => Run("abc", async cluster =>
+    public void A_join_completes_promptly_even_if_peers_cannot_reach_the_joining_node() => Run("abc", async cluster =>
     {
         await FillAsync(cluster);
         await cluster.StopAsync('b');
@@ -207,7 +209,7 @@ public sealed class MigrationFaultTests
     });
 
     [Fact]
-    public void Slots_MigratingWhenMembersChange_AreNotForgotten() => Run("abc", async cluster =>
+    public void A_membership_change_during_an_ownership_transfer_loses_no_entries() => Run("abc", async cluster =>
     {
         await FillAsync(cluster);
         var held = new TaskCompletionSource();
@@ -235,7 +237,7 @@ public sealed class MigrationFaultTests
     });
 
     [Fact]
-    public void Transfer_ThatArrivesLate_GivesNoSlotTwoOwners() => Run("ab", async cluster =>
+    public void A_late_ownership_transfer_never_gives_a_slot_two_owners() => Run("ab", async cluster =>
     {
         await FillAsync(cluster);
         var late = new TaskCompletionSource();
@@ -262,27 +264,28 @@ public sealed class MigrationFaultTests
     });
 
     [Fact]
-    public void Member_ThatAnswersPingsButImportsNothing_DelaysNoOtherMigration() => Run("abc", async cluster =>
-    {
-        await FillAsync(cluster);
-        cluster.Start("d", "abcde");
-        cluster.Start("e", "abcde");
-        cluster.Transport.BeforeDelivery = (to, request) =>
-            to.Name == "d" && request.Operation is PeerOperation.ExchangeSlotStatus
-                ? new ValueTask(new TaskCompletionSource().Task)
-                : default;
+    public void A_member_that_answers_pings_but_imports_nothing_blocks_no_other_migration() =>
+        Run("abc", async cluster =>
+        {
+            await FillAsync(cluster);
+            cluster.Start("d", "abcde");
+            cluster.Start("e", "abcde");
+            cluster.Transport.BeforeDelivery = (to, request) =>
+                to.Name == "d" && request.Operation is PeerOperation.ExchangeSlotStatus
+                    ? new ValueTask(new TaskCompletionSource().Task)
+                    : default;
 
-        cluster.Set("abcde");
-        await cluster.PassAsync(30_000);
+            cluster.Set("abcde");
+            await cluster.PassAsync(30_000);
 
-        cluster['e'].View.States.Importing.IsEmpty.ShouldBeTrue();
-        await ShouldHaveAllAsync(cluster, "abce");
-    });
+            cluster['e'].View.States.Importing.IsEmpty.ShouldBeTrue();
+            await ShouldHaveAllAsync(cluster, "abce");
+        });
 
     [Theory]
     [InlineData("ab")]
     [InlineData("ba")]
-    public void Members_KilledAtOnceAndRestartedWithNewRunIds_RecoverEverything(string killed) =>
+    public void Members_killed_together_and_restarted_with_new_run_IDs_recover_everything(string killed) =>
         Run("abc", replicas: 2, test: async cluster =>
         {
             await FillAsync(cluster);
@@ -304,22 +307,23 @@ public sealed class MigrationFaultTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void Clear_ByAMemberThatDoesNotKnowThePendingOwnerYet_ReachesIt(bool isByTag) => Run("abc", async cluster =>
-    {
-        CacheKey key = ChangingCluster.KeyOf(("abc", 'b'), ("abcd", 'd'));
-        await cluster.SetAsync('a', key, "old");
-        cluster.Start("d", "abcd");
-        foreach (char name in "bcd") cluster.SetAt(name, "abcd");
-        while (!cluster['d'].View.IsServing(key.Slot)) await cluster.PassAsync(10);
+    public void A_clear_reaches_a_new_owner_that_the_sender_does_not_know_yet(bool isByTag) =>
+        Run("abc", async cluster =>
+        {
+            CacheKey key = ChangingCluster.KeyOf(("abc", 'b'), ("abcd", 'd'));
+            await cluster.SetAsync('a', key, "old");
+            cluster.Start("d", "abcd");
+            foreach (char name in "bcd") cluster.SetAt(name, "abcd");
+            while (!cluster['d'].View.IsServing(key.Slot)) await cluster.PassAsync(10);
 
-        await (isByTag ? cluster.On('a').RemoveByTagAsync("tag").AsTask() : cluster.On('a').ClearAsync().AsTask());
+            await (isByTag ? cluster.On('a').RemoveByTagAsync("tag").AsTask() : cluster.On('a').ClearAsync().AsTask());
 
-        (await cluster.GetAsync('a', key)).ShouldBeNull();
-        (await cluster.GetAsync('d', key)).ShouldBeNull();
-    });
+            (await cluster.GetAsync('a', key)).ShouldBeNull();
+            (await cluster.GetAsync('d', key)).ShouldBeNull();
+        });
 
     [Fact]
-    public void Removal_OfTheLastEntryWhileThePendingOwnerIsSilent_ReachesItBeforeTheNodeStops() =>
+    public void A_leaving_node_delivers_its_last_removal_to_a_briefly_unresponsive_target() =>
         Run("ab", async cluster =>
         {
             CacheKey key = ChangingCluster.KeyOf(("ab", 'a'));

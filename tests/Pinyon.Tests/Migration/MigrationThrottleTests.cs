@@ -16,7 +16,7 @@ public sealed class MigrationThrottleTests
         ChangingCluster.Group(replicas: 1).With(group => group.WaitForReplicas = false);
 
     [Fact]
-    public void Leave_WithARateLimit_IsThrottledAndReportsProgress() =>
+    public void A_leave_obeys_the_rate_limit_and_reports_progress() =>
         ChangingCluster.Run("ab", ChangingCluster.Group(), async cluster =>
         {
             cluster.MigrationBytesPerSecond = 200_000;
@@ -38,7 +38,7 @@ public sealed class MigrationThrottleTests
         });
 
     [Fact]
-    public void Migration_ByDefault_IsThrottledForAJoinButNotForALeave() =>
+    public void By_default_migration_is_throttled_for_a_join_but_not_for_a_leave() =>
         ChangingCluster.Run("ab", ChangingCluster.Group(), async cluster =>
         {
             await BeginJoinAsync(cluster);
@@ -54,7 +54,7 @@ public sealed class MigrationThrottleTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void Join_WhileAnotherMemberIsLost_ContinuesAtFullSpeed(bool isOffTheList) =>
+    public void A_join_continues_at_full_speed_once_another_member_is_lost(bool isOffTheList) =>
         ChangingCluster.Run("ab", ChangingCluster.Group(), async cluster =>
         {
             await BeginJoinAsync(cluster);
@@ -68,7 +68,7 @@ public sealed class MigrationThrottleTests
         });
 
     [Fact]
-    public void Join_WithReplicasOfAMemberThatWasListedBeforeItStarted_MigratesEachEntryOnce() =>
+    public void A_node_that_is_a_member_before_it_starts_receives_each_entry_about_once() =>
         ChangingCluster.Run("ab", ChangingCluster.Group(replicas: 1), async cluster =>
         {
             CacheKey[] keys = [.. ChangingCluster.KeysOf(("ab", 'a'), ("abc", 'c')).Take(1_000)];
@@ -89,7 +89,7 @@ public sealed class MigrationThrottleTests
 
     [Fact]
     [Trait("Tier", "integration")]
-    public void Slots_OfAMemberThatMissedManyRemovals_ReturnAtFullSpeed() =>
+    public void Slots_return_at_full_speed_to_a_member_that_missed_many_removals() =>
         ChangingCluster.Run("abc", ChangingCluster.Group(hashTags: true), async cluster =>
         {
             CacheKey[] keys = [.. ChangingCluster.KeysOf(("ab", 'a'), ("abc", 'c')).Take(10_000)];
@@ -112,7 +112,7 @@ public sealed class MigrationThrottleTests
     [InlineData(0)]
     [InlineData(100)]
     [Trait("Tier", "integration")]
-    public void Join_ReplacingADeadMember_DoesNotDelayTheResync(int millisecondsLater) =>
+    public void A_join_that_replaces_a_dead_member_is_not_throttled(int millisecondsLater) =>
         ChangingCluster.Run("ab", ChangingCluster.Group(replicas: 1), async cluster =>
         {
             foreach (CacheKey key in ChangingCluster.KeysOf(("ab", 'a'), ("ac", 'c')).Take(10_000))
@@ -133,7 +133,7 @@ public sealed class MigrationThrottleTests
     [Theory]
     [InlineData("c")]
     [InlineData("ac")]   // it was frozen, and has noticed nothing
-    public void Slots_OwnedByBothSidesOfAPartition_MigrateAtFullSpeed(string listOfOwner) =>
+    public void Slots_owned_by_both_sides_of_a_partition_migrate_at_full_speed(string listOfOwner) =>
         ChangingCluster.Run("ac", ChangingCluster.Group(), async cluster =>
         {
             await cluster.CutOffAsync('a', "c");
@@ -157,7 +157,7 @@ public sealed class MigrationThrottleTests
     [InlineData(false)]
     [InlineData(true)]
     [Trait("Tier", "integration")]
-    public void Slots_OfAMemberThatHasStayedOnTheList_ReturnAtFullSpeed(bool hasNewRunId) =>
+    public void Slots_return_at_full_speed_to_a_restarted_node_that_remained_a_member(bool hasNewRunId) =>
         ChangingCluster.Run("ac", ChangingCluster.Group(replicas: 1), async cluster =>
         {
             foreach (CacheKey key in ChangingCluster.KeysOf(("ac", 'c')).Take(10_000))
@@ -177,7 +177,7 @@ public sealed class MigrationThrottleTests
         });
 
     [Fact]
-    public void Write_ThatItsOwnerAcknowledgesAlone_DoesNotWaitForReplicasDuringAJoin() =>
+    public void A_write_with_asynchronous_replication_does_not_wait_during_a_join() =>
         ChangingCluster.Run("ab", WithoutWaitForReplicas, async cluster =>
         {
             await BeginJoinAsync(cluster);
@@ -192,7 +192,7 @@ public sealed class MigrationThrottleTests
         });
 
     [Fact]
-    public void Join_AfterAMinute_ContinuesAtFullSpeed() =>
+    public void A_join_continues_at_full_speed_after_a_minute_of_throttling() =>
         ChangingCluster.Run("ab", ChangingCluster.Group(), async cluster =>
         {
             int largestCall = 0;
@@ -211,7 +211,7 @@ public sealed class MigrationThrottleTests
         });
 
     [Fact]
-    public void Join_ThatTakesLong_IsLoggedByTheJoiningNode() =>
+    public void A_joining_node_logs_the_progress_of_a_long_import() =>
         ChangingCluster.Run("ab", ChangingCluster.Group(), async cluster =>
         {
             cluster.Transport.BeforeDelivery = (_, request) =>
@@ -227,7 +227,7 @@ public sealed class MigrationThrottleTests
         });
 
     [Fact]
-    public void Leave_ToAMemberThatDoesNotAnswer_HasOnlyItsWindowInFlight() =>
+    public void A_leave_sends_at_most_one_window_of_data_to_an_unresponsive_member() =>
         ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
         {
             foreach (CacheKey key in Keys) await cluster.SetAsync('c', key, Value + Value + Value + Value);
@@ -248,7 +248,7 @@ public sealed class MigrationThrottleTests
         });
 
     [Fact]
-    public void Join_WithLargeHotEntries_HasOnlyItsWindowInFlight() =>
+    public void Large_hot_entries_respect_the_send_window_during_a_join() =>
         ChangingCluster.Run("ab", ChangingCluster.Group(), async cluster =>
         {
             foreach (CacheKey key in ChangingCluster.KeysOf(("ab", 'a'), ("abc", 'c')).Take(10))
@@ -277,7 +277,7 @@ public sealed class MigrationThrottleTests
         });
 
     [Fact]
-    public void Leave_WhoseConnectionBreaks_ResumesWhereItStopped() =>
+    public void A_leave_resumes_where_it_stopped_after_a_connection_failure() =>
         ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
         {
             foreach (CacheKey key in Keys) await cluster.SetAsync('c', key, Value);

@@ -15,52 +15,54 @@ public sealed class MovingFlightTests
     public MovingFlightTests() => _loader.Hold();
 
     [Fact]
-    public void Flight_OfAMigratingSlot_ContinuesAtTheSourceAndItsResultIsMigrated() => Run("abc", async cluster =>
-    {
-        CacheKey key = ChangingCluster.KeyOf(("abc", 'a'), ("abcd", 'd'));
-        cluster.Start("d", "abcd");
-        cluster.Transport.BeforeDelivery = async (_, request) =>
+    public void A_load_in_a_migrating_slot_finishes_at_the_source_and_its_result_migrates() =>
+        Run("abc", async cluster =>
         {
-            if (request.Operation is PeerOperation.Replicate) await cluster.PassAsync(200);
-        };
-        Task<CacheEntry?> early = cluster.On('b').GetAsync(key).AsTask();
-        await CalledAsync(cluster, 1);
-        CacheKey other = ChangingCluster.KeysOf(("abc", 'a'), ("abcd", 'd')).Last();
-        await cluster.On('b').SetAsync(other, new CacheValue(new byte[1]));
-        await cluster.ChangeAsync("abcd");
-        await cluster.PassAsync(100);
-        Task<CacheEntry?> late = cluster.On('b').GetAsync(key).AsTask();
-        await cluster.PassAsync(1);
+            CacheKey key = ChangingCluster.KeyOf(("abc", 'a'), ("abcd", 'd'));
+            cluster.Start("d", "abcd");
+            cluster.Transport.BeforeDelivery = async (_, request) =>
+            {
+                if (request.Operation is PeerOperation.Replicate) await cluster.PassAsync(200);
+            };
+            Task<CacheEntry?> early = cluster.On('b').GetAsync(key).AsTask();
+            await CalledAsync(cluster, 1);
+            CacheKey other = ChangingCluster.KeysOf(("abc", 'a'), ("abcd", 'd')).Last();
+            await cluster.On('b').SetAsync(other, new CacheValue(new byte[1]));
+            await cluster.ChangeAsync("abcd");
+            await cluster.PassAsync(100);
+            Task<CacheEntry?> late = cluster.On('b').GetAsync(key).AsTask();
+            await cluster.PassAsync(1);
 
-        _loader.Release(ScriptedLoader.Text("only"));
+            _loader.Release(ScriptedLoader.Text("only"));
 
-        ChangingCluster.TextOf(await early).ShouldBe("only");
-        ChangingCluster.TextOf(await late).ShouldBe("only");
-        await cluster.PassAsync(5000);
-        cluster.StoredAt('d', key).ShouldBe("only");
-        _loader.Calls.Count.ShouldBe(1);
-    });
-
-    [Fact]
-    public void Flight_BegunBeforeTheSlotWasGained_IsNeitherJoinedNorStored() => Run("abc", async cluster =>
-    {
-        CacheKey key = ChangingCluster.KeyOf(("abc", 'a'), ("bc", 'b'));
-        Task<PeerReply> redirected = LoadAsFallbackAsync(cluster, 'b', key);
-        await CalledAsync(cluster, 1);
-        await cluster.SetAsync('a', key, "written");
-        await cluster.ChangeAsync("bc");
-
-        Task<CacheEntry?> get = cluster.On('c').GetAsync(key).AsTask();
-        await cluster.PassAsync(1000);
-        _loader.Release(ScriptedLoader.Text("old"));
-
-        (await redirected).Results[0].Value.ToArray().ShouldBe("old"u8.ToArray());
-        ChangingCluster.TextOf(await get).ShouldBe("written");
-        cluster.StoredAt('b', key).ShouldBe("written");
-    });
+            ChangingCluster.TextOf(await early).ShouldBe("only");
+            ChangingCluster.TextOf(await late).ShouldBe("only");
+            await cluster.PassAsync(5000);
+            cluster.StoredAt('d', key).ShouldBe("only");
+            _loader.Calls.Count.ShouldBe(1);
+        });
 
     [Fact]
-    public void Flights_OfSlotsThatStay_GoOn() => Run("abc", async cluster =>
+    public void A_load_begun_before_the_node_owned_the_slot_is_neither_shared_nor_stored() =>
+        Run("abc", async cluster =>
+        {
+            CacheKey key = ChangingCluster.KeyOf(("abc", 'a'), ("bc", 'b'));
+            Task<PeerReply> redirected = LoadAsFallbackAsync(cluster, 'b', key);
+            await CalledAsync(cluster, 1);
+            await cluster.SetAsync('a', key, "written");
+            await cluster.ChangeAsync("bc");
+
+            Task<CacheEntry?> get = cluster.On('c').GetAsync(key).AsTask();
+            await cluster.PassAsync(1000);
+            _loader.Release(ScriptedLoader.Text("old"));
+
+            (await redirected).Results[0].Value.ToArray().ShouldBe("old"u8.ToArray());
+            ChangingCluster.TextOf(await get).ShouldBe("written");
+            cluster.StoredAt('b', key).ShouldBe("written");
+        });
+
+    [Fact]
+    public void A_view_change_does_not_interrupt_loads_in_slots_that_stay() => Run("abc", async cluster =>
     {
         CacheKey key = ChangingCluster.KeyOf(("abc", 'a'), ("abcd", 'a'));
         cluster.Start("d", "abcd");

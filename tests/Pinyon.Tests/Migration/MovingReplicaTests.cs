@@ -18,7 +18,7 @@ public sealed class MovingReplicaTests
     private static readonly Member C = TestCluster.MemberNamed("c");
 
     [Fact]
-    public void Write_ThatArrivesAfterItsSenderMigratedTheSlot_DoesNotReplaceTheNewOwnersWrite() =>
+    public void Late_replication_from_a_former_owner_does_not_overwrite_a_newer_write() =>
         RunWithAHeldReplicate(async (cluster, release) =>
         {
             await cluster.SetAsync('c', Key, "new");
@@ -31,7 +31,7 @@ public sealed class MovingReplicaTests
         });
 
     [Fact]
-    public void Write_ThatArrivesWhenItsSenderOwnsTheSlotAgain_IsStoredAsAtTheSender() =>
+    public void Late_replication_is_stored_if_its_sender_owns_the_slot_again() =>
         RunWithAHeldReplicate(async (cluster, release) =>
         {
             await cluster.ChangeAsync("abc");
@@ -44,7 +44,7 @@ public sealed class MovingReplicaTests
         });
 
     [Fact]
-    public void Replica_ThatMissedAWrite_HasItWhenItCanBeReachedAgain() => RunWithAMissedWrite(async cluster =>
+    public void A_replica_receives_a_missed_write_once_it_is_reachable_again() => RunWithAMissedWrite(async cluster =>
     {
         cluster.StoredAt('b', Key).ShouldBe("one");
 
@@ -54,7 +54,7 @@ public sealed class MovingReplicaTests
     });
 
     [Fact]
-    public void Replica_ThatMissedAWriteAndOwnsTheSlotNow_HasItWhenItCanBeReachedAgain() =>
+    public void A_replica_promoted_to_owner_receives_a_missed_write_once_reachable() =>
         RunWithAMissedWrite(async cluster =>
         {
             await cluster.ChangeAsync("bc");
@@ -67,20 +67,21 @@ public sealed class MovingReplicaTests
         });
 
     [Fact]
-    public void Replica_ThatMissedAWriteAndWroteAsOwner_RetainsItsOwnWrite() => RunWithAMissedWrite(async cluster =>
-    {
-        await cluster.ChangeAsync("bc");
-        await cluster.SetAsync('c', Key, "three");
+    public void A_replica_promoted_to_owner_keeps_its_own_write_over_a_missed_write() =>
+        RunWithAMissedWrite(async cluster =>
+        {
+            await cluster.ChangeAsync("bc");
+            await cluster.SetAsync('c', Key, "three");
 
-        await ReachAgainAsync(cluster);
+            await ReachAgainAsync(cluster);
 
-        (await cluster.GetAsync('c', Key)).ShouldBe("three");
-    });
+            (await cluster.GetAsync('c', Key)).ShouldBe("three");
+        });
 
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void Replica_ThatMissedARemovalAndTheLoadAfterIt_HasWhatWasLoadedAsTheNextOwner(bool isClear) =>
+    public void A_promoted_replica_that_missed_a_removal_and_a_reload_gets_the_loaded_value(bool isClear) =>
         RunWithAMissedWrite(
             async cluster =>
             {
@@ -101,7 +102,7 @@ public sealed class MovingReplicaTests
             }));
 
     [Fact]
-    public void Replica_OfANewOwnerThatReceivesAMissedWrite_ReceivesItFromThatOwner() => RunWithAMissedWrite(
+    public void A_new_owner_forwards_a_missed_write_to_its_replica() => RunWithAMissedWrite(
         async cluster =>
         {
             cluster.Transport.SetLink(A, C, InProcessLinkState.Silent);
@@ -114,7 +115,7 @@ public sealed class MovingReplicaTests
         ChangingCluster.Group(replicas: 2));
 
     [Fact]
-    public void Write_AtAnOwnerThatHasYetToSeeTheChange_IsStoredByTheNextOwner() =>
+    public void A_write_at_an_owner_with_an_outdated_view_reaches_the_next_owner() =>
         ChangingCluster.Run("abc", Replicated, async cluster =>
         {
             cluster.SetAt('b', "bc");
@@ -130,7 +131,7 @@ public sealed class MovingReplicaTests
         });
 
     [Fact]
-    public void Write_AtANewOwnerWhoseReplicaHasYetToSeeTheChange_IsStoredThereAfterwards() =>
+    public void A_write_at_a_new_owner_reaches_a_replica_that_sees_the_join_late() =>
         ChangingCluster.Run("abc", Replicated, async cluster =>
         {
             CacheKey key = ChangingCluster.KeyOf(("abc", 'a'), ("abcd", 'd'));

@@ -16,7 +16,7 @@ public sealed class MovingSlotTests
     private static readonly CacheKey Key = ChangingCluster.KeyOf(("abc", 'a'), ("abcd", 'd'));
 
     [Fact]
-    public void Write_ThatWaitsWhileItsSlotMoves_LandsOnceAtTheNewOwner() =>
+    public void A_write_that_waits_while_its_slot_migrates_ends_up_only_at_the_new_owner() =>
         ChangingCluster.Run("abc", Hot, async cluster =>
         {
             cluster.Start("d", "abcd");
@@ -37,7 +37,7 @@ public sealed class MovingSlotTests
         });
 
     [Fact]
-    public void Slot_WithAWriteInFlight_MigratesAfterTheWriteCompletes() =>
+    public void A_slot_migrates_only_after_its_write_in_flight_completes() =>
         ChangingCluster.Run("abc", Replicated, async cluster =>
         {
             cluster.Start("d", "abcd");
@@ -58,7 +58,7 @@ public sealed class MovingSlotTests
         });
 
     [Fact]
-    public void Write_AsFallbackForALostOwner_SurvivesWhenThatMemberLeavesTheList() =>
+    public void A_fallback_write_survives_when_the_lost_owner_is_removed_from_the_cluster() =>
         ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
         {
             CacheKey key = ChangingCluster.KeyOf(("abc", 'a'), ("bc", 'b'));
@@ -71,7 +71,7 @@ public sealed class MovingSlotTests
         });
 
     [Fact]
-    public void Entries_WithAReplica_OutliveTheirOwnerThatLeaves() =>
+    public void Replicated_entries_survive_when_their_owner_leaves() =>
         ChangingCluster.Run("abc", Replicated, async cluster =>
     {
         cluster.Start("d", "abcd");
@@ -84,7 +84,7 @@ public sealed class MovingSlotTests
     });
 
     [Fact]
-    public void NearCacheEntries_OfASlotThatMigratedAwayAndBack_ExpireWithinALease() =>
+    public void Near_cache_entries_expire_within_a_lease_after_a_slot_moves_away_and_back() =>
         ChangingCluster.Run("abc", Hot, async cluster =>
         {
             cluster.Start("d", "abcd");
@@ -106,7 +106,7 @@ public sealed class MovingSlotTests
         });
 
     [Fact]
-    public void NearCacheEntries_AfterAChange_AreGrantedAndInvalidatedByTheNewOwner() =>
+    public void The_new_owner_grants_and_invalidates_near_cache_entries_after_migration() =>
         ChangingCluster.Run("abc", Hot, async cluster =>
         {
             cluster.Start("d", "abcd");
@@ -127,7 +127,7 @@ public sealed class MovingSlotTests
         });
 
     [Fact]
-    public void Write_OfAKeyNearCachedByADepartedMember_WaitsForItsLease() =>
+    public void A_write_waits_for_the_read_lease_of_a_departed_member() =>
         ChangingCluster.Run("abcd", Hot, async cluster =>
         {
             CacheKey key = ChangingCluster.KeyOf(("abcd", 'a'), ("abc", 'a'));

@@ -7,7 +7,7 @@ namespace Pinyon.Tests.Migration;
 public sealed class NetworkPartitionTests
 {
     [Fact]
-    public void Halves_ThatMeetAgain_KeepTheNewerWriteAndRemovalOfEachKey() =>
+    public void The_newest_write_or_removal_of_each_key_wins_after_a_partition_heals() =>
         ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
         {
             CacheKey[] keys = [.. ChangingCluster.KeysOf(("abc", 'c')).Take(3)];

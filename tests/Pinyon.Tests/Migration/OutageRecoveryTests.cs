@@ -17,7 +17,7 @@ public sealed class OutageRecoveryTests
     [InlineData(30)]
     [InlineData(100)]
     [Trait("Tier", "integration")]
-    public void Leave_WhileAnotherNodeIsKilled_LosesNothing(int killAfterMilliseconds) =>
+    public void A_leave_loses_nothing_when_another_node_is_killed_meanwhile(int killAfterMilliseconds) =>
         ChangingCluster.Run("abcd", ChangingCluster.Group(replicas: 1), async cluster =>
         {
             foreach (CacheKey key in Keys) await cluster.SetAsync('a', key, "kept");
@@ -37,7 +37,8 @@ public sealed class OutageRecoveryTests
     [InlineData(false, 15_000, true)]
     [InlineData(true, 21_000, false)]
     [InlineData(false, 35_000, false)]
-    public void Member_ThatStaysDownInAStaticList_IsReplacedAsAReplica(bool hasExited, int milliseconds, bool isCalled) =>
+    public void A_member_that_stays_down_in_a_static_list_is_replaced_as_a_replica(
+        bool hasExited, int milliseconds, bool isCalled) =>
         ChangingCluster.Run("abc", ChangingCluster.Group(replicas: 1), async cluster =>
         {
             foreach (CacheKey key in Keys) await cluster.SetAsync('a', key, "kept");
@@ -52,7 +53,7 @@ public sealed class OutageRecoveryTests
     [Theory]
     [InlineData(0)]
     [InlineData(1)]
-    public void Increment_AtAnOwnerThatHasJustResumed_FollowsTheWriteOfItsFallback(int replicas) =>
+    public void An_increment_at_a_resumed_owner_builds_on_the_write_of_its_fallback(int replicas) =>
         ChangingCluster.Run("ab", ChangingCluster.Group(replicas), async cluster =>
         {
             CacheKey key = ChangingCluster.KeyInOrder("ab");
@@ -68,7 +69,7 @@ public sealed class OutageRecoveryTests
         });
 
     [Fact]
-    public void Increment_AtAResumedOwnerWhoseFallbackIsSilent_WaitsOnlyASecond() =>
+    public void An_increment_at_a_resumed_owner_waits_only_a_second_for_a_frozen_fallback() =>
         ChangingCluster.Run("ab", ChangingCluster.Group(), async cluster =>
         {
             CacheKey key = ChangingCluster.KeyInOrder("ab");
@@ -87,7 +88,7 @@ public sealed class OutageRecoveryTests
     [InlineData("abc")]
     [InlineData("ab")]
     [Trait("Tier", "integration")]
-    public void Freeze_WhileMoreKeysAreRemovedThanTombstonesFit_LosesNoOtherKey(string listOfOthers) =>
+    public void Tombstone_overflow_while_a_member_is_frozen_loses_no_other_key(string listOfOthers) =>
         ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
         {
             await RemoveDuringFreezeAsync(cluster, listOfOthers, removals: 20_000);
@@ -98,7 +99,7 @@ public sealed class OutageRecoveryTests
 
     [Fact]
     [Trait("Tier", "integration")]
-    public void Freeze_WhileMoreKeysAreRemovedThanTheStreamHolds_ReportsTheLostEntries() =>
+    public void Entries_dropped_after_the_queue_for_a_frozen_member_overflows_are_reported() =>
         ChangingCluster.Run("ac", ChangingCluster.Group(), async cluster =>
         {
             await RemoveDuringFreezeAsync(cluster, "ac", removals: 150_000);
@@ -109,7 +110,7 @@ public sealed class OutageRecoveryTests
         });
 
     [Fact]
-    public void Partition_InWhichTheOwnerForgetsRemovals_KeepsTheWritesOfTheOtherSide() =>
+    public void Fallback_writes_survive_a_partition_in_which_the_owner_evicts_tombstones() =>
         ChangingCluster.Run("", ChangingCluster.Group(replicas: 1), async cluster =>
         {
             cluster.MigrationBytesPerSecond = 100_000;
@@ -134,7 +135,7 @@ public sealed class OutageRecoveryTests
     [Theory]
     [InlineData(1_200)]
     [InlineData(3_000)]
-    public void Pause_WhileAPingIsInFlight_DoesNotMarkTheMemberAsDown(int milliseconds) =>
+    public void A_local_pause_during_a_ping_does_not_mark_the_peer_as_down(int milliseconds) =>
         ChangingCluster.Run("ab", ChangingCluster.Group(), async cluster =>
         {
             cluster.Transport.Latency = () => TimeSpan.FromMilliseconds(5);
@@ -149,7 +150,7 @@ public sealed class OutageRecoveryTests
         });
 
     [Fact]
-    public void Kill_AfterAnEarlierFreezeAndManyRemovals_LosesNothing() =>
+    public void A_crash_after_an_earlier_freeze_and_many_removals_loses_nothing() =>
         ChangingCluster.Run("abc", ChangingCluster.Group(replicas: 2), async cluster =>
         {
             foreach (CacheKey key in Keys) await cluster.SetAsync('a', key, "kept");
@@ -167,7 +168,7 @@ public sealed class OutageRecoveryTests
         });
 
     [Fact]
-    public void Node_ThatHasNotJoined_DoesNotLogThatItIsImporting() =>
+    public void A_node_that_has_not_joined_does_not_log_that_it_is_importing() =>
         ChangingCluster.Run("a", ChangingCluster.Group(), async cluster =>
         {
             cluster.Start("b", "b", isReady: false);
@@ -178,7 +179,7 @@ public sealed class OutageRecoveryTests
         });
 
     [Fact]
-    public void Leave_ThatWaitsForAFrozenMember_LogsThatMember() =>
+    public void A_leaving_node_logs_the_frozen_member_that_it_waits_for() =>
         ChangingCluster.Run("ab", ChangingCluster.Group(), async cluster =>
         {
             cluster.Freeze('b');
@@ -192,7 +193,7 @@ public sealed class OutageRecoveryTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void LeavingMember_ThatStopsReplying_IsLoggedUnlessItHasHandedOverItsSlots(bool hasHandedOver) =>
+    public void An_unresponsive_leaving_member_is_logged_only_if_it_still_owns_slots(bool hasHandedOver) =>
         ChangingCluster.Run("a", ChangingCluster.Group(), async cluster =>
         {
             cluster.MigrationBytesPerSecond = 10_000;

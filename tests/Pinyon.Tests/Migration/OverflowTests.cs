@@ -12,7 +12,7 @@ public sealed class OverflowTests
     [Theory]
     [InlineData(0)]
     [InlineData(1)]
-    public void JoinAndLeave_AfterTombstonesWereDroppedEarly_LoseNothing(int replicas) =>
+    public void A_join_and_a_leave_lose_nothing_after_early_tombstone_eviction(int replicas) =>
         ChangingCluster.Run("a", ChangingCluster.Group(replicas), async cluster =>
         {
             CacheKey[] keys = [.. Enumerable.Range(0, 1000).Select(i => new CacheKey($"key-{i}"))];
@@ -30,49 +30,52 @@ public sealed class OverflowTests
         });
 
     [Fact]
-    public void Write_OfAFallback_ReplacesAnEntryBelowTheOwnersWatermark() => RunCut(async (cluster, key) =>
-    {
-        await cluster.SetAsync('a', key, "instead");
-        await cluster.PassAsync(10);
-        await FloodAsync(cluster, 'b', key);
+    public void A_fallback_write_below_the_tombstone_watermark_still_replaces_an_older_entry() =>
+        RunCut(async (cluster, key) =>
+        {
+            await cluster.SetAsync('a', key, "instead");
+            await cluster.PassAsync(10);
+            await FloodAsync(cluster, 'b', key);
 
-        await HealAsync(cluster);
+            await HealAsync(cluster);
 
-        (await cluster.GetAsync('b', key)).ShouldBe("instead");
-    });
+            (await cluster.GetAsync('b', key)).ShouldBe("instead");
+        });
 
     [Fact]
-    public void Write_OfAFallback_StaysRemovedWhenTheOwnersTombstoneWasDroppedEarly() => RunCut(async (cluster, key) =>
-    {
-        await OverflowHintQueueAsync(cluster, key);
-        await cluster.SetAsync('a', key, "instead");
-        await cluster.PassAsync(10);
-        await cluster.On('b').RemoveAsync(key);
-        await FloodAsync(cluster, 'b', key);
+    public void A_removed_fallback_write_stays_removed_after_the_owner_evicts_the_tombstone() =>
+        RunCut(async (cluster, key) =>
+        {
+            await OverflowHintQueueAsync(cluster, key);
+            await cluster.SetAsync('a', key, "instead");
+            await cluster.PassAsync(10);
+            await cluster.On('b').RemoveAsync(key);
+            await FloodAsync(cluster, 'b', key);
 
-        await HealAsync(cluster);
+            await HealAsync(cluster);
 
-        (await cluster.GetAsync('b', key)).ShouldBeNull();
-    });
+            (await cluster.GetAsync('b', key)).ShouldBeNull();
+        });
 
     [Theory]
     [InlineData("instead")]
     [InlineData(null)]
-    public void Writes_OfAFallback_BeyondItsHintQueue_ReachTheOwner(string? value) => RunCut(async (cluster, key) =>
-    {
-        await OverflowHintQueueAsync(cluster, key);
-        if (value is null) await cluster.On('a').RemoveAsync(key);
-        else await cluster.SetAsync('a', key, value);
-        await cluster.PassAsync(10_000);
+    public void Fallback_writes_reach_the_owner_after_the_hint_queue_overflows(string? value) =>
+        RunCut(async (cluster, key) =>
+        {
+            await OverflowHintQueueAsync(cluster, key);
+            if (value is null) await cluster.On('a').RemoveAsync(key);
+            else await cluster.SetAsync('a', key, value);
+            await cluster.PassAsync(10_000);
 
-        await HealAsync(cluster);
+            await HealAsync(cluster);
 
-        (await cluster.GetAsync('b', key)).ShouldBe(value);
-        cluster['a'].Statistics.Migration.Entries.ShouldBePositive("only a scan is counted");
-    });
+            (await cluster.GetAsync('b', key)).ShouldBe(value);
+            cluster['a'].Statistics.Migration.Entries.ShouldBePositive("only a scan is counted");
+        });
 
     [Fact]
-    public void Writes_BeyondTheHintQueue_ForAnOwnerThatGoesOffTheList_ReachTheNextOwner() =>
+    public void Writes_that_overflow_the_hint_queue_of_a_removed_owner_reach_the_next_owner() =>
         ChangingCluster.Run("abc", ChangingCluster.Group(hashTags: true), async cluster =>
         {
             CacheKey key = $"{{{ChangingCluster.KeyInOrder("bca")}}} and all that begin so share a slot";
@@ -90,7 +93,7 @@ public sealed class OverflowTests
         });
 
     [Fact]
-    public void Load_OfAFallbackBeyondItsHintQueue_DoesNotRemoveTheOwnersWrite()
+    public void A_fallback_load_after_a_hint_overflow_does_not_remove_the_value_of_the_owner()
     {
         var brief = TimeSpan.FromSeconds(30);
         GroupOptions group = ChangingCluster.Group(hashTags: true).With(group =>
@@ -115,7 +118,7 @@ public sealed class OverflowTests
     }
 
     [Fact]
-    public void Fallback_BeyondItsHintQueue_ResurrectsNoOldReplica() =>
+    public void A_hint_queue_overflow_does_not_resurrect_a_stale_replica_entry() =>
         RunCut(replicas: 1, test: async (cluster, key) =>
     {
         await cluster.On('b').RemoveAsync(key);
@@ -130,7 +133,7 @@ public sealed class OverflowTests
     });
 
     [Fact]
-    public void Replica_ThatMissesTooMuchWhileItAnswersPings_GetsEverything() =>
+    public void A_reachable_replica_that_misses_too_many_writes_is_fully_resynced() =>
         ChangingCluster.Run("ab", ChangingCluster.Group(replicas: 1, hashTags: true), async cluster =>
         {
             CacheKey key = KeyOfB();

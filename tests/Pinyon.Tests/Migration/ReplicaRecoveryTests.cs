@@ -10,7 +10,7 @@ public sealed class ReplicaRecoveryTests
     private static readonly string[] Orders = ["abcab", "cbacb"];
 
     [Fact]
-    public void TwoOfThreeNodesWithAnEntry_KilledAndBackBeforeTheThirdHasNoticed_LoseNothing() =>
+    public void Nothing_is_lost_when_two_of_three_nodes_crash_and_restart_unnoticed() =>
         ChangingCluster.Run("abc", ChangingCluster.Group(replicas: 2), async cluster =>
         {
             CacheKey key = ChangingCluster.KeyOf(("abc", 'a'), ("bc", 'b'));
@@ -30,7 +30,8 @@ public sealed class ReplicaRecoveryTests
     [InlineData(false, true)]
     [InlineData(true, false)]
     [InlineData(true, true)]
-    public void Node_KilledJustAfterItGotItsSlots_LosesNothing(bool isNoticed, bool anotherJoins) =>
+    public void Nothing_is_lost_when_a_node_is_killed_right_after_importing_its_slots(
+        bool isNoticed, bool anotherJoins) =>
         ChangingCluster.Run("ab", ChangingCluster.Group(replicas: 1), async cluster =>
         {
             CacheKey key = ChangingCluster.KeyOf(("ab", 'a'), ("abc", 'c'), ("abcd", 'c'), ("abd", 'd'));
@@ -56,7 +57,7 @@ public sealed class ReplicaRecoveryTests
         });
 
     [Fact]
-    public void Replica_ThatIsAboutToTakeOverWhenAMemberJoins_MigratesItsEntriesToThatMember() =>
+    public void A_replica_about_to_take_over_migrates_its_entries_to_a_joining_member() =>
         Run("abc", async cluster =>
     {
         CacheKey key = ChangingCluster.KeyOf(("abc", 'c'), ("abcd", 'c'), ("ab", 'a'), ("abd", 'd'));
@@ -76,7 +77,7 @@ public sealed class ReplicaRecoveryTests
     });
 
     [Fact]
-    public void Owner_SuspectedOnlyByTheMembershipProvider_IsConsideredLost() => Run("ab", async cluster =>
+    public void A_dead_owner_is_marked_down_once_the_membership_provider_suspects_it() => Run("ab", async cluster =>
     {
         Member suspect = cluster['b'].Self with { State = MemberState.Suspect };
         await cluster.StopAsync('b');
@@ -89,7 +90,7 @@ public sealed class ReplicaRecoveryTests
 
     [Fact]
     [Trait("Tier", "integration")]
-    public void Nodes_KilledOneAfterTheOther_LoseNothing() => Run("abc", async cluster =>
+    public void Killing_and_restarting_nodes_one_at_a_time_loses_nothing() => Run("abc", async cluster =>
     {
         Dictionary<CacheKey, string> written = await FillAsync(cluster);
         foreach (char name in Orders[0])
@@ -117,21 +118,22 @@ public sealed class ReplicaRecoveryTests
     [InlineData(10)]
     [InlineData(100)]
     [InlineData(3_000)]
-    public void Node_KilledAndStartedAsANewMember_GetsEverythingBack(int unknown) => Run("abc", async cluster =>
-    {
-        cluster.Transport.Latency = () => TimeSpan.FromMilliseconds(1);
-        Dictionary<CacheKey, string> written = await FillAsync(cluster);
-        await cluster.StopAsync('c');
-        await WriteAsync(cluster, "ab", written);
-        cluster.RenewRunId('c');
-        cluster.Start("c", "abc");
-        await cluster.PassAsync(unknown);
-        cluster.SetAt('a', "abc");
-        cluster.SetAt('b', "abc");
+    public void A_killed_node_that_restarts_with_a_new_run_ID_recovers_all_entries(int unknown) =>
+        Run("abc", async cluster =>
+        {
+            cluster.Transport.Latency = () => TimeSpan.FromMilliseconds(1);
+            Dictionary<CacheKey, string> written = await FillAsync(cluster);
+            await cluster.StopAsync('c');
+            await WriteAsync(cluster, "ab", written);
+            cluster.RenewRunId('c');
+            cluster.Start("c", "abc");
+            await cluster.PassAsync(unknown);
+            cluster.SetAt('a', "abc");
+            cluster.SetAt('b', "abc");
 
-        await cluster.PassAsync(5_000);
-        await ShouldHaveAsync(cluster, "abc", written);
-    });
+            await cluster.PassAsync(5_000);
+            await ShouldHaveAsync(cluster, "abc", written);
+        });
 
     // A new member's request for its slots may reach the others before the view change does.
     [Theory]
@@ -141,7 +143,7 @@ public sealed class ReplicaRecoveryTests
     [InlineData(100)]
     [InlineData(3_000)]
     [Trait("Tier", "integration")]
-    public void Node_ThatJoinsWhileAKilledOneIsStillAMember_GetsWhatItHad(int unknown) => Run("abc", async cluster =>
+    public void A_join_loses_nothing_while_a_killed_node_is_still_a_member(int unknown) => Run("abc", async cluster =>
     {
         cluster.Transport.Latency = () => TimeSpan.FromMilliseconds(1);
         Dictionary<CacheKey, string> written = await FillAsync(cluster);
@@ -157,21 +159,22 @@ public sealed class ReplicaRecoveryTests
     });
 
     [Fact]
-    public void Node_KilledAgainWhenItHadJustGotItsSlots_GetsEverythingBack() => Run("abc", async cluster =>
-    {
-        Dictionary<CacheKey, string> written = await FillAsync(cluster);
-        for (int i = 0; i < 3; i++)
+    public void A_node_killed_again_right_after_regaining_its_slots_recovers_all_entries() =>
+        Run("abc", async cluster =>
         {
-            await cluster.StopAsync('c');
-            await WriteAsync(cluster, "ab", written);
-            cluster.Start("c", "abc");
-            await cluster.PassAsync(500);
-            await ShouldHaveAsync(cluster, "abc", written);
-        }
-    });
+            Dictionary<CacheKey, string> written = await FillAsync(cluster);
+            for (int i = 0; i < 3; i++)
+            {
+                await cluster.StopAsync('c');
+                await WriteAsync(cluster, "ab", written);
+                cluster.Start("c", "abc");
+                await cluster.PassAsync(500);
+                await ShouldHaveAsync(cluster, "abc", written);
+            }
+        });
 
     [Fact]
-    public void Nodes_KilledAndTakenOffTheListOneAfterTheOther_LoseNothing() => Run("abc", async cluster =>
+    public void Killing_and_removing_and_readding_nodes_one_at_a_time_loses_nothing() => Run("abc", async cluster =>
     {
         Dictionary<CacheKey, string> written = await FillAsync(cluster);
         foreach (char name in Orders[1])
@@ -191,7 +194,7 @@ public sealed class ReplicaRecoveryTests
     });
 
     [Fact]
-    public void Node_KilledAfterAllWereRestarted_LosesNothing() => Run("abc", async cluster =>
+    public void Killing_a_node_after_a_rolling_restart_loses_nothing() => Run("abc", async cluster =>
     {
         Dictionary<CacheKey, string> written = await FillAsync(cluster);
         foreach (char name in "abc")
@@ -212,7 +215,7 @@ public sealed class ReplicaRecoveryTests
     });
 
     [Fact]
-    public void Nodes_KilledAfterMembersHaveLeft_LoseNothing() => Run("abcd", async cluster =>
+    public void Killing_a_node_after_the_cluster_shrinks_loses_nothing() => Run("abcd", async cluster =>
     {
         Dictionary<CacheKey, string> written = await FillAsync(cluster);
 
@@ -231,7 +234,7 @@ public sealed class ReplicaRecoveryTests
     [InlineData("ba", 0)]
     [InlineData("bc", 300)]
     [InlineData("ca", 3000)]
-    public void TwoNodes_KilledAtOnceWithTwoReplicas_GetEverythingBack(string killed, int pause) =>
+    public void With_two_replicas_two_nodes_killed_together_recover_all_entries(string killed, int pause) =>
         Run("abc", replicas: 2, test: async cluster =>
         {
             string other = string.Concat("abc".Except(killed));
@@ -265,7 +268,7 @@ public sealed class ReplicaRecoveryTests
     [InlineData("ab", false, 0, true)]
     [InlineData("ab", false, 0, false)]
     [Trait("Tier", "integration")]
-    public void TwoNodes_KilledAtOnceOfWhichOneReturns_LoseNothing(
+    public void Nothing_is_lost_when_two_nodes_are_killed_and_only_one_returns(
         string killed, bool isNew, int pause, bool isNoticed) =>
         Run("abcd", replicas: 2, test: async cluster =>
         {
@@ -291,7 +294,7 @@ public sealed class ReplicaRecoveryTests
     [InlineData("ba", false)]
     [InlineData("bc", true)]
     [InlineData("cb", true)]
-    public void Node_ThatLeavesWhileAnotherOneIsLost_MigratesTheEntriesStoredForTheLostNode(
+    public void A_leaving_node_migrates_the_entries_that_it_holds_for_a_dead_node(
         string names, bool isNoticed) =>
         Run("abcd", async cluster =>
         {

@@ -13,7 +13,7 @@ public sealed class ReplicaResyncTests
     [InlineData('b')]
     [InlineData('c')]
     [InlineData('d')]
-    public void Member_ThatIsLostAfterAnotherJoined_LosesNothing(char lost) => Run("abc", async cluster =>
+    public void Losing_a_member_after_another_has_joined_loses_no_entries(char lost) => Run("abc", async cluster =>
     {
         await FillAsync(cluster);
         cluster.Start("d", "abcd");
@@ -26,7 +26,7 @@ public sealed class ReplicaResyncTests
     });
 
     [Fact]
-    public void Members_KilledAndRestartedOneAfterTheOther_LoseNothing() => Run("abc", async cluster =>
+    public void Killing_and_restarting_members_one_at_a_time_loses_nothing() => Run("abc", async cluster =>
     {
         await FillAsync(cluster);
 
@@ -42,7 +42,7 @@ public sealed class ReplicaResyncTests
 
     [Fact]
     [Trait("Tier", "integration")]
-    public void Replica_ThatMissedMoreThanTheHintQueueHolds_GetsEverything() => Run("ab", async cluster =>
+    public void A_replica_that_misses_more_than_the_hint_queue_holds_is_fully_resynced() => Run("ab", async cluster =>
     {
         foreach (char name in "ab") await cluster[name].JoinAsync(TestContext.Current.CancellationToken);
         cluster.Transport.SetLink(TestCluster.MemberNamed("b"), InProcessLinkState.Refused);

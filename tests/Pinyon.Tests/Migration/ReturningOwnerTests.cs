@@ -9,7 +9,7 @@ public sealed class ReturningOwnerTests
     private static CacheKey Key { get; } = ChangingCluster.KeyOf(("ab", 'b'));
 
     [Fact]
-    public void Write_ThatALeavingOwnerMigratesBackImmediately_StaysWithItsFallback() => Run(async cluster =>
+    public void A_fallback_node_keeps_a_write_that_the_leaving_owner_migrates_straight_back() => Run(async cluster =>
     {
         await cluster.SetAsync('a', Key, "instead");
         cluster.Transport.BeforeDelivery = async (_, request) =>
@@ -27,7 +27,7 @@ public sealed class ReturningOwnerTests
     });
 
     [Fact]
-    public void Clear_AfterTheWatermarksWereSentAndBeforeTheLinkIsOpen_ReachesTheOwner() => Run(async cluster =>
+    public void A_clear_issued_while_the_link_is_reopening_reaches_the_owner() => Run(async cluster =>
     {
         cluster.Transport.BeforeReply = async (_, _) =>
         {

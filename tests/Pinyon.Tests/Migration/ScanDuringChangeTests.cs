@@ -12,7 +12,7 @@ public sealed class ScanDuringChangeTests
     [Theory]
     [MemberData(nameof(Seeds))]
     [Trait("Tier", "integration")]
-    public void ScansAndCounts_DuringRandomChanges_FindEveryKey(int seed) =>
+    public void Scans_and_counts_find_every_key_during_random_membership_changes(int seed) =>
         ChangingCluster.Run("Lacd", ChangingCluster.Group(replicas: seed % 2), async cluster =>
         {
             await FillAsync(cluster);
@@ -47,7 +47,7 @@ public sealed class ScanDuringChangeTests
     [Theory]
     [InlineData("L")]
     [InlineData("M")]
-    public void Scan_WhoseMemberRestartsBetweenTwoPages_ListsThatMembersKeysAgain(string continuingNode) =>
+    public void A_scan_lists_the_keys_of_a_member_again_if_it_restarts_between_pages(string continuingNode) =>
         ChangingCluster.Run("LMab", ChangingCluster.Group(), async cluster =>
         {
             await FillAsync(cluster);
@@ -63,7 +63,7 @@ public sealed class ScanDuringChangeTests
         });
 
     [Fact]
-    public void Count_ThatTakesLongerThanTheRequestTimeout_Succeeds() =>
+    public void A_count_may_take_longer_than_the_request_timeout() =>
         ChangingCluster.Run("La", ChangingCluster.Group(), async cluster =>
         {
             await FillAsync(cluster);

@@ -12,7 +12,8 @@ public sealed class SlotCapacityTests
     [InlineData(0.4, true)]
     [InlineData(0.8, false)]
     [InlineData(0.98, false)]
-    public void EmptyMember_WhenAnotherLeaves_GetsItsReplicasOnlyIfTheyWouldFitHere(double usage, bool getsMore)
+    public void An_empty_member_takes_the_replicas_of_a_leaver_only_if_they_are_expected_to_fit(
+        double usage, bool getsMore)
     {
         Member[] members = [.. "abc".Select(name => TestCluster.MemberNamed($"{name}"))];
         var table = new SlotTable(new MembershipSnapshot(members));

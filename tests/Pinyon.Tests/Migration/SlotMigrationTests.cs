@@ -10,7 +10,7 @@ public sealed class SlotMigrationTests
     private const int Count = 2_000;
 
     [Fact]
-    public void Node_ThatJoins_ImportsItsSlotsWithoutAMiss() =>
+    public void A_joining_node_imports_its_slots_without_causing_a_miss() =>
         Run("abc", async cluster =>
         {
             await FillAsync(cluster);
@@ -27,7 +27,7 @@ public sealed class SlotMigrationTests
         });
 
     [Fact]
-    public void Node_ThatHasNotJoinedYet_RequestsNoSlots() => Run("a", async cluster =>
+    public void A_node_requests_no_slots_before_it_joins() => Run("a", async cluster =>
     {
         (Member a, Member b) = (TestCluster.MemberNamed("a"), TestCluster.MemberNamed("b"));
         var list = new MutableMembership([b]);
@@ -51,7 +51,7 @@ public sealed class SlotMigrationTests
     });
 
     [Fact]
-    public void Node_ThatLeaves_LosesNothing() => Run("abc", async cluster =>
+    public void A_graceful_leave_loses_no_entries() => Run("abc", async cluster =>
     {
         await FillAsync(cluster);
 
@@ -66,7 +66,7 @@ public sealed class SlotMigrationTests
     });
 
     [Fact]
-    public void Node_ThatLeavesWhileTheOnlyOtherOneIsFrozen_WaitsForIt() => Run("ab", async cluster =>
+    public void A_leaving_node_waits_for_its_only_peer_to_unfreeze() => Run("ab", async cluster =>
     {
         await FillAsync(cluster);
         cluster.Transport.SetLink(TestCluster.MemberNamed("b"), InProcessLinkState.Held);
@@ -82,7 +82,7 @@ public sealed class SlotMigrationTests
     });
 
     [Fact]
-    public void Node_ThatIsTakenOffTheList_LosesNothing() => Run("abc", async cluster =>
+    public void Removing_a_running_node_from_the_member_list_loses_no_entries() => Run("abc", async cluster =>
     {
         await FillAsync(cluster);
 
@@ -96,7 +96,7 @@ public sealed class SlotMigrationTests
 
     [Fact]
     [Trait("Tier", "integration")]
-    public void Node_RestartedInPlace_RecoversEverything() => Run("abc", async cluster =>
+    public void A_node_restarted_in_place_recovers_all_entries() => Run("abc", async cluster =>
     {
         await FillAsync(cluster);
 
@@ -114,7 +114,7 @@ public sealed class SlotMigrationTests
     });
 
     [Fact]
-    public void Slots_ThatMigrateAwayAndBack_ContainTheWritesAndRemovalsInBetween() => Run("abc", async cluster =>
+    public void Slots_that_migrate_away_and_back_keep_the_interim_writes_and_removals() => Run("abc", async cluster =>
     {
         CacheKey[] keys = [.. KeysOf(("abc", 'a'), ("abcd", 'd')).Take(3)];
         foreach (CacheKey key in keys) await cluster.SetAsync('b', key, "old");
@@ -138,7 +138,7 @@ public sealed class SlotMigrationTests
     });
 
     [Fact]
-    public void Writes_WhileTheirSlotMoves_AreAllThereAfterwards() => Run("abc", async cluster =>
+    public void All_writes_made_during_a_slot_migration_are_kept() => Run("abc", async cluster =>
     {
         cluster.Transport.Latency = () => TimeSpan.FromMilliseconds(3);
         await FillAsync(cluster);
@@ -159,7 +159,7 @@ public sealed class SlotMigrationTests
     });
 
     [Fact]
-    public void Source_LostDuringAMigration_LeavesNoSlotWithoutAnOwner() => Run("abc", async cluster =>
+    public void The_target_takes_over_a_slot_when_the_source_fails_mid_migration() => Run("abc", async cluster =>
     {
         await FillAsync(cluster);
         cluster.Transport.Latency = () => TimeSpan.FromMilliseconds(20);
@@ -177,7 +177,7 @@ public sealed class SlotMigrationTests
     });
 
     [Fact]
-    public void Slots_MigratedToANodeThatIsKilledSoon_ResurrectNoEntry() => Run("abc", async cluster =>
+    public void Killing_the_new_owner_soon_after_a_migration_resurrects_no_entry() => Run("abc", async cluster =>
     {
         CacheKey key = KeysOf(("abc", 'a'), ("abcd", 'd')).First();
         await cluster.SetAsync('a', key, "old");
@@ -199,7 +199,7 @@ public sealed class SlotMigrationTests
     [Theory]
     [InlineData(200)]
     [InlineData(5)]
-    public void Write_MigratedToATemporaryOwner_GoesOnToTheOwner(int moment) =>
+    public void A_write_migrated_to_a_temporary_owner_reaches_the_final_owner(int moment) =>
         Run("abc", async cluster =>
         {
             CacheKey[] keys = [.. KeysOf(("abc", 'a'), ("bc", 'b')).Take(20)];
@@ -227,7 +227,7 @@ public sealed class SlotMigrationTests
         });
 
     [Fact]
-    public void Request_WhileAMemberStillNamesAKilledOwner_IsAnsweredAtOnce() => Run("abc", async cluster =>
+    public void Requests_succeed_while_a_peer_still_lists_a_killed_owner() => Run("abc", async cluster =>
     {
         CacheKey key = KeysOf(("abc", 'a'), ("bc", 'c')).First();
         await cluster.StopAsync('a');
@@ -245,7 +245,7 @@ public sealed class SlotMigrationTests
     });
 
     [Fact]
-    public void Read_WhoseConnectionBreaksWhileItsSlotMoves_IsRedirectedToTheNewOwner() => Run("abc", async cluster =>
+    public void A_read_whose_connection_breaks_during_migration_reaches_the_new_owner() => Run("abc", async cluster =>
     {
         CacheKey key = KeysOf(("abc", 'a'), ("abcd", 'd')).First();
         await cluster.SetAsync('b', key, "one");

@@ -11,7 +11,8 @@ public sealed class SpareReplicaTests
     [InlineData('c', "ac")]
     [InlineData('b', "abc")]
     [InlineData('c', "abc")]
-    public void Owner_KilledBeforeANewMemberHasItsEntries_LosesNothing(char nextOwner, string members) =>
+    public void Nothing_is_lost_if_the_owner_is_killed_before_a_new_member_has_its_entries(
+        char nextOwner, string members) =>
         Run(nextOwner, async (cluster, key) =>
         {
             await cluster.StopAsync('b');
@@ -29,22 +30,23 @@ public sealed class SpareReplicaTests
     [Theory]
     [InlineData('b')]
     [InlineData('c')]
-    public void Entries_WhenTheNewMemberHasThem_AreDropped(char nextOwner) => Run(nextOwner, async (cluster, key) =>
-    {
-        cluster.StoredAt('a', key).ShouldBe("kept");
+    public void A_spare_replica_drops_its_entries_once_the_new_member_has_them(char nextOwner) =>
+        Run(nextOwner, async (cluster, key) =>
+        {
+            cluster.StoredAt('a', key).ShouldBe("kept");
 
-        cluster.Transport.BeforeDelivery = null;
-        await cluster.PassAsync(10_000);
+            cluster.Transport.BeforeDelivery = null;
+            await cluster.PassAsync(10_000);
 
-        "abc".Select(name => cluster.StoredAt(name, key)).ShouldBe([null, "kept", "kept"]);
-    });
+            "abc".Select(name => cluster.StoredAt(name, key)).ShouldBe([null, "kept", "kept"]);
+        });
 
     [Theory]
     [InlineData('b', true)]
     [InlineData('c', true)]
     [InlineData('b', false)]
     [InlineData('c', false)]
-    public void Owner_KilledAndBackBeforeThatIsNoticed_LosesNothing(char nextOwner, bool isListedAgain) =>
+    public void Nothing_is_lost_when_the_owner_crashes_and_restarts_unnoticed(char nextOwner, bool isListedAgain) =>
         Run(nextOwner, async (cluster, key) =>
         {
             await cluster.StopAsync('b');
@@ -58,48 +60,51 @@ public sealed class SpareReplicaTests
         });
 
     [Fact]
-    public void Owner_TakenOffTheListBeforeTheSpareIsMigrated_LosesNothing() => Run('b', async (cluster, key) =>
-    {
-        await cluster.StopAsync('b');
-        await cluster.PassAsync(2_000);
-        await cluster.ChangeAsync("ac");
+    public void Nothing_is_lost_if_a_dead_owner_is_removed_before_the_spare_has_migrated() =>
+        Run('b', async (cluster, key) =>
+        {
+            await cluster.StopAsync('b');
+            await cluster.PassAsync(2_000);
+            await cluster.ChangeAsync("ac");
 
-        cluster.Transport.BeforeDelivery = null;
-        await cluster.PassAsync(10_000);
+            cluster.Transport.BeforeDelivery = null;
+            await cluster.PassAsync(10_000);
 
-        (await cluster.GetAsync('a', key)).ShouldBe("kept");
-    });
-
-    [Fact]
-    public void Spare_CutOffFromTheOwner_ServesTheSlotUntilTheyReconnect() => Run('b', async (cluster, key) =>
-    {
-        cluster.SetLinks("a", "b", InProcessLinkState.Refused);
-        await cluster.PassAsync(21_000);
-        cluster['a'].View.IsServing(key.Slot).ShouldBeTrue();
-        (await cluster.GetAsync('a', key)).ShouldBe("kept");
-        await cluster.SetAsync('a', key, "newer");
-
-        cluster.SetLinks("a", "b", InProcessLinkState.Up);
-        await cluster.PassAsync(5_000);
-
-        cluster['a'].View.IsServing(key.Slot).ShouldBeFalse();
-        (await cluster.GetAsync('b', key)).ShouldBe("newer");
-    });
+            (await cluster.GetAsync('a', key)).ShouldBe("kept");
+        });
 
     [Fact]
-    public void Spare_WhileTheNewMemberGetsNoEntries_KeepsReceivingWrites() => Run('b', async (cluster, key) =>
-    {
-        await cluster.PassAsync(300_000);
+    public void A_spare_partitioned_from_the_owner_serves_the_slot_until_they_reconnect() =>
+        Run('b', async (cluster, key) =>
+        {
+            cluster.SetLinks("a", "b", InProcessLinkState.Refused);
+            await cluster.PassAsync(21_000);
+            cluster['a'].View.IsServing(key.Slot).ShouldBeTrue();
+            (await cluster.GetAsync('a', key)).ShouldBe("kept");
+            await cluster.SetAsync('a', key, "newer");
 
-        await cluster.SetAsync('b', key, "newer");
+            cluster.SetLinks("a", "b", InProcessLinkState.Up);
+            await cluster.PassAsync(5_000);
 
-        cluster.StoredAt('a', key).ShouldBe("newer");
-    });
+            cluster['a'].View.IsServing(key.Slot).ShouldBeFalse();
+            (await cluster.GetAsync('b', key)).ShouldBe("newer");
+        });
+
+    [Fact]
+    public void A_spare_keeps_receiving_writes_while_the_new_member_receives_no_entries() =>
+        Run('b', async (cluster, key) =>
+        {
+            await cluster.PassAsync(300_000);
+
+            await cluster.SetAsync('b', key, "newer");
+
+            cluster.StoredAt('a', key).ShouldBe("newer");
+        });
 
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void Entry_ReplacedByOneThatHasExpired_DoesNotReappearWhenTheSlotReturns(bool ownerLeaves) =>
+    public void An_entry_whose_replacement_expired_does_not_reappear_when_the_slot_returns(bool ownerLeaves) =>
         Run('b', async (cluster, key) =>
         {
             await cluster.On('b').SetAsync(key, new CacheValue(new byte[1]) { TimeToLive = TimeSpan.FromSeconds(1) });

@@ -18,7 +18,7 @@ public sealed class StartingMemberTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void Restart_ThatTakesItsTime_CostsTheOthersNoRequest(bool isLossNoticed) => Run("abc", async cluster =>
+    public void A_slow_restart_fails_no_request_on_other_members(bool isLossNoticed) => Run("abc", async cluster =>
     {
         foreach (char name in "abc") await cluster.SetAsync(name, Key, "old");
         await cluster.StopAsync('b');
@@ -45,27 +45,28 @@ public sealed class StartingMemberTests
     });
 
     [Fact]
-    public void Fallback_OfARestartedOwnerWhoseStatusIsSlow_StillServesTheWrite() => Run("ab", async cluster =>
-    {
-        CacheKey key = ChangingCluster.KeyOf(("ab", 'b'));
-        await cluster.SetAsync('a', ChangingCluster.KeyOf(("ab", 'a')), "own");
-        await cluster.StopAsync('b');
-        await cluster.SetAsync('a', key, "written");
-        cluster.Transport.BeforeDelivery = async (_, request) =>
-            await cluster.PassAsync(
-                request.Operation is PeerOperation.ExchangeSlotStatus ? 500 : 0);
-
-        cluster.Start("b", "ab");
-
-        for (int i = 0; i < 30; i++)
+    public void A_fallback_write_stays_readable_while_the_restarted_owner_is_slow_to_sync() =>
+        Run("ab", async cluster =>
         {
-            (await cluster.GetAsync('a', key)).ShouldBe("written");
-            await cluster.PassAsync(100);
-        }
-    });
+            CacheKey key = ChangingCluster.KeyOf(("ab", 'b'));
+            await cluster.SetAsync('a', ChangingCluster.KeyOf(("ab", 'a')), "own");
+            await cluster.StopAsync('b');
+            await cluster.SetAsync('a', key, "written");
+            cluster.Transport.BeforeDelivery = async (_, request) =>
+                await cluster.PassAsync(
+                    request.Operation is PeerOperation.ExchangeSlotStatus ? 500 : 0);
+
+            cluster.Start("b", "ab");
+
+            for (int i = 0; i < 30; i++)
+            {
+                (await cluster.GetAsync('a', key)).ShouldBe("written");
+                await cluster.PassAsync(100);
+            }
+        });
 
     [Fact]
-    public void Member_ThatHasJoined_IsDownForNoOtherOne() => Run("ab", async cluster =>
+    public void No_peer_considers_a_member_down_once_its_join_completes() => Run("ab", async cluster =>
     {
         await cluster.StopAsync('b');
         await cluster['a'].PingAsync("b");
@@ -81,43 +82,45 @@ public sealed class StartingMemberTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void Restart_KnownBeforeItJoins_CostsTheOthersNoRequest(bool isLossNoticed) => Run("abc", async cluster =>
-    {
-        foreach (char name in "ac") await cluster.SetAsync(name, Key, "old");
-        await cluster.StopAsync('b');
-        if (isLossNoticed) await cluster.SetAsync('a', Key, "meanwhile");
-        cluster.RenewRunId('b');
-        cluster.Start("b", "abc", isReady: false);
-        await cluster.ChangeAsync("abc");
-        TimeSpan began = cluster.Time.Elapsed;
+    public void A_restarted_member_that_has_not_joined_yet_delays_no_request(bool isLossNoticed) =>
+        Run("abc", async cluster =>
+        {
+            foreach (char name in "ac") await cluster.SetAsync(name, Key, "old");
+            await cluster.StopAsync('b');
+            if (isLossNoticed) await cluster.SetAsync('a', Key, "meanwhile");
+            cluster.RenewRunId('b');
+            cluster.Start("b", "abc", isReady: false);
+            await cluster.ChangeAsync("abc");
+            TimeSpan began = cluster.Time.Elapsed;
 
-        await cluster.SetAsync('a', Key, "new");
+            await cluster.SetAsync('a', Key, "new");
 
-        (await cluster.GetAsync('c', Key)).ShouldBe("new");
-        cluster.Time.Elapsed.ShouldBe(began);
-    });
-
-    [Fact]
-    public void Restart_AtAnAddressThatTheFallbackLearnsFirst_CostsNoWrite() => Run("abc", async cluster =>
-    {
-        CacheKey key = ChangingCluster.KeyOf(("abc", 'b'), ("ac", 'c'));
-        await cluster.StopAsync('b');
-        await cluster.SetAsync('a', key, "meanwhile");
-        cluster.Move('b');
-        cluster.Start("b", "abc");
-        cluster.SetAt('c', "abc");
-        while (!cluster['b'].View.IsServing(key.Slot)) await cluster.PassAsync(10);
-
-        Task write = cluster.SetAsync('a', key, "new");
-        await cluster.PassAsync(300);
-        cluster.SetAt('a', "abc");
-
-        await write;
-        foreach (char name in "abc") (await cluster.GetAsync(name, key)).ShouldBe("new");
-    });
+            (await cluster.GetAsync('c', Key)).ShouldBe("new");
+            cluster.Time.Elapsed.ShouldBe(began);
+        });
 
     [Fact]
-    public void Restart_WhileACallerStillListsTheOldRunId_CostsNoRequest() => Run("", async cluster =>
+    public void No_write_fails_when_the_fallback_learns_a_new_owner_address_before_the_caller() =>
+        Run("abc", async cluster =>
+        {
+            CacheKey key = ChangingCluster.KeyOf(("abc", 'b'), ("ac", 'c'));
+            await cluster.StopAsync('b');
+            await cluster.SetAsync('a', key, "meanwhile");
+            cluster.Move('b');
+            cluster.Start("b", "abc");
+            cluster.SetAt('c', "abc");
+            while (!cluster['b'].View.IsServing(key.Slot)) await cluster.PassAsync(10);
+
+            Task write = cluster.SetAsync('a', key, "new");
+            await cluster.PassAsync(300);
+            cluster.SetAt('a', "abc");
+
+            await write;
+            foreach (char name in "abc") (await cluster.GetAsync(name, key)).ShouldBe("new");
+        });
+
+    [Fact]
+    public void Requests_succeed_while_the_caller_has_the_old_run_ID_of_a_restarted_owner() => Run("", async cluster =>
     {
         CacheKey key = ChangingCluster.KeyInOrder("bca");
         await RestartUnknownToAAsync(cluster);
@@ -134,7 +137,7 @@ public sealed class StartingMemberTests
     });
 
     [Fact]
-    public void Status_OfAnEndedProcessThatArrivesLate_DoesNotReplaceTheLink() => Run("", async cluster =>
+    public void A_late_status_from_a_terminated_process_does_not_replace_the_link() => Run("", async cluster =>
     {
         await RestartUnknownToAAsync(cluster);
         await cluster.ChangeAsync("abc");
@@ -150,7 +153,7 @@ public sealed class StartingMemberTests
     });
 
     [Fact]
-    public void Restart_ThatReachesOneMemberLate_CostsThatMemberNoMiss() => Run("abc", async cluster =>
+    public void A_member_that_learns_of_a_restart_late_sees_no_miss() => Run("abc", async cluster =>
     {
         CacheKey key = ChangingCluster.KeyInOrder("bca");
         await cluster.SetAsync('a', key, "kept");
@@ -169,7 +172,7 @@ public sealed class StartingMemberTests
     });
 
     [Fact]
-    public void Members_ThatPingEachOtherBeforeAnyHasJoined_BecomeOneCluster() => Run("", async cluster =>
+    public void Members_that_ping_each_other_before_joining_form_one_cluster() => Run("", async cluster =>
     {
         foreach (char name in "abc") cluster.Start($"{name}", "abc", isReady: false);
         MemberLink[] links = [.. "abc".SelectMany(name => cluster[name].View.Links)];
@@ -186,7 +189,7 @@ public sealed class StartingMemberTests
     });
 
     [Fact]
-    public void Node_ThatReachesNoOther_AnswersAfterItsStart() => Run("", async cluster =>
+    public void A_node_that_reaches_no_peer_serves_requests_after_startup() => Run("", async cluster =>
     {
         cluster.Start("b", "abc", isReady: false);
 

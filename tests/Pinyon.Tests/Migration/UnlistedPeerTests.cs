@@ -10,7 +10,7 @@ public sealed class UnlistedPeerTests
 {
     [Fact]
     [Trait("Tier", "integration")]
-    public void Status_OfMoreUnlistedProcessesThanTheLimit_IsRefused() =>
+    public void Slot_statuses_from_nonmembers_beyond_the_limit_are_refused() =>
         ChangingCluster.Run("a", ChangingCluster.Group(), async cluster =>
         {
             for (int i = 0; i < SlotCoordinator.MaxUnlistedPeers; i++)
@@ -26,7 +26,7 @@ public sealed class UnlistedPeerTests
         });
 
     [Fact]
-    public void Status_WithMoreOwnersToIntroduceThanTheLimit_OmitsThoseKnownLongest() =>
+    public void A_status_with_too_many_owners_to_introduce_omits_the_oldest() =>
         ChangingCluster.Run("a", ChangingCluster.Group(), async cluster =>
         {
             Member[] owners = CreateSilentMembers(cluster, SlotStatusMessage.MaxIntroductions + 2);
@@ -42,7 +42,7 @@ public sealed class UnlistedPeerTests
         });
 
     [Fact]
-    public void Introductions_OfMoreProcessesThanTheLimit_AreIgnored() =>
+    public void Introductions_of_nonmembers_beyond_the_limit_are_ignored() =>
         ChangingCluster.Run("b", ChangingCluster.Group(), async cluster =>
         {
             // A node follows introductions only while it knows no owner for some slot.
@@ -65,7 +65,7 @@ public sealed class UnlistedPeerTests
     [InlineData(1, false)]
     [InlineData(2, false)]
     [InlineData(3, true)]
-    public void UnlistedOwner_WhoseConnectionBreaks_IsDownOnlyIfTheReconnectsFailToo(int breaks, bool isDown) =>
+    public void A_nonmember_owner_with_a_broken_connection_is_down_only_if_reconnects_fail(int breaks, bool isDown) =>
         ChangingCluster.Run("ab", ChangingCluster.Group(), async cluster =>
         {
             CacheKey key = ChangingCluster.KeyInOrder("ab");

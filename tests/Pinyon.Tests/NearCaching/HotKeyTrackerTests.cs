@@ -10,7 +10,7 @@ public sealed class HotKeyTrackerTests : IDisposable
     public void Dispose() => _store.Dispose();
 
     [Fact]
-    public void Measured_KeyReadMoreOftenThanTheThreshold_IsHotAndCoolsDown()
+    public void A_key_read_above_the_threshold_becomes_hot_and_later_cools_down()
     {
         var hot = new HotKeyTracker(_store, minReadsPerSecond: 100);
         Write("hot");
@@ -36,7 +36,7 @@ public sealed class HotKeyTrackerTests : IDisposable
     }
 
     [Fact]
-    public void Mark_OfAWriter_CountsAtOnceUntilItIsTakenBack()
+    public void A_key_marked_as_hot_stays_hot_until_it_is_unmarked()
     {
         var hot = new HotKeyTracker(_store, minReadsPerSecond: 100);
 
@@ -49,7 +49,7 @@ public sealed class HotKeyTrackerTests : IDisposable
     }
 
     [Fact]
-    public void Mark_OfTooManyKeys_ForgetsTheOldest()
+    public void Marking_too_many_keys_as_hot_evicts_the_oldest_marks()
     {
         var hot = new HotKeyTracker(_store, minReadsPerSecond: 100);
         for (ulong key = 0; key < 1500; key++)
@@ -63,7 +63,7 @@ public sealed class HotKeyTrackerTests : IDisposable
     }
 
     [Fact]
-    public void Mark_RemovedAndSetAgain_CountsAsNew()
+    public void A_key_that_is_unmarked_and_marked_again_counts_as_newly_marked()
     {
         var hot = new HotKeyTracker(_store, minReadsPerSecond: 100);
         hot.Mark(7, isHot: true);
@@ -84,7 +84,7 @@ public sealed class HotKeyTrackerTests : IDisposable
     }
 
     [Fact]
-    public void Threshold_OfZero_MakesEveryKeyHot() =>
+    public void A_threshold_of_zero_makes_every_key_hot() =>
         new HotKeyTracker(_store, minReadsPerSecond: 0).Contains(7).ShouldBeTrue();
 
     private static byte[] Bytes(string key) => System.Text.Encoding.ASCII.GetBytes(key);

@@ -5,7 +5,7 @@ namespace Pinyon.Tests.NearCaching;
 public sealed class L1HitQueueTests
 {
     [Fact]
-    public void Add_BeyondItsBound_DropsKeys()
+    public void The_queue_drops_keys_beyond_its_size_limit()
     {
         var queue = new L1HitQueue();
         var key = new CacheKey(new byte[60_000]);

@@ -13,7 +13,7 @@ public sealed class LyingLeaseHolderTests : IAsyncDisposable
     public ValueTask DisposeAsync() => _cluster.DisposeAsync();
 
     [Fact]
-    public async Task Request_InTheNameOfItsReceiver_GrantsNothingAndHoldsUpNoWrite()
+    public async Task A_request_in_the_name_of_its_receiver_gets_no_lease_and_delays_no_write()
     {
         await _cluster.SetAsync('a', "one");
 
@@ -25,7 +25,7 @@ public sealed class LyingLeaseHolderTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Request_InTheNameOfAnotherMember_CostsAWriteOneCallToIt()
+    public async Task A_request_that_impersonates_a_member_costs_a_write_only_one_invalidation()
     {
         await _cluster.SetAsync('a', "one");
 
@@ -37,7 +37,7 @@ public sealed class LyingLeaseHolderTests : IAsyncDisposable
     }
 
     [Fact]
-    public void Requests_InManyNames_RegisterOnlyMembersAsLeaseHolders()
+    public void Only_the_exact_names_of_other_members_are_accepted_as_lease_holders()
     {
         string[] names = [.. Enumerable.Range(0, 1000).Select(i => $"liar-{i}"), "A", "b ", " ", "b\0", "B", "a", "b"];
 
@@ -46,7 +46,7 @@ public sealed class LyingLeaseHolderTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Request_ForALeaseInNobodysName_GrantsNothing()
+    public async Task A_lease_request_without_a_sender_name_gets_no_lease()
     {
         await _cluster.SetAsync('a', "one");
 
@@ -57,7 +57,7 @@ public sealed class LyingLeaseHolderTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Set_WithTheMaxEncodableTimes_IsReadThroughEveryNode()
+    public async Task An_entry_with_the_maximum_lifetimes_is_readable_through_every_node()
     {
         PeerRequest get = Request("b");
         PeerItem item = new(_cluster.Key, "one"u8.ToArray(), TimeToLive: long.MaxValue)
@@ -78,7 +78,7 @@ public sealed class LyingLeaseHolderTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Invalidation_FromANonOwner_OnlyCostsAGet()
+    public async Task An_invalidation_from_a_nonowner_costs_only_one_near_cache_miss()
     {
         await _cluster.SetAsync('a', "one");
         await _cluster.NearCacheAsync('b');
@@ -93,7 +93,7 @@ public sealed class LyingLeaseHolderTests : IAsyncDisposable
     }
 
     [Fact]
-    public void Invalidation_AnsweredWithAStatusOfAnotherOperation_WaitsForTheLease() => _cluster.Run(async () =>
+    public void A_write_waits_out_the_lease_if_its_invalidation_gets_an_invalid_reply() => _cluster.Run(async () =>
     {
         await _cluster.SetAsync('a', "one");
         await _cluster.NearCacheAsync('b');

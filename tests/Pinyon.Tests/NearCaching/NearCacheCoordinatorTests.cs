@@ -20,7 +20,7 @@ public sealed class NearCacheCoordinatorTests : IAsyncDisposable
     [InlineData(1000, 0, 300, 300, false)] // the near-cache grant has expired
     [InlineData(1000, 0, 0, 0, false)] // near caching was not granted
     [InlineData(0, 0, 10_000, 0, false)] // no lease was granted
-    public void Entry_AtAGivenTime_IsValidOnlyWithinAllLimits(
+    public void An_entry_is_valid_only_within_its_lease_and_grant_and_time_to_live(
         long leaseTime, long timeToLive, long grantedFor, int elapsed, bool isGood)
     {
         Take(leaseTime, timeToLive, grantedFor, lease: 7);
@@ -31,7 +31,7 @@ public sealed class NearCacheCoordinatorTests : IAsyncDisposable
     }
 
     [Fact]
-    public void Entry_WithATimeToLive_ReportsTheRemainderSinceTheRequestWasSent()
+    public void The_remaining_time_to_live_counts_from_when_the_request_was_sent()
     {
         Take(leaseTime: 1000, timeToLive: 400, grantedFor: 400, lease: 7, inFlight: 100);
 
@@ -41,7 +41,7 @@ public sealed class NearCacheCoordinatorTests : IAsyncDisposable
     }
 
     [Fact]
-    public void Entry_GrantedForADuration_CountsItFromWhenTheRequestWasSent()
+    public void The_grant_duration_counts_from_when_the_request_was_sent()
     {
         Take(leaseTime: 1000, timeToLive: 0, grantedFor: 300, lease: 7, inFlight: 100);
 
@@ -52,7 +52,7 @@ public sealed class NearCacheCoordinatorTests : IAsyncDisposable
     }
 
     [Fact]
-    public void Entry_GrantedForAnHour_IsCappedAtTenSeconds()
+    public void An_entry_granted_for_an_hour_is_capped_at_ten_seconds()
     {
         Take(leaseTime: 1000, timeToLive: 0, grantedFor: 3_600_000, lease: 7);
         for (int i = 0; i < 11; i++)
@@ -67,7 +67,7 @@ public sealed class NearCacheCoordinatorTests : IAsyncDisposable
     }
 
     [Fact]
-    public void Reply_FromAnotherRingOrWithoutALease_IsNotNearCached()
+    public void A_reply_with_a_ring_mismatch_or_without_a_lease_is_not_near_cached()
     {
         Take(leaseTime: 1000, timeToLive: 0, grantedFor: 10_000, lease: 7, otherRing: 1);
         Reads(out _).ShouldBeFalse();
@@ -78,7 +78,7 @@ public sealed class NearCacheCoordinatorTests : IAsyncDisposable
     [Theory]
     [InlineData(0, true)]
     [InlineData(1, false)]
-    public void Renewal_FromAnotherRing_RenewsNothing(ulong otherRing, bool isGood)
+    public void A_renewal_reply_with_a_ring_mismatch_does_not_extend_the_lease(ulong otherRing, bool isGood)
     {
         Take(leaseTime: 1000, timeToLive: 0, grantedFor: 10_000, lease: 7);
         _cluster.Advance(500);
@@ -95,7 +95,7 @@ public sealed class NearCacheCoordinatorTests : IAsyncDisposable
     }
 
     [Fact]
-    public void Request_ThatIsRedirected_DoesNotRequestNearCaching()
+    public void A_redirected_request_does_not_ask_for_near_caching()
     {
         var header = new PeerHeader(View.Slots.RingChecksum, 0, IsRedirected: true, NotAfter: 0);
 

@@ -9,7 +9,7 @@ namespace Pinyon.Tests.NearCaching;
 public sealed class NearCacheHitReporterTests
 {
     [Fact]
-    public void L1Hits_InAGroupWithHashTags_AreReportedToTheOwnerOfTheTag() =>
+    public void L1_hits_are_reported_to_the_owner_of_the_hash_tag() =>
         ChangingCluster.Run("abc", ChangingCluster.Group(replicas: 1, hashTags: true), async cluster =>
         {
             CacheKey key = Enumerable.Range(0, 1_000)

@@ -12,7 +12,7 @@ public sealed class NearCacheHotKeyTests : IAsyncDisposable
     public ValueTask DisposeAsync() => _cluster.DisposeAsync();
 
     [Fact]
-    public async Task Key_ReadOftenAtItsOwner_IsNearCachedAndOthersAreNot()
+    public async Task Only_frequently_read_keys_are_near_cached()
     {
         CacheKey cold = _cluster.KeyOf("cold");
         await _cluster.SetAsync('a', "hot");
@@ -35,7 +35,7 @@ public sealed class NearCacheHotKeyTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Key_MarkedHotByItsWriter_IsNearCachedImmediately()
+    public async Task A_key_marked_hot_by_its_writer_is_near_cached_immediately()
     {
         CacheKey cold = _cluster.KeyOf("cold");
         await _cluster.On('c').SetAsync(_cluster.Key, new CacheValue("hot"u8.ToArray()) { IsHot = true }, Cancellation);
@@ -50,7 +50,7 @@ public sealed class NearCacheHotKeyTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Mark_OfAWriter_HoldsUntilTheNextWriteWithoutIt()
+    public async Task A_hot_mark_lasts_until_the_next_successful_write_without_the_mark()
     {
         var marked = new CacheValue("hot"u8.ToArray()) { IsHot = true };
         await _cluster.On('c').SetAsync(_cluster.Key, marked, Cancellation);
@@ -64,7 +64,7 @@ public sealed class NearCacheHotKeyTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Key_WhileTheNearCacheIsDisabled_IsNotNearCached()
+    public async Task A_hot_key_is_not_near_cached_when_the_near_cache_is_disabled()
     {
         await using var cluster = new NearCacheCluster(
             new GroupOptions

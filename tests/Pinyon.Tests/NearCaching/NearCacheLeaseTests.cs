@@ -15,7 +15,7 @@ public sealed class NearCacheLeaseTests : IAsyncDisposable
     public ValueTask DisposeAsync() => _cluster.DisposeAsync();
 
     [Fact]
-    public async Task Get_OfANearCachedKey_ReturnsTheSameEntryWithoutCallingTheOwner()
+    public async Task A_near_cache_hit_returns_the_same_entry_without_calling_the_owner()
     {
         var value = new CacheValue("v"u8.ToArray(), flags: 7, timeToLive: TimeSpan.FromSeconds(60));
         await _cluster.On('a').SetAsync(_cluster.Key, value, Cancellation);
@@ -31,7 +31,7 @@ public sealed class NearCacheLeaseTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Batch_WithNearCachedKeys_RequestsOnlyTheOthers()
+    public async Task A_batch_requests_only_the_keys_that_are_not_near_cached()
     {
         CacheKey other = _cluster.KeyOf("other");
         await _cluster.SetAsync('a', "one");
@@ -50,7 +50,7 @@ public sealed class NearCacheLeaseTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Lease_WhileItsEntriesAreRead_IsRenewedAtAThirdForAllOfThem()
+    public async Task One_lease_for_all_entries_is_renewed_three_times_a_second_while_in_use()
     {
         CacheKey other = _cluster.KeyOf("other");
         await _cluster.SetAsync('a', "one");
@@ -72,7 +72,7 @@ public sealed class NearCacheLeaseTests : IAsyncDisposable
     [Theory]
     [InlineData('a')]
     [InlineData('b')]
-    public void Lease_ThatEndsBecauseANodeLeaves_IsNotCountedAsLost(char leaving) => _cluster.Run(async () =>
+    public void A_lease_that_ends_because_a_node_leaves_is_not_counted_as_lost(char leaving) => _cluster.Run(async () =>
     {
         await _cluster.SetAsync('a', "one");
         await _cluster.NearCacheAsync('b');
@@ -86,7 +86,7 @@ public sealed class NearCacheLeaseTests : IAsyncDisposable
     });
 
     [Fact]
-    public void Lease_ThatExpired_IsNotGrantedAgainForTenSeconds() => _cluster.Run(async () =>
+    public void An_expired_lease_is_not_granted_again_for_ten_seconds() => _cluster.Run(async () =>
     {
         await _cluster.SetAsync('a', "one");
         await _cluster.NearCacheAsync('b');
@@ -108,7 +108,7 @@ public sealed class NearCacheLeaseTests : IAsyncDisposable
     });
 
     [Fact]
-    public async Task Lease_WhoseReplyTookLong_IsCountedFromSending()
+    public async Task A_lease_with_a_slow_reply_counts_from_when_the_request_was_sent()
     {
         await _cluster.SetAsync('a', "one");
         TaskCompletionSource answer = _cluster.HoldReplies(PeerOperation.Get);
@@ -126,7 +126,7 @@ public sealed class NearCacheLeaseTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Lease_WhoseRenewalTookLong_IsCountedFromSending()
+    public async Task A_slow_renewal_counts_from_when_the_request_was_sent()
     {
         await _cluster.SetAsync('a', "one");
         await _cluster.NearCacheAsync('b');
@@ -144,7 +144,7 @@ public sealed class NearCacheLeaseTests : IAsyncDisposable
     }
 
     [Fact]
-    public void Lease_AtItsOwner_IsCountedFromTheReply()
+    public void The_owner_counts_a_lease_from_when_it_replies()
     {
         ReadLeaseGrantor granted = _cluster['a'].Views.ReadLeases;
         var header = new PeerHeader(_cluster['a'].RingChecksum, 0, IsRedirected: false, 0)
@@ -167,7 +167,7 @@ public sealed class NearCacheLeaseTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task NearCacheEntry_OfAnEntryWithATimeToLive_ExpiresWithTheEntry()
+    public async Task A_near_cache_entry_expires_with_the_original_entry()
     {
         await _cluster.SetAsync('a', "one", TimeSpan.FromMilliseconds(400));
         _cluster.Advance(150);
@@ -181,7 +181,7 @@ public sealed class NearCacheLeaseTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task NearCacheEntry_OfAnEntryWithATimeToIdle_IsRenewedOftenEnoughToKeepIt()
+    public async Task Near_cache_reads_keep_an_entry_with_a_time_to_idle_alive_at_the_owner()
     {
         PeerItem item = new(_cluster.Key, "one"u8.ToArray()) { TimeToIdle = 3000 };
         await CallOwnerAsync(PeerOperation.Set, item, header => header with { NotAfter = ulong.MaxValue });
@@ -196,7 +196,7 @@ public sealed class NearCacheLeaseTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task NearCacheEntry_OfAnEntryWithARefresh_ExpiresWhenTheRefreshIsDue()
+    public async Task A_near_cache_entry_expires_when_the_refresh_is_due()
     {
         await using var cluster = new NearCacheCluster(new GroupOptions
         {
@@ -226,7 +226,7 @@ public sealed class NearCacheLeaseTests : IAsyncDisposable
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task Request_RedirectedOrFromAnotherRing_GrantsNothing(bool isRedirected)
+    public async Task A_request_that_is_redirected_or_has_a_ring_mismatch_gets_no_lease(bool isRedirected)
     {
         await _cluster.SetAsync('a', "one");
 
@@ -245,7 +245,7 @@ public sealed class NearCacheLeaseTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Request_OfAMemberWithoutALease_GrantsNoNearCacheEntry()
+    public async Task A_member_without_a_lease_is_granted_no_near_cache_entry()
     {
         await _cluster.SetAsync('a', "one");
 
@@ -257,7 +257,7 @@ public sealed class NearCacheLeaseTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Request_OfAnUnknownMember_GrantsNothing()
+    public async Task An_unknown_member_is_granted_no_lease_or_near_cache_entry()
     {
         await _cluster.SetAsync('a', "one");
 
@@ -270,7 +270,7 @@ public sealed class NearCacheLeaseTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task NearCacheEntry_OfARestartedOwner_IsInvalidOnceTheLeaseHolderSeesTheRestart()
+    public async Task A_near_cache_entry_is_invalid_once_its_holder_sees_the_owner_restart()
     {
         await _cluster.SetAsync('a', "one");
         await _cluster.NearCacheAsync('b');
@@ -286,7 +286,7 @@ public sealed class NearCacheLeaseTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Owner_ReadingItsOwnKeys_BypassesTheNearCache()
+    public async Task An_owner_bypasses_the_near_cache_for_its_own_keys()
     {
         await _cluster.SetAsync('a', "one");
         await _cluster.GetAsync('a');

@@ -25,7 +25,7 @@ public sealed class NearCacheLoadTests : IAsyncDisposable
     [Theory]
     [InlineData("two")]
     [InlineData(null)]
-    public async Task Load_OverAnEvictedEntry_InvalidatesItsNearCacheEntries(string? text)
+    public async Task Reloading_an_evicted_entry_invalidates_its_near_cache_copies(string? text)
     {
         await LoadAsync("one");
         await _cluster.NearCacheAsync('b');
@@ -40,7 +40,7 @@ public sealed class NearCacheLoadTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Load_WhileANearCacheGrantIsInFlight_InvalidatesItToo()
+    public async Task A_load_also_invalidates_a_near_cache_grant_in_flight()
     {
         await LoadAsync("one");
         TaskCompletionSource answer = _cluster.HoldReplies(PeerOperation.Get);
@@ -55,7 +55,7 @@ public sealed class NearCacheLoadTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Load_WithAnUnreachableLeaseHolder_DoesNotWaitAndStopsRenewingItsLease()
+    public async Task A_load_lets_the_lease_of_an_unreachable_holder_expire_instead_of_waiting()
     {
         await LoadAsync("one");
         await _cluster.NearCacheAsync('b');
@@ -77,7 +77,7 @@ public sealed class NearCacheLoadTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Load_WhoseLeaseHolderNeverReplies_DoesNotBlockShutdown()
+    public async Task An_unanswered_invalidation_after_a_load_does_not_block_shutdown()
     {
         await LoadAsync("one");
         await _cluster.NearCacheAsync('b');

@@ -22,7 +22,7 @@ public sealed class NearCacheTests : IDisposable
     public void Dispose() => _nearCache.Dispose();
 
     [Fact]
-    public void Entry_UnderItsLease_IsRead()
+    public void An_entry_is_readable_under_its_lease()
     {
         HeldLease lease = Lease(7);
         Store("k", "v", lease, expiresAt: 9000);
@@ -46,7 +46,7 @@ public sealed class NearCacheTests : IDisposable
     }
 
     [Fact]
-    public void Entry_AfterItExpires_IsGone()
+    public void An_expired_entry_is_not_readable()
     {
         HeldLease lease = Lease(7);
         Store("k", "v", lease, endsAt: 5500);
@@ -56,7 +56,7 @@ public sealed class NearCacheTests : IDisposable
     }
 
     [Fact]
-    public void Entry_UnderALostLease_IsInvalid()
+    public void An_entry_stored_under_a_lost_lease_is_not_readable()
     {
         HeldLease first = Lease(7);
         Store("k", "v", first);
@@ -68,7 +68,7 @@ public sealed class NearCacheTests : IDisposable
     }
 
     [Fact]
-    public void Invalidate_OneKey_RemovesOnlyItsEntry()
+    public void Invalidating_a_key_removes_only_its_entry()
     {
         HeldLease lease = Lease(7);
         Store("k", "v", lease);
@@ -81,7 +81,7 @@ public sealed class NearCacheTests : IDisposable
     }
 
     [Fact]
-    public void Store_GetInFlightWhenItsKeyWasInvalidated_StoresNothing()
+    public void A_value_requested_before_its_key_was_invalidated_is_not_stored()
     {
         HeldLease lease = Lease(7);
         long asked = _nearCache.LastInvalidation;
@@ -95,7 +95,7 @@ public sealed class NearCacheTests : IDisposable
     }
 
     [Fact]
-    public void InvalidateAll_WithGetsInFlight_InvalidatesThemAndEveryEntry()
+    public void InvalidateAll_invalidates_every_entry_and_every_read_in_flight()
     {
         HeldLease lease = Lease(7);
         long asked = _nearCache.LastInvalidation;
@@ -111,7 +111,7 @@ public sealed class NearCacheTests : IDisposable
     }
 
     [Fact]
-    public void Store_MoreThanFits_StaysWithinTheMemoryLimit()
+    public void The_near_cache_evicts_entries_to_stay_within_its_memory_limit()
     {
         HeldLease lease = Lease(7);
         for (int i = 0; i < 2000; i++)
@@ -127,7 +127,7 @@ public sealed class NearCacheTests : IDisposable
     }
 
     [Fact]
-    public void TryRead_AllocatesTheValueAlone()
+    public void A_read_allocates_only_the_value()
     {
         HeldLease lease = Lease(7);
         Store("k", new string('x', 1000), lease);
@@ -146,7 +146,7 @@ public sealed class NearCacheTests : IDisposable
     }
 
     [Fact]
-    public void Invalidate_DuringConcurrentStores_LeavesNoEntryRequestedEarlier()
+    public void A_store_that_races_with_an_invalidation_leaves_no_stale_entry()
     {
         HeldLease lease = Lease(7);
         for (int round = 0; round < 300; round++)
@@ -161,7 +161,7 @@ public sealed class NearCacheTests : IDisposable
     }
 
     [Fact]
-    public void InvalidateAll_OvertakenByALaterOne_ResurrectsNothing()
+    public void InvalidateAll_calls_that_finish_out_of_order_resurrect_no_entry()
     {
         HeldLease lease = Lease(7);
         _nearCache.InvalidateAll();

@@ -15,7 +15,7 @@ public sealed class NearCacheUpdateTests : IAsyncDisposable
 
     [Theory]
     [MemberData(nameof(Updates))]
-    public async Task Update_OfANearCachedKey_InvalidatesItBeforeTheAcknowledgement(string update)
+    public async Task An_update_invalidates_near_caches_before_it_is_acknowledged(string update)
     {
         await _cluster.SetAsync('a', "41", TimeSpan.FromSeconds(60));
         await _cluster.NearCacheAsync('b');
@@ -28,7 +28,7 @@ public sealed class NearCacheUpdateTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Expire_OfANearCachedKey_IsSeenByTheNextReadAtEachLeaseHolder()
+    public async Task A_lease_holder_honors_a_changed_expiration_of_a_near_cached_key()
     {
         await _cluster.SetAsync('a', "41");
         await _cluster.NearCacheAsync('b');
@@ -41,7 +41,7 @@ public sealed class NearCacheUpdateTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Update_OfAKeyThatWasWrittenAsHot_LeavesItHot()
+    public async Task An_update_keeps_the_hot_mark_of_a_key()
     {
         await using var cluster = new NearCacheCluster(
             new GroupOptions { Name = PinyonNodeOptions.DefaultGroup, NearCacheMinReadsPerSecond = 1_000_000 });
@@ -55,7 +55,7 @@ public sealed class NearCacheUpdateTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Touch_OfANearCachedKey_CallsItsOwner()
+    public async Task Touching_a_near_cached_key_calls_its_owner()
     {
         await _cluster.SetAsync('a', "41");
         await _cluster.NearCacheAsync('b');

@@ -16,7 +16,7 @@ public sealed class NearCacheWriteScopeTests
     [Theory]
     [InlineData(true, Holder)] // the lease holder may have missed the invalidation, so the next write repeats it
     [InlineData(false, 0ul)]
-    public void Write_AbandonedOrApplied_RetainsLeaseHoldersThatWereNotNotified(bool isAbandoned, ulong holders)
+    public void Ending_a_write_keeps_the_lease_holders_that_were_not_notified(bool isAbandoned, ulong holders)
     {
         Grant().ShouldBeTrue();
         var write = NearCacheWriteScope.Begin(_table, _items, now: 100);

@@ -18,7 +18,7 @@ public sealed class NearCacheWriteTests : IAsyncDisposable
     [InlineData('a')]
     [InlineData('b')]
     [InlineData('c')]
-    public async Task Set_ThroughAnyNode_InvalidatesAllNearCachesBeforeItIsAppliedAndAcknowledged(char writer)
+    public async Task A_set_invalidates_all_near_caches_before_it_is_applied_or_acknowledged(char writer)
     {
         await NearCacheEverywhereAsync();
         TaskCompletionSource invalidation = _cluster.HoldRequests(PeerOperation.Invalidate);
@@ -41,7 +41,7 @@ public sealed class NearCacheWriteTests : IAsyncDisposable
     [InlineData("clear")]
     [InlineData("clear at its owner")]
     [InlineData("set if it has its version")]
-    public async Task Write_OfAnyKind_InvalidatesAllNearCaches(string write)
+    public async Task Every_kind_of_write_invalidates_all_near_caches(string write)
     {
         await NearCacheEverywhereAsync();
         CancellationToken cancellation = TestContext.Current.CancellationToken;
@@ -84,7 +84,7 @@ public sealed class NearCacheWriteTests : IAsyncDisposable
     }
 
     [Fact]
-    public void Clear_ThatTheOwnerLearnsOfLater_InvalidatesAllNearCachesBeforeItIsApplied() => _cluster.Run(async () =>
+    public void A_missed_clear_invalidates_all_near_caches_before_the_owner_applies_it() => _cluster.Run(async () =>
     {
         await NearCacheEverywhereAsync();
         TaskCompletionSource invalidation = _cluster.HoldRequests(PeerOperation.Invalidate);
@@ -100,7 +100,7 @@ public sealed class NearCacheWriteTests : IAsyncDisposable
     });
 
     [Fact]
-    public async Task Set_WhileItNotifiesLeaseHolders_BlocksAllGrants()
+    public async Task A_set_blocks_new_grants_while_it_notifies_lease_holders()
     {
         await NearCacheEverywhereAsync();
         TaskCompletionSource invalidated = _cluster.HoldReplies(PeerOperation.Invalidate);
@@ -116,7 +116,7 @@ public sealed class NearCacheWriteTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Set_InTheMiddleOfAGet_LeavesNoStaleNearCacheEntry()
+    public async Task A_set_in_the_middle_of_a_get_leaves_no_stale_near_cache_entry()
     {
         // Interrupt the get at each of the owner's clock reads in turn. Those are before and after the owner records
         // the lease holder, and before and after it reads the store.
@@ -150,7 +150,7 @@ public sealed class NearCacheWriteTests : IAsyncDisposable
     [InlineData('a', 0)]
     [InlineData('a', 4)] // enough reads that the next one is granted near caching, whatever the write costs
     [InlineData('c', 4)]
-    public async Task Get_InTheMiddleOfASet_LeavesNoStaleNearCacheEntry(char writer, int reads)
+    public async Task A_get_in_the_middle_of_a_set_leaves_no_stale_near_cache_entry(char writer, int reads)
     {
         int interrupted = 0;
         for (int clockRead = 1; clockRead <= 12; clockRead++)
@@ -184,7 +184,7 @@ public sealed class NearCacheWriteTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Get_WhoseReplyIsOvertakenByTheInvalidation_IsNotNearCached()
+    public async Task A_reply_overtaken_by_an_invalidation_is_not_near_cached()
     {
         await _cluster.SetAsync('a', "old");
         TaskCompletionSource answer = _cluster.HoldReplies(PeerOperation.Get);
@@ -199,7 +199,7 @@ public sealed class NearCacheWriteTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Get_WhileAnotherGetOfItsKeyIsInFlight_IsSentSeparately()
+    public async Task A_get_does_not_share_the_reply_of_an_earlier_get_in_flight()
     {
         // The first get has already read the value, which is overwritten before the second get starts.
         await _cluster.SetAsync('a', "old");
@@ -215,7 +215,7 @@ public sealed class NearCacheWriteTests : IAsyncDisposable
     }
 
     [Fact]
-    public void Set_WithALeaseHolderThatIsSilent_WaitsUntilItsLeaseExpires() => _cluster.Run(async () =>
+    public void A_set_waits_until_the_lease_of_an_unresponsive_holder_expires() => _cluster.Run(async () =>
     {
         await _cluster.SetAsync('a', "old");
         await _cluster.NearCacheAsync('b');
@@ -239,7 +239,7 @@ public sealed class NearCacheWriteTests : IAsyncDisposable
     });
 
     [Fact]
-    public async Task Set_AfterItsLeaseHolderWasSilent_DoesNotWaitAgainForTenSeconds()
+    public async Task An_unresponsive_lease_holder_delays_no_further_set_for_ten_seconds()
     {
         await _cluster.SetAsync('a', "old");
         await _cluster.NearCacheAsync('b');
@@ -266,7 +266,7 @@ public sealed class NearCacheWriteTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Set_ThatWaitedBeyondItsDeadline_FailsWithDeadlineExceededAndIsNotApplied()
+    public async Task A_set_that_waits_past_its_deadline_fails_and_is_not_applied()
     {
         await _cluster.SetAsync('a', "old");
         await _cluster.NearCacheAsync('b');
@@ -285,7 +285,7 @@ public sealed class NearCacheWriteTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Key_WrittenMoreThanRead_IsNotNearCached()
+    public async Task A_key_that_is_written_more_often_than_read_is_not_near_cached()
     {
         await NearCacheEverywhereAsync();
         for (int i = 0; i < 50; i++)
@@ -299,7 +299,7 @@ public sealed class NearCacheWriteTests : IAsyncDisposable
     }
 
     [Fact]
-    public void Set_BehindACallThatHangs_WaitsForTheLeaseNoLongerThanAlone() => _cluster.Run(async () =>
+    public void A_set_queued_behind_a_hanging_invalidation_waits_no_longer_than_usual() => _cluster.Run(async () =>
     {
         CacheKey[] keys = [.. Enumerable.Range(0, 2).Select(i => _cluster.KeyOf($"behind{i}"))];
         foreach (CacheKey key in keys)
@@ -320,7 +320,7 @@ public sealed class NearCacheWriteTests : IAsyncDisposable
     });
 
     [Fact]
-    public void Set_BehindACallThatIsSlow_CountsAThirdOfTheLeaseFromItsOwnArrival() => _cluster.Run(async () =>
+    public void The_invalidation_timeout_of_a_queued_set_starts_when_the_set_arrives() => _cluster.Run(async () =>
     {
         // The first key is invalidated at the lease holder just in time. The lease holder then renews its lease and
         // never replies for the second key.

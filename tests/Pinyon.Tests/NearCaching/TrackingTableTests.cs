@@ -15,7 +15,7 @@ public sealed class TrackingTableTests
     private readonly TrackingTable _table = new(bytes: 1 << 20);
 
     [Fact]
-    public void Write_OfANearCachedKey_ReturnsAllLeaseHolders()
+    public void BeginWrite_returns_all_lease_holders_of_the_key()
     {
         Grant(B, now: 100).ShouldBeTrue();
         Grant(C, now: 200).ShouldBeTrue();
@@ -27,7 +27,7 @@ public sealed class TrackingTableTests
     }
 
     [Fact]
-    public void Write_InProgress_BlocksAllGrants()
+    public void A_write_in_progress_blocks_all_grants_for_its_key()
     {
         Grant(B, now: 100);
         ulong first = _table.BeginWrite(Key, now: 200);
@@ -44,7 +44,7 @@ public sealed class TrackingTableTests
     }
 
     [Fact]
-    public void Write_Abandoned_LeavesTheLeaseHoldersUnchanged()
+    public void An_abandoned_write_leaves_the_lease_holders_unchanged()
     {
         Grant(B, now: 100);
         _table.BeginWrite(Key, now: 200);
@@ -57,7 +57,7 @@ public sealed class TrackingTableTests
     [Theory]
     [InlineData(100 + ExpirationPolicy.MaxNearCacheLifetime + TrackingRecord.RetentionMilliseconds - 1, B)]
     [InlineData(100 + ExpirationPolicy.MaxNearCacheLifetime + TrackingRecord.RetentionMilliseconds, 0)]
-    public void Record_AfterItsGrantsExpire_IsRemoved(long now, ulong holders)
+    public void A_key_has_no_lease_holders_after_its_grants_expire(long now, ulong holders)
     {
         Grant(B, now: 100);
 
@@ -66,7 +66,7 @@ public sealed class TrackingTableTests
     }
 
     [Fact]
-    public void Grant_ColdKey_SucceedsOnlyForARecentLeaseHolder()
+    public void A_cold_key_is_granted_only_to_a_recent_lease_holder()
     {
         Grant(B, now: 100, isHot: false).ShouldBeFalse();
         _table.Count.ShouldBe(0);
@@ -78,7 +78,7 @@ public sealed class TrackingTableTests
     }
 
     [Fact]
-    public void Grant_KeyWrittenMoreThanRead_IsNeverGrantedAgain()
+    public void A_key_is_not_granted_while_it_is_written_more_often_than_read()
     {
         Grant(B, now: 0).ShouldBeTrue();
         for (int now = 1; now < 1000; now++)
@@ -90,7 +90,7 @@ public sealed class TrackingTableTests
     }
 
     [Fact]
-    public void Grant_AfterAWriteThatInvalidatedTwoLeaseHolders_WaitsForAsManyReads()
+    public void Grants_resume_once_reads_outweigh_the_invalidation_cost_of_a_write()
     {
         Grant(B, now: 0);
         Grant(C, now: 0);
@@ -104,7 +104,7 @@ public sealed class TrackingTableTests
     }
 
     [Fact]
-    public void Grant_WhenTheTableIsFull_IsRejectedUntilRecordsExpire()
+    public void A_full_table_rejects_new_keys_until_records_expire()
     {
         var table = new TrackingTable(bytes: 10 * TrackingTable.BytesPerRecord);
         for (ulong key = 0; key < 10; key++)
@@ -121,7 +121,7 @@ public sealed class TrackingTableTests
     }
 
     [Fact]
-    public void WriteOfAll_InProgress_ReturnsEveryLeaseHolderAndBlocksAllGrants()
+    public void BeginWriteAll_returns_every_lease_holder_and_blocks_all_grants()
     {
         Grant(B, now: 100, key: 1);
         Grant(C, now: 100, key: 2);
@@ -137,7 +137,7 @@ public sealed class TrackingTableTests
     }
 
     [Fact]
-    public void Sweep_OfEveryStripe_RemovesExpiredRecords()
+    public void A_full_sweep_removes_all_expired_records()
     {
         for (ulong key = 0; key < 1000; key++)
         {

@@ -17,7 +17,7 @@ public sealed class CacheEntryStreamTests : IAsyncDisposable
 
     [Theory]
     [MemberData(nameof(Lengths))]
-    public async Task OpenRead_ValueOfAnySize_StreamsItsBytesAndMetadata(int length)
+    public async Task OpenRead_streams_the_bytes_and_metadata_of_a_value_of_any_size(int length)
     {
         byte[] value = [.. Enumerable.Range(0, length).Select(index => (byte)(index % 251))];
         await Cache.SetAsync("key", new CacheValue(value, flags: 7, TimeSpan.FromHours(1)), Token);
@@ -35,7 +35,7 @@ public sealed class CacheEntryStreamTests : IAsyncDisposable
 
     [Theory]
     [MemberData(nameof(Lengths))]
-    public async Task OpenRead_ValueOfAnySize_RejectsTheSameMisuse(int length)
+    public async Task A_stream_rejects_synchronous_reads_and_seeks_and_use_after_disposal(int length)
     {
         await Cache.SetAsync("key", new CacheValue(new byte[length]), Token);
         CacheEntryStream stream = (await Cache.OpenReadAsync("key", 0, Token)).ShouldNotBeNull();
@@ -47,7 +47,7 @@ public sealed class CacheEntryStreamTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Dispose_StreamOfARemovedLargeValue_ReleasesItsMemory()
+    public async Task Disposing_the_stream_of_a_removed_large_value_frees_its_memory()
     {
         await Cache.SetAsync("key", new CacheValue(new byte[1 << 20]), Token);
         CacheEntryStream stream = (await Cache.OpenReadAsync("key", 0, Token)).ShouldNotBeNull();
@@ -61,5 +61,6 @@ public sealed class CacheEntryStreamTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task OpenRead_MissingKey_ReturnsNull() => (await Cache.OpenReadAsync("key", 0, Token)).ShouldBeNull();
+    public async Task OpenRead_returns_null_for_a_missing_key() =>
+        (await Cache.OpenReadAsync("key", 0, Token)).ShouldBeNull();
 }

@@ -22,7 +22,7 @@ public sealed class ConcurrentChangeTests : IDisposable
     [InlineData("increment", 2)]
     [InlineData("expire", 100_000)]
     [InlineData("compare-and-set", 2)]
-    public void Write_WhoseEntryIsInvalidatedAfterItsLookup_DoesNotRestoreTheEntry(string write, int length)
+    public void A_write_does_not_restore_an_entry_that_was_invalidated_after_its_lookup(string write, int length)
     {
         var entries = new TestEntries(_store, new HybridClock(_time), new MonotonicTime(new FakeTimeProvider()));
         var set = new PeerItem("k", Enumerable.Repeat((byte)'7', length).ToArray()) { Tags = ["tree"u8.ToArray()] };
@@ -43,7 +43,7 @@ public sealed class ConcurrentChangeTests : IDisposable
     }
 
     [Fact]
-    public async Task Counter_ThatIsIncrementedDuringARemoval_StartsAgain()
+    public async Task A_prefix_removal_resets_a_counter_despite_concurrent_increments()
     {
         const long Start = 1_000_000_000;
         await using var cluster = TestCluster.Of("a");
@@ -76,7 +76,7 @@ public sealed class ConcurrentChangeTests : IDisposable
     [Theory]
     [InlineData(0)]
     [InlineData(1)]
-    public void PeekValue_OfALargeValueThatBecomesSmall_ReturnsOneVersion(int skippedReads)
+    public void PeekValue_returns_one_consistent_version_when_a_large_value_shrinks(int skippedReads)
     {
         var reader = new EntryReader(_store, new InvalidationWatermarks(1 << 16), new MonotonicTime(_time));
         _store.Write(new EntryKey("k"u8), new byte[100_000], new WriteOptions(1), now: 0);

@@ -17,7 +17,7 @@ public sealed class ConditionTests : IDisposable
     public void Dispose() => _store.Dispose();
 
     [Fact]
-    public void SetIfAbsent_OfAnExistingEntry_ChangesNothingAndReturnsItsVersion()
+    public void Set_IfAbsent_keeps_an_existing_entry_and_returns_its_version()
     {
         PeerResult first = Set("first", Condition.IfAbsent);
         PeerResult second = Set("second", Condition.IfAbsent);
@@ -28,7 +28,7 @@ public sealed class ConditionTests : IDisposable
     }
 
     [Fact]
-    public void SetIfPresent_OfAnEntryThatIsNotThere_ChangesNothing()
+    public void Set_IfPresent_succeeds_only_when_the_entry_exists()
     {
         Set("first", Condition.IfPresent).ShouldBe(new PeerResult(PeerStatus.ConditionFailed));
         ulong version = Set("first", Condition.Always).Version;
@@ -41,7 +41,7 @@ public sealed class ConditionTests : IDisposable
     }
 
     [Fact]
-    public void SetIfVersion_OfAnotherVersion_ChangesNothing()
+    public void Set_IfVersion_succeeds_only_when_the_version_matches()
     {
         ulong version = Set("first", Condition.Always).Version;
 
@@ -52,7 +52,7 @@ public sealed class ConditionTests : IDisposable
     }
 
     [Fact]
-    public void DeleteIfVersion_OfAnotherVersion_ChangesNothing()
+    public void Delete_IfVersion_succeeds_only_when_the_version_matches()
     {
         ulong version = Set("first", Condition.Always).Version;
 
@@ -62,7 +62,7 @@ public sealed class ConditionTests : IDisposable
     }
 
     [Fact]
-    public void Set_WithTimeToIdle_ExpiresAfterTheLastTouch()
+    public void The_time_to_idle_counts_from_the_last_read()
     {
         _entries.Apply(PeerOperation.Set, new PeerItem(Key, "nut"u8.ToArray()) { TimeToIdle = 1000 });
 

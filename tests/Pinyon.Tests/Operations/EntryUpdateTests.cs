@@ -65,7 +65,7 @@ public sealed class EntryUpdateTests : IDisposable
     }
 
     [Fact]
-    public void Increment_OfAnExpiredEntry_CountsFromZero()
+    public void Incrementing_an_expired_entry_starts_from_zero()
     {
         Set("41", timeToLive: 1_000);
         _time.Advance(TimeSpan.FromSeconds(2));
@@ -74,7 +74,7 @@ public sealed class EntryUpdateTests : IDisposable
     }
 
     [Fact]
-    public void Expire_OfAnEntry_SetsTheTimeToLiveAndKeepsTheTimeToIdle()
+    public void Expire_sets_the_time_to_live_and_keeps_the_time_to_idle()
     {
         ulong before = Set("nut", timeToLive: 1_000, timeToIdle: 5_000);
 
@@ -90,7 +90,7 @@ public sealed class EntryUpdateTests : IDisposable
     }
 
     [Fact]
-    public void ExpireAndIdle_OfAnEntry_ResetsBothTimes()
+    public void ExpireAndIdle_replaces_both_the_time_to_live_and_the_time_to_idle()
     {
         Set("nut", timeToLive: 1_000, timeToIdle: 500);
 
@@ -103,7 +103,7 @@ public sealed class EntryUpdateTests : IDisposable
     }
 
     [Fact]
-    public void Update_PastItsDeadline_IsRejectedAndChangesNothing()
+    public void An_update_past_its_deadline_is_rejected_and_changes_nothing()
     {
         ulong version = Set("41");
 
@@ -151,7 +151,7 @@ public sealed class EntryUpdateTests : IDisposable
     }
 
     [Fact]
-    public void Update_OfAnEntryThatIsNewerThanTheClock_IsIssuedAboveIt()
+    public void An_update_raises_the_version_even_if_the_entry_is_ahead_of_the_clock()
     {
         ulong newer = HybridClock.Add(_clock.Now, TimeSpan.FromDays(3));
         _store.Write(Key.StoreKey, "41"u8, new WriteOptions(newer), now: 1);

@@ -19,7 +19,7 @@ public sealed class GroupUpdateTests : IAsyncDisposable
 
     [Theory]
     [MemberData(nameof(Nodes))]
-    public async Task Increment_ThroughAnyNode_Accumulates(string node)
+    public async Task Increments_through_different_nodes_accumulate(string node)
     {
         (await On(node).IncrementAsync(_key, cancellationToken: Cancellation)).ShouldBe(1);
         (await On("b").IncrementAsync(_key, -3, cancellationToken: Cancellation)).ShouldBe(-2);
@@ -31,7 +31,7 @@ public sealed class GroupUpdateTests : IAsyncDisposable
 
     [Theory]
     [MemberData(nameof(Nodes))]
-    public async Task Increment_OfAMissingKey_CountsFromTheInitialValue(string node)
+    public async Task Incrementing_a_missing_key_starts_from_the_initial_value(string node)
     {
         var created = new CacheValue("100"u8.ToArray(), flags: 7, TimeSpan.FromSeconds(5));
 
@@ -47,7 +47,8 @@ public sealed class GroupUpdateTests : IAsyncDisposable
     [InlineData("b", "nut", CacheFailure.NotANumber)]
     [InlineData("a", "9223372036854775807", CacheFailure.Overflow)]
     [InlineData("b", "9223372036854775807", CacheFailure.Overflow)]
-    public async Task Increment_OfAnInvalidNumber_FailsWithATypedError(string node, string value, CacheFailure expected)
+    public async Task Incrementing_an_invalid_number_fails_with_a_typed_error(
+        string node, string value, CacheFailure expected)
     {
         await SetAsync(value);
 
@@ -60,7 +61,7 @@ public sealed class GroupUpdateTests : IAsyncDisposable
 
     [Theory]
     [MemberData(nameof(Nodes))]
-    public async Task ExpireAndPersist_OfAnEntry_ChangeItsExpiration(string node)
+    public async Task The_expiration_of_an_entry_can_be_set_and_removed(string node)
     {
         (await On(node).ExpireAsync(_key, TimeSpan.FromSeconds(5), Cancellation)).ShouldBeFalse();
         await SetAsync("nut");
@@ -80,7 +81,7 @@ public sealed class GroupUpdateTests : IAsyncDisposable
 
     [Theory]
     [MemberData(nameof(Nodes))]
-    public async Task Touch_RenewsTheTimeToIdle(string node)
+    public async Task Touch_renews_the_time_to_idle(string node)
     {
         (await On(node).TouchAsync(_key, Cancellation)).ShouldBeNull();
         await On("b").SetAsync(_key, Value("nut") with { TimeToIdle = TimeSpan.FromSeconds(3) }, Cancellation);
@@ -97,7 +98,7 @@ public sealed class GroupUpdateTests : IAsyncDisposable
 
     [Theory]
     [MemberData(nameof(Nodes))]
-    public async Task Touch_OfATaggedEntry_ReturnsTheLengthOfItsValue(string node)
+    public async Task Touch_returns_the_value_length_without_the_tags(string node)
     {
         await On("b").SetAsync(_key, Value("nut") with { Tags = ["tree"] }, Cancellation);
 
@@ -105,7 +106,7 @@ public sealed class GroupUpdateTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Update_Redirected_IsAppliedOnceAtTheOwner()
+    public async Task A_redirected_update_is_applied_once_at_the_owner()
     {
         // d knows only b, so d considers b the owner of a key that belongs to c.
         Member[] members = [.. "bd".Select(name => TestCluster.MemberNamed($"{name}"))];
@@ -139,7 +140,7 @@ public sealed class GroupUpdateTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task RemoveMany_AcrossOwners_RemovesAllAndReportsEachKey()
+    public async Task RemoveMany_removes_keys_across_owners_and_reports_each_result()
     {
         CacheKey[] keys = [.. Enumerable.Range(0, 60).Select(i => new CacheKey($"nut-{i}"))];
         foreach (CacheKey key in keys.Take(40)) await On("a").SetAsync(key, Value("x"), Cancellation);
@@ -153,7 +154,7 @@ public sealed class GroupUpdateTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task RemoveMany_WithAnOwnerThatFails_FailsForItsKeysAlone()
+    public async Task RemoveMany_fails_only_for_the_keys_of_a_failing_owner()
     {
         CacheKey[] keys = [.. Enumerable.Range(0, 60).Select(i => new CacheKey($"nut-{i}"))];
         _cluster.Transport.BeforeDelivery = (member, _) =>
@@ -165,7 +166,7 @@ public sealed class GroupUpdateTests : IAsyncDisposable
     }
 
     [Fact]
-    public void Arguments_Invalid_AreRejectedImmediately()
+    public void Invalid_update_arguments_are_rejected()
     {
         Should.Throw<ArgumentOutOfRangeException>(
             () => On("a").ExpireAsync(_key, TimeSpan.Zero, Cancellation).AsTask());

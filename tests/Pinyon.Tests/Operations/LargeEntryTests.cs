@@ -41,7 +41,7 @@ public sealed class LargeEntryTests : IAsyncDisposable
 
     [Theory]
     [MemberData(nameof(Nodes))]
-    public async Task OpenRead_PastItsTimeToLive_ReloadsIt(string node)
+    public async Task OpenRead_reloads_an_expired_entry(string node)
     {
         await On(node).GetAsync(_keys[0], Token);
         _cluster.Time.Advance(TimeSpan.FromSeconds(101));
@@ -53,7 +53,7 @@ public sealed class LargeEntryTests : IAsyncDisposable
 
     [Theory]
     [MemberData(nameof(Nodes))]
-    public async Task OpenRead_OfAnOldValue_RefreshesIt(string node)
+    public async Task OpenRead_starts_a_refresh_when_one_is_due(string node)
     {
         await On(node).GetAsync(_keys[0], Token);
         _cluster.Time.Advance(TimeSpan.FromSeconds(51));

@@ -30,7 +30,7 @@ public sealed class LargeValueTests : IAsyncDisposable
     public ValueTask DisposeAsync() => _cluster.DisposeAsync();
 
     [Fact]
-    public async Task OpenRead_LargeValue_IsReadInChunksAndNeverCopiedWhole()
+    public async Task OpenRead_streams_a_large_value_in_chunks_without_a_full_copy()
     {
         byte[] value = await SetAsync("k", Large);
         byte[] chunk = new byte[100_000];
@@ -49,7 +49,7 @@ public sealed class LargeValueTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task OpenRead_TaggedValue_OmitsItsPrefix()
+    public async Task OpenRead_returns_a_tagged_value_without_its_metadata_prefix()
     {
         byte[] value = RandomBytes(200_000);
         await Group.SetAsync("k", new CacheValue(value) { Tags = ["one", "two"] }, Token);
@@ -59,7 +59,7 @@ public sealed class LargeValueTests : IAsyncDisposable
 
     [Fact]
     [Trait("Tier", "integration")]
-    public async Task OpenRead_ValueThatIsReplacedMeanwhile_StaysAsItWas()
+    public async Task An_open_stream_still_reads_the_old_value_after_a_replacement()
     {
         byte[] value = await SetAsync("k", Large);
         CacheEntry entry = (await Group.OpenAsync("k", Token)).ShouldNotBeNull();
@@ -71,7 +71,7 @@ public sealed class LargeValueTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task OpenRead_SmallValue_IsInMemory()
+    public async Task OpenRead_returns_a_small_value_in_memory_instead_of_as_a_stream()
     {
         byte[] value = await SetAsync("k", PeerResult.MaxInlineValueLength);
 
@@ -82,7 +82,7 @@ public sealed class LargeValueTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Get_FirstValueIsLarge_IsTheOnlyOneOfItsReply()
+    public async Task A_reply_that_starts_with_a_large_value_carries_no_other_value()
     {
         await SetAsync("long", Large);
         await SetAsync("short", 10);
@@ -94,7 +94,7 @@ public sealed class LargeValueTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Get_FurtherValueIsLarge_IsLeftForTheNextReply()
+    public async Task A_large_value_later_in_a_batch_is_left_for_the_next_reply()
     {
         await SetAsync("long", Large);
         await SetAsync("short", 10);
@@ -106,7 +106,7 @@ public sealed class LargeValueTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task OpenRead_AtThePinLimit_LetsAPromptReaderFinishItsReplacedValue()
+    public async Task At_the_pin_limit_a_prompt_reader_can_still_finish_a_replaced_value()
     {
         byte[][] values = [.. await Task.WhenAll(Keys.Select(key => SetAsync(key, Large)))];
         CacheEntry first = (await Group.OpenAsync(Keys[0], Token)).ShouldNotBeNull();
@@ -119,7 +119,7 @@ public sealed class LargeValueTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task OpenRead_AtThePinLimit_DoesNotWaitForASlowReader()
+    public async Task At_the_pin_limit_OpenRead_does_not_wait_for_a_slow_reader()
     {
         byte[][] values = [.. await Task.WhenAll(Keys.Select(key => SetAsync(key, Large)))];
 
@@ -134,7 +134,7 @@ public sealed class LargeValueTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task OpenRead_ValueReplacedAfterItLostItsPin_Aborts()
+    public async Task A_stream_fails_if_its_value_is_replaced_after_losing_its_pin()
     {
         foreach (string key in Keys) await SetAsync(key, Large);
         CacheEntry slow = (await Group.OpenAsync(Keys[0], Token)).ShouldNotBeNull();
@@ -152,7 +152,7 @@ public sealed class LargeValueTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Get_ManySmallValues_FillAReplyAndCountUntilItIsSent()
+    public async Task Small_values_fill_a_reply_and_hold_message_budget_until_it_is_disposed()
     {
         await SetAsync("k", 60_000);
 
@@ -166,7 +166,7 @@ public sealed class LargeValueTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Get_NoBudgetForFurtherValues_SendsThoseBeforeThem()
+    public async Task A_reply_omits_the_remaining_values_when_the_message_budget_runs_out()
     {
         await SetAsync("k", 60_000);
         using BudgetReservation all = Budget.ReserveNow(8 << 20).ShouldNotBeNull();
@@ -180,7 +180,7 @@ public sealed class LargeValueTests : IAsyncDisposable
 
     [Fact]
     [Trait("Tier", "integration")]
-    public async Task Set_LargeValueInChunks_IsReceivedDirectlyIntoTheStore()
+    public async Task A_chunked_large_value_is_received_directly_into_the_store()
     {
         byte[] value = RandomBytes(Large);
         await SendAsync(Set("warm", new ChunkedValueStream(RandomBytes(Large), 60_000)));
@@ -197,7 +197,7 @@ public sealed class LargeValueTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Set_ValueThatBreaksOff_ChangesNothingAndHoldsNothing()
+    public async Task An_interrupted_upload_changes_nothing_and_leaks_no_space()
     {
         await SetAsync("k", 10);
 
@@ -211,7 +211,7 @@ public sealed class LargeValueTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Set_AtTheReceiveLimit_WaitsForItsTurn()
+    public async Task A_set_waits_for_its_turn_at_the_receive_limit()
     {
         var slow = new ChunkedValueStream(RandomBytes(Large), 60_000) { Next = new TaskCompletionSource() };
         Task<PeerReply> first = SendAsync(Set("one", slow));
@@ -228,7 +228,7 @@ public sealed class LargeValueTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Set_NoTurnInTime_IsBusy()
+    public async Task A_set_fails_as_busy_if_it_waits_too_long_at_the_receive_limit()
     {
         var slow = new ChunkedValueStream(RandomBytes(Large), 60_000) { Next = new TaskCompletionSource() };
         Task<PeerReply> first = SendAsync(Set("one", slow));
@@ -242,7 +242,7 @@ public sealed class LargeValueTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Set_WhileASlowWriteHoldsTheSpace_PreemptsIt()
+    public async Task A_set_preempts_a_stalled_upload_that_holds_the_receive_space()
     {
         var silent = new ChunkedValueStream(RandomBytes(Large), 60_000) { Next = new TaskCompletionSource() };
         Task<PeerReply> first = SendAsync(Set("one", silent));

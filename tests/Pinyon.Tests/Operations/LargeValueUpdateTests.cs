@@ -34,7 +34,7 @@ public sealed class LargeValueUpdateTests : IDisposable
     [InlineData(100, 200_000, 1)] // the old value is small
     [InlineData(0, 200_000, 1)]
     [InlineData(65_530, 65_530, 7)] // the last byte makes the value large
-    public void SetRange_OfALargeValue_ChangesTheseBytesAlone(int length, int offset, int count)
+    public void A_range_write_changes_only_the_given_bytes_of_a_large_value(int length, int offset, int count)
     {
         foreach (string[] tags in (string[][])[[], ["tree"]])
         {
@@ -58,7 +58,7 @@ public sealed class LargeValueUpdateTests : IDisposable
     }
 
     [Fact]
-    public void Append_ToALargeValue_CopiesNothingOutOfTheStore()
+    public void Appending_to_a_large_value_copies_nothing_out_of_the_store()
     {
         _entries.Apply(PeerOperation.Set, Item(RandomBytes(Large)));
         _entries.WriteRange("k", Large, new byte[10]);
@@ -74,7 +74,7 @@ public sealed class LargeValueUpdateTests : IDisposable
 
     [Fact]
     [Trait("Tier", "integration")]
-    public void Append_WithoutSpaceForTheOldAndTheNewValue_StillSucceeds()
+    public void An_append_succeeds_without_space_for_both_the_old_and_the_new_value()
     {
         using var store = new EntryStore(new StoreOptions { BudgetBytes = 4 << 20 });
         var time = new FakeTimeProvider();
@@ -90,7 +90,7 @@ public sealed class LargeValueUpdateTests : IDisposable
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void ExpirationChange_OfALargeValue_CopiesNothingOutOfTheStore(bool hasRefreshTime)
+    public void Changing_the_expiration_does_not_copy_a_large_value_out_of_the_store(bool hasRefreshTime)
     {
         byte[] value = RandomBytes(9 * Large);
         var prefix = new EntryPrefix { RefreshAt = hasRefreshTime ? 50_000 : 0, Tags = TagList.Encode(["tree"]) };
@@ -115,7 +115,7 @@ public sealed class LargeValueUpdateTests : IDisposable
     }
 
     [Fact]
-    public void Increment_OfALargeValue_CopiesNothingOutOfTheStore()
+    public void An_increment_rejects_a_large_value_without_copying_it()
     {
         _entries.Apply(PeerOperation.Set, Item([.. Enumerable.Repeat((byte)'1', 9 * Large)], "tree"));
         long before = GC.GetAllocatedBytesForCurrentThread();

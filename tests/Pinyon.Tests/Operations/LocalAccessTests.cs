@@ -21,7 +21,7 @@ public sealed class LocalAccessTests
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task WriteSequences_AfterABurst_AreRetainedUpToTheLimit()
+    public async Task The_pool_retains_a_limited_number_of_write_sequences_after_a_burst()
     {
         await using var node = new PinyonNode(new PinyonNodeOptions { Name = "a" });
         LocalGroup group = node.GetLocalGroup(PinyonNodeOptions.DefaultGroup);
@@ -37,7 +37,7 @@ public sealed class LocalAccessTests
     }
 
     [Fact]
-    public async Task Read_OfVariousKeys_ReportsEachStatusAndCountsOnlyCompletedReads()
+    public async Task A_local_read_reports_its_status_and_is_counted_only_if_completed()
     {
         await using var cluster = new NearCacheCluster();
         CacheGroup group = cluster.On('a');
@@ -57,7 +57,7 @@ public sealed class LocalAccessTests
     }
 
     [Fact]
-    public async Task ReadsAndWrites_OfLocalAndNearCachedKeys_AllocateNothing()
+    public async Task Local_reads_and_writes_and_near_cache_hits_allocate_nothing()
     {
         await using var cluster = new NearCacheCluster();
         await cluster.SetAsync('a', "nut");
@@ -91,7 +91,7 @@ public sealed class LocalAccessTests
     [InlineData(0)]
     [InlineData(10)]
     [InlineData(200_000)]
-    public void TryGet_ThroughAnyNode_AppendsOnlyTheValue(int length) => Run(async cluster =>
+    public void CopyToAsync_appends_exactly_the_value_through_any_node(int length) => Run(async cluster =>
     {
         byte[] bytes = CreateBytes(length);
         await cluster.GetGroups()[0].SetAsync("plain", new CacheValue(bytes));
@@ -108,7 +108,7 @@ public sealed class LocalAccessTests
     });
 
     [Fact]
-    public async Task TrySet_OfANearCachedOrForeignKey_ChangesNothing()
+    public async Task A_local_TrySet_refuses_a_near_cached_or_remotely_owned_key()
     {
         await using var cluster = new NearCacheCluster();
         await cluster.SetAsync('a', "old");
@@ -127,7 +127,7 @@ public sealed class LocalAccessTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void TrySet_WithAReplica_SucceedsOnlyIfWritesDoNotWait(bool waitsForReplicas) => Run(
+    public void A_local_TrySet_succeeds_only_if_writes_do_not_wait_for_replicas(bool waitsForReplicas) => Run(
         options => (options.ReplicaCount, options.WaitForReplicas) = (1, waitsForReplicas),
         async cluster =>
         {
@@ -140,7 +140,7 @@ public sealed class LocalAccessTests
         });
 
     [Fact]
-    public async Task Set_WithTwoReplicasOfWhichOneHasAHigherVersion_ReturnsTheReissuedVersion()
+    public async Task A_set_returns_its_reissued_version_when_a_replica_had_a_higher_one()
     {
         var options = new GroupOptions { Name = PinyonNodeOptions.DefaultGroup, ReplicaCount = 2 };
         await using var cluster = new ReplicaCluster(options);
@@ -155,7 +155,7 @@ public sealed class LocalAccessTests
     }
 
     [Fact]
-    public void TrySet_WhileAnotherCallerHoldsTheLease_RevokesItAndWakesTheWaiters() => Run(
+    public void A_local_TrySet_revokes_the_load_lease_and_wakes_the_waiters() => Run(
         options => options.UseHashTags = true,
         async cluster =>
         {
@@ -174,7 +174,7 @@ public sealed class LocalAccessTests
         });
 
     [Fact]
-    public void Observers_OfAllNodes_AreToldOfEachChangeOnce() => Run(
+    public void Each_change_is_reported_once_across_the_observers_of_all_nodes() => Run(
         options =>
         {
             options.ReplicaCount = 1;
@@ -200,7 +200,7 @@ public sealed class LocalAccessTests
         });
 
     [Fact]
-    public async Task Observer_OfAFullStore_IsToldOfEachEviction()
+    public async Task An_observer_is_notified_of_each_eviction()
     {
         await using var node = new PinyonNode(new PinyonNodeOptions { Name = "alone", MemoryBytes = 4 << 20 });
         CacheGroup group = node.GetGroup(PinyonNodeOptions.DefaultGroup);
@@ -216,7 +216,7 @@ public sealed class LocalAccessTests
     }
 
     [Fact]
-    public async Task Read_DuringTransactions_NeverSeesAnIntermediateValue()
+    public async Task A_read_never_sees_an_intermediate_value_of_a_transaction()
     {
         await using var node = new PinyonNode(new PinyonNodeOptions { Name = "alone", MemoryBytes = 16 << 20 });
         CacheGroup group = node.GetGroup(PinyonNodeOptions.DefaultGroup);

@@ -15,7 +15,7 @@ public sealed class LocalKeyScannerTests : IDisposable
     public void Dispose() => _store.Dispose();
 
     [Fact]
-    public void Step_ThatMeetsExpiredEntries_DoesNotStartAnotherFullBatch()
+    public void Expired_entries_do_not_make_a_page_overshoot_by_a_full_batch()
     {
         const int Count = 2000;
         var time = new ManualTimeProvider();

@@ -14,7 +14,7 @@ public sealed class LyingOwnerTests : IAsyncDisposable
     public ValueTask DisposeAsync() => _cluster.DisposeAsync();
 
     [Fact]
-    public async Task Reply_WithMaxDurations_IsValidForOneLease()
+    public async Task A_grant_with_maximum_durations_lasts_only_one_normal_lease()
     {
         AnswerFound(lease: ulong.MaxValue, leaseTime: long.MaxValue, grantedFor: long.MaxValue);
 
@@ -31,7 +31,7 @@ public sealed class LyingOwnerTests : IAsyncDisposable
     [InlineData(0, 1000, 1000)]   // no lease
     [InlineData(7, 0, 1000)] // a lease with no duration
     [InlineData(7, 1000, 0)] // no near-cache grant
-    public async Task Reply_WithAnIncompleteGrant_ReturnsTheValueWithoutNearCachingIt(
+    public async Task A_value_with_an_incomplete_grant_is_returned_but_not_near_cached(
         ulong lease, long leaseTime, long grantedFor)
     {
         AnswerFound(lease, leaseTime, grantedFor);
@@ -42,7 +42,7 @@ public sealed class LyingOwnerTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Reply_WithALeaseThatWasNeverGranted_InvalidatesOnlyThatOwnersEntries()
+    public async Task A_bogus_lease_number_invalidates_near_cache_entries_only_if_it_is_higher()
     {
         await _cluster.SetAsync('a', "one");
         await _cluster.NearCacheAsync('b');
@@ -57,7 +57,7 @@ public sealed class LyingOwnerTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Reply_AlwaysPastTheDeadline_FailsWithDeadlineExceeded()
+    public async Task A_write_fails_after_four_DeadlineExceeded_replies()
     {
         Answer(_ => new PeerResult(PeerStatus.DeadlineExceeded) { Detail = new ClockRejection(ulong.MaxValue) });
 
@@ -98,7 +98,7 @@ public sealed class LyingOwnerTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task ConditionalSet_AnsweredWithAStatusOfAnotherOperation_MayHaveBeenApplied()
+    public async Task A_conditional_set_with_an_invalid_reply_status_has_an_unknown_outcome()
     {
         Answer(_ => new PeerResult(PeerStatus.Found, Version: 5));
 
@@ -109,7 +109,7 @@ public sealed class LyingOwnerTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Increment_AnsweredWithNotFound_IsNotTreatedAsAMiss()
+    public async Task An_increment_answered_with_NotFound_has_an_unknown_outcome()
     {
         Answer(_ => new PeerResult(PeerStatus.NotFound));
 
@@ -120,7 +120,7 @@ public sealed class LyingOwnerTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Clear_AnsweredWithAStatusOfAnotherOperation_IsNotDoneThere()
+    public async Task A_clear_fails_when_a_member_replies_with_an_invalid_status()
     {
         Answer(_ => new PeerResult(PeerStatus.Found));
 
@@ -132,7 +132,7 @@ public sealed class LyingOwnerTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Moved_ToManyUnknownMembers_IsFollowedToFew()
+    public async Task A_batch_follows_redirects_to_at_most_64_unknown_members()
     {
         CacheKey[] keys = [.. Enumerable.Range(0, 2000).Select(i => new CacheKey($"key-{i}"))
             .Where(key => _cluster['b'].GetOwner(key).Name == "a").Take(200)];
@@ -147,7 +147,7 @@ public sealed class LyingOwnerTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Moved_ToOneUnknownMember_IsFollowedForAllItsKeys()
+    public async Task Keys_redirected_to_one_unknown_member_are_fetched_in_one_call()
     {
         Answer(_ => Moved("y"));
         _cluster.Transport.Listen(TestCluster.MemberNamed("y"), Finder(lease: 7, leaseTime: 1000, grantedFor: 1000));
@@ -162,7 +162,7 @@ public sealed class LyingOwnerTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Moved_ToAnotherAddressOfAMember_ReachesItThereForThisCall()
+    public async Task A_redirect_to_a_different_address_of_a_known_member_uses_the_given_address()
     {
         Answer(_ => new PeerResult(PeerStatus.Moved, Owner: new Member("c", "elsewhere.test:7946")));
         _cluster.Transport.Listen(new Member("c", "elsewhere.test:7946"), Finder());
@@ -173,7 +173,7 @@ public sealed class LyingOwnerTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Moved_AgainByTheRedirectTarget_FailsWithOwnershipConflict()
+    public async Task A_second_redirect_to_an_unknown_member_fails_with_OwnershipConflict()
     {
         Answer(_ => Moved("y"));
         _cluster.Transport.Listen(TestCluster.MemberNamed("y"), new ScriptedPeer(request => Reply(

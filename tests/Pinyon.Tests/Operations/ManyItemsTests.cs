@@ -26,7 +26,7 @@ public sealed class ManyItemsTests : IAsyncDisposable
 
     [Theory]
     [MemberData(nameof(Requests))]
-    public async Task Request_ForALargeValueManyTimes_CopiesNoneOfIt(string request)
+    public async Task A_request_that_names_a_large_value_many_times_does_not_copy_it_each_time(string request)
     {
         await Group.SetAsync("k", new CacheValue(new byte[Large]) { Tags = ["tree"] }, Token);
 
@@ -39,7 +39,7 @@ public sealed class ManyItemsTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Update_OfTimesAlone_CopiesNoValue()
+    public async Task An_update_of_only_the_expiration_does_not_copy_the_value()
     {
         var value = new CacheValue(new byte[Large], timeToLive: TimeSpan.FromHours(1)) { Tags = ["tree"] };
         await Group.SetAsync("k", value, Token);
@@ -68,7 +68,7 @@ public sealed class ManyItemsTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Set_WhoseCallerHasLeft_IsAppliedForSomeOfManyItems()
+    public async Task A_cancelled_set_of_many_items_stops_partway()
     {
         var left = new CancellationToken(canceled: true);
         PeerItem[] items = [.. Enumerable.Range(0, 1000).Select(i => new PeerItem($"k{i}"))];
@@ -79,7 +79,7 @@ public sealed class ManyItemsTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Set_OfFewItemsWhoseCallerHasLeft_IsApplied()
+    public async Task A_cancelled_set_of_a_single_item_is_still_applied()
     {
         await Send(PeerOperation.Set, [new PeerItem("k")], new CancellationToken(canceled: true));
 

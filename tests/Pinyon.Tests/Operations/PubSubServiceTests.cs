@@ -20,7 +20,7 @@ public sealed class PubSubServiceTests : IAsyncDisposable
     [Theory]
     [InlineData("a")]
     [InlineData("guest")]
-    public async Task Publish_ByAnyMember_IsHandledOnceByEachSubscriber(string publisher)
+    public async Task Each_subscriber_handles_a_message_from_any_member_once(string publisher)
     {
         Array.ForEach(Members, member => Listen(member.Name));
 
@@ -30,7 +30,7 @@ public sealed class PubSubServiceTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Publish_WithoutSubscribersOfItsChannel_Succeeds()
+    public async Task Publishing_to_a_channel_without_subscribers_succeeds()
     {
         Listen("b").Dispose();
         Listen("guest", "weather");
@@ -41,7 +41,7 @@ public sealed class PubSubServiceTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Publish_WhileAMemberIsSilent_NamesItAndReachesTheOthers()
+    public async Task A_publish_reaches_the_other_members_and_reports_the_unresponsive_one()
     {
         var heard = new TaskCompletionSource();
         _cluster["guest"].Channels.Subscribe("news", _ => Task.FromResult(heard.TrySetResult()));
@@ -55,7 +55,7 @@ public sealed class PubSubServiceTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Publish_ToAProcessThatIsGone_SucceedsAndReachesItsSuccessorAtOnce()
+    public async Task A_publish_skips_a_stopped_member_and_reaches_it_as_soon_as_it_returns()
     {
         Listen("b");
         _cluster.Transport.SetLink(Members[1], InProcessLinkState.Refused);
@@ -69,7 +69,7 @@ public sealed class PubSubServiceTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Publish_MoreThanSubscribersHandle_IsBusyUntilTheyAreDone()
+    public async Task A_publish_fails_as_busy_while_subscribers_are_at_the_concurrency_limit()
     {
         var done = new TaskCompletionSource();
         using var begun = new SemaphoreSlim(0);
@@ -90,7 +90,7 @@ public sealed class PubSubServiceTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Message_ThatIsTooLong_IsRejectedOnBothSides()
+    public async Task Both_sender_and_receiver_reject_an_oversized_message()
     {
         Listen("b");
 
@@ -103,7 +103,7 @@ public sealed class PubSubServiceTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task ClientMessage_ThatArrivesAfterItsSuccessor_IsDropped()
+    public async Task A_client_message_that_arrives_after_a_newer_one_is_dropped()
     {
         PubSubService receiver = _cluster["b"].Channels;
         var header = new PeerHeader(RingChecksum: 0, Clock: 2, IsRedirected: false, NotAfter: 0) { Sender = "a" };

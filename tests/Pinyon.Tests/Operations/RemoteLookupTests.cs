@@ -17,7 +17,7 @@ public sealed class RemoteLookupTests : IAsyncDisposable
     [InlineData(64 << 10)]
     [InlineData((64 << 10) + 1)]
     [InlineData(1 << 20)]
-    public async Task GetIfPresent_ValueOfAnyLength_IsReturnedByOneCall(int length)
+    public async Task GetIfPresent_fetches_a_value_of_any_length_in_one_call(int length)
     {
         byte[] value = new byte[length];
         new Random(7).NextBytes(value);

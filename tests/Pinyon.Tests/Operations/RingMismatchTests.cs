@@ -19,7 +19,7 @@ public sealed class RingMismatchTests : IAsyncDisposable
     public ValueTask DisposeAsync() => _cluster.DisposeAsync();
 
     [Fact]
-    public async Task Request_RedirectedToAnUnknownMember_ReachesIt()
+    public async Task A_request_follows_a_redirect_to_an_unknown_member()
     {
         // a considers b the owner of the key, and b considers y the owner. a does not know y.
         _cluster.Start("y", [Of("a", 4), Of("b", 1), Of("y", 1)]);
@@ -32,7 +32,7 @@ public sealed class RingMismatchTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Request_SentTwice_HasOneDeadlineForBoth()
+    public async Task A_redirected_request_keeps_its_original_deadline()
     {
         // The first reply takes two of the three seconds, so the second call carries a deadline of one second.
         _cluster.Start("y", [Of("a", 4), Of("b", 1), Of("y", 1)]);
@@ -53,7 +53,7 @@ public sealed class RingMismatchTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Request_WhoseSecondCallIsSilent_TimesOutAtTheOriginalDeadline()
+    public async Task An_unanswered_redirected_request_times_out_at_the_original_deadline()
     {
         _cluster.Start("y", [Of("a", 4), Of("b", 1), Of("y", 1)]);
         CacheKey key = TestCluster.KeysOf(_cluster["a"], "b").First(key => _cluster["b"].GetOwner(key).Name == "y");
@@ -79,7 +79,7 @@ public sealed class RingMismatchTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Request_FromAMemberWithAnotherRing_IsCounted()
+    public async Task A_request_from_a_member_with_a_different_ring_counts_as_a_mismatch()
     {
         CacheKey key = TestCluster.KeysOf(_cluster["a"], "b").First(key => _cluster["b"].GetOwner(key).Name == "b");
 
@@ -89,7 +89,7 @@ public sealed class RingMismatchTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Batch_PartlyRedirected_ReturnsAllResults()
+    public async Task A_partly_redirected_batch_returns_all_results()
     {
         _cluster.Start("y", [Of("a", 4), Of("b", 1), Of("y", 1)]);
         CacheKey[] keys = [.. TestCluster.KeysOf(_cluster["a"], "b").Take(300)
@@ -105,7 +105,7 @@ public sealed class RingMismatchTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Receiver_ThatDoesNotOwnTheSlot_TouchesNothing()
+    public async Task A_node_that_does_not_own_the_slot_replies_Moved_and_writes_nothing()
     {
         CacheKey key = TestCluster.KeysOf(_cluster["b"], "a").First();
         var header = new PeerHeader(_cluster["a"].RingChecksum, 0, IsRedirected: false, NotAfter: ulong.MaxValue);

@@ -6,7 +6,7 @@ namespace Pinyon.Tests.Operations;
 public sealed class RoutedRequestTests
 {
     [Fact]
-    public async Task Redirects_ToUnknownMembersThatFailedConcurrently_AreNotFollowedAgain()
+    public async Task Redirects_to_unknown_members_that_failed_concurrently_are_not_followed_again()
     {
         await using var cluster = TestCluster.Of("a");
         Member[] unknown =

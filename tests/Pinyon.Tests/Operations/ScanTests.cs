@@ -18,7 +18,7 @@ public sealed class ScanTests : IAsyncDisposable
     [InlineData(1)]
     [InlineData(10)]
     [InlineData(int.MaxValue)]
-    public async Task Scan_PageByPage_ListsEveryKey(int count)
+    public async Task A_paged_scan_lists_every_key_exactly_once(int count)
     {
         string[] keys = await FillAsync(500);
         List<string> seen = [];
@@ -37,7 +37,7 @@ public sealed class ScanTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task ScanAll_WithAPattern_ListsMatchingKeys()
+    public async Task ScanAll_lists_only_the_keys_that_match_the_pattern()
     {
         await FillAsync(100);
 
@@ -47,7 +47,7 @@ public sealed class ScanTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Scan_WhileOthersComeAndGo_ListsAllThatStay()
+    public async Task A_scan_lists_every_stable_key_while_others_are_added_and_removed()
     {
         string[] keys = await FillAsync(300);
         List<string> seen = [];
@@ -65,7 +65,7 @@ public sealed class ScanTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task ScanAndCount_OfEntriesThatAreGone_SkipThem()
+    public async Task Scan_and_count_skip_expired_and_invalidated_entries()
     {
         await FillAsync(40);
         var brief = new CacheValue("x"u8.ToArray(), timeToLive: TimeSpan.FromSeconds(1));
@@ -83,7 +83,7 @@ public sealed class ScanTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task ScanAndCount_WithReplicas_MeetEachKeyOnce()
+    public async Task Scan_and_count_see_each_replicated_key_once()
     {
         await _cluster.DisposeAsync();
         _cluster = TestCluster.With(new GroupOptions { Name = PinyonNodeOptions.DefaultGroup, ReplicaCount = 2 });
@@ -94,7 +94,7 @@ public sealed class ScanTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task ScanAndCount_OfLoadedEntries_SkipNegativeCacheEntries()
+    public async Task Scan_and_count_skip_negative_cache_entries()
     {
         await _cluster.DisposeAsync();
         _cluster = TestCluster.With(new GroupOptions
@@ -115,7 +115,7 @@ public sealed class ScanTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Cursor_ThatNoNodeKnows_StartsTheScanAgain()
+    public async Task A_cursor_that_no_node_knows_restarts_the_scan()
     {
         await FillAsync(100);
         ScanPage first = await On("a").ScanAsync(default, 1, cancellationToken: Cancellation);
@@ -127,7 +127,7 @@ public sealed class ScanTests : IAsyncDisposable
     }
 
     [Fact]
-    public void PassCache_WhenFull_ForgetsTheOldestPass()
+    public void A_full_scan_pass_cache_evicts_the_oldest_pass()
     {
         var cache = new ScanPassCache();
 
@@ -138,7 +138,7 @@ public sealed class ScanTests : IAsyncDisposable
     }
 
     [Fact]
-    public void RoutingKey_OfEachSlot_HasThatSlot() => SlotSet.All
+    public void The_routing_key_created_for_a_slot_hashes_to_the_same_slot() => SlotSet.All
         .Where(slot => KeySlot.Of(KeySlot.CreateKey(slot), useHashTags: true) != slot).Count.ShouldBe(0);
 
     [Theory]
@@ -151,14 +151,14 @@ public sealed class ScanTests : IAsyncDisposable
     [InlineData("-1.a")]
     [InlineData("1.2.3")]
     [InlineData("11112222333344445.a")]
-    public void Cursor_FromInvalidText_IsRejected(string? text) => ScanCursor.TryParse(text, out _).ShouldBeFalse();
+    public void TryParse_rejects_an_invalid_cursor(string? text) => ScanCursor.TryParse(text, out _).ShouldBeFalse();
 
     [Theory]
     [InlineData(1, 1, false)] // the cursor does not advance
     [InlineData(1, 2, true)]
     [InlineData(1, 0, true)]
     [InlineData(ulong.MaxValue, 1, false)]
-    public async Task Scan_OfAMemberThatReturnsAnEarlierPosition_FailsWithInvalidReply(
+    public async Task A_scan_fails_with_InvalidReply_if_a_member_moves_the_cursor_backward(
         ulong position, ulong next, bool isGood)
     {
         ulong returned = position;
@@ -180,7 +180,7 @@ public sealed class ScanTests : IAsyncDisposable
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task Scan_AnsweredWithoutAPageOrForNoSlot_FailsWithInvalidReply(bool hasPage)
+    public async Task A_scan_reply_with_no_page_or_no_slots_fails_with_InvalidReply(bool hasPage)
     {
         AnswerB(() => hasPage ? new PeerScanPage(0, 0, []) { SkippedSlots = SlotSet.All } : null);
 
@@ -193,7 +193,7 @@ public sealed class ScanTests : IAsyncDisposable
     [InlineData(1UL)]
     [InlineData(0x8000_0000_0000_0001UL)]
     [InlineData(ulong.MaxValue)]
-    public async Task Scan_FromAnyPositionAndForAnyCount_Terminates(ulong position)
+    public async Task A_scan_with_the_maximum_count_terminates_from_any_position(ulong position)
     {
         await FillAsync(100);
         var header = new PeerHeader(_cluster["b"].RingChecksum, Clock: 0, IsRedirected: false, NotAfter: 0);
@@ -207,7 +207,7 @@ public sealed class ScanTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Scan_OfLongKeys_EndsItsPageByBytes()
+    public async Task A_page_of_long_keys_ends_at_the_byte_limit()
     {
         foreach (int i in Enumerable.Range(0, 1_000)) await SetAsync($"{i}{new string('x', 4_000)}");
 
@@ -218,7 +218,7 @@ public sealed class ScanTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Count_OfMoreThanOneBatchAtAPeer_CountsAllOfIt()
+    public async Task A_count_includes_all_keys_of_a_peer_that_needs_several_batches()
     {
         const int Count = 101_000;
         CacheKey[] keys = [.. Enumerable.Range(0, 4 * Count).Select(i => new CacheKey($"{i}"))
@@ -234,7 +234,7 @@ public sealed class ScanTests : IAsyncDisposable
     [Theory]
     [InlineData(100_095)] // the last entries of a step are returned in whole bucket groups
     [InlineData(int.MaxValue)]
-    public async Task Count_AsReportedByMembers_IsTheirSum(int said)
+    public async Task A_count_is_the_sum_of_the_counts_that_members_report(int said)
     {
         AnswerB(() => new PeerScanPage(0, said, []));
 
@@ -242,7 +242,7 @@ public sealed class ScanTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Count_ImpossiblyLarge_FailsWithInvalidReply()
+    public async Task An_impossibly_large_count_fails_with_InvalidReply()
     {
         AnswerB(() => new PeerScanPage(0, long.MaxValue, []));
 
@@ -251,7 +251,7 @@ public sealed class ScanTests : IAsyncDisposable
     }
 
     [Fact]
-    public void Scan_OfNothing_IsRejectedAtOnce() => Should.Throw<ArgumentOutOfRangeException>(
+    public void A_scan_rejects_a_page_size_of_zero() => Should.Throw<ArgumentOutOfRangeException>(
         () => On("a").ScanAsync(default, 0, cancellationToken: Cancellation).AsTask());
 
     private void AnswerB(Func<PeerScanPage?> page) => _cluster.Transport.Listen(

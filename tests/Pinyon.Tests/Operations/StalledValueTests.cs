@@ -7,7 +7,7 @@ namespace Pinyon.Tests.Operations;
 public sealed class StalledValueTests
 {
     [Fact]
-    public async Task Get_ValueThatStalls_FailsAtTheRequestTimeout()
+    public async Task A_get_whose_value_stream_stalls_fails_at_the_request_timeout()
     {
         var time = new ManualTimeProvider();
         await using var node = new PinyonNode(new PinyonNodeOptions

@@ -59,7 +59,7 @@ public sealed class UnansweredWriteTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task LargeWrite_ThatArrivesLate_IsRepeatedWithTheRemainingTime()
+    public async Task A_large_write_that_arrives_late_is_retried_in_the_remaining_time()
     {
         List<PeerHeader> headers = [];
         _cluster.Transport.BeforeDelivery = (_, request) =>
@@ -77,7 +77,7 @@ public sealed class UnansweredWriteTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Update_WhoseReplyIsLost_IsAppliedOnceAndItsOutcomeUnknown()
+    public async Task An_update_whose_reply_is_lost_is_applied_once_and_has_an_unknown_outcome()
     {
         _cluster.Transport.BeforeReply = (_, _) => throw new IOException("the connection was reset");
 
@@ -90,7 +90,7 @@ public sealed class UnansweredWriteTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Update_ThatArrivesWhenItsSenderHasGivenUp_ChangesNothing()
+    public async Task An_update_that_arrives_after_its_sender_timed_out_changes_nothing()
     {
         var onItsWay = new TaskCompletionSource();
         var arrived = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);

@@ -56,7 +56,7 @@ public sealed class UnknownOutcomeTests
     }
 
     [Fact]
-    public void Failure_OfAReplyThatExceededTheBudget_IsNotARejectionOfTheWrite()
+    public void A_write_is_not_reported_as_rejected_when_its_reply_exceeds_the_budget()
     {
         var exception = new PeerException(PeerFailure.Busy, "no room") { IsReplyFailure = true };
         var plain = new PeerItem(new CacheKey(new byte[1]));
@@ -69,7 +69,7 @@ public sealed class UnknownOutcomeTests
     }
 
     [Fact]
-    public void Failure_OfAConditionalWriteThatWasNeverSent_KeepsItsFailureKind()
+    public void A_conditional_write_that_was_never_sent_keeps_its_original_failure_kind()
     {
         var exception = new PeerException(PeerFailure.Unreachable, "b is away") { WasNeverSent = true };
 

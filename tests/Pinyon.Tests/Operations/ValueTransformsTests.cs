@@ -17,14 +17,14 @@ public sealed class ValueTransformsTests
     [InlineData("9223372036854775806", 1, "9223372036854775807")]
     [InlineData("-9223372036854775807", -1, "-9223372036854775808")]
     [InlineData("-9223372036854775808", long.MaxValue, "-1")]
-    public void Increment_OfANumber_IsTheSum(string? old, long amount, string expected) =>
+    public void Increment_adds_the_amount_to_the_stored_number(string? old, long amount, string expected) =>
         Change(PeerUpdateKind.Increment, old, "", amount).ShouldBe((null, expected));
 
     [Theory]
     [InlineData("9223372036854775807", 1)]
     [InlineData("-9223372036854775808", -1)]
     [InlineData("-2", long.MinValue)]
-    public void Increment_BeyondSixtyFourBits_IsRejected(string old, long amount) =>
+    public void Increment_rejects_a_result_that_overflows_64_bits(string old, long amount) =>
         Change(PeerUpdateKind.Increment, old, "", amount).ShouldBe((PeerStatus.Overflow, ""));
 
     [Theory]
@@ -43,13 +43,13 @@ public sealed class ValueTransformsTests
     [InlineData("1e3")]
     [InlineData("9223372036854775808")]
     [InlineData("99999999999999999999999999")]
-    public void Increment_OfANonNumber_IsRejected(string old) =>
+    public void Increment_rejects_a_value_that_is_not_a_number(string old) =>
         Change(PeerUpdateKind.Increment, old, "", 1).ShouldBe((PeerStatus.NotANumber, ""));
 
     [Theory]
     [InlineData("100", "105")]
     [InlineData("one", null)]
-    public void Increment_WithoutAnEntry_CountsFromTheItemsInitialValue(string start, string? expected) =>
+    public void Increment_starts_from_the_initial_value_when_there_is_no_entry(string start, string? expected) =>
         Change(PeerUpdateKind.Increment, null, start, 5)
             .ShouldBe(expected is null ? (PeerStatus.NotANumber, "") : (null, expected));
 

@@ -13,7 +13,7 @@ public sealed class VersionTests : IAsyncDisposable
     public ValueTask DisposeAsync() => _cluster.DisposeAsync();
 
     [Fact]
-    public async Task Write_OfAKey_RaisesItsVersion()
+    public async Task Each_write_raises_the_version_of_its_key()
     {
         ulong last = 0;
         foreach (CacheGroup group in (CacheGroup[])[On("a"), On("b"), On("a"), On("b")])
@@ -26,7 +26,7 @@ public sealed class VersionTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Request_OfAMemberWhoseClockIsAhead_MovesTheReceiversClock()
+    public async Task A_request_with_a_later_clock_advances_the_clock_of_the_receiver()
     {
         // The clock of c is an hour ahead. Once a has seen that clock, its writes are newer than those of c.
         var ahead = new FakeTimeProvider(_cluster.Time.GetUtcNow());
@@ -44,7 +44,7 @@ public sealed class VersionTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Reply_OfAMemberWhoseClockIsAhead_MovesTheSendersClock()
+    public async Task A_reply_with_a_later_clock_advances_the_clock_of_the_caller()
     {
         // d only reads from c, whose clock is an hour ahead. Later local writes of d must be above that clock.
         var ahead = new FakeTimeProvider(_cluster.Time.GetUtcNow());
@@ -62,7 +62,7 @@ public sealed class VersionTests : IAsyncDisposable
     }
 
     [Fact]
-    public void Write_ToAnEntryThatIsNewerThanTheClock_IsIssuedAboveIt()
+    public void A_write_raises_the_version_even_if_the_entry_is_ahead_of_the_clock()
     {
         using var store = new EntryStore(new StoreOptions { BudgetBytes = 1 << 20 });
         var clock = new HybridClock(_cluster.Time);
@@ -81,7 +81,7 @@ public sealed class VersionTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Request_ThatCarriesAClock_IsAnsweredWithOneNoEarlier()
+    public async Task The_clock_in_a_reply_is_never_behind_the_clock_in_the_request()
     {
         ulong clock = (ulong)_cluster.Time.GetUtcNow().AddHours(20).ToUnixTimeMilliseconds() << 16;
         var header = new PeerHeader(0, clock, IsRedirected: true, NotAfter: 0);

@@ -19,7 +19,7 @@ public sealed class WriteDeadlineTests : IAsyncDisposable
     [InlineData("Delete")]
     [InlineData("Clear")]
     [InlineData("RemoveTag")]
-    public async Task Write_HeldUpBeyondItsDeadline_IsNotApplied(string operation)
+    public async Task A_write_delayed_past_its_deadline_is_not_applied(string operation)
     {
         CacheKey key = TestCluster.KeysOf(_cluster["a"], "b").First();
         await On("b").SetAsync(key, new CacheValue("old"u8.ToArray()), Cancellation);
@@ -45,7 +45,7 @@ public sealed class WriteDeadlineTests : IAsyncDisposable
     [Theory]
     [InlineData(30)]
     [InlineData(2 * 86_400)]
-    public async Task Write_ToAnOwnerWhoseClockIsAhead_IsRepeatedByItsClock(int seconds)
+    public async Task A_write_to_an_owner_whose_clock_is_ahead_is_retried_with_an_adjusted_deadline(int seconds)
     {
         var ahead = new FakeTimeProvider(_cluster.Time.GetUtcNow());
         ahead.Advance(TimeSpan.FromSeconds(seconds));
@@ -63,7 +63,7 @@ public sealed class WriteDeadlineTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Write_WhileTheOwnerSeesAClockFartherAhead_IsRetriedUntilItMeetsItsDeadline()
+    public async Task A_write_is_retried_again_when_the_clock_of_the_owner_jumps_further_ahead()
     {
         // d calls c, whose clock is 10 s ahead. Before d retries, c sees the clock of b, which is 30 s ahead.
         string[] names = ["b", "c", "d"];
@@ -96,7 +96,7 @@ public sealed class WriteDeadlineTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Batch_WhoseDeadlinePassesWhileItIsApplied_RejectsTheRemainingItems()
+    public async Task A_batch_rejects_its_remaining_items_once_the_deadline_passes()
     {
         var creeping = new CreepingTimeProvider(TimeSpan.FromMilliseconds(1));
         _cluster.Start("c", [TestCluster.MemberNamed("c")], creeping);
@@ -115,7 +115,7 @@ public sealed class WriteDeadlineTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Write_WhoseDeadlinePassesWhileItIsApplied_IsVersionedBeforeItOrRejected()
+    public async Task A_paused_write_is_either_versioned_before_its_deadline_or_rejected()
     {
         // Pause the owner for ten seconds at each of its clock reads in turn.
         for (int clockRead = 1; clockRead <= 20; clockRead++)
@@ -162,7 +162,7 @@ public sealed class WriteDeadlineTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Write_RejectedRepeatedly_FailsWithDeadlineExceeded()
+    public async Task A_write_that_keeps_missing_its_deadline_fails_with_NotAppliedInTime()
     {
         // An owner whose clock leaps by a minute whenever a write comes.
         var leaping = new FakeTimeProvider(_cluster.Time.GetUtcNow());

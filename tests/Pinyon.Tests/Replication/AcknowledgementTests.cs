@@ -12,7 +12,7 @@ public sealed class AcknowledgementTests
     [Theory]
     [InlineData(true, 200)]
     [InlineData(false, 0)]
-    public void Set_WithAReplicaFarAway_WaitsForItOrNotAndReachesIt(bool waits, int milliseconds) =>
+    public void A_set_reaches_a_distant_replica_and_waits_only_with_WaitForReplicas(bool waits, int milliseconds) =>
         ChangingCluster.Run("ab", ByOwner.With(group => group.WaitForReplicas = waits), async cluster =>
         {
             CacheKey key = ChangingCluster.KeyOf(("ab", 'a'));
@@ -26,7 +26,7 @@ public sealed class AcknowledgementTests
         });
 
     [Fact]
-    public void Sets_FasterThanTheReplicaTakesThem_WaitForItAfterAll() =>
+    public void Asynchronous_replication_slows_down_sets_that_outpace_the_replica() =>
         ChangingCluster.Run("ab", ByOwner, async cluster =>
         {
             CacheKey[] keys = [.. ChangingCluster.KeysOf(("ab", 'a')).Take(5_000)];

@@ -25,7 +25,7 @@ public sealed class FallbackTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Get_WithoutItsOwner_ReadsWhatWasWritten()
+    public async Task A_get_reads_the_replica_when_the_owner_is_down()
     {
         await _plain.SetAsync("a", "nut");
         _plain.Set(_plain.Owner, InProcessLinkState.Refused);
@@ -44,7 +44,7 @@ public sealed class FallbackTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Get_WithoutItsOwner_SeesWhatWasRemovedAsRemoved()
+    public async Task A_removed_key_stays_removed_when_the_owner_is_down()
     {
         await _plain.SetAsync("a", "nut");
         await _plain.RemoveAsync("a");
@@ -55,7 +55,7 @@ public sealed class FallbackTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task GetMany_WithoutOneOwner_ReadsTheKeysOfAll()
+    public async Task GetMany_returns_all_keys_when_one_owner_is_down()
     {
         CacheKey[] keys = [.. Enumerable.Range(0, 100).Select(i => new CacheKey($"key-{i}"))];
         var value = new CacheValue("nut"u8.ToArray());
@@ -71,7 +71,7 @@ public sealed class FallbackTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Get_OfAMissingKeyWithoutItsOwner_IsLoadedOnceAtTheFallback()
+    public async Task The_fallback_node_loads_a_missing_key_once_when_the_owner_is_down()
     {
         _loader.Hold();
         _cluster.Set(_cluster.Owner, InProcessLinkState.Refused);
@@ -88,7 +88,7 @@ public sealed class FallbackTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task GetMany_OfMissingKeysWithoutAnyOwner_LoadsThemAtTheirFallbacks()
+    public async Task GetMany_loads_the_missing_keys_of_a_down_owner_at_fallback_nodes()
     {
         CacheKey[] keys = [.. Enumerable.Range(0, 20).Select(i => new CacheKey($"key-{i}"))];
         _cluster.Set("b", InProcessLinkState.Refused);
@@ -100,7 +100,7 @@ public sealed class FallbackTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Get_WithTwoReplicasOfWhichTheFirstIsGoneToo_IsServedByTheSecond()
+    public async Task The_second_replica_serves_a_get_when_the_owner_and_first_replica_are_down()
     {
         await using var cluster = new ReplicaCluster(ReplicaCluster.Group.With(group => group.ReplicaCount = 2));
         await cluster.SetAsync("a", "nut");
@@ -112,7 +112,7 @@ public sealed class FallbackTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Get_WithOwnerAndAllReplicasGone_FindsNothing()
+    public async Task A_get_misses_when_the_owner_and_all_replicas_are_down()
     {
         await _plain.SetAsync("a", "nut");
         _plain.Set(_plain.Owner, InProcessLinkState.Refused);
@@ -122,7 +122,7 @@ public sealed class FallbackTests : IAsyncDisposable
     }
 
     [Fact]
-    public void Get_WithAnOwnerThatOnlyDoesNotAnswer_IsNotReadElsewhere() => _plain.Run(async () =>
+    public void A_get_to_a_slow_but_live_owner_times_out_instead_of_failing_over() => _plain.Run(async () =>
     {
         // A slow loader is not a dead owner.
         await _plain.SetAsync("a", "nut");
@@ -145,7 +145,7 @@ public sealed class FallbackTests : IAsyncDisposable
     });
 
     [Fact]
-    public void Write_WithoutItsOwner_IsStoredByTheReplicaAndHandedOffToTheOwner() => _plain.Run(async () =>
+    public void The_replica_stores_a_write_for_a_down_owner_and_hands_it_off_later() => _plain.Run(async () =>
     {
         await _plain.SetAsync("a", "nut");
         _plain.Set(_plain.Owner, InProcessLinkState.Refused);
@@ -164,7 +164,7 @@ public sealed class FallbackTests : IAsyncDisposable
     });
 
     [Fact]
-    public void Write_ThatTheOwnerReplicatesWhenItIsBack_UndoesNoWriteOfTheFallback() => _plain.Run(async () =>
+    public void Late_replication_from_a_returning_owner_undoes_no_fallback_write() => _plain.Run(async () =>
     {
         var held = new TaskCompletionSource();
         _plain.Transport.BeforeDelivery = (_, request) =>
@@ -183,7 +183,7 @@ public sealed class FallbackTests : IAsyncDisposable
     });
 
     [Fact]
-    public async Task Get_AnsweredByAFallback_IsNotNearCached()
+    public async Task A_value_served_by_a_fallback_node_is_not_near_cached()
     {
         await using var cluster =
             new ReplicaCluster(ReplicaCluster.Group.With(group => group.NearCacheMinReadsPerSecond = 0));

@@ -19,7 +19,7 @@ public sealed class FallbackUpdateTests
     private static readonly CacheKey Key = ChangingCluster.KeyInOrder(Members);
 
     [Fact]
-    public void Increment_WithReplicas_ContinuesAndReachesTheOtherReplicaAndTheOwner() => Run(2, async cluster =>
+    public void A_fallback_increment_continues_the_count_and_reaches_replica_and_owner() => Run(2, async cluster =>
     {
         await cluster.SetAsync('d', Key, "41");
         SetLinksOf(cluster, 'a', InProcessLinkState.Refused);
@@ -33,7 +33,7 @@ public sealed class FallbackUpdateTests
     });
 
     [Fact]
-    public void Increment_AfterTheFallbackNodeFailsToo_ContinuesAtTheNextReplica() => Run(2, async cluster =>
+    public void An_increment_continues_at_the_next_replica_when_the_fallback_also_fails() => Run(2, async cluster =>
     {
         await cluster.SetAsync('d', Key, "41");
         await cluster.StopAsync('a');
@@ -44,20 +44,21 @@ public sealed class FallbackUpdateTests
     });
 
     [Fact]
-    public void Increment_WithoutReplicas_StartsFromZeroAndOverwritesTheOwnersCounter() => Run(0, async cluster =>
-    {
-        await cluster.SetAsync('d', Key, "41");
-        SetLinksOf(cluster, 'a', InProcessLinkState.Refused);
+    public void Without_replicas_a_fallback_counter_starts_at_zero_and_overwrites_the_original() =>
+        Run(0, async cluster =>
+        {
+            await cluster.SetAsync('d', Key, "41");
+            SetLinksOf(cluster, 'a', InProcessLinkState.Refused);
 
-        long[] counts = await Task.WhenAll("bcdbcd".Select(node => cluster.On(node).IncrementAsync(Key).AsTask()));
+            long[] counts = await Task.WhenAll("bcdbcd".Select(node => cluster.On(node).IncrementAsync(Key).AsTask()));
 
-        counts.ShouldBe([1, 2, 3, 4, 5, 6], ignoreOrder: true);
-        await ReconnectOwnerAsync(cluster);
-        cluster.StoredAt('a', Key).ShouldBe("6");
-    });
+            counts.ShouldBe([1, 2, 3, 4, 5, 6], ignoreOrder: true);
+            await ReconnectOwnerAsync(cluster);
+            cluster.StoredAt('a', Key).ShouldBe("6");
+        });
 
     [Fact]
-    public void ConditionalWrites_WithAReplica_CompareTheOwnersVersion() => Run(1, async cluster =>
+    public void Conditional_writes_at_a_replica_use_the_versions_issued_by_the_owner() => Run(1, async cluster =>
     {
         CacheGroup group = cluster.On('d');
         ulong first = (await group.TrySetAsync(Key, ValueOf("one"), WriteCondition.IfAbsent)).Version;
@@ -74,24 +75,25 @@ public sealed class FallbackUpdateTests
     });
 
     [Fact]
-    public void ConditionalWrites_ThatFindNoEntry_LeaveTheOwnersEntry() => Run(0, async cluster =>
-    {
-        CacheGroup group = cluster.On('d');
-        ulong version = (await group.TrySetAsync(Key, ValueOf("one"), WriteCondition.IfAbsent)).Version;
-        SetLinksOf(cluster, 'a', InProcessLinkState.Refused);
+    public void Conditional_writes_that_miss_at_the_fallback_leave_the_original_entry_intact() =>
+        Run(0, async cluster =>
+        {
+            CacheGroup group = cluster.On('d');
+            ulong version = (await group.TrySetAsync(Key, ValueOf("one"), WriteCondition.IfAbsent)).Version;
+            SetLinksOf(cluster, 'a', InProcessLinkState.Refused);
 
-        (await group.TrySetAsync(Key, ValueOf("two"), WriteCondition.IfVersion(version))).IsStored.ShouldBeFalse();
-        (await group.RemoveAsync(Key, version)).ShouldBeFalse();
-        (await group.ExpireAsync(Key, TimeSpan.FromSeconds(1))).ShouldBeFalse();
+            (await group.TrySetAsync(Key, ValueOf("two"), WriteCondition.IfVersion(version))).IsStored.ShouldBeFalse();
+            (await group.RemoveAsync(Key, version)).ShouldBeFalse();
+            (await group.ExpireAsync(Key, TimeSpan.FromSeconds(1))).ShouldBeFalse();
 
-        await ReconnectOwnerAsync(cluster);
-        (await cluster.GetAsync('d', Key)).ShouldBe("one");
-    });
+            await ReconnectOwnerAsync(cluster);
+            (await cluster.GetAsync('d', Key)).ShouldBe("one");
+        });
 
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void Update_OfAValueThatTheFallbackNodeLoaded_ReplacesTheOwnersEntry(bool changesOnlyTheExpiration)
+    public void Updating_a_value_loaded_by_the_fallback_replaces_the_entry_of_the_owner(bool changesOnlyTheExpiration)
     {
         GroupOptions options = ChangingCluster.Group();
         options.Loader = (_, _, _) => new(ScriptedLoader.Text("1"));
@@ -113,7 +115,7 @@ public sealed class FallbackUpdateTests
     }
 
     [Fact]
-    public void Increment_WhileTheFallbackNodeReachesTheOwner_IsRefused() => Run(1, async cluster =>
+    public void A_fallback_node_refuses_an_increment_while_it_can_reach_the_owner() => Run(1, async cluster =>
     {
         await cluster.SetAsync('d', Key, "41");
         cluster.SetLinks("a", "d", InProcessLinkState.Refused);
@@ -125,7 +127,7 @@ public sealed class FallbackUpdateTests
     });
 
     [Fact]
-    public void Increment_ThatAFrozenOwnerHasReceived_IsNeitherRepeatedNorAppliedLater() => Run(1, async cluster =>
+    public void An_increment_sent_to_a_frozen_owner_is_neither_retried_nor_applied_late() => Run(1, async cluster =>
     {
         await cluster.SetAsync('d', Key, "41");
         SetLinksOf(cluster, 'a', InProcessLinkState.Held);
@@ -142,7 +144,7 @@ public sealed class FallbackUpdateTests
     });
 
     [Fact]
-    public void Increment_RedirectedToADownMemberAndThenUnanswered_HasAnUnknownOutcome() => Run(0, async cluster =>
+    public void An_increment_left_unanswered_after_a_failed_redirect_has_an_unknown_outcome() => Run(0, async cluster =>
     {
         // The owner redirects the increment to e, which has exited, and then loses the reply to the second attempt.
         cluster.Transport.SetLink(TestCluster.MemberNamed("e"), InProcessLinkState.Refused);

@@ -23,7 +23,8 @@ public sealed class FrozenFallbackTests
     [InlineData("ab", 'e', 2)]
     [InlineData("abc", 'd', 0)]
     [InlineData("abc", 'e', 1)]
-    public void FirstWrite_SucceedsInTimeAndIsNotUndone(string frozen, char caller, int replicas) =>
+    public void The_first_write_after_members_freeze_succeeds_in_time_and_is_not_undone(
+        string frozen, char caller, int replicas) =>
         ChangingCluster.Run(Members, ChangingCluster.Group(replicas), async cluster =>
         {
             await cluster.SetAsync(caller, Key, "old");
@@ -40,7 +41,7 @@ public sealed class FrozenFallbackTests
         });
 
     [Fact]
-    public void FirstRead_IsServedInTimeByTheSecondReplica() =>
+    public void The_second_replica_serves_a_read_in_time_when_owner_and_fallback_freeze() =>
         ChangingCluster.Run(Members, ChangingCluster.Group(replicas: 2), async cluster =>
         {
             await cluster.SetAsync('e', Key, "old");
@@ -53,7 +54,7 @@ public sealed class FrozenFallbackTests
         });
 
     [Fact]
-    public void FirstRead_DoesNotWaitForAFrozenMemberAfterTheFallbackNode() =>
+    public void A_read_does_not_wait_for_a_frozen_member_ranked_after_the_fallback_node() =>
         ChangingCluster.Run(Members, ChangingCluster.Group(replicas: 1), async cluster =>
         {
             await cluster.SetAsync('e', Key, "old");
@@ -66,7 +67,7 @@ public sealed class FrozenFallbackTests
         });
 
     [Fact]
-    public void FirstWrite_OfAMegabyte_IsVerifiedWhileItsFirstAttemptExpires() =>
+    public void A_megabyte_write_to_a_frozen_owner_fails_over_in_time() =>
         ChangingCluster.Run(Members, ChangingCluster.Group(), async cluster =>
         {
             await cluster.SetAsync('e', Key, "old");

@@ -9,7 +9,7 @@ namespace Pinyon.Tests.Replication;
 public sealed class FullReplicaTests
 {
     [Fact]
-    public void Write_ThatTheReplicaCannotStore_IsCountedOnce() => VirtualCluster.Run(
+    public void A_write_that_the_replica_cannot_store_is_counted_once() => VirtualCluster.Run(
         1,
         pinyon => Configure(pinyon, memoryBytes: 16 << 20),
         async cluster =>
@@ -32,7 +32,7 @@ public sealed class FullReplicaTests
     [Theory]
     [InlineData(EvictionScope.All)]
     [InlineData(EvictionScope.None)]
-    public async Task Collection_TooLargeForTheReplica_IsCountedAndLoggedOnce(EvictionScope scope)
+    public async Task Collections_too_large_for_the_replica_are_all_counted_but_logged_once(EvictionScope scope)
     {
         var log = new RecordedLog();
         var group = new GroupOptions { Name = PinyonNodeOptions.DefaultGroup, ReplicaCount = 1, EvictionScope = scope };
@@ -54,7 +54,7 @@ public sealed class FullReplicaTests
     }
 
     [Fact]
-    public void Entry_TooLargeForTheMemberThatItMigratesTo_IsCounted() => VirtualCluster.Run(
+    public void An_entry_too_large_for_its_migration_target_is_counted() => VirtualCluster.Run(
         1,
         pinyon => pinyon.Configure(options => options.MemoryBytes = 64 << 20),
         async cluster =>
@@ -78,7 +78,7 @@ public sealed class FullReplicaTests
     [InlineData(3, 1, 58, false)]
     [InlineData(4, 2, 58, false)]
     [Trait("Tier", "integration")]
-    public void Writes_WhileEachMemberIsReplaced_ComeBeforeFurtherReplicas(
+    public void New_writes_take_priority_over_restoring_replicas_while_members_are_replaced(
         int members, int replicas, int usedPercent, bool restoresReplicas) => VirtualCluster.Run(
         members,
         pinyon => Configure(pinyon, memoryBytes: 4 << 20, replicas),

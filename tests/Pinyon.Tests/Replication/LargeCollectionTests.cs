@@ -22,27 +22,28 @@ public sealed class LargeCollectionTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void Transfer_SlowerThanWritersWait_IsSharedAndFollowedByPatches(bool waits) => Run(waits, async () =>
-    {
-        OnTransfer(() => PassAsync(2500));
-        await ChangeAsync($"hash pine; patch pine {SmallLength}");
-
-        // Unless they are slowed down, these writers produce more patches during the transfer than can be sent.
-        await Task.WhenAll(Enumerable.Range(0, 4).Select(async writer =>
+    public void Writes_during_a_slow_transfer_follow_as_patches_without_a_second_transfer(bool waits) =>
+        Run(waits, async () =>
         {
-            for (int i = 0; i < 100; i++)
-            {
-                await PassAsync(10);
-                await ChangeAsync($"write pine {(writer * 100_000) + i} {i}{new string('a', 10_000)}");
-            }
-        }));
+            OnTransfer(() => PassAsync(2500));
+            await ChangeAsync($"hash pine; patch pine {SmallLength}");
 
-        await AssertReplicatedAsync();
-        _transfers.ShouldBe(1);
-    });
+            // Unless they are slowed down, these writers produce more patches during the transfer than can be sent.
+            await Task.WhenAll(Enumerable.Range(0, 4).Select(async writer =>
+            {
+                for (int i = 0; i < 100; i++)
+                {
+                    await PassAsync(10);
+                    await ChangeAsync($"write pine {(writer * 100_000) + i} {i}{new string('a', 10_000)}");
+                }
+            }));
+
+            await AssertReplicatedAsync();
+            _transfers.ShouldBe(1);
+        });
 
     [Fact]
-    public void Transfer_ThatBreaks_LeavesTheOldStateAndIsRepeated() => Run(waits: true, async () =>
+    public void A_broken_transfer_leaves_the_old_replica_state_and_is_retried() => Run(waits: true, async () =>
     {
         await ChangeAsync("hash pine");
         OnTransfer(async () =>
@@ -59,7 +60,7 @@ public sealed class LargeCollectionTests
     });
 
     [Fact]
-    public void Transfer_OvertakenByARemoval_DoesNotRestoreTheCollection() => Run(waits: true, async () =>
+    public void A_transfer_overtaken_by_a_removal_does_not_restore_the_collection() => Run(waits: true, async () =>
     {
         OnTransfer(() => PassAsync(2500));
         await ChangeAsync($"hash pine; patch pine {SmallLength}");
@@ -73,25 +74,26 @@ public sealed class LargeCollectionTests
 
     [Fact]
     [Trait("Tier", "integration")]
-    public void Collection_LargerThanAnyString_GrowsOnTheReplicaAndSurvivesAFailover() => Run(waits: true, async () =>
-    {
-        OnTransfer(() => Task.CompletedTask);
-        await ChangeAsync($"hash pine; patch pine {OversizedLength} {OversizedLength - 1} a");
-        await ChangeAsync($"patch pine {OversizedLength + 1} {OversizedLength} b");
-        foreach (string node in new[] { _cluster.Owner, _cluster.Other })
+    public void A_collection_above_the_string_size_limit_is_replicated_and_survives_failover() =>
+        Run(waits: true, async () =>
         {
-            CacheException error = await Assert.ThrowsAsync<CacheException>(() => _cluster.GetAsync(node));
-            error.Failure.ShouldBe(CacheFailure.WrongType);
-        }
+            OnTransfer(() => Task.CompletedTask);
+            await ChangeAsync($"hash pine; patch pine {OversizedLength} {OversizedLength - 1} a");
+            await ChangeAsync($"patch pine {OversizedLength + 1} {OversizedLength} b");
+            foreach (string node in new[] { _cluster.Owner, _cluster.Other })
+            {
+                CacheException error = await Assert.ThrowsAsync<CacheException>(() => _cluster.GetAsync(node));
+                error.Failure.ShouldBe(CacheFailure.WrongType);
+            }
 
-        _transfers.ShouldBe(1);
-        _cluster.Set(_cluster.Owner, InProcessLinkState.Refused);
+            _transfers.ShouldBe(1);
+            _cluster.Set(_cluster.Owner, InProcessLinkState.Refused);
 
-        (await _cluster.On(_cluster.Other).RunAsync($"range pine {OversizedLength - 1} 9")).ShouldBe("ab");
-    });
+            (await _cluster.On(_cluster.Other).RunAsync($"range pine {OversizedLength - 1} 9")).ShouldBe("ab");
+        });
 
     [Fact]
-    public async Task Patch_BeyondAQuarterOfTheMemory_IsRefusedAndChangesNothing()
+    public async Task A_patch_that_grows_a_collection_beyond_a_quarter_of_memory_is_refused()
     {
         await using var cluster = new TestCluster { MemoryBytes = MemoryBytes };
         CacheGroup group = StartNode(cluster);
@@ -103,7 +105,7 @@ public sealed class LargeCollectionTests
 
     [Fact]
     [Trait("Tier", "full")]
-    public async Task Collection_InUseAndLargerThanAShard_GrowsInAFullCacheAndIsNotEvicted()
+    public async Task An_active_collection_larger_than_a_shard_grows_in_a_full_cache_without_eviction()
     {
         await using var cluster = new TestCluster { MemoryBytes = MemoryBytes };
         CacheGroup group = StartNode(cluster);

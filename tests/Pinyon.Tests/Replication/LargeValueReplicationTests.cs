@@ -22,7 +22,7 @@ public sealed class LargeValueReplicationTests : IAsyncDisposable
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task Set_OfALargeValue_IsTheSameAtTheReplica(bool isTagged)
+    public async Task The_replica_stores_an_identical_copy_of_a_large_value(bool isTagged)
     {
         await SetAsync(_cluster.Owner, _cluster.Key, 7, isTagged ? ["tag"] : []);
 
@@ -37,7 +37,7 @@ public sealed class LargeValueReplicationTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Set_ManyWithOneLargeValue_ReplicatesAll()
+    public async Task SetMany_replicates_all_entries_when_one_value_is_large()
     {
         CacheKey[] keys = [.. TestCluster.KeysOf(_cluster["a"], _cluster.Owner).Take(5)];
         await _cluster.On(_cluster.Other).SetManyAsync(
@@ -48,7 +48,7 @@ public sealed class LargeValueReplicationTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Set_ByTwoOwnersThatReplicateToEachOther_DoesNotDeadlock()
+    public async Task Two_owners_replicating_large_values_to_each_other_do_not_deadlock()
     {
         // A node's store cannot pin one value of this size and receive another at the same time.
         const int Larger = 3 * Large;
@@ -74,7 +74,7 @@ public sealed class LargeValueReplicationTests : IAsyncDisposable
     }
 
     [Fact]
-    public void Set_ThatWaitsForItsReplica_ReleasesItsReceiveSpaceToTheNextWrite()
+    public void A_set_frees_its_receive_space_while_it_waits_for_the_replica()
     {
         int sent = 0;
         var bothSent = new TaskCompletionSource();

@@ -34,7 +34,7 @@ public sealed class LostOwnerTests : IAsyncDisposable
     }
 
     [Fact]
-    public void Requests_WithADeadOwner_AreServedByItsFallbackAtOnce() => _cluster.Run(async () =>
+    public void The_fallback_node_serves_requests_for_a_dead_owner_without_delay() => _cluster.Run(async () =>
     {
         _cluster.Set(_cluster.Owner, InProcessLinkState.Refused);
         long began = _cluster.Time.GetTimestamp();
@@ -48,7 +48,7 @@ public sealed class LostOwnerTests : IAsyncDisposable
     });
 
     [Fact]
-    public void Requests_WithAFrozenOwner_WaitForItOnlyOnce() => _cluster.Run(async () =>
+    public void Only_the_first_read_and_write_wait_for_a_frozen_owner() => _cluster.Run(async () =>
     {
         await _cluster.SetAsync(_cluster.Other, "nut");
         _cluster.Set(_cluster.Owner, InProcessLinkState.Held);
@@ -61,7 +61,7 @@ public sealed class LostOwnerTests : IAsyncDisposable
     });
 
     [Fact]
-    public void Owner_ThatIsOnlySlow_IsNotDown() => _cluster.Run(async () =>
+    public void A_slow_owner_is_not_marked_as_down() => _cluster.Run(async () =>
     {
         await _cluster.SetAsync(_cluster.Other, "nut");
         var never = new TaskCompletionSource();
@@ -83,7 +83,7 @@ public sealed class LostOwnerTests : IAsyncDisposable
     });
 
     [Fact]
-    public void Connection_ThatBreaks_DoesNotMakeItsMemberDown() => _cluster.Run(async () =>
+    public void One_broken_connection_does_not_mark_a_member_as_down() => _cluster.Run(async () =>
     {
         await _cluster.SetAsync(_cluster.Other, "nut");
 
@@ -94,7 +94,7 @@ public sealed class LostOwnerTests : IAsyncDisposable
     });
 
     [Fact]
-    public void Owner_ThatReturns_IsNoticedAndReceivesTheFallbacksWrites() => _cluster.Run(async () =>
+    public void A_returning_owner_is_detected_and_receives_the_fallback_writes() => _cluster.Run(async () =>
     {
         CacheKey removed = TestCluster.KeysOf(_cluster["a"], _cluster.Owner).First(ReplicaIsFallbackFor);
         await _cluster.SetAsync(_cluster.Other, "old");
@@ -122,22 +122,23 @@ public sealed class LostOwnerTests : IAsyncDisposable
     [InlineData(10)]
     [InlineData(100_000)]
     [InlineData(400_000)]
-    public void Write_ThatAFrozenOwnerFindsOnWaking_UndoesNothing(int length) => _cluster.Run(async () =>
-    {
-        await _cluster.SetAsync(_cluster.Other, "first");
-        _cluster.Set(_cluster.Owner, InProcessLinkState.Held);
-        await _cluster.SetAsync(_cluster.Other, new string('2', length));
-        await _cluster.SetAsync(_cluster.Other, "third");
+    public void A_stale_write_that_a_frozen_owner_receives_on_resuming_undoes_nothing(int length) =>
+        _cluster.Run(async () =>
+        {
+            await _cluster.SetAsync(_cluster.Other, "first");
+            _cluster.Set(_cluster.Owner, InProcessLinkState.Held);
+            await _cluster.SetAsync(_cluster.Other, new string('2', length));
+            await _cluster.SetAsync(_cluster.Other, "third");
 
-        _cluster.Set(_cluster.Owner, InProcessLinkState.Up);
-        await Task.Delay(Returned, _cluster.Time);
+            _cluster.Set(_cluster.Owner, InProcessLinkState.Up);
+            await Task.Delay(Returned, _cluster.Time);
 
-        (await _cluster.GetAsync(_cluster.Other)).ShouldBe("third");
-        _cluster[_cluster.Owner].Statistics.WritesPastDeadline.ShouldBe(1);
-    });
+            (await _cluster.GetAsync(_cluster.Other)).ShouldBe("third");
+            _cluster[_cluster.Owner].Statistics.WritesPastDeadline.ShouldBe(1);
+        });
 
     [Fact]
-    public async Task Fallback_ThatReachesTheOwner_WritesNothing()
+    public async Task A_fallback_node_rejects_writes_while_it_can_reach_the_owner()
     {
         (await WriteInsteadAsync(new PeerItem(_cluster.Key, "nut"u8.ToArray())))
             .ShouldBe(PeerStatus.RejectedByFallback);
@@ -149,7 +150,7 @@ public sealed class LostOwnerTests : IAsyncDisposable
     }
 
     [Fact]
-    public void Link_CutBetweenACallerAndTheOwnerAlone_FailsTheWritesOfThisCaller() =>
+    public void Writes_fail_when_only_the_caller_is_partitioned_from_the_owner() =>
         ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
         {
             CacheKey key = ChangingCluster.KeyOf(("abc", 'a'), ("bc", 'b')); // b is the fallback for a, and can reach a
@@ -172,7 +173,7 @@ public sealed class LostOwnerTests : IAsyncDisposable
         });
 
     [Fact]
-    public async Task Member_CalledAsFallbackOutOfOrder_RepliesMoved()
+    public async Task A_member_addressed_with_the_wrong_fallback_rank_replies_Moved()
     {
         var header = new PeerHeader(_cluster["a"].RingChecksum, 0, IsRedirected: false, 0) { FallbackRank = 1 };
         var request = new PeerRequest(PeerOperation.Get, "default", header, [new PeerItem(_cluster.Key)]);
@@ -183,7 +184,7 @@ public sealed class LostOwnerTests : IAsyncDisposable
     }
 
     [Fact]
-    public void Loads_WhileTheOwnerIsLost_AreTwoAtMostAndNothingOfThemIsFoundAtTheNextLoss() => _loading.Run(async () =>
+    public void An_outage_loads_a_key_at_most_twice_and_the_next_outage_loads_it_afresh() => _loading.Run(async () =>
     {
         _loading.Set(_loading.Owner, InProcessLinkState.Held);
         await Task.WhenAll(Enumerable.Range(0, 20)

@@ -22,7 +22,7 @@ public sealed class MovedClockTests : IAsyncDisposable
     [InlineData(0)]
     [InlineData(50)] // a clock value at the limit of one member is past the limit of the other
     [InlineData(50_000)]
-    public async Task Set_AfterAnUnknownMemberAdvancedAClockByADay_IsStoredByBoth(int behind)
+    public async Task Replication_works_after_an_unknown_member_advances_a_clock_by_a_day(int behind)
     {
         await StartAsync(behind);
 
@@ -37,7 +37,7 @@ public sealed class MovedClockTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Set_AtAnOwnerThatDoesNotFollowItsReplicasClock_IsSentAgainByThatClock()
+    public async Task Replication_works_when_the_replica_clock_is_too_far_ahead_to_follow()
     {
         await StartAsync(behind: 600_000);
 

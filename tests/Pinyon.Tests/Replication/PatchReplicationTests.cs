@@ -26,7 +26,7 @@ public sealed class PatchReplicationTests
     [InlineData(false, "expire pine 90000")]
     [InlineData(true, "write pine 77 abc")]
     [Trait("Tier", "integration")]
-    public void Change_OfATenMegabyteValue_SendsAFewBytesToEachReplica(bool waits, string script) => Run(
+    public void A_small_change_to_a_10_MB_value_sends_few_bytes_to_each_replica(bool waits, string script) => Run(
         CreateGroup(waits, replicaCount: 2),
         length: 10_000_000,
         async () =>
@@ -44,7 +44,7 @@ public sealed class PatchReplicationTests
     [InlineData(PeerPatchChain.MaxBytes - 100, false)]
     [InlineData(PeerPatchChain.MaxBytes, true)]
     [Trait("Tier", "integration")]
-    public void Change_OfMegabytes_IsSentAsAPatchIfItFitsInAMessage(int length, bool sendsValue) => Run(
+    public void A_large_change_is_sent_as_a_patch_if_it_fits_in_a_message(int length, bool sendsValue) => Run(
         ReplicaCluster.Group,
         length: 10_000_000,
         async () =>
@@ -59,7 +59,7 @@ public sealed class PatchReplicationTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void Patches_OfConcurrentWritersThatArriveOutOfOrder_NeverSendTheValue(bool waits) => Run(
+    public void Reordered_patches_from_concurrent_writers_never_resend_the_whole_value(bool waits) => Run(
         CreateGroup(waits, replicaCount: 1),
         Length,
         async () =>
@@ -84,18 +84,19 @@ public sealed class PatchReplicationTests
     [Theory]
     [InlineData(5, false)]
     [InlineData(100, true)]
-    public void Patches_MissedByTheReplica_AreResentUnlessTheyWereDropped(int count, bool sendsValue) => Run(async () =>
-    {
-        _losesMessages = true;
-        for (int i = 0; i < count; i++) await ChangeAsync($"write pine {i * 1000} {i}{new string('a', 100_000)}");
-        _losesMessages = false;
+    public void A_replica_gets_missed_patches_or_the_whole_value_if_they_were_dropped(int count, bool sendsValue) =>
+        Run(async () =>
+        {
+            _losesMessages = true;
+            for (int i = 0; i < count; i++) await ChangeAsync($"write pine {i * 1000} {i}{new string('a', 100_000)}");
+            _losesMessages = false;
 
-        await AssertReplicatedAsync(_cluster.Replica);
-        (_sentBytes > Length).ShouldBe(sendsValue);
-    });
+            await AssertReplicatedAsync(_cluster.Replica);
+            (_sentBytes > Length).ShouldBe(sendsValue);
+        });
 
     [Fact]
-    public void Patches_OfAnEntryThatTheReplicaHasEvicted_SendTheValueOnce() => Run(async () =>
+    public void Patching_an_entry_that_the_replica_evicted_sends_the_whole_value_once() => Run(async () =>
     {
         // A removal without a time to live leaves no tombstone, like an eviction.
         await _cluster.SendAsync(_cluster.Replica, (await _cluster.StoredAtAsync(_cluster.Owner)).Version, value: null);
@@ -111,7 +112,7 @@ public sealed class PatchReplicationTests
     [Theory]
     [InlineData(0)]
     [InlineData(1_000_000_000)]
-    public void Patch_ForAReplicaWithAnotherValueOfTheSameOrAHigherVersion_IsNotApplied(ulong lead) => Run(async () =>
+    public void A_patch_is_not_applied_on_top_of_a_diverged_replica_value(ulong lead) => Run(async () =>
     {
         ulong version = (await _cluster.StoredAtAsync(_cluster.Owner)).Version;
         await _cluster.SendAsync(_cluster.Replica, version + lead, new string('x', Length - 1) + "y");
@@ -123,7 +124,7 @@ public sealed class PatchReplicationTests
     });
 
     [Fact]
-    public void Patches_BeforeAndAfterTheOwnersValueLosesATie_AreNotCombined() => Run(async () =>
+    public void Patches_before_and_after_a_lost_version_tie_are_not_combined() => Run(async () =>
     {
         _losesMessages = true;
         await ChangeAsync("write pine 1 a");
@@ -137,7 +138,7 @@ public sealed class PatchReplicationTests
     });
 
     [Fact]
-    public void Patches_AfterAFailover_ContinueAtTheReplicaAndReturnToTheOwner() => Run(async () =>
+    public void Patches_continue_at_the_replica_after_failover_and_return_to_the_owner() => Run(async () =>
     {
         await ChangeAsync("write pine 1 a");
         _cluster.Set(_cluster.Owner, InProcessLinkState.Refused);

@@ -15,7 +15,7 @@ public sealed class ReadReportTests : IAsyncDisposable
     public ValueTask DisposeAsync() => _cluster.DisposeAsync();
 
     [Fact]
-    public void Reads_OfOneKey_AreReportedOncePerSecondAndNotSentOnward() => _cluster.Run(async () =>
+    public void Reads_of_a_key_are_reported_to_the_replica_once_a_second_and_not_forwarded() => _cluster.Run(async () =>
     {
         await _cluster.SetAsync(_cluster.Owner, "nut");
 
@@ -31,7 +31,7 @@ public sealed class ReadReportTests : IAsyncDisposable
     });
 
     [Fact]
-    public void Entry_ThatTheReplicaLacks_IsResentAfterItsSecondRead() => _cluster.Run(async () =>
+    public void An_entry_that_the_replica_lacks_is_resent_after_its_second_read() => _cluster.Run(async () =>
     {
         await _cluster.SetAsync(_cluster.Owner, "nut");
         ulong version = (await _cluster.StoredAtAsync(_cluster.Replica)).Version;
@@ -51,7 +51,7 @@ public sealed class ReadReportTests : IAsyncDisposable
     });
 
     [Fact]
-    public void Reports_ToASilentReplica_AreBounded() => _cluster.Run(async () =>
+    public void The_report_backlog_for_an_unresponsive_replica_is_bounded() => _cluster.Run(async () =>
     {
         PinyonNode owner = _cluster[_cluster.Owner];
         using var meter = new NodeMeter(null, owner.Self.Name, _cluster.Time);

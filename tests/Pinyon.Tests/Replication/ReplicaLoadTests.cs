@@ -26,7 +26,7 @@ public sealed class ReplicaLoadTests : IAsyncDisposable
     public ValueTask DisposeAsync() => _cluster.DisposeAsync();
 
     [Fact]
-    public async Task Load_IsStoredByTheReplicaAsByTheOwner()
+    public async Task The_replica_stores_a_loaded_entry_with_the_same_metadata_as_the_owner()
     {
         _loader.Script = (_, _) => ValueTask.FromResult(ScriptedLoader.Text("nut") with
         {
@@ -45,7 +45,7 @@ public sealed class ReplicaLoadTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Load_WhileTheReplicaIsSilent_AnswersAtOnce()
+    public async Task A_load_does_not_wait_for_an_unresponsive_replica()
     {
         _cluster.Set(_cluster.Replica, InProcessLinkState.Silent);
 
@@ -55,7 +55,7 @@ public sealed class ReplicaLoadTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Load_ThatFindsNothing_LetsTheReplicaKnow()
+    public async Task A_load_that_finds_nothing_replicates_a_negative_cache_entry()
     {
         _loader.Script = (_, _) => ValueTask.FromResult(LoadResult.NotFound);
         await GetAndSendAsync();
@@ -66,7 +66,7 @@ public sealed class ReplicaLoadTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Load_NotCacheable_LeavesNothingOlderAtTheReplica()
+    public async Task An_uncacheable_load_removes_the_older_entry_from_the_replica()
     {
         await _cluster.SendAsync(_cluster.Replica, 7, "old");
         _loader.Script = (_, _) => ValueTask.FromResult(ScriptedLoader.Text("once") with { IsCacheable = false });
@@ -77,7 +77,7 @@ public sealed class ReplicaLoadTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Load_OlderThanTheReplicasEntry_DoesNotReplaceIt()
+    public async Task A_load_does_not_replace_a_newer_entry_at_the_replica()
     {
         await _cluster.SendAsync(_cluster.Replica, InAnHour, "written");
         await GetAndSendAsync();
@@ -87,7 +87,7 @@ public sealed class ReplicaLoadTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task GetMany_OfKeysThatAreLoadedTogether_TravelToTheReplicaInOneCall()
+    public async Task Keys_loaded_together_are_replicated_in_one_call()
     {
         CacheKey[] keys = [.. Enumerable.Range(0, 50).Select(i => new CacheKey($"{{pine}}-{i}"))];
         Task sent = WhenSentAsync();
@@ -103,7 +103,7 @@ public sealed class ReplicaLoadTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task GetMany_OfLongKeysThatAreLoadedTogether_TravelToTheReplicaInSmallCalls()
+    public async Task Long_keys_loaded_together_are_replicated_in_calls_of_limited_size()
     {
         string text = "{pine}" + new string('x', 60_000);
         CacheKey[] keys = [.. Enumerable.Range(0, 100).Select(i => new CacheKey($"{text}{i}"))];
@@ -126,7 +126,7 @@ public sealed class ReplicaLoadTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Write_ThatComesToAReplica_DetachesItsFlight()
+    public async Task A_replicated_write_wins_over_a_load_in_flight_at_the_replica()
     {
         // The replica loads as a fallback. The loaded value may be older than a concurrent write, although the
         // replica's clock, and therefore the load's version, is ahead.
@@ -145,7 +145,7 @@ public sealed class ReplicaLoadTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Load_AtAFallback_IsNotSentToTheOwner()
+    public async Task A_value_loaded_by_a_fallback_node_is_not_sent_to_the_owner()
     {
         await _cluster.SetAsync(_cluster.Owner, "written");
         await _cluster.SendAsync(_cluster.Replica, InAnHour, value: null); // the replica has lost its entry
@@ -161,7 +161,7 @@ public sealed class ReplicaLoadTests : IAsyncDisposable
     [InlineData(30, true, false)]
     [InlineData(61, false, true)]
     [InlineData(200, false, false)]
-    public async Task Load_WithRefreshingAndStaleIfError_AgesAtTheReplicaAsAtTheOwner(
+    public async Task The_replica_applies_the_same_refresh_and_StaleIfError_times_as_the_owner(
         int seconds, bool serves, bool graces)
     {
         await using var cluster = new ReplicaCluster(ReplicaCluster.Group.With(group =>

@@ -9,7 +9,7 @@ public sealed class ReplicaMonitorTests
     [Theory]
     [InlineData("ab", 1)]
     [InlineData("abc", 2)]
-    public void Member_ThatCannotBeReplaced_IsReportedUntilItReturns(string members, int replicas) =>
+    public void Missing_replicas_are_reported_until_an_irreplaceable_member_returns(string members, int replicas) =>
         ChangingCluster.Run(members, ChangingCluster.Group(replicas), async cluster =>
         {
             CountUnderReplicated(cluster, members).ShouldBe(0);
@@ -29,7 +29,7 @@ public sealed class ReplicaMonitorTests
         });
 
     [Fact]
-    public void FrozenMember_IsReportedUntilItIsReplaced() =>
+    public void Slots_are_underreplicated_until_a_frozen_member_is_replaced() =>
         ChangingCluster.Run("abc", ChangingCluster.Group(replicas: 1), async cluster =>
         {
             cluster.Freeze('c');
@@ -43,7 +43,7 @@ public sealed class ReplicaMonitorTests
         });
 
     [Fact]
-    public void ReplicaThatIsStillBeingCopied_IsReported()
+    public void Slots_are_underreplicated_until_the_new_replica_is_fully_copied()
     {
         GroupOptions group = ChangingCluster.Group(replicas: 1);
         ChangingCluster.Run("", group, async cluster =>
@@ -64,7 +64,7 @@ public sealed class ReplicaMonitorTests
     [Theory]
     [InlineData("a", 1)]
     [InlineData("ab", 3)]
-    public void ReplicasThatTheMemberListIsTooShortFor_AreNotReported(string members, int replicas) =>
+    public void A_cluster_too_small_for_its_replica_count_reports_no_missing_replicas(string members, int replicas) =>
         ChangingCluster.Run(members, ChangingCluster.Group(replicas), async cluster =>
         {
             await cluster.PassAsync(10_000);
@@ -76,7 +76,7 @@ public sealed class ReplicaMonitorTests
     [InlineData("abcdefghijkl", 1, 6)]
     [InlineData("ab", 1, 6)]
     [InlineData("abc", 0, 0)]
-    public void IdleNode_SendsFewPings(string members, int replicas, int pingsPerMinute) =>
+    public void An_idle_node_sends_few_pings(string members, int replicas, int pingsPerMinute) =>
         ChangingCluster.Run(members, ChangingCluster.Group(replicas), async cluster =>
         {
             await cluster.PassAsync(30_500);

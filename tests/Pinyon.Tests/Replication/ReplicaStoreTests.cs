@@ -33,14 +33,14 @@ public sealed class ReplicaStoreTests : IDisposable
     public void Dispose() => _store.Dispose();
 
     [Fact]
-    public void Receive_TheSameTwice_IsStoredTwice()
+    public void Receiving_the_same_write_twice_succeeds_both_times()
     {
         Receive(7, "nut").Status.ShouldBe(PeerStatus.Stored);
         Receive(7, "nut").Status.ShouldBe(PeerStatus.Stored);
     }
 
     [Fact]
-    public void Receive_LowerVersion_ReturnsTheHigherOne()
+    public void A_write_with_a_lower_version_is_refused_with_the_stored_version()
     {
         Receive(7, "nut");
 
@@ -58,7 +58,8 @@ public sealed class ReplicaStoreTests : IDisposable
     [InlineData("nut", null, null)]
     [InlineData(null, "nut", null)]
     [InlineData("nut", "nuts", "nuts")]
-    public void Receive_EqualVersions_LetsRemovalsAndGreaterBytesWin(string? first, string? second, string? winner)
+    public void A_version_tie_is_won_by_a_removal_or_else_by_the_greater_bytes(
+        string? first, string? second, string? winner)
     {
         Receive(7, first);
         PeerResult taken = Receive(7, second);
@@ -69,7 +70,7 @@ public sealed class ReplicaStoreTests : IDisposable
     }
 
     [Fact]
-    public void Receive_AnyFourStatesInAnyOrderWithRepetitions_KeepsTheHighest()
+    public void The_highest_ranked_write_wins_regardless_of_order_and_duplicates()
     {
         // In ascending order: provisional loads first, then by version, then a removal above the greatest value.
         (ulong Version, string? Value, bool IsProvisional)[] states =
@@ -99,7 +100,7 @@ public sealed class ReplicaStoreTests : IDisposable
     }
 
     [Fact]
-    public void Receive_ValueTooLargeForTheStore_DropsTheReplacedEntry()
+    public void A_value_too_large_to_store_removes_the_entry_that_it_replaces()
     {
         Receive(7, "nut");
 
@@ -109,7 +110,7 @@ public sealed class ReplicaStoreTests : IDisposable
     }
 
     [Fact]
-    public void Receive_ZeroLengthValue_IsStillAValue()
+    public void An_empty_value_is_stored_as_a_value()
     {
         Receive(7, "");
 
@@ -119,7 +120,7 @@ public sealed class ReplicaStoreTests : IDisposable
     [Theory]
     [InlineData("nut")]
     [InlineData(null)]
-    public void Receive_VersionMoreThanADayAhead_IsRejectedAndStoresNothing(string? value)
+    public void A_version_more_than_a_day_in_the_future_is_rejected(string? value)
     {
         Receive(7, "here");
 
@@ -134,7 +135,7 @@ public sealed class ReplicaStoreTests : IDisposable
     }
 
     [Fact]
-    public void Receive_RemovalWithAnUnlimitedLifetime_LeavesATombstoneForTenMinutes()
+    public void A_tombstone_with_an_unlimited_lifetime_is_capped_at_ten_minutes()
     {
         var item = new PeerItem("k", TimeToLive: long.MaxValue) { State = new PeerEntryState(7) { IsRemoved = true } };
         _entries.Apply(item, notAfter: ulong.MaxValue, received: null, out _);
@@ -148,7 +149,7 @@ public sealed class ReplicaStoreTests : IDisposable
     }
 
     [Fact]
-    public void Reissue_DuringATransactionOnTheKey_ChangesTheVersionAfterwards()
+    public void Reissuing_a_version_waits_for_a_transaction_on_the_key()
     {
         Receive(7, "nut");
         var replicator = new Thread(() => _entries.Reissue(new ReplicaWrite("k", 7), conflictingVersion: 9, out _));

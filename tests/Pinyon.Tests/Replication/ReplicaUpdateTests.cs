@@ -16,7 +16,7 @@ public sealed class ReplicaUpdateTests : IAsyncDisposable
     [InlineData("a")]
     [InlineData("b")]
     [InlineData("c")]
-    public async Task Update_ThroughAnyNode_IsStoredByTheReplicaAsByTheOwner(string writer)
+    public async Task An_update_through_any_node_leaves_the_replica_identical_to_the_owner(string writer)
     {
         var created = new CacheValue("40"u8.ToArray(), flags: 7, TimeSpan.FromSeconds(60));
         await _cluster.On(writer).IncrementAsync(_cluster.Key, 1, created, Cancellation);
@@ -32,7 +32,7 @@ public sealed class ReplicaUpdateTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Expire_AndPersist_ReachTheReplica()
+    public async Task Setting_and_removing_an_expiration_are_replicated()
     {
         await _cluster.SetAsync("a", "nut");
 
@@ -45,7 +45,7 @@ public sealed class ReplicaUpdateTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Update_ThatChangesNothing_IsNotSent()
+    public async Task An_update_that_changes_nothing_is_not_replicated()
     {
         await _cluster.SetAsync("a", "nut");
         int before = _cluster.Sent(_cluster.Replica);
@@ -58,7 +58,7 @@ public sealed class ReplicaUpdateTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Update_BelowAVersionOfTheReplica_IsIssuedAboveIt()
+    public async Task An_update_is_reissued_above_a_higher_version_at_the_replica()
     {
         await _cluster.SetAsync("a", "41");
         ulong higher = (await _cluster.StoredAtAsync(_cluster.Owner)).Version + (1UL << 30);

@@ -16,7 +16,7 @@ public sealed class ReplicaVersionTests : IAsyncDisposable
     public ValueTask DisposeAsync() => _cluster.DisposeAsync();
 
     [Fact]
-    public async Task Set_BelowTheReplicasVersion_IsIssuedAboveItBeforeItIsAcknowledged()
+    public async Task A_set_is_reissued_above_a_higher_replica_version_before_it_is_acknowledged()
     {
         await _cluster.SendAsync(_cluster.Replica, InAnHour, "ahead");
 
@@ -30,7 +30,7 @@ public sealed class ReplicaVersionTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Remove_BelowTheReplicasVersion_IsIssuedAboveIt()
+    public async Task A_removal_is_reissued_above_a_higher_version_at_the_replica()
     {
         await _cluster.SendAsync(_cluster.Replica, InAnHour, "ahead");
 
@@ -43,7 +43,7 @@ public sealed class ReplicaVersionTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Set_BelowAVersionMoreThanADayAhead_IsAcknowledgedWithoutFollowingIt()
+    public async Task A_set_ignores_a_replica_version_more_than_a_day_in_the_future()
     {
         _cluster.Transport.Listen(TestCluster.MemberNamed(_cluster.Replica), new ScriptedPeer(request => new PeerReply(
             request.Header.RingChecksum,
@@ -56,22 +56,23 @@ public sealed class ReplicaVersionTests : IAsyncDisposable
     }
 
     [Fact]
-    public void Entry_SentLongAfterItsOwnerHasReturned_IsMergedOnlyByVersion() => _cluster.Run(async () =>
-    {
-        _cluster.Set(_cluster.Owner, InProcessLinkState.Refused);
-        await _cluster.SetAsync(_cluster.Replica, "instead");
-        _cluster.Set(_cluster.Owner, InProcessLinkState.Up);
-        await Task.Delay(TimeSpan.FromSeconds(10), _cluster.Time);
+    public void A_former_fallback_node_refuses_an_older_entry_by_version_instead_of_as_busy() =>
+        _cluster.Run(async () =>
+        {
+            _cluster.Set(_cluster.Owner, InProcessLinkState.Refused);
+            await _cluster.SetAsync(_cluster.Replica, "instead");
+            _cluster.Set(_cluster.Owner, InProcessLinkState.Up);
+            await Task.Delay(TimeSpan.FromSeconds(10), _cluster.Time);
 
-        PeerResult older = await _cluster.SendAsync(_cluster.Replica, version: 5, "older");
+            PeerResult older = await _cluster.SendAsync(_cluster.Replica, version: 5, "older");
 
-        older.Status.ShouldBe(PeerStatus.ConditionFailed, "a busy reply would make the sender retry");
-    });
+            older.Status.ShouldBe(PeerStatus.ConditionFailed, "a busy reply would make the sender retry");
+        });
 
     [Theory]
     [InlineData(ulong.MaxValue)]
     [InlineData(ulong.MaxValue - 1)]
-    public async Task Set_AfterReplicationOfAnImpossibleVersion_IsStoredAndIgnoresThatVersion(ulong version)
+    public async Task An_impossible_replicated_version_is_rejected_and_does_not_affect_later_sets(ulong version)
     {
         (await _cluster.SendAsync(_cluster.Owner, version, "nonsense")).Status.ShouldBe(PeerStatus.DeadlineExceeded);
         (await _cluster.SendAsync(_cluster.Owner, version, null)).Status.ShouldBe(PeerStatus.DeadlineExceeded);
@@ -84,7 +85,7 @@ public sealed class ReplicaVersionTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Set_OvertakenByARemovalWhileItIsSent_DoesNotResurrectTheKey()
+    public async Task A_set_overtaken_by_a_removal_during_replication_does_not_resurrect_the_key()
     {
         // The replica refuses the set because of the removal, whose version is the owner's own.
         var gate = new TaskCompletionSource();
@@ -103,7 +104,7 @@ public sealed class ReplicaVersionTests : IAsyncDisposable
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task Clear_OfAllOrOfATag_InvalidatesTheReplicasEntries(bool isTag)
+    public async Task A_clear_or_tag_removal_invalidates_the_entries_of_the_replica(bool isTag)
     {
         await SetTaggedAsync(_cluster);
 
@@ -117,7 +118,7 @@ public sealed class ReplicaVersionTests : IAsyncDisposable
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task Clear_WhileAnEntryIsOnItsWayToAReplicaWhoseClockIsBehind_InvalidatesItThereToo(bool isTag)
+    public async Task A_clear_invalidates_an_entry_in_flight_to_a_replica_whose_clock_is_behind(bool isTag)
     {
         // The owner's clock is ahead, so its entry is above the watermark that the replica's clock gives the clear.
         string owner = _cluster.Owner;
@@ -137,7 +138,7 @@ public sealed class ReplicaVersionTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Clear_ToAWatermarkMoreThanADayAhead_InvalidatesNothingThatComesLater()
+    public async Task A_clear_with_a_watermark_far_in_the_future_invalidates_no_later_write()
     {
         var header = new PeerHeader(_cluster["a"].RingChecksum, 0, IsRedirected: false, NotAfter: ulong.MaxValue);
         PeerItem item = default(PeerItem) with { Detail = new InvalidationRound(ulong.MaxValue) };
@@ -152,7 +153,7 @@ public sealed class ReplicaVersionTests : IAsyncDisposable
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task Set_BelowTheWatermarkOfAReplicaWhoseClockIsAhead_IsIssuedAboveIt(bool isTag)
+    public async Task A_set_is_reissued_above_the_watermark_of_a_replica_whose_clock_is_ahead(bool isTag)
     {
         // Only the replica, whose clock is ahead, got the clear: the others were unreachable.
         string replica = _cluster.Replica;

@@ -18,7 +18,7 @@ public sealed class ReplicaWriteTests : IAsyncDisposable
     [InlineData("a")]
     [InlineData("b")]
     [InlineData("c")]
-    public async Task Set_ThroughAnyNode_IsStoredByTheReplicaAsByTheOwner(string writer)
+    public async Task A_set_through_any_node_leaves_the_replica_identical_to_the_owner(string writer)
     {
         var value = new CacheValue("nut"u8.ToArray(), flags: 7, TimeSpan.FromSeconds(60));
         await _cluster.On(writer).SetAsync(_cluster.Key, value, Cancellation);
@@ -32,7 +32,7 @@ public sealed class ReplicaWriteTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Set_WithTheGroupsJitter_ExpiresAtTheSameTimeEverywhere()
+    public async Task A_jittered_time_to_live_is_the_same_at_the_owner_and_the_replica()
     {
         await using var cluster = new ReplicaCluster(
             ReplicaCluster.Group.With(group => group.TimeToLive = TimeSpan.FromMinutes(10)));
@@ -45,7 +45,7 @@ public sealed class ReplicaWriteTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Set_WithATimeToIdle_ExpiresAtTheReplicaThatNobodyReads()
+    public async Task An_unread_entry_expires_at_the_replica_after_its_time_to_idle()
     {
         var value = new CacheValue("nut"u8.ToArray()) { TimeToIdle = TimeSpan.FromSeconds(10) };
         await _cluster.On("a").SetAsync(_cluster.Key, value, Cancellation);
@@ -57,7 +57,7 @@ public sealed class ReplicaWriteTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Set_ConditionalOnAVersion_IsReplicatedOnlyIfApplied()
+    public async Task A_conditional_set_is_replicated_only_if_it_is_applied()
     {
         await _cluster.SetAsync("a", "nut");
         ulong version = (await _cluster.On("a").GetIfPresentAsync(_cluster.Key, Cancellation))!.Value.Version;
@@ -77,7 +77,7 @@ public sealed class ReplicaWriteTests : IAsyncDisposable
     [InlineData("a")]
     [InlineData("b")]
     [InlineData("c")]
-    public async Task Remove_ThroughAnyNode_StaysRemovedAtTheReplica(string writer)
+    public async Task A_removal_through_any_node_leaves_a_tombstone_at_the_replica(string writer)
     {
         await _cluster.SetAsync("a", "nut");
         ulong before = (await _cluster.StoredAtAsync(_cluster.Owner)).Version;
@@ -92,7 +92,7 @@ public sealed class ReplicaWriteTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Remove_OfAnEntryThatTheOwnerDropped_RemovesItAtTheReplica()
+    public async Task A_removal_reaches_the_replica_even_if_the_owner_lacks_the_entry()
     {
         await _cluster.SendAsync(_cluster.Replica, 7, "left behind");
 
@@ -102,7 +102,7 @@ public sealed class ReplicaWriteTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Set_WhileTheReplicaHasNotAnswered_IsNotAcknowledged()
+    public async Task A_set_waits_for_the_reply_of_the_replica_before_it_is_acknowledged()
     {
         var gate = new TaskCompletionSource();
         _cluster.Transport.BeforeReply = (_, request) =>
@@ -119,7 +119,7 @@ public sealed class ReplicaWriteTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task SetMany_OfKeysWithOneOwnerAndOneReplica_TravelsToItInOneCall()
+    public async Task SetMany_replicates_keys_with_the_same_owner_and_replica_in_one_call()
     {
         CacheKey[] keys = [.. Enumerable.Range(0, 50).Select(i => new CacheKey($"{{pine}}-{i}"))];
         var value = new CacheValue("nut"u8.ToArray());
@@ -136,7 +136,7 @@ public sealed class ReplicaWriteTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Sets_ThatOvertakeEachOther_LeaveTheLaterOne()
+    public async Task The_later_set_wins_when_replication_messages_are_reordered()
     {
         var gate = new TaskCompletionSource();
         int sent = 0;
@@ -154,7 +154,7 @@ public sealed class ReplicaWriteTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Set_WhileTheReplicaCannotBeReached_IsAcknowledgedAndCounted()
+    public async Task A_set_succeeds_and_counts_a_skipped_copy_when_the_replica_is_unreachable()
     {
         _cluster.Set(_cluster.Replica, InProcessLinkState.Refused);
 
@@ -165,7 +165,7 @@ public sealed class ReplicaWriteTests : IAsyncDisposable
     }
 
     [Fact]
-    public void Set_WhileTheReplicaIsSilent_IsAcknowledgedAfterASecond() => _cluster.Run(async () =>
+    public void A_set_is_acknowledged_after_a_second_if_the_replica_does_not_answer() => _cluster.Run(async () =>
     {
         _cluster.Set(_cluster.Replica, InProcessLinkState.Silent);
 
@@ -176,7 +176,7 @@ public sealed class ReplicaWriteTests : IAsyncDisposable
     });
 
     [Fact]
-    public async Task Write_ThatArrivesAfterTheTombstoneLifetime_IsRejectedByTheReplica()
+    public async Task The_replica_rejects_a_write_that_arrives_after_the_tombstone_lifetime()
     {
         PeerRequest request = _cluster.RequestOf(
             _cluster.Replica, new PeerItem(_cluster.Key) { State = new PeerEntryState(7) });
@@ -202,7 +202,7 @@ public sealed class ReplicaWriteTests : IAsyncDisposable
     [Theory]
     [InlineData(2, 2)]
     [InlineData(3, 2)]
-    public async Task Set_WithMoreReplicas_IsStoredByAllAvailableReplicas(int replicas, int stored)
+    public async Task A_set_is_stored_by_all_available_replicas(int replicas, int stored)
     {
         await using var cluster = new ReplicaCluster(ReplicaCluster.Group.With(group => group.ReplicaCount = replicas));
 
@@ -217,7 +217,7 @@ public sealed class ReplicaWriteTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Set_WithoutReplicas_GoesToTheOwnerAlone()
+    public async Task A_set_is_not_replicated_when_the_replica_count_is_zero()
     {
         await using var cluster = new ReplicaCluster(ReplicaCluster.Group.With(group => group.ReplicaCount = 0));
 
@@ -227,7 +227,7 @@ public sealed class ReplicaWriteTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Explain_OfAKey_NamesItsReplicas()
+    public async Task Explain_names_the_replicas_of_a_key()
     {
         foreach (string name in (string[])["a", "b", "c"])
         {

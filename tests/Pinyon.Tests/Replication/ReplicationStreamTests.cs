@@ -19,7 +19,7 @@ public sealed class ReplicationStreamTests
     private int _overflows;
 
     [Fact]
-    public void Mark_RefusedKey_IsResentUntilAccepted() => Run(async stream =>
+    public void A_refused_key_is_resent_until_it_is_accepted() => Run(async stream =>
     {
         _source.Refuses = _ => _source.Attempts <= 3;
 
@@ -33,7 +33,7 @@ public sealed class ReplicationStreamTests
     });
 
     [Fact]
-    public void Mark_KeyAlreadyQueued_SendsOnlyItsHighestVersion() => Run(async stream =>
+    public void Only_the_highest_queued_version_of_a_key_is_sent() => Run(async stream =>
     {
         stream.Mark(_source, Write("pine", version: 7));
         stream.Mark(_source, Write("pine", version: 9));
@@ -44,7 +44,7 @@ public sealed class ReplicationStreamTests
     });
 
     [Fact]
-    public void Mark_KeyWhoseOlderWriteIsThenRefused_SendsTheNewerWrite() => Run(async stream =>
+    public void A_refused_write_does_not_displace_a_newer_queued_write_of_its_key() => Run(async stream =>
     {
         _source.Refuses = _ => _source.Attempts == 1;
         _source.Reply = Task.Delay(Second, _time);
@@ -58,7 +58,7 @@ public sealed class ReplicationStreamTests
     });
 
     [Fact]
-    public void Mark_SameKeyInTwoGroups_SendsBoth() => Run(async stream =>
+    public void The_same_key_in_two_groups_is_sent_for_both_groups() => Run(async stream =>
     {
         var otherGroup = new RecordingSource();
 
@@ -71,7 +71,7 @@ public sealed class ReplicationStreamTests
     });
 
     [Fact]
-    public void Mark_KeyInABufferThatIsReused_SendsACopy() => Run(async stream =>
+    public void A_queued_key_is_unaffected_when_its_buffer_is_reused() => Run(async stream =>
     {
         byte[] request = [.. "pine and its value"u8];
 
@@ -86,7 +86,7 @@ public sealed class ReplicationStreamTests
     [Theory]
     [InlineData(8)] // The number of keys is the limit.
     [InlineData(60_000)] // The size of the keys is the limit.
-    public void Mark_MoreThanFits_DropsAllKeysAndReportsIt(int keyLength) => Run(async stream =>
+    public void A_queue_overflow_drops_all_keys_and_is_reported(int keyLength) => Run(async stream =>
     {
         int capacity = (int)Math.Min(Memory.QueueKeys, Memory.QueueBytes / keyLength);
         for (int i = 0; i < capacity; i++) stream.Mark(_source, Write($"{i}".PadRight(keyLength)));
@@ -103,7 +103,7 @@ public sealed class ReplicationStreamTests
     });
 
     [Fact]
-    public void Mark_AfterTheSourceHasThrown_ReportsTheLostKeysAndIsSent() => Run(async stream =>
+    public void The_stream_reports_lost_keys_and_keeps_sending_after_its_source_throws() => Run(async stream =>
     {
         _source.Refuses = key => key == "oak" ? throw new InvalidOperationException() : false;
         stream.Mark(_source, Write("oak"));
@@ -117,7 +117,7 @@ public sealed class ReplicationStreamTests
     });
 
     [Fact]
-    public void Mark_BehindManyRefusedKeys_IsSent() => Run(async stream =>
+    public void A_key_queued_behind_many_refused_keys_is_still_sent() => Run(async stream =>
     {
         _source.Refuses = key => key != "pine";
         for (int i = 0; i < 2_000; i++) stream.Mark(_source, Write($"{i}"));
@@ -129,7 +129,7 @@ public sealed class ReplicationStreamTests
     });
 
     [Fact]
-    public void SetPaused_UntilResumed_QueuesKeysWithoutSending() => Run(async stream =>
+    public void A_paused_stream_queues_keys_and_sends_them_when_resumed() => Run(async stream =>
     {
         stream.SetPaused(true);
         stream.Mark(_source, Write("pine"));
@@ -143,7 +143,7 @@ public sealed class ReplicationStreamTests
     });
 
     [Fact]
-    public void Clear_WithQueuedKeys_DropsThem() => Run(async stream =>
+    public void Clear_drops_the_queued_keys_without_sending_them() => Run(async stream =>
     {
         stream.Mark(_source, Write("pine"));
 
@@ -155,7 +155,7 @@ public sealed class ReplicationStreamTests
     });
 
     [Fact]
-    public void FlushAsync_KeyInFlight_WaitsForTheReply() => Run(async stream =>
+    public void FlushAsync_waits_for_the_reply_to_a_key_in_flight() => Run(async stream =>
     {
         _source.Reply = Task.Delay(Second, _time);
         stream.Mark(_source, Write("pine"));
@@ -169,7 +169,7 @@ public sealed class ReplicationStreamTests
     });
 
     [Fact]
-    public void FlushAsync_RefusedKeys_WaitsOnlyForThoseOfItsSlots() => Run(async stream =>
+    public void FlushAsync_waits_only_for_refused_keys_in_the_given_slots() => Run(async stream =>
     {
         _source.Refuses = _ => true;
         stream.Mark(_source, Write("pine"));

@@ -15,24 +15,25 @@ public sealed class ZoneTests
     [Theory]
     [InlineData("abcd")]
     [InlineData("abcdf", "abcd")]
-    public void Host_ThatFails_LosesNoKeyBeforeOrAfterItsRemoval(params string[] lists) => Run(async cluster =>
-    {
-        foreach (char name in "ef") await cluster.StopAsync(name);
-        await ShouldHaveAsync(cluster, "old");
-        await WriteAsync(cluster, "new");
-
-        foreach (string list in lists)
+    public void A_host_failure_loses_no_key_before_or_after_its_nodes_are_removed(params string[] lists) =>
+        Run(async cluster =>
         {
-            await cluster.ChangeAsync(list);
-            await ShouldHaveAsync(cluster, "new");
-            await cluster.PassAsync(5_000);
-        }
+            foreach (char name in "ef") await cluster.StopAsync(name);
+            await ShouldHaveAsync(cluster, "old");
+            await WriteAsync(cluster, "new");
 
-        await ShouldSurviveTheLossOfAsync(cluster, "cd", "new");
-    });
+            foreach (string list in lists)
+            {
+                await cluster.ChangeAsync(list);
+                await ShouldHaveAsync(cluster, "new");
+                await cluster.PassAsync(5_000);
+            }
+
+            await ShouldSurviveTheLossOfAsync(cluster, "cd", "new");
+        });
 
     [Fact]
-    public void Node_RemovedBeforeAnyoneNoticedItsFailure_LosesNoKeyToTheOtherNodeOfItsHost() => Run(async cluster =>
+    public void Removing_a_node_before_its_failure_is_noticed_loses_no_key() => Run(async cluster =>
     {
         await cluster.StopAsync('f');
 
@@ -45,7 +46,7 @@ public sealed class ZoneTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void Successor_ThatLearnsOfARemovalFirst_WaitsForTheReplicas(bool refuses) => Run(async cluster =>
+    public void A_next_owner_that_sees_a_node_removal_first_waits_for_the_replicas(bool refuses) => Run(async cluster =>
     {
         await cluster.StopAsync('f');
         if (!refuses) cluster.SetLinks("f", "abcde", InProcessLinkState.Silent);
@@ -62,7 +63,7 @@ public sealed class ZoneTests
     });
 
     [Fact]
-    public void Successor_ThatLearnsOfARemovalLast_RedirectsToTheReplicas() => Run(async cluster =>
+    public void A_next_owner_that_sees_a_node_removal_last_redirects_to_the_replicas() => Run(async cluster =>
     {
         await cluster.StopAsync('f');
         foreach (char name in "abcd") cluster.SetAt(name, "abcde");
@@ -79,7 +80,7 @@ public sealed class ZoneTests
     });
 
     [Fact]
-    public void Node_KilledAndRestartedOnAnotherHost_GetsItsKeysBack() => Run(async cluster =>
+    public void A_killed_node_that_restarts_on_another_host_recovers_its_keys() => Run(async cluster =>
     {
         await cluster.StopAsync('f');
         await WriteAsync(cluster, "new");
@@ -94,7 +95,7 @@ public sealed class ZoneTests
     [InlineData(false)]
     [InlineData(true)]
     [Trait("Tier", "integration")]
-    public void Zones_RolledOutOneNodeAtATime_LoseNoWrite(bool removesStoppedNodes) =>
+    public void Rolling_out_zones_one_node_at_a_time_loses_no_write(bool removesStoppedNodes) =>
         ChangingCluster.Run(All, ChangingCluster.Group(replicas: 1), async cluster =>
         {
             foreach (char name in All) await cluster[name].JoinAsync();

@@ -17,7 +17,7 @@ public sealed class CappedRingTests
     [InlineData(40, 100, 101)]
     [InlineData(40, 4, CappedRing.Uncapped)]
     [Trait("Tier", "integration")]
-    public void Assignment_WithAnyMembersExcluded_MatchesSlotBySlotAssignment(int count, int maxWeight, int cap)
+    public void Assign_matches_a_slot_by_slot_reference_with_any_members_excluded(int count, int maxWeight, int cap)
     {
         MembershipSnapshot members = Clusters.Weighted(count, i => 1 + (i * 7 % maxWeight));
         var ring = new CappedRing(members, VirtualNodes, cap);
@@ -32,7 +32,7 @@ public sealed class CappedRingTests
     }
 
     [Fact]
-    public void MemberAt_SecondReplicasOfAHundredMembers_AreFoundInLittleMemory()
+    public void Finding_the_second_replicas_for_100_members_allocates_little_memory()
     {
         // Some 9,000 tables without two members each: with a new array for each it was 300 MB.
         var table = new SlotTable(Clusters.Equal(100));

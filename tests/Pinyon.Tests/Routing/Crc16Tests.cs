@@ -9,14 +9,14 @@ public sealed class Crc16Tests
     [InlineData("", 0x0000)]
     [InlineData("A", 0x58E5)]
     [InlineData("123456789", 0x31C3)]
-    public void Of_PublishedVector_Matches(string text, int expected) =>
+    public void The_checksum_matches_the_published_test_vectors(string text, int expected) =>
         Crc16.Compute(Encoding.ASCII.GetBytes(text)).ShouldBe((ushort)expected);
 
     [Theory]
     [InlineData(1)]
     [InlineData(2)]
     [InlineData(3)]
-    public void Of_EveryLengthUpTo300_EqualsBitByBit(int seed)
+    public void The_checksum_matches_a_bitwise_reference_for_lengths_up_to_300(int seed)
     {
         var random = new Random(seed);
         for (int length = 0; length <= 300; length++)

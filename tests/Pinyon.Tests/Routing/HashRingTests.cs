@@ -6,7 +6,7 @@ namespace Pinyon.Tests.Routing;
 public sealed class HashRingTests
 {
     [Fact]
-    public void Ring_ThreeMembers_HasTheirPointsInOrder()
+    public void The_ring_sorts_the_points_of_all_members()
     {
         HashRing ring = RingOf("6", "4", "2");
 
@@ -20,11 +20,11 @@ public sealed class HashRingTests
     [InlineData(26, "6")]
     [InlineData(27, "2")]
     [InlineData(uint.MaxValue, "2")]
-    public void OwnerOf_Key_IsTheFirstMemberClockwise(uint key, string owner) =>
+    public void A_key_belongs_to_the_first_member_clockwise(uint key, string owner) =>
         OwnerOf(key, "6", "4", "2").ShouldBe(owner);
 
     [Fact]
-    public void OwnerOf_MemberAdded_TakesOnlyWhatItsPointsPrecede()
+    public void A_new_member_takes_only_the_keys_just_before_its_points()
     {
         OwnerOf(27, "6", "4", "2", "8").ShouldBe("8");
         foreach (uint key in new uint[] { 2, 11, 23 })
@@ -37,7 +37,7 @@ public sealed class HashRingTests
     [InlineData("2", "4", "6", "8")]
     [InlineData("8", "6", "4", "2")]
     [InlineData("4", "8", "2", "6")]
-    public void OwnerOf_AnyOrderOfAdding_IsTheSame(params string[] names)
+    public void Ownership_does_not_depend_on_the_order_in_which_members_are_added(params string[] names)
     {
         for (uint key = 0; key < 40; key++)
         {
@@ -46,7 +46,7 @@ public sealed class HashRingTests
     }
 
     [Fact]
-    public void OwnerOf_TwoMembersOnOnePoint_IsTheOneWhoseNameSortsFirst()
+    public void The_name_that_sorts_first_wins_when_two_members_share_a_point()
     {
         foreach (MembershipSnapshot members in new[] { MembersNamed("b", "a"), MembersNamed("a", "b") })
         {
@@ -58,7 +58,7 @@ public sealed class HashRingTests
     }
 
     [Fact]
-    public void Ring_Weight_MultipliesTheVirtualNodes()
+    public void The_weight_of_a_member_multiplies_its_virtual_nodes()
     {
         MembershipSnapshot members = new([new Member("light", "h:1"), new Member("heavy", "h:2", weight: 4)]);
         var ring = new HashRing(members, virtualNodes: 10, MemberHash.PointOf);

@@ -11,7 +11,7 @@ public sealed class KeySlotTests
     [InlineData("bar", 5061)]
     [InlineData("hello", 866)]
     [InlineData("123456789", 12739)]
-    public void Of_KeyKnownToRedisCluster_GivesItsSlot(string key, int slot) => SlotOf(key).ShouldBe(slot);
+    public void Keys_map_to_the_same_slots_as_in_Redis_Cluster(string key, int slot) => SlotOf(key).ShouldBe(slot);
 
     [Theory]
     [InlineData("{user1000}.following", "user1000")]
@@ -21,7 +21,8 @@ public sealed class KeySlotTests
     [InlineData("foo{bar}{zap}", "bar")]
     [InlineData("}{a}", "a")]
     [InlineData("{松}", "松")]
-    public void Of_HashTag_CountsTheTagAlone(string key, string tag) => SlotOf(key).ShouldBe(SlotOf(tag));
+    public void Only_the_hash_tag_determines_the_slot_of_a_tagged_key(string key, string tag) =>
+        SlotOf(key).ShouldBe(SlotOf(tag));
 
     [Theory]
     [InlineData("foo{}{bar}")]
@@ -30,7 +31,7 @@ public sealed class KeySlotTests
     [InlineData("bar}")]
     [InlineData("}bar{")]
     [InlineData("{")]
-    public void Of_NoOrEmptyHashTag_CountsTheWholeKey(string key)
+    public void The_whole_key_is_hashed_if_its_hash_tag_is_missing_or_empty(string key)
     {
         byte[] bytes = Encoding.UTF8.GetBytes(key);
 
@@ -38,7 +39,7 @@ public sealed class KeySlotTests
     }
 
     [Fact]
-    public void Of_WithoutHashTags_CountsTheWholeKey() =>
+    public void The_whole_key_is_hashed_when_hash_tags_are_disabled() =>
         KeySlot.Of("{tag}key"u8, useHashTags: false).ShouldBe(Crc16.Compute("{tag}key"u8) % 16384);
 
     private static int SlotOf(string key) => KeySlot.Of(Encoding.UTF8.GetBytes(key), useHashTags: true);

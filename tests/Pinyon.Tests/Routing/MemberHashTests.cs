@@ -11,11 +11,11 @@ public sealed class MemberHashTests
     [InlineData("a", 0x02C0BDBF481420F8)]
     [InlineData("foobar", 0x404DA9E3B74078C2)]
     [InlineData("node1", 0x831D1F0DA406FB96)]
-    public void Of_Text_NeverChanges(string text, ulong hash) =>
+    public void The_hash_of_a_known_text_never_changes(string text, ulong hash) =>
         MemberHash.Of(Encoding.UTF8.GetBytes(text)).ShouldBe(hash);
 
     [Fact]
-    public void Of_EveryByte_NeverChanges()
+    public void The_hash_of_all_256_byte_values_never_changes()
     {
         byte[] bytes = [.. Enumerable.Range(0, 256).Select(value => (byte)value)];
 
@@ -27,11 +27,11 @@ public sealed class MemberHashTests
     [InlineData("node1", 1, 0xF6F62B4E)]
     [InlineData("node2", 0, 0xBAB0BCE4)]
     [InlineData("松鸦", 511, 0xAC61BD82)]
-    public void PointOf_Member_NeverChanges(string member, int point, uint expected) =>
+    public void The_ring_points_of_a_member_never_change(string member, int point, uint expected) =>
         MemberHash.PointOf(member, point).ShouldBe(expected);
 
     [Fact]
-    public void PointOf_LongestName_Fits()
+    public void The_longest_member_name_still_gets_distinct_ring_points()
     {
         string name = new('松', 255);
 

@@ -13,7 +13,7 @@ public sealed class PreferenceListTests(ITestOutputHelper output)
     [InlineData(5)]
     [InlineData(20)]
     [InlineData(100)]
-    public void MemberAt_RanksOfAnySlot_AreDifferentMembers(int count)
+    public void Each_rank_of_a_slot_has_a_different_member(int count)
     {
         var table = new SlotTable(Clusters.Weighted(count, i => 1 + (i % 4)));
 
@@ -33,7 +33,7 @@ public sealed class PreferenceListTests(ITestOutputHelper output)
     [InlineData(2)]
     [InlineData(3)]
     [Trait("Tier", "integration")]
-    public void MemberAt_MembersInAnotherOrder_IsTheSame(int seed)
+    public void Preference_lists_do_not_depend_on_the_order_of_members(int seed)
     {
         MembershipSnapshot members = Clusters.Weighted(17, i => 1 + (i % 3));
         Member[] shuffled = [.. members.Members];
@@ -61,7 +61,7 @@ public sealed class PreferenceListTests(ITestOutputHelper output)
     [InlineData(25)]
     [InlineData(100)]
     [Trait("Tier", "integration")]
-    public void MemberAt_AllRanksOfAHundredMembers_IsFoundInLittleMemory(int zones)
+    public void Repeated_rank_lookups_for_100_members_allocate_nothing(int zones)
     {
         var table = new SlotTable(new MembershipSnapshot(
             Clusters.Equal(100).Members.Select((member, i) => member with { Zone = $"zone{i % zones}" })));

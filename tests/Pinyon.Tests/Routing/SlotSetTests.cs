@@ -11,7 +11,7 @@ public sealed class SlotSetTests
     private static readonly SlotSet Right = SlotSet.Of([63, 100, Last]);
 
     [Fact]
-    public void Operators_OfTwoSets_ReturnIntersectionUnionAndDifference()
+    public void The_operators_return_the_intersection_and_union_and_difference()
     {
         (Left & Right).Slots().ShouldBe([63, Last]);
         (Left | Right).Slots().ShouldBe([0, 63, 64, 100, Last]);
@@ -21,7 +21,7 @@ public sealed class SlotSetTests
     }
 
     [Fact]
-    public void Where_WithAPredicate_ReturnsMatchingSlots()
+    public void Where_returns_the_slots_that_match_the_predicate()
     {
         SlotSet odd = Left.Where(slot => slot % 2 != 0);
 
@@ -30,7 +30,7 @@ public sealed class SlotSetTests
     }
 
     [Fact]
-    public void Bytes_OfASet_RoundTripAndInvalidBytesAreRejected()
+    public void A_set_round_trips_through_bytes_and_invalid_bytes_give_an_empty_set()
     {
         SlotSet.FromBytes(Left.AsBytes()).Slots().ShouldBe(Left.Slots());
         SlotSet.FromBytes(new byte[7]).IsEmpty.ShouldBeTrue();

@@ -16,7 +16,8 @@ public sealed class SlotTableGoldenTests
 
     [Theory]
     [MemberData(nameof(Golden))]
-    public void Table_KnownMembers_NeverChanges(string members, ulong fingerprint, ulong owners, ulong fallbacks)
+    public void The_slot_table_for_known_members_never_changes(
+        string members, ulong fingerprint, ulong owners, ulong fallbacks)
     {
         var table = new SlotTable(new MembershipSnapshot(members.Split(' ').Select(Parse)));
 

@@ -12,7 +12,7 @@ public sealed class SlotTableMoveTests
     [InlineData(3)]
     [InlineData(20)]
     [InlineData(100)]
-    public void Leave_CapOff_MovesOnlyTheLeaversSlots(int count)
+    public void Without_a_load_cap_a_leave_moves_only_the_slots_of_the_leaving_member(int count)
     {
         MembershipSnapshot members = Clusters.Equal(count);
 
@@ -27,7 +27,7 @@ public sealed class SlotTableMoveTests
     [InlineData(2)]
     [InlineData(19)]
     [InlineData(99)]
-    public void Join_CapOff_MovesSlotsOnlyToTheJoiner(int count)
+    public void Without_a_load_cap_a_join_moves_slots_only_to_the_new_member(int count)
     {
         var before = new SlotTable(Clusters.Equal(count), CappedRing.Uncapped);
         var after = new SlotTable(before.Members.With("joiner"), CappedRing.Uncapped);
@@ -44,7 +44,7 @@ public sealed class SlotTableMoveTests
     [InlineData(2)]
     [InlineData(3)]
     [InlineData(4)]
-    public void Leave_WeightedMembers_MovesAtMostAFifthMoreThanItMust(int seed)
+    public void A_leave_among_weighted_members_moves_at_most_20_percent_extra_slots(int seed)
     {
         var random = new Random(seed);
         MembershipSnapshot members = Clusters.Weighted(random.Next(3, 50), _ => random.Next(1, 5), $"w{seed}-");
@@ -56,7 +56,7 @@ public sealed class SlotTableMoveTests
     // A light member of a large cluster owns so few slots that a handful of others is more than a fifth of them; all
     // leaves together keep the bound.
     [Fact]
-    public void Leave_100WeightedMembers_MovesAFifthMoreAtMostOnAverage()
+    public void Leaves_among_100_weighted_members_average_at_most_20_percent_extra_moves()
     {
         MembershipSnapshot members = Clusters.Weighted(100, i => 1 + (i % 4));
 
@@ -68,7 +68,7 @@ public sealed class SlotTableMoveTests
     }
 
     [Fact]
-    public void Leave_TheOnlyOther_MovesOnlyTheLeaversSlots()
+    public void A_leave_from_a_two_member_cluster_moves_only_the_slots_of_the_leaver()
     {
         SlotMovement moves = Moves(Clusters.Equal(2), "node1", SlotTable.CapPercent);
 

@@ -6,7 +6,7 @@ namespace Pinyon.Tests.Routing;
 public sealed class SlotTableReplicaTests
 {
     [Fact]
-    public void FallbackOf_OneMember_IsNone()
+    public void A_single_member_has_no_fallback_node_and_no_replicas()
     {
         var table = new SlotTable(Clusters.Equal(1));
 
@@ -20,7 +20,7 @@ public sealed class SlotTableReplicaTests
     [InlineData(17)]
     [InlineData(50)]
     [Trait("Tier", "integration")]
-    public void FallbackOf_EverySlot_IsItsOwnerInTheTableWithoutItsOwner(int count)
+    public void The_fallback_of_a_slot_is_the_member_that_would_own_it_next(int count)
     {
         var table = new SlotTable(Clusters.Weighted(count, i => 1 + (i % 3)));
         var without = table.Members.Members
@@ -37,7 +37,7 @@ public sealed class SlotTableReplicaTests
     }
 
     [Fact]
-    public void Replicas_EverySlotOfAFewMembers_AreTheNextOwnersOneAfterTheOther()
+    public void The_replicas_of_a_slot_are_its_successive_next_owners()
     {
         var table = new SlotTable(Clusters.Equal(5));
 
@@ -50,7 +50,7 @@ public sealed class SlotTableReplicaTests
     }
 
     [Fact]
-    public void Replicas_FewerAskedOrFewerThere_GivesTheFirstOfThem()
+    public void The_replica_list_is_limited_by_the_requested_count_and_the_cluster_size()
     {
         var table = new SlotTable(Clusters.Equal(4));
         ImmutableArray<int> all = table.Replicas(77, 10);
@@ -62,7 +62,7 @@ public sealed class SlotTableReplicaTests
     }
 
     [Fact]
-    public void Replicas_AskedByManyThreads_AreThoseOfOneThread()
+    public void Concurrent_replica_lookups_match_single_threaded_lookups()
     {
         var one = new SlotTable(Clusters.Equal(8));
         var many = new SlotTable(Clusters.Equal(8));

@@ -15,7 +15,7 @@ public sealed class SlotTableReport(ITestOutputHelper output)
     private static readonly string[] NamePatterns = ["node", "cache-", "10.0.0."];
 
     [Fact]
-    public void Table_2To100Members_KeepsItsFigures()
+    public void Balance_and_slot_movement_stay_within_limits_for_2_to_100_members()
     {
         output.WriteLine("| n | max/mean, cap off | max/mean | leave: mean | worst | join: mean | worst |");
         output.WriteLine("|---|---|---|---|---|---|---|");
@@ -36,7 +36,7 @@ public sealed class SlotTableReport(ITestOutputHelper output)
     }
 
     [Fact]
-    public void Build_100Members_PrintsItsTime()
+    public void The_report_prints_the_table_build_time_for_100_members()
     {
         TimeProvider time = TimeProvider.System;
         var members = Clusters.Equal(100);

@@ -5,7 +5,7 @@ namespace Pinyon.Tests.Routing;
 public sealed class SlotTableTests
 {
     [Fact]
-    public void Table_OneMember_OwnsEverySlot()
+    public void A_single_member_owns_every_slot()
     {
         var table = new SlotTable(Clusters.Equal(1));
 
@@ -13,7 +13,7 @@ public sealed class SlotTableTests
     }
 
     [Fact]
-    public void Table_OfManyHeavyMembers_TakesBoundedMemory()
+    public void A_table_of_many_heavily_weighted_members_uses_bounded_memory()
     {
         MembershipSnapshot members = Clusters.Weighted(500, _ => 100, "heavy-");
         long before = GC.GetAllocatedBytesForCurrentThread();
@@ -30,7 +30,7 @@ public sealed class SlotTableTests
     [InlineData(3)]
     [InlineData(4)]
     [InlineData(5)]
-    public void Table_AnyOrderOfMembers_IsTheSame(int seed)
+    public void Randomly_shuffled_members_produce_the_same_table(int seed)
     {
         var random = new Random(seed);
         Member[] members = [.. Clusters.Weighted(random.Next(2, 40), _ => random.Next(1, 6), $"m{seed}-").Members];
@@ -47,7 +47,7 @@ public sealed class SlotTableTests
     }
 
     [Fact]
-    public void Table_AnyOfAllPermutations_IsTheSame()
+    public void Every_permutation_of_four_members_produces_the_same_table()
     {
         (string Name, int Weight)[] members = [("a", 1), ("b", 2), ("c", 3), ("d", 1)];
         var expected = new SlotTable(Snapshot(members));
@@ -62,7 +62,7 @@ public sealed class SlotTableTests
     }
 
     [Fact]
-    public void Table_UpTo100Members_NoneOwnsMoreThanItsCap()
+    public void No_member_exceeds_its_slot_cap_in_clusters_of_up_to_100_members()
     {
         for (int count = 1; count <= 100; count++)
         {
@@ -74,7 +74,7 @@ public sealed class SlotTableTests
     [InlineData(3)]
     [InlineData(20)]
     [InlineData(100)]
-    public void Table_Weights_ShareTheSlotsInProportion(int count)
+    public void Members_own_slots_in_proportion_to_their_weights(int count)
     {
         var table = new SlotTable(Clusters.Weighted(count, i => 1 + (i % 4)));
 
@@ -89,7 +89,7 @@ public sealed class SlotTableTests
 
     // A share of 4.1 slots: 110 % of it, in whole slots, is 4, and so many would not take them all.
     [Fact]
-    public void Table_CapBelowTheShareRoundedUp_GivesWayToIt()
+    public void The_slot_cap_is_never_below_the_fair_share_rounded_up()
     {
         var table = new SlotTable(Clusters.Equal(4000));
 
@@ -97,7 +97,7 @@ public sealed class SlotTableTests
     }
 
     [Fact]
-    public void Fingerprint_AddressChanges_StaysTheSame()
+    public void The_ring_checksum_does_not_depend_on_member_addresses()
     {
         ulong before = new SlotTable(new MembershipSnapshot([new Member("a", "10.0.0.1:7946")])).RingChecksum;
 
@@ -105,7 +105,7 @@ public sealed class SlotTableTests
     }
 
     [Fact]
-    public void Fingerprint_NameOrWeightDiffers_Differs()
+    public void The_ring_checksum_changes_with_member_names_and_weights()
     {
         (string, int)[][] sets =
             [[("a", 1)], [("a", 2)], [("b", 1)], [("ab", 1)], [("a", 1), ("b", 1)], [("a", 1), ("b", 2)]];
@@ -114,7 +114,7 @@ public sealed class SlotTableTests
     }
 
     [Fact]
-    public void Table_MoreMembersThanSlots_IsRejected()
+    public void A_table_with_more_members_than_slots_is_rejected()
     {
         MembershipSnapshot members = Clusters.Equal(KeySlot.Count + 1);
 

@@ -13,7 +13,7 @@ public sealed class SlotTableZoneTests
     [InlineData("aaaaab", 2)]
     [InlineData("aaa--", 3)]
     [InlineData("abcdeabcdeabcdeabcde", 4)]
-    public void PreferenceList_OfEverySlot_StartsWithDifferentZonesAndHasDifferentMembers(string layout, int zones)
+    public void Every_preference_list_has_distinct_members_and_starts_with_distinct_zones(string layout, int zones)
     {
         SlotTable table = TableOf(layout);
 
@@ -30,7 +30,7 @@ public sealed class SlotTableZoneTests
     [InlineData(10, 2)]
     [InlineData(30, 3)]
     [InlineData(30, 15)]
-    public void Replicas_InEquallyLargeZones_AreSpreadEvenly(int members, int zones)
+    public void Replicas_are_spread_evenly_when_zones_are_equally_large(int members, int zones)
     {
         SlotTable table = TableOf(string.Concat(Enumerable.Range(0, members).Select(i => (char)('a' + (i % zones)))));
 
@@ -41,7 +41,7 @@ public sealed class SlotTableZoneTests
     }
 
     [Fact]
-    public void Zones_NeverChangeAnOwner_AndAFailedZonesSlotsGoToTheirReplicas()
+    public void Zones_change_no_owner_and_the_slots_of_a_failed_zone_go_to_their_replicas()
     {
         SlotTable table = TableOf("aabbcc");
         SlotTable withoutZones = TableOf("------");
@@ -55,7 +55,7 @@ public sealed class SlotTableZoneTests
     }
 
     [Fact]
-    public void Join_GivesCopiesOnlyToTheNewMember()
+    public void A_join_moves_almost_no_copies_between_existing_members()
     {
         SlotTable before = TableOf("aabbcc");
         SlotTable after = TableOf("aabbcca");
@@ -72,7 +72,7 @@ public sealed class SlotTableZoneTests
     [InlineData("aabb", "yyxx", true)]
     [InlineData("aabb", "abab", false)]
     [InlineData("----", "aa--", false)]
-    public void Checksum_IsEqual_ExactlyIfThePlacementIs(string one, string other, bool isEqual)
+    public void Ring_checksums_are_equal_exactly_when_replica_placement_is_equal(string one, string other, bool isEqual)
     {
         SlotTable first = TableOf(one);
         SlotTable second = TableOf(other);
@@ -84,7 +84,7 @@ public sealed class SlotTableZoneTests
     [Theory]
     [InlineData("aabbcc")]
     [InlineData("aaabb")]
-    public void MemberAt_AskedInAnotherOrder_IsTheSame(string layout)
+    public void Replica_placement_does_not_depend_on_the_order_of_lookups(string layout)
     {
         SlotTable one = TableOf(layout);
         SlotTable other = TableOf(layout);

@@ -13,7 +13,7 @@ public sealed class StrictUtf8Tests
     [InlineData("\ud83d\ude00")]
     [InlineData("a\ud83d\ude00\ud83d\ude01b")]
     [InlineData("\ufffd")]
-    public void GetBytes_OfText_AreItsUtf8(string text)
+    public void GetBytes_encodes_valid_text_as_UTF8(string text)
     {
         StrictUtf8.GetValidationError(text).ShouldBeNull();
         StrictUtf8.GetBytes(text).ShouldBe(Encoding.UTF8.GetBytes(text));
@@ -25,7 +25,7 @@ public sealed class StrictUtf8Tests
     [InlineData(0xD83D, 5, "")]
     [InlineData(0xD83D, 5, "\ud83d\ude00")]
     [InlineData(0xDE00, 40, "tail")]
-    public void GetBytes_OfHalfACharacter_NamesItsPosition(int half, int position, string tail)
+    public void The_error_names_a_lone_surrogate_and_its_position(int half, int position, string tail)
     {
         string text = $"{new string('p', position)}{(char)half}{tail}";
 
@@ -36,16 +36,16 @@ public sealed class StrictUtf8Tests
     }
 
     [Fact]
-    public void GetBytes_HalfBehindAPair_NamesTheHalf() =>
+    public void The_error_names_a_lone_surrogate_that_follows_a_valid_pair() =>
         StrictUtf8.GetValidationError("\ud83d\ude00\ude00")
             .ShouldBe("has half of a surrogate pair, U+DE00, at position 2");
 
     [Fact]
-    public void GetBytes_OfNull_Throws() =>
+    public void GetBytes_throws_for_a_null_string() =>
         Should.Throw<ArgumentNullException>(() => StrictUtf8.GetBytes(null!));
 
     [Fact]
-    public void GetBytes_OfText_AllocatesTheBytesAlone()
+    public void GetBytes_allocates_only_the_resulting_array()
     {
         string text = new('p', 100);
         StrictUtf8.GetBytes(text);

@@ -12,7 +12,7 @@ public sealed class ApplicationClockTests
     [Theory]
     [InlineData(1)]
     [InlineData(-1)]
-    public void Clock_ThatFollowsAStepOfTheSystemClock_CountsOnlyElapsedTime(int days)
+    public void A_jump_of_the_system_clock_does_not_count_as_elapsed_time(int days)
     {
         var system = new NodeTimeProvider(_time);
         var clock = new ApplicationClock(application: system, system);
@@ -24,7 +24,7 @@ public sealed class ApplicationClockTests
     }
 
     [Fact]
-    public void Clock_SetBackAndThenAdvanced_CountsOnlyTheAdvance()
+    public void A_clock_that_is_set_back_and_then_advanced_counts_only_the_advance()
     {
         var application = new NodeTimeProvider(_time);
         var clock = new ApplicationClock(application, _time);
@@ -36,7 +36,7 @@ public sealed class ApplicationClockTests
     }
 
     [Fact]
-    public async Task Node_WhoseClockAdvancesByYears_ExpiresItsEntriesAtOnce()
+    public async Task Entries_expire_immediately_when_the_clock_advances_by_years()
     {
         var time = new FakeTimeProvider();
         using var node = new PinyonNode(new() { Name = "a", MemoryBytes = 16 << 20, TimeProvider = time });

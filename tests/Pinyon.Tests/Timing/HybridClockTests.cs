@@ -8,7 +8,7 @@ public sealed class HybridClockTests
     private readonly FakeTimeProvider _time = new();
 
     [Fact]
-    public void Next_AfterAnothersVersionOfTheSameMillisecond_IsAboveIt()
+    public void Next_exceeds_an_observed_version_from_the_same_millisecond()
     {
         ulong theirs = new HybridClock(_time).Next();
         var clock = new HybridClock(_time);
@@ -19,7 +19,7 @@ public sealed class HybridClockTests
     }
 
     [Fact]
-    public void Now_OfMembersThatTalkManyTimesInAMillisecond_DoesNotRunAheadOfTheWallClock()
+    public void Frequent_clock_exchanges_do_not_push_the_clock_ahead_of_wall_time()
     {
         var one = new HybridClock(_time);
         _time.Advance(TimeSpan.FromMicroseconds(500));
@@ -36,7 +36,7 @@ public sealed class HybridClockTests
     }
 
     [Fact]
-    public void Next_WhileTimeStandsStill_Grows()
+    public void Next_increases_while_time_stands_still()
     {
         var clock = new HybridClock(_time);
 
@@ -50,11 +50,11 @@ public sealed class HybridClockTests
     [InlineData(1UL << 16, 3UL << 16)]
     [InlineData(ulong.MaxValue - (2UL << 16), ulong.MaxValue)]
     [InlineData(ulong.MaxValue - (1UL << 16), ulong.MaxValue)]
-    public void Add_BeyondTheLastReading_IsTheLastReading(ulong clock, ulong later) =>
+    public void Add_saturates_at_the_maximum_timestamp(ulong clock, ulong later) =>
         HybridClock.Add(clock, TimeSpan.FromMilliseconds(2)).ShouldBe(later);
 
     [Fact]
-    public void Next_WithAFullCounter_CarriesIntoTheMilliseconds()
+    public void A_counter_overflow_carries_into_the_milliseconds()
     {
         var clock = new HybridClock(_time);
         ulong first = clock.Next();
@@ -67,7 +67,7 @@ public sealed class HybridClockTests
     }
 
     [Fact]
-    public void Now_AsTimePasses_IsMillisecondsSince1970()
+    public void Now_tracks_the_milliseconds_since_the_Unix_epoch()
     {
         var clock = new HybridClock(_time);
         _time.Advance(TimeSpan.FromSeconds(5));
@@ -76,7 +76,7 @@ public sealed class HybridClockTests
     }
 
     [Fact]
-    public void Next_AboveAnEntryThatIsFarAhead_RunsOnFromThere()
+    public void The_clock_keeps_running_after_jumping_to_a_version_far_in_the_future()
     {
         // Write deadlines use this clock. If it stood still, it would accept writes however late they arrive.
         var clock = new HybridClock(_time);
@@ -89,7 +89,7 @@ public sealed class HybridClockTests
     }
 
     [Fact]
-    public void Observe_OfAClockAhead_IsNeverFallenBehindAndRunsOn()
+    public void The_clock_catches_up_with_an_observed_later_clock_and_keeps_running()
     {
         var clock = new HybridClock(_time);
         ulong ahead = HybridClock.Add(clock.Now, TimeSpan.FromSeconds(30));
@@ -103,7 +103,7 @@ public sealed class HybridClockTests
     }
 
     [Fact]
-    public void Observe_OfAClockBehind_ChangesNothing()
+    public void Observing_an_earlier_clock_changes_nothing()
     {
         var clock = new HybridClock(_time);
         ulong now = clock.Next();
@@ -115,7 +115,7 @@ public sealed class HybridClockTests
     }
 
     [Fact]
-    public void Observe_OfAClockMoreThanAMinuteAhead_IsCounted()
+    public void An_observed_clock_more_than_a_minute_ahead_is_counted()
     {
         var clock = new HybridClock(_time);
 
@@ -128,7 +128,7 @@ public sealed class HybridClockTests
     [InlineData(ulong.MaxValue)]
     [InlineData(1UL << 63)]
     [InlineData((1UL << 63) - 1)]
-    public void Observe_OfAClockMoreThanADayAhead_IsCountedAndNotFollowed(ulong seen)
+    public void An_observed_clock_more_than_a_day_ahead_is_counted_but_not_followed(ulong seen)
     {
         var clock = new HybridClock(_time);
         ulong now = clock.Next();
@@ -143,7 +143,7 @@ public sealed class HybridClockTests
     [InlineData(0)]
     [InlineData(50)]
     [InlineData(60_000)]
-    public void Observe_OfAClockAtMostAMinutePastADay_IsFollowedForADay(int past)
+    public void An_observed_clock_just_over_a_day_ahead_advances_the_clock_by_one_day(int past)
     {
         var clock = new HybridClock(_time);
         ulong inADay = HybridClock.Add(clock.Now, TimeSpan.FromDays(1));
@@ -156,7 +156,7 @@ public sealed class HybridClockTests
     }
 
     [Fact]
-    public void Next_AboveAVersion_IsAboveIt()
+    public void Next_returns_a_version_above_the_given_version()
     {
         var clock = new HybridClock(_time);
         ulong version = HybridClock.Add(clock.Now, TimeSpan.FromDays(400));
@@ -168,7 +168,7 @@ public sealed class HybridClockTests
     [Theory]
     [InlineData(ulong.MaxValue)]
     [InlineData(ulong.MaxValue - 1)]
-    public void Next_AboveTheMaxVersions_SaturatesAtTheMax(ulong above)
+    public void Next_saturates_at_the_maximum_version(ulong above)
     {
         var clock = new HybridClock(_time);
 
@@ -179,7 +179,7 @@ public sealed class HybridClockTests
     }
 
     [Fact]
-    public void IsCredible_OfAReading_IsADayAndAMinuteAheadOfTheWallClockOrBelowThisClock()
+    public void A_timestamp_is_plausible_up_to_a_day_and_a_minute_ahead_or_if_already_reached()
     {
         var clock = new HybridClock(_time);
         TimeSpan most = TimeSpan.FromDays(1) + TimeSpan.FromMinutes(1);
@@ -194,7 +194,7 @@ public sealed class HybridClockTests
     }
 
     [Fact]
-    public void Next_OnManyThreads_NeverRepeats()
+    public void Next_never_repeats_a_version_across_threads()
     {
         var clock = new HybridClock(TimeProvider.System);
         var issued = new ulong[4][];

@@ -6,7 +6,7 @@ namespace Pinyon.Tests.Timing;
 public sealed class TaskWaitExtensionsTests
 {
     [Fact]
-    public async Task Wait_ShorterThanAMillisecond_LastsUntilTimeHasPassed()
+    public async Task A_wait_shorter_than_a_millisecond_does_not_time_out_immediately()
     {
         var time = new ManualTimeProvider();
         Task never = new TaskCompletionSource().Task;

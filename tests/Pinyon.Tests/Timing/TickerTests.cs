@@ -5,7 +5,7 @@ namespace Pinyon.Tests.Timing;
 public sealed class TickerTests
 {
     [Fact]
-    public async Task Ticker_InRealTime_NeedsNoPoolAndEndsAfterItsTick()
+    public async Task A_ticker_runs_off_the_thread_pool_and_disposal_waits_for_its_tick()
     {
         var second = new TaskCompletionSource<bool>(TaskCreationOptions.RunContinuationsAsynchronously);
         using var release = new ManualResetEventSlim();
@@ -27,7 +27,7 @@ public sealed class TickerTests
     }
 
     [Fact]
-    public async Task Ticker_RescheduledWhileWaitingAndInItsTick_TicksAtTheNewTime()
+    public async Task A_ticker_can_be_rescheduled_while_waiting_or_from_within_its_tick()
     {
         var second = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         int ticks = 0;

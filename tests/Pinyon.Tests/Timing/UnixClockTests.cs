@@ -15,7 +15,7 @@ public sealed class UnixClockTests
     [InlineData(6, 3)]
     [InlineData(6, 5)]
     [InlineData(9, 0)]
-    public void UnixTime_WhenTheClocksTickAtDifferentMoments_IsNeverBehindTheWallClock(
+    public void Unix_time_never_lags_the_wall_clock_when_the_clocks_tick_out_of_phase(
         int stepsBeforeStart, int stepsBeforeFirstUse)
     {
         var time = new ManualTimeProvider();

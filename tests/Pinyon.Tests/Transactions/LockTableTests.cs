@@ -14,7 +14,7 @@ public sealed class LockTableTests
 
     [Fact]
     [Trait("Tier", "integration")]
-    public void Transactions_InEveryOrder_ExcludeEachOtherAndNeverDeadlock()
+    public void Transactions_exclude_each_other_and_never_deadlock_in_any_interleaving()
     {
         int states = Programs.Sum(first => Programs.Sum(second => Programs.Sum(last => Explore(first, second, last))));
 
@@ -22,7 +22,7 @@ public sealed class LockTableTests
     }
 
     [Fact]
-    public void Requests_WithoutLocks_AreGrantedOldestFirst()
+    public void Waiters_that_hold_no_locks_are_granted_the_lock_oldest_first()
     {
         List<LockRequest> granted = [];
         var table = new LockTable(granted.Add);

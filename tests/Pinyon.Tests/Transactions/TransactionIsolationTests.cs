@@ -23,7 +23,8 @@ public sealed class TransactionIsolationTests
     [InlineData("expire", "True 3", "new half")]
     [InlineData("remove", "True", "nil half")]
     [InlineData("clear", "", "nil nil")]
-    public async Task Operation_DuringATransaction_TakesEffectAfterIt(string operation, string result, string values)
+    public async Task A_concurrent_operation_takes_effect_after_the_transaction(
+        string operation, string result, string values)
     {
         await using var cluster = TestCluster.Of("a");
         CacheGroup group = cluster["a"].GetGroup(PinyonNodeOptions.DefaultGroup);
@@ -49,7 +50,7 @@ public sealed class TransactionIsolationTests
     }
 
     [Fact]
-    public async Task Transfers_OnSeveralThreads_KeepTheSum()
+    public async Task Concurrent_transfers_between_two_keys_preserve_their_sum()
     {
         await using var cluster = TestCluster.Of("a");
         Script.Register(cluster["a"]);
@@ -77,7 +78,7 @@ public sealed class TransactionIsolationTests
     }
 
     [Fact]
-    public async Task Transaction_OnNearCachedKeys_RunsAfterAllCopiesAreInvalidated()
+    public async Task A_transaction_runs_after_all_near_cache_copies_of_its_keys_are_invalidated()
     {
         await using var cluster = new NearCacheCluster();
         Script.Register(cluster['a']);
@@ -99,7 +100,7 @@ public sealed class TransactionIsolationTests
     }
 
     [Fact]
-    public void Transaction_DuringALoad_RevokesTheLoadLease() => GroupCluster.Run(async cluster =>
+    public void A_transaction_that_writes_a_key_revokes_its_load_lease() => GroupCluster.Run(async cluster =>
     {
         CacheGroup group = cluster.GetOwner("k", "files").GetGroup("files");
         LoadLeaseToken lease = (await group.GetOrLeaseAsync("k", TimeSpan.FromSeconds(30))).Lease.ShouldNotBeNull();

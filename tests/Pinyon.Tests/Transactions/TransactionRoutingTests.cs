@@ -13,29 +13,30 @@ public sealed class TransactionRoutingTests
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
-    public void Transaction_OnSeveralSlots_RunsOnlyIfOneMemberOwnsThemAll() => Run(replicas: 0, async cluster =>
-    {
-        string[] owned = [.. KeysOf(cluster, cluster.Nodes[1]).Take(2)];
-        string foreign = KeysOf(cluster, cluster.Nodes[2]).First();
-
-        foreach (CacheGroup group in cluster.GetGroups())
+    public void A_transaction_on_several_slots_runs_only_if_one_member_owns_them_all() =>
+        Run(replicas: 0, async cluster =>
         {
-            await group.RunAsync($"add {owned[0]} 1; add {owned[1]} 2");
-            (await group.RunAsync($"add {owned[0]} 1; add {foreign} 1")).ShouldBe("SeveralOwners");
-            (await group.RunAsync($"get {owned[0]}; get {foreign}", TransactionKind.ReadOnly))
-                .ShouldBe("SeveralOwners");
-            group.TryRun($"add {owned[0]} 1; add {foreign} 1").ShouldBeNull();
-        }
+            string[] owned = [.. KeysOf(cluster, cluster.Nodes[1]).Take(2)];
+            string foreign = KeysOf(cluster, cluster.Nodes[2]).First();
 
-        (await cluster.GetGroups()[0].RunAsync($"get {owned[0]}; get {owned[1]}")).ShouldBe("3 6");
-    });
+            foreach (CacheGroup group in cluster.GetGroups())
+            {
+                await group.RunAsync($"add {owned[0]} 1; add {owned[1]} 2");
+                (await group.RunAsync($"add {owned[0]} 1; add {foreign} 1")).ShouldBe("SeveralOwners");
+                (await group.RunAsync($"get {owned[0]}; get {foreign}", TransactionKind.ReadOnly))
+                    .ShouldBe("SeveralOwners");
+                group.TryRun($"add {owned[0]} 1; add {foreign} 1").ShouldBeNull();
+            }
+
+            (await cluster.GetGroups()[0].RunAsync($"get {owned[0]}; get {owned[1]}")).ShouldBe("3 6");
+        });
 
     [Fact]
-    public void Transaction_AtAnOwnerWithoutTheProcedure_ReturnsAStatus() => GroupCluster.Run(async cluster =>
+    public void An_owner_that_lacks_the_procedure_replies_NoSuchProcedure() => GroupCluster.Run(async cluster =>
         (await cluster.GetRemoteGroup("k").RunAsync("set k 1")).ShouldBe("NoSuchProcedure"));
 
     [Fact]
-    public void Transactions_WhileTheOwnerIsDown_RunAtTheFallbackNode() => Run(replicas: 1, async cluster =>
+    public void Transactions_run_at_the_fallback_node_while_the_owner_is_down() => Run(replicas: 1, async cluster =>
     {
         VirtualNode owner = cluster.GetOwner("{t}a", Group);
         CacheGroup group = cluster.GetRemoteGroup("{t}a");
@@ -56,7 +57,7 @@ public sealed class TransactionRoutingTests
     [Theory]
     [InlineData(0)]
     [InlineData(1)]
-    public void Updates_WhileMembersJoinAndLeave_AreAppliedOnceAndCompletely(int replicas) => Run(
+    public void Transactions_apply_atomically_and_once_while_members_join_and_leave(int replicas) => Run(
         replicas,
         async cluster =>
         {
@@ -89,7 +90,7 @@ public sealed class TransactionRoutingTests
         });
 
     [Fact]
-    public void Transaction_WithValuesOfMegabytes_IsRoutedAndReplicated() => Run(replicas: 1, async cluster =>
+    public void A_transaction_with_megabyte_values_is_routed_and_replicated() => Run(replicas: 1, async cluster =>
     {
         string value = new('v', 2_000_000);
         CacheGroup group = cluster.GetRemoteGroup("{t}a");
@@ -103,7 +104,7 @@ public sealed class TransactionRoutingTests
     });
 
     [Fact]
-    public async Task Transactions_BeyondAFullReply_AreNotRun()
+    public async Task The_remaining_transactions_of_a_batch_do_not_run_once_the_reply_is_full()
     {
         await using var cluster = TestCluster.Of("a");
         Script.Register(cluster["a"]);
@@ -120,7 +121,7 @@ public sealed class TransactionRoutingTests
     [Theory]
     [InlineData("get large; set k 1", "Busy", "nil")]
     [InlineData("set k 1; fill new 200000; get new", "ResultTooLarge", "1")]
-    public async Task Transaction_WithoutSpaceInTheMessageBudget_ReportsWhetherItRan(
+    public async Task A_transaction_that_exceeds_the_message_budget_reports_whether_it_ran(
         string script, string status, string value)
     {
         await using var cluster = new TestCluster { TransportBudgetBytes = 1 << 20 };
@@ -137,7 +138,7 @@ public sealed class TransactionRoutingTests
     }
 
     [Fact]
-    public async Task Transaction_PastItsDeadline_IsNotRun()
+    public async Task A_transaction_past_its_deadline_does_not_run()
     {
         await using var cluster = TestCluster.Of("a");
         Script.Register(cluster["a"]);

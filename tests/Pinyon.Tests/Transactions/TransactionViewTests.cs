@@ -33,7 +33,7 @@ public sealed class TransactionViewTests : IAsyncDisposable
     [InlineData(
         "fill a 300000; patch a 400000 399999 b 7 a; patch a 400000 300001 c; range a 6 2; range a 299999 3",
         "Stored Stored Stored xa x\0c")]
-    public async Task Script_RunLocallyOrRouted_SeesItsOwnWrites(string script, string expected)
+    public async Task A_local_or_routed_transaction_sees_its_own_writes(string script, string expected)
     {
         _group.TryRun(script).ShouldBe(expected);
         await _group.ClearAsync(Cancellation);
@@ -41,7 +41,7 @@ public sealed class TransactionViewTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task RangeWriteAndExpiration_OfAnEntryWithAttributes_RetainThem()
+    public async Task Range_writes_and_expiration_changes_keep_the_attributes_of_an_entry()
     {
         var value = new CacheValue("pine"u8.ToArray(), flags: 7) { Tags = ["tree"], ContentType = "text/plain" };
         await _group.SetAsync("a", value, Cancellation);
@@ -81,7 +81,8 @@ public sealed class TransactionViewTests : IAsyncDisposable
     [InlineData("get k", "plain set, clear", true)]
     [InlineData("get k", "set k 1; expire k 5, wait", true)]
     [InlineData("get k", "remove k, plain remove, clear, wait, set other 1", false)]
-    public async Task ChangeStamp_DiffersOnlyAfterAChangeOfTheKey(string before, string actions, bool isChanged)
+    public async Task The_change_stamp_of_a_key_differs_only_after_the_key_changes(
+        string before, string actions, bool isChanged)
     {
         _group.TryRun(before);
         string stamp = _group.TryRun("stamp k", TransactionKind.ReadOnly).ShouldNotBeNull();
@@ -99,7 +100,7 @@ public sealed class TransactionViewTests : IAsyncDisposable
     }
 
     [Fact]
-    public void ChangeStamps_BeyondTheLimit_ChangeOldestFirst()
+    public void The_oldest_change_stamp_is_invalidated_when_the_limit_is_exceeded()
     {
         string? oldest = _group.TryRun("stamp first");
         string? second = _group.TryRun("stamp second");
@@ -111,7 +112,7 @@ public sealed class TransactionViewTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Keys_BeyondTheLimit_AreRefused()
+    public async Task A_transaction_with_too_many_keys_is_refused()
     {
         string script = string.Join("; ", Enumerable.Range(0, PeerTransaction.MaxKeys).Select(i => $"add k{i} {i}"));
 
@@ -124,7 +125,7 @@ public sealed class TransactionViewTests : IAsyncDisposable
     }
 
     [Fact]
-    public void LocalUpdate_OfASmallValue_AllocatesNothing()
+    public void A_local_update_of_a_small_value_allocates_nothing()
     {
         _group.TryRun("set k 1");
         for (int i = 0; i < 100; i++) Update();

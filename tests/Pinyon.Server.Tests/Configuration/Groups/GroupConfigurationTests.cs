@@ -6,13 +6,13 @@ namespace Pinyon.Server.Tests.Configuration.Groups;
 public sealed class GroupConfigurationTests
 {
     [Fact]
-    public void GroupOptionTable_EveryOptionThatNeedsNoCode_HasOne() =>
+    public void The_option_table_covers_every_group_option_except_the_name_and_loaders() =>
         typeof(GroupOptions).GetProperties().Select(option => option.Name)
             .Except(GroupOptionTable.All.Select(option => option.Key))
             .ShouldBe([nameof(GroupOptions.Name), nameof(GroupOptions.Loader), nameof(GroupOptions.BatchLoader)]);
 
     [Fact]
-    public void GroupOptionTable_DocumentedDefaults_AreTheRealOnes()
+    public void The_documented_group_defaults_equal_the_actual_defaults()
     {
         ConfiguredGroup plain = new TestMachine().OptionsOf("--groups", "a;eviction=midpoint-lru").Groups[0];
         foreach ((string key, string? value, _) in GroupOptionTable.All.Where(option => option.Default is not null))
@@ -29,7 +29,8 @@ public sealed class GroupConfigurationTests
     [Theory]
     [InlineData("c.json", "\uFEFF{\"Groups\": #}", "--config", "c.json")]
     [InlineData("appsettings.json", """{"pinyon": {"groups": #}, "Groups": {"of": "another program"}}""")]
-    public void Read_GroupsAsObjects_AreTheSameAsTheList(string file, string frame, params string[] flags)
+    public void Groups_written_as_JSON_objects_equal_groups_in_the_list_syntax(
+        string file, string frame, params string[] flags)
     {
         using TestMachine scene = new TestMachine().WithFile(file, frame.Replace("#", """
             { "z:1": {"TimeToLive": "1m", "MaxEntries": 7, "enable-near-cache": false,
@@ -45,7 +46,7 @@ public sealed class GroupConfigurationTests
     }
 
     [Fact]
-    public void Read_ManyMistakesInAFile_NamesThemAll()
+    public void Every_mistake_in_the_groups_of_a_config_file_is_reported()
     {
         using TestMachine scene = new TestMachine().WithFile("c.json", """
             {"Groups": {
@@ -84,11 +85,11 @@ public sealed class GroupConfigurationTests
     [InlineData("""{"a": {"From": "postgres", "Query": "@key", "Connection": "postgres://jay:secret@h?a=b"}}""")]
     [InlineData("""{"a": {"From": "postgres", "Query": "@key", "ConnectionFile": "Password=secret"}}""")]
     [InlineData("""{"a": {"From": "postgres", "Query": "@key", "ConnectionEnv": "Password=secret"}}""")]
-    public void Read_MistakeNearAPassword_DoesNotRepeatIt(string groups) =>
+    public void The_error_for_a_mistake_near_a_password_does_not_reveal_the_password(string groups) =>
         new TestMachine().ErrorsOf("--groups", groups).ShouldHaveSingleItem().ShouldNotContain("secret");
 
     [Fact]
-    public void Read_SqlGroup_TakesItsDescriptorsFromClients()
+    public void A_SQL_group_reserves_file_descriptors_by_lowering_the_connection_limit()
     {
         using var scene = new TestMachine { MaxDescriptors = 4096 };
         const string Groups = """{"a": {"From": "mysql", "Query": "SELECT @key", "Connection": "Password=secret"}}""";
@@ -103,19 +104,19 @@ public sealed class GroupConfigurationTests
     }
 
     [Fact]
-    public void Read_RedisDatabases_UseHashTagsOnlyUnderTheirOwnNames() =>
+    public void A_group_named_like_db1_uses_hash_tags_but_a_group_mapped_to_a_database_does_not() =>
         new TestMachine().OptionsOf("--groups", "db1;replicas=1,users;db=2").Node.Groups
             .Select(group => $"{group.Name} {group.UseHashTags} {group.RedisDatabase}")
             .ShouldBe(["default False ", "db1 True ", "users False 2"]);
 
     [Fact]
-    public void Read_EvictionScope_IsThatOfGroupsThatNameNone() =>
+    public void The_eviction_scope_flag_applies_to_groups_without_their_own_scope() =>
         new TestMachine().OptionsOf("--eviction-scope", "none", "--groups", "a;eviction-scope=volatile,b").Node.Groups
             .Select(group => group.EvictionScope)
             .ShouldBe([EvictionScope.None, EvictionScope.Volatile, EvictionScope.None]);
 
     [Fact]
-    public void Read_Policy_IsThatOfGroupsThatNameNone()
+    public void The_eviction_flags_apply_to_groups_without_their_own_policy()
     {
         ServerOptions options = new TestMachine().OptionsOf(
             "--eviction", "midpoint-lru", "--midpoint-old-percent", "50%", "--midpoint-old-time", "0s", "--demo",
@@ -133,11 +134,11 @@ public sealed class GroupConfigurationTests
         "--midpoint-old-percent must be from 5 to 95, not 96.")]
     [InlineData("--eviction x --midpoint-old-percent 9",
         "--eviction takes one of w-tinylfu, lru, midpoint-lru, s3-fifo, not 'x'.")]
-    public void Read_WrongPolicy_IsOneErrorMessage(string line, string sentence) =>
+    public void An_invalid_eviction_policy_setting_produces_one_error(string line, string sentence) =>
         new TestMachine().ErrorsOf(line.Split(' ')).ShouldBe([sentence]);
 
     [Fact]
-    public void Read_CheckBesideANode_NeedsNeitherItsPortsNorItsMemory()
+    public void The_check_flag_ignores_ports_and_memory_that_are_currently_in_use()
     {
         using var scene = new TestMachine { Probe = _ => "is taken" };
 

@@ -7,7 +7,7 @@ namespace Pinyon.Server.Tests.Configuration.Groups;
 public sealed class GroupListTests
 {
     [Fact]
-    public void Parse_GroupsOfEachKind_ReadsThemAll()
+    public void A_list_with_every_kind_of_group_is_parsed_with_all_options()
     {
         string directory = AppContext.BaseDirectory;
         ServerOptions options = new TestMachine().OptionsOf(
@@ -62,11 +62,12 @@ public sealed class GroupListTests
         Traits = ["Tier", "integration"])]   // loads the SQLite library of the system
     [InlineData("a=mysql;query=@key;connection-file=none", "connection-file names 'none', which does not exist")]
     [InlineData("{\"a\": ", "is not valid JSON: the error is in line 1", "")]
-    public void Parse_OneMistake_IsReported(string text, string problem, string group = "(group 'a') ") =>
+    public void One_mistake_in_the_group_list_produces_one_error(
+        string text, string problem, string group = "(group 'a') ") =>
         new TestMachine().ErrorsOf("--groups", text)
             .ShouldBe([$"--groups {group}{problem}{(problem.EndsWith('?') ? "" : ".")}"]);
 
     [Fact]
-    public void Parse_ManyMistakes_ReportsEach() =>
+    public void Every_mistake_in_the_group_list_gets_its_own_error() =>
         new TestMachine().ErrorsOf("--groups", "a;ttl=x;share=y,b=z").Length.ShouldBe(3);
 }

@@ -10,7 +10,7 @@ namespace Pinyon.Server.Tests.Configuration.Values;
 public sealed class BindAddressProbeTests
 {
     [Fact]
-    public void FindBindError_SomebodyListensThere_SaysInUse()
+    public void A_port_that_already_has_a_listener_is_reported_as_in_use()
     {
         using var listener = new TcpListener(IPAddress.Loopback, 0);
         listener.Start();
@@ -21,7 +21,7 @@ public sealed class BindAddressProbeTests
     }
 
     [Fact]
-    public void FindBindError_WildcardOverAListener_SaysInUse()
+    public void A_wildcard_address_conflicts_with_a_loopback_listener_on_the_same_port()
     {
         using var listener = new TcpListener(IPAddress.Loopback, 0);
         listener.Start();
@@ -32,7 +32,7 @@ public sealed class BindAddressProbeTests
     }
 
     [Fact]
-    public void FindBindError_WildcardOfIpv6OverAListenerOfIpv4_SaysInUse()
+    public void The_IPv6_wildcard_conflicts_with_an_IPv4_listener_on_the_same_port()
     {
         if (!Socket.OSSupportsIPv6) return;
         using var listener = new TcpListener(IPAddress.Loopback, 0);
@@ -45,7 +45,7 @@ public sealed class BindAddressProbeTests
 
     // The side that closes first keeps the connection in TIME_WAIT, which must not keep a node from restarting.
     [Fact]
-    public async Task FindBindError_PortOfAServerThatJustStopped_IsNone()
+    public async Task The_port_of_a_server_that_has_just_stopped_is_available()
     {
         var listener = new TcpListener(IPAddress.Loopback, 0);
         listener.Start();
@@ -64,12 +64,12 @@ public sealed class BindAddressProbeTests
 
     // 192.0.2.0/24 is kept for documentation (RFC 5737): no machine has an address in it.
     [Fact]
-    public void FindBindError_AddressOfNobody_SaysSo() =>
+    public void An_address_that_does_not_belong_to_this_machine_is_reported() =>
         new BindAddress(IPAddress.Parse("192.0.2.1"), 7946).FindBindError()
             .ShouldBe("cannot listen at 192.0.2.1:7946: 192.0.2.1 is not an address of this machine");
 
     // Port 0 lets the system choose, so it cannot be in use.
     [Fact]
-    public void FindBindError_FreePort_IsNone() =>
+    public void A_free_port_causes_no_bind_error() =>
         new BindAddress(IPAddress.Loopback, 0).FindBindError().ShouldBeNull();
 }

@@ -14,7 +14,7 @@ public sealed class BindAddressTests
     [InlineData("[::1]:7946", "[::1]:7946")]
     [InlineData("[::]:7946", "[::]:7946")]
     [InlineData("[2001:DB8:0::1]:7946", "[2001:db8::1]:7946")]
-    public void Parse_AddressAndPort_KeepsBoth(string text, string written)
+    public void Parsing_preserves_both_the_address_and_the_port(string text, string written)
     {
         BindAddress parsed = Parse(text);
 
@@ -38,7 +38,7 @@ public sealed class BindAddressTests
     [InlineData("[127.0.0.1]:80")]
     [InlineData("[localhost]:80")]
     [InlineData("[[::1]]:80")]
-    public void Parse_AnythingElse_IsRefused(string text) => ValueParsers.Endpoint(text).IsValid.ShouldBeFalse();
+    public void A_malformed_bind_address_is_refused(string text) => ValueParsers.Endpoint(text).IsValid.ShouldBeFalse();
 
     [Theory]
     [InlineData("127.0.0.1:1", "127.0.0.1:1", true)]
@@ -47,7 +47,8 @@ public sealed class BindAddressTests
     [InlineData("127.0.0.1:1", "127.0.0.2:1", false)]
     [InlineData("127.0.0.1:1", "127.0.0.1:2", false)]
     [InlineData("0.0.0.0:1", "0.0.0.0:2", false)]
-    public void CollidesWith_TwoListeners_FollowsAddressAndPort(string one, string other, bool collide)
+    public void Two_listeners_collide_only_on_the_same_port_and_overlapping_addresses(
+        string one, string other, bool collide)
     {
         BindAddress first = Parse(one);
         BindAddress second = Parse(other);
@@ -60,7 +61,7 @@ public sealed class BindAddressTests
     [InlineData("10.1.2.3:7", "10.1.2.3:7")]
     [InlineData("0.0.0.0:7", "127.0.0.1:7")]
     [InlineData("[::]:7", "[::1]:7")]
-    public void ToHostPort_Wildcard_BecomesTheLoopback(string text, string reachable)
+    public void ToHostPort_replaces_a_wildcard_address_with_the_loopback_address(string text, string reachable)
     {
         BindAddress parsed = Parse(text);
 

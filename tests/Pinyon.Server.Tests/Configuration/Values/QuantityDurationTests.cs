@@ -13,7 +13,7 @@ public sealed class QuantityDurationTests
     [InlineData("1h", 3_600_000)]
     [InlineData("00:01:00", 60_000)]
     [InlineData("1.00:00:00.5", 86_400_500)]
-    public void TryParseDuration_NumberAndUnit_GivesTheSpan(string text, int milliseconds)
+    public void A_number_with_a_time_unit_is_parsed_as_a_duration(string text, int milliseconds)
     {
         Quantity.TryParseDuration(text, out TimeSpan parsed).ShouldBeTrue();
 
@@ -37,6 +37,6 @@ public sealed class QuantityDurationTests
     [InlineData("2147483648ms")]
     [InlineData("2147483647h")]
     [InlineData("300000000h")]
-    public void TryParseDuration_AnythingElse_IsRefused(string text) =>
+    public void Text_that_is_not_a_valid_duration_is_refused(string text) =>
         Quantity.TryParseDuration(text, out _).ShouldBeFalse();
 }

@@ -17,7 +17,7 @@ public sealed class QuantitySizeTests
     [InlineData("2TiB", 2_199_023_255_552)]
     [InlineData("9223372036854775807", long.MaxValue)]
     [InlineData("8388607TB", 8_388_607L << 40)]
-    public void TryParseSize_NumberAndUnit_GivesBytes(string text, long bytes)
+    public void A_number_with_a_size_unit_is_parsed_as_a_byte_count(string text, long bytes)
     {
         Quantity.TryParseSize(text, out long parsed).ShouldBeTrue();
 
@@ -36,7 +36,7 @@ public sealed class QuantitySizeTests
     [InlineData("٣MB")]
     [InlineData("8388608TB")]
     [InlineData("9223372036854775808")]
-    public void TryParseSize_NoSizeOrTooGreat_IsRefused(string text) =>
+    public void A_malformed_or_overflowing_size_is_refused(string text) =>
         Quantity.TryParseSize(text, out _).ShouldBeFalse();
 
     [Theory]
@@ -46,6 +46,6 @@ public sealed class QuantitySizeTests
     [InlineData(1_610_612_736, "1.5GB")]
     [InlineData(1_073_741_823, "1023.9MB")]
     [InlineData(long.MaxValue, "8388607.9TB")]
-    public void FormatSize_Bytes_RoundsDownInTheGreatestUnit(long bytes, string text) =>
+    public void A_size_is_formatted_in_the_largest_unit_and_rounded_down(long bytes, string text) =>
         Quantity.FormatSize(bytes).ShouldBe(text);
 }

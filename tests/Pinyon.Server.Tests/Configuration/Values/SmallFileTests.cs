@@ -20,7 +20,7 @@ public sealed class SmallFileTests : IDisposable
     [InlineData(100_000)]
     [InlineData(1 << 20)]
     [Trait("Tier", "integration")]
-    public async Task Read_File_IsItsContent(int length)
+    public async Task Reading_a_regular_file_returns_its_content(int length)
     {
         byte[] content = new byte[length];
         new Random(1).NextBytes(content);
@@ -30,7 +30,7 @@ public sealed class SmallFileTests : IDisposable
     }
 
     [Fact]
-    public async Task Read_LinkToAFile_IsItsContent()
+    public async Task Reading_a_symbolic_link_returns_the_content_of_its_target()
     {
         await File.WriteAllTextAsync(Path, "pine", TestContext.Current.CancellationToken);
         SpecialFiles.MakeLink($"{Path}.link", Path);
@@ -39,7 +39,7 @@ public sealed class SmallFileTests : IDisposable
     }
 
     [Fact]
-    public async Task Read_LongerThanOneMegabyte_IsRefused()
+    public async Task A_file_larger_than_one_megabyte_is_refused()
     {
         await File.WriteAllBytesAsync(Path, new byte[(1 << 20) + 1], TestContext.Current.CancellationToken);
 
@@ -49,11 +49,11 @@ public sealed class SmallFileTests : IDisposable
     [Theory]
     [InlineData("")]
     [InlineData("/more")]
-    public async Task Read_NothingThere_DoesNotExist(string more) =>
+    public async Task A_missing_file_is_reported_as_nonexistent(string more) =>
         (await ReadAsync(Path + more)).Errors.ShouldBe(["does not exist"]);
 
     [Fact]
-    public async Task Read_BelowAFile_DoesNotExist()
+    public async Task A_path_below_a_regular_file_is_reported_as_nonexistent()
     {
         await File.WriteAllTextAsync(Path, "", TestContext.Current.CancellationToken);
 
@@ -61,11 +61,11 @@ public sealed class SmallFileTests : IDisposable
     }
 
     [Fact]
-    public async Task Read_Directory_IsRefused() =>
+    public async Task A_directory_is_reported_as_unreadable() =>
         (await ReadAsync(_directory.FullName)).Errors.ShouldBe(["cannot be read: it is a directory"]);
 
     [Fact]
-    public async Task Read_LinkToItself_IsRefused()
+    public async Task A_symbolic_link_to_itself_is_reported_as_unreadable()
     {
         SpecialFiles.MakeLink(Path, Path);
 
@@ -75,17 +75,17 @@ public sealed class SmallFileTests : IDisposable
     [Theory]
     [InlineData("a\0b")]
     [InlineData("")]
-    public async Task Read_NameOfNoFile_IsRefused(string name) =>
+    public async Task An_invalid_file_name_is_reported_as_unreadable(string name) =>
         (await ReadAsync(name)).Errors.ShouldHaveSingleItem().ShouldStartWith("cannot be read: ");
 
     [Fact]
-    public async Task Read_NameThatIsTooLong_IsRefused() =>
+    public async Task An_overlong_file_name_is_reported_as_unreadable() =>
         (await ReadAsync($"{Path}{new string('a', 300)}")).Errors.ShouldHaveSingleItem()
             .ShouldStartWith("cannot be read: ");
 
     [Fact]
     [Trait("Tier", "integration")]
-    public async Task Read_Pipe_IsRefusedAtOnce()
+    public async Task A_named_pipe_is_refused_without_blocking()
     {
         await SpecialFiles.MakePipeAsync(Path);
 
@@ -94,7 +94,7 @@ public sealed class SmallFileTests : IDisposable
 
     [Fact]
     [Trait("Tier", "integration")]
-    public async Task Read_Socket_IsRefused()
+    public async Task A_Unix_socket_is_reported_as_unreadable()
     {
         using Socket socket = SpecialFiles.MakeSocket(Path);
 
@@ -103,7 +103,7 @@ public sealed class SmallFileTests : IDisposable
 
     [Fact]
     [Trait("Tier", "integration")]
-    public async Task Read_DeviceThatNeverEnds_IsRefused() =>
+    public async Task A_device_with_endless_content_is_refused_as_too_large() =>
         (await ReadAsync("/dev/zero")).Errors.ShouldBe(["exceeds 1MB"]);
 
     public void Dispose() => _directory.Delete(recursive: true);

@@ -17,6 +17,6 @@ public sealed class SpellingTests
     [InlineData("--consul", null)]
     [InlineData("-x", null)]
     [InlineData("--", null)]
-    public void Nearest_Word_IsCloseOrNothing(string word, string? near) =>
+    public void A_flag_is_suggested_only_if_its_spelling_is_close_to_the_input(string word, string? near) =>
         Spelling.FindNearest(word, Settings.All.Select(setting => setting.Flag), flag => flag).ShouldBe(near);
 }

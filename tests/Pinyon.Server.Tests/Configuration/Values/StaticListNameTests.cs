@@ -8,7 +8,7 @@ public sealed class StaticListNameTests
     [InlineData("a")]
     [InlineData("node-1.rack_2.Example")]
     [InlineData("9527")]
-    public void ParseName_LettersDigitsDotUnderscoreHyphen_IsAName(string text)
+    public void A_name_may_contain_letters_digits_dots_underscores_and_hyphens(string text)
     {
         StaticList.ParseName(text).Errors.ShouldBeEmpty();
 
@@ -24,12 +24,12 @@ public sealed class StaticListNameTests
     [InlineData("a/b")]
     [InlineData("é")]
     [InlineData("a\n")]
-    public void ParseName_AnyOtherCharacter_IsRefused(string text) =>
+    public void A_name_with_an_unsupported_character_is_refused(string text) =>
         StaticList.IsName(text).ShouldBeFalse();
 
     [Theory]
     [InlineData(255, true)]
     [InlineData(256, false)]
-    public void ParseName_Length_EndsAt255(int length, bool fits) =>
+    public void A_name_can_have_at_most_255_characters(int length, bool fits) =>
         StaticList.IsName(new string('n', length)).ShouldBe(fits);
 }

@@ -7,7 +7,7 @@ namespace Pinyon.Server.Tests.Configuration.Values;
 public sealed class StaticListTests
 {
     [Fact]
-    public void Parse_Entries_KeepsThemInTheirOrder()
+    public void Parsing_preserves_the_order_of_the_members()
     {
         Parsed<ImmutableArray<Member>> parsed = StaticList.Parse("n2=host:2, n1=[::1]:1");
 
@@ -29,14 +29,15 @@ public sealed class StaticListTests
     [InlineData("n1=h:1,n1=h:2", "names two members 'n1'")]
     [InlineData("n1=h:1,n1=h:1", "names two members 'n1'")]
     [InlineData("n1=h:1,n2=H:1", "puts 'n1' and 'n2' at one address, H:1")]
-    public void Parse_OneMistake_IsReported(string text, string problem) =>
+    public void One_mistake_in_the_member_list_produces_one_error(string text, string problem) =>
         StaticList.Parse(text).Errors.ShouldBe([problem]);
 
     [Fact]
-    public void Parse_ManyMistakes_ReportsEach() => StaticList.Parse("x,n1=h:1,n2=h:1,n1=h:3").Errors.ShouldBe(
-    [
-        "takes entries of the form NAME=HOST:PORT, not 'x'",
-        "puts 'n1' and 'n2' at one address, h:1",
-        "names two members 'n1'",
-    ]);
+    public void Every_mistake_in_the_member_list_gets_its_own_error() =>
+        StaticList.Parse("x,n1=h:1,n2=h:1,n1=h:3").Errors.ShouldBe(
+        [
+            "takes entries of the form NAME=HOST:PORT, not 'x'",
+            "puts 'n1' and 'n2' at one address, h:1",
+            "names two members 'n1'",
+        ]);
 }

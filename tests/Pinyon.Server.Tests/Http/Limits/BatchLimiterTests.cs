@@ -15,7 +15,7 @@ public sealed class BatchLimiterTests
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task Reserve_WhileOthersHoldTheBudget_IsBusyAndThenServed()
+    public async Task A_reservation_waits_for_free_budget_and_gets_503_on_timeout()
     {
         var limiter = new BatchLimiter(MaxBytes, _time);
         BatchReservation holder = await limiter.ReservePageAsync(Cancellation);
@@ -30,7 +30,7 @@ public sealed class BatchLimiterTests
     }
 
     [Fact]
-    public async Task Extend_OfAFullBatchGet_SucceedsUnlessOthersHoldTheMemory()
+    public async Task A_batch_read_can_extend_its_reservation_unless_others_hold_the_memory()
     {
         var limiter = new BatchLimiter(MaxBytes, _time);
         using BatchReservation read = await limiter.ReserveReadAsync(ApiArguments.MaxBatchKeys, 0, Cancellation);

@@ -7,7 +7,7 @@ public sealed class ClientConnectionLimiterTests
     private readonly List<string> _closed = [];
 
     [Fact]
-    public void TryAcquire_BeyondTheCapacity_ClosesTheLongestIdleConnection()
+    public void A_connection_over_the_limit_evicts_the_longest_idle_connection()
     {
         var queue = new ClientConnectionLimiter(2);
         Acquire(queue, "first");
@@ -22,7 +22,7 @@ public sealed class ClientConnectionLimiterTests
     }
 
     [Fact]
-    public void TryAcquire_WhileTheOldestIsBusy_ClosesTheNext()
+    public void Eviction_skips_an_active_connection_and_closes_the_next_idle_one()
     {
         var queue = new ClientConnectionLimiter(2);
         Acquire(queue, "first")!.MarkActive();
@@ -34,7 +34,7 @@ public sealed class ClientConnectionLimiterTests
     }
 
     [Fact]
-    public void Wait_AfterServing_MovesToTheEndOfTheQueue()
+    public void A_connection_that_has_just_become_idle_is_evicted_last()
     {
         var queue = new ClientConnectionLimiter(2);
         ClientConnectionLimiter.Permit first = Acquire(queue, "first")!;
@@ -49,7 +49,7 @@ public sealed class ClientConnectionLimiterTests
     }
 
     [Fact]
-    public void TryAcquire_WhileAllAreServed_IsRefused()
+    public void A_new_connection_is_refused_when_all_connections_are_active()
     {
         var queue = new ClientConnectionLimiter(1);
         Acquire(queue, "first")!.MarkActive();
@@ -62,7 +62,7 @@ public sealed class ClientConnectionLimiterTests
     }
 
     [Fact]
-    public void Dispose_ByWhoeverEndsFirst_CountsOnce()
+    public void A_permit_is_released_only_once_when_evicted_or_disposed_twice()
     {
         var queue = new ClientConnectionLimiter(1);
         ClientConnectionLimiter.Permit first = Acquire(queue, "first")!;

@@ -7,7 +7,7 @@ namespace Pinyon.Server.Tests.Http.Limits;
 public sealed class HeartbeatSchedulerTests
 {
     [Fact]
-    public void Connections_AreCheckedOnceASecondAndNeverAllTogether()
+    public void Each_connection_is_checked_once_a_second_at_staggered_times()
     {
         const int Connections = 1_000;
         var time = new FakeTimeProvider();
@@ -34,7 +34,7 @@ public sealed class HeartbeatSchedulerTests
     }
 
     [Fact]
-    public void Check_ThatFails_DoesNotAffectOthers()
+    public void A_heartbeat_callback_that_throws_does_not_affect_other_connections()
     {
         var time = new FakeTimeProvider();
         using var heartbeats = new HeartbeatScheduler(time, NullLogger<HeartbeatScheduler>.Instance);

@@ -14,7 +14,7 @@ public sealed class LimitedConnectionListenerTests
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task Accept_ThatFails_IsTriedAgain()
+    public async Task A_failed_accept_is_retried_after_a_delay()
     {
         Connection connection = new();
         await using LimitedConnectionListener listener =
@@ -28,7 +28,7 @@ public sealed class LimitedConnectionListenerTests
     }
 
     [Fact]
-    public async Task Accept_BeyondTheLimit_ClosesAnIdleOneFirst()
+    public async Task Accepting_a_connection_over_the_limit_closes_an_idle_connection()
     {
         Connection[] connections = [new(), new()];
         await using LimitedConnectionListener listener = Listener(1, () => connections[0], () => connections[1]);
@@ -40,7 +40,7 @@ public sealed class LimitedConnectionListenerTests
     }
 
     [Fact]
-    public async Task Accept_WhileAllAreServed_ClosesTheNewOneAndGoesOn()
+    public async Task A_full_listener_with_no_idle_connection_drops_the_new_one_and_keeps_accepting()
     {
         Connection[] connections = [new(), new(), new()];
         await using LimitedConnectionListener listener = Listener(

@@ -17,7 +17,7 @@ public sealed class RequestBodyReaderTests
     [InlineData(4096, false)]
     [InlineData(100_000, true)]
     [InlineData(100_000, false)]
-    public async Task Read_AWholeBody_IsEveryByteOfIt(int length, bool announced)
+    public async Task A_body_is_read_completely_with_or_without_a_content_length(int length, bool announced)
     {
         var bodies = new RequestBodyReader(100_000, 1_000_000, TimeProvider.System);
         byte[] sent = [.. Enumerable.Range(0, length).Select(i => (byte)(i * 7))];
@@ -34,7 +34,7 @@ public sealed class RequestBodyReaderTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task Read_BeyondTheLimit_IsRefusedAndHoldsNothing(bool announced)
+    public async Task An_oversized_body_gets_status_413_and_holds_no_memory(bool announced)
     {
         var bodies = new RequestBodyReader(10_000, 1_000_000, TimeProvider.System);
 
@@ -46,7 +46,7 @@ public sealed class RequestBodyReaderTests
     }
 
     [Fact]
-    public async Task Read_WhileOthersHoldTheWholeBudget_IsBusyAndThenServed()
+    public async Task A_body_waits_for_free_budget_and_gets_status_503_on_timeout()
     {
         var time = new FakeTimeProvider();
         var bodies = new RequestBodyReader(40_000, 50_000, time);
@@ -65,7 +65,7 @@ public sealed class RequestBodyReaderTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task Read_ManyBodiesBeyondTheBudget_AreAllServedInTurn(bool announced)
+    public async Task Bodies_that_together_exceed_the_budget_are_all_read_in_turn(bool announced)
     {
         var bodies = new RequestBodyReader(1_000_000, 1_000_000, new FakeTimeProvider());
         byte[] sent = [.. Enumerable.Range(0, 700_000).Select(i => (byte)(i * 7))];
@@ -83,7 +83,7 @@ public sealed class RequestBodyReaderTests
     }
 
     [Fact]
-    public async Task Read_OfASmallBodyWhileLargeOnesHoldTheWholeBudget_IsServed()
+    public async Task Small_bodies_are_read_even_when_a_large_body_exhausts_the_budget()
     {
         var bodies = new RequestBodyReader(40_000, 50_000, TimeProvider.System);
         using RequestBody large = await bodies.ReadAsync(Request(new byte[40_000], true));
@@ -98,7 +98,7 @@ public sealed class RequestBodyReaderTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task Read_OfABodyThatComesTooSlowly_TimesOutByWhatHasCome(bool announced)
+    public async Task The_timeout_of_a_slow_body_grows_with_the_bytes_received(bool announced)
     {
         const int Megabyte = 1 << 20;
         var time = new FakeTimeProvider();
@@ -119,7 +119,7 @@ public sealed class RequestBodyReaderTests
     }
 
     [Fact]
-    public async Task TimeLimit_ThatIsReachedAsTheRequestEnds_DoesNotThrowOnTheTimersThread()
+    public async Task A_timeout_that_fires_just_after_the_request_ends_does_not_throw()
     {
         CancellationToken token = TestContext.Current.CancellationToken;
         var time = new LateTimers();
@@ -141,7 +141,7 @@ public sealed class RequestBodyReaderTests
     }
 
     [Fact]
-    public async Task Read_ThatTimesOut_LeavesTheConnectionUsable()
+    public async Task The_connection_stays_usable_after_a_body_read_times_out()
     {
         CancellationToken token = TestContext.Current.CancellationToken;
         var time = new LateTimers();
@@ -174,7 +174,7 @@ public sealed class RequestBodyReaderTests
     }
 
     [Fact]
-    public async Task Read_ToTheEnd_MarksTheConnectionAsServing()
+    public async Task Reading_a_whole_body_protects_the_connection_from_idle_eviction()
     {
         var queue = new ClientConnectionLimiter(1);
         HttpContext context = Request(new byte[10], announced: true);

@@ -8,7 +8,7 @@ namespace Pinyon.Server.Tests.Http.Limits;
 public sealed class WriteTimeoutPipeTests
 {
     [Fact]
-    public async Task Write_ThatIsNotReadForAMinute_ClosesTheConnection()
+    public async Task A_write_that_stays_unread_for_a_minute_closes_the_connection()
     {
         CancellationToken cancellation = TestContext.Current.CancellationToken;
         var time = new FakeTimeProvider();

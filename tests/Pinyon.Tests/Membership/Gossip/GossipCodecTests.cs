@@ -27,7 +27,7 @@ public sealed class GossipCodecTests
     };
 
     [Fact]
-    public void Read_WrittenMessage_RoundTrips()
+    public void A_message_round_trips_through_Write_and_Read()
     {
         byte[] bytes = GossipCodec.Write(Message);
 
@@ -44,7 +44,8 @@ public sealed class GossipCodecTests
     [InlineData(2, 3, GossipError.UnsupportedVersion)]
     [InlineData(0, 0, GossipError.UnsupportedVersion)]
     [InlineData(0, 2, GossipError.None)]
-    public void Read_OfOtherVersions_IsReadIfOneIsCommon(byte oldest, byte newest, object expected)
+    public void A_message_is_readable_only_if_the_protocol_version_ranges_overlap(
+        byte oldest, byte newest, object expected)
     {
         byte[] bytes = GossipCodec.Write(Message);
         (bytes[2], bytes[3]) = (oldest, newest);
@@ -53,7 +54,7 @@ public sealed class GossipCodecTests
     }
 
     [Fact]
-    public void Read_WithFieldsOfNewerVersions_SkipsThem()
+    public void Read_skips_fields_added_by_newer_protocol_versions()
     {
         byte[] bytes = GossipCodec.Write(Message with { Rumors = [] });
         byte[] longer = [.. bytes, 1, 2, 3];
@@ -66,7 +67,7 @@ public sealed class GossipCodecTests
     }
 
     [Fact]
-    public void Read_EveryShorterMessage_IsDamagedOrHasFewerRumors()
+    public void A_truncated_message_is_rejected_or_has_fewer_rumors()
     {
         byte[] bytes = GossipCodec.Write(Message);
         for (int length = 0; length < bytes.Length; length++)
@@ -77,7 +78,7 @@ public sealed class GossipCodecTests
     }
 
     [Fact]
-    public void Read_DamagedBytes_ThrowsNothing()
+    public void Read_never_throws_on_corrupt_bytes()
     {
         var random = new Random(1);
         byte[] good = GossipCodec.Write(Message);

@@ -15,7 +15,7 @@ public sealed class GossipFaultsTests
 
     [Fact]
     [Trait("Tier", "integration")]
-    public void Members_UnderRandomFaults_KeepTheInvariantsAndConverge()
+    public void Members_keep_the_invariants_and_converge_under_random_faults()
     {
         for (int seed = 0; seed < Tier.Size(usual: Seeds / 5, full: Seeds); seed++)
         {
@@ -39,7 +39,7 @@ public sealed class GossipFaultsTests
     }
 
     [Fact]
-    public void Run_SameSeedTwice_RepeatsEveryMessage()
+    public void The_same_random_seed_reproduces_every_message()
     {
         ulong[] traces = [.. new[] { 7, 7, 8 }.Select(seed =>
         {

@@ -37,7 +37,8 @@ public sealed class GossipIdentityTests
     [Theory]
     [MemberData(nameof(Reuses))]
     [Trait("Tier", "integration")]
-    public void Address_ThatANodeOfAnotherClusterReuses_MergesNothing(SeedStyle style, string prefix, int pause) =>
+    public void Clusters_do_not_merge_when_one_reuses_an_address_of_the_other(
+        SeedStyle style, string prefix, int pause) =>
         ForEachSeed(world =>
         {
             var a = new TestCluster(world, style, "n");
@@ -57,35 +58,36 @@ public sealed class GossipIdentityTests
     [Theory]
     [InlineData("n")]
     [InlineData("b")]
-    public void RollingRestart_WithAStaleSeedOfAnotherCluster_MergesNothing(string prefix) => ForEachSeed(world =>
-    {
-        var a = new TestCluster(world, SeedStyle.All, "n");
-        var b = new TestCluster(world, SeedStyle.All, prefix);
-        b.Addresses[2] = a.Addresses[2];
-        a.Start(0, 1, 2);
-        world.Run(10_000);
-        a.Kill(2);
-        b.Start(0, 1, 2);
-
-        foreach (TestCluster cluster in new[] { a, a, b })
+    public void A_rolling_restart_with_a_stale_seed_in_another_cluster_causes_no_merge(string prefix) =>
+        ForEachSeed(world =>
         {
-            foreach (int index in new[] { 0, 1 })
-            {
-                world.Run(10_000);
-                cluster.Kill(index);
-                cluster.Start(index);
-            }
-        }
+            var a = new TestCluster(world, SeedStyle.All, "n");
+            var b = new TestCluster(world, SeedStyle.All, prefix);
+            b.Addresses[2] = a.Addresses[2];
+            a.Start(0, 1, 2);
+            world.Run(10_000);
+            a.Kill(2);
+            b.Start(0, 1, 2);
 
-        world.Run(30_000);
-        ShouldStayApart(world, a, b);
-    });
+            foreach (TestCluster cluster in new[] { a, a, b })
+            {
+                foreach (int index in new[] { 0, 1 })
+                {
+                    world.Run(10_000);
+                    cluster.Kill(index);
+                    cluster.Start(index);
+                }
+            }
+
+            world.Run(30_000);
+            ShouldStayApart(world, a, b);
+        });
 
     [Theory]
     [InlineData("n", 0)]
     [InlineData("b", 0)]
     [InlineData("b", 30_000)]
-    public void Founder_OfAnotherClusterAtTheAddressOfAnOrdinaryMember_StaysAlone(string prefix, int pause) =>
+    public void A_node_that_founds_a_cluster_at_the_address_of_a_dead_member_stays_alone(string prefix, int pause) =>
         ForEachSeed(world =>
         {
             var a = new TestCluster(world, SeedStyle.All, "n");
@@ -103,7 +105,7 @@ public sealed class GossipIdentityTests
         });
 
     [Fact]
-    public void Cluster_ThatFormedAtTheSeedAddressOfAnotherWithEqualNames_IsReportedAndStaysApart() =>
+    public void A_foreign_cluster_with_equal_names_at_a_seed_address_is_reported_but_not_joined() =>
         ForEachSeed(world =>
         {
             var a = new TestCluster(world, SeedStyle.Founder, "n");
@@ -125,7 +127,7 @@ public sealed class GossipIdentityTests
         });
 
     [Fact]
-    public void ServingNodes_WhoseSeedTurnsUpInAClusterWithTheirNames_KeepRunning() => ForEachSeed(world =>
+    public void Nodes_keep_running_when_their_seed_joins_a_cluster_with_the_same_member_names() => ForEachSeed(world =>
     {
         var a = new TestCluster(world, SeedStyle.Chain, "n");
         var b = new TestCluster(world, SeedStyle.Founder, "n", size: 4);
@@ -149,7 +151,7 @@ public sealed class GossipIdentityTests
     [InlineData(2, 300)]
     [InlineData(3, 700)]
     [Trait("Tier", "integration")]
-    public void Clusters_ThatStartTogetherWithEqualNamesAndAForeignSeed_StayApart(int size, int pause) =>
+    public void Clusters_that_start_together_with_equal_names_and_a_foreign_seed_stay_apart(int size, int pause) =>
         ForEachSeed(world =>
         {
             var a = new TestCluster(world, SeedStyle.All, "n");
@@ -165,7 +167,7 @@ public sealed class GossipIdentityTests
         });
 
     [Fact]
-    public void Restart_OfTwoKilledNodesAtNewAddressesWithEachOtherAsSeeds_RejoinsTheCluster() => ForEachSeed(world =>
+    public void Two_nodes_that_restart_at_new_addresses_and_seed_each_other_rejoin() => ForEachSeed(world =>
     {
         world.StartMany(3);
         world.Kill(world.Running[2]);
@@ -180,7 +182,7 @@ public sealed class GossipIdentityTests
 
     [Theory]
     [MemberData(nameof(Styles))]
-    public void Start_InAnyOrderAndWithAnyPauses_FormsOneCluster(SeedStyle style) => ForEachSeed(world =>
+    public void Nodes_form_one_cluster_regardless_of_start_order_and_timing(SeedStyle style) => ForEachSeed(world =>
     {
         var cluster = new TestCluster(world, style, "n", size: 5);
         int[] order = [0, 1, 2, 3, 4];
@@ -197,7 +199,7 @@ public sealed class GossipIdentityTests
 
     [Theory]
     [MemberData(nameof(Styles))]
-    public void Restart_OfAnyNodesAtAnyPace_LeavesOneCluster(SeedStyle style) => ForEachSeed(world =>
+    public void Restarting_any_nodes_at_any_pace_leaves_one_cluster(SeedStyle style) => ForEachSeed(world =>
     {
         var cluster = new TestCluster(world, style, "n", size: 4);
         int[] pauses = [0, 300, 3_000, 30_000];
@@ -221,7 +223,7 @@ public sealed class GossipIdentityTests
     [Theory]
     [MemberData(nameof(Styles))]
     [Trait("Tier", "integration")]
-    public void Partition_FromTheStart_Heals(SeedStyle style) => ForEachSeed(world =>
+    public void Nodes_that_start_partitioned_converge_when_the_partition_heals(SeedStyle style) => ForEachSeed(world =>
     {
         var cluster = new TestCluster(world, style, "n", size: 4);
         HostPort[] side = cluster.Addresses[..2];
@@ -235,7 +237,7 @@ public sealed class GossipIdentityTests
     });
 
     [Fact]
-    public void Start_OfTwoNewNodesThatAlsoHaveEachOtherAsSeeds_JoinsTheExistingCluster() => ForEachSeed(world =>
+    public void Two_new_nodes_that_also_seed_each_other_join_the_existing_cluster() => ForEachSeed(world =>
     {
         world.StartMany(3);
         HostPort[] seeds = [world.Running[0].Address, world.NextAddress(), world.NextAddress()];

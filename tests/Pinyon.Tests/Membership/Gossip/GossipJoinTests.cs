@@ -5,7 +5,7 @@ namespace Pinyon.Tests.Membership.Gossip;
 public sealed class GossipJoinTests(ITestOutputHelper output)
 {
     [Fact]
-    public void Start_WhoseMessagesAreLostForFourSeconds_JoinsBeforeTheJoinTimeout()
+    public void A_node_joins_before_the_timeout_despite_four_seconds_of_message_loss()
     {
         var world = new GossipWorld(1);
         world.StartMany(1);
@@ -21,7 +21,7 @@ public sealed class GossipJoinTests(ITestOutputHelper output)
     }
 
     [Fact]
-    public void Start_WhoseOnlyRunningSeedExitsAfterAnswering_JoinsThroughTheSeedsMembers()
+    public void A_node_joins_through_other_members_if_its_seed_exits_after_answering()
     {
         for (int seed = 0; seed < 20; seed++)
         {
@@ -41,7 +41,7 @@ public sealed class GossipJoinTests(ITestOutputHelper output)
     }
 
     [Fact]
-    public void Start_ThousandThroughOneSeed_AgreeSoonAndCostLittle()
+    public void Many_nodes_joining_through_one_seed_converge_quickly_and_then_send_little()
     {
         var world = new GossipWorld(1) { Reads = false };
         SimulatedMember first = world.Start("n0");
@@ -63,7 +63,7 @@ public sealed class GossipJoinTests(ITestOutputHelper output)
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void Start_TenAtOnceWithEachOtherAsSeeds_AgreeInFiveSeconds(bool isFirstMissing)
+    public void Ten_nodes_that_start_together_converge_within_five_seconds(bool isFirstMissing)
     {
         List<long> times = [];
         for (int seed = 0; seed < 50; seed++)

@@ -15,7 +15,7 @@ public sealed class GossipLimitsTests
 
     [Fact]
     [Trait("Tier", "integration")]
-    public void Receive_MoreThanTheMaxMembers_RetainsTheFirst()
+    public void The_member_table_stops_growing_at_the_member_limit()
     {
         for (int i = 0; i < 110; i++)
         {
@@ -33,7 +33,7 @@ public sealed class GossipLimitsTests
     }
 
     [Fact]
-    public void Merge_WithEverNewClusters_ForgetsTheOldestId()
+    public void Repeated_cluster_merges_evict_the_oldest_cluster_ID()
     {
         var identity = new ClusterIdentity(ClusterId);
 
@@ -44,7 +44,7 @@ public sealed class GossipLimitsTests
     }
 
     [Fact]
-    public void Answers_OfEverNewProcesses_ForgetTheOldest()
+    public void The_seed_list_forgets_the_oldest_of_many_answering_processes()
     {
         var seeds = new SeedList([new HostPort("seed", 1)], new HostPort("10.0.0.1", 1));
 
@@ -59,7 +59,7 @@ public sealed class GossipLimitsTests
     }
 
     [Fact]
-    public void Rumors_ThatComeFasterThanTheyAreSent_DoNotPileUp()
+    public void The_rumor_queue_stays_bounded_when_rumors_arrive_faster_than_they_are_sent()
     {
         var table = new MemberTable();
         var queue = new RumorQueue(table);
@@ -75,7 +75,7 @@ public sealed class GossipLimitsTests
     }
 
     [Fact]
-    public void Receive_MoreThanTheMaxPendingPingRequests_DropsTheRest()
+    public void Indirect_ping_requests_beyond_the_pending_limit_are_dropped()
     {
         var rumor = new Rumor(new Member("subject", "10.0.0.3:1"), 1);
         Learn(rumor);
@@ -87,7 +87,7 @@ public sealed class GossipLimitsTests
     }
 
     [Fact]
-    public void Receive_FlappingMember_DoesNotStarvePingsOfOthers()
+    public void A_flapping_member_does_not_starve_other_members_of_pings()
     {
         for (ulong i = 1; i <= 200; i++)
         {
@@ -122,7 +122,7 @@ public sealed class GossipLimitsTests
     [Theory]
     [InlineData(60_000, 0)]
     [InlineData(0, 60_000)]
-    public void Read_RumorWithOversizedText_IsDamaged(int accuser, int zone)
+    public void A_rumor_with_oversized_text_is_rejected_as_malformed(int accuser, int zone)
     {
         // Such a rumor would fill every message that spreads it, and the memory of all members.
         Member subject = new("subject", "10.0.0.3:1") { Zone = new string('x', zone) };
@@ -131,7 +131,7 @@ public sealed class GossipLimitsTests
     }
 
     [Fact]
-    public void Read_RumorWithTextThatIsNoUtf8_IsDamaged()
+    public void A_rumor_with_invalid_UTF8_is_rejected_as_malformed()
     {
         // Each invalid byte would become three bytes when the rumor is encoded again.
         byte[] bytes = Write(new Rumor(new Member("subject", "10.0.0.3:1") { Zone = "east" }, 1));

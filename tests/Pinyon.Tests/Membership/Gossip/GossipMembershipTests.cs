@@ -96,7 +96,7 @@ public sealed class GossipMembershipTests : MembershipTests, IGossipTransport
 
     [Theory]
     [MemberData(nameof(Silences), DisableDiscoveryEnumeration = true)]
-    public async Task Join_WithoutAReply_LogsTheReason(Exception? fault, string reason)
+    public async Task A_join_that_gets_no_reply_logs_the_reason(Exception? fault, string reason)
     {
         var log = new RecordedLog();
         var options = new GossipOptions { Self = A with { RunId = 1 }, Seeds = [B.Address] };
@@ -111,7 +111,7 @@ public sealed class GossipMembershipTests : MembershipTests, IGossipTransport
     }
 
     [Fact]
-    public async Task Name_ThatTurnsOutToBeTakenAfterTheJoin_SeparatesTheNodeAndIsReported()
+    public async Task A_name_conflict_found_after_the_join_isolates_the_node_and_is_reported()
     {
         var log = new RecordedLog();
         var other = new GossipPeer(B.Address, B.Name, 99);
@@ -137,7 +137,7 @@ public sealed class GossipMembershipTests : MembershipTests, IGossipTransport
     [Theory]
     [InlineData(long.MaxValue)]
     [InlineData(24 * 60 * 60 * 1_000L)]
-    public async Task Member_DeclaredDeadWithTheHighestIncarnation_RefutesIt(long ahead)
+    public async Task A_member_stays_alive_despite_a_suspicion_with_a_very_high_incarnation(long ahead)
     {
         await using GossipMembership a = Start(A);
         await using GossipMembership b = Start(B, A.Address);
@@ -152,7 +152,7 @@ public sealed class GossipMembershipTests : MembershipTests, IGossipTransport
     }
 
     [Fact]
-    public async Task Clock_SetBackByDays_HidesNoNewMember()
+    public async Task A_node_whose_clock_is_set_back_by_days_still_sees_new_members()
     {
         var clock = new NodeTimeProvider(_time);
         await using GossipMembership a = Start(A, clock);

@@ -4,7 +4,7 @@ namespace Pinyon.Tests.Membership.Gossip;
 public sealed class GossipNameTests(ITestOutputHelper output)
 {
     [Fact]
-    public void Start_WithTheNameOfALivingMember_StopsAndDisturbsNobody()
+    public void A_new_node_with_the_name_of_a_live_member_stops_without_disruption()
     {
         var world = new GossipWorld(1);
         world.StartMany(3);
@@ -20,7 +20,7 @@ public sealed class GossipNameTests(ITestOutputHelper output)
 
     [Fact]
     [Trait("Tier", "integration")]
-    public void Start_WithTheNameOfTheLastMemberOfALongTable_StopsAndDisturbsNobody()
+    public void A_name_conflict_is_detected_at_the_end_of_a_multipart_member_table()
     {
         // Names so long that the table travels in several parts.
         var world = new GossipWorld(1);
@@ -43,7 +43,7 @@ public sealed class GossipNameTests(ITestOutputHelper output)
     [InlineData(true, 3_000_000)]
     [InlineData(false, 0)]
     [InlineData(false, 3_000_000)]
-    public void Start_AfterItsPreviousProcessWasKilled_ReplacesIt(bool isSameAddress, long clockOfFormerAhead)
+    public void A_restarted_node_replaces_its_killed_predecessor(bool isSameAddress, long clockOfFormerAhead)
     {
         var world = new GossipWorld(2);
         world.StartMany(3);
@@ -63,7 +63,7 @@ public sealed class GossipNameTests(ITestOutputHelper output)
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void Start_AfterItsPreviousProcessWasKilled_NeedsNoSeed(bool isSeedDead)
+    public void A_node_restarted_at_the_same_address_rejoins_without_a_seed(bool isSeedDead)
     {
         List<long> times = [];
         for (int seed = 0; seed < 50; seed++)
@@ -87,7 +87,7 @@ public sealed class GossipNameTests(ITestOutputHelper output)
     }
 
     [Fact]
-    public void Partition_WithOneNameOnBothSides_OnlyTheYoungerNodeRemains()
+    public void The_younger_of_two_nodes_with_one_name_remains_after_a_partition_heals()
     {
         var world = new GossipWorld(3);
         world.StartMany(4);
@@ -108,7 +108,7 @@ public sealed class GossipNameTests(ITestOutputHelper output)
     }
 
     [Fact]
-    public void Leave_OfOne_IsKnownAtOnceAndForGood()
+    public void All_members_learn_of_a_leave_immediately_and_permanently()
     {
         var world = new GossipWorld(4);
         world.StartMany(10);
@@ -124,7 +124,7 @@ public sealed class GossipNameTests(ITestOutputHelper output)
     }
 
     [Fact]
-    public void Start_OfTwoAtOnce_IsOverWhenEachKnowsTheOther()
+    public void Two_nodes_that_start_together_finish_joining_only_once_they_know_each_other()
     {
         var world = new GossipWorld(8);
         HostPort[] seeds = [world.NextAddress(), world.NextAddress()];
@@ -140,7 +140,7 @@ public sealed class GossipNameTests(ITestOutputHelper output)
     }
 
     [Fact]
-    public void Start_Alone_CanBeJoined()
+    public void A_node_that_started_alone_can_be_joined_later()
     {
         var world = new GossipWorld(5);
         SimulatedMember alone = world.Start("alone");
@@ -153,7 +153,7 @@ public sealed class GossipNameTests(ITestOutputHelper output)
     }
 
     [Fact]
-    public void Start_WithItselfByAnotherNameAsOnlySeed_IsAloneAfterASecond()
+    public void A_node_whose_only_seed_is_its_own_alias_starts_alone_after_a_second()
     {
         var world = new GossipWorld(7);
         HostPort alias = world.NextAddress();
@@ -166,7 +166,7 @@ public sealed class GossipNameTests(ITestOutputHelper output)
     }
 
     [Fact]
-    public void Start_WithOneSeedThatNamesAllMembersAndItself_WaitsForTheOthers()
+    public void A_node_that_reaches_itself_through_a_shared_seed_address_waits_for_others()
     {
         var world = new GossipWorld(7);
         world.StartMany(3);
@@ -185,7 +185,7 @@ public sealed class GossipNameTests(ITestOutputHelper output)
     }
 
     [Fact]
-    public void Leave_OfANodeWhoseNameIsTaken_DisturbsNobody()
+    public void A_leave_by_a_node_with_a_conflicting_name_does_not_affect_the_cluster()
     {
         var world = new GossipWorld(1);
         world.StartMany(3);
@@ -201,7 +201,7 @@ public sealed class GossipNameTests(ITestOutputHelper output)
     }
 
     [Fact]
-    public void Start_BeforeItsSeed_JoinsWhenThatComes()
+    public void A_node_that_starts_before_its_seed_joins_once_the_seed_is_up()
     {
         var world = new GossipWorld(6);
         HostPort seed = world.NextAddress();

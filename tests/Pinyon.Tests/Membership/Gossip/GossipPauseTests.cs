@@ -11,7 +11,7 @@ public sealed class GossipPauseTests(ITestOutputHelper output)
     [InlineData(3)]
     [InlineData(10)]
     [Trait("Tier", "integration")]
-    public void Partition_OfNinetySeconds_HealsInTwelve(int count)
+    public void Members_converge_within_12_seconds_after_a_90_second_partition(int count)
     {
         List<long> times = [];
         for (int seed = 0; seed < 20; seed++)
@@ -33,7 +33,7 @@ public sealed class GossipPauseTests(ITestOutputHelper output)
     }
 
     [Fact]
-    public void Partition_AfterManyOldDeaths_StillHealsInTwelveSeconds()
+    public void A_partition_heals_within_12_seconds_despite_many_dead_members()
     {
         var world = new GossipWorld(1);
         world.StartMany(2);
@@ -56,7 +56,7 @@ public sealed class GossipPauseTests(ITestOutputHelper output)
     }
 
     [Fact]
-    public void Partition_ThatHeals_LetsNoSideLoseAMemberOfItsOwn()
+    public void A_healing_partition_makes_no_member_declare_its_own_side_dead()
     {
         for (int seed = 0; seed < 50; seed++)
         {
@@ -78,7 +78,7 @@ public sealed class GossipPauseTests(ITestOutputHelper output)
     }
 
     [Fact]
-    public void Pauses_OfTwoSeconds_KillNobody()
+    public void Pauses_of_two_seconds_get_no_member_declared_dead()
     {
         var world = new GossipWorld(3);
         world.StartMany(10);
@@ -94,7 +94,7 @@ public sealed class GossipPauseTests(ITestOutputHelper output)
 
     [Fact]
     [Trait("Tier", "integration")]
-    public void Pauses_OfSixteenSecondsOfManyMembers_MakeNoHealthyOneDie()
+    public void Long_pauses_of_many_members_get_no_healthy_member_declared_dead()
     {
         var world = new GossipWorld(4);
         world.StartMany(50);
@@ -115,7 +115,7 @@ public sealed class GossipPauseTests(ITestOutputHelper output)
     }
 
     [Fact]
-    public void Freeze_UntilItCountsAsDead_RefutesSoonAfterItWakes()
+    public void A_frozen_member_refutes_its_death_soon_after_it_resumes()
     {
         var world = new GossipWorld(5);
         world.StartMany(5);
@@ -132,7 +132,7 @@ public sealed class GossipPauseTests(ITestOutputHelper output)
     [Theory]
     [InlineData(3_600_000)]
     [InlineData(-3_600_000)]
-    public void Clock_ThatJumps_SuspectsNobody(long jump)
+    public void A_clock_jump_causes_no_member_to_be_suspected(long jump)
     {
         var world = new GossipWorld(6);
         world.StartMany(5);
@@ -147,7 +147,7 @@ public sealed class GossipPauseTests(ITestOutputHelper output)
     }
 
     [Fact]
-    public void Member_WhoseOthersAreDead_WakesAsSeldomAsAnIdleOne()
+    public void The_last_surviving_member_wakes_no_more_often_than_an_idle_member()
     {
         var world = new GossipWorld(7);
         world.StartMany(2);
