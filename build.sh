@@ -67,7 +67,7 @@ docs() {
     dotnet build src/Libraries.slnf -v quiet -p:OutputPath="$PWD/artifacts/docs/assemblies" \
         -p:CopyLocalLockFileAssemblies=true
     dotnet tool restore
-    dotnet docfx docs/site/docfx.json --logLevel warning --warningsAsErrors # such as a dead link or anchor
+    dotnet docfx docfx.json --logLevel warning --warningsAsErrors # such as a dead link or anchor
     cp artifacts/docs/site/README.html artifacts/docs/site/index.html
     echo "To read the documentation, run: dotnet docfx serve artifacts/docs/site"
 }

@@ -98,19 +98,20 @@ def render_shop(page, data):
         pages, {mix["cart"]}% additions to a cart in a session, and {mix["price"]}% price changes of a random product.
         A price change removes two tags, and is followed by a read of the product's page on the next instance.
 
-        Every cache has 16 MB of L1 per instance, {shop.L2_MEGABYTES} MB of L2, and an expiration of five minutes. The
-        embedded cache divides L2 among the instances, and replicates only the sessions. The others use one server
-        without replica or persistence: a native Pinyon server, or Redis. A replicated server would keep the carts when
-        it is killed, at the cost of more processes. `CacheSetup.cs` in the sample has the settings. FusionCache uses
-        its backplane and distributed lock, and its L1 counts every page at the mean size.
+        Every cache has 16 MB of L1 per instance and {shop.L2_MEGABYTES} MB of L2. The 38 MB of pages fit into L2 but
+        not into L1. No L2 entry expires during a run, and fail-safe and eager refresh are off. The embedded cache
+        divides L2 among the instances, and replicates only the sessions. The others use one server without replica or
+        persistence: a native Pinyon server, or Redis. Microsoft's HybridCache expires L1 after ten seconds. FusionCache
+        uses its backplane and distributed lock, and its L1 counts every page at the mean size. `CacheSetup.cs` in the
+        sample has all settings.
 
-        A response is stale if it shows a price whose change was acknowledged before the request began. PostgreSQL
-        counts the queries, which include one per price change. CPU time covers the instances, the cache server and
-        PostgreSQL. Memory is the proportional set size of the instances and the cache server at the end of a phase.""")
-    totals = {cache: [total_of_phases(phases) for phases in rounds] for cache, rounds in data.items()}
-    titles = {"queries": "Database queries", "stale": "Stale responses", "failed": "Failed requests",
-              "cpu_seconds": "CPU seconds"}
-    page.chart("shop", charts.bar_chart, "A shop through a cold start, a deployment and a crash (lower is better)",
+        A response is stale if it shows an older price than the last one that was acknowledged before the request
+        began. A stale response can save a query. PostgreSQL counts the queries, which include one per price change. CPU
+        time covers the instances, the cache server and PostgreSQL. Memory is the proportional set size of the instances
+        and the cache server at the end of a phase. The last two columns compare Pinyon with the better alternative.""")
+    totals = {cache: [add_up_healthy_phases(phases) for phases in rounds] for cache, rounds in data.items()}
+    titles = {"queries": "Database queries", "stale": "Stale responses", "cpu_seconds": "CPU seconds"}
+    page.chart("shop", charts.bar_chart, "A shop: cold start, steady state and deployment together (lower is better)",
                {title: medians(totals, field) for field, title in titles.items()}, whole)
 
     measures = [("Queries", "queries", whole), ("Stale responses", "stale", whole), ("Lost carts", "lost_cart", whole),
@@ -125,16 +126,24 @@ def render_shop(page, data):
     }
     for phase, description in descriptions.items():
         subjects = {cache: [phases[phase] for phases in rounds] for cache, rounds in data.items()}
-        page.prose(f"{description}; measured for {seconds[phase]} seconds.")
+        durations = [sample["seconds"] for samples in subjects.values() for sample in samples]
+        page.prose(f"{description}; measured for {spread(durations, whole)} seconds.")
         page.table(["Measure", *subjects, "Embedded", "Client"], [
             [title, *(figure(samples, field, format_value) for samples in subjects.values()),
              *(compare(title, subjects, field, format_value, ours)[-1] for ours in (shop.EMBEDDED, shop.CLIENT))]
             for title, field, format_value in measures])
+    page.prose("""
+        The kill is not equal work. The embedded cache loses a third of its entries, and the client, like a load
+        balancer, skips an instance that refuses connections. The others lose all of L2, which a replicated server would
+        prevent at the cost of more processes. While the server is down, the Redis client queues commands, whereas
+        Pinyon's client fails writes and session reads at once. A price change that fails counts as a failed request,
+        and later responses are not checked against its price.""")
 
 
-def total_of_phases(phases):
-    counts = {field: sum(sample[field] for sample in phases.values()) for field in ("queries", "stale", "failed")}
-    return counts | {"cpu_seconds": sum(sample["cpu"] * sample["requests"] for sample in phases.values())}
+def add_up_healthy_phases(phases):
+    samples = [phases[phase] for phase in ("cold", "steady", "deployment")]
+    counts = {field: sum(sample[field] for sample in samples) for field in ("queries", "stale")}
+    return counts | {"cpu_seconds": sum(sample["cpu"] * sample["requests"] for sample in samples)}
 
 
 def render_http(page, data):

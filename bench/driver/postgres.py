@@ -36,7 +36,11 @@ class Postgres:
         self.process = subprocess.Popen(
             [self.programs / "postgres", "-D", ".", "-h", "127.0.0.1", "-p", str(self.port), "-k", "", "--fsync=off",
              "--shared_preload_libraries=pg_stat_statements"], **options)
-        wait_until_ready(self.process, lambda: self.execute("CREATE EXTENSION pg_stat_statements"))
+        try:
+            wait_until_ready(self.process, lambda: self.execute("CREATE EXTENSION pg_stat_statements"))
+        except BaseException:
+            self.__exit__()
+            raise
         return self
 
     def __exit__(self, *_):

@@ -54,6 +54,7 @@ def measure_cache(plan, database, cache, seed):
                 time.sleep(max(0, start + plan.seconds(seconds) - time.monotonic()))
                 periods[phase] = start, time.monotonic()
                 samples[phase] = {
+                    "seconds": time.monotonic() - start,
                     "cpu": total_cpu_seconds() - cpu,
                     "queries": database.count_queries("Products") - queries,
                     "memory": sum(proportional_bytes(child) for child in processes.children if child.poll() is None),

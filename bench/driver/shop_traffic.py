@@ -79,7 +79,7 @@ class Traffic:
         self.acknowledged_cents = {}  # Replaced as a whole, so that a read can retain the prices of its start.
         self.customers = [Customer() for _ in range(CUSTOMERS)]
         self.locks = defaultdict(asyncio.Lock)
-        self.results = []
+        self.tasks, self.results = [], []
         self.error = None
         self.is_stopping = False
         self.thread = threading.Thread(target=self.run)
@@ -112,7 +112,6 @@ class Traffic:
         products = range(1, PRODUCTS + 1)
         popularity = list(itertools.accumulate(rank ** -ZIPF_EXPONENT for rank in products))
         customers = itertools.cycle(range(CUSTOMERS))
-        tasks = []
         scheduled = time.monotonic()
         while not self.is_stopping:
             [kind] = self.chance.choices(list(PERCENT), PERCENT.values())
@@ -125,10 +124,14 @@ class Traffic:
                 request = self.add_to_cart(next(customers), product)
             else:
                 request = self.change_price_and_look(self.chance.choice(products))
-            tasks.append(asyncio.ensure_future(self.record(scheduled, request)))
+            self.start(scheduled, request)
             scheduled += 1 / REQUESTS_PER_SECOND
             await asyncio.sleep(scheduled - time.monotonic())
-        await asyncio.gather(*tasks)
+        for task in self.tasks:  # A price change can still add a task.
+            await task
+
+    def start(self, scheduled, request):
+        self.tasks.append(asyncio.ensure_future(self.record(scheduled, request)))
 
     async def record(self, scheduled, request):
         try:
@@ -151,7 +154,8 @@ class Traffic:
             cents = next(self.next_cents)
             await self.send("PUT", f"/products/{product}/cents/{cents}")
             self.acknowledged_cents = self.acknowledged_cents | {product: cents}
-        return await self.read_page(f"/products/{product}")
+        self.start(time.monotonic(), self.read_page(f"/products/{product}"))
+        return "ok"
 
     async def add_to_cart(self, number, product):
         async with self.locks["customer", number]:

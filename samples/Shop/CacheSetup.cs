@@ -27,8 +27,10 @@ internal static class CacheSetup
                 builder.AddPinyon().AddHybridCache(options => options.MaxLocalBytes = LocalBytes).AddDistributedCache();
                 break;
             case "Microsoft":
+                // Nothing invalidates the L1 of other instances, so the usual advice is a short L1 expiration.
                 AddRedisAndMemoryCache(builder);
-                builder.Services.AddHybridCache();
+                builder.Services.AddHybridCache(options => options.DefaultEntryOptions =
+                    new() { Expiration = Expiration, LocalCacheExpiration = TimeSpan.FromSeconds(10) });
                 break;
             case "FusionCache":
                 AddFusionCache(builder);
@@ -48,7 +50,11 @@ internal static class CacheSetup
     {
         Func<Task<IConnectionMultiplexer>> connect = AddRedisAndMemoryCache(builder);
         builder.Services.AddFusionCache()
-            .WithOptions(options => options.DistributedCacheCircuitBreakerDuration = TimeSpan.FromSeconds(2))
+            .WithOptions(options =>
+            {
+                options.DistributedCacheCircuitBreakerDuration = TimeSpan.FromSeconds(2);
+                options.TagsDefaultEntryOptions.DistributedCacheHardTimeout = TimeSpan.FromSeconds(2);
+            })
             .WithDefaultEntryOptions(new FusionCacheEntryOptions
             {
                 Duration = Expiration,

@@ -3,7 +3,7 @@ using Pinyon.TestKit;
 
 namespace Pinyon.Cluster.Tests;
 
-/// <summary>Runs the commands of a page in docs/guide unchanged, and checks the output that the page shows.</summary>
+/// <summary>Runs the commands of a page in docs unchanged, and checks the output that the page shows.</summary>
 /// <remarks>
 /// Each section runs as a separate script that starts with the commands of the page's first section. Pages use fixed
 /// ports, so the script gets its own network namespace and /etc/hosts if the machine allows that.

@@ -17,7 +17,10 @@ public sealed class ProjectDependencyTests
             ["Microsoft.AspNetCore.App"]),
         new("Pinyon.FusionCache", ["Pinyon.AspNetCore"], ["ZiggyCreatures.FusionCache"], ["Microsoft.AspNetCore.App"]),
         new(
-            "Pinyon.Resp", ["Pinyon"], ["KeraLua", "Microsoft.Extensions.Logging.Abstractions", "System.IO.Hashing"], []),
+            "Pinyon.Resp",
+            ["Pinyon"],
+            ["KeraLua", "Microsoft.Extensions.Logging.Abstractions", "System.IO.Hashing"],
+            []),
         new("Pinyon.Server",
             ["Pinyon.AspNetCore", "Pinyon.Etcd", "Pinyon.Resp", "Pinyon", "Pinyon.Store"],
             [

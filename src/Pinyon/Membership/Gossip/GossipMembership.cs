@@ -75,7 +75,7 @@ internal sealed class GossipMembership : IJoinableMembershipProvider, IDiscovery
     /// <param name="logger">The logger for gossip problems.</param>
     /// <param name="foreignNodes">Records contacts with other clusters that have the same name.</param>
     /// <exception cref="ArgumentException">
-    /// This node's zone or client endpoints exceed the limits of the gossip protocol.
+    /// This node's zone exceeds the length limit of the gossip protocol.
     /// </exception>
     internal GossipMembership(
         GossipOptions options,
