@@ -13,55 +13,59 @@ import threading
 import time
 
 from builds import CURRENT, NATIVE
-from command import OPTIMIZE_AT_ONCE
 from processes import KEY_FORMAT, TIMEOUT_SECONDS, Processes, free_ports, http_request, wait_until_ready
 from rounds import progress
 
 READS_PER_SECOND = 1000
-WARMUP_SECONDS = 2
+WARMUP_SECONDS = 4
 SECONDS_BEFORE = 4
 FILL_BYTES = 256 << 10
 CASES = {"100 B": (100, 300_000), "10 KB": (10_000, 40_000)}  # The size of a value, and the number of entries.
-BUILDS = {"native": NATIVE, "JIT": CURRENT}
+# The builds of the running nodes and of the joining node. The mixed pairs show which side's compilation delays reads.
+BUILDS = {"native": (NATIVE, NATIVE), "JIT": (CURRENT, CURRENT),
+          "JIT joins native": (NATIVE, CURRENT), "native joins JIT": (CURRENT, NATIVE)}
 
 
 def measure(plan):
     """Returns {build: {case: [sample per round]}}."""
-    return {name: measure_build(plan, build) for name, build in BUILDS.items()}
+    return {name: measure_builds(plan, builds) for name, builds in BUILDS.items()}
 
 
-def measure_build(plan, build):
+def measure_builds(plan, builds):
     results = {case: [] for case in CASES}
     for _ in range(plan.slow_rounds):
         for case, (value_bytes, count) in CASES.items():
-            sample = measure_join(build, value_bytes, count // 5 if plan.quick else count)
+            sample = measure_join(*builds, value_bytes, count // 5 if plan.quick else count)
             progress(f"  {case}: p99 {sample['migrating']['p99'] / sample['before']['p99']:.2f} times that before")
             results[case].append(sample)
     return results
 
 
-def measure_join(build, value_bytes, count):
-    """Returns the latencies before the join, while the new process starts, and while slots migrate to it."""
-    ports = free_ports(7)
-    http_ports, peer_ports, resp_port = ports[:3], ports[3:6], ports[6]
-    with Processes(OPTIMIZE_AT_ONCE) as processes:
-        def start_node(i, *flags):
+def measure_join(running_build, joining_build, value_bytes, count):
+    """Returns the latencies at rest, while an unrelated and then the joining process start, and while slots migrate."""
+    ports = free_ports(9)
+    http_ports, peer_ports, resp_port = ports[:4], ports[4:8], ports[8]
+    with Processes() as processes:
+        def start_node(i, *flags, build=running_build):
             seed = f"127.0.0.1:{peer_ports[0]}"
             return processes.start_node(build, f"node{i}", http_ports[i], peer_ports[i], "--join", seed, *flags)
+
+        # Watch the log instead of the readiness probe, because HTTP requests would delay the reading thread.
+        def check_log(text, times):
+            if processes.read_log().count(text) < times:
+                raise BlockingIOError(f"The log lacks: {text}")
 
         wait_until_ready(start_node(0, "--resp", resp_port), lambda: http_request(http_ports[0], "/healthz/ready"))
         wait_until_ready(start_node(1), lambda: http_request(http_ports[1], "/healthz/ready"))
         with Reader(resp_port, b"x" * value_bytes, count) as reader:
             time.sleep(WARMUP_SECONDS + SECONDS_BEFORE)
+            rested = time.time()
+            unrelated = processes.start_node(joining_build, "unrelated", http_ports[3], peer_ports[3])
+            wait_until_ready(unrelated, lambda: check_log("unrelated is ready", 1))
+            unrelated.kill()
             earlier, started = len(processes.read_log()), time.time()
-            joining = start_node(2)
-
-            # Watch the log instead of the readiness probe, because HTTP requests would delay the reading thread.
-            def check_migrated():
-                if processes.read_log().count("Finished migrating to node2") < 2:
-                    raise BlockingIOError("The join is in progress.")
-
-            wait_until_ready(joining, check_migrated)
+            joining = start_node(2, build=joining_build)
+            wait_until_ready(joining, lambda: check_log("Finished migrating to node2", 2))
             wait_until_ready(joining, lambda: http_request(http_ports[2], "/healthz/ready"))
         log = processes.read_log()[earlier:]
 
@@ -69,7 +73,8 @@ def measure_join(build, value_bytes, count):
     finished = re.findall(r"^(\S+) Finished migrating .* ([\d,]+) entries", log, re.MULTILINE)
     last = max(parse_time(end) for end, _ in finished)
     return {
-        "before": reader.summarize(started - SECONDS_BEFORE, started),
+        "before": reader.summarize(rested - SECONDS_BEFORE, rested),
+        "unrelated": reader.summarize(rested, started),
         "starting": reader.summarize(started, first),
         "migrating": reader.summarize(first, last),
         "rate": sum(int(entries.replace(",", "")) for _, entries in finished) / (last - first),

@@ -434,12 +434,13 @@ def render_join(page, data):
     counts = " or ".join(f"{count:,} values of {case}" for case, (_, count) in join.CASES.items())
     page.prose(f"""
         Two nodes store {counts}, and a third node joins. A Python client reads {join.READS_PER_SECOND:,} keys per
-        second on schedule, and every read must hit. The new process competes for the same cores, so its start is shown
-        apart from the migration. JIT nodes, like embedded ones, also compile the migration code while they serve; here
-        they run without tiered compilation.""")
-    page.table(["Server", "Values", "p99 before", "p99 during startup", "p99 during migration", "Entries moved"], [
+        second on schedule, and every read must hit. The table shows the p99 latency. An unrelated server starts first,
+        which shows the cost of sharing the cores with a starting process. JIT nodes, like embedded ones, compile their
+        code while they serve, and the mixed rows show on which side that matters.""")
+    phases = {"before": "At rest", "unrelated": "Unrelated start", "starting": "Node starts", "migrating": "Migration"}
+    page.table(["Nodes", "Values", *phases.values(), "Entries moved"], [
         [build, case,
-         *(figure([sample[phase] for sample in samples], "p99") for phase in ("before", "starting", "migrating")),
+         *(figure([sample[phase] for sample in samples], "p99") for phase in phases),
          figure(samples, "rate", rate)]
         for build, cases in data.items() for case, samples in cases.items()], text_columns=2)
 

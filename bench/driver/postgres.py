@@ -15,7 +15,7 @@ def find_programs():
     """Returns the folder of PostgreSQL's programs, which Debian keeps out of PATH."""
     candidates = [shutil.which("initdb"), *glob.glob("/usr/lib/postgresql/*/bin/initdb")]
     for initdb in filter(None, candidates):
-        return Path(initdb).parent
+        return Path(initdb).resolve().parent
     raise RuntimeError("PostgreSQL's initdb is missing. bench/README.md lists the packages to install.")
 
 

@@ -156,7 +156,8 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
                 localGroup => CreateCacheGroup(localGroup, options.RequestTimeout),
                 StringComparer.Ordinal);
             _createUndeclaredGroup = localGroup => CreateCacheGroup(localGroup, options.RequestTimeout);
-            _slots = _components.Add(new SlotCoordinator(_views, _localGroups.SlotScanners, Replication, _node));
+            _slots = _components.Add(new SlotCoordinator(
+                _views, _localGroups.SlotScanners, _localGroups.InvalidateCopiesAsync, Replication, _node));
             _views.Initialize(_slots, isClient ? new SlotStates(SlotSet.Empty, SlotSet.Empty) : View.States);
             if (!isClient && !options.WaitForJoin) _slots.StartAsFounder();
             _localGroups.SetStoredSlots(View.States.Stored);

@@ -32,7 +32,7 @@ public sealed class ChangingMembersTests(ITestOutputHelper output)
     [Theory]
     [MemberData(nameof(Worlds))]
     [Trait("Tier", "integration")]
-    public void Near_caches_are_stale_for_at_most_one_read_lease_after_a_member_change(string name, int replicas)
+    public void Near_caches_are_never_stale_while_members_join_and_leave(string name, int replicas)
     {
         var nearCache = new NearCacheTotals();
         Scenario scenario = ScenarioKinds.ChangingWithNearCache(WorldOf(name), Changes, replicas);

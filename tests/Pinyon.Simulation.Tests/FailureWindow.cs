@@ -47,18 +47,8 @@ internal sealed class FailureWindow(Scenario scenario, Moment[] start)
     /// </summary>
     public TimeSpan MigrationLag { get; set; }
 
-    /// <summary>How far a near cache may be behind at the first fault, or zero if no change preceded it.</summary>
-    public TimeSpan NearCacheLag { get; set; }
-
     /// <summary>The keys whose owner was frozen, cut off or killed.</summary>
     public HashSet<(string Group, string Key)> KeysOfVictims { get; } = [];
-
-    /// <summary>Returns the exceptions for graceful changes, or null if clients must not notice them.</summary>
-    public Excuse? GetChangeExcuse(string group)
-    {
-        bool hasNearCache = group is World.DefaultGroup && scenario.NearCacheStaleWindow > TimeSpan.Zero;
-        return hasNearCache && Changes > 0 ? new Excuse { MaxStaleness = scenario.NearCacheStaleWindow } : null;
-    }
 
     /// <summary>Returns the exceptions for a key from the first fault on, if the faults are detectable.</summary>
     public Excuse GetFailureExcuse(string group, string key, bool areClocksWrong)
@@ -69,17 +59,14 @@ internal sealed class FailureWindow(Scenario scenario, Moment[] start)
         // An owner has no record of an entry that was evicted or has expired, so it accepts an older copy.
         bool forgetsWrites = scenario.IsFull || (group is World.DefaultGroup && scenario.Updates is Updates.Expiring);
 
-        // Without replicas, a write reaches the target of a migration in the background. A near cache
-        // outlives an owner that has just been replaced.
-        TimeSpan migrationLag = GetReplicas(group) == 0 ? MigrationLag : TimeSpan.Zero;
-        TimeSpan nearCacheLag = group is World.DefaultGroup ? NearCacheLag : TimeSpan.Zero;
         return new Excuse
         {
             MayMiss = isAffected && !hasLiveCopy,
             MayReorderWrites = areClocksWrong,
             MayLoseWrites = forgetsWrites || MayLoseInKill(group),
             LoadsExpire = group is World.DefaultGroup && scenario.Origin?.MaxTimeToLive is not null,
-            MaxCopyLag = migrationLag > nearCacheLag ? migrationLag : nearCacheLag,
+            // Without replicas, a write reaches the target of a migration in the background.
+            MaxCopyLag = GetReplicas(group) == 0 ? MigrationLag : TimeSpan.Zero,
             Reloads = Restarts + (isAffected ? Outages + Kills : 0),
             FallbackReloads = isAffected ? Outages : 0,
         };

@@ -115,8 +115,6 @@ internal sealed class FailureWindows(World world, KeySet[] keySets, ManualTimePr
             window.FaultStart = Now();
             TimeSpan sinceChange = window.FaultStart[0].Time - window.Start[0].Time;
             window.MigrationLag = sinceChange < TransferTime ? sinceChange : TransferTime;
-            TimeSpan staleWindow = world.Scenario.NearCacheStaleWindow;
-            window.NearCacheLag = sinceChange < staleWindow ? sinceChange : staleWindow;
         }
 
         if (victims is not [var victim]) return window;
@@ -208,33 +206,22 @@ internal sealed class FailureWindows(World world, KeySet[] keySets, ManualTimePr
             $"{node.Member.Name} at {time.Elapsed.TotalSeconds:F3} s: {statistics.Migration}");
     }
 
-    // Graceful changes before the first fault have only their own exceptions.
+    // Graceful changes before the first fault have no exceptions.
     private void Record(FailureWindow window)
     {
+        if (!window.IsDetectable) return;
         foreach ((int index, KeySet set) in keySets.Index())
         {
-            var change = new Operation
-            {
-                Client = "a membership change",
-                Kind = OperationKind.Change,
-                Start = window.Start[index],
-                End = window.IsDetectable ? window.FaultStart![index] : set.History.Now(),
-                Outcome = OperationOutcome.Failed,
-            };
-            Operation failure = change with
+            var failure = new Operation
             {
                 Client = "a failure",
-                Start = change.End,
+                Kind = OperationKind.Change,
+                Start = window.FaultStart![index],
                 End = set.History.Now(),
+                Outcome = OperationOutcome.Failed,
             };
             foreach (string key in set.Keys)
             {
-                if (window.GetChangeExcuse(set.Group) is { } excuse)
-                {
-                    set.History.Add(key, change with { Excuse = excuse });
-                }
-
-                if (!window.IsDetectable) continue;
                 set.History.Add(key, failure with
                 {
                     Outcome = window.MayLoseEntry(set.Group, key) ? OperationOutcome.Unknown : OperationOutcome.Failed,

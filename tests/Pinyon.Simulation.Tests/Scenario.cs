@@ -95,9 +95,6 @@ internal sealed record Scenario(string Name)
     /// <summary>The max time until a membership change reaches each node.</summary>
     public TimeSpan MaxViewChangeDelay { get; init; } = TimeSpan.FromMilliseconds(200);
 
-    /// <summary>How long old near-cache entries may still be read after all members agree on a change.</summary>
-    public TimeSpan NearCacheStaleWindow { get; init; }
-
     /// <summary>Changes to the default options of the nodes.</summary>
     public Action<PinyonNodeOptions> Configure { get; init; } = _ => { };
 

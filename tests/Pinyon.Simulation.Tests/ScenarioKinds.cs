@@ -241,7 +241,6 @@ internal static class ScenarioKinds
         {
             Operations = 2 * scenario.Operations,
             MoreGets = 0.75,
-            NearCacheStaleWindow = TimeSpan.FromSeconds(1),
         };
 
     /// <inheritdoc cref="Changing"/>

@@ -128,6 +128,12 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
 
     private IEnumerable<IViewObserver> Observers => All.Select(group => group.Invalidator);
 
+    /// <summary>Waits until no other node serves a copy that it has cached of this node's entries so far.</summary>
+    public Task InvalidateCopiesAsync() => Task.WhenAll(All.Select(async group =>
+    {
+        if (group.NearCache is { } nearCache) (await nearCache.Invalidator.BeginWriteAllAsync()).Dispose();
+    }));
+
     /// <summary>Returns the group with the given name, or null if this node does not store it.</summary>
     public LocalGroup? Find(string name) => _groups.GetValueOrDefault(name);
 

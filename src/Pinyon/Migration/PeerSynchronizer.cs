@@ -124,6 +124,9 @@ internal sealed class PeerSynchronizer(
             {
                 TimeSpan timeout = request.IsMigration ? SealTimeout : Timeout.InfiniteTimeSpan;
                 await flush.WaitAsync(timeout, node.TimeProvider, cancellationToken);
+
+                // The next owner does not know who has cached the sealed keys, so its writes could not invalidate them.
+                if (request.IsMigration) await coordinator.InvalidateCopiesAsync();
                 await coordinator.ApplyAsync(machine => machine.OnFlushCompleted(name, request));
             }
             catch (TimeoutException)

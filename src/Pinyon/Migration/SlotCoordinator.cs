@@ -16,10 +16,15 @@ namespace Pinyon.Migration;
 /// </summary>
 /// <param name="views">Publishes the cluster view.</param>
 /// <param name="scanners">The scanners of all groups. Each enumeration reflects the groups at that time.</param>
+/// <param name="invalidateCopies">Invalidates the copies that other nodes have cached of this node's entries.</param>
 /// <param name="replication">The replication streams and the history of outages.</param>
 /// <param name="node">The shared services of this node.</param>
 internal sealed class SlotCoordinator(
-    ViewPublisher views, IEnumerable<SlotScanner> scanners, ReplicationContext replication, NodeContext node)
+    ViewPublisher views,
+    IEnumerable<SlotScanner> scanners,
+    Func<Task> invalidateCopies,
+    ReplicationContext replication,
+    NodeContext node)
     : ISlotCoordinator, IViewObserver, IDisposable
 {
     /// <summary>The maximum number of processes outside the member list whose slots this node tracks.</summary>
@@ -340,6 +345,8 @@ internal sealed class SlotCoordinator(
         _sessions.GetValueOrDefault(name)?.DeliverAsync(cancellationToken) ?? Task.CompletedTask;
 
     internal ulong GetOutageStart(string member) => replication.Outages.GetOwnStart(member);
+
+    internal Task InvalidateCopiesAsync() => invalidateCopies();
 
     /// <summary>
     /// Returns whether a scan to a joining member is throttled. It is not while entries have fewer copies than usual.

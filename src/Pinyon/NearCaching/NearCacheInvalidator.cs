@@ -63,7 +63,7 @@ internal sealed class NearCacheInvalidator(
     public void EndWrite(in CacheKey key) => table.EndWrite(key.Hash, invalidatedHolders: 0);
 
     /// <summary>
-    /// Invalidates all near-cache entries of the group before a clear, and prevents members from
+    /// Invalidates all near-cache entries of the group before a clear or a slot transfer, and prevents members from
     /// caching entries again until the returned scope is disposed.
     /// </summary>
     public ValueTask<NearCacheWriteScope> BeginWriteAllAsync()

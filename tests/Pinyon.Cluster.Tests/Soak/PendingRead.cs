@@ -2,7 +2,6 @@ namespace Pinyon.Cluster.Tests.Soak;
 
 /// <summary>The facts that <see cref="SoakChecker"/> records when a read begins.</summary>
 /// <param name="Key">The key that is read.</param>
-/// <param name="Timestamp">The time at which the read began.</param>
 /// <param name="AcknowledgedWrite">The number of the key's latest acknowledged write, or 0.</param>
 /// <param name="Condition">The state of the cluster.</param>
-internal sealed record PendingRead(SoakKey Key, long Timestamp, int AcknowledgedWrite, ClusterCondition Condition);
+internal sealed record PendingRead(SoakKey Key, int AcknowledgedWrite, ClusterCondition Condition);

@@ -4,15 +4,11 @@ namespace Pinyon.Cluster.Tests.Soak;
 /// <remarks>
 /// The writes and deletes of a key are numbered and never overlap. A read is stale if it returns a lower number than
 /// the latest one that was acknowledged before the read began. Of the documented edge cases, the checker
-/// grants two: any read can be stale while a failed owner is unreachable, and a near cache can be stale for one second
-/// during a membership change.
+/// grants one: any read can be stale while a failed owner is unreachable.
 /// </remarks>
 /// <param name="cluster">The cluster's label.</param>
-/// <param name="time">The clock.</param>
-internal sealed class SoakChecker(string cluster, TimeProvider time)
+internal sealed class SoakChecker(string cluster)
 {
-    private static readonly TimeSpan MaxNearCacheStaleness = TimeSpan.FromSeconds(1);
-
     private readonly Lock _lock = new();
     private readonly Dictionary<SoakKey, List<Write>> _writes = [];
     private volatile ClusterCondition _condition;
@@ -34,7 +30,7 @@ internal sealed class SoakChecker(string cluster, TimeProvider time)
             value = "";
             if (writes is [.., { IsInFlight: true }]) return false;
 
-            writes.Add(new Write(IsInFlight: true, AcknowledgedAt: null));
+            writes.Add(new Write(IsInFlight: true, IsAcknowledged: false));
             value = key.CreateValue(cluster, writes.Count);
             return true;
         }
@@ -43,15 +39,15 @@ internal sealed class SoakChecker(string cluster, TimeProvider time)
     /// <summary>Records the end of the key's write. A write that failed may or may not have been applied.</summary>
     public void EndWrite(SoakKey key, bool isAcknowledged)
     {
-        lock (_lock) WritesOf(key)[^1] = new Write(IsInFlight: false, isAcknowledged ? time.GetTimestamp() : null);
+        lock (_lock) WritesOf(key)[^1] = new Write(IsInFlight: false, isAcknowledged);
     }
 
     public PendingRead BeginRead(SoakKey key)
     {
         lock (_lock)
         {
-            int acknowledged = WritesOf(key).FindLastIndex(write => write.AcknowledgedAt is not null) + 1;
-            return new PendingRead(key, time.GetTimestamp(), acknowledged, Condition);
+            int acknowledged = WritesOf(key).FindLastIndex(write => write.IsAcknowledged) + 1;
+            return new PendingRead(key, acknowledged, Condition);
         }
     }
 
@@ -69,20 +65,10 @@ internal sealed class SoakChecker(string cluster, TimeProvider time)
             if (value != read.Key.CreateValue(cluster, number)) return Verdict.Foreign;
             if (number >= read.AcknowledgedWrite) return Verdict.Correct;
 
-            long replacedAt = writes.Skip(number).Min(write => write.AcknowledgedAt)!.Value;
-            TimeSpan staleness = time.GetElapsedTime(replacedAt, read.Timestamp);
-            bool isExcused = IsExcused(read.Condition, read.Key, staleness)
-                || IsExcused(Condition, read.Key, staleness);
+            bool isExcused = read.Condition is ClusterCondition.Failing || Condition is ClusterCondition.Failing;
             return isExcused ? Verdict.ExcusedStale : Verdict.Stale;
         }
     }
-
-    private static bool IsExcused(ClusterCondition condition, SoakKey key, TimeSpan staleness) => condition switch
-    {
-        ClusterCondition.Failing => true,
-        ClusterCondition.Changing => key.MayBeNearCached && staleness <= MaxNearCacheStaleness,
-        _ => false,
-    };
 
     private static int ParseWriteNumber(string value) =>
         value.Split('/') is [_, _, _, _, var text, _] && int.TryParse(text, out int number) ? number : 0;
@@ -100,5 +86,5 @@ internal sealed class SoakChecker(string cluster, TimeProvider time)
         return writes;
     }
 
-    private sealed record Write(bool IsInFlight, long? AcknowledgedAt);
+    private sealed record Write(bool IsInFlight, bool IsAcknowledged);
 }

@@ -1,5 +1,3 @@
-using Microsoft.Extensions.Time.Testing;
-
 namespace Pinyon.Cluster.Tests.Soak;
 
 /// <summary>Shows that the soak test detects each kind of wrong response.</summary>
@@ -8,10 +6,7 @@ public sealed class SoakCheckerTests
 {
     private static readonly SoakKey Key = new(Release.DefaultGroup, "key");
 
-    private readonly FakeTimeProvider _time = new();
-    private readonly SoakChecker _checker;
-
-    public SoakCheckerTests() => _checker = new SoakChecker("main", _time);
+    private readonly SoakChecker _checker = new("main");
 
     [Fact]
     public void A_read_after_an_acknowledged_write_must_not_return_an_older_value()
@@ -81,21 +76,6 @@ public sealed class SoakCheckerTests
         Read(Key, older).ShouldBe(Verdict.ExcusedStale);
         _checker.Condition = ClusterCondition.Changing;
         Read(Key, older).ShouldBe(Verdict.Stale);
-    }
-
-    [Fact]
-    public void A_near_cache_may_be_stale_for_only_one_second_during_a_cluster_change()
-    {
-        SoakKey popular = Key with { MayBeNearCached = true };
-        string older = Write(popular);
-        Write(popular);
-
-        Read(popular, older).ShouldBe(Verdict.Stale);
-        _checker.Condition = ClusterCondition.Changing;
-        Read(popular, older).ShouldBe(Verdict.ExcusedStale);
-        _time.Advance(TimeSpan.FromSeconds(1.1));
-        Write(popular);
-        Read(popular, older).ShouldBe(Verdict.Stale);
     }
 
     private string Write(SoakKey key, bool isAcknowledged = true)

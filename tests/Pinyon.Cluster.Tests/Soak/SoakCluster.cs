@@ -27,7 +27,7 @@ internal sealed class SoakCluster : IAsyncDisposable
     {
         _report = report;
         _log = log;
-        Checker = new SoakChecker(plan.Label, Time);
+        Checker = new SoakChecker(plan.Label);
         Load = new SoakLoad(_balancer, Checker, report, log, seed);
         _monitoring = MonitorAsync();
     }

@@ -4,8 +4,7 @@ namespace Pinyon.Cluster.Tests.Soak;
 /// <param name="Group">The key's group.</param>
 /// <param name="Name">The key itself.</param>
 /// <param name="PaddingLength">The number of characters that pad each value of the key.</param>
-/// <param name="MayBeNearCached">Whether the key is read often enough to enter a near cache.</param>
-internal sealed record SoakKey(string Group, string Name, int PaddingLength = 100, bool MayBeNearCached = false)
+internal sealed record SoakKey(string Group, string Name, int PaddingLength = 100)
 {
     /// <summary>Returns a value that identifies its cluster, its key and its write.</summary>
     public string CreateValue(string cluster, int writeNumber) =>

@@ -26,7 +26,7 @@ internal sealed class SoakLoad(LoadBalancer balancer, SoakChecker checker, SoakR
     {
         < 10 => ReadHotKeyAsync(),
         < 12 => WriteColdKeyAsync(),
-        < 14 => UseAsync(new SoakKey(Release.DefaultGroup, "popular", MayBeNearCached: true)),
+        < 14 => UseAsync(new SoakKey(Release.DefaultGroup, "popular")),
         < 17 => UseAsync(new SoakKey(Release.DefaultGroup, $"user-{NextSkewed(600)}")),
         17 => UseAsync(new SoakKey(Release.SessionsGroup, $"session-{NextSkewed(200)}", PaddingLength: 500)),
         18 => ReadAsync(new SoakKey(Release.PagesGroup, $"page-{NextSkewed(500)}")),

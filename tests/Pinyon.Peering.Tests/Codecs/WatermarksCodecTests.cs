@@ -21,24 +21,24 @@ public sealed class WatermarksCodecTests
             "5500000000000000", "6600000000000000",
             "01000000", "02", "7788", "9900000000000000")); // number of prefixes, length, prefix, watermark
 
-        [Fact]
-        public void The_maximum_number_of_maximum_length_prefixes_fits_in_one_frame()
-        {
-            KeyValuePair<byte[], ulong> longest = new(new byte[CacheGroup.MaxPrefixLength], 7);
-            byte[] bytes =
-                BytesOf(Watermarks with { Prefixes = [.. Enumerable.Repeat(longest, GroupWatermarks.MaxPrefixes)] });
+    [Fact]
+    public void The_maximum_number_of_maximum_length_prefixes_fits_in_one_frame()
+    {
+        KeyValuePair<byte[], ulong> longest = new(new byte[CacheGroup.MaxPrefixLength], 7);
+        byte[] bytes =
+            BytesOf(Watermarks with { Prefixes = [.. Enumerable.Repeat(longest, GroupWatermarks.MaxPrefixes)] });
 
-            WatermarksCodec.Read(bytes, out GroupWatermarks? read).ShouldBe(ProtocolError.None);
+        WatermarksCodec.Read(bytes, out GroupWatermarks? read).ShouldBe(ProtocolError.None);
 
-            bytes.Length.ShouldBeLessThan(FrameHeader.MaxMessageLength);
-            read!.Prefixes.Count.ShouldBe(GroupWatermarks.MaxPrefixes);
-            read.Prefixes.ShouldAllBe(prefix => prefix.Key.Length == CacheGroup.MaxPrefixLength && prefix.Value == 7);
-        }
+        bytes.Length.ShouldBeLessThan(FrameHeader.MaxMessageLength);
+        read!.Prefixes.Count.ShouldBe(GroupWatermarks.MaxPrefixes);
+        read.Prefixes.ShouldAllBe(prefix => prefix.Key.Length == CacheGroup.MaxPrefixLength && prefix.Value == 7);
+    }
 
-        [Fact]
-        public void A_watermark_with_an_empty_prefix_is_rejected() =>
-            WatermarksCodec.Read(BytesOf(Watermarks with { Prefixes = [new([], 7)] }), out _)
-                .ShouldBe(ProtocolError.EmptyKey);
+    [Fact]
+    public void A_watermark_with_an_empty_prefix_is_rejected() =>
+        WatermarksCodec.Read(BytesOf(Watermarks with { Prefixes = [new([], 7)] }), out _)
+            .ShouldBe(ProtocolError.EmptyKey);
 
     [Theory]
     [InlineData(0)]

@@ -102,16 +102,6 @@ public sealed class DisputesTests
         Allows(Set(1, 0, 1), Failure(new() { MayMiss = mayMiss }), Get(null, 13, 14)).ShouldBe(mayMiss);
 
     [Theory]
-    [InlineData(14, true)]
-    [InlineData(16, false)]
-    public void A_near_cache_read_during_a_change_may_be_stale_for_one_lease_at_most(int start, bool isAllowed)
-    {
-        Operation change = Failure(new() { MaxStaleness = TimeSpan.FromSeconds(2) });
-
-        Allows(Set(1, 0, 1), change, Set(2, 11, 12), Get(2, 13, 13), Get(1, start, 17)).ShouldBe(isAllowed);
-    }
-
-    [Theory]
     [InlineData(true)]
     [InlineData(false)]
     public void A_value_deleted_during_a_failure_may_reappear_only_with_clock_skew(bool mayReorder) =>

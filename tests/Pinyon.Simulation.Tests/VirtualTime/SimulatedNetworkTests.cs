@@ -59,8 +59,8 @@ public sealed class SimulatedNetworkTests : IPeerHandler
             (_time.Elapsed - began).ShouldBeInRange(TimeSpan.FromSeconds(1), TimeSpan.FromSeconds(3));
         });
 
-        ValueTask<PeerReply> IPeerHandler.HandleAsync(PeerRequest request, CancellationToken cancellationToken) =>
-            AnswerAsync(request, cancellationToken);
+    ValueTask<PeerReply> IPeerHandler.HandleAsync(PeerRequest request, CancellationToken cancellationToken) =>
+        AnswerAsync(request, cancellationToken);
 
     private async ValueTask<PeerReply> AnswerAsync(PeerRequest request, CancellationToken cancellationToken)
     {

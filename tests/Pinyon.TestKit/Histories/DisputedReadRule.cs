@@ -105,8 +105,7 @@ internal sealed class DisputedReadRule
             since = Math.Min(since, GetLastEndBefore(change.Start.Time - change.Excuse.MaxCopyLag) + 1);
         }
 
-        if (change.Excuse.MaxStaleness is not { } staleness) return since;
-        return Math.Max(since, GetLastEndBefore(read.Start.Time - staleness));
+        return since;
     }
 
     /// <summary>Returns the order at which the last operation before <paramref name="time"/> ended, or 0.</summary>

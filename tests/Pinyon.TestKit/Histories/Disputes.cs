@@ -47,7 +47,7 @@ internal static class Disputes
         foreach (Operation change in changes)
         {
             bool overlaps = write.Start.Order <= change.End.Order && change.Start.Order <= end;
-            if (!overlaps || change.Excuse.MaxStaleness is not null) continue;
+            if (!overlaps) continue;
             if (last is null || change.End.Order > last.End.Order) last = change;
         }
 

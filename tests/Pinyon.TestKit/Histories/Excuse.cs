@@ -31,12 +31,7 @@ internal sealed record Excuse
     public bool LoadsExpire { get; init; }
 
     /// <summary>
-    /// If not null, only near caches are affected: a read can be this much out of date, and writes have no exceptions.
-    /// </summary>
-    public TimeSpan? MaxStaleness { get; init; }
-
-    /// <summary>
-    /// How far a near cache or the target of a migration may be behind when the change begins. Reads can return a value
+    /// How far the target of a migration may be behind when the change begins. Reads can return a value
     /// that was overwritten within this time before the change.
     /// </summary>
     public TimeSpan MaxCopyLag { get; init; }

@@ -85,6 +85,30 @@ public sealed class NearCacheLeaseTests : IAsyncDisposable
         _cluster['b'].Statistics.LeasesLost.ShouldBe(0);
     });
 
+    [Theory]
+    [InlineData(100)]
+    [InlineData(400)] // The confirmation comes too late, so the owner waits for the lease to expire.
+    public void A_slow_holder_serves_no_old_copy_after_a_write_at_the_next_owner(int delay) => _cluster.Run(async () =>
+    {
+        CacheKey[] keys = [.. Enumerable.Range(0, 20).Select(i => _cluster.KeyOf($"key{i}"))];
+        foreach (CacheKey each in keys)
+        {
+            await _cluster.SetAsync('a', "old", key: each);
+            await _cluster.NearCacheAsync('b', each);
+        }
+
+        _cluster.Transport.Delays[_cluster['b'].Self.Address] = TimeSpan.FromMilliseconds(delay);
+        Task leave = _cluster['a'].LeaveAsync();
+        while (!keys.Any(IsServedByC)) await _cluster.PassAsync(1);
+        CacheKey key = keys.First(IsServedByC);
+        await _cluster.SetAsync('c', "new", key: key);
+
+        (await _cluster.GetAsync('b', key)).ShouldBe("new");
+        await leave;
+
+        bool IsServedByC(CacheKey candidate) => _cluster['c'].View.ServedSlots.Contains(candidate.Slot);
+    });
+
     [Fact]
     public void An_expired_lease_is_not_granted_again_for_ten_seconds() => _cluster.Run(async () =>
     {
