@@ -103,7 +103,8 @@ def render_shop(page, data):
         divides L2 among the instances, and replicates only the sessions. The others use one server without replica or
         persistence: a native Pinyon server, or Redis. Microsoft's HybridCache expires L1 after ten seconds. FusionCache
         uses its backplane and distributed lock, and its L1 counts every page at the mean size. `CacheSetup.cs` in the
-        sample has all settings.
+        sample has all settings. Because the processes share cores, all run with workstation GC, and without
+        profile-guided compilation or thread-pool spinning.
 
         A response is stale if it shows an older price than the last one that was acknowledged before the request
         began. A stale response can save a query. PostgreSQL counts the queries, which include one per price change. CPU

@@ -20,13 +20,17 @@ L2_MEGABYTES = 192
 RESTART_SECONDS = 2
 PHASE_SECONDS = {"cold": 10, "warmup": 20, "steady": 15, "deployment": 30, "kill": 15}
 
+# With the runtime's defaults, which expect a machine per process, the instances would saturate two cores by compiling
+# and spinning. All caches run with the same settings.
+SHARED_CORES = {"DOTNET_gcServer": "0", "DOTNET_TieredPGO": "0", "DOTNET_ThreadPool_UnfairSemaphoreSpinLimit": "0"}
+
 
 def measure(plan):
     """Returns {cache: [{phase: sample} per round]}."""
     results = {cache: [] for cache in CACHES}
     order = list(CACHES)
     with Postgres() as database:
-        with Processes() as processes:  # The first instance fills the database.
+        with Processes(SHARED_CORES) as processes:  # The first instance fills the database.
             shop = Deployment(processes, database, MICROSOFT)
             shop.wait_for(shop.start_instance())
         for seed in range(plan.slow_rounds):
@@ -40,7 +44,7 @@ def measure(plan):
 def measure_cache(plan, database, cache, seed):
     database.execute(f'UPDATE "Products" SET "Cents" = {INITIAL_CENTS}')
     samples, periods = {}, {}
-    with Processes() as processes:
+    with Processes(SHARED_CORES) as processes:
         shop = Deployment(processes, database, cache)
         instances = [shop.start_instance() for _ in range(INSTANCES)]
         with Traffic([shop.wait_for(instance) for instance in instances], seed) as traffic:

@@ -13,7 +13,7 @@ import time
 from collections import defaultdict
 from dataclasses import dataclass
 
-REQUESTS_PER_SECOND = 400
+REQUESTS_PER_SECOND = 200
 TIMEOUT_SECONDS = 10
 PRODUCTS, CATEGORIES, INITIAL_CENTS = 1000, 20, 450  # These match samples/Shop/SampleData.cs.
 CUSTOMERS = 200
