@@ -20,7 +20,10 @@ public sealed class ProductCodeTests
     public void Each_library_compiles_for_analysis_apart_from_its_generated_code(string project) =>
         ProductCode.Projects[project].GetDiagnostics(TestContext.Current.CancellationToken)
             .Where(diagnostic => diagnostic.Severity == DiagnosticSeverity.Error && diagnostic.Id != WaitsForGenerator)
-            .Select(diagnostic => diagnostic.ToString())
+            .Select(diagnostic => $"{diagnostic} At: {GetSourceText(diagnostic.Location)}")
             .Where(message => !message.Contains(JsonContext, StringComparison.Ordinal))
             .ShouldBeNone();
+
+    private static string? GetSourceText(Location location) =>
+        location.SourceTree?.GetText().ToString(location.SourceSpan);
 }
