@@ -29,6 +29,8 @@ internal sealed class ReadLoop(ReadLoopWatchdog watchdog, Action startReplacemen
     /// </summary>
     public long BatchCount { get; private set; }
 
+    public bool IsRunningContinuations => Interlocked.Read(ref _state) is not (Reading or Abandoned);
+
     /// <summary>
     /// Adds a request whose reply has arrived to the batch of requests to complete. If the request's caller is
     /// synchronous, completes the request immediately instead. The batch may be moved to the thread pool, which may

@@ -13,11 +13,6 @@ namespace Pinyon.Peering.Connections.Sockets;
 /// <param name="time">The clock that the read loops use for their timestamps.</param>
 internal sealed class ReadLoopWatchdog(TimeProvider time) : IDisposable
 {
-    /// <summary>
-    /// The number of consecutive checks without activity after which the watchdog sleeps until it is woken.
-    /// </summary>
-    private const int MaxIdleChecks = 100;
-
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(2);
     private static readonly TimeSpan MaxPoolDelay = TimeSpan.FromMilliseconds(50);
 
@@ -83,15 +78,10 @@ internal sealed class ReadLoopWatchdog(TimeProvider time) : IDisposable
 
     private void Run()
     {
-        int idle = 0;
         while (!_isDisposed)
         {
             _wakeEvent.WaitOne(Interval);
-            idle = CheckOnce() ? 0 : idle + 1;
-            if (idle < MaxIdleChecks)
-            {
-                continue;
-            }
+            if (CheckOnce()) continue;
 
             // Set the "asleep" flag first, and then check the read loops once more before sleeping. In this order no
             // activity is missed: the check sees a loop that became active earlier, and a loop that becomes active
@@ -105,13 +95,11 @@ internal sealed class ReadLoopWatchdog(TimeProvider time) : IDisposable
             {
                 _wakeEvent.WaitOne();
             }
-
-            idle = 0;
         }
     }
 
     /// <summary>Replaces every reading thread that has been running continuations for more than 1 ms.</summary>
-    /// <returns>True if any read loop has been active since the previous check.</returns>
+    /// <returns>True if another check is due, or false if the watchdog can sleep.</returns>
     private bool CheckOnce()
     {
         long cutoff = time.GetTimestamp() - (time.TimestampFrequency / 1_000);
@@ -120,7 +108,9 @@ internal sealed class ReadLoopWatchdog(TimeProvider time) : IDisposable
         {
             loop.ReplaceIfBlocked(cutoff);
             long count = loop.BatchCount;
-            isBusy |= count != previousCount;
+
+            // Checking costs less than being woken only while there are several batches per check.
+            isBusy |= loop.IsRunningContinuations || count - previousCount > 1;
             _loops.TryUpdate(loop, count, previousCount);
         }
 
