@@ -3,9 +3,6 @@ namespace Pinyon.Store;
 /// <summary>An entry that a scan visits. Holds a copy of the key and metadata, and reads the value on demand.</summary>
 internal readonly ref struct ScannedEntry
 {
-    /// <summary>The maximum length of a value that <see cref="TryReadValue"/> can copy: 64 KiB.</summary>
-    public const int MaxCopiedValueBytes = 64 << 10;
-
     private readonly IScanValueSource _source;
     private readonly long _now;
 
@@ -31,27 +28,20 @@ internal readonly ref struct ScannedEntry
     /// </summary>
     public uint ConsumerMask { get; }
 
-    /// <summary>Copies the entry's current value. The read does not count as an access.</summary>
-    /// <param name="value">
-    /// The value. Valid until the next value is read or <see cref="IScanSink.Visit"/> returns.
-    /// </param>
+    /// <summary>Copies the first bytes of the entry's current value. The read does not count as an access.</summary>
+    /// <param name="maxBytes">The maximum number of bytes to copy.</param>
+    /// <param name="start">The copy. Valid until the next read, or until <see cref="IScanSink.Visit"/> returns.</param>
     /// <param name="info">
-    /// The metadata that matches <paramref name="value"/>, which may be newer than <see cref="Info"/>.
+    /// The metadata that matches <paramref name="start"/>, which may be newer than <see cref="Info"/>.
     /// </param>
-    /// <returns>
-    /// False if the entry no longer exists, or its value is longer than <see cref="MaxCopiedValueBytes"/>. Use
-    /// <see cref="EntryStore.TryPin"/> for larger values.
-    /// </returns>
-    public bool TryReadValue(out ReadOnlySpan<byte> value, out EntryInfo info) =>
-        _source.TryCopyValue(new EntryKey(Key), _now, out value, out info);
+    /// <returns>False if the entry no longer exists.</returns>
+    public bool TryReadStart(int maxBytes, out ReadOnlySpan<byte> start, out EntryInfo info) =>
+        _source.TryCopyStart(new EntryKey(Key), _now, maxBytes, out start, out info);
 }
 
-/// <summary>Reads values on demand for <see cref="ScannedEntry.TryReadValue"/> during a scan.</summary>
+/// <summary>Reads values on demand for <see cref="ScannedEntry.TryReadStart"/> during a scan.</summary>
 internal interface IScanValueSource
 {
-    /// <summary>Copies a key's current value, without counting the read as an access.</summary>
-    /// <returns>
-    /// False if the key has no entry, or the value is longer than <see cref="ScannedEntry.MaxCopiedValueBytes"/>.
-    /// </returns>
-    bool TryCopyValue(scoped EntryKey key, long now, out ReadOnlySpan<byte> value, out EntryInfo info);
+    /// <summary>Copies the first bytes of a key's current value, or returns false if the key has no entry.</summary>
+    bool TryCopyStart(scoped EntryKey key, long now, int maxBytes, out ReadOnlySpan<byte> start, out EntryInfo info);
 }

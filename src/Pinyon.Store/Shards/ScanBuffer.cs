@@ -79,11 +79,12 @@ internal sealed class ScanBuffer : IScanValueSource
         }
     }
 
-    public bool TryCopyValue(scoped EntryKey key, long now, out ReadOnlySpan<byte> value, out EntryInfo info)
+    public bool TryCopyStart(
+        scoped EntryKey key, long now, int maxBytes, out ReadOnlySpan<byte> start, out EntryInfo info)
     {
-        if (_value.Length == 0) _value = GC.AllocateUninitializedArray<byte>(ScannedEntry.MaxCopiedValueBytes);
-        bool isCopied = _shard!.TryCopyValue(key, now, _value, out info);
-        value = isCopied ? _value.AsSpan(0, (int)info.Length) : [];
+        if (_value.Length < maxBytes) _value = GC.AllocateUninitializedArray<byte>(maxBytes);
+        bool isCopied = _shard!.TryCopyStart(key, now, _value.AsSpan(0, maxBytes), out info);
+        start = isCopied ? _value.AsSpan(0, (int)Math.Min(info.Length, maxBytes)) : [];
         return isCopied;
     }
 

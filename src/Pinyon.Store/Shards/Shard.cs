@@ -188,9 +188,9 @@ internal sealed class Shard : IDisposable
         }
     }
 
-    /// <summary>Copies a key's value for a scan. The read does not count as an access, a hit or a miss.</summary>
-    /// <returns>False if the key has no entry, or the value is longer than <paramref name="target"/>.</returns>
-    public bool TryCopyValue(scoped EntryKey key, long now, Span<byte> target, out EntryInfo info)
+    /// <summary>Copies as much of a key's value as fits. Does not count as an access, a hit or a miss.</summary>
+    /// <returns>False if the key has no entry.</returns>
+    public bool TryCopyStart(scoped EntryKey key, long now, Span<byte> target, out EntryInfo info)
     {
         info = default;
         lock (_lock)
@@ -199,8 +199,7 @@ internal sealed class Shard : IDisposable
             if (entry == 0) return false;
             EntryShape shape = _memory.ReadShape(entry);
             info = _memory.ReadInfo(entry, shape);
-            return shape.ValueLength <= target.Length
-                && _memory.TryCopyValue(entry, in shape, target[..shape.ValueLength]);
+            return _memory.TryCopyValue(entry, in shape, target[..Math.Min(shape.ValueLength, target.Length)]);
         }
     }
 

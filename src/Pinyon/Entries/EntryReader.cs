@@ -320,10 +320,7 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
         EntryInfo info = entry.Info;
         bool needsPrefix = info.IsMarked && !(hasNoLoader && info.Version > watermarks.Highest);
         if (!needsPrefix) return !watermarks.IsInvalidated(info.Version, entry.Key, slot, tags: default);
-        if (!entry.TryReadValue(out ReadOnlySpan<byte> stored, out info))
-        {
-            return Peek(CreateKey(entry.Key), out _).State is EntryState.Found;
-        }
+        if (!entry.TryReadStart(EntryPrefix.MaxLength, out ReadOnlySpan<byte> stored, out info)) return false;
 
         if (!info.IsMarked) return !watermarks.IsInvalidated(info.Version, entry.Key, slot, tags: default);
         var prefix = EntryPrefix.Read(stored);
@@ -348,12 +345,7 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
         version = info.Version;
         if (watermarks.IsInvalidated(version, entry.Key, slot, tags: default)) return true;
         if (!info.IsMarked) return false;
-        if (!entry.TryReadValue(out ReadOnlySpan<byte> stored, out info))
-        {
-            EntryLookupResult lookup = Peek(CreateKey(entry.Key), out _);
-            version = lookup.Version;
-            return lookup is { State: EntryState.Absent, Version: > 0 };
-        }
+        if (!entry.TryReadStart(EntryPrefix.MaxLength, out ReadOnlySpan<byte> stored, out info)) return false;
 
         version = info.Version;
         ReadOnlySpan<byte> tags = info.IsMarked ? EntryPrefix.Read(stored).Tags : default;

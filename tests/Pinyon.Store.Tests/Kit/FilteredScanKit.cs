@@ -31,21 +31,20 @@ public abstract class FilteredScanKit(StoreSetup setup) : StoreKit(setup)
     }
 
     [Fact]
-    public void A_scan_returns_long_keys_whole_and_omits_values_over_the_copy_limit()
+    public void A_scan_returns_long_keys_whole_and_copies_only_the_requested_start_of_a_value()
     {
         EntryStore store = Create();
         int[] lengths = [1, 255, 256, 5000, 20_000, EntryKey.MaxLength];
         foreach (int length in lengths) store.Put(new string('k', length), new string('v', length));
-        store.Put("long", new string('v', ScannedEntry.MaxCopiedValueBytes + 1));
         var seen = new Seen();
         var filter = new Whole();
 
         store.Scan(0, int.MaxValue, 0, ref filter, ref seen).ShouldBe(0UL);
 
         filter.Torn.ShouldBe(0);
-        seen.Readers.Count.ShouldBe(lengths.Length + 1);
+        seen.Readers.Count.ShouldBe(lengths.Length);
         seen.Values.Keys.Select(key => key.Length).Order().ShouldBe(lengths);
-        seen.Values.ShouldAllBe(entry => entry.Value.Length == entry.Key.Length);
+        seen.Values.ShouldAllBe(entry => entry.Value == new string('v', Math.Min(entry.Key.Length, Seen.MaxBytes)));
     }
 
     /// <summary>
@@ -161,6 +160,8 @@ public abstract class FilteredScanKit(StoreSetup setup) : StoreKit(setup)
 
     private readonly struct Seen() : IScanSink
     {
+        public const int MaxBytes = 10_000;
+
         public Dictionary<string, uint> Readers { get; } = [];
 
         public Dictionary<string, string> Values { get; } = [];
@@ -169,7 +170,8 @@ public abstract class FilteredScanKit(StoreSetup setup) : StoreKit(setup)
         {
             string key = Encoding.UTF8.GetString(entry.Key);
             Readers[key] = entry.ConsumerMask;
-            if (entry.TryReadValue(out ReadOnlySpan<byte> value, out _)) Values[key] = Encoding.UTF8.GetString(value);
+            if (!entry.TryReadStart(MaxBytes, out ReadOnlySpan<byte> start, out _)) return;
+            Values[key] = Encoding.UTF8.GetString(start);
         }
     }
 }
