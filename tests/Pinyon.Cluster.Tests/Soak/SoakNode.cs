@@ -6,11 +6,7 @@ namespace Pinyon.Cluster.Tests.Soak;
 /// <summary>One server process of a soak test, with an HTTP client for its public API.</summary>
 internal sealed class SoakNode(PlannedNode plan, int httpPort, int peerPort) : IAsyncDisposable
 {
-    private readonly ServerNode _server = new(plan.Name, httpPort, peerPort)
-    {
-        // Profiling and spinning threads would take the processor time that up to eight processes have to share.
-        Variables = ["DOTNET_TieredPGO=0", "DOTNET_ThreadPool_UnfairSemaphoreSpinLimit=0"],
-    };
+    private readonly ServerNode _server = new(plan.Name, httpPort, peerPort);
 
     private readonly HttpClient _client = new()
     {

@@ -36,6 +36,9 @@ internal sealed class RunningProcess : IAsyncDisposable
             RedirectStandardOutput = true,
             RedirectStandardError = true,
             UseShellExecute = false,
+
+            // Profiling and spinning threads would take the processor time that the processes of a test have to share.
+            Environment = { ["DOTNET_TieredPGO"] = "0", ["DOTNET_ThreadPool_UnfairSemaphoreSpinLimit"] = "0" },
         };
         var running = new RunningProcess(new Process { StartInfo = start });
         running._process.Start();
