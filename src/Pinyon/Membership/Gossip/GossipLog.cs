@@ -14,7 +14,7 @@ internal static partial class GossipLog
     public static partial void MessagesDropped(ILogger logger, long count, string reason);
 
     [LoggerMessage(31, LogLevel.Warning,
-        "No member replied at the seed addresses {Seeds}: {Reason}. This node starts alone and keeps trying to join. "
+        "No member replied at the seed addresses {Seeds}: {Reason}. This node keeps trying to join. "
         + "Until it joins, it does not see writes and removals made on other nodes. Check that the seeds are running "
         + "and reachable.")]
     public static partial void NoSeedReplied(ILogger logger, string seeds, string reason);
