@@ -68,6 +68,8 @@ def measure_cache(plan, database, cache, seed):
         sample |= traffic.summarize(*periods[phase])
         sample["cpu"] /= sample["requests"]
         progress(f"    {phase}: " + ", ".join(f"{name} {value:.4g}" for name, value in sample.items()))
+    for cause, count in traffic.failures.most_common():
+        progress(f"    {count} failed in {cause}")
     return samples
 
 

@@ -10,7 +10,7 @@ import random
 import re
 import threading
 import time
-from collections import defaultdict
+from collections import Counter, defaultdict
 from dataclasses import dataclass
 
 REQUESTS_PER_SECOND = 200
@@ -50,7 +50,7 @@ class Instance:
             writer.write(request)
             head = await reader.readuntil(b"\r\n\r\n")
             if not head.startswith(b"HTTP/1.1 2"):
-                raise OSError(head)
+                raise OSError(head.splitlines()[0])
             length = re.search(rb"Content-Length: (\d+)", head)
             body = await reader.readexactly(int(length[1])) if length else b""
             self.idle.append((reader, writer))
@@ -80,6 +80,7 @@ class Traffic:
         self.customers = [Customer() for _ in range(CUSTOMERS)]
         self.locks = defaultdict(asyncio.Lock)
         self.tasks, self.results = [], []
+        self.failures = Counter()
         self.error = None
         self.is_stopping = False
         self.thread = threading.Thread(target=self.run)
@@ -136,8 +137,9 @@ class Traffic:
     async def record(self, scheduled, request):
         try:
             outcome = await asyncio.wait_for(request, TIMEOUT_SECONDS)
-        except REQUEST_ERRORS:
+        except REQUEST_ERRORS as error:
             outcome = "failed"
+            self.failures[f"{request.__name__}: {error!r}"] += 1
         self.results.append((scheduled, time.monotonic() - scheduled, outcome))
 
     async def read_page(self, path):
