@@ -112,7 +112,7 @@ def render_shop(page, data):
         and the cache server at the end of a phase. The last two columns compare Pinyon with the better alternative.""")
     totals = {cache: [add_up_healthy_phases(phases) for phases in rounds] for cache, rounds in data.items()}
     titles = {"queries": "Database queries", "stale": "Stale responses", "cpu_seconds": "CPU seconds"}
-    page.chart("shop", charts.bar_chart, "A shop: cold start, steady state and deployment together (lower is better)",
+    page.chart("shop", charts.bar_chart, "A shop from its cold start to the end of a deployment (lower is better)",
                {title: medians(totals, field) for field, title in titles.items()}, whole)
 
     measures = [("Queries", "queries", whole), ("Stale responses", "stale", whole), ("Lost carts", "lost_cart", whole),
@@ -142,7 +142,7 @@ def render_shop(page, data):
 
 
 def add_up_healthy_phases(phases):
-    samples = [phases[phase] for phase in ("cold", "steady", "deployment")]
+    samples = [phases[phase] for phase in ("cold", "warmup", "steady", "deployment")]
     counts = {field: sum(sample[field] for sample in samples) for field in ("queries", "stale")}
     return counts | {"cpu_seconds": sum(sample["cpu"] * sample["requests"] for sample in samples)}
 

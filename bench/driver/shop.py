@@ -18,7 +18,8 @@ EMBEDDED, CLIENT, MICROSOFT, FUSION = CACHES = (
 INSTANCES = 3
 L2_MEGABYTES = 192
 RESTART_SECONDS = 2
-PHASE_SECONDS = {"cold": 10, "warmup": 20, "steady": 15, "deployment": 30, "kill": 15}
+# The JIT compiler needs most of the warm-up to optimize the code of an embedded node.
+PHASE_SECONDS = {"cold": 10, "warmup": 60, "steady": 15, "deployment": 30, "kill": 15}
 
 # With the runtime's defaults, which expect a machine per process, the instances would saturate two cores by compiling
 # and spinning. All caches run with the same settings.
