@@ -75,15 +75,17 @@ public sealed class DamagedMessageTests
     [InlineData(100_000, ProtocolError.Malformed)]
     [InlineData(100_001, ProtocolError.TooManyItems)]
     [InlineData(-1, ProtocolError.TooManyItems)]
-    internal void Read_CountThatTheBytesCannotHold_TakesNoMemory(int announced, ProtocolError expected)
+    internal void An_impossible_item_count_allocates_no_items(int announced, ProtocolError expected)
     {
         byte[] request = [1, 0, 0, 13, 0, 0, 0, 1, 0, 103, 0, 0, 0, 0, .. BitConverter.GetBytes(announced), 0, 0];
         byte[] reply = [0, 0, 6, 0, 0, 0, .. BitConverter.GetBytes(announced), 0, 0];
 
         RequestCodec.Read(request, out _).ShouldBe(expected);
         ReplyCodec.Read(reply, out _).ShouldBe(expected);
-        BytesTakenBy(request, isRequest: true, "").ShouldBeLessThan(256);
-        BytesTakenBy(reply, isRequest: false, "").ShouldBeLessThan(256);
+
+        // Other tests can empty the shared caches of names and enum values, so take the least of several reads.
+        Enumerable.Range(0, 5).Min(_ => BytesTakenBy(request, isRequest: true, "")).ShouldBeLessThan(256);
+        Enumerable.Range(0, 5).Min(_ => BytesTakenBy(reply, isRequest: false, "")).ShouldBeLessThan(256);
     }
 
     private static long BytesTakenBy(byte[] bytes, bool isRequest, string where)
