@@ -59,6 +59,7 @@ public sealed class LoaderTests
         (await TextAsync(answer)).ShouldBe("The value could not be loaded.\n");
         await cluster.Nodes[0].Process.LineAsync(
             "The request to the origin failed: ", TestContext.Current.CancellationToken);
+        await cluster.ConnectedAsync();
         await cluster.ShouldAnswerAsync();
     }
 
@@ -66,6 +67,7 @@ public sealed class LoaderTests
     public async Task Every_node_serves_the_sample_scores_in_demo_mode()
     {
         await using LocalCluster cluster = await LocalCluster.StartAsync("--demo");
+        await cluster.ConnectedAsync();
 
         foreach (ServerNode node in cluster.Nodes)
         {

@@ -5,7 +5,11 @@ public sealed class ThreeNodes : IAsyncLifetime
 {
     internal LocalCluster Cluster { get; private set; } = null!;
 
-    public async ValueTask InitializeAsync() => Cluster = await LocalCluster.StartAsync();
+    public async ValueTask InitializeAsync()
+    {
+        Cluster = await LocalCluster.StartAsync();
+        await Cluster.ConnectedAsync();
+    }
 
     public ValueTask DisposeAsync() => Cluster.DisposeAsync();
 }

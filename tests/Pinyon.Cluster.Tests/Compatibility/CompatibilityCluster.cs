@@ -15,9 +15,13 @@ public sealed class CompatibilityCluster : IAsyncLifetime
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
-    public async ValueTask InitializeAsync() => Cluster = await LocalCluster.StartAsync(
-        "--demo", "--api-group", "default", "--geecache-path", "/my/gee", "--basepath", "/py/", "--memory", "64MB",
-        "--max-body", "1MB");
+    public async ValueTask InitializeAsync()
+    {
+        Cluster = await LocalCluster.StartAsync(
+            "--demo", "--api-group", "default", "--geecache-path", "/my/gee", "--basepath", "/py/", "--memory", "64MB",
+            "--max-body", "1MB");
+        await Cluster.ConnectedAsync();
+    }
 
     public ValueTask DisposeAsync()
     {
