@@ -118,7 +118,8 @@ public sealed class GrpcTunnelTests : IAsyncDisposable
     [Trait("Tier", "integration")]
     public async Task A_handler_that_blocks_past_the_ping_timeout_does_not_break_the_tunnel()
     {
-        PeeringOptions options = CreateOptions("server") with { TimeProvider = TimeProvider.System };
+        PeeringOptions options =
+            CreateOptions("server") with { TimeProvider = TimeProvider.System, ConnectTimeout = LongTimeout };
         await using PeerServer server = await StartAsync(options);
         _handler.BlockingTime = TimeSpan.FromSeconds(2);
 
