@@ -1,3 +1,4 @@
+using Pinyon.TestKit;
 using static Pinyon.Etcd.Tests.EtcdMembers;
 
 namespace Pinyon.Etcd.Tests;
@@ -97,12 +98,10 @@ public sealed class EtcdFaultTests : IAsyncLifetime
 
     private async Task<EtcdServer> FindLeaderAsync()
     {
-        foreach (EtcdServer server in _etcd)
-        {
-            if (await server.LeadsAsync()) return server;
-        }
-
-        throw new InvalidOperationException("Nobody leads.");
+        // A stalled leader causes an election, during which no member leads.
+        int index = -1;
+        await Wait.UntilAsync(() => _etcd[++index % _etcd.Length].LeadsAsync(), "an etcd leader");
+        return _etcd[index % _etcd.Length];
     }
 
     private async Task<(EtcdMembership A, EtcdMembership B, MembershipSnapshot Both)> StartTwoAsync()
