@@ -3,7 +3,10 @@ using Pinyon.TestKit.Processes;
 
 namespace Pinyon.Cli.Tests.Doctor;
 
+/// <summary>Runs alone, because other tests would delay the healthy members and the timer that thaws node3.</summary>
 [Trait("Tier", "integration")]
+[Collection(typeof(StoppedMemberTests))]
+[CollectionDefinition(DisableParallelization = true)]
 public sealed class StoppedMemberTests
 {
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
