@@ -8,6 +8,10 @@ internal static class Ports
 {
     private const int First = 20_000;
     private const int Last = 32_000;
+    private const int BlockSize = 100;
+
+    private static readonly Dictionary<int, Socket> ReservedBlocks = [];
+    private static readonly Lock ReservationLock = new();
 
     private static int _next = First + (Environment.ProcessId * 37 % (Last - First));
 
@@ -19,7 +23,7 @@ internal static class Ports
         while (true)
         {
             int port = First + ((Interlocked.Add(ref _next, count) - count) % (Last - First));
-            if (Enumerable.Range(port, count).All(IsFree))
+            if (Enumerable.Range(port, count).All(each => TryReserveBlock(each / BlockSize) && IsFree(each)))
             {
                 return port;
             }
@@ -38,6 +42,30 @@ internal static class Ports
         catch (SocketException)
         {
             return false;
+        }
+    }
+
+    // A port looks free until its node has started, so test processes must not choose from the same ports. A process
+    // reserves a block by listening on the block's first port until it exits.
+    private static bool TryReserveBlock(int block)
+    {
+        lock (ReservationLock)
+        {
+            if (ReservedBlocks.ContainsKey(block)) return true;
+
+            var socket = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
+            try
+            {
+                socket.Bind(new IPEndPoint(IPAddress.Loopback, block * BlockSize));
+                socket.Listen();
+                ReservedBlocks.Add(block, socket);
+                return true;
+            }
+            catch (SocketException)
+            {
+                socket.Dispose();
+                return false;
+            }
         }
     }
 }
