@@ -123,6 +123,7 @@ public sealed class GrpcLimitTests : IAsyncLifetime
         await stalled.RequestStream.WriteAsync(first, Cancellation);
         await Wait.UntilAsync(() => _server.BodyBytes > GrpcServer.MaxBodyBytes);
         Task<SetResponse> waiting = _server.Client.SetAsync("k", RandomBytes(4_000_000));
+        await Wait.UntilAsync(() => _server.CallCount == 2);
 
         await AdvanceUntilAsync(waiting);
 
