@@ -25,9 +25,7 @@ public sealed class MessageBudgetsTests : IAsyncLifetime
     };
 
     private readonly ManualTimeProvider _ownersTime = new();
-    private readonly ManualTimeProvider _time = new();
-    private readonly PeerTransport _transport = new(Options);
-    private readonly PeerTransport _slow;
+    private readonly PeerTransport _transport;
     private readonly PeerTransport _ownersTransport;
     private readonly PinyonNode _owner;
     private readonly HeldPeerHandler _held = new();
@@ -36,7 +34,8 @@ public sealed class MessageBudgetsTests : IAsyncLifetime
 
     public MessageBudgetsTests()
     {
-        _slow = new PeerTransport(Options with { TimeProvider = _time });
+        // Both clocks are stopped, because a budget aborts a transfer that stalls for a second while others wait.
+        _transport = new PeerTransport(Options with { TimeProvider = new ManualTimeProvider() });
         _ownersTransport = new PeerTransport(Options with { TimeProvider = _ownersTime });
         _owner = new PinyonNode(new PinyonNodeOptions
         {
@@ -62,7 +61,6 @@ public sealed class MessageBudgetsTests : IAsyncLifetime
     public async ValueTask DisposeAsync()
     {
         _transport.Dispose();
-        _slow.Dispose();
         await _host.DisposeAsync();
         await _heldHost.DisposeAsync();
         await _owner.DisposeAsync();
@@ -136,16 +134,16 @@ public sealed class MessageBudgetsTests : IAsyncLifetime
     public async Task Cancelling_a_reply_that_waits_for_budget_leaks_nothing_on_either_side()
     {
         await SetAsync("k");
-        BudgetReservation all = TakeAll(_slow.Budgets.RepliesReceived);
+        BudgetReservation all = TakeAll(_transport.Budgets.RepliesReceived);
         using var leaving = new CancellationTokenSource();
-        Task<PeerReply> asked = Connect(_host, _slow).SendAsync(Get("k"), LongTimeout, leaving.Token).AsTask();
-        await Wait.UntilAsync(() => _slow.Budgets.RepliesReceived.Statistics.Waiting > 0);
+        Task<PeerReply> asked = Connect(_host, _transport).SendAsync(Get("k"), LongTimeout, leaving.Token).AsTask();
+        await Wait.UntilAsync(() => _transport.Budgets.RepliesReceived.Statistics.Waiting > 0);
 
         await leaving.CancelAsync();
 
         await Should.ThrowAsync<OperationCanceledException>(asked);
         all.Dispose();
-        _slow.Budgets.RepliesReceived.Statistics.ShouldBe(
+        _transport.Budgets.RepliesReceived.Statistics.ShouldBe(
             new BudgetStatistics { PeakBytes = 2 * Quarter, Waited = 1 });
         await ShouldBeEmptyAsync();
     }
@@ -242,7 +240,7 @@ public sealed class MessageBudgetsTests : IAsyncLifetime
     /// <summary>Waits until the whole budget is free again at both ends.</summary>
     private async Task ShouldBeEmptyAsync()
     {
-        foreach (MessageBudgets budgets in new[] { _transport.Budgets, _slow.Budgets, Owners })
+        foreach (MessageBudgets budgets in new[] { _transport.Budgets, Owners })
         {
             foreach (MemoryBudget budget in new[]
             {

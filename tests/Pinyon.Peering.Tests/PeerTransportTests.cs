@@ -2,6 +2,7 @@ using System.Net;
 using System.Net.Sockets;
 using Pinyon.Messages;
 using Pinyon.Peering.Tests.Hosting;
+using Pinyon.Testing.InProcess;
 
 namespace Pinyon.Peering.Tests;
 
@@ -13,7 +14,7 @@ public sealed class PeerTransportTests : IAsyncLifetime
     private static readonly TimeSpan LongTimeout = TimeSpan.FromSeconds(30);
 
     private readonly RecordingPeerHandler _handler = new();
-    private readonly PeerTransport _transport = new(new PeeringOptions { MaxMessageBytes = 64 << 20 });
+    private readonly PeerTransport _transport = CreateTransport(maxMessageBytes: 64 << 20);
     private PeerHost _host = null!;
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;
@@ -99,9 +100,10 @@ public sealed class PeerTransportTests : IAsyncLifetime
     [Fact]
     public async Task Oversized_requests_fail_as_TooLarge_and_oversized_replies_as_InvalidMessage()
     {
-        using var small = new PeerTransport(new PeeringOptions { MaxMessageBytes = 100_000 });
+        using PeerTransport small = CreateTransport(maxMessageBytes: 100_000);
+        using PeerTransport large = CreateTransport(maxMessageBytes: 128 << 20);
         IPeer timid = Connect(_host.Address.Port, small);
-        IPeer bold = Connect(_host.Address.Port, new PeerTransport(new PeeringOptions()));
+        IPeer bold = Connect(_host.Address.Port, large);
         _handler.Answer = _ => new PeerReply(1, 2, [new PeerResult(PeerStatus.Found, new byte[100_000])]);
 
         (await FailAsync(timid, PeerRequests.Set("k"u8, new byte[100_000]))).Failure.ShouldBe(PeerFailure.TooLarge);
@@ -154,8 +156,9 @@ public sealed class PeerTransportTests : IAsyncLifetime
         using var frozen = new TcpListener(IPAddress.Loopback, 0);
         frozen.Start();
         int port = ((IPEndPoint)frozen.LocalEndpoint).Port;
+        using var realTime = new PeerTransport(new PeeringOptions());
 
-        PeerException fault = await FailAsync(Connect(port), PeerRequests.Get("k"u8));
+        PeerException fault = await FailAsync(Connect(port, realTime), PeerRequests.Get("k"u8));
 
         fault.Failure.ShouldBe(PeerFailure.Unreachable);
     }
@@ -210,11 +213,15 @@ public sealed class PeerTransportTests : IAsyncLifetime
                 MaxMessageBytes = bytes,
             }));
 
+    // The clock is stopped, so that a stalled server thread cannot trip the one-second keep-alive.
+    private static PeerTransport CreateTransport(int maxMessageBytes) =>
+        new(new PeeringOptions { MaxMessageBytes = maxMessageBytes, TimeProvider = new ManualTimeProvider() });
+
     private IPeer Connect(int port, PeerTransport? transport = null) =>
         ((IPeerTransport)(transport ?? _transport)).Connect(new Member("node2", $"127.0.0.1:{port}"));
 
     private static Task<PeerReply> SendAsync(IPeer peer, PeerRequest request) =>
-        peer.SendAsync(request, LongTimeout, Token).AsTask();
+        peer.SendAsync(request, LongTimeout, Token).AsTask().WaitAsync(LongTimeout, Token);
 
     private static async Task<PeerException> FailAsync(IPeer peer, PeerRequest request) =>
         await Should.ThrowAsync<PeerException>(SendAsync(peer, request));

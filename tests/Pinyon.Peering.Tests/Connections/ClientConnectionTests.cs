@@ -1,6 +1,7 @@
 using System.Text;
 using Pinyon.Messages;
 using Pinyon.Peering.Tests.Hosting;
+using Pinyon.Testing.InProcess;
 using Pinyon.TestKit.Processes;
 
 namespace Pinyon.Peering.Tests.Connections;
@@ -12,8 +13,13 @@ public sealed class ClientConnectionTests : IAsyncLifetime
     private static readonly PeerHeader Header = PeerRequests.Header;
 
     private readonly HeldPeerHandler _handler = new();
-    private readonly PeerTransport _transport = new(new PeeringOptions { MaxMessageBytes = 1 << 20 });
+    private readonly ManualTimeProvider _time = new();
+    private readonly PeerTransport _transport;
     private PeerHost _host = null!;
+
+    // The clock is stopped, so that a stalled server thread cannot trip the one-second keep-alive.
+    public ClientConnectionTests() =>
+        _transport = new PeerTransport(new PeeringOptions { MaxMessageBytes = 1 << 20, TimeProvider = _time });
 
     public async ValueTask InitializeAsync() =>
         _host = await PeerHost.StartAsync(_handler, port: Ports.Next());
@@ -46,6 +52,8 @@ public sealed class ClientConnectionTests : IAsyncLifetime
         _handler.Hold();
         Task<PeerReply> hasty = SendAsync(peer, TimeSpan.FromMilliseconds(1), "hasty");
         Task<PeerReply> patient = SendAsync(peer, "patient");
+
+        _time.Advance(TimeSpan.FromMilliseconds(20));
 
         PeerException fault = await Should.ThrowAsync<PeerException>(hasty);
         fault.Failure.ShouldBe(PeerFailure.TimedOut);
@@ -221,7 +229,8 @@ public sealed class ClientConnectionTests : IAsyncLifetime
     private static Task<PeerReply> SendAsync(IPeer peer, TimeSpan timeout, params string[] keys)
     {
         PeerItem[] items = [.. keys.Select(key => new PeerItem(key))];
-        return peer.SendAsync(new PeerRequest(PeerOperation.Get, "group", Header, items), timeout, Token).AsTask();
+        return peer.SendAsync(new PeerRequest(PeerOperation.Get, "group", Header, items), timeout, Token)
+            .AsTask().WaitAsync(LongTimeout, Token);
     }
 
     private IPeer Connect() =>

@@ -28,7 +28,8 @@ public sealed class PollingSocketStreamTests
         var port =
             new PeerPortContext(new RecordingPeerHandler(), NullLogger.Instance, TimeProvider.System);
         var member = new Member("node1", "127.0.0.1:1");
-        var client = new ClientConnection(member, new PeerConnectionOptions(), observer: null);
+        var options = new PeerConnectionOptions { KeepAliveTimeout = Timeout.InfiniteTimeSpan };
+        var client = new ClientConnection(member, options, observer: null);
         ConnectionThread.Start(() => Serve(port, other, certificate), static _ => { });
         ConnectionThread.Start(() => Carry(client, one, certificate), client.Close);
 
