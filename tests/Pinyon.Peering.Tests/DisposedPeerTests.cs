@@ -67,6 +67,7 @@ public sealed class DisposedPeerTests : IAsyncLifetime
         _peer.Dispose();
 
         await GetFailureAsync(asked);
+        await Wait.UntilAsync(() => _transport.Budgets.RepliesReceived.Statistics.Waiting == 0);
         all.Dispose();
         _transport.Budgets.RepliesReceived.Statistics.Bytes.ShouldBe(0);
     }

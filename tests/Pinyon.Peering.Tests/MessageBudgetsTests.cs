@@ -142,6 +142,7 @@ public sealed class MessageBudgetsTests : IAsyncLifetime
         await leaving.CancelAsync();
 
         await Should.ThrowAsync<OperationCanceledException>(asked);
+        await Wait.UntilAsync(() => _transport.Budgets.RepliesReceived.Statistics.Waiting == 0);
         all.Dispose();
         _transport.Budgets.RepliesReceived.Statistics.ShouldBe(
             new BudgetStatistics { PeakBytes = 2 * Quarter, Waited = 1 });
