@@ -57,7 +57,7 @@ public sealed class EntryStoreTests
     [Theory]
     [InlineData(100, WriteStatus.Stored)]
     [InlineData(101, WriteStatus.TooLarge)]
-    internal void Write_AtMaxValueBytes_IsTheLastThatFits(int length, WriteStatus expected)
+    internal void A_value_of_MaxValueBytes_is_the_largest_that_fits(int length, WriteStatus expected)
     {
         using var store = new EntryStore(new StoreOptions { BudgetBytes = 1 << 20, MaxValueBytes = 100 });
 

@@ -96,7 +96,8 @@ public sealed class ReplyCodecTests
     [InlineData("node2", "127.0.0.1:0", 1, ProtocolError.BadOwner)]
     [InlineData("node2", "127.0.0.1:7947", 0, ProtocolError.BadOwner)]
     [InlineData("node2", "127.0.0.1:7947", 101, ProtocolError.BadOwner)]
-    internal void Read_MovedToAnOwner_MustBeAMember(string name, string address, byte weight, ProtocolError expected)
+    internal void A_Moved_reply_must_name_a_valid_member(
+        string name, string address, byte weight, ProtocolError expected)
     {
         Validate(Moved(name, address, weight)).ShouldBe(expected);
         Validate(Moved(new string('n', 256), address, 1)).ShouldBe(ProtocolError.BadOwner);

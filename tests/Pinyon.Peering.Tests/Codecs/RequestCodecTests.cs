@@ -185,7 +185,8 @@ public sealed class RequestCodecTests
     [InlineData("RemovePrefix", 256, ProtocolError.KeyTooLong)]
     [InlineData("Get", 0, ProtocolError.None)]
     [InlineData("Explain", 65_535, ProtocolError.None)]
-    internal void Read_KeyOfAnOperation_IsAsItMustBe(string operation, int length, ProtocolError expected) =>
+    internal void A_key_must_have_a_valid_length_for_its_operation(
+        string operation, int length, ProtocolError expected) =>
         Validate(Of(
             Enum.Parse<PeerOperation>(operation),
             new PeerItem(length == 0 ? default : new CacheKey(new byte[length])))).ShouldBe(expected);

@@ -75,7 +75,7 @@ public sealed class ClientConnectionFaultTests : IDisposable
     [InlineData(RejectionCode.Busy, PeerFailure.Busy, false)]
     [InlineData(RejectionCode.TooLarge, PeerFailure.TooLarge, false)]
     [InlineData(RejectionCode.ReplyLost, PeerFailure.Busy, true)]
-    internal async Task Send_Rejection_MapsToItsFailureWithTheReason(
+    internal async Task A_rejection_fails_the_request_with_the_matching_failure_and_the_reason(
         RejectionCode refusal, PeerFailure failure, bool wasOfReply)
     {
         Task<PeerReply> asked = SendAsync();

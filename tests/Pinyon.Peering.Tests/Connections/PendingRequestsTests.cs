@@ -88,7 +88,8 @@ public sealed class PendingRequestsTests
     [Theory]
     [InlineData(PeerOperation.Load, true)]
     [InlineData(PeerOperation.Get, false)]
-    internal async Task Call_ThatIsCancelled_SaysSoIfTheOtherSideMayWait(PeerOperation operation, bool isTold)
+    internal async Task A_cancellation_is_reported_to_the_other_side_only_if_it_may_be_waiting(
+        PeerOperation operation, bool isTold)
     {
         List<(uint, bool)> left = [];
         var calls = new PendingRequests(

@@ -12,7 +12,7 @@ public sealed class CollectionImportTests
     [Theory]
     [InlineData(EntryType.Set, 330_000, "SCARD", "SREM")]
     [InlineData(EntryType.SortedSet, 720_000, "ZCARD", "ZREM")]
-    internal void Import_ThatFitsOnlyInFullPages_HasEveryMember(
+    internal void An_import_that_fits_only_in_full_pages_keeps_every_member(
         EntryType type, int maxLength, string count, string remove) => RespCluster.Run(1, async cluster =>
     {
         byte[] stored = Import(type, maxLength);
@@ -39,7 +39,7 @@ public sealed class CollectionImportTests
     [InlineData(EntryType.List, 8_000)]
     [InlineData(EntryType.Set, 1_000)]
     [InlineData(EntryType.Set, 4_000)]
-    internal void Import_OfItemsOfAnySize_NeedsAtMostOneAndAHalfTimesTheStoredSize(EntryType type, int itemBytes)
+    internal void An_import_needs_at_most_one_and_a_half_times_the_stored_size(EntryType type, int itemBytes)
     {
         using var items = new MemoryStream();
         using var writer = new BinaryWriter(items);

@@ -19,7 +19,7 @@ public abstract class ArgumentKit(StoreSetup setup) : StoreKit(setup)
     [InlineData(0, 0, -1, Condition.Always)]
     [InlineData(long.MinValue, long.MinValue, long.MinValue, Condition.Always)]
     [InlineData(0, 0, 0, Condition.IfNewer + 1)]
-    internal void Operation_NegativeTimeOrUnknownCondition_ThrowsAndChangesNothing(
+    internal void A_negative_time_or_an_unknown_condition_throws_and_changes_nothing(
         long now, long expiresAt, long idle, Condition when)
     {
         EntryStore store = Create();

@@ -14,7 +14,7 @@ public abstract class ConditionKit(StoreSetup setup) : StoreKit(setup)
     [InlineData(Condition.IfVersion, 6, 0, false)]
     [InlineData(Condition.IfNewer, 4, 0, false)]
     [InlineData(Condition.IfNewer, 6, 0, true)]
-    internal void Condition_EntryInPlace_DecidesEveryOperation(
+    internal void Every_operation_checks_its_condition_against_the_existing_entry(
         Condition when, ulong version, ulong expected, bool holds)
     {
         var options = new WriteOptions(version, When: when, ExpectedVersion: expected);
@@ -85,7 +85,7 @@ public abstract class ConditionKit(StoreSetup setup) : StoreKit(setup)
     [InlineData(Condition.IfPresent, false)]
     [InlineData(Condition.IfVersion, false)]
     [InlineData(Condition.IfNewer, true)]
-    internal void Condition_NoEntryOrAnExpiredOne_IsTheSame(Condition when, bool mayWrite)
+    internal void A_condition_treats_an_expired_entry_as_missing(Condition when, bool mayWrite)
     {
         var options = new WriteOptions(1, When: when, ExpectedVersion: 5);
         WriteResult written = mayWrite ? new(WriteStatus.Stored, 1) : new(WriteStatus.ConditionFailed, 0);

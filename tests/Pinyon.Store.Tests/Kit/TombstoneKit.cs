@@ -11,7 +11,7 @@ public abstract class TombstoneKit(StoreSetup setup) : StoreKit(setup)
     [Theory]
     [InlineData(true, WriteStatus.Removed)]
     [InlineData(false, WriteStatus.NotFound)]
-    internal void Remove_WithVersionAndEnd_LeavesATombstoneThatNobodySees(bool isThere, WriteStatus expected)
+    internal void A_versioned_removal_leaves_a_tombstone_that_readers_do_not_see(bool isThere, WriteStatus expected)
     {
         EntryStore store = Create();
         long empty = store.Statistics.Bytes;
@@ -52,7 +52,7 @@ public abstract class TombstoneKit(StoreSetup setup) : StoreKit(setup)
     [InlineData(Condition.IfNewer, 9, false, 10)]
     [InlineData(Condition.IfNewer, 10, false, 10)]
     [InlineData(Condition.IfNewer, 11, true, 11)]
-    internal void Write_OnATombstone_IsComparedUnderIfNewerAlone(
+    internal void Only_an_IfNewer_write_is_compared_with_the_version_of_a_tombstone(
         Condition when, ulong version, bool holds, ulong current)
     {
         EntryStore store = Create();
@@ -122,7 +122,7 @@ public abstract class TombstoneKit(StoreSetup setup) : StoreKit(setup)
     [InlineData(9, WriteStatus.ConditionFailed, 10, 10)]
     [InlineData(10, WriteStatus.NotFound, 10, 10)]
     [InlineData(11, WriteStatus.NotFound, 0, 11)]
-    internal void Remove_OnATombstone_KeepsTheHigherVersion(
+    internal void Removing_a_key_that_has_a_tombstone_keeps_the_higher_version(
         ulong version, WriteStatus status, ulong current, ulong stays)
     {
         EntryStore store = Create();
@@ -244,7 +244,7 @@ public abstract class TombstoneKit(StoreSetup setup) : StoreKit(setup)
     [Theory]
     [InlineData(7, WriteStatus.ConditionFailed)]
     [InlineData(8, WriteStatus.Stored)]
-    internal void Write_BelowTheWatermark_PassesIfItsWriterKnowsAllRemovalsUpToIt(ulong known, WriteStatus status)
+    internal void A_write_below_the_watermark_succeeds_if_its_writer_knows_all_removals(ulong known, WriteStatus status)
     {
         EntryStore store = Create();
         store.RaiseWatermark(0, 7);

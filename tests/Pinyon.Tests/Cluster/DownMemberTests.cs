@@ -16,7 +16,7 @@ public sealed class DownMemberTests
     [Theory]
     [InlineData(InProcessLinkState.Refused)]
     [InlineData(InProcessLinkState.Silent)]
-    internal void Clear_WhileTheOwnerIsDown_RemovesReplicasAndNearCacheEntries(InProcessLinkState link) =>
+    internal void A_clear_removes_replicas_and_near_cache_entries_while_the_owner_is_down(InProcessLinkState link) =>
         ChangingCluster.Run("abc", ChangingCluster.Group(replicas: 1, hotReads: 0), async cluster =>
         {
             await cluster.SetAsync('a', Key, "old");
@@ -35,7 +35,7 @@ public sealed class DownMemberTests
     [Theory]
     [InlineData(InProcessLinkState.Refused)]
     [InlineData(InProcessLinkState.Silent)]
-    internal void Clear_ByTheOnlyNodeThatCannotReachTheOwner_IsRelayed(InProcessLinkState link) =>
+    internal void A_clear_is_relayed_if_only_its_sender_cannot_reach_the_owner(InProcessLinkState link) =>
         ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
         {
             await cluster.SetAsync('b', Key, "old");
@@ -68,7 +68,7 @@ public sealed class DownMemberTests
     [InlineData("c", 0, InProcessLinkState.Refused)]
     [InlineData("ae", 2, InProcessLinkState.Refused)]
     [InlineData("ce", 1, InProcessLinkState.Silent)]
-    internal void ScanAndCount_WhileMembersAreDown_FindEachReadableKeyOnce(
+    internal void Scan_and_count_find_each_readable_key_once_while_members_are_down(
         string down, int replicas, InProcessLinkState link) =>
         ChangingCluster.Run("abcde", ChangingCluster.Group(replicas), async cluster =>
         {

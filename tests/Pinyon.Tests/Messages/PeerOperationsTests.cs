@@ -41,6 +41,6 @@ public sealed class PeerOperationsTests
     [InlineData(PeerOperation.Invalidate)]
     [InlineData(PeerOperation.RenewReadLease)]
     [InlineData(PeerOperation.Replicate)]
-    internal void Operation_ThatOwnersSendToOthers_IsNotRoutedToOwners(PeerOperation operation) =>
+    internal void An_operation_that_owners_send_to_others_is_not_routed_to_owners(PeerOperation operation) =>
         operation.IsForOwner().ShouldBeFalse();
 }

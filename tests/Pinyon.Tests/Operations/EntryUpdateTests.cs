@@ -26,7 +26,7 @@ public sealed class EntryUpdateTests : IDisposable
 
     [Theory]
     [InlineData(PeerUpdateKind.Increment, "42")]
-    internal void Change_OfAnEntry_KeepsItsFlagsTimesAndTags(PeerUpdateKind kind, string expected)
+    internal void An_update_keeps_the_flags_times_and_tags_of_the_entry(PeerUpdateKind kind, string expected)
     {
         Set("41", timeToLive: 10_000, timeToIdle: 8_000, flags: 7, tags: ["tree"]);
         _time.Advance(TimeSpan.FromSeconds(4));
@@ -42,7 +42,7 @@ public sealed class EntryUpdateTests : IDisposable
 
     [Theory]
     [InlineData(PeerUpdateKind.Increment, "1")]
-    internal void Change_WithoutAnEntry_CreatesOneFromTheItem(PeerUpdateKind kind, string expected)
+    internal void An_update_of_a_missing_key_creates_an_entry_from_the_item(PeerUpdateKind kind, string expected)
     {
         PeerResult result = Update(kind, "", amount: 1, flags: 9, timeToLive: 500);
 
@@ -54,7 +54,7 @@ public sealed class EntryUpdateTests : IDisposable
     [Theory]
     [InlineData(PeerUpdateKind.Expire)]
     [InlineData(PeerUpdateKind.ExpireAndIdle)]
-    internal void Change_OfAMissingKey_DoesNothing(PeerUpdateKind kind)
+    internal void Changing_the_expiration_of_a_missing_key_does_nothing(PeerUpdateKind kind)
     {
         Update(kind, "", timeToLive: 500).ShouldBe(new PeerResult(PeerStatus.NotFound));
         Set("nut", timeToLive: 1_000);
@@ -124,7 +124,7 @@ public sealed class EntryUpdateTests : IDisposable
     [InlineData(Condition.IfPresent, 0, true)]
     [InlineData(Condition.IfVersion, 0, true)]
     [InlineData(Condition.IfVersion, 1, false)]
-    internal void Update_WithACondition_HappensOnlyIfItHolds(Condition when, int off, bool happens)
+    internal void A_conditional_update_applies_only_if_its_condition_holds(Condition when, int off, bool happens)
     {
         ulong version = Set("41");
         var item = new PeerItem(Key, When: when, ExpectedVersion: version + (ulong)off)
@@ -141,7 +141,7 @@ public sealed class EntryUpdateTests : IDisposable
     [Theory]
     [InlineData("x", 1, PeerStatus.NotANumber)]
     [InlineData("9223372036854775807", 1, PeerStatus.Overflow)]
-    internal void Increment_OfAnInvalidNumber_ChangesNothing(string value, long amount, PeerStatus expected)
+    internal void Incrementing_an_invalid_number_changes_nothing(string value, long amount, PeerStatus expected)
     {
         ulong version = Set(value);
 

@@ -11,7 +11,8 @@ public sealed class FailureMapperTests
     [InlineData(PeerFailure.InvalidMessage, CacheFailure.OutcomeUnknown)]
     [InlineData(PeerFailure.TooLarge, CacheFailure.TooLarge)]
     [InlineData(PeerFailure.Busy, CacheFailure.Busy)] // rejected by the message budget, before the request was read
-    internal void From_ConditionalWrite_IsUnknownUnlessItWasRefused(PeerFailure failure, CacheFailure expected)
+    internal void A_failed_conditional_write_has_an_unknown_outcome_unless_it_was_refused(
+        PeerFailure failure, CacheFailure expected)
     {
         var item = new PeerItem(new CacheKey("k"), When: Condition.IfAbsent);
 

@@ -123,7 +123,7 @@ public sealed class GroupUpdateTests : IAsyncDisposable
     [InlineData(PeerStatus.Found)]
     [InlineData(PeerStatus.Stored)]
     [InlineData(PeerStatus.TimedOut)]
-    internal async Task Reply_WithoutTheExpectedData_IsInvalidAndLeavesTheOutcomeOfUpdatesUnknown(PeerStatus status)
+    internal async Task A_reply_without_the_expected_data_is_invalid_and_leaves_an_update_in_doubt(PeerStatus status)
     {
         _cluster.Transport.Listen(TestCluster.MemberNamed("b"), new ScriptedPeer(request => new PeerReply(
             request.Header.RingChecksum, request.Header.Clock, [new PeerResult(status, "x"u8.ToArray())])));

@@ -74,7 +74,7 @@ public sealed class LyingOwnerTests : IAsyncDisposable
     [InlineData(PeerStatus.ConditionFailed)]   // there was no condition
     [InlineData(PeerStatus.NotSent)]
     [InlineData(PeerStatus.LoadFailed)]
-    internal async Task Set_AnsweredWithAStatusOfAnotherOperation_IsNotAcknowledged(PeerStatus status)
+    internal async Task A_set_fails_if_its_reply_has_the_status_of_another_operation(PeerStatus status)
     {
         Answer(_ => new PeerResult(status, Version: 5));
 
@@ -87,7 +87,7 @@ public sealed class LyingOwnerTests : IAsyncDisposable
     [InlineData(PeerStatus.TimedOut)]
     [InlineData(PeerStatus.Stored)]
     [InlineData(PeerStatus.ConditionFailed)]
-    internal async Task Remove_AnsweredWithAStatusOfAnotherOperation_IsNotAcknowledged(PeerStatus status)
+    internal async Task A_removal_fails_if_its_reply_has_the_status_of_another_operation(PeerStatus status)
     {
         Answer(_ => new PeerResult(status, Version: 5));
 

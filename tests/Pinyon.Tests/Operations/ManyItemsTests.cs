@@ -57,7 +57,7 @@ public sealed class ManyItemsTests : IAsyncDisposable
     [InlineData(PeerOperation.Touch)]
     [InlineData(PeerOperation.Explain)]
     [InlineData(PeerOperation.RemoveTag)]
-    internal async Task Request_WhoseCallerHasLeft_EndsBeforeAllItems(PeerOperation operation)
+    internal async Task A_cancelled_request_stops_before_its_last_item(PeerOperation operation)
     {
         var left = new CancellationToken(canceled: true);
         PeerItem[] items = [.. Enumerable.Range(0, 1000).Select(i => new PeerItem($"k{i}"))];

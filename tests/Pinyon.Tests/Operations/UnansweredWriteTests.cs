@@ -17,7 +17,7 @@ public sealed class UnansweredWriteTests : IAsyncDisposable
     [InlineData(PeerOperation.Delete)]
     [InlineData(PeerOperation.Clear)]
     [InlineData(PeerOperation.RemoveTag)]
-    internal async Task Write_WhoseAnswerIsLost_IsSentOnce(PeerOperation operation)
+    internal async Task A_write_whose_reply_is_lost_is_sent_only_once(PeerOperation operation)
     {
         _cluster.Transport.BeforeReply = (_, _) => throw new IOException("the connection was reset");
 
@@ -32,7 +32,7 @@ public sealed class UnansweredWriteTests : IAsyncDisposable
     [InlineData(PeerOperation.Delete)]
     [InlineData(PeerOperation.Clear)]
     [InlineData(PeerOperation.RemoveTag)]
-    internal async Task Write_ThatArrivesWhenItsSenderHasGivenUp_UndoesNothing(PeerOperation operation)
+    internal async Task A_write_that_arrives_after_its_sender_has_given_up_undoes_nothing(PeerOperation operation)
     {
         var onItsWay = new TaskCompletionSource();
         var arrived = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);

@@ -11,7 +11,7 @@ public sealed class UnknownOutcomeTests
     [InlineData(PeerFailure.Unreachable)]
     [InlineData(PeerFailure.TimedOut)]
     [InlineData(PeerFailure.InvalidMessage)]
-    internal void Failure_OfAConditionalWrite_LeavesItsOutcomeUnknown(PeerFailure failure)
+    internal void A_failed_conditional_write_has_an_unknown_outcome(PeerFailure failure)
     {
         var exception = new PeerException(failure, "b is away");
         var item = new PeerItem(new CacheKey(new byte[1]), When: Condition.IfAbsent);
@@ -26,7 +26,8 @@ public sealed class UnknownOutcomeTests
     [InlineData(PeerFailure.InvalidMessage, CacheFailure.OutcomeUnknown)]
     [InlineData(PeerFailure.TooLarge, CacheFailure.TooLarge)]
     [InlineData(PeerFailure.Busy, CacheFailure.Busy)]
-    internal void Failure_OfAnUpdate_IsARefusalOnlyIfItWasRejected(PeerFailure failure, CacheFailure expected)
+    internal void A_failed_update_has_an_unknown_outcome_unless_it_was_rejected(
+        PeerFailure failure, CacheFailure expected)
     {
         var exception = new PeerException(failure, "b is away");
         foreach (PeerUpdateKind kind in Enum.GetValues<PeerUpdateKind>())
@@ -47,7 +48,7 @@ public sealed class UnknownOutcomeTests
     [Theory]
     [InlineData(PeerFailure.Unreachable)]
     [InlineData(PeerFailure.TooLarge)]
-    internal void Failure_OfAnUpdateTransaction_LeavesItsOutcomeUnknown(PeerFailure failure)
+    internal void A_failed_update_transaction_has_an_unknown_outcome(PeerFailure failure)
     {
         PeerItem item = new PeerTransaction("procedure", ["k"]).ToItem(default);
 
@@ -83,7 +84,7 @@ public sealed class UnknownOutcomeTests
     [InlineData(PeerFailure.TimedOut, CacheFailure.TimedOut)]
     [InlineData(PeerFailure.TooLarge, CacheFailure.TooLarge)]
     [InlineData(PeerFailure.InvalidMessage, CacheFailure.InvalidReply)]
-    internal void Failure_OfAPlainWriteOrRead_KeepsItsName(PeerFailure failure, CacheFailure expected)
+    internal void A_failed_plain_write_or_read_reports_the_original_failure(PeerFailure failure, CacheFailure expected)
     {
         var exception = new PeerException(failure, "b is away");
         var item = new PeerItem(new CacheKey(new byte[1]));

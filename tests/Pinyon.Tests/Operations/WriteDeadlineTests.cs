@@ -140,7 +140,8 @@ public sealed class WriteDeadlineTests : IAsyncDisposable
     [InlineData(PeerOperation.Set, Condition.Always)]
     [InlineData(PeerOperation.Set, Condition.IfPresent)]
     [InlineData(PeerOperation.Delete, Condition.Always)]
-    internal void Write_OverAnEntryThatIsNewerThanItsLimit_ChangesNothing(PeerOperation operation, Condition when)
+    internal void A_write_changes_nothing_if_the_entry_is_newer_than_its_deadline(
+        PeerOperation operation, Condition when)
     {
         // The write's version must be above the entry's version, but the deadline is below it.
         using var store = new EntryStore(new StoreOptions { BudgetBytes = 1 << 20 });

@@ -58,7 +58,7 @@ public sealed class TransactionViewTests : IAsyncDisposable
     [InlineData("set a 1; throw a; set a 2", TransactionKind.Update, "1")]
     [InlineData("set a 1; undeclared a", TransactionKind.Update, "1")]
     [InlineData("set a 1", TransactionKind.ReadOnly, "nil")]
-    internal async Task Procedure_ThatThrows_KeepsItsEarlierWritesAndUnlocksItsKeys(
+    internal async Task A_procedure_that_throws_keeps_its_earlier_writes_and_unlocks_its_keys(
         string script, TransactionKind kind, string expected)
     {
         (await _group.RunAsync(script, kind)).ShouldBe(nameof(PeerStatus.ProcedureFailed));
