@@ -146,7 +146,14 @@ public sealed class PeerRequestLimiterTests : IAsyncLifetime
             for (int i = 0; i < Count; i++)
             {
                 hoarders.Add(await ConnectAsync());
-                await hoarders[^1].SendAsync(part);
+                try
+                {
+                    await hoarders[^1].SendAsync(part);
+                }
+                catch (SocketException) when (_host.Port.Closed > 0)
+                {
+                    // The server may close the newest connection while it is still sending.
+                }
             }
 
             await EventuallyAsync(() => _host.Warnings.Any(line => line.Contains("total buffer limit")));
