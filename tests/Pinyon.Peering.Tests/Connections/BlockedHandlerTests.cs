@@ -1,7 +1,6 @@
 using System.Collections.Concurrent;
 using Pinyon.Messages;
 using Pinyon.Peering.Tests.Hosting;
-using Pinyon.Testing.InProcess;
 using Pinyon.TestKit.Processes;
 
 namespace Pinyon.Peering.Tests.Connections;
@@ -28,9 +27,7 @@ public sealed class BlockedHandlerTests : IPeerHandler, IDisposable
     public async Task A_ping_bypasses_a_blocked_request_while_other_requests_stay_in_order()
     {
         await using PeerHost host = await PeerHost.StartAsync(this, port: Ports.Next());
-
-        // The clock is stopped, so that a stalled server thread cannot trip the one-second keep-alive.
-        using var transport = new PeerTransport(new PeeringOptions { TimeProvider = new ManualTimeProvider() });
+        using var transport = new PeerTransport(new PeeringOptions());
         IPeer peer = ((IPeerTransport)transport).Connect(new Member("node1", $"127.0.0.1:{host.Address.Port}"));
         string[] keys = ["block", .. Enumerable.Range(0, 100).Select(number => $"key{number}")];
         for (int round = 0; round < 2; round++)
@@ -53,8 +50,7 @@ public sealed class BlockedHandlerTests : IPeerHandler, IDisposable
             _handled.ShouldBe(keys);
         }
 
-        Task SendAsync(PeerRequest request) =>
-            peer.SendAsync(request, Timeout, Token).AsTask().WaitAsync(Timeout, Token);
+        Task SendAsync(PeerRequest request) => peer.SendAsync(request, Timeout, Token).AsTask();
     }
 
     ValueTask<PeerReply> IPeerHandler.HandleAsync(PeerRequest request, CancellationToken cancellationToken)
