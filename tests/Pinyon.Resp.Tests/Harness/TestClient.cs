@@ -1,6 +1,7 @@
 using System.Text;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
+using Pinyon.Testing.InProcess;
 
 namespace Pinyon.Resp.Tests.Harness;
 
@@ -17,6 +18,7 @@ internal sealed class TestClient : IDisposable
 
     public TestClient(RespServer server, TimeProvider time, bool isClusterMode = false)
     {
+        SynchronizationContext.Current.ShouldBeOfType<VirtualTimeContext>("the connection is not thread-safe");
         _time = time;
         _session = server.Accept(Transport, isClusterMode);
     }

@@ -1,45 +1,26 @@
-using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Time.Testing;
 using Pinyon.Operations;
 using Pinyon.Resp.Connections;
+using Pinyon.Testing.InProcess;
 using Pinyon.Transactions;
 
 namespace Pinyon.Resp.Tests.Keyspaces;
 
 /// <summary>Tests that no key expires in the middle of a command, transaction or script.</summary>
-public sealed class TransactionTimeTests : IAsyncDisposable
+public sealed class TransactionTimeTests
 {
+    /// <summary>The node's clock, which can advance whenever it is read.</summary>
     private readonly FakeTimeProvider _time = new();
-    private readonly ServiceProvider _services;
-    private readonly RespServer _server;
-    private readonly TestClient _client;
-
-    public TransactionTimeTests()
-    {
-        _services = new ServiceCollection().AddSingleton<TimeProvider>(_time)
-            .AddPinyon(options => options.MemoryBytes = 16 << 20).Services.BuildServiceProvider();
-        _server = RespServerFactory.Create(Node, new RespOptions(), TimeProvider.System, new RecordingLogger());
-        _client = new TestClient(_server, TimeProvider.System);
-    }
-
-    private PinyonNode Node => _services.GetRequiredService<PinyonNode>();
-
-    public async ValueTask DisposeAsync()
-    {
-        _client.Dispose();
-        await _server.DisposeAsync();
-        await _services.DisposeAsync();
-    }
 
     [Fact]
-    public async Task A_key_whose_TTL_ends_during_an_EXEC_expires_only_afterwards()
+    public void A_key_whose_TTL_ends_during_an_EXEC_expires_only_afterwards() => Run(async (_, client) =>
     {
         _time.AutoAdvanceAmount = TimeSpan.FromMilliseconds(1);
-        await _client.PipelineAsync(["MULTI", "SET k 0 PX 1", .. Enumerable.Repeat("INCR k", 50), "PTTL k"]);
+        await client.PipelineAsync(["MULTI", "SET k 0 PX 1", .. Enumerable.Repeat("INCR k", 50), "PTTL k"]);
 
-        (await _client.RequestAsync("EXEC")).Raw.ShouldEndWith(":50\r\n:1\r\n");
-        (await _client.CallAsync("EXISTS", "k")).ShouldBe(":0");
-    }
+        (await client.RequestAsync("EXEC")).Raw.ShouldEndWith(":50\r\n:1\r\n");
+        (await client.CallAsync("EXISTS", "k")).ShouldBe(":0");
+    });
 
     // Each reading of the clock advances it, so the key expires at a different step of the command in each round.
     [Theory]
@@ -48,29 +29,30 @@ public sealed class TransactionTimeTests : IAsyncDisposable
     [InlineData("RPUSH k a", "RPUSH k b")]
     [InlineData("SET k 1", "EVAL return(redis.call('exists',KEYS[1])+redis.call('incr',KEYS[1])*0+1) 1 k")]
     [InlineData("SET k 1", null)]
-    public async Task An_update_sees_an_expiring_key_either_throughout_or_not_at_all(string create, string? update)
+    public void An_update_sees_an_expiring_key_either_throughout_or_not_at_all(
+        string create, string? update) => Run(async (node, client) =>
     {
-        CacheGroup group = Node.GetGroup("default");
+        CacheGroup group = node.GetGroup("default");
         for (int timeToLive = 1; timeToLive < 20; timeToLive++)
         {
-            await _client.PipelineAsync("DEL k", create, $"PEXPIRE k {timeToLive}");
+            await client.PipelineAsync("DEL k", create, $"PEXPIRE k {timeToLive}");
 
             _time.AutoAdvanceAmount = TimeSpan.FromMilliseconds(1);
             string reply = update is null
                 ? $":{await group.IncrementAsync("k", cancellationToken: TestContext.Current.CancellationToken)}"
-                : (await _client.PipelineAsync(update))[0];
+                : (await client.PipelineAsync(update))[0];
             _time.AutoAdvanceAmount = TimeSpan.Zero;
 
-            bool isNewKey = await _client.CallAsync("PTTL", "k") is ":-1";
+            bool isNewKey = await client.CallAsync("PTTL", "k") is ":-1";
             reply.ShouldBe(isNewKey ? ":1" : ":2");
         }
-    }
+    });
 
     [Fact]
-    public async Task A_transaction_still_sees_a_key_that_has_expired_for_other_threads()
+    public void A_transaction_still_sees_a_key_that_has_expired_for_other_threads() => Run(async (node, client) =>
     {
-        await _client.CallAsync("SET", "k", 1, "PX", 5);
-        LocalGroup group = Node.GetLocalGroup("default");
+        await client.CallAsync("SET", "k", 1, "PX", 5);
+        LocalGroup group = node.GetLocalGroup("default");
         long lengthForOthers = -1;
         var other = new Thread(() =>
         {
@@ -78,7 +60,7 @@ public sealed class TransactionTimeTests : IAsyncDisposable
             lengthForOthers = group.Transactions.Entries.Reader.GetLength("k");
         });
 
-        using Transaction transaction = Node.GetGroup("default").CreateTransaction(TransactionKind.Update);
+        using Transaction transaction = node.GetGroup("default").CreateTransaction(TransactionKind.Update);
         transaction.Declare("k"u8);
         transaction.TryBegin().ShouldBeTrue();
         _time.Advance(TimeSpan.FromSeconds(1));
@@ -87,5 +69,19 @@ public sealed class TransactionTimeTests : IAsyncDisposable
 
         lengthForOthers.ShouldBe(0);
         transaction.TryPeek("k"u8, out _).ShouldBeTrue();
+    });
+
+    private void Run(Func<PinyonNode, TestClient, Task> test)
+    {
+        using var node =
+            new PinyonNode(new PinyonNodeOptions { Name = "node1", MemoryBytes = 16 << 20, TimeProvider = _time });
+        var connectionTime = new ManualTimeProvider();
+        VirtualTimeContext.Run(connectionTime, TimeSpan.FromHours(1), async () =>
+        {
+            await using RespServer server =
+                RespServerFactory.Create(node, new RespOptions(), connectionTime, new RecordingLogger());
+            using var client = new TestClient(server, connectionTime);
+            await test(node, client);
+        });
     }
 }
