@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using System.Runtime.CompilerServices;
 using Pinyon.Peering.Tests.Hosting;
+using Pinyon.TestKit.Processes;
 
 namespace Pinyon.Peering.Tests;
 
@@ -13,7 +14,7 @@ public sealed class MembershipChurnTests : IAsyncLifetime
     private const string Alone = "members come and go";
 
     /// <summary>
-    /// The number of joins, each with a peer connection, its thread and an HTTP/2 connection. <c>ViewPublisherTests</c>
+    /// The number of joins, each with a peer connection and its thread. <c>ViewPublisherTests</c>
     /// runs a thousand in virtual time.
     /// </summary>
     private const int Rounds = 200;
@@ -26,33 +27,37 @@ public sealed class MembershipChurnTests : IAsyncLifetime
     private const long MaxMemoryGrowth = 20 << 20;
 
     private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(60);
-    private static readonly Member A = new("a", "127.0.0.1:1");
 
-    private readonly MutableMembership _list = new([A]);
     private readonly PeerTransport _transport = new(new PeeringOptions());
     private readonly PeerTransport _joinersTransport = new(new PeeringOptions());
+    private MutableMembership _list = null!;
     private PeerHost _host = null!;
+    private PeerHost _joinersHost = null!;
     private PinyonNode _node = null!;
     private PinyonNode _joiner = null!;
-    private Member _b = null!;
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     public async ValueTask InitializeAsync()
     {
-        _joiner = Start("b", new StaticMembership([A, new Member("b", "127.0.0.1:1")]), _joinersTransport);
-        _host = await PeerHost.StartAsync(_joiner.Handler);
-        _b = new Member("b", $"127.0.0.1:{_host.Address.Port}");
-        _node = Start("a", _list, _transport);
+        (int port, int joinersPort) = (Ports.Next(), Ports.Next());
+        _list = new MutableMembership([new("a", $"127.0.0.1:{port}"), new("b", $"127.0.0.1:{joinersPort}")]);
+        _node = Create("a", _transport);
+        _joiner = Create("b", _joinersTransport);
+        _host = await PeerHost.StartAsync(_node.Handler, port: port);
+        _joinersHost = await PeerHost.StartAsync(_joiner.Handler, port: joinersPort);
+        await _node.JoinAsync(Token);
+        await _joiner.JoinAsync(Token);
     }
 
     public async ValueTask DisposeAsync()
     {
         await _node.DisposeAsync();
-        _transport.Dispose();
-        await _host.DisposeAsync();
         await _joiner.DisposeAsync();
+        _transport.Dispose();
         _joinersTransport.Dispose();
+        await _host.DisposeAsync();
+        await _joinersHost.DisposeAsync();
     }
 
     [Fact]
@@ -68,7 +73,7 @@ public sealed class MembershipChurnTests : IAsyncLifetime
         for (int round = 0; round < Rounds; round++) links.Add(await JoinAndLeaveAsync(round));
         await ClosedAsync();
 
-        // The removed member still has slots, so the node briefly connects to it once a second to ask for its status.
+        // The removed member still runs, so the node briefly connects to it once a second to ask for its status.
         await EventuallyAsync(() => _transport.PeerCount <= 1, () => $"{_transport.PeerCount} peers are open");
         _node.Views.ReadLeases.Count.ShouldBeLessThanOrEqualTo(1, "the last one, until the next member joins");
         await EventuallyAsync(() => Threads() <= threads + 10, () => $"{threads} threads became {Threads()}");
@@ -95,20 +100,20 @@ public sealed class MembershipChurnTests : IAsyncLifetime
     [MethodImpl(MethodImplOptions.NoInlining)]
     private async Task<WeakReference> JoinAndLeaveAsync(int round)
     {
-        await SetAsync(A, _b);
+        await SetAsync(_node.Self, _joiner.Self);
         CacheGroup group = _node.GetGroup(PinyonNodeOptions.DefaultGroup);
         CacheKey key = Enumerable.Range(0, 1000)
             .Select(i => new CacheKey($"key-{round}-{i}"))
             .First(key => _node.GetOwner(key).Name == "b");
 
-        // Node b cannot reach a, so both can own the slot. Reads are consistent only after a has yielded it.
-        await EventuallyAsync(() => !_node.View.IsServing(key.Slot), () => "a still serves the slot");
+        await EventuallyAsync(() => _joiner.View.IsServing(key.Slot), () => "the slot has not migrated to b");
         await group.SetAsync(key, new CacheValue(new byte[TooLargeForAPeerConnection]), Token);
         (await group.GetIfPresentAsync(key, Token))!.Value.Bytes.Length.ShouldBe(TooLargeForAPeerConnection);
         await group.SetAsync(key, new CacheValue(new byte[10]), Token);
         (await group.GetIfPresentAsync(key, Token))!.Value.Bytes.Length.ShouldBe(10);
         WeakReference link = LinkToB();
-        await SetAsync(A);
+        await SetAsync(_node.Self);
+        await EventuallyAsync(() => _node.View.IsServing(key.Slot), () => "the slot has not migrated to a");
         return link;
     }
 
@@ -118,13 +123,10 @@ public sealed class MembershipChurnTests : IAsyncLifetime
     private Task SetAsync(params Member[] members)
     {
         _list.Set(members);
-        return _node.Views.RefreshAsync();
+        return Task.WhenAll(_node.Views.RefreshAsync(), _joiner.Views.RefreshAsync());
     }
 
-    /// <summary>
-    /// Waits until the retired links are closed. One link stays open, because the member reports that it still has
-    /// slots.
-    /// </summary>
+    /// <summary>Waits until the retired links are closed, apart from the last one to the running member.</summary>
     private Task ClosedAsync() =>
         EventuallyAsync(
             () => _node.Views.RetiredLinkCount <= 1, () => $"{_node.Views.RetiredLinkCount} links are not closed");
@@ -160,11 +162,12 @@ public sealed class MembershipChurnTests : IAsyncLifetime
         }
     }
 
-    private static PinyonNode Start(string name, IMembershipProvider list, PeerTransport transport) => new(
+    private PinyonNode Create(string name, PeerTransport transport) => new(
         new PinyonNodeOptions
         {
             Name = name,
-            Membership = list,
+            Membership = _list,
+            WaitForJoin = true,
             Transport = transport,
             MemoryBytes = 64 << 20,
             RequestTimeout = TimeSpan.FromSeconds(2),
