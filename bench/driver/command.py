@@ -129,8 +129,9 @@ def leave(processes, node):
     node.terminate()
     node.wait(TIMEOUT_SECONDS)
     log = processes.read_log()[earlier:]
-    [start] = re.findall(r"^(\S+) Migrating [\d,]+ slots", log, re.MULTILINE)
-    [(end, entries)] = re.findall(r"^(\S+) Finished migrating .* ([\d,]+) entries", log, re.MULTILINE)
+    start, *_ = re.findall(r"^(\S+) Migrating [\d,]+ slots", log, re.MULTILINE)
+    finished = re.findall(r"^(\S+) Finished migrating .* ([\d,]+) entries", log, re.MULTILINE)
+    end, _ = finished[-1]
     start_time, end_time = (datetime.datetime.strptime(text, "%H:%M:%S.%f") for text in (start, end))
     elapsed = (end_time - start_time) % datetime.timedelta(days=1)
-    return {"rate": int(entries.replace(",", "")) / elapsed.total_seconds()}
+    return {"rate": sum(int(entries.replace(",", "")) for _, entries in finished) / elapsed.total_seconds()}

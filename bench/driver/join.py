@@ -82,9 +82,9 @@ def measure_join(running_build, joining_build, value_bytes, count):
 
 
 def parse_time(text):
-    """Returns the Unix time of a time of day in the last 24 hours."""
-    now = datetime.datetime.now()
-    age = (now - datetime.datetime.strptime(text, "%H:%M:%S.%f")) % datetime.timedelta(days=1)
+    """Returns the Unix time of a UTC time of day in the last 24 hours."""
+    now = datetime.datetime.now(datetime.timezone.utc)
+    age = (now - datetime.datetime.strptime(f"{text}Z", "%H:%M:%S.%f%z")) % datetime.timedelta(days=1)
     return (now - age).timestamp()
 
 

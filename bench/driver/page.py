@@ -226,7 +226,7 @@ def render_resp(page, data):
         page.prose(f"""
             Garnet is designed for many cores, which this test does not measure. It runs with its defaults, and also
             tuned for one core: socket completions run inline, idle pool threads do not spin, and the flags are
-            `{" ".join(resp.GARNET_FLAGS)}`. Garnet and Pinyon get the same warm-up for the JIT compiler.""")
+            `{" ".join(resp.GARNET_FLAGS)}`. Garnet and a single Pinyon node get the same warm-up for the JIT.""")
 
 
 def render_proxy(page, data):

@@ -9,6 +9,7 @@ import subprocess
 import tempfile
 import time
 import urllib.request
+from contextlib import contextmanager
 from pathlib import Path
 
 TIMEOUT_SECONDS = 120
@@ -19,6 +20,17 @@ GROUP_PATH = "/v1/groups/default"
 KEYS_PATH = GROUP_PATH + "/keys/"
 
 HTTP = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+
+
+@contextmanager
+def on_last_core():
+    """Pins this process to the last core, so that its requests do not compete with servers on the first one."""
+    cores = os.sched_getaffinity(0)
+    os.sched_setaffinity(0, {max(cores)})
+    try:
+        yield
+    finally:
+        os.sched_setaffinity(0, cores)
 
 
 class Processes:
@@ -32,7 +44,7 @@ class Processes:
     def __enter__(self):
         self.children = []
         self.directory = tempfile.TemporaryDirectory()
-        self.log = tempfile.TemporaryFile("a+", errors="replace")
+        self.log = tempfile.TemporaryFile()
         return self
 
     def __exit__(self, error_type, *_):
@@ -46,8 +58,9 @@ class Processes:
         self.directory.cleanup()
 
     def read_log(self):
-        self.log.seek(0)
-        return self.log.read()
+        # Seeking would move the offset at which the child processes write.
+        descriptor = self.log.fileno()
+        return os.pread(descriptor, os.fstat(descriptor).st_size, 0).decode(errors="replace")
 
     def start(self, *command, piped=False):
         child = subprocess.Popen(

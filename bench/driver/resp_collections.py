@@ -12,7 +12,7 @@ from contextlib import ExitStack
 
 from builds import CURRENT
 from memory import read_resident_bytes, start_servers
-from processes import GROUP_PATH, KEY_FORMAT, Processes, cpu_seconds, http_request, wait_until_ready
+from processes import GROUP_PATH, KEY_FORMAT, Processes, cpu_seconds, http_request, on_last_core, wait_until_ready
 from resp import CONNECTIONS, PIPELINE, USUAL_JIT_DELAY
 from resp_servers import FILL_BATCH, GARNET, latest_programs, read_name, start_other, start_pinyon
 from rounds import interleave, progress
@@ -94,6 +94,7 @@ def repeat(server, sockets, prepare, commands, is_replicated=False):
             time.sleep(REPLICATION_SECONDS)
         return cpu_seconds(server.processes), received_bytes(server.processes[-1]) if is_replicated else 0
 
+    @on_last_core()
     def measure_for(seconds):
         count, elapsed, cpu, replicated, end = 0, 0, 0, 0, time.perf_counter() + seconds
         while not count or time.perf_counter() < end:
