@@ -151,11 +151,15 @@ internal sealed class ReadHandler(LocalGroup group, ViewPublisher views, NodeCon
         return ToResult(caller, request, item, group.LookupWithinLimit(item, maxValueBytes), isGranted);
     }
 
-    // The slot is checked last: a migration that seals it afterwards finds the record, and invalidates the copy.
-    private bool TryGrant(Caller caller, in PeerItem item) =>
-        caller.ReadLease is { } readLease && group.NearCache is not null
-        && group.NearCache.TryGrant(readLease, item.Key, isForL1: item.IsForL1 && group.Contains(item.Key))
-        && views.Current.ServedSlots.Contains(item.Key.Slot);
+    private bool TryGrant(Caller caller, in PeerItem item)
+    {
+        if (caller.ReadLease is not { } readLease || group.NearCache is not { } nearCache) return false;
+        if (!nearCache.TryGrant(readLease, item.Key, isForL1: item.IsForL1 && group.Contains(item.Key))) return false;
+
+        // Check the slot last: a migration that seals it afterwards finds the record, and invalidates the copy. A
+        // fallback node that has not taken the slot over grants nothing.
+        return views.Current.ServedSlots.Contains(item.Key.Slot);
+    }
 
     // A caller on this node needs no grant for its L1 cache, because it sees the key's changes directly.
     private PeerResult WithGrant(Caller caller, in CacheKey key, in PeerResult result, bool isGranted)

@@ -73,7 +73,7 @@ internal sealed class ReadLoopWatchdog(TimeProvider time) : IDisposable
     public void Dispose()
     {
         _isDisposed = true;
-        Wake();
+        _wakeEvent.Set();
     }
 
     private void Run()

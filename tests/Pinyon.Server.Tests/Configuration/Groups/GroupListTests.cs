@@ -39,6 +39,10 @@ public sealed class GroupListTests
     [InlineData("a;share=1e999", "share takes a number such as 0.5, not '1e999'")]
     [InlineData("a=ftp://h/", $"from takes {ConfiguredGroup.OriginForm}, not 'ftp://h/'")]
     [InlineData("a=file:/no/such/place", "from names file:/no/such/place, a directory that does not exist")]
+    [InlineData(
+        "a=http://h/?key={key}&fields=x,y",
+        "has a comma in a URL's query; write it as %2C, or add a space if another group follows",
+        "")]
     [InlineData("a;ttl=7", $"ttl takes {Quantity.DurationForm}, not '7'")]
     [InlineData("a;ttl", $"ttl takes {Quantity.DurationForm}, but is empty")]
     [InlineData("a;evicton=lru", "evicton is not a setting; did you mean eviction?")]
