@@ -44,6 +44,9 @@ internal static class PeerExceptionFactory
     /// <summary>Describes a connection error as a lowercase phrase that can be appended to an error message.</summary>
     public static string Describe(Exception exception)
     {
+        // A TLS stream wraps a socket error in an exception that only says "see inner exception".
+        if (exception is IOException && exception.GetBaseException() is SocketException cause) exception = cause;
+
         if (exception is SocketException { SocketErrorCode: SocketError.TryAgain })
         {
             return "the host name does not resolve";

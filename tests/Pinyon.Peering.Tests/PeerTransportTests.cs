@@ -98,6 +98,15 @@ public sealed class PeerTransportTests : IAsyncLifetime
     }
 
     [Fact]
+    public void A_socket_error_is_described_in_the_same_way_with_and_without_TLS()
+    {
+        var reset = new SocketException((int)SocketError.ConnectionReset);
+        var wrapped = new IOException("The write operation failed, see inner exception.", reset);
+
+        PeerExceptionFactory.Describe(wrapped).ShouldBe(PeerExceptionFactory.Describe(reset));
+    }
+
+    [Fact]
     public async Task Oversized_requests_fail_as_TooLarge_and_oversized_replies_as_InvalidMessage()
     {
         using PeerTransport small = CreateTransport(maxMessageBytes: 100_000);
