@@ -171,7 +171,7 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
             KeyEvents = new KeyEventHub(Databases.FindNumber, Channels, _views, _node);
             _localGroups.OnCreated = KeyEvents.Add;
             Array.ForEach(declared, KeyEvents.Add);
-            Reporter = new MemberReporter(options, _localGroups, _views, _slots, _node);
+            Reporter = new MemberReporter(options, _localGroups, _views, _slots, Replication.Outages, _node);
             Reports = new ReportCollector(Reporter, _views, _node);
             Refusals = new RefusalMonitor(_node.Time);
             Confirmer = new ReplicaConfirmer(_localGroups, _views, _slots, _node);

@@ -274,7 +274,7 @@ internal sealed class HostReportSource(NodeHealthCheck health, PeerIdentity? ide
         {
             Status = status,
             NotReadyReason = health.ExplainStatus(status),
-            Problems = [.. health.FindProblems()],
+            Problems = [.. health.FindProblems(), .. report.Problems],
             OpenFiles = diagnose ? FileDescriptorBudget.CountOpenFiles() : null,
             OpenFileLimit = FileDescriptorBudget.Limit == int.MaxValue ? null : FileDescriptorBudget.Limit,
             PeerCertificateExpiry = identity?.CertificateExpiry,

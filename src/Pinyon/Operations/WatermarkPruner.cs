@@ -58,7 +58,7 @@ internal sealed class WatermarkPruner(
     public bool NeedsSweep => watermarks.IsHalfFull && sweeper.SweptRaiseCount < _selected?.RaiseCount;
 
     /// <summary>Whether a member is missing removals, and may return with the removed entries.</summary>
-    public bool IsAnyMemberUnreachable => outages.HasRecentLoss || views.Current.Links.Any(link =>
+    public bool IsAnyMemberUnreachable => outages.FindLostMembers().Length > 0 || views.Current.Links.Any(link =>
         link is { State: LinkState.Down, IsStarting: false, HasHandedOverSlots: false }
         && !outages.HasLeft(link.Member.Name));
 

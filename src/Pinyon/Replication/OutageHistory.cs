@@ -38,16 +38,15 @@ internal sealed class OutageHistory(NodeContext node)
     }
 
     /// <summary>
-    /// Whether a member became unreachable within the tombstone lifetime without leaving gracefully, and has not
-    /// returned. The member need not be in the member list any more.
+    /// Returns the members that became unreachable within the tombstone lifetime without leaving gracefully, and have
+    /// not returned. They need not be in the member list any more.
     /// </summary>
-    public bool HasRecentLoss
+    public string[] FindLostMembers()
     {
-        get
-        {
-            long since = node.Time.Now - ExpirationPolicy.TombstoneLifetime;
-            lock (_lock) return _outages.Values.Any(outage => outage.EndedAt is null && outage.LostAt > since);
-        }
+        long since = node.Time.Now - ExpirationPolicy.TombstoneLifetime;
+        lock (_lock) return [.. _outages.Where(each => IsLost(each.Value)).Select(each => each.Key)];
+
+        bool IsLost(Outage outage) => outage.EndedAt is null && outage.LostAt > since;
     }
 
     /// <summary>Returns whether a member has left gracefully, and has not joined again.</summary>

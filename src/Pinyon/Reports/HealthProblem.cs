@@ -19,6 +19,9 @@ internal sealed record HealthProblem(string Code, string Message)
     /// <summary>The member's latest requests to some other members have failed.</summary>
     public const string UnreachableMembers = "unreachable_members";
 
+    /// <summary>Members have failed recently, and are no longer listed. Only a diagnosis reports this.</summary>
+    public const string LostMembers = "lost_members";
+
     /// <summary>Some slots that the member serves have fewer replicas than a group asks for.</summary>
     public const string MissingReplicas = "missing_replicas";
 
@@ -48,6 +51,9 @@ internal sealed record HealthProblem(string Code, string Message)
         RingMismatch =>
             "If a member is joining or leaving, run the command again. Otherwise give every node the same members, "
             + "weights and zones; 'pinyon members --node URL' shows a node's list.",
+        LostMembers =>
+            "Check why they failed, and restart or replace them. Their entries without a replica are missing. This "
+            + "warning ends after ten minutes.",
         MissingReplicas => "Start the members that are down, and stop no other member until the replicas are back.",
         Origin => "Check the origin and the members' logs. If it has spare capacity, raise max-concurrent-loads.",
         Groups => "Give all members the same group settings, and restart the members that have old ones.",

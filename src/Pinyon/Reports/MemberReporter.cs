@@ -17,12 +17,14 @@ namespace Pinyon.Reports;
 /// <param name="groups">The groups that this node stores.</param>
 /// <param name="views">The source of the current cluster view.</param>
 /// <param name="slots">Provides the statistics of slot migration.</param>
+/// <param name="outages">Knows the members that have failed.</param>
 /// <param name="node">The shared services of this node.</param>
 internal sealed class MemberReporter(
     PinyonNodeOptions options,
     GroupRegistry groups,
     ViewPublisher views,
     SlotCoordinator slots,
+    OutageHistory outages,
     NodeContext node)
 {
     /// <summary>The maximum number of other members' requests for a report that this node handles at a time.</summary>
@@ -66,7 +68,7 @@ internal sealed class MemberReporter(
             Name = view.Self.Name,
             Version = Version,
             Status = node.IsLeaving ? MemberReport.Draining : MemberReport.Ready,
-            Problems = [],
+            Problems = diagnose ? DescribeLostMembers(view) : [],
             RunId = node.RunId,
             RingChecksum = view.RingChecksum,
             UptimeMs = node.Time.Now,
@@ -172,6 +174,15 @@ internal sealed class MemberReporter(
         {
             return null;
         }
+    }
+
+    // A failed member soon disappears from the member list, and the remaining members are then healthy.
+    private HealthProblem[] DescribeLostMembers(ClusterView view)
+    {
+        string[] names = [.. outages.FindLostMembers().Where(name => view.FindLink(name) is null)];
+        if (names.Length == 0) return [];
+        string list = string.Join(", ", names.Order(StringComparer.Ordinal));
+        return [new HealthProblem(HealthProblem.LostMembers, $"Recently lost without a graceful leave: {list}.")];
     }
 
     private GroupReport[] CreateGroupReports(bool diagnose)

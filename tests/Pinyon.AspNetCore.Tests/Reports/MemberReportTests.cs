@@ -28,6 +28,22 @@ public sealed class MemberReportTests
     });
 
     [Fact]
+    public void A_diagnosis_names_a_crashed_member_for_ten_minutes_but_not_one_that_left() => Run(async cluster =>
+    {
+        await cluster.StopAsync(cluster.Nodes[2]);
+        cluster.Kill(cluster.Nodes[1]);
+        await cluster.AdvanceAsync(TimeSpan.FromSeconds(30));
+
+        (await GetProblemsAsync(diagnose: true)).ShouldBe(["Recently lost without a graceful leave: node2."]);
+        (await GetProblemsAsync(diagnose: false)).ShouldBeEmpty();
+        await cluster.AdvanceAsync(TimeSpan.FromMinutes(10));
+        (await GetProblemsAsync(diagnose: true)).ShouldBeEmpty();
+
+        async Task<IEnumerable<string>> GetProblemsAsync(bool diagnose) =>
+            (await CollectAsync(cluster, diagnose)).Members[0].Report!.Problems.Select(problem => problem.Message);
+    });
+
+    [Fact]
     public void The_summary_counts_each_read_once_whichever_node_received_it() => Run(async cluster =>
     {
         for (int i = 0; i < 20; i++) await cluster.Nodes[0].GetGroup().SetAsync($"key{i}", Value);
