@@ -130,7 +130,7 @@
       href: internals/fallback.md
     - name: Slot migration
       href: internals/migration.md
-    - name: Updates, transactions and scans
+    - name: Updates, procedures and scans
       href: internals/updates.md
     - name: Distributed transactions
       href: internals/transactions.md

@@ -1,5 +1,5 @@
 using Pinyon.AspNetCore.Configuration;
-using Pinyon.Text;
+using Pinyon.Primitives;
 
 namespace Pinyon;
 

@@ -119,7 +119,7 @@ public static class PinyonEndpointRouteBuilderExtensions
 
         // Other applications can share the cluster, and their keys may be secret, like the IDs of sessions.
         Task AnalyzeAsync(HttpContext context, DashboardPermissions user) =>
-            api.HandleAnalysisAsync(context, user with { SeesGroup = node.IsDeclared });
+            api.HandleAnalysisAsync(context, user with { SeesGroup = node.Api.Groups.IsDeclared });
 
         ui.MapMethods("api/state", ReadMethods, DashboardAccess.RequireApiAccess(api.HandleStateAsync, removePolicy));
         ui.MapMethods("api/analysis", ReadMethods, DashboardAccess.RequireApiAccess(AnalyzeAsync, removePolicy: null));

@@ -1,6 +1,6 @@
 using Microsoft.Extensions.DependencyInjection;
 using Pinyon.AspNetCore.Hosting;
-using Pinyon.Blocking;
+using Pinyon.Primitives;
 
 namespace Pinyon.Advanced;
 

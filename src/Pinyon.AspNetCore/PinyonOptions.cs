@@ -1,6 +1,8 @@
 using System.Net;
 using Microsoft.Extensions.Logging;
 using Pinyon.AspNetCore.Discovery;
+using Pinyon.FrontEnds;
+using Pinyon.Messages;
 using Pinyon.Peering;
 using Pinyon.Peering.Connections;
 
@@ -269,7 +271,7 @@ public sealed class PinyonOptions
     internal Func<string, string?> ReadEnvironment { get; set; } = Environment.GetEnvironmentVariable;
 
     /// <summary>The parsed <see cref="Servers"/>, which are set when the node starts, or null for a member.</summary>
-    internal ClientOptions? Client { get; set; }
+    internal ClientNodeOptions? Client { get; set; }
 
     internal bool IsClient => !string.IsNullOrEmpty(Servers);
 

@@ -5,8 +5,8 @@ using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Options;
 using Pinyon.AspNetCore.Configuration;
 using Pinyon.AspNetCore.Hosting;
-using Pinyon.Blocking;
 using Pinyon.Peering;
+using Pinyon.Primitives;
 
 namespace Pinyon;
 
@@ -120,7 +120,7 @@ public static class PinyonServiceCollectionExtensions
         if (serviceKey is not string name) return null;
         int slash = name.IndexOf('/', StringComparison.Ordinal);
         return slash > 0 && provider.GetKeyedService<PinyonNode>(name[..slash]) is { } node
-            ? node.OpenGroup(name[(slash + 1)..])
-            : provider.GetService<PinyonNode>()?.OpenGroup(name);
+            ? node.Api.Groups.Open(name[(slash + 1)..])
+            : provider.GetService<PinyonNode>()?.Api.Groups.Open(name);
     }
 }

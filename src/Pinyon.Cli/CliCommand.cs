@@ -1,5 +1,5 @@
 using System.CommandLine;
-using Pinyon.Text;
+using Pinyon.Primitives;
 
 namespace Pinyon.Cli;
 

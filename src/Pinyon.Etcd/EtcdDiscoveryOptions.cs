@@ -1,8 +1,7 @@
 using Microsoft.Extensions.Logging;
 using Pinyon.AspNetCore.Configuration;
 using Pinyon.AspNetCore.Discovery;
-using Pinyon.Membership;
-using Pinyon.Text;
+using Pinyon.Primitives;
 using static Pinyon.AspNetCore.Configuration.ValueParsers;
 
 namespace Pinyon.Etcd;

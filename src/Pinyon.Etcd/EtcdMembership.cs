@@ -4,9 +4,7 @@ using Google.Protobuf;
 using Grpc.Core;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
-using Pinyon.Blocking;
-using Pinyon.Diagnostics;
-using Pinyon.Membership;
+using Pinyon.Primitives;
 
 namespace Pinyon.Etcd;
 

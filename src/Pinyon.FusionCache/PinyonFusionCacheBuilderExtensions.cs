@@ -56,7 +56,7 @@ public static class PinyonFusionCacheBuilderExtensions
             .WithDistributedCache(services => groupReference.CreateDistributedCache(
                 services, services.GetTimeProvider(), CreateKeyPrefix(builder.CacheName)))
             .WithBackplane(services => new ClusterBackplane(
-                groupReference.GetNode(services).Channels,
+                groupReference.GetNode(services).Api.Channels,
                 CreateKeyPrefix(group),
                 groupReference.GetRequestTimeout(services),
                 services.GetTimeProvider()))

@@ -11,14 +11,15 @@ namespace Pinyon.Peering;
 /// <param name="member">The member to send requests to.</param>
 /// <param name="options">The limits and timeouts of peer connections.</param>
 /// <param name="startConnection">
-/// Connects a new <see cref="ClientConnection"/> to the member, and reads from its stream until the connection closes.
+/// Connects a new <see cref="OutboundConnection"/> to the member, and reads from its stream until the connection
+/// closes.
 /// </param>
 /// <param name="observer">Notified when connections open and requests complete.</param>
 /// <param name="onDisposed">Called when this object is disposed.</param>
 internal sealed class Peer(
     Member member,
     PeerConnectionOptions options,
-    Action<ClientConnection> startConnection,
+    Action<OutboundConnection> startConnection,
     IPeerObserver? observer,
     Action<Peer> onDisposed) : IPeer
 {
@@ -30,17 +31,17 @@ internal sealed class Peer(
 
     private readonly bool _isClient = observer?.ClientHandler is not null;
     private readonly Lock _connectLock = new();
-    private ClientConnection? _connection;
+    private OutboundConnection? _connection;
     private volatile PeerCredentials? _credentials;
     private long _usedAt;
     private bool _isDisposed;
 
     public TimeSpan? TimeUntilUnresponsive => Volatile.Read(ref _connection)?.TimeUntilUnresponsive;
 
-    private ClientConnection Connection => UsableConnection ?? Connect();
+    private OutboundConnection Connection => UsableConnection ?? Connect();
 
     // A connection with earlier credentials only completes its running requests. ConnectionRevoker closes it.
-    private ClientConnection? UsableConnection =>
+    private OutboundConnection? UsableConnection =>
         _credentials == options.Identity?.Credentials && Volatile.Read(ref _connection) is { IsClosed: false } open
             ? open
             : null;
@@ -66,7 +67,7 @@ internal sealed class Peer(
         return reply.IsCompletedSuccessfully;
     }
 
-    /// <inheritdoc cref="ClientConnection.SendGossip"/>
+    /// <inheritdoc cref="OutboundConnection.SendGossip"/>
     public void SendGossip(ReadOnlyMemory<byte> gossip) => Connection.SendGossip(gossip);
 
     public void Dispose()
@@ -80,24 +81,24 @@ internal sealed class Peer(
         onDisposed(this);
     }
 
-    private static void Close(ClientConnection connection) =>
+    private static void Close(OutboundConnection connection) =>
         connection.Close(PeerFailure.Unreachable, "this node has closed the connection");
 
     private void CloseIfIdleTooLong()
     {
-        ClientConnection? connection = Volatile.Read(ref _connection);
+        OutboundConnection? connection = Volatile.Read(ref _connection);
         long now = options.Time.GetTimestamp();
         bool isStale = options.Time.GetElapsedTime(Volatile.Read(ref _usedAt), now) > MaxClientIdleTime;
         if (isStale && connection is not null) Close(connection);
         Volatile.Write(ref _usedAt, now);
     }
 
-    private ClientConnection Connect()
+    private OutboundConnection Connect()
     {
         lock (_connectLock)
         {
             if (UsableConnection is { } open) return open;
-            _connection = new ClientConnection(member, options, observer);
+            _connection = new OutboundConnection(member, options, observer);
             _credentials = options.Identity?.Credentials;
             if (_isDisposed) Close(_connection);
             else startConnection(_connection);

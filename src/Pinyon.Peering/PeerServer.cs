@@ -2,13 +2,12 @@ using System.Net;
 using System.Net.Sockets;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
-using Pinyon.Budgets;
-using Pinyon.Diagnostics;
 using Pinyon.Membership.Gossip;
 using Pinyon.Messages;
 using Pinyon.Peering.Connections.Serving;
 using Pinyon.Peering.Identity;
 using Pinyon.Peering.Port;
+using Pinyon.Primitives;
 
 namespace Pinyon.Peering;
 
@@ -42,14 +41,15 @@ internal sealed class PeerServer : IAsyncDisposable
             endpoint,
             options ?? new(),
             loggers ?? NullLoggerFactory.Instance,
-            node.Membership as GossipMembership)
+            node.Api.Membership as GossipMembership)
     {
         Members = () => node.Members;
-        node.ReadPeerPortStatistics = () => Statistics;
+        node.Context.ReadPeerPortStatistics = () => Statistics;
         bool dependsOnOpenFiles = _options.MaxClients < new PeeringOptions().MaxClients;
-        _context.OnClientRefused = () => node.Refusals.OnDotnetClientRefused(_options.MaxClients, dependsOnOpenFiles);
+        _context.OnClientRefused =
+            () => node.Api.Health.Refusals.OnDotnetClientRefused(_options.MaxClients, dependsOnOpenFiles);
         _context.ClientLoads = node.Reporter.ClientLoads;
-        node.ForeignNodes = _options.Verifier.ForeignNodes;
+        node.Context.ForeignNodes = _options.Verifier.ForeignNodes;
     }
 
     internal PeerServer(

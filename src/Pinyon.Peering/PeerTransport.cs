@@ -2,14 +2,13 @@ using System.Collections.Concurrent;
 using System.Security.Cryptography;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
-using Pinyon.Budgets;
-using Pinyon.Membership;
 using Pinyon.Membership.Gossip;
 using Pinyon.Membership.Gossip.Messages;
 using Pinyon.Messages;
 using Pinyon.Peering.Connections;
 using Pinyon.Peering.Connections.Sockets;
 using Pinyon.Peering.Gossip;
+using Pinyon.Primitives;
 
 namespace Pinyon.Peering;
 
@@ -31,7 +30,7 @@ internal sealed class PeerTransport : IPeerTransport, IMemberProbe, IMemberIntro
     // threads are blocked, which requires real time.
     private readonly ReadLoopWatchdog _watchdog = new(TimeProvider.System);
     private readonly ConcurrentDictionary<Peer, bool> _peers = [];
-    private readonly GossipClient _gossip;
+    private readonly GossipTransport _gossip;
 
     /// <summary>Creates a transport. Connections are opened on demand.</summary>
     /// <param name="options">The limits, credentials and clock.</param>
@@ -50,7 +49,7 @@ internal sealed class PeerTransport : IPeerTransport, IMemberProbe, IMemberIntro
         Budgets = new MessageBudgets(
             options.MaxInFlightBytes, options.TimeProvider, memory, _watchdog.Schedule, _watchdog.ScheduleHandler);
         _options = options;
-        _gossip = new GossipClient(options, FindPeer);
+        _gossip = new GossipTransport(options, FindPeer);
         _connectionOptions = new PeerConnectionOptions
         {
             ConnectTimeout = options.ConnectTimeout,
@@ -119,8 +118,8 @@ internal sealed class PeerTransport : IPeerTransport, IMemberProbe, IMemberIntro
     /// <inheritdoc/>
     IPeer IPeerTransport.Connect(Member member, IPeerObserver? observer)
     {
-        Action<ClientConnection> startConnection = connection =>
-            new ClientConnectionDriver(connection, member, _connectionOptions, _watchdog).Start();
+        Action<OutboundConnection> startConnection = connection =>
+            new OutboundConnectionDriver(connection, member, _connectionOptions, _watchdog).Start();
         var peer = new Peer(
             member,
             _connectionOptions,

@@ -1,4 +1,5 @@
-using Pinyon.Budgets;
+using Pinyon.FrontEnds;
+using Pinyon.Messages;
 using Pinyon.Peering.Connections;
 using Pinyon.Peering.Transfers;
 

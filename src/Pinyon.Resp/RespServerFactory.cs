@@ -1,6 +1,6 @@
 using Microsoft.Extensions.Logging;
-using Pinyon.Budgets;
-using Pinyon.Reports;
+using Pinyon.FrontEnds;
+using Pinyon.Primitives;
 using Pinyon.Resp.Cluster;
 using Pinyon.Resp.Collections;
 using Pinyon.Resp.Commands;
@@ -63,8 +63,8 @@ internal static class RespServerFactory
         server.Features.Set(new CommandMonitor(Commands, time));
         server.Features.Set(new InfoCounters(server));
 
-        ClientAddressDirectory addresses = node.ClientAddresses;
-        node.Reporter.AddSource(addresses);
+        RedisClusterDirectory addresses = node.Api.RedisCluster;
+        node.Api.AddReportSource(addresses);
         server.Features.Set(new ClusterRedirector(addresses));
         return server;
     }
@@ -72,11 +72,11 @@ internal static class RespServerFactory
     /// <summary>Lets a node run the data commands that other members send for its keys.</summary>
     public static RespProcedure RegisterProcedure(PinyonNode node)
     {
-        var budget = new MemoryBudget(node.MemoryPlan.CollectionHeapBytes, parent: node.RequestMemory);
-        var expirer = new FieldExpirer(node, budget, new KeyspaceEventPublisher(node.KeyEvents.Notifier));
-        var procedure = new RespProcedure(Commands, node.UnixClock, budget) { Observer = expirer };
+        var budget = new MemoryBudget(node.Api.MemoryPlan.CollectionHeapBytes, parent: node.Api.RequestMemory);
+        var expirer = new FieldExpirer(node, budget, new KeyspaceEventPublisher(node.Api.KeyEvents.Notifier));
+        var procedure = new RespProcedure(Commands, node.Api.UnixClock, budget) { Observer = expirer };
         expirer.Start();
-        procedure.Register(node.Procedures);
+        procedure.Register(node.Api.Procedures);
         return procedure;
     }
 
@@ -86,6 +86,6 @@ internal static class RespServerFactory
         ScriptEngine engine = server.Features.Set(new ScriptEngine(server));
         ScriptProcedure procedure = server.Features.Set(new ScriptProcedure(engine, cache));
         server.Features.Set(new ScriptExchange(server, cache));
-        server.Node.Procedures.Register(ScriptProcedure.Name, procedure.Receive);
+        server.Node.Api.Procedures.Register(ScriptProcedure.Name, procedure.Receive);
     }
 }

@@ -12,8 +12,8 @@ internal sealed partial class ExpectedMembersWatcher(
 {
     public async Task RunAsync(CancellationToken cancellationToken)
     {
-        if (GetMissingMembers(node.Membership.Current) is { Length: > 0 } missing) LogMissing(logger, missing);
-        await foreach (MembershipSnapshot snapshot in node.Membership.WatchAsync(cancellationToken))
+        if (GetMissingMembers(node.Api.Membership.Current) is { Length: > 0 } missing) LogMissing(logger, missing);
+        await foreach (MembershipSnapshot snapshot in node.Api.Membership.WatchAsync(cancellationToken))
         {
             if (GetMissingMembers(snapshot).Length > 0) continue;
             LogComplete(logger);

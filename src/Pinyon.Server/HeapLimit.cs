@@ -1,3 +1,5 @@
+using Pinyon.FrontEnds;
+
 namespace Pinyon.Server;
 
 /// <summary>Restricts the managed heap to the part of a container's memory that the entries leave.</summary>

@@ -1,6 +1,7 @@
+using Pinyon.FrontEnds;
+using Pinyon.Primitives;
 using Pinyon.Server.Api;
 using Pinyon.Server.Http.Limits;
-using Pinyon.Text;
 
 namespace Pinyon.Server;
 
@@ -28,7 +29,7 @@ internal sealed class Keyspace(CacheGroup group, CancellationToken shutdown = de
     public string Name => group.Name;
 
     /// <summary>The group's options on this node, which the caller must not change.</summary>
-    public GroupOptions Options => group.Options;
+    public GroupOptions Options => group.Api.Options;
 
     /// <summary>This node's statistics for the cache group.</summary>
     public GroupStatistics Statistics => group.Statistics;
@@ -47,12 +48,12 @@ internal sealed class Keyspace(CacheGroup group, CancellationToken shutdown = de
     /// dispose.
     /// </returns>
     public ValueTask<CacheEntry?> GetAsync(CacheKey key, CancellationToken cancellationToken) =>
-        group.OpenAsync(key, cancellationToken);
+        group.Api.OpenAsync(key, cancellationToken);
 
     /// <summary>Gets the entry for a key, and loads a missing key only if <paramref name="load"/> is true.</summary>
     /// <inheritdoc cref="GetAsync(CacheKey, CancellationToken)" path="/returns"/>
     public ValueTask<CacheEntry?> GetAsync(CacheKey key, bool load, CancellationToken cancellationToken) =>
-        load ? group.OpenAsync(key, cancellationToken) : group.OpenIfPresentAsync(key, cancellationToken);
+        load ? group.Api.OpenAsync(key, cancellationToken) : group.Api.OpenIfPresentAsync(key, cancellationToken);
 
     /// <summary>
     /// Opens a value for reading from <paramref name="start"/>. With <c>^0</c>, only the metadata is of use.
@@ -60,7 +61,7 @@ internal sealed class Keyspace(CacheGroup group, CancellationToken shutdown = de
     /// <returns>A stream that the caller must dispose, or null if the key is not found.</returns>
     public ValueTask<CacheEntryStream?> OpenAsync(
         CacheKey key, Index start, bool load, CancellationToken cancellationToken) =>
-        group.OpenAtAsync(key, load, start, cancellationToken);
+        group.Api.OpenAtAsync(key, load, start, cancellationToken);
 
     /// <summary>
     /// Gets the entry for a key, or the key's load lease if the key is missing. Waits while another caller holds the
@@ -78,7 +79,7 @@ internal sealed class Keyspace(CacheGroup group, CancellationToken shutdown = de
         using var linked = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, shutdown);
         try
         {
-            return await group.OpenOrLeaseAsync(key, duration, load, linked.Token);
+            return await group.Api.OpenOrLeaseAsync(key, duration, load, linked.Token);
         }
         catch (OperationCanceledException) when (shutdown.IsCancellationRequested)
         {
@@ -172,20 +173,20 @@ internal sealed class Keyspace(CacheGroup group, CancellationToken shutdown = de
 
     /// <summary>Returns one page of the group's keys.</summary>
     public ValueTask<ScanPage> ScanAsync(ScanRequest scan, CancellationToken cancellationToken) =>
-        AwaitPageAsync(group.ScanAsync(scan.Cursor, scan.Count, scan.Pattern, cancellationToken));
+        AwaitPageAsync(group.Api.ScanAsync(scan.Cursor, scan.Count, scan.Pattern, cancellationToken));
 
     /// <summary>Returns one page of the group's entries, with their values and metadata.</summary>
     public ValueTask<EntryScanPage> ScanEntriesAsync(ScanRequest scan, CancellationToken cancellationToken) =>
-        AwaitPageAsync(group.ScanEntriesAsync(scan.Cursor, scan.Count, scan.Pattern, cancellationToken));
+        AwaitPageAsync(group.Api.ScanEntriesAsync(scan.Cursor, scan.Count, scan.Pattern, cancellationToken));
 
     /// <summary>Returns one page of the group's entries, including its Redis collections.</summary>
     public ValueTask<EntryScanPage> ScanAllTypesAsync(ScanRequest scan, CancellationToken cancellationToken) =>
-        AwaitPageAsync(group.ScanAllTypesAsync(scan.Cursor, scan.Count, scan.Pattern, cancellationToken));
+        AwaitPageAsync(group.Api.ScanAllTypesAsync(scan.Cursor, scan.Count, scan.Pattern, cancellationToken));
 
     /// <summary>Opens a string or the encoded value of a Redis collection, without loading a missing key.</summary>
     /// <returns>A stream that the caller must dispose, or null if the key is not found.</returns>
     public async ValueTask<CacheEntryStream?> OpenAnyTypeAsync(CacheKey key, CancellationToken cancellationToken) =>
-        await group.OpenAnyTypeAsync(key, cancellationToken) is { } entry ? new CacheEntryStream(entry) : null;
+        await group.Api.OpenAnyTypeAsync(key, cancellationToken) is { } entry ? new CacheEntryStream(entry) : null;
 
     /// <summary>Removes the entries with a tag, or those whose keys start with a prefix, on every member.</summary>
     public ValueTask InvalidateAsync(string? tag, string? prefix, CancellationToken cancellationToken)

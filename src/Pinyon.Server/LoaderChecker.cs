@@ -1,6 +1,6 @@
-using Pinyon.Loading;
+using Pinyon.FrontEnds;
+using Pinyon.Primitives;
 using Pinyon.Server.Configuration;
-using Pinyon.Text;
 
 namespace Pinyon.Server;
 

@@ -10,7 +10,7 @@ internal sealed class MemberList(PinyonNode node, ServerOptions options)
     public string LocalName => node.Self.Name;
 
     /// <summary>The members that are alive or suspect, sorted by name.</summary>
-    public IEnumerable<Member> LiveMembers => node.Membership.Current.Members.Where(member => member.IsLive);
+    public IEnumerable<Member> LiveMembers => node.Api.Membership.Current.Members.Where(member => member.IsLive);
 
     /// <summary>
     /// The names of the live members, followed by the names of the members that the configuration expects. A name can

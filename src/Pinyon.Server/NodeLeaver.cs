@@ -35,7 +35,7 @@ internal sealed class NodeLeaver(
         return new LeaveOutcome(
             after.SlotsMigrated - before.SlotsMigrated,
             after.Entries - before.Entries,
-            RemainingSlots: Math.Max(node.Reports.CreateLocalReport().ServedSlots, after.SlotsMigrating));
+            RemainingSlots: Math.Max(node.Api.Reports.CreateLocalReport().ServedSlots, after.SlotsMigrating));
     }
 }
 

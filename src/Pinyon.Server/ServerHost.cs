@@ -2,8 +2,8 @@ using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.Extensions.Logging.Console;
 using Microsoft.Extensions.Options;
 using Pinyon.AspNetCore.Hosting;
-using Pinyon.Budgets;
 using Pinyon.Operations;
+using Pinyon.Primitives;
 using Pinyon.Resp.Keyspaces;
 using Pinyon.Server.Access;
 using Pinyon.Server.Api;
@@ -69,8 +69,8 @@ internal static class ServerHost
         app.Lifetime.ApplicationStarted.Register(startupFilter.OnStarted);
         var reportSource = new ServerReportSource(options, app.Services.GetService<HttpsCertificateProvider>());
         var node = app.Services.GetRequiredService<PinyonNode>();
-        node.Reporter.AddSource(reportSource);
-        connections.OnRejected = node.Refusals.OnConnectionRefused;
+        node.Api.AddReportSource(reportSource);
+        connections.OnRejected = node.Api.Health.Refusals.OnConnectionRefused;
         RequestDelegate http = CreateRequestHandler(app.Services, options);
         app.Run(options.Grpc is null ? http : GrpcSetup.CreateHandler(app.Services, http));
         return app;
@@ -121,7 +121,7 @@ internal static class ServerHost
             HostFilter.Create(listener.Address, access.IsEnabled, options.HttpSecurity.AllowedHosts),
             options.Otlp is null ? routes : [.. routes.Select(RequestTracing.Wrap)])
         {
-            ClientLoads = services.GetRequiredService<PinyonNode>().Reporter.ClientLoads,
+            ClientLoads = services.GetRequiredService<PinyonNode>().Api.ClientLoads,
         };
 
         static bool IsAcceptedBy(BindAddress listener, ConnectionInfo connection) =>
@@ -135,7 +135,7 @@ internal static class ServerHost
         services.AddSingleton(provider => new KeyspaceDirectory(
             provider.GetRequiredService<PinyonNode>(), provider.GetRequiredService<ShutdownSignal>().Token));
         services.AddSingleton(options.CompatibilityApis);
-        services.AddSingleton(provider => provider.GetRequiredService<PinyonNode>().RequestMemory);
+        services.AddSingleton(provider => provider.GetRequiredService<PinyonNode>().Api.RequestMemory);
         services.AddSingleton(provider => new RequestBodyReader(
             (int)options.MaxBodyBytes, GetRequestBodyBudget(options), time, provider.GetService<MemoryBudget>()));
         services.AddSingleton(provider =>
@@ -144,7 +144,7 @@ internal static class ServerHost
         services.AddSingleton<StreamingResponse>();
         services.AddSingleton<MemberList>();
         services.AddSingleton<NodeLeaver>();
-        services.AddSingleton(provider => provider.GetRequiredService<PinyonNode>().Reports);
+        services.AddSingleton(provider => provider.GetRequiredService<PinyonNode>().Api.Reports);
         services.AddSingleton(provider => CreateCollectionConverter(provider, options));
         services.AddSingleton<IRestEndpoints, DataEndpoints>();
         services.AddSingleton<IRestEndpoints, ClusterEndpoints>();

@@ -1,7 +1,7 @@
-using Pinyon.Reports;
+using Pinyon.FrontEnds;
+using Pinyon.Primitives;
 using Pinyon.Server.Access;
 using Pinyon.Server.Configuration;
-using Pinyon.Text;
 
 namespace Pinyon.Server;
 

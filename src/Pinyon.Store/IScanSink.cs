@@ -7,5 +7,5 @@ internal interface IScanSink
 {
     /// <summary>Processes one entry of a scan. A scan may visit the same entry more than once.</summary>
     /// <param name="entry">A recent snapshot of the entry's key and metadata. Valid only during this call.</param>
-    void Visit(scoped in ScannedEntry entry);
+    void Visit(scoped in VisitedEntry entry);
 }

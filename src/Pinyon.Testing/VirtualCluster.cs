@@ -1,3 +1,4 @@
+using Pinyon.FrontEnds;
 using Pinyon.Testing.InProcess;
 
 namespace Pinyon.Testing;
@@ -158,7 +159,7 @@ public sealed class VirtualCluster
         foreach ((VirtualNode from, VirtualNode to) in Nodes.SelectMany(_ => Nodes, ValueTuple.Create))
         {
             if (to.Client is not null) continue;
-            while (to.Node.JoinObstacle is null && !await from.Node.PingAsync(to.Name)) await StepAsync();
+            while (to.Node.Api.Health.JoinObstacle is null && !await from.Node.PingAsync(to.Name)) await StepAsync();
         }
 
         await AdvanceAsync(RecoveryTime);
@@ -201,7 +202,7 @@ public sealed class VirtualCluster
     /// <param name="configure">Configures the client instead of the cluster's callback.</param>
     public async Task<VirtualNode> AddClientAsync(Action<PinyonBuilder>? configure = null)
     {
-        var client = new ClientOptions(_members.Select(node => node.Member.Address));
+        var client = new ClientNodeOptions(_members.Select(node => node.Member.Address));
         return (await StartAsync(1, configure ?? _configure, client))[0];
     }
 
@@ -232,7 +233,7 @@ public sealed class VirtualCluster
     }
 
     private async Task<VirtualNode[]> StartAsync(
-        int count, Action<PinyonBuilder> configure, ClientOptions? client = null)
+        int count, Action<PinyonBuilder> configure, ClientNodeOptions? client = null)
     {
         VirtualNode[] added = [.. Enumerable.Range(_nodes.Count + 1, count)
             .Select(number => new VirtualNode($"node{number}", _time, _network, client, configure))];

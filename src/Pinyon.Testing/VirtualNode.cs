@@ -1,6 +1,7 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Options;
 using Pinyon.AspNetCore.Hosting;
+using Pinyon.FrontEnds;
 using Pinyon.Testing.InProcess;
 
 namespace Pinyon.Testing;
@@ -18,7 +19,7 @@ public sealed class VirtualNode
         string name,
         ManualTimeProvider time,
         InProcessTransport network,
-        ClientOptions? client,
+        ClientNodeOptions? client,
         Action<PinyonBuilder> configure)
     {
         Client = client;
@@ -53,7 +54,7 @@ public sealed class VirtualNode
     public PinyonNode Node => Get<PinyonNode>();
 
     /// <summary>The options that make this node a client, or null if it is a member.</summary>
-    internal ClientOptions? Client { get; }
+    internal ClientNodeOptions? Client { get; }
 
     internal Member Member { get; private set; }
 

@@ -1,3 +1,5 @@
+using Pinyon.FrontEnds;
+
 namespace Pinyon;
 
 /// <summary>A cached value and its metadata, as read from the cache.</summary>
@@ -18,7 +20,7 @@ public readonly record struct CacheEntry
     public TimeSpan? TimeToLive { get; init; }
 
     /// <summary>
-    /// The stream that replaces <see cref="Bytes"/> when <see cref="CacheGroup.OpenAsync"/> finds a value above 64 KB;
+    /// The stream that replaces <see cref="Bytes"/> when <see cref="GroupApi.OpenAsync"/> finds a value above 64 KB;
     /// otherwise null. The caller must dispose the stream.
     /// </summary>
     internal Stream? Stream { get; init; }

@@ -1,10 +1,14 @@
 using System.Buffers;
 using Pinyon.Analysis;
-using Pinyon.Blocking;
+using Pinyon.Cluster;
+using Pinyon.FrontEnds;
+using Pinyon.Invalidation;
+using Pinyon.Loading;
 using Pinyon.Messages;
+using Pinyon.Placement;
+using Pinyon.Primitives;
 using Pinyon.Requests;
-using Pinyon.Routing;
-using Pinyon.Transactions;
+using Pinyon.Scans;
 
 namespace Pinyon;
 
@@ -37,60 +41,44 @@ public sealed class CacheGroup : ICacheGroup
     private readonly RequestRouter _router;
     private readonly Broadcaster _broadcaster;
     private readonly KeyExplainer _explainer;
-    private readonly AtomicUpdateClient _updater;
+    private readonly AtomicUpdateSender _updater;
     private readonly ClusterScanner _scanner;
-    private readonly BatchClient _batches;
-    private readonly LoadLeaseClient _leases;
+    private readonly BatchMapper _batches;
+    private readonly LoadLeaseRequester _leases;
 
     internal CacheGroup(
-        RequestRouter router,
-        Broadcaster broadcaster,
-        KeyExplainer explainer,
-        ClusterScanner scanner,
-        KeyLister lister,
-        LoadLeaseClient leases)
+        RequestRouter router, LeaseWaiterLimiter waiters, ScanPassCache scans, ViewPublisher views, NodeContext node)
     {
         _router = router;
-        _broadcaster = broadcaster;
-        _explainer = explainer;
-        _scanner = scanner;
-        Lister = lister;
-        _leases = leases;
-        _updater = new AtomicUpdateClient(router);
-        _batches = new BatchClient(router);
+        _broadcaster = new Broadcaster(router.LocalGroup, views, node);
+        _explainer = new KeyExplainer(router, views, node);
+        _scanner = new ClusterScanner(router, scans, views);
+        _leases = new LoadLeaseRequester(router, waiters, node.TimeProvider);
+        _updater = new AtomicUpdateSender(router);
+        _batches = new BatchMapper(router);
+        router.LoadMissingAsync = new LeasedLoader(router, _leases, views, node).LoadMissingAsync;
+        LoaderAuditor? audits = router.LocalGroup.Options.AuditRatio > 0 ? new(router, node) : null;
+        Api = new GroupApi(router, _scanner, _leases, node)
+        {
+            L2 = new L2Cache(router, node) { Auditor = audits?.Auditor },
+            Lister = new KeyLister(_scanner, views),
+        };
     }
 
     /// <summary>The shortest lease that <see cref="GetOrLeaseAsync"/> grants: 100 milliseconds.</summary>
-    public static TimeSpan MinLeaseDuration => LoadLeaseClient.MinDuration;
+    public static TimeSpan MinLeaseDuration => LoadLeaseRequester.MinDuration;
 
     /// <summary>The longest lease that <see cref="GetOrLeaseAsync"/> grants: 60 seconds.</summary>
-    public static TimeSpan MaxLeaseDuration => LoadLeaseClient.MaxDuration;
+    public static TimeSpan MaxLeaseDuration => LoadLeaseRequester.MaxDuration;
 
     /// <inheritdoc/>
     public string Name => _router.LocalGroup.Name;
 
-    /// <summary>
-    /// Returns an adapter that lets an in-process object cache (L1) use this group as its distributed tier (L2).
-    /// </summary>
-    internal L2Cache AsL2Cache() => _router.AsL2Cache();
-
-    /// <summary>Reads and writes keys synchronously, when no other member has to be awaited.</summary>
-    internal LocalAccessor Local => _router.Local;
-
-    /// <summary>Lists keys with the numeric cursors of the Redis protocol.</summary>
-    internal KeyLister Lister { get; }
-
-    /// <summary>The limits and defaults of the group's transactions on this node.</summary>
-    internal ITransactionHost TransactionHost => _router.LocalGroup.Transactions;
-
     /// <summary>A snapshot of this node's counters and memory usage for the group.</summary>
     public GroupStatistics Statistics => _router.LocalGroup.Statistics;
 
-    /// <summary>The group's options on this node.</summary>
-    internal GroupOptions Options => _router.LocalGroup.Options;
-
-    /// <summary>Acquires and awaits the group's load leases.</summary>
-    internal LoadLeaseClient Leases => _leases;
+    /// <summary>The further operations that front ends may use.</summary>
+    internal GroupApi Api { get; }
 
     /// <inheritdoc/>
     public ValueTask<CacheEntry?> GetAsync(CacheKey key, CancellationToken cancellationToken = default)
@@ -154,29 +142,8 @@ public sealed class CacheGroup : ICacheGroup
         CacheKey key, Index start = default, CancellationToken cancellationToken = default)
     {
         using var scope = CallerContext.Leave();
-        return OpenAtAsync(key, load: true, start, cancellationToken);
+        return Api.OpenAtAsync(key, load: true, start, cancellationToken);
     }
-
-    /// <summary>Works like <see cref="OpenReadAsync"/>, but loads only if <paramref name="load"/> is true.</summary>
-    internal async ValueTask<CacheEntryStream?> OpenAtAsync(
-        CacheKey key, bool load, Index start, CancellationToken cancellationToken = default)
-    {
-        PeerReadOptions? options = start.Equals(Index.Start) ? null : new(start);
-        return await _router.ReadAsync(key, load, streamLargeValue: true, options, cancellationToken) is { } entry
-            ? new CacheEntryStream(entry, start)
-            : null;
-    }
-
-    /// <summary>
-    /// Reads a key like <see cref="GetAsync"/>, but returns a value above 64 KB in <see cref="CacheEntry.Stream"/>,
-    /// which the caller must dispose. No stream is allocated for a small value.
-    /// </summary>
-    internal ValueTask<CacheEntry?> OpenAsync(CacheKey key, CancellationToken cancellationToken = default) =>
-        _router.ReadAsync(key, load: true, streamLargeValue: true, cancellationToken);
-
-    /// <summary>Reads a key like <see cref="OpenAsync"/>, but never calls the loader.</summary>
-    internal ValueTask<CacheEntry?> OpenIfPresentAsync(CacheKey key, CancellationToken cancellationToken = default) =>
-        _router.ReadAsync(key, load: false, streamLargeValue: true, cancellationToken);
 
     /// <inheritdoc/>
     public ValueTask<CacheEntry?> GetIfPresentAsync(CacheKey key, CancellationToken cancellationToken = default)
@@ -209,11 +176,6 @@ public sealed class CacheGroup : ICacheGroup
         using var scope = CallerContext.Leave();
         return _batches.ReadAsync(PeerOperation.Load, keys, maxBytes, cancellationToken);
     }
-
-    /// <summary>Gets the cached entries of several keys, up to a total size. Never calls the loader.</summary>
-    internal ValueTask<IReadOnlyList<BatchGetResult>> GetManyIfPresentAsync(
-        IReadOnlyList<CacheKey> keys, long maxBytes) =>
-        _batches.ReadAsync(PeerOperation.Get, keys, maxBytes, CancellationToken.None);
 
     /// <inheritdoc/>
     public async ValueTask SetAsync(CacheKey key, CacheValue value, CancellationToken cancellationToken = default)
@@ -249,7 +211,7 @@ public sealed class CacheGroup : ICacheGroup
     {
         CallerContext.LeaveInAsyncMethod();
         PeerResult result = await _router.ExecuteAsync(PeerOperation.Delete, ItemMapper.ToItem(key), cancellationToken);
-        return result.Status is PeerStatus.Found;
+        return result.Status is PeerStatus.Removed;
     }
 
     /// <summary>
@@ -263,7 +225,7 @@ public sealed class CacheGroup : ICacheGroup
         CallerContext.LeaveInAsyncMethod();
         PeerItem item = ItemMapper.ToItem(key) with { When = Store.Condition.IfVersion, ExpectedVersion = version };
         PeerResult result = await _router.ExecuteAsync(PeerOperation.Delete, item, cancellationToken);
-        return result.Status is PeerStatus.Found;
+        return result.Status is PeerStatus.Removed;
     }
 
     /// <inheritdoc/>
@@ -273,17 +235,6 @@ public sealed class CacheGroup : ICacheGroup
         using var scope = CallerContext.Leave();
         return _batches.RemoveAsync(keys, cancellationToken);
     }
-
-    /// <summary>Creates an empty batch of mixed operations that reads no value above 64 KB.</summary>
-    /// <param name="capacity">The expected number of operations.</param>
-    /// <param name="maxValueBytes">See <see cref="OrderedBatch.MaxValueBytes"/>.</param>
-    /// <param name="holdsMisses">See <see cref="OrderedBatch.HoldsMisses"/>.</param>
-    internal OrderedBatch CreateBatch(int capacity, long maxValueBytes, bool holdsMisses) => new(_router, capacity)
-    {
-        MaxValueBytes = maxValueBytes,
-        MaxValueLength = PeerResult.MaxInlineValueLength,
-        HoldsMisses = holdsMisses,
-    };
 
     // The following methods use load leases, which let one caller in the cluster compute a missing value.
 
@@ -322,14 +273,6 @@ public sealed class CacheGroup : ICacheGroup
         using var scope = CallerContext.Leave();
         return _leases.GetOrLeaseAsync(key, leaseDuration, load: true, streamLargeValue: false, cancellationToken);
     }
-
-    /// <summary>
-    /// Works like <see cref="GetOrLeaseAsync"/>, but returns a value above 64 KB in <see cref="CacheEntry.Stream"/>,
-    /// which the caller must dispose. Calls the group's loader only if <paramref name="load"/> is true.
-    /// </summary>
-    internal ValueTask<GetOrLeaseResult> OpenOrLeaseAsync(
-        CacheKey key, TimeSpan leaseDuration, bool load, CancellationToken cancellationToken = default) =>
-        _leases.GetOrLeaseAsync(key, leaseDuration, load, streamLargeValue: true, cancellationToken);
 
     /// <summary>
     /// Ends a lease from <see cref="GetOrLeaseAsync"/> without storing a value, so that a waiting caller is granted the
@@ -384,54 +327,6 @@ public sealed class CacheGroup : ICacheGroup
     // The following methods span all keys of the group, on all members.
 
     /// <summary>
-    /// Returns one page of the group's keys, from one member. Call it repeatedly to scan the cluster.
-    /// </summary>
-    /// <remarks>
-    /// A key that exists during the whole scan is returned at least once, even if members join, leave or restart. Such
-    /// a change makes the scan repeat keys. Keys that are added or removed during the scan may or may not be returned.
-    /// Scanning does not reset idle timers, except for loaded or tagged entries above 64 KB. The keys of a member that
-    /// is down are listed from its fallback nodes, so the scan returns the keys that reads would find.
-    /// </remarks>
-    /// <param name="cursor">
-    /// <c>default</c> to start a scan, or <see cref="ScanPage.Next"/> of the previous page.
-    /// </param>
-    /// <param name="count">
-    /// The approximate number of entries to examine. It must be at least 1 and is capped at 10,000.
-    /// </param>
-    /// <param name="pattern">The pattern that returned keys must match. The default matches every key.</param>
-    /// <param name="cancellationToken">Cancels waiting for the result.</param>
-    /// <exception cref="CacheException">
-    /// The member that is being scanned is up but did not reply, or a key's owner and all its fallback nodes are down.
-    /// You can retry with the same cursor.
-    /// </exception>
-    internal ValueTask<ScanPage> ScanAsync(
-        ScanCursor cursor, int count, KeyPattern pattern = default, CancellationToken cancellationToken = default) =>
-        _scanner.ListAsync(cursor, count, pattern, cancellationToken);
-
-    /// <summary>
-    /// Returns one page of the group's entries, with their metadata and their values of up to 64 KB. The page ends
-    /// early when it reaches <see cref="EntryScanPage.MaxBytes"/>.
-    /// </summary>
-    /// <remarks>
-    /// The guarantees are those of <see cref="ScanAsync"/>. The call does not count as a read of the entries, so it
-    /// neither resets their idle timers nor protects them from eviction. Redis collections are skipped.
-    /// </remarks>
-    /// <inheritdoc cref="ScanAsync" path="/param"/>
-    /// <inheritdoc cref="ScanAsync" path="/exception"/>
-    internal ValueTask<EntryScanPage> ScanEntriesAsync(
-        ScanCursor cursor, int count, KeyPattern pattern = default, CancellationToken cancellationToken = default) =>
-        _scanner.ExportAsync(cursor, count, pattern, includesCollections: false, cancellationToken);
-
-    /// <summary>Works like <see cref="ScanEntriesAsync"/>, but also returns Redis collections.</summary>
-    internal ValueTask<EntryScanPage> ScanAllTypesAsync(
-        ScanCursor cursor, int count, KeyPattern pattern, CancellationToken cancellationToken) =>
-        _scanner.ExportAsync(cursor, count, pattern, includesCollections: true, cancellationToken);
-
-    /// <summary>Works like <see cref="OpenIfPresentAsync"/>, but also returns a collection's encoded value.</summary>
-    internal ValueTask<CacheEntry?> OpenAnyTypeAsync(CacheKey key, CancellationToken cancellationToken) =>
-        _router.ReadAnyTypeAsync(key, cancellationToken);
-
-    /// <summary>
     /// Enumerates the group's keys across the whole cluster in requests of 1,000 entries. A key that exists during
     /// the whole scan is returned at least once, even if members join, leave or restart.
     /// </summary>
@@ -454,10 +349,6 @@ public sealed class CacheGroup : ICacheGroup
         using var scope = CallerContext.Leave();
         return _scanner.CountAsync(SlotSet.All, cancellationToken);
     }
-
-    /// <summary>Counts the keys in the given slots.</summary>
-    internal ValueTask<long> CountInSlotsAsync(SlotSet slots, CancellationToken cancellationToken) =>
-        _scanner.CountAsync(slots, cancellationToken);
 
     /// <inheritdoc/>
     public ValueTask RemoveByTagAsync(string tag, CancellationToken cancellationToken = default)
@@ -495,39 +386,4 @@ public sealed class CacheGroup : ICacheGroup
         using var scope = CallerContext.Leave();
         return _explainer.ExplainAsync(key, cancellationToken);
     }
-
-    internal GroupAnalyzer Analyzer => _router.LocalGroup.Analyzer;
-
-    /// <summary>Creates a transaction that runs synchronously if this node owns its keys.</summary>
-    internal Transaction CreateTransaction(TransactionKind kind) =>
-        Transaction.Create(_router.LocalGroup.Transactions, isReadOnly: kind is TransactionKind.ReadOnly);
-
-    /// <summary>Runs procedures of one kind that write different keys, with one request to each owner.</summary>
-    /// <remarks>The calls cannot be cancelled, which would leave it unknown which of them have run.</remarks>
-    /// <returns>The outcome of each call, in the order of <paramref name="calls"/>.</returns>
-    internal ValueTask<ItemOutcome[]> TransactAsync(ProcedureCall[] calls) => calls.Length == 0
-        ? new([])
-        : _router.ExecuteAsync(
-            calls[0].Kind.ToOperation(), Array.ConvertAll(calls, static call => call.ToItem()), CancellationToken.None);
-
-    /// <summary>Runs a registered procedure at the owner of its keys.</summary>
-    internal async ValueTask<ItemOutcome> TransactAsync(ProcedureCall call) => (await TransactAsync([call]))[0];
-
-    /// <summary>Creates a transaction that spans several calls, and can use the keys of any owners.</summary>
-    internal TransactionCoordinator CreateCoordinator(TransactionMode mode) => _router.CreateCoordinator(mode);
-
-    /// <inheritdoc cref="TransactionCoordinator.CallAsync"/>
-    internal ValueTask<ItemOutcome[]> TransactAsync(TransactionCoordinator transaction, ProcedureCall[] calls) =>
-        transaction.CallAsync(_router, calls);
-
-    /// <inheritdoc cref="TransactionCoordinator.LockAsync"/>
-    internal ValueTask LockAsync(TransactionCoordinator transaction, CacheKey[] keys) =>
-        transaction.LockAsync(_router, keys);
-
-    /// <inheritdoc cref="RequestRouter.LoadAtOwnerAsync"/>
-    internal ValueTask<ItemOutcome> LoadAtOwnerAsync(CacheKey key, bool isRepeated, CancellationToken token) =>
-        _router.LoadAtOwnerAsync(key, isRepeated, token);
-
-    /// <summary>Returns the slot that <paramref name="key"/> has in this group.</summary>
-    internal int GetSlot(in CacheKey key) => key.WithHashTags(_router.LocalGroup.UsesHashTags).Slot;
 }

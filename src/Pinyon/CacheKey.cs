@@ -1,7 +1,7 @@
 using System.Text;
-using Pinyon.Routing;
+using Pinyon.Placement;
+using Pinyon.Primitives;
 using Pinyon.Store;
-using Pinyon.Text;
 
 namespace Pinyon;
 

@@ -1,3 +1,5 @@
+using Pinyon.FrontEnds;
+
 namespace Pinyon;
 
 /// <summary>A value to store in the cache, with its content type, flags, expiration settings and tags.</summary>

@@ -1,4 +1,5 @@
-using Pinyon.Text;
+using Pinyon.FrontEnds;
+using Pinyon.Primitives;
 
 namespace Pinyon;
 

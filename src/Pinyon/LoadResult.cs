@@ -1,3 +1,6 @@
+using System.Text;
+using Pinyon.FrontEnds;
+
 namespace Pinyon;
 
 /// <summary>
@@ -107,27 +110,9 @@ public sealed record LoadResult
 
     /// <summary>Returns a successful result with the options of this result.</summary>
     internal LoadResult WithValue(ReadOnlyMemory<byte> bytes) => this with { Status = LoadStatus.Found, Bytes = bytes };
-}
 
-/// <summary>The status with which a load completed.</summary>
-internal enum LoadStatus : byte
-{
-    Found,
+    internal const int MaxValidatorLength = 512;
 
-    NotFound,
-
-    /// <summary>The cached value is still current. Callers never see this status.</summary>
-    NotModified,
-
-    /// <summary>The loader threw an exception, reported a failure, or returned an invalid result.</summary>
-    Failed,
-
-    /// <summary>The load did not complete within the group's load timeout or the caller's timeout.</summary>
-    TimedOut,
-
-    /// <summary>The limit on concurrent loads did not let the load start in time.</summary>
-    Busy,
-
-    /// <summary>The caller waited for another caller's load, whose result was private.</summary>
-    NotShared,
+    internal static bool IsValidValidator(string validator) =>
+        validator.Length is > 0 and <= MaxValidatorLength && Ascii.IsValid(validator);
 }

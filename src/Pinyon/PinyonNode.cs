@@ -1,32 +1,27 @@
-using System.Collections.Frozen;
 using System.Collections.Immutable;
-using System.Runtime.CompilerServices;
 using Microsoft.Extensions.Logging;
 using Pinyon.Analysis;
-using Pinyon.Blocking;
-using Pinyon.Budgets;
-using Pinyon.Clients;
+using Pinyon.ClientNodes;
 using Pinyon.Cluster;
 using Pinyon.Cluster.Slots;
 using Pinyon.Diagnostics;
+using Pinyon.FrontEnds;
 using Pinyon.Groups;
 using Pinyon.KeyEvents;
-using Pinyon.Membership;
+using Pinyon.Loading;
 using Pinyon.Membership.Gossip;
 using Pinyon.Messages;
 using Pinyon.Migration;
 using Pinyon.NearCaching;
 using Pinyon.Operations;
-using Pinyon.Operations.Inbound;
+using Pinyon.Placement;
+using Pinyon.Primitives;
 using Pinyon.PubSub;
 using Pinyon.Replication;
 using Pinyon.Reports;
 using Pinyon.Requests;
-using Pinyon.Routing;
+using Pinyon.Scans;
 using Pinyon.Store;
-using Pinyon.Timing;
-using Pinyon.Transactions;
-using Pinyon.Transactions.Snapshots;
 
 namespace Pinyon;
 
@@ -40,36 +35,25 @@ namespace Pinyon;
 /// CacheEntry? user = await node.GetGroup("users").GetAsync("user:42");
 /// </code>
 /// </example>
-public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDisposable
+public sealed class PinyonNode : IAsyncDisposable, IDisposable
 {
     private const int MaxWorkPerTick = 10_000;
 
-    /// <summary>The number of maintenance ticks between two health checks, which amounts to one second.</summary>
-    private const int TicksPerHealthCheck = 10;
+    private const int TicksPerSecond = 10;
 
     private static readonly TimeSpan TickInterval = TimeSpan.FromMilliseconds(100);
 
     private readonly NodeComponents _components = new();
-    private readonly NodeContext _node;
     private readonly SharedBudget _memory;
-    private readonly ViewPublisher _views;
     private readonly ReadLeaseRenewer _renewals;
     private readonly SlotCoordinator _slots;
-    private readonly GroupRegistry _localGroups;
-    private readonly LeaseWaiterLimiter _leaseWaiters;
-    private readonly ScanPassCache _scanPasses = new();
-    private readonly FrozenDictionary<string, CacheGroup> _groups;
-    private readonly ConditionalWeakTable<LocalGroup, CacheGroup> _undeclaredGroups = new();
-    private readonly ConditionalWeakTable<LocalGroup, CacheGroup>.CreateValueCallback _createUndeclaredGroup;
-    private readonly NodeHealthLogger _monitor;
-    private readonly MembershipMonitor _membershipMonitor;
+    private readonly KeyEventHub _keyEvents;
+    private readonly NodeStatisticsSource _statistics;
     private readonly JoinCondition _joinCondition;
-    private readonly ReplicaMonitor _replicaMonitor;
     private readonly IMemberProbe? _probe;
     private readonly ClusterConnector? _connector;
     private int _tickCount;
     private volatile bool _isMaintenanceFailing;
-    private volatile bool _hasImportedSlots;
 
     /// <summary>Starts a single node that owns all keys and opens no port.</summary>
     /// <remarks>
@@ -107,8 +91,9 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
         var tasks = new BackgroundTasks(logger);
         try
         {
+            // 1. The services that all components share, and the view of the cluster.
             NodeMeter meter = _components.Add(new NodeMeter(options.MeterFactory, options.Name, options.TimeProvider));
-            _node = new NodeContext(options.TimeProvider, meter, logger)
+            Context = new NodeContext(options.TimeProvider, meter, logger)
             {
                 Tasks = tasks,
                 MemoryPlan = options.MemoryPlan,
@@ -125,72 +110,92 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
                 HasLocalCache = options.HasLocalCache,
                 DescribeOption = options.DescribeOption,
             };
-            UnixClock = new UnixClock(_node.EntryTime!, options.TimeProvider);
-            SnapshotProcedures.Register(_node.Procedures, UnixClock);
-            AuditClient.Register(_node.Procedures);
-            Replication = new ReplicationContext(_node);
-            var log = new ClusterEventLogger(_node);
-            _views = _components.Add(new ViewPublisher(options, _node, log));
-            _membershipMonitor = new MembershipMonitor(_views, options.MinMembers, _node);
-            _joinCondition = new(_views, options.MinMembers, options.Transport as ICredentialProbe, _node);
-            _renewals = _components.Add(new ReadLeaseRenewer(_views, _node));
+            var unixClock = new UnixClock(Context.EntryTime!, options.TimeProvider);
+            SnapshotProcedures.Register(Context.Procedures, unixClock);
+            LoaderAuditor.Register(Context.Procedures);
+            Replication = new ReplicationContext(Context);
+            var log = new ClusterEventLogger(Context);
+            Views = _components.Add(new ViewPublisher(options, Context, log));
+            var membershipMonitor = new MembershipMonitor(Views, options.MinMembers, Context);
+            _joinCondition = new(Views, options.MinMembers, options.Transport as ICredentialProbe, Context);
+            _renewals = _components.Add(new ReadLeaseRenewer(Views, Context));
             _probe = options.Transport as IMemberProbe;
             Budgets = options.Transport.Budgets;
-            RequestMemory = Budgets.Parent ?? new MemoryBudget(options.MemoryPlan.RequestBytes);
-            _node.TransactionMemory = new(options.MemoryPlan.TransactionBytes, parent: RequestMemory, share: 1.0 / 32);
+            MemoryBudget requestMemory = Budgets.Parent ?? new MemoryBudget(options.MemoryPlan.RequestBytes);
+            Context.TransactionMemory =
+                new(options.MemoryPlan.TransactionBytes, parent: requestMemory, share: 1.0 / 32);
+
+            // 2. The groups: their local parts, and the routers through which callers reach any member.
             LocalGroup[] declared =
                 [.. options.Groups.Select(group => _components.Add(CreateLocalGroup(group, hasShare: true, options)))];
-            _localGroups = _components.Add(new GroupRegistry(
+            LocalGroups = _components.Add(new GroupRegistry(
                 declared,
                 group => CreateLocalGroup(group, hasShare: !DatabaseNames.IsNumbered(group.Name), options),
                 hasJoined: isClient || !options.WaitForJoin,
-                _views,
-                _node));
-            Databases = new DatabaseTable(options.Groups, _localGroups);
-            _node.Groups = _localGroups;
-            _memory.RemoveInvalidatedEntries = RemoveInvalidatedEntries;
-            _memory.WriteEvicted = SweepAfterEviction;
-            _leaseWaiters = new LeaseWaiterLimiter(options.MemoryPlan.LeaseWaiters);
-            _groups = declared.ToFrozenDictionary(
-                localGroup => localGroup.Name,
-                localGroup => CreateCacheGroup(localGroup, options.RequestTimeout),
-                StringComparer.Ordinal);
-            _createUndeclaredGroup = localGroup => CreateCacheGroup(localGroup, options.RequestTimeout);
+                Views,
+                Context));
+            var databases = new DatabaseTable(options.Groups, LocalGroups);
+            Context.Groups = LocalGroups;
+            _memory.RemoveInvalidatedEntries = LocalGroups.RemoveInvalidatedEntries;
+            _memory.WriteEvicted = LocalGroups.SweepAfterEviction;
+            CacheGroupTable groups = CreateCacheGroups(declared, options);
+
+            // 3. Slot migration, and the services that span groups.
             _slots = _components.Add(new SlotCoordinator(
-                _views, _localGroups.SlotScanners, _localGroups.InvalidateCopiesAsync, Replication, _node));
-            _views.Initialize(_slots, isClient ? new SlotStates(SlotSet.Empty, SlotSet.Empty) : View.States);
+                Views, LocalGroups.SlotScanners, LocalGroups.InvalidateCopiesAsync, Replication, Context));
+            Views.Initialize(_slots, isClient ? new SlotStates(SlotSet.Empty, SlotSet.Empty) : Views.Current.States);
             if (!isClient && !options.WaitForJoin) _slots.StartAsFounder();
-            _localGroups.SetStoredSlots(View.States.Stored);
-            _localGroups.OnReplicaCountsChanged = _slots.OnGroupsChanged;
-            _replicaMonitor = new ReplicaMonitor(
-                _views,
-                _localGroups.SlotScanners.Select(scanner => scanner.Counts),
-                pingsReplicas: Membership is not GossipMembership,
-                _node);
-            Channels = new PubSubService(_views, options.RequestTimeout, _node);
-            KeyEvents = new KeyEventHub(Databases.FindNumber, Channels, _views, _node);
-            _localGroups.OnCreated = KeyEvents.Add;
-            Array.ForEach(declared, KeyEvents.Add);
-            Reporter = new MemberReporter(options, _localGroups, _views, _slots, Replication.Outages, _node);
-            Reports = new ReportCollector(Reporter, _views, _node);
-            Refusals = new RefusalMonitor(_node.Time);
-            Confirmer = new ReplicaConfirmer(_localGroups, _views, _slots, _node);
-            Handler = new PeerRequestHandler(_localGroups, _views, _slots, Budgets.RepliesSent, _node)
+            LocalGroups.SetStoredSlots(Views.Current.States.Stored);
+            LocalGroups.OnReplicaCountsChanged = _slots.OnGroupsChanged;
+            var replicaMonitor = new ReplicaMonitor(
+                Views,
+                LocalGroups.SlotScanners.Select(scanner => scanner.Counts),
+                pingsReplicas: Views.Membership is not GossipMembership,
+                Context);
+            var channels = new PubSubService(Views, options.RequestTimeout, Context);
+            _keyEvents = new KeyEventHub(databases.FindNumber, channels, LocalGroups, Views, Context);
+            LocalGroups.OnCreated = _keyEvents.Add;
+            Array.ForEach(declared, _keyEvents.Add);
+            Reporter = new MemberReporter(options, LocalGroups, Views, _slots, Replication.Outages, Context);
+            var reports = new ReportCollector(Reporter, Views, Context);
+            var confirmer = new ReplicaConfirmer(LocalGroups, Views, _slots, Context);
+            _statistics = new NodeStatisticsSource(_memory, Budgets, LocalGroups, _slots, Views, Context)
             {
-                Channels = Channels,
-                KeyEvents = KeyEvents,
-                Reporter = Reporter,
-                Confirmer = Confirmer,
+                LinkMonitor = Reporter.LinkMonitor,
+                ReplicaMonitor = replicaMonitor,
             };
-            if (options.Client is { } client) _node.Connector = _connector = CreateConnector(client);
-            foreach (GroupOptions group in isClient ? [] : options.Groups)
+
+            // 4. The entry points of other nodes and of front ends.
+            Handler = new PeerRequestHandler(LocalGroups, Views, _slots, Budgets.RepliesSent, Context)
             {
-                NodeLog.GroupMemory(logger, group.Name, GetLocalGroup(group.Name).Statistics.BudgetBytes);
+                Channels = channels,
+                KeyEvents = _keyEvents,
+                Reporter = Reporter,
+                Confirmer = confirmer,
+            };
+            if (options.Client is { } client) Context.Connector = _connector = CreateConnector(client, channels);
+            Api = new NodeApi(Reporter, Views, Context)
+            {
+                Groups = groups,
+                Databases = databases,
+                Health = new NodeHealth(_statistics, membershipMonitor, LocalGroups, Views, Context),
+                Channels = channels,
+                KeyEvents = _keyEvents,
+                Reports = reports,
+                RedisCluster = new RedisClusterDirectory(Views, reports, Context),
+                Confirmer = confirmer,
+                UnixClock = unixClock,
+                RequestMemory = requestMemory,
+            };
+
+            // 5. Start.
+            foreach (LocalGroup group in isClient ? [] : declared)
+            {
+                NodeLog.GroupMemory(logger, group.Name, group.Statistics.BudgetBytes);
             }
 
-            _monitor = new NodeHealthLogger(logger, this, options.DescribeOption);
-            _components.Add(_node.Meter.CreateInstruments(this));
-            _views.Start([_localGroups, log, _slots, KeyEvents, KeyEvents.Notifier, Confirmer]);
+            _components.Add(meter.CreateInstruments(_statistics));
+            Views.Start([LocalGroups, log, _slots, _keyEvents, _keyEvents.Notifier, confirmer]);
             _components.Add(Ticker.Start(options.TimeProvider, TickInterval, Tick));
             _components.Add(tasks);
         }
@@ -204,179 +209,46 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
     }
 
     /// <summary>This node's identity and address, as other members see them.</summary>
-    public Member Self => View.Self;
+    public Member Self => Views.Current.Self;
 
     /// <summary>
     /// The members that own slots, sorted by name and including this node. Suspected members still own their slots and
     /// are listed as alive; use <see cref="IMembershipProvider.Current"/> to see their real state.
     /// </summary>
-    public ImmutableArray<Member> Members => View.Members;
+    public ImmutableArray<Member> Members => Views.Current.Members;
 
     /// <summary>
     /// A checksum of this node's slot table. Members with the same checksum agree on the owner of every key.
     /// </summary>
-    public ulong RingChecksum => View.RingChecksum;
+    public ulong RingChecksum => Views.Current.RingChecksum;
 
     /// <summary>
     /// Whether other members have reported a different <see cref="RingChecksum"/> for more than 10 seconds. The member
     /// lists then differ, so reads can be stale and some members can miss writes.
     /// </summary>
-    public bool HasRingMismatch => _monitor.HasRingMismatch;
-
-    /// <inheritdoc cref="NodeContext.Procedures"/>
-    internal ProcedureTable Procedures => _node.Procedures;
-
-    /// <summary>Converts between the expiration times of this node's entries and Unix times.</summary>
-    internal UnixClock UnixClock { get; }
+    public bool HasRingMismatch => Api.Health.HasRingMismatch;
 
     /// <summary>A snapshot of this node's statistics on peer traffic, membership and slot migration.</summary>
-    public NodeStatistics Statistics => new()
-    {
-        BudgetBytes = _memory.Bytes,
-        PeerCalls = _node.Counters.PeerCalls.Value,
-        PeerErrors = _node.Counters.PeerErrors.Value,
-        PeerRequests = _node.Counters.PeerRequests.Value,
-        RingMismatches = _node.Counters.RingMismatches.Value,
-        Redirects = _node.Counters.Redirects.Value,
-        WritesPastDeadline = _node.Counters.WritesPastDeadline.Value,
-        LeasesLost = _views.LeasesLost,
-        LeaseWaits = _node.Counters.LeaseWaits.Value,
-        ClocksAhead = _node.Clock.TimesAhead,
-        LinksOpen = View.CountLinks(LinkState.Open),
-        LinksDown = View.CountLinks(LinkState.Down),
-        LinksSlow = Reporter.LinkMonitor.SlowLinks.Count,
-        LinksUnused = View.CountLinks(LinkState.New),
-        MembershipErrors = _node.Counters.MembershipErrors.Value,
-        Messages = Budgets.Statistics,
-        PeerPort = ReadPeerPortStatistics?.Invoke() ?? default,
-        Migration = _slots.Statistics,
-        UnderReplicatedSlots = _replicaMonitor.UnderReplicatedSlots,
-        Gossip = (Membership as GossipMembership)?.Statistics ?? default,
-    };
+    public NodeStatistics Statistics => _statistics.Statistics;
 
-    /// <inheritdoc/>
-    IEnumerable<KeyValuePair<string, GroupStatistics>> INodeStatisticsSource.Groups =>
-        _localGroups.All.Select(localGroup => KeyValuePair.Create(localGroup.Name, localGroup.Statistics));
+    /// <summary>The further services that front ends may use.</summary>
+    internal NodeApi Api { get; }
 
-    /// <inheritdoc/>
-    IEnumerable<PatternCount> INodeStatisticsSource.PatternCounts =>
-        _localGroups.All.SelectMany(localGroup => PatternMetrics.Read(localGroup.Name, localGroup.Analyzer));
+    // The following components are for the peer transport, the code that constructs a node, and tests.
 
-    /// <inheritdoc cref="GroupRegistry.Problem"/>
-    internal string? GroupProblem => _localGroups.Problem;
+    internal NodeContext Context { get; }
 
-    /// <inheritdoc cref="ReplicaMonitor.Problem"/>
-    internal string? ReplicaProblem => _replicaMonitor.Problem;
+    internal ViewPublisher Views { get; }
 
-    /// <inheritdoc cref="UnstoredCopyCounter.Problem"/>
-    internal string? UnstoredCopyProblem =>
-        _localGroups.All.Select(group => group.UnstoredCopies.Problem).OfType<string>().FirstOrDefault();
-
-    /// <inheritdoc cref="FullGroupMonitor.Problem"/>
-    internal string? FullGroupProblem =>
-        _localGroups.All.Select(group => group.FullGroupMonitor.Problem).OfType<string>().FirstOrDefault();
-
-    /// <summary>One health message for each group whose origin is failing or overloaded.</summary>
-    internal IEnumerable<string> OriginProblems =>
-        _localGroups.All.Select(group => group.OriginProblem).OfType<string>();
-
-    /// <inheritdoc cref="GroupRegistry.All"/>
-    internal IEnumerable<LocalGroup> LocalGroups => _localGroups.All;
-
-    /// <summary>The groups that the database numbers of the Redis protocol stand for.</summary>
-    internal DatabaseTable Databases { get; }
-
-    /// <summary>The names of the groups to list for clients: the declared groups, and the databases in use.</summary>
-    internal IEnumerable<string> GroupNames =>
-        _groups.Keys.Union(DatabaseNames.All.Skip(1).Where(_localGroups.IsKnown), StringComparer.Ordinal);
-
-    internal ClusterView View => _views.Current;
-
-    internal ViewPublisher Views => _views;
-
-    /// <summary>The addresses at which cluster-aware Redis clients reach the members.</summary>
-    internal ClientAddressDirectory ClientAddresses => field ??= new(_views, Reports, _node);
+    internal GroupRegistry LocalGroups { get; }
 
     internal ReplicationContext Replication { get; }
-
-    /// <summary>The publish/subscribe service that broadcasts messages to all members.</summary>
-    internal PubSubService Channels { get; }
-
-    /// <summary>Reports the changes of keys as keyspace notifications, and to clients that cache values.</summary>
-    internal KeyEventHub KeyEvents { get; }
-
-    /// <inheritdoc cref="PinyonNodeOptions.MemoryPlan"/>
-    internal MemoryPlan MemoryPlan => _node.MemoryPlan;
 
     /// <summary>Creates the report that describes this node to operators.</summary>
     internal MemberReporter Reporter { get; }
 
-    /// <summary>Collects the reports of all members.</summary>
-    internal ReportCollector Reports { get; }
-
-    /// <summary>Receives the refusals of the front ends' connection limits.</summary>
-    internal RefusalMonitor Refusals { get; }
-
-    internal ReplicaConfirmer Confirmer { get; }
-
-    internal BackgroundTasks Tasks => _node.Tasks;
-
-    internal TimeProvider Time => _node.TimeProvider;
-
-    internal SlotSet ServedSlots => View.ServedSlots;
-
-    /// <summary>The maintenance of front ends. It runs ten times a second, and must not block.</summary>
-    internal Action? OnTick { get; set; }
-
-    /// <summary>Hands a front end's state to the other members. A graceful leave waits for it.</summary>
-    internal Func<CancellationToken, Task>? OnLeaving { get; set; }
-
-    /// <inheritdoc cref="NodeContext.OnHashImported"/>
-    internal Action<string, CacheKey>? OnHashImported
-    {
-        get => _node.OnHashImported;
-        set => _node.OnHashImported = value;
-    }
-
-    /// <summary>Whether <see cref="LeaveAsync"/> has been called.</summary>
-    internal bool IsLeaving => _node.IsLeaving;
-
-    /// <summary>The callback that reads the peer port's statistics, or null while the node has no peer port.</summary>
-    internal Func<PeerPortStatistics>? ReadPeerPortStatistics { get; set; }
-
-    /// <summary>The record of contacts with nodes of other clusters, or null while the node has no peer port.</summary>
-    internal ForeignNodeLog? ForeignNodes { get; set; }
-
-    /// <summary>
-    /// A health message about a foreign node that has recently answered where this node expects a member, or null.
-    /// </summary>
-    internal string? ForeignNodeProblem => ForeignNodes?.Problem is { } problem
-        ? $"{problem} No data is exchanged with it. Check the cluster name and the configured addresses."
-        : null;
-
-    /// <inheritdoc cref="MembershipMonitor.Problem"/>
-    internal string? MembershipProblem => _membershipMonitor.Problem;
-
-    /// <summary>Why this member cannot join its cluster, or null. A client never waits to join.</summary>
-    internal string? JoinObstacle => IsClient ? null : _node.StartGate.Obstacle;
-
-    /// <inheritdoc cref="NodeContext.IsClient"/>
-    internal bool IsClient => _node.IsClient;
-
-    /// <inheritdoc cref="IDiscoveryHealth.IsSeparated"/>
-    internal bool IsSeparated => Membership is IDiscoveryHealth { IsSeparated: true };
-
-    /// <summary>The membership provider that supplies the member list.</summary>
-    internal IMembershipProvider Membership => _views.Membership;
-
     /// <summary>The limits on memory used by messages that are sent to and received from other members.</summary>
     internal MessageBudgets Budgets { get; }
-
-    /// <inheritdoc cref="NodeContext.TransactionMemory"/>
-    internal MemoryBudget TransactionMemory => _node.TransactionMemory;
-
-    /// <inheritdoc cref="MemoryPlan.RequestBytes"/>
-    internal MemoryBudget RequestMemory { get; }
 
     /// <summary>The handler to which the transport passes requests from other members.</summary>
     internal IPeerHandler Handler { get; }
@@ -386,15 +258,15 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
     /// The Redis databases <c>db1</c> to <c>db15</c> need no declaration if a member has the group <c>default</c>.
     /// </remarks>
     /// <exception cref="ArgumentException">The node has no group with that name.</exception>
-    public CacheGroup GetGroup(string name) => OpenGroup(name) ?? throw new ArgumentException(
-        $"There is no group '{name}'. Available groups: {string.Join(", ", _groups.Keys)}.", nameof(name));
+    public CacheGroup GetGroup(string name) => Api.Groups.Open(name) ?? throw new ArgumentException(
+        $"There is no group '{name}'. Available groups: {string.Join(", ", Api.Groups.DeclaredNames)}.", nameof(name));
 
     /// <summary>Returns the member that owns <paramref name="key"/> according to this node's slot table.</summary>
     /// <remarks>
     /// The owner is the same in all groups without <see cref="GroupOptions.UseHashTags"/>. For a group with hash tags,
     /// use <see cref="CacheGroup.GetOwner"/>.
     /// </remarks>
-    public Member GetOwner(CacheKey key) => View.GetAssignedOwner(key.WithHashTags(useHashTags: false).Slot);
+    public Member GetOwner(CacheKey key) => Views.Current.GetAssignedOwner(key.WithHashTags(useHashTags: false).Slot);
 
     /// <summary>
     /// Pings a member and updates request routing at once: requests return to a member that has recovered, and go to
@@ -404,7 +276,7 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
     public async Task<bool> PingAsync(string member, CancellationToken cancellationToken = default)
     {
         CallerContext.LeaveInAsyncMethod();
-        return View.FindLink(member) is { } link
+        return Views.Current.FindLink(member) is { } link
             ? await link.ProbeAsync().WaitAsync(cancellationToken)
             : member == Self.Name;
     }
@@ -427,32 +299,32 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
     public async Task JoinAsync(CancellationToken cancellationToken = default)
     {
         CallerContext.LeaveInAsyncMethod();
-        if (_node.StartGate.Obstacle is not null) return;
+        if (Context.StartGate.Obstacle is not null) return;
         if (_connector is not null)
         {
             await _connector.StartAsync(cancellationToken);
-            _localGroups.CompleteJoin();
+            LocalGroups.CompleteJoin();
             return;
         }
 
-        if (Membership is not IJoinableMembershipProvider) await ThrowIfNameIsTakenAsync(cancellationToken);
-        await _views.RefreshAsync();
+        if (Views.Membership is not IJoinableMembershipProvider) await ThrowIfNameIsTakenAsync(cancellationToken);
+        await Views.RefreshAsync();
         bool mayJoin = _slots.HasStarted || await _joinCondition.CheckAsync(cancellationToken);
         if (mayJoin) await JoinNowAsync(cancellationToken);
-        else _node.Tasks.Run(() => JoinLaterAsync(_node.Tasks.Stopping));
+        else Context.Tasks.Run(() => JoinLaterAsync(Context.Tasks.Stopping));
     }
 
     private async Task JoinLaterAsync(CancellationToken cancellationToken)
     {
         await _joinCondition.WaitAsync(cancellationToken);
-        if (!IsLeaving) await JoinNowAsync(cancellationToken);
+        if (!Context.IsLeaving) await JoinNowAsync(cancellationToken);
     }
 
     private async Task JoinNowAsync(CancellationToken cancellationToken)
     {
         await _slots.JoinAsync(cancellationToken);
-        _localGroups.CompleteJoin();
-        _node.StartGate.Open();
+        LocalGroups.CompleteJoin();
+        Context.StartGate.Open();
     }
 
     /// <summary>
@@ -471,12 +343,12 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
     {
         using var scope = CallerContext.Leave();
         Task migration = _connector?.LeaveAsync() ?? MigrateAsync();
-        return OnLeaving is null ? migration : Task.WhenAll(migration, OnLeaving(cancellationToken));
+        return Api.OnLeaving is null ? migration : Task.WhenAll(migration, Api.OnLeaving(cancellationToken));
 
         async Task MigrateAsync()
         {
             await _slots.LeaveAsync(timeout, cancellationToken);
-            await _views.Clients.SendTopologyAsync();
+            await Views.Clients.SendTopologyAsync();
         }
     }
 
@@ -489,54 +361,6 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
 
     /// <inheritdoc cref="DisposeAsync"/>
     public void Dispose() => BlockingCall.Dispose(this);
-
-    /// <summary>Runs <paramref name="action"/> when this node has joined its cluster, or now if it has.</summary>
-    internal void WhenJoined(Action action)
-    {
-        _node.Tasks.Observe(RunAsync());
-
-        async Task RunAsync()
-        {
-            await _node.StartGate.Opened;
-            action();
-        }
-    }
-
-    /// <summary>Returns the local storage and request handling of the group named <paramref name="group"/>.</summary>
-    internal LocalGroup GetLocalGroup(string group) =>
-        _localGroups.Find(group) ?? throw new ArgumentException($"There is no group '{group}'.", nameof(group));
-
-    /// <summary>Returns a declared group or a database, or null. Creates a database that is not in use yet.</summary>
-    internal CacheGroup? OpenGroup(string name)
-    {
-        if (_groups.TryGetValue(name, out CacheGroup? declared)) return declared;
-        using var scope = CallerContext.Leave();
-        return _localGroups.OpenDatabase(name) is { } database
-            ? _undeclaredGroups.GetValue(database, _createUndeclaredGroup)
-            : null;
-    }
-
-    /// <summary>Returns a declared group or a database that some member uses, or null.</summary>
-    internal CacheGroup? FindGroup(string name) =>
-        _groups.ContainsKey(name) || _localGroups.IsKnown(name) ? OpenGroup(name) : null;
-
-    /// <summary>Returns a group that only other members or clients declare, or null.</summary>
-    internal CacheGroup? OpenUndeclaredGroup(string name) => _localGroups.FindOrCreate(name) is { } group
-        ? _undeclaredGroups.GetValue(group, _createUndeclaredGroup)
-        : null;
-
-    /// <summary>Returns whether this node's own options name a group.</summary>
-    internal bool IsDeclared(string group) => _groups.ContainsKey(group);
-
-    /// <summary>
-    /// Returns whether this node has received the slots that were assigned to it when it joined. Once true, the result
-    /// stays true during the imports that later membership changes cause.
-    /// </summary>
-    internal bool HasImportedInitialSlots()
-    {
-        if (!_hasImportedSlots && View.States.Importing.IsEmpty) _hasImportedSlots = true;
-        return _hasImportedSlots;
-    }
 
     private static List<string> Validate(PinyonNodeOptions options)
     {
@@ -560,9 +384,9 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
     // this method asks the process at this node's listed address for its run ID, and compares it with its own.
     private async Task ThrowIfNameIsTakenAsync(CancellationToken cancellationToken)
     {
-        if (_probe is null || View.Links.IsEmpty) return;
+        if (_probe is null || Views.Current.Links.IsEmpty) return;
         Member? listed = await _probe.ProbeAsync(Self.Address, cancellationToken);
-        if (listed?.Name == Self.Name && listed.RunId != _node.RunId) throw new NameConflictException(listed);
+        if (listed?.Name == Self.Name && listed.RunId != Context.RunId) throw new NameConflictException(listed);
     }
 
     // Runs before each request of a client that is not connected.
@@ -572,11 +396,11 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
         await _connector!.CatchUpAsync();
     }
 
-    private ClusterConnector CreateConnector(ClientOptions options)
+    private ClusterConnector CreateConnector(ClientNodeOptions options, PubSubService channels)
     {
-        var discovery = new ServerDiscovery(options, _views, _node);
-        var connector = new ClusterConnector(discovery, (MutableMembership)Membership, _views, _node);
-        connector.Handler = new ClientRequestHandler(connector, _localGroups, Channels, _node)
+        var discovery = new ServerDiscovery(options, Views, Context);
+        var connector = new ClusterConnector(discovery, (MutableMembership)Views.Membership, Views, Context);
+        connector.Handler = new ClientNodeRequestHandler(connector, LocalGroups, channels, Context)
         {
             Reporter = Reporter,
             Budget = Budgets.RepliesSent,
@@ -585,75 +409,49 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
     }
 
     private LocalGroup CreateLocalGroup(GroupOptions group, bool hasShare, PinyonNodeOptions options) =>
-        new(group, _memory, hasShare, options.ReplicaTimeout, _views, Replication, _node);
+        new(group, _memory, hasShare, options.ReplicaTimeout, Views, Replication, Context);
 
-    private CacheGroup CreateCacheGroup(LocalGroup localGroup, TimeSpan requestTimeout)
+    private CacheGroupTable CreateCacheGroups(LocalGroup[] declared, PinyonNodeOptions options)
     {
-        var router = new RequestRouter(localGroup, Budgets.Reassembly, _views, requestTimeout, _node)
+        var leaseWaiters = new LeaseWaiterLimiter(options.MemoryPlan.LeaseWaiters);
+        var scans = new ScanPassCache();
+        return new CacheGroupTable(declared, LocalGroups, group =>
         {
-            LeaseWaiters = _leaseWaiters,
-        };
-        if (localGroup.Options.AuditRatio > 0) router.Audits = new AuditClient(router, _node);
-
-        var scanner = new ClusterScanner(router, _scanPasses, _views);
-        return new CacheGroup(
-            router,
-            new Broadcaster(localGroup, _views, _node),
-            new KeyExplainer(router, _views, _node),
-            scanner,
-            new KeyLister(scanner, _views),
-            router.Leases);
+            var router = new RequestRouter(group, Budgets.Reassembly, Views, options.RequestTimeout, Context);
+            return new CacheGroup(router, leaseWaiters, scans, Views, Context);
+        });
     }
 
-    // Sweeps every group, because the invalidated entries of any group count against the node's limit on unevictable
-    // entries.
-    private bool RemoveInvalidatedEntries()
+    private void TickEverySecond()
     {
-        bool hasRemoved = false;
-        foreach (LocalGroup group in _localGroups.All) hasRemoved |= group.RemoveInvalidatedEntries();
-        return hasRemoved;
-    }
-
-    private void SweepAfterEviction(long writtenBytes)
-    {
-        foreach (LocalGroup group in _localGroups.All) group.SweepAfterEviction(writtenBytes);
-    }
-
-    private void CheckHealth()
-    {
-        _localGroups.Maintain();
-        NodeStatistics now = Statistics;
-        _monitor.Check(now, RingChecksum, View.TakeRingMismatch(), _node.Time.Now);
-        _membershipMonitor.Check();
-        _replicaMonitor.Check();
+        LocalGroups.Maintain();
+        Api.Health.Check(_slots.HasStarted);
         Reporter.ClientLoads.Tick();
-        KeyEvents.Notifier.RepeatSetting();
-        if (_node.StartGate.IsOpen && now.Migration.SlotsImporting == 0) _hasImportedSlots = true;
-        if (_slots.HasStarted && !IsLeaving) _monitor.LogImportProgress(now.Migration.SlotsImporting);
+        _keyEvents.Notifier.RepeatSetting();
     }
 
     private void Tick()
     {
         try
         {
-            _node.KeyHistory.Tick(_node.EntryTime.Now);
+            Context.KeyHistory.Tick(Context.EntryTime.Now);
             _slots.Tick();
-            _views.Tick();
-            _views.Clients.Tick();
+            Views.Tick();
+            Views.Clients.Tick();
             _connector?.Tick();
             _renewals.Tick();
-            KeyEvents.Tick();
-            foreach (LocalGroup localGroup in _localGroups.All) localGroup.Tick(MaxWorkPerTick);
+            _keyEvents.Tick();
+            foreach (LocalGroup localGroup in LocalGroups.All) localGroup.Maintenance.Tick(MaxWorkPerTick);
             _memory.Tick();
-            OnTick?.Invoke();
-            if (Interlocked.Increment(ref _tickCount) % TicksPerHealthCheck == 0) CheckHealth();
+            Api.OnTick?.Invoke();
+            if (Interlocked.Increment(ref _tickCount) % TicksPerSecond == 0) TickEverySecond();
             _isMaintenanceFailing = false;
         }
         catch (Exception exception)
         {
             // Log the exception instead of rethrowing it, because an exception from a timer callback would terminate
             // the process. In a series of failures, log only the first.
-            if (!_isMaintenanceFailing) NodeLog.MaintenanceFailed(_node.Logger, exception);
+            if (!_isMaintenanceFailing) NodeLog.MaintenanceFailed(Context.Logger, exception);
             _isMaintenanceFailing = true;
         }
     }

@@ -15,8 +15,8 @@ public sealed class DatabaseTests
     {
         PinyonNode node = cluster.Nodes[0].Node;
         long budget = node.Statistics.BudgetBytes;
-        node.GroupNames.ShouldBe([Default]);
-        node.FindGroup("db1").ShouldBeNull();
+        node.Api.Groups.Names.ShouldBe([Default]);
+        node.Api.Groups.Find("db1").ShouldBeNull();
 
         CacheGroup database = node.GetGroup("db1");
         (await database.GetAsync("key")).ShouldBeNull();
@@ -54,7 +54,7 @@ public sealed class DatabaseTests
         VirtualNode application = await cluster.AddAsync(pinyon => pinyon.AddGroup("users", _ => { }));
         await cluster.AdvanceAsync(TimeSpan.FromMinutes(5));
 
-        application.GetGroup("db2").Options.ReplicaCount.ShouldBe(1);
+        application.GetGroup("db2").Api.Options.ReplicaCount.ShouldBe(1);
         application.GetGroup("db2").Statistics.Entries.ShouldBe(Keys.Length);
     });
 
@@ -75,7 +75,7 @@ public sealed class DatabaseTests
     {
         await cluster.Nodes[0].GetGroup("db15").SetAsync("key", Value);
 
-        foreach (VirtualNode node in cluster.Nodes) (await node.Node.Databases.FindInUseAsync()).ShouldBe([0, 15]);
+        foreach (VirtualNode node in cluster.Nodes) (await node.Node.Api.Databases.FindInUseAsync()).ShouldBe([0, 15]);
     });
 
     [Theory]

@@ -20,7 +20,7 @@ public sealed class JoinTests
         using IHost first = Build("a", ports[0], []);
         using IHost second = Build("b", ports[1], [new HostPort("127.0.0.1", ports[0])]);
         await first.StartAsync(Token);
-        var source = first.Services.GetRequiredService<PinyonNode>().Membership.ShouldBeOfType<GossipMembership>();
+        var source = first.Services.GetRequiredService<PinyonNode>().Api.Membership.ShouldBeOfType<GossipMembership>();
 
         await second.StartAsync(Token);
         await SeesAsync(source, "a", "b");

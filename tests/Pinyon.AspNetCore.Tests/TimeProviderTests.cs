@@ -5,7 +5,7 @@ using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Time.Testing;
 using Pinyon.AspNetCore.Hosting;
 using Pinyon.Peering;
-using Pinyon.Timing;
+using Pinyon.Primitives;
 using Pinyon.TestKit;
 using Pinyon.TestKit.Processes;
 

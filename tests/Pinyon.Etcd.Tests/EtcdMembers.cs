@@ -1,5 +1,4 @@
 using System.Collections.Concurrent;
-using Pinyon.Membership;
 
 namespace Pinyon.Etcd.Tests;
 

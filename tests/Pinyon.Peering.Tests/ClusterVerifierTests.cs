@@ -1,6 +1,5 @@
 using Microsoft.Extensions.Time.Testing;
 using Pinyon.Diagnostics;
-using Pinyon.Membership;
 using Pinyon.Membership.Gossip.Messages;
 using Pinyon.Messages;
 using Pinyon.Peering.Connections;
@@ -55,7 +54,7 @@ public sealed class ClusterVerifierTests : IDisposable
         await using PeerHost host = await PeerHost.StartAsync(_handler, CreateOptions("billing"));
         PeeringOptions options = CreateOptions("shop");
         using var transport = new PeerTransport(options);
-        var gossip = new GossipClient(options, _ => null);
+        var gossip = new GossipTransport(options, _ => null);
         var address = new HostPort("127.0.0.1", host.Address.Port);
 
         (await transport.ProbeAsync(address, Token)).ShouldBeNull();

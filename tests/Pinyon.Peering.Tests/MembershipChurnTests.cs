@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using System.Runtime.CompilerServices;
 using Pinyon.Peering.Tests.Hosting;
+using Pinyon.TestKit;
 using Pinyon.TestKit.Processes;
 
 namespace Pinyon.Peering.Tests;

@@ -1,6 +1,6 @@
-using Pinyon.Budgets;
 using Pinyon.Messages;
 using Pinyon.Peering.Tests.Hosting;
+using Pinyon.Primitives;
 using Pinyon.Testing.InProcess;
 using Pinyon.TestKit;
 

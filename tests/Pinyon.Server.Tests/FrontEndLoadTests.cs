@@ -2,7 +2,7 @@ using System.Net.Sockets;
 using System.Text;
 using Grpc.Core;
 using Microsoft.Extensions.DependencyInjection;
-using Pinyon.Analysis;
+using Pinyon.FrontEnds;
 using Pinyon.Server.Access;
 using Pinyon.Server.Http.Limits;
 using Pinyon.Server.Tests.Grpc;
@@ -63,7 +63,7 @@ public sealed class FrontEndLoadTests
     }
 
     private static Task<AnalysisReport> AnalyzeAsync(GrpcServer server) =>
-        server.App.Services.GetRequiredService<PinyonNode>().Reports.AnalyzeAsync(_ => true, true, Cancellation);
+        server.App.Services.GetRequiredService<PinyonNode>().Api.Reports.AnalyzeAsync(_ => true, true, Cancellation);
 
     private static async Task CallRedisAsync(int port, string commands)
     {

@@ -67,7 +67,7 @@ internal sealed class Bystanders
         SimulatedNode node = _world.AnyNode();
         Operation get = Begin(node, OperationKind.Get);
         CacheGroup group = node.Node.GetGroup(KeySet.Group);
-        IReadOnlyList<BatchGetResult> results = await group.GetManyIfPresentAsync(_keys, long.MaxValue);
+        IReadOnlyList<BatchGetResult> results = await group.Api.GetManyIfPresentAsync(_keys, long.MaxValue);
         Moment end = _history.Now();
         foreach (BatchGetResult result in results)
         {

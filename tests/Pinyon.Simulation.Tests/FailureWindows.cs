@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using Pinyon.Testing.InProcess;
+using Pinyon.TestKit;
 using Pinyon.TestKit.Histories;
 
 namespace Pinyon.Simulation.Tests;

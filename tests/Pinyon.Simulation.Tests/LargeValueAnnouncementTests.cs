@@ -1,4 +1,6 @@
+using Pinyon.FrontEnds;
 using Pinyon.Testing.InProcess;
+using Pinyon.TestKit;
 using Pinyon.TestKit.Network;
 
 namespace Pinyon.Simulation.Tests;
@@ -22,8 +24,8 @@ public sealed class LargeValueAnnouncementTests
 
             await client.GetGroup("pages").SetAsync("home", new CacheValue(new byte[200_000]));
 
-            a.GetLocalGroup("pages").Contains("home").ShouldBeTrue();
-            b.GetLocalGroup("pages").Contains("home").ShouldBeTrue();
+            a.GetLocalGroup("pages").KeyReader.Contains("home").ShouldBeTrue();
+            b.GetLocalGroup("pages").KeyReader.Contains("home").ShouldBeTrue();
         });
 
     private PinyonNode Start(SimulatedNetwork network, Member member, string group)
@@ -32,7 +34,7 @@ public sealed class LargeValueAnnouncementTests
         {
             Name = member.Name,
             Membership = new StaticMembership(Members),
-            Client = Members.Contains(member) ? null : new ClientOptions([Members[0].Address]),
+            Client = Members.Contains(member) ? null : new ClientNodeOptions([Members[0].Address]),
             Transport = new SimulatedProcess(network.CreateTransport(member, _time)),
             MemoryBytes = 16 << 20,
             TimeProvider = _time,

@@ -1,6 +1,6 @@
 using System.Text;
 using Pinyon.Messages;
-using Pinyon.Routing;
+using Pinyon.Placement;
 using Pinyon.TestKit.Histories;
 
 namespace Pinyon.Simulation.Tests;

@@ -1,8 +1,8 @@
 using System.Text;
+using Pinyon.FrontEnds;
 using Pinyon.Messages;
 using Pinyon.Requests;
 using Pinyon.TestKit.Histories;
-using Pinyon.Transactions;
 
 namespace Pinyon.Simulation.Tests;
 
@@ -31,7 +31,7 @@ internal sealed class PipelineRequest(
         Command[] routed = [.. commands.SkipWhile(TryRunLocally)];
 
         long maxValueBytes = world.Random.Next(2) == 0 ? FewValueBytes : long.MaxValue;
-        OrderedBatch batch = Group.CreateBatch(routed.Length, maxValueBytes, holdsMisses: false);
+        OrderedBatch batch = Group.Api.CreateBatch(routed.Length, maxValueBytes, holdsMisses: false);
         foreach (Command command in routed) batch.Add(command.PeerOperation, command.Item);
         foreach ((int index, Command command) in routed.Index())
         {
@@ -41,11 +41,11 @@ internal sealed class PipelineRequest(
         }
     }
 
-    private static TransactionKind GetTransactionKind(Operation operation) => operation switch
+    private static ProcedureKind GetProcedureKind(Operation operation) => operation switch
     {
-        { IsUpdate: true } => TransactionKind.Update,
-        { IsWrite: true } => TransactionKind.PlainWrite,
-        _ => TransactionKind.ReadOnly,
+        { IsUpdate: true } => ProcedureKind.Update,
+        { IsWrite: true } => ProcedureKind.PlainWrite,
+        _ => ProcedureKind.ReadOnly,
     };
 
     private Command CreateCommand(long pipeline)
@@ -61,9 +61,9 @@ internal sealed class PipelineRequest(
         string[] declared = world.Random.NextDouble() < SeveralSlotsShare
             ? [.. twins.Union(Twins.WithTwin(keys[world.Random.Next(keys.Count)]), StringComparer.Ordinal)]
             : twins;
-        var transaction = new PeerTransaction(SimulatedProcedure.Name, [.. declared.Select(key => new CacheKey(key))]);
+        var transaction = new PeerProcedure(SimulatedProcedure.Name, [.. declared.Select(key => new CacheKey(key))]);
         PeerItem item = transaction.ToItem(SimulatedProcedure.CreateArgument(operation, declared));
-        return new Command(operation, declared, GetTransactionKind(operation).ToOperation(), item);
+        return new Command(operation, declared, GetProcedureKind(operation).ToOperation(), item);
     }
 
     private Operation BeginOperation()
@@ -98,8 +98,8 @@ internal sealed class PipelineRequest(
         PeerItem item = command.Item;
         ItemOutcome outcome = default;
         bool hasRun = command.PeerOperation is PeerOperation.Set
-            && Group.Local.TrySet(item.Key.Bytes.Span, item.Value.Span, timeToLive: 0, out outcome);
-        if (item.Transaction is not null && TryRunTransaction(command, out PeerResult result))
+            && Group.Api.Local.TrySet(item.Key.Bytes.Span, item.Value.Span, timeToLive: 0, out outcome);
+        if (item.Procedure is not null && TryRunTransaction(command, out PeerResult result))
         {
             hasRun = true;
             outcome = FailureMapper.ResolveStatus(new ItemOutcome(result));
@@ -111,7 +111,7 @@ internal sealed class PipelineRequest(
 
     private bool TryRunTransaction(Command command, out PeerResult result)
     {
-        using Transaction transaction = Group.CreateTransaction(GetTransactionKind(command.Operation));
+        using IProcedureContext transaction = Group.Api.CreateProcedureContext(GetProcedureKind(command.Operation));
         foreach (string key in command.Keys) transaction.Declare(Encoding.ASCII.GetBytes(key).AsSpan());
         bool hasBegun = transaction.TryBegin();
         result = hasBegun ? new(PeerStatus.Executed, SimulatedProcedure.Run(transaction, command.Item.Value)) : default;
@@ -124,7 +124,7 @@ internal sealed class PipelineRequest(
         if (outcome.Result.Status is PeerStatus.SeveralOwners)
         {
             // Only a plain write is repeated after a lost reply, so only its first attempt can have been applied.
-            bool isPlainWrite = command.PeerOperation is PeerOperation.WriteTransaction;
+            bool isPlainWrite = command.PeerOperation is PeerOperation.WriteProcedure;
             ended = ended with { Outcome = isPlainWrite ? OperationOutcome.Unknown : OperationOutcome.Failed };
         }
 
@@ -146,14 +146,14 @@ internal sealed class PipelineRequest(
     // Returns the value that a command has found in each of its keys. A plain write returns none.
     private static long?[] ReadValues(Command command, PeerResult result)
     {
-        if (command.Item.Transaction is null)
+        if (command.Item.Procedure is null)
         {
             bool hasValue = command.PeerOperation is PeerOperation.Get && result.Status is PeerStatus.Found;
             return [hasValue ? long.Parse(result.Value.Span) : null];
         }
 
         result.Status.ShouldBe(PeerStatus.Executed);
-        return command.PeerOperation is PeerOperation.WriteTransaction
+        return command.PeerOperation is PeerOperation.WriteProcedure
             ? new long?[command.Keys.Length]
             : SimulatedProcedure.ParseResult(result.Value.Span);
     }

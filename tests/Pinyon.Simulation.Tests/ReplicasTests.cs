@@ -1,4 +1,5 @@
 using Pinyon.Messages;
+using Pinyon.TestKit;
 
 namespace Pinyon.Simulation.Tests;
 

@@ -1,3 +1,4 @@
+using Pinyon.FrontEnds;
 using Pinyon.TestKit.Histories;
 
 namespace Pinyon.Simulation.Tests;

@@ -1,6 +1,7 @@
 using Pinyon.Membership.Gossip;
 using Pinyon.Operations;
 using Pinyon.Testing.InProcess;
+using Pinyon.TestKit;
 
 namespace Pinyon.Simulation.Tests;
 
@@ -17,7 +18,7 @@ internal sealed record SimulatedNode(
     /// <summary>Whether the node has begun to leave, and may exit at any moment.</summary>
     public bool IsLeaving { get; set; }
 
-    public Member Member => Node.IsClient ? new(Node.Self.Name, $"{Node.Self.Name}:1") : Node.Self;
+    public Member Member => Node.Api.IsClient ? new(Node.Self.Name, $"{Node.Self.Name}:1") : Node.Self;
 
     public CacheGroup Group { get; } = Node.GetGroup(PinyonNodeOptions.DefaultGroup);
 

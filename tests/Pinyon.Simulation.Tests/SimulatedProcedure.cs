@@ -1,6 +1,6 @@
 using System.Text;
+using Pinyon.FrontEnds;
 using Pinyon.TestKit.Histories;
-using Pinyon.Transactions;
 
 namespace Pinyon.Simulation.Tests;
 
@@ -22,7 +22,7 @@ internal static class SimulatedProcedure
     public static long?[] ParseResult(ReadOnlySpan<byte> result) => Array.ConvertAll(
         Encoding.ASCII.GetString(result).Split(' '), text => text is Missing ? (long?)null : long.Parse(text));
 
-    public static ReadOnlyMemory<byte> Run(ITransactionView view, ReadOnlyMemory<byte> argument)
+    public static ReadOnlyMemory<byte> Run(IProcedureView view, ReadOnlyMemory<byte> argument)
     {
         string[] words = Encoding.ASCII.GetString(argument.Span).Split(' ');
         var kind = Enum.Parse<OperationKind>(words[0]);
@@ -31,7 +31,7 @@ internal static class SimulatedProcedure
         return Encoding.ASCII.GetBytes(string.Join(' ', previous));
     }
 
-    private static string Apply(ITransactionView view, OperationKind kind, byte[] key, byte[] value)
+    private static string Apply(IProcedureView view, OperationKind kind, byte[] key, byte[] value)
     {
         bool exists = view.TryRead(key, out _, out ReadOnlySpan<byte> old);
         string previous = exists ? Encoding.ASCII.GetString(old) : Missing;

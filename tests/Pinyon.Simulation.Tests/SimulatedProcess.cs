@@ -1,4 +1,3 @@
-using Pinyon.Budgets;
 using Pinyon.Messages;
 
 namespace Pinyon.Simulation.Tests;
@@ -41,7 +40,7 @@ internal sealed class SimulatedProcess(IPeerTransport network) : IPeerTransport,
 
     public IGroupExchange? Groups => Handler!.Groups;
 
-    public IClientSession AcceptClient(string name, IPeer client) =>
+    public IClientNodeSession AcceptClient(string name, IPeer client) =>
         new Session(this, Handler!.AcceptClient(name, new Peer(this, Member.ForClient(name), client)));
 
     public void Stop() => Stopping.Cancel();
@@ -74,7 +73,7 @@ internal sealed class SimulatedProcess(IPeerTransport network) : IPeerTransport,
         if (timeout < TimeSpan.Zero || timeout > TimeSpan.FromMinutes(1)) Violation = $"A {operation} had no deadline.";
     }
 
-    private sealed class Session(SimulatedProcess process, IClientSession inner) : IClientSession
+    private sealed class Session(SimulatedProcess process, IClientNodeSession inner) : IClientNodeSession
     {
         public ValueTask<PeerReply> HandleAsync(PeerRequest request, CancellationToken cancellationToken) =>
             process.HandleAsync(inner, request, cancellationToken);
@@ -114,7 +113,7 @@ internal sealed class SimulatedProcess(IPeerTransport network) : IPeerTransport,
             if (process.IsStopped) throw Ended();
             process.Check(request.Operation, timeout);
             bool isWrite = request.Operation is PeerOperation.Set or PeerOperation.Delete
-                or PeerOperation.WriteTransaction or PeerOperation.UpdateTransaction;
+                or PeerOperation.WriteProcedure or PeerOperation.UpdateProcedure;
             if (isWrite) process.Writes.Add((to.Name, request));
             process.Trace?.Invoke($"{MessageText.Of(to, request)} is sent");
             try

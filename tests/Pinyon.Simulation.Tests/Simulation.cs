@@ -1,3 +1,4 @@
+using Pinyon.Primitives;
 using Pinyon.Testing.InProcess;
 using Pinyon.TestKit.Histories;
 

@@ -1,6 +1,6 @@
 using System.Globalization;
 using System.Text;
-using Pinyon.Routing;
+using Pinyon.Primitives;
 using Pinyon.TestKit.Histories;
 
 namespace Pinyon.Simulation.Tests;
@@ -29,6 +29,6 @@ internal sealed record SimulationResult(IReadOnlyList<Operation> History, EventL
                 .Append(CultureInfo.InvariantCulture, $"{each.Version}\n");
         }
 
-        return MemberHash.Of(Encoding.UTF8.GetBytes(text.Append(Time.Ticks).ToString()));
+        return StableHash.Of(Encoding.UTF8.GetBytes(text.Append(Time.Ticks).ToString()));
     }
 }

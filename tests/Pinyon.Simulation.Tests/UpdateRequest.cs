@@ -1,6 +1,5 @@
-using Pinyon.Requests;
+using Pinyon.FrontEnds;
 using Pinyon.TestKit.Histories;
-using Pinyon.Transactions;
 
 namespace Pinyon.Simulation.Tests;
 
@@ -38,20 +37,20 @@ internal sealed class UpdateRequest(
         long digits = world.NextValue();
         Operation append = client.Begin(node, OperationKind.Append) with { Argument = digits };
         return SendAsync(append, async () =>
-            append with { Length = $"{await TransactAsync(append)}{digits}".Length });
+            append with { Length = $"{await CallAsync(append)}{digits}".Length });
     }
 
     private Task GetAndSetAsync()
     {
         long value = world.NextValue();
         Operation swap = client.Begin(node, OperationKind.GetAndSet, value);
-        return SendAsync(swap, async () => swap with { Before = await TransactAsync(swap) });
+        return SendAsync(swap, async () => swap with { Before = await CallAsync(swap) });
     }
 
     private Task GetAndRemoveAsync()
     {
         Operation take = client.Begin(node, OperationKind.GetAndRemove);
-        return SendAsync(take, async () => take with { Before = await TransactAsync(take) });
+        return SendAsync(take, async () => take with { Before = await CallAsync(take) });
     }
 
     private Task ExpireAsync()
@@ -79,11 +78,11 @@ internal sealed class UpdateRequest(
     }
 
     // Applies an update in a transaction, as Redis commands do, and returns the key's previous value.
-    private async Task<long?> TransactAsync(Operation update)
+    private async Task<long?> CallAsync(Operation update)
     {
         byte[] argument = SimulatedProcedure.CreateArgument(update, [key]);
-        var call = new ProcedureCall(SimulatedProcedure.Name, TransactionKind.Update, [new CacheKey(key)], argument);
-        ItemOutcome outcome = await Group.TransactAsync(call);
+        var call = new ProcedureCall(SimulatedProcedure.Name, ProcedureKind.Update, [new CacheKey(key)], argument);
+        ItemOutcome outcome = await Group.Api.CallAsync(call);
         if (outcome.Error is { } error) throw error;
         outcome.IsExecuted.ShouldBeTrue();
         return SimulatedProcedure.ParseResult(outcome.Value.Span)[0];

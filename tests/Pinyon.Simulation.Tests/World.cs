@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Logging.Abstractions;
+using Pinyon.FrontEnds;
 using Pinyon.Membership.Gossip;
 using Pinyon.Messages;
 using Pinyon.Testing.InProcess;
@@ -82,7 +83,7 @@ internal sealed class World : IAsyncDisposable
                     Zone = scenario.HasZones ? $"zone{i % 2}" : "",
                 })];
         _nodes = [.. all.Select(member => Start(member, all))];
-        var client = new ClientOptions(Running.Select(node => node.Member.Address));
+        var client = new ClientNodeOptions(Running.Select(node => node.Member.Address));
         Applications = [.. Enumerable.Range(1, scenario.Applications)
             .Select(i => Start(new Member($"app{i}", $"app{i}:1"), all, client: client))];
         Bystanders = new Bystanders(this, time);
@@ -278,7 +279,7 @@ internal sealed class World : IAsyncDisposable
     }
 
     private SimulatedNode Start(
-        Member member, IReadOnlyList<Member> members, bool joins = false, ClientOptions? client = null)
+        Member member, IReadOnlyList<Member> members, bool joins = false, ClientNodeOptions? client = null)
     {
         joins |= Scenario.Gossips;
         var time = new NodeTimeProvider(_time, UpTo(2 * Scenario.ClockError) - Scenario.ClockError);
@@ -326,7 +327,7 @@ internal sealed class World : IAsyncDisposable
         }
 
         var node = new PinyonNode(options);
-        node.Procedures.Register(SimulatedProcedure.Name, SimulatedProcedure.Run);
+        node.Api.Procedures.Register(SimulatedProcedure.Name, SimulatedProcedure.Run);
         process.Handler = node.Handler;
         var started = new SimulatedNode(node, time, source, process);
         if (client is not null) return started;

@@ -1,3 +1,5 @@
+using Pinyon.FrontEnds;
+
 namespace Pinyon.TestKit;
 
 /// <summary>Stores entries that are not strings, which the public API cannot do.</summary>

@@ -70,7 +70,7 @@ public sealed class BatchTests
             CacheGroup group = cluster.GetGroups()[0];
             await group.GetAsync(keys[0]);
 
-            IReadOnlyList<BatchGetResult> results = await group.GetManyIfPresentAsync(keys, maxBytes: 1000);
+            IReadOnlyList<BatchGetResult> results = await group.Api.GetManyIfPresentAsync(keys, maxBytes: 1000);
 
             results.Where(result => result.Entry is not null).Select(result => result.Key).ShouldBe([keys[0]]);
             results.ShouldAllBe(result => result.Error == null);

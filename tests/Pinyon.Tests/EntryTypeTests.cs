@@ -1,4 +1,5 @@
 using System.Buffers;
+using Pinyon.FrontEnds;
 using Pinyon.Testing;
 using Pinyon.TestKit;
 using Pinyon.Tests.NearCaching;
@@ -33,7 +34,7 @@ public sealed class EntryTypeTests
                 await ShouldBeWrongTypeAsync(group.CopyToAsync("k", new ArrayBufferWriter<byte>()));
                 await ShouldBeWrongTypeAsync(group.GetOrLeaseAsync("k", TimeSpan.FromSeconds(1)));
                 await ShouldBeWrongTypeAsync(
-                    group.AsL2Cache().ReadAsync("k", null, isForL1: false, isRepeated: false, null, default));
+                    group.Api.L2.ReadAsync("k", null, isForL1: false, isRepeated: false, null, default));
                 await ShouldBeWrongTypeAsync(group.IncrementAsync("k"));
                 ((await group.GetManyAsync(["k", "other"]))[0].Error?.Failure).ShouldBe(CacheFailure.WrongType);
                 (await group.TouchAsync("k")).ShouldBe(before);
@@ -112,7 +113,7 @@ public sealed class EntryTypeTests
         ScanCursor cursor = default;
         foreach (VirtualNode _ in cluster.Nodes)
         {
-            EntryScanPage page = await group.ScanEntriesAsync(cursor, count: 1000);
+            EntryScanPage page = await group.Api.ScanEntriesAsync(cursor, count: 1000);
             exported.AddRange(page.Entries.Select(entry => entry.Key));
             cursor = page.Next;
         }
@@ -127,7 +128,7 @@ public sealed class EntryTypeTests
         do
         {
             (List<ReadOnlyMemory<byte>> page, cursor, _) =
-                await group.Lister.ListAsync(cursor, count: 1000, pattern: default, type, CancellationToken.None);
+                await group.Api.Lister.ListAsync(cursor, count: 1000, pattern: default, type, CancellationToken.None);
             keys.AddRange(page.Select(key => new CacheKey(key)));
         }
         while (cursor != 0);

@@ -1,8 +1,8 @@
 using Microsoft.Extensions.Time.Testing;
+using Pinyon.Primitives;
 using Pinyon.Testing.InProcess;
 using Pinyon.TestKit;
 using Pinyon.Tests.Operations;
-using Pinyon.Text;
 
 namespace Pinyon.Tests;
 

@@ -1,4 +1,5 @@
 using Pinyon.Testing.InProcess;
+using Pinyon.TestKit;
 using Pinyon.Tests.Diagnostics;
 using Pinyon.Tests.Operations;
 
@@ -56,7 +57,7 @@ public sealed class MaintenanceTests : IAsyncDisposable
         ended.Set();
         await last;
 
-        void Tick() => _node.GetLocalGroup(PinyonNodeOptions.DefaultGroup).Tick(maxWork: 1);
+        void Tick() => _node.GetLocalGroup(PinyonNodeOptions.DefaultGroup).Maintenance.Tick(maxWork: 1);
     }
 
     /// <summary>Lets some ticks fail, and the next one succeed.</summary>

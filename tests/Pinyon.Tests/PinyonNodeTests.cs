@@ -1,8 +1,8 @@
 using Pinyon.Messages;
+using Pinyon.Primitives;
 using Pinyon.Store;
 using Pinyon.Testing.InProcess;
 using Pinyon.Tests.Operations;
-using Pinyon.Timing;
 
 namespace Pinyon.Tests;
 

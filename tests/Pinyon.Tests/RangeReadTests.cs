@@ -23,7 +23,7 @@ public sealed class RangeReadTests
         {
             foreach ((Index start, int position) in cases)
             {
-                await ShouldStreamAsync(await group.OpenAtAsync("k", load: false, start), bytes, position);
+                await ShouldStreamAsync(await group.Api.OpenAtAsync("k", load: false, start), bytes, position);
             }
         }
     });
@@ -38,7 +38,7 @@ public sealed class RangeReadTests
             foreach (CacheGroup group in cluster.GetGroups())
             {
                 await group.RemoveAsync("k");
-                (await group.OpenAtAsync("k", load: false, 0)).ShouldBeNull();
+                (await group.Api.OpenAtAsync("k", load: false, 0)).ShouldBeNull();
 
                 await ShouldStreamAsync(await group.OpenReadAsync("k", 600), CreateBytes(length), 600);
 

@@ -1,6 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
-using Pinyon.Text;
+using Pinyon.Primitives;
 
 namespace Pinyon.AspNetCore.Configuration;
 

@@ -1,6 +1,6 @@
 using Microsoft.Extensions.Configuration;
 using Pinyon.Groups;
-using Pinyon.Text;
+using Pinyon.Primitives;
 using static Pinyon.AspNetCore.Configuration.ValueParsers;
 
 namespace Pinyon.AspNetCore.Configuration;
@@ -120,7 +120,7 @@ internal static class PinyonOptionsBinder
             }
 
             Parsed<SettingNode[]> groups =
-                node.Value is { } text ? GroupList.Parse(text, node.Subject) : new([.. node.Children], []);
+                node.Value is { } text ? GroupListParser.Parse(text, node.Subject) : new([.. node.Children], []);
             foreach (string error in groups.Errors) reader.Reject(node, error);
 
             // Group names appear in errors, logs and statistics, so they must not contain credentials.

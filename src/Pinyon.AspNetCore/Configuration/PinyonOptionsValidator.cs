@@ -1,9 +1,10 @@
 using System.Net;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Options;
+using Pinyon.FrontEnds;
 using Pinyon.Peering;
-using Pinyon.Text;
-using static Pinyon.Text.Quantity;
+using Pinyon.Primitives;
+using static Pinyon.Primitives.Quantity;
 
 namespace Pinyon.AspNetCore.Configuration;
 

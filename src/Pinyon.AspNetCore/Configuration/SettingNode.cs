@@ -1,6 +1,6 @@
 using System.Text.Json;
 using Microsoft.Extensions.Configuration;
-using Pinyon.Text;
+using Pinyon.Primitives;
 
 namespace Pinyon.AspNetCore.Configuration;
 

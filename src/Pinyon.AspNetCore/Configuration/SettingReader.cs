@@ -91,7 +91,7 @@ internal sealed class SettingReader(IReadOnlyList<SettingNode> sources, List<str
     {
         foreach (SettingNode source in sources)
         {
-            string Spell(string key) => source.IsListEntry ? GroupList.GetOptionName(key) : key;
+            string Spell(string key) => source.IsListEntry ? GroupListParser.GetOptionName(key) : key;
             string keys = string.Join(", ", _knownKeys.Select(Spell));
             if (source.Value is not null) Reject(source, $"takes nested keys, not a single value; the keys are {keys}");
 
@@ -110,5 +110,5 @@ internal sealed class SettingReader(IReadOnlyList<SettingNode> sources, List<str
 
     private string? FindNearest(string key) =>
         Spelling.FindNearest(key, _knownKeys, known => known)
-        ?? Spelling.FindNearest(key, _knownKeys, GroupList.GetOptionName);
+        ?? Spelling.FindNearest(key, _knownKeys, GroupListParser.GetOptionName);
 }

@@ -1,8 +1,8 @@
 using System.Collections.Immutable;
 using System.Globalization;
 using System.Net;
+using Pinyon.Primitives;
 using Pinyon.Store.Eviction;
-using Pinyon.Text;
 
 namespace Pinyon.AspNetCore.Configuration;
 

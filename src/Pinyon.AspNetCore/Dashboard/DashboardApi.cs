@@ -1,8 +1,7 @@
 using System.Text.Json.Nodes;
 using Microsoft.AspNetCore.Http;
-using Pinyon.Analysis;
 using Pinyon.AspNetCore.Monitoring;
-using Pinyon.Reports;
+using Pinyon.FrontEnds;
 
 namespace Pinyon.AspNetCore.Dashboard;
 
@@ -47,7 +46,7 @@ internal sealed class DashboardApi(PinyonNode node, NodeHealthCheck health, Time
     public Task HandleAnalysisAsync(HttpContext context, DashboardPermissions user) =>
         _analysisLimiter.SendAsync(context, JsonContentType, async aborted =>
         {
-            ClusterReport cluster = await node.Reports.CollectObservationsAsync(aborted);
+            ClusterReport cluster = await node.Api.Reports.CollectObservationsAsync(aborted);
             AnalysisReport analysis = cluster.Analyze(user.SeesGroup, user.SeesNode, time.GetUtcNow());
             return DashboardReports.ToJson(analysis, cluster, user).ToJsonString();
         });

@@ -2,9 +2,8 @@ using System.Text;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using System.Text.Unicode;
-using Pinyon.Analysis;
-using Pinyon.Diagnostics;
-using Pinyon.Reports;
+using Pinyon.FrontEnds;
+using Pinyon.Primitives;
 
 namespace Pinyon.AspNetCore.Dashboard;
 
@@ -19,15 +18,15 @@ internal static class DashboardReports
     public static JsonObject ToJson(PinyonNode node, string? knownRingChecksum, DashboardPermissions user)
     {
         string ring = $"{node.RingChecksum:x16}";
-        MemberReport report = node.Reports.CreateLocalReport();
+        MemberReport report = node.Api.Reports.CreateLocalReport();
         GroupReport[] groups = [.. report.Groups.Where(group => user.SeesGroup(group.Name))];
         return new JsonObject
         {
             ["name"] = node.Self.Name,
-            ["isClient"] = node.IsClient,
+            ["isClient"] = node.Api.IsClient,
             ["ring"] = ring,
             ["owners"] = ring == knownRingChecksum ? null : CountSlotsByOwner(node),
-            ["members"] = ToJsonArray(node.Membership.Current.Members
+            ["members"] = ToJsonArray(node.Api.Membership.Current.Members
                 .Where(member => member.State is not MemberState.Left && IsMember(member, node))
                 .Select(member => ToJson(member, node, user))),
             ["groups"] = ToJsonArray(groups.Select(group => ToJson(group.Name, group.Totals, user))),
@@ -68,13 +67,13 @@ internal static class DashboardReports
     };
 
     // A client lists itself in its own view of the cluster, although it is not a member.
-    private static bool IsMember(Member member, PinyonNode node) => !node.IsClient || member.Name != node.Self.Name;
+    private static bool IsMember(Member member, PinyonNode node) => !node.Api.IsClient || member.Name != node.Self.Name;
 
     /// <summary>
     /// Returns, for each member, how many slots it owns in each range of 128 consecutive slots. The dashboard draws
     /// each range as one spoke of the ring.
     /// </summary>
-    private static JsonArray CountSlotsByOwner(PinyonNode node) => ToJsonArray(node.Reports
+    private static JsonArray CountSlotsByOwner(PinyonNode node) => ToJsonArray(node.Api.Reports
         .CountAssignedSlots(SpokeCount)
         .Where(owner => IsMember(owner.Member, node))
         .Select(owner => new JsonObject
@@ -87,7 +86,7 @@ internal static class DashboardReports
     {
         ["name"] = member.Name,
         ["address"] = user.SeesNode ? $"{member.Address}" : "",
-        ["state"] = node.Reports.DescribeState(member),
+        ["state"] = node.Api.Reports.DescribeState(member),
     };
 
     private static JsonObject ToJson(string name, GroupTotals group, DashboardPermissions user) => new()

@@ -1,6 +1,6 @@
 using System.Buffers;
 using System.Runtime.InteropServices;
-using Pinyon.Blocking;
+using Pinyon.Primitives;
 
 namespace Pinyon.AspNetCore.Distributed;
 

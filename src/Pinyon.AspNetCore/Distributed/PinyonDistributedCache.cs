@@ -1,8 +1,8 @@
 using System.Buffers;
 using Microsoft.Extensions.Caching.Distributed;
 using Pinyon.AspNetCore.Serialization;
-using Pinyon.Blocking;
-using Pinyon.Requests;
+using Pinyon.FrontEnds;
+using Pinyon.Primitives;
 
 namespace Pinyon.AspNetCore.Distributed;
 
@@ -17,7 +17,7 @@ namespace Pinyon.AspNetCore.Distributed;
 internal sealed class PinyonDistributedCache(CacheGroup group, string keyPrefix, TimeSpan timeout, TimeProvider time)
     : IBufferDistributedCache
 {
-    private readonly L2Cache _l2 = group.AsL2Cache();
+    private readonly L2Cache _l2 = group.Api.L2;
 
     private TimeSpan BlockingTimeout => _l2.ExtendTimeout(timeout);
 

@@ -10,11 +10,12 @@ using Microsoft.Extensions.Options;
 using Pinyon.AspNetCore.Configuration;
 using Pinyon.AspNetCore.Monitoring;
 using Pinyon.Diagnostics;
+using Pinyon.FrontEnds;
 using Pinyon.Membership.Dns;
 using Pinyon.Membership.Gossip;
+using Pinyon.Messages;
 using Pinyon.Peering;
 using Pinyon.Peering.Connections;
-using Pinyon.Reports;
 
 namespace Pinyon.AspNetCore.Hosting;
 
@@ -75,7 +76,7 @@ internal static class NodeFactory
             options.PeerCertificate is null ? null : services.GetRequiredKeyedService<PeeringOptions>(key).Identity;
         var created = new PinyonNode(node);
         var health = new NodeHealthCheck(created, services.GetService<IHostApplicationLifetime>());
-        created.Reporter.AddSource(new HostReportSource(health, identity));
+        created.Api.AddReportSource(new HostReportSource(health, identity));
         if (!options.IsClient && NeedsPeerPort(options)) created.Reporter.LinkMonitor.Start();
         return created;
     }
@@ -175,7 +176,7 @@ internal static class NodeFactory
         peering.Verifier.IsFoundByRunId = options.UsesDiscovery && options.Dns is null;
         if (!options.UsesDiscovery)
         {
-            peering.Verifier.ListAddresses = () => node.Membership.Current.Members.Select(member => member.Address);
+            peering.Verifier.ListAddresses = () => node.Api.Membership.Current.Members.Select(member => member.Address);
         }
 
         PeerServer? server = GetPeerEndPoint(options, node) is { } endpoint
@@ -274,7 +275,7 @@ internal sealed class HostReportSource(NodeHealthCheck health, PeerIdentity? ide
         {
             Status = status,
             NotReadyReason = health.ExplainStatus(status),
-            Problems = [.. health.FindProblems(), .. report.Problems],
+            Problems = [.. health.Problems, .. report.Problems],
             OpenFiles = diagnose ? FileDescriptorBudget.CountOpenFiles() : null,
             OpenFileLimit = FileDescriptorBudget.Limit == int.MaxValue ? null : FileDescriptorBudget.Limit,
             PeerCertificateExpiry = identity?.CertificateExpiry,

@@ -1,8 +1,8 @@
 using System.Net.Sockets;
 using Microsoft.Extensions.Hosting;
-using Pinyon.Blocking;
 using Pinyon.Peering;
 using Pinyon.Peering.Identity;
+using Pinyon.Primitives;
 
 namespace Pinyon.AspNetCore.Hosting;
 

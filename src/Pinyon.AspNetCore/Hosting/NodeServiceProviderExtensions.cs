@@ -1,5 +1,5 @@
 using Microsoft.Extensions.DependencyInjection;
-using Pinyon.Timing;
+using Pinyon.Primitives;
 
 namespace Pinyon.AspNetCore.Hosting;
 

@@ -6,6 +6,8 @@ using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using Pinyon.AspNetCore.Configuration;
+using Pinyon.FrontEnds;
+using Pinyon.Messages;
 
 namespace Pinyon.AspNetCore.Hosting;
 
@@ -30,7 +32,7 @@ internal sealed class NodeSetup : IDisposable
         if (Options.IsClient)
         {
             var servers = ValueParsers.ListOf(Options.Servers!, ValueParsers.Address);
-            Options.Client = new ClientOptions(servers.Value) { ResolveAsync = ResolveAsync };
+            Options.Client = new ClientNodeOptions(servers.Value) { ResolveAsync = ResolveAsync };
         }
         else if (Options.PeerEndpoint is { Port: 0 } endpoint)
         {

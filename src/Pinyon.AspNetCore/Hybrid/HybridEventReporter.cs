@@ -1,9 +1,8 @@
 using System.Diagnostics.Metrics;
 using System.Runtime.CompilerServices;
 using Microsoft.Extensions.Logging;
-using Pinyon.Analysis;
-using Pinyon.Diagnostics;
-using Pinyon.Timing;
+using Pinyon.FrontEnds;
+using Pinyon.Primitives;
 
 namespace Pinyon.AspNetCore.Hybrid;
 
@@ -26,7 +25,7 @@ internal sealed class HybridEventReporter
     private readonly KeyValuePair<string, object?> _groupTag;
     private readonly Action<HybridCacheEvent>? _handler;
     private readonly Counter<long>? _tagCounter;
-    private readonly GroupAnalyzer _analyzer;
+    private readonly IReadRecorder _analyzer;
     private readonly Meter _meter;
     private readonly ILogger _logger;
     private readonly MonotonicTime _time;
@@ -34,7 +33,7 @@ internal sealed class HybridEventReporter
     public HybridEventReporter(
         string group,
         GroupCounters counters,
-        GroupAnalyzer analyzer,
+        IReadRecorder analyzer,
         PinyonHybridCacheOptions options,
         Meter meter,
         ILogger logger,

@@ -1,8 +1,8 @@
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Hosting;
-using Pinyon.Reports;
-using static Pinyon.Reports.MemberReport;
+using Pinyon.FrontEnds;
+using static Pinyon.FrontEnds.MemberReport;
 
 namespace Pinyon.AspNetCore.Monitoring;
 
@@ -22,10 +22,10 @@ internal sealed class NodeHealthCheck(PinyonNode node, IHostApplicationLifetime?
         get
         {
             bool isHostStopping = lifetime is { ApplicationStopping.IsCancellationRequested: true };
-            if (node.IsLeaving || isHostStopping) return Draining;
-            if (node.IsSeparated) return Separated;
-            if (node.JoinObstacle is not null) return Waiting;
-            return !IsHostStarting && node.HasImportedInitialSlots() ? Ready : Joining;
+            if (node.Api.Health.IsLeaving || isHostStopping) return Draining;
+            if (node.Api.Health.IsSeparated) return Separated;
+            if (node.Api.Health.JoinObstacle is not null) return Waiting;
+            return !IsHostStarting && node.Api.Health.HasImportedInitialSlots() ? Ready : Joining;
         }
     }
 
@@ -37,49 +37,17 @@ internal sealed class NodeHealthCheck(PinyonNode node, IHostApplicationLifetime?
         get
         {
             // Mention only the first problem with members, because several can describe the same unreachable member.
-            string[] messages = [.. FindProblems()
+            string[] messages = [.. Problems
                 .DistinctBy(problem => IsAboutMembers(problem) ? "" : problem.Message)
                 .Select(problem => problem.Message)];
             return messages.Length == 0 ? null : string.Join(' ', messages);
         }
     }
 
+    /// <inheritdoc cref="NodeHealth.FindProblems"/>
+    public IEnumerable<HealthProblem> Problems => node.Api.Health.FindProblems();
+
     private bool IsHostStarting => lifetime is { ApplicationStarted.IsCancellationRequested: false };
-
-    /// <summary>Returns all degraded states that an operator should investigate, most specific first.</summary>
-    public IEnumerable<HealthProblem> FindProblems()
-    {
-        if (node.ForeignNodeProblem is { } foreignNode) yield return new(HealthProblem.ForeignNode, foreignNode);
-        if (node.MembershipProblem is { } membership) yield return new(HealthProblem.Membership, membership);
-        if (node.HasRingMismatch)
-        {
-            yield return new(
-                HealthProblem.RingMismatch,
-                "Other nodes use a different member list, so reads can be stale. Give every node the same list.");
-        }
-
-        if (node.Statistics.LinksDown is > 0 and var count)
-        {
-            string message = count == 1
-                ? "One member cannot be reached. Fallback nodes serve its keys."
-                : $"{count} members cannot be reached. Fallback nodes serve their keys.";
-            if (node.IsClient)
-            {
-                message = $"This client cannot reach {count} of its servers, and its log says why. Requests for their "
-                    + "keys fail as long as the other servers reach them.";
-            }
-
-            yield return new(HealthProblem.UnreachableMembers, message);
-        }
-
-        if (node.ReplicaProblem is { } replicas) yield return new(HealthProblem.MissingReplicas, replicas);
-        foreach (string origin in node.OriginProblems) yield return new(HealthProblem.Origin, origin);
-        if (node.GroupProblem is { } groups) yield return new(HealthProblem.Groups, groups);
-        if (node.UnstoredCopyProblem is { } copies) yield return new(HealthProblem.UnstoredCopies, copies);
-        if (node.FullGroupProblem is { } fullGroup) yield return new(HealthProblem.FullGroup, fullGroup);
-        if (node.Reporter.LinkMonitor.Problem is { } slow) yield return new(HealthProblem.SlowMember, slow);
-        foreach (string limit in node.Refusals.Problems) yield return new(HealthProblem.ConnectionLimit, limit);
-    }
 
     /// <summary>Returns why the node has the given <see cref="Status"/>, or null if the status is ready.</summary>
     public string? ExplainStatus(string status)
@@ -88,7 +56,7 @@ internal sealed class NodeHealthCheck(PinyonNode node, IHostApplicationLifetime?
         return status switch
         {
             Ready => null,
-            Waiting => node.JoinObstacle,
+            Waiting => node.Api.Health.JoinObstacle,
             Separated => "Another node has taken this node's name, so this node has separated from the cluster.",
             Draining when migration.SlotsMigrating > 0 =>
                 $"The node is leaving the cluster, and is migrating {migration.SlotsMigrating:N0} slots to others.",

@@ -2,7 +2,7 @@ using System.Collections.Concurrent;
 using System.Diagnostics.Metrics;
 using System.Text;
 using Microsoft.AspNetCore.Http;
-using Pinyon.Diagnostics;
+using Pinyon.FrontEnds;
 
 namespace Pinyon.AspNetCore.Monitoring;
 
@@ -56,7 +56,7 @@ internal sealed class PrometheusEndpoint(IMeterFactory meters, TimeProvider time
 
     private void OnInstrumentPublished(Instrument instrument, MeterListener listener)
     {
-        if (instrument.Meter.Scope != meters || instrument.Meter.Name.Split('.')[0] != NodeMeter.Name) return;
+        if (instrument.Meter.Scope != meters || instrument.Meter.Name.Split('.')[0] != NodeApi.MeterName) return;
         listener.EnableMeasurementEvents(instrument, _families.GetOrAdd(instrument.Name, new MetricFamily(instrument)));
     }
 }

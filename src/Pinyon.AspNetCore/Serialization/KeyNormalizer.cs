@@ -1,9 +1,8 @@
 using System.Runtime.InteropServices;
 using System.Security.Cryptography;
 using System.Text;
-using Pinyon.Entries;
-using Pinyon.Loading;
-using Pinyon.Text;
+using Pinyon.FrontEnds;
+using Pinyon.Primitives;
 
 namespace Pinyon.AspNetCore.Serialization;
 
@@ -27,7 +26,7 @@ internal static class KeyNormalizer
     public static string ToTag(string tag)
     {
         ArgumentNullException.ThrowIfNull(tag);
-        bool isValid = IsValid(tag, LoadResultValidator.MaxTagBytes) && tag[0] != '\0';
+        bool isValid = IsValid(tag, TagList.MaxTagBytes) && tag[0] != '\0';
         return isValid ? tag : Convert.ToHexString(ComputeHash(tag));
     }
 

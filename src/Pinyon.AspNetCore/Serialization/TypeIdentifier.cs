@@ -1,7 +1,7 @@
 using System.Collections.Immutable;
 using System.Collections.ObjectModel;
 using System.Text;
-using Pinyon.Routing;
+using Pinyon.Primitives;
 
 namespace Pinyon.AspNetCore.Serialization;
 
@@ -41,7 +41,7 @@ internal static class TypeIdentifier
 
     public static bool HaveSameSimpleName(uint first, uint second) => first >> HashBits == second >> HashBits;
 
-    private static uint Hash(string name) => 1 + (uint)(MemberHash.Of(Encoding.UTF8.GetBytes(name)) % ushort.MaxValue);
+    private static uint Hash(string name) => 1 + (uint)(StableHash.Of(Encoding.UTF8.GetBytes(name)) % ushort.MaxValue);
 
     private static string GetName(Type type, bool isQualified)
     {

@@ -1,7 +1,7 @@
 using System.Buffers;
 using System.Text;
 using System.Text.Json;
-using Pinyon.Routing;
+using Pinyon.Primitives;
 
 namespace Pinyon.AspNetCore.Serialization;
 
@@ -19,7 +19,7 @@ internal sealed class ValueCodec<T>(
     /// The hash of the format name. It is stored in each payload's header, so that a reader can detect a value that
     /// another serializer wrote.
     /// </summary>
-    public uint FormatId { get; } = (uint)MemberHash.Of(Encoding.UTF8.GetBytes(formatName));
+    public uint FormatId { get; } = (uint)StableHash.Of(Encoding.UTF8.GetBytes(formatName));
 
     /// <summary>The ID of <typeparamref name="T"/>, from <see cref="TypeIdentifier"/>.</summary>
     public uint TypeId { get; } = TypeIdentifier.GetId(typeof(T));

@@ -7,7 +7,7 @@ using System.Text.Json.Serialization;
 using System.Text.Json.Serialization.Metadata;
 using Microsoft.Extensions.Caching.Hybrid;
 using Microsoft.Extensions.DependencyInjection;
-using Pinyon.Text;
+using Pinyon.Primitives;
 
 namespace Pinyon.AspNetCore.Serialization;
 

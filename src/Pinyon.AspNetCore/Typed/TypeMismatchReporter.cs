@@ -1,13 +1,14 @@
 using System.Diagnostics.Metrics;
 using Microsoft.Extensions.Logging;
-using Pinyon.Diagnostics;
+using Pinyon.FrontEnds;
+using Pinyon.Primitives;
 
 namespace Pinyon.AspNetCore.Typed;
 
 /// <summary>Counts the reads of a typed group that find a value of another type, and logs the first one.</summary>
 internal sealed partial class TypeMismatchReporter(string group, IMeterFactory meters, ILoggerFactory loggers)
 {
-    private readonly Counter<long> _counter = meters.Create(NodeMeter.Name).CreateCounter<long>(
+    private readonly Counter<long> _counter = meters.Create(NodeApi.MeterName).CreateCounter<long>(
         "pinyon.typed.mismatches", "{read}", "Number of reads of a typed group that found a value of another type.");
 
     private readonly ILogger _logger = new NonThrowingLogger(loggers.CreateLogger("Pinyon.TypedGroup"));

@@ -1,5 +1,5 @@
 using Pinyon.AspNetCore.Serialization;
-using Pinyon.Blocking;
+using Pinyon.Primitives;
 
 namespace Pinyon.AspNetCore.Typed;
 

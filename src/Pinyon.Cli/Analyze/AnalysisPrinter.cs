@@ -1,6 +1,6 @@
-using Pinyon.Analysis;
 using Pinyon.Cli.Output;
-using Pinyon.Text;
+using Pinyon.FrontEnds;
+using Pinyon.Primitives;
 using Spectre.Console;
 
 namespace Pinyon.Cli.Analyze;

@@ -1,5 +1,5 @@
-using Pinyon.Analysis;
 using Pinyon.Cli.Client;
+using Pinyon.FrontEnds;
 
 namespace Pinyon.Cli.Analyze;
 

@@ -188,7 +188,7 @@ internal sealed class NodeClient(
 /// <param name="Path">The escaped path and query, beginning with a slash.</param>
 internal sealed record NodeRequest(HttpMethod Method, string Path)
 {
-    public RequestBody? Body { get; init; }
+    public ReplayableBody? Body { get; init; }
 
     /// <summary>The media type of <see cref="Body"/>, or null to send none.</summary>
     public string? ContentType { get; init; }

@@ -1,8 +1,8 @@
 using System.Net;
 using System.Net.Sockets;
 using System.Security.Authentication;
+using Pinyon.Primitives;
 using Pinyon.Server.Rest.Contracts;
-using Pinyon.Text;
 
 namespace Pinyon.Cli.Client;
 

@@ -3,7 +3,7 @@ using System.Net;
 namespace Pinyon.Cli.Client;
 
 /// <summary>Sends a body in chunks, and restarts the timeout as long as the upload makes progress.</summary>
-internal sealed class UploadContent(RequestBody body, RequestTimer timer) : HttpContent
+internal sealed class UploadContent(ReplayableBody body, RequestTimer timer) : HttpContent
 {
     private const int ChunkBytes = 256 << 10;
 

@@ -1,8 +1,8 @@
 using System.CommandLine;
 using Pinyon.Cli.Client;
 using Pinyon.Cli.Output;
+using Pinyon.Primitives;
 using Pinyon.Server.Rest.Contracts;
-using Pinyon.Text;
 
 namespace Pinyon.Cli.Dumps;
 

@@ -29,5 +29,5 @@ internal sealed class DumpEntry
     public ReadOnlyMemory<byte> Value { get; init; }
 
     /// <summary>A value above 64 KB that was read from a dump. It is valid until the next entry is read.</summary>
-    public RequestBody? LargeValue { get; init; }
+    public ReplayableBody? LargeValue { get; init; }
 }

@@ -108,9 +108,9 @@ internal sealed class DumpReader(string name, Stream input, SafeFileHandle? file
         };
     }
 
-    private RequestBody GetLargeValue() => file is null
-        ? new RequestBody(_value.AsMemory(0, _valueLength))
-        : new RequestBody(file, _valueOffset, _valueLength);
+    private ReplayableBody GetLargeValue() => file is null
+        ? new ReplayableBody(_value.AsMemory(0, _valueLength))
+        : new ReplayableBody(file, _valueOffset, _valueLength);
 
     private T Decode<T>(Func<BinaryReader, T> decode)
     {

@@ -1,7 +1,7 @@
 using Pinyon.Cli.Client;
 using Pinyon.Cli.Output;
+using Pinyon.Primitives;
 using Pinyon.Server.Rest.Contracts;
-using Pinyon.Text;
 
 namespace Pinyon.Cli.Keys;
 

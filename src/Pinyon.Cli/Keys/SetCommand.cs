@@ -123,7 +123,7 @@ internal sealed class SetCommand : KeyCommand
             .WithEach("tag", arguments.GetValue(_tags));
         return new NodeRequest(HttpMethod.Put, path)
         {
-            Body = new RequestBody(value),
+            Body = new ReplayableBody(value),
             ContentType = arguments.GetValue(_contentType) ?? (isInput ? null : TextContentType),
             IfAbsent = arguments.GetValue(_ifAbsent),
             IfVersion = arguments.GetValue(_ifVersion)?.ToString(),

@@ -1,6 +1,6 @@
 using Pinyon.Cli.Output;
+using Pinyon.Primitives;
 using Pinyon.Server.Rest.Contracts;
-using Pinyon.Text;
 using Spectre.Console;
 
 namespace Pinyon.Cli.Members;

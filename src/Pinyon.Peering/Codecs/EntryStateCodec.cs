@@ -1,4 +1,3 @@
-using Pinyon.Loading;
 using Pinyon.Messages;
 using Pinyon.Store;
 
@@ -45,7 +44,7 @@ internal sealed class EntryStateCodec : DetailCodec<PeerEntryState>
         bool hasNegativeDuration = (state.RefreshIn | state.StaleIfError | state.IdleRemaining) < 0;
         if (version == 0 || hasNegativeDuration || state.Frequency > AccessFrequency.Repeatedly) return null;
         if (marks > Marks.All) return null;
-        if (state.Validator is { } validator && !LoadResultValidator.IsValidValidator(validator)) return null;
+        if (state.Validator is { } validator && !LoadResult.IsValidValidator(validator)) return null;
         if (!marks.HasFlag(Marks.Patches)) return state;
         return !state.IsRemoved && ReadChain(ref message) is { } chain ? state with { Chain = chain } : null;
     }

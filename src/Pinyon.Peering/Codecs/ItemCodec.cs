@@ -1,3 +1,4 @@
+using Pinyon.FrontEnds;
 using Pinyon.Messages;
 using Pinyon.Store;
 
@@ -130,7 +131,7 @@ internal static class ItemCodec
         if (error is ProtocolError.None && fields.HasFlag(Fields.Detail))
         {
             error = DetailCodecs.Read(ref message, out PeerDetail? detail);
-            if (detail is PeerTransaction transaction) transaction.Keys[0] = cacheKey;
+            if (detail is PeerProcedure procedure) procedure.Keys[0] = cacheKey;
             item = item with { Detail = detail };
         }
 

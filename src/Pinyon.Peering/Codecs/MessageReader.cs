@@ -1,7 +1,8 @@
 using System.Buffers.Binary;
 using System.Text;
 using System.Text.Unicode;
-using Pinyon.Routing;
+using Pinyon.FrontEnds;
+using Pinyon.Placement;
 
 namespace Pinyon.Peering.Codecs;
 

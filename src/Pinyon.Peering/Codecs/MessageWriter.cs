@@ -1,7 +1,7 @@
 using System.Buffers;
 using System.Buffers.Binary;
 using System.Text;
-using Pinyon.Routing;
+using Pinyon.Placement;
 
 namespace Pinyon.Peering.Codecs;
 

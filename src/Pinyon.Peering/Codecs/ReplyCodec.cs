@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.Buffers.Binary;
+using Pinyon.FrontEnds;
 using Pinyon.Messages;
 
 namespace Pinyon.Peering.Codecs;

@@ -1,3 +1,4 @@
+using Pinyon.FrontEnds;
 using Pinyon.Messages;
 
 namespace Pinyon.Peering.Codecs;

@@ -1,5 +1,5 @@
 using Pinyon.Messages;
-using Pinyon.Routing;
+using Pinyon.Placement;
 
 namespace Pinyon.Peering.Codecs;
 

@@ -1,9 +1,8 @@
 using System.Text;
 using Microsoft.Extensions.Logging.Abstractions;
 using Pinyon.Diagnostics;
-using Pinyon.Membership;
 using Pinyon.Messages;
-using Pinyon.Routing;
+using Pinyon.Primitives;
 
 namespace Pinyon.Peering.Connections;
 
@@ -149,7 +148,7 @@ internal sealed class ClusterVerifier(string clusterName, ForeignNodeLog foreign
         string.Concat(text.Take(MaxQuotedLength).Select(character => char.IsControl(character) ? '?' : character));
 
     private static ulong HashOf(HostPort address) =>
-        MemberHash.Of(Encoding.UTF8.GetBytes(address.ToString().ToUpperInvariant()));
+        StableHash.Of(Encoding.UTF8.GetBytes(address.ToString().ToUpperInvariant()));
 
     /// <summary>
     /// Returns whether this node and the client both list several addresses, and the only one that they have in common

@@ -1,7 +1,6 @@
 using System.Buffers.Binary;
 using System.Collections.Immutable;
 using System.Text;
-using Pinyon.Membership;
 using Pinyon.Messages;
 
 namespace Pinyon.Peering.Connections;

@@ -1,7 +1,7 @@
-using Pinyon.Budgets;
+using Pinyon.FrontEnds;
 using Pinyon.Messages;
 using Pinyon.Peering.Transfers;
-using Pinyon.Timing;
+using Pinyon.Primitives;
 
 namespace Pinyon.Peering.Connections;
 

@@ -8,7 +8,7 @@ namespace Pinyon.Peering.Connections;
 /// <see cref="PeerConnectionOptions.KeepAliveTimeout"/>, a ping is sent. If nothing is then received within the full
 /// timeout, the connection is closed. The timer is stopped while the connection is idle.
 /// </remarks>
-internal sealed class KeepAliveMonitor(ClientConnection connection, PeerConnectionOptions options)
+internal sealed class KeepAliveMonitor(OutboundConnection connection, PeerConnectionOptions options)
 {
     private const int AwaitingNothing = 0;
     private const int AwaitingHello = 1;

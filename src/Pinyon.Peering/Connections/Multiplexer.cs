@@ -33,7 +33,7 @@ internal sealed class Multiplexer(FrameWriter writer, int windowBytes, TimeProvi
     public TimeProvider Time => time;
 
     /// <summary>Sends this side's requests, or null if it sends none.</summary>
-    public RequestClient? Client { get; set; }
+    public Requester? Client { get; set; }
 
     /// <summary>Answers the other side's requests, or null to reject them.</summary>
     public IRequestServer? Server { get; set; }

@@ -1,6 +1,6 @@
 using System.Security.Cryptography;
 using Microsoft.Extensions.Logging;
-using Pinyon.Diagnostics;
+using Pinyon.Primitives;
 
 namespace Pinyon.Peering.Identity;
 

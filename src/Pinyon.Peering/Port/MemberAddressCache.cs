@@ -1,7 +1,7 @@
 using System.Collections.Frozen;
 using System.Net;
 using System.Net.Sockets;
-using Pinyon.Diagnostics;
+using Pinyon.Primitives;
 
 namespace Pinyon.Peering.Port;
 

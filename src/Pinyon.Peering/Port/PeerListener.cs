@@ -60,7 +60,7 @@ internal sealed class PeerListener : IAsyncDisposable
     private readonly PeeringOptions _options;
     private readonly Socket _listenSocket;
     private readonly OrderedDictionary<Socket, PendingConnection> _pending = [];
-    private readonly PeerPortLimiter<ServerConnectionDriver> _peerConnections;
+    private readonly PeerPortLimiter<InboundConnectionDriver> _peerConnections;
     private readonly TaskCompletionSource _closed = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly ManualResetEventSlim _closing = new();
     private long _threadsCheckedAt;
@@ -81,7 +81,7 @@ internal sealed class PeerListener : IAsyncDisposable
         _options = options;
         _maxConnections = options.MaxConnections;
         _isMember = isMember;
-        _peerConnections = new PeerPortLimiter<ServerConnectionDriver>(
+        _peerConnections = new PeerPortLimiter<InboundConnectionDriver>(
             _maxConnections,
             connection => connection.HasClientRole || isMember(connection.RemoteEndPoint),
             static connection => connection.IsAddressedByName);
@@ -122,7 +122,7 @@ internal sealed class PeerListener : IAsyncDisposable
     }
 
     /// <summary>Returns the number of open peer connections that match a condition.</summary>
-    public int CountConnections(Func<ServerConnectionDriver, bool> predicate) =>
+    public int CountConnections(Func<InboundConnectionDriver, bool> predicate) =>
         _peerConnections.ToArray().Count(predicate);
 
     /// <summary>Delivers the large replies in progress, and then closes the port and all connections.</summary>
@@ -136,7 +136,7 @@ internal sealed class PeerListener : IAsyncDisposable
         _closing.Set();
         _listenSocket.Dispose(); // Ends the thread's wait for a connection.
         await _closed.Task;
-        ServerConnectionDriver[] connections = _peerConnections.ToArray();
+        InboundConnectionDriver[] connections = _peerConnections.ToArray();
         Array.ForEach(connections, static connection => connection.Dispose());
         await Task.WhenAll(connections.Select(static connection => connection.Completion));
     }
@@ -173,7 +173,7 @@ internal sealed class PeerListener : IAsyncDisposable
     {
         if (_context.Time.GetElapsedTime(_threadsCheckedAt) < PollInterval) return;
         _threadsCheckedAt = _context.Time.GetTimestamp();
-        foreach (ServerConnectionDriver connection in _peerConnections.ToArray()) connection.ReplaceThreadIfBlocked();
+        foreach (InboundConnectionDriver connection in _peerConnections.ToArray()) connection.ReplaceThreadIfBlocked();
     }
 
     private void PollSockets()
@@ -231,7 +231,7 @@ internal sealed class PeerListener : IAsyncDisposable
 
     private void OpenPeerConnection(PendingConnection pending, DetectedProtocol protocol)
     {
-        var connection = new ServerConnectionDriver(_context, pending.CreateReader(protocol), pending.InitialBytes)
+        var connection = new InboundConnectionDriver(_context, pending.CreateReader(protocol), pending.InitialBytes)
         {
             RemoteEndPoint = pending.RemoteEndPoint,
             StartThread = StartThread,
@@ -249,7 +249,7 @@ internal sealed class PeerListener : IAsyncDisposable
     /// Starts the thread that reads a connection. If the process cannot create a thread and the connection is a
     /// member's, closes a non-member's connection to free its thread, and tries again.
     /// </summary>
-    private void Start(ServerConnectionDriver connection)
+    private void Start(InboundConnectionDriver connection)
     {
         for (int attempt = 1; ; attempt++)
         {
@@ -275,7 +275,7 @@ internal sealed class PeerListener : IAsyncDisposable
         }
     }
 
-    private void Close(ServerConnectionDriver connection)
+    private void Close(InboundConnectionDriver connection)
     {
         _context.Closed.Add(1);
         connection.Dispose();

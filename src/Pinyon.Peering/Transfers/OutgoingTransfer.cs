@@ -1,4 +1,5 @@
 using System.Buffers;
+using Pinyon.FrontEnds;
 using Pinyon.Messages;
 using Pinyon.Peering.Codecs;
 

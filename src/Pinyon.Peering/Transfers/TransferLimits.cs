@@ -1,4 +1,4 @@
-using Pinyon.Budgets;
+using Pinyon.FrontEnds;
 using Pinyon.Messages;
 
 namespace Pinyon.Peering.Transfers;

@@ -1,7 +1,6 @@
-using Pinyon.Reports;
+using Pinyon.FrontEnds;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
-using Pinyon.Routing;
 
 namespace Pinyon.Resp.Cluster;
 
@@ -11,7 +10,7 @@ namespace Pinyon.Resp.Cluster;
 /// leaving node has migrated the slot. If clients cannot use that member, this node executes the command itself, by
 /// forwarding or failing over. Members that disagree about who is down therefore cannot send a client in a circle.
 /// </remarks>
-internal sealed class ClusterRedirector(ClientAddressDirectory addresses)
+internal sealed class ClusterRedirector(RedisClusterDirectory addresses)
 {
     /// <summary>Checks a command before it is executed or queued in a transaction.</summary>
     /// <returns>An error such as MOVED or CROSSSLOT, or null if this node is to execute the command.</returns>
@@ -21,10 +20,10 @@ internal sealed class ClusterRedirector(ClientAddressDirectory addresses)
         int count = keys.Count(arguments);
         if (count == 0) return null;
 
-        int slot = KeySlot.Of(keys.GetKey(arguments, 0), useHashTags: true);
+        int slot = RedisClusterDirectory.GetSlot(keys.GetKey(arguments, 0));
         for (int i = 1; i < count; i++)
         {
-            if (KeySlot.Of(keys.GetKey(arguments, i), useHashTags: true) != slot)
+            if (RedisClusterDirectory.GetSlot(keys.GetKey(arguments, i)) != slot)
             {
                 return "CROSSSLOT Keys in request don't hash to the same slot";
             }

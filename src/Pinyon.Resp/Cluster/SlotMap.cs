@@ -1,6 +1,6 @@
 using System.Text;
-using Pinyon.Reports;
-using Pinyon.Routing;
+using Pinyon.FrontEnds;
+using Pinyon.Primitives;
 
 namespace Pinyon.Resp.Cluster;
 
@@ -12,7 +12,10 @@ namespace Pinyon.Resp.Cluster;
 /// </remarks>
 internal sealed class SlotMap
 {
-    private readonly SlotTable _slots;
+    private readonly IReadOnlyList<Member> _memberList;
+
+    /// <summary>Maps a slot and a rank in its preference list to the index of a member.</summary>
+    private readonly Func<int, int, int> _memberAt;
 
     /// <summary>One element for each member of the slot table, which is null if clients cannot use it.</summary>
     private readonly ClusterNode?[] _members;
@@ -22,9 +25,9 @@ internal sealed class SlotMap
 
     public SlotMap(PinyonNode node)
     {
-        (_slots, HostPort?[] addresses) = node.ClientAddresses.List();
-        Self = new ClusterNode(node.Self.Name, node.ClientAddresses.OwnAddress);
-        _members = [.. _slots.Members.Members.Zip(addresses, ToNode)];
+        (_memberList, HostPort?[] addresses, _memberAt) = node.Api.RedisCluster.List();
+        Self = new ClusterNode(node.Self.Name, node.Api.RedisCluster.OwnAddress);
+        _members = [.. _memberList.Zip(addresses, ToNode)];
         ClusterNode[] usable = [.. _members.OfType<ClusterNode>()];
         _candidates = usable.Length > 0 ? usable : [Self];
         Nodes = [.. usable.Union([Self])];
@@ -44,12 +47,12 @@ internal sealed class SlotMap
     /// <summary>Returns the node at which a slot is announced.</summary>
     public ClusterNode GetNode(int slot)
     {
-        for (int rank = 0; rank <= ClientAddressDirectory.MaxFallbackNodes && rank < _members.Length; rank++)
+        for (int rank = 0; rank <= RedisClusterDirectory.MaxFallbackNodes && rank < _members.Length; rank++)
         {
-            if (_members[_slots.MemberAt(slot, rank)] is { } node) return node;
+            if (_members[_memberAt(slot, rank)] is { } node) return node;
         }
 
-        return _candidates[slot * _candidates.Length / KeySlot.Count];
+        return _candidates[slot * _candidates.Length / RedisClusterDirectory.SlotCount];
     }
 
     /// <summary>Returns whether a slot is announced at this node.</summary>
@@ -61,15 +64,15 @@ internal sealed class SlotMap
     /// </summary>
     public bool ListsKey(ReadOnlySpan<byte> key)
     {
-        int slot = KeySlot.Of(key, useHashTags: true);
-        return IsAnnouncedHere(slot) || _slots.Members.Members[_slots.OwnerOf(slot)].Name == Self.Name;
+        int slot = RedisClusterDirectory.GetSlot(key);
+        return IsAnnouncedHere(slot) || _memberList[_memberAt(slot, 0)].Name == Self.Name;
     }
 
     /// <summary>Returns all slots in ascending order. A member's slots are scattered over many ranges.</summary>
     public List<SlotRange> GetRanges()
     {
         List<SlotRange> ranges = [];
-        for (int slot = 0; slot < KeySlot.Count; slot++)
+        for (int slot = 0; slot < RedisClusterDirectory.SlotCount; slot++)
         {
             ClusterNode node = GetNode(slot);
             if (slot > 0 && ReferenceEquals(ranges[^1].Node, node)) ranges[^1] = ranges[^1] with { Last = slot };
@@ -108,6 +111,6 @@ internal sealed record ClusterNode(string Name, HostPort Address)
         const int Length = 40;
         return $"{Hash(1):x16}{Hash(2):x16}{Hash(3):x16}"[..Length];
 
-        ulong Hash(int part) => MemberHash.Of(Encoding.UTF8.GetBytes($"{part}:{name}"));
+        ulong Hash(int part) => StableHash.Of(Encoding.UTF8.GetBytes($"{part}:{name}"));
     }
 }

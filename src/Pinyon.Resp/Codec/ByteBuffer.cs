@@ -1,6 +1,6 @@
 using System.Buffers;
 using System.Numerics;
-using Pinyon.Budgets;
+using Pinyon.Primitives;
 
 namespace Pinyon.Resp.Codec;
 

@@ -1,6 +1,6 @@
 using System.Globalization;
 using System.Text;
-using Pinyon.Budgets;
+using Pinyon.Primitives;
 
 namespace Pinyon.Resp.Codec;
 

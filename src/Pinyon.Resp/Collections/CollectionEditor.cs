@@ -1,10 +1,10 @@
 using System.IO.Hashing;
 using System.Runtime.InteropServices;
 using System.Security.Cryptography;
-using Pinyon.Budgets;
+using Pinyon.FrontEnds;
+using Pinyon.Primitives;
 using Pinyon.Resp.Keyspaces;
 using Pinyon.Store;
-using Pinyon.Transactions;
 
 namespace Pinyon.Resp.Collections;
 
@@ -53,7 +53,7 @@ internal sealed class CollectionEditor : IDisposable
     private readonly List<TreeNode> _changed = [];
     private CollectionHeader _header;
     private Keyspace _keyspace;
-    private TransactionEntry? _entry;
+    private ProcedureEntry? _entry;
     private EntryType _type;
     private OpenMode _mode;
     private byte[] _key = [];
@@ -288,7 +288,7 @@ internal sealed class CollectionEditor : IDisposable
     // Keeps the order of the replaced collection, so that its scans need not start over.
     private void InheritSeed()
     {
-        bool exists = _keyspace.View.TryRead(Key, out TransactionEntry entry, out var start, 0, CollectionHeader.Size);
+        bool exists = _keyspace.View.TryRead(Key, out ProcedureEntry entry, out var start, 0, CollectionHeader.Size);
         bool isPaged = exists && entry.Attributes.Type == _type && start is [PagedFormat, ..];
         if (isPaged && MemoryMarshal.TryRead(start, out CollectionHeader replaced)) _header.Seed = replaced.Seed;
     }
@@ -304,10 +304,10 @@ internal sealed class CollectionEditor : IDisposable
 
     private void LoadRoots()
     {
-        ITransactionView view = _keyspace.View;
+        IProcedureView view = _keyspace.View;
         ReadOnlySpan<byte> start = default;
         bool exists = _mode is OpenMode.Maintain
-            ? view.TryPeek(Key, out TransactionEntry entry)
+            ? view.TryPeek(Key, out ProcedureEntry entry)
             : view.TryRead(Key, out entry, out start, 0, FirstReadLength);
         if (_mode is OpenMode.Read) view.CountRead(Key, exists);
         if (!exists) return;
@@ -372,7 +372,7 @@ internal sealed class CollectionEditor : IDisposable
 
     private string? WritePatch()
     {
-        TransactionEntry entry = _entry!.Value;
+        ProcedureEntry entry = _entry!.Value;
         bool isSparse = entry.Length > MaxRetainedLength && _header.UsedBytes < entry.Length / 4;
         if (isSparse && _header.UsedBytes <= MaxCompactedLength) return WritePaged();
 

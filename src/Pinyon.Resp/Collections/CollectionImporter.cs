@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
-using Pinyon.Budgets;
+using Pinyon.FrontEnds;
+using Pinyon.Primitives;
 
 namespace Pinyon.Resp.Collections;
 

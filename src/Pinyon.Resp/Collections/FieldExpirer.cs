@@ -1,9 +1,6 @@
-using Pinyon.Budgets;
-using Pinyon.Requests;
+using Pinyon.FrontEnds;
+using Pinyon.Primitives;
 using Pinyon.Resp.Keyspaces;
-using Pinyon.Routing;
-using Pinyon.Transactions;
-using Pinyon.Transactions.Snapshots;
 
 namespace Pinyon.Resp.Collections;
 
@@ -28,22 +25,22 @@ internal sealed class FieldExpirer(PinyonNode node, MemoryBudget budget, IKeyspa
 
     private static readonly TimeSpan ScanPause = TimeSpan.FromMilliseconds(5);
 
-    private readonly ExpirationSchedule _schedule = new(node.MemoryPlan.QueueBytes);
+    private readonly ExpirationSchedule _schedule = new(node.Api.MemoryPlan.QueueBytes);
+    private readonly Func<bool> _detectGainedSlots = node.Api.WatchGainedSlots();
     private bool _hasGainedSlots;
-    private SlotSet _servedSlots = SlotSet.Empty;
     private Task _removal = Task.CompletedTask;
     private Task _scan = Task.CompletedTask;
 
     public static KeyspaceEvent ExpiredEvent { get; } = new("hexpired", 'h');
 
-    private long Now => node.UnixClock.EntryTime + node.UnixClock.GetOffset(node.UnixClock.EntryTime);
+    private long Now => node.Api.UnixClock.EntryTime + node.Api.UnixClock.GetOffset(node.Api.UnixClock.EntryTime);
 
     /// <summary>Starts the background work, which ends with the node.</summary>
     public void Start()
     {
-        node.Procedures.Register(ProcedureName, RemoveFields);
-        node.OnTick += Tick;
-        node.OnHashImported = (group, key) => _schedule.Add(group, key.Bytes.Span, Now);
+        node.Api.Procedures.Register(ProcedureName, RemoveFields);
+        node.Api.OnTick += Tick;
+        node.Api.OnHashImported = (group, key) => _schedule.Add(group, key.Bytes.Span, Now);
     }
 
     public bool Wants(KeyspaceEvent keyspaceEvent) =>
@@ -57,35 +54,33 @@ internal sealed class FieldExpirer(PinyonNode node, MemoryBudget budget, IKeyspa
 
     private void Tick()
     {
-        if (_removal.IsCompleted && _schedule.IsDue(Now)) node.Tasks.Observe(_removal = RemoveDueAsync());
+        if (_removal.IsCompleted && _schedule.IsDue(Now)) node.Api.Tasks.Observe(_removal = RemoveDueAsync());
 
-        SlotSet served = node.ServedSlots;
-        _hasGainedSlots |= !served.Equals(_servedSlots) && !(served - _servedSlots).IsEmpty;
-        _servedSlots = served;
+        _hasGainedSlots |= _detectGainedSlots();
         if (!_scan.IsCompleted || !(_schedule.TakeScanRequest(Now) || _hasGainedSlots)) return;
         _hasGainedSlots = false;
-        node.Tasks.Observe(_scan = ScanAsync());
+        node.Api.Tasks.Observe(_scan = ScanAsync());
     }
 
     private async Task RemoveDueAsync()
     {
         while (_schedule.TakeDue(Now, KeysPerBatch) is { Count: > 0 } due)
         {
-            await Task.Delay(TimeSpan.FromMilliseconds(1), node.Time, node.Tasks.Stopping);
+            await Task.Delay(TimeSpan.FromMilliseconds(1), node.Api.Time, node.Api.Tasks.Stopping);
             foreach (IGrouping<string, CacheKey> keys in due) await RemoveAsync(keys.Key, keys);
         }
     }
 
     private async Task RemoveAsync(string groupName, IEnumerable<CacheKey> due)
     {
-        if (node.FindGroup(groupName) is not { } group) return;
+        if (node.Api.Groups.Find(groupName) is not { } group) return;
 
         // Waiting for one locked hash would delay all others.
-        ILookup<bool, CacheKey> byLock = due.ToLookup(group.Local.IsLocked);
+        ILookup<bool, CacheKey> byLock = due.ToLookup(group.Api.Local.IsLocked);
         foreach (CacheKey key in byLock[true]) _schedule.Add(groupName, key.Bytes.Span, Now + LockedDelayMilliseconds);
         CacheKey[] keys = [.. byLock[false]];
-        ItemOutcome[] outcomes = await group.TransactAsync(Array.ConvertAll(
-            keys, key => new ProcedureCall(ProcedureName, TransactionKind.Update, [key], key.Bytes)
+        ItemOutcome[] outcomes = await group.Api.CallAsync(Array.ConvertAll(
+            keys, key => new ProcedureCall(ProcedureName, ProcedureKind.Update, [key], key.Bytes)
             {
                 MaxCopiedBytes = 0,
             }));
@@ -99,16 +94,16 @@ internal sealed class FieldExpirer(PinyonNode node, MemoryBudget budget, IKeyspa
     // An embedded owner has no code for hashes, so the node whose client has used the hash changes a copy of it.
     private async Task<bool> TryRemoveFromCopyAsync(CacheGroup group, CacheKey key)
     {
-        TransactionCoordinator transaction = group.CreateCoordinator(TransactionMode.Locking);
+        ITransaction transaction = group.Api.CreateTransaction(TransactionMode.Locking);
         try
         {
             await transaction.RunAsync(async () =>
             {
                 ItemOutcome read = await CallAsync(SnapshotProcedures.ReadValues, [new KeySnapshot(key)]);
-                if (!SnapshotCodec.TryDecode(read.Value, node.UnixClock, out KeySnapshot[]? copies)) return false;
+                if (!SnapshotCodec.TryDecode(read.Value, node.Api.UnixClock, out KeySnapshot[]? copies)) return false;
                 if (copies is not [var copy] || copy.Key != key) return false;
 
-                RemoveFields(new SnapshotView(group, copies, node.UnixClock.EntryTime, MaxCopiedBytes), key.Bytes);
+                RemoveFields(new SnapshotView(group, copies, node.Api.UnixClock.EntryTime, MaxCopiedBytes), key.Bytes);
                 return (await CallAsync(SnapshotProcedures.WriteChanges, copies)).IsExecuted;
             });
             return true;
@@ -120,16 +115,16 @@ internal sealed class FieldExpirer(PinyonNode node, MemoryBudget budget, IKeyspa
 
         async Task<ItemOutcome> CallAsync(string procedure, KeySnapshot[] copies)
         {
-            ReadOnlyMemory<byte> input = SnapshotCodec.Encode(copies, node.UnixClock, valuesOfChangesOnly: true);
-            var call = new ProcedureCall(procedure, TransactionKind.Update, [key], input);
-            return (await group.TransactAsync(transaction, [call with { MaxCopiedBytes = MaxCopiedBytes }]))[0];
+            ReadOnlyMemory<byte> input = SnapshotCodec.Encode(copies, node.Api.UnixClock, valuesOfChangesOnly: true);
+            var call = new ProcedureCall(procedure, ProcedureKind.Update, [key], input);
+            return (await group.Api.CallAsync(transaction, [call with { MaxCopiedBytes = MaxCopiedBytes }]))[0];
         }
     }
 
-    private ReadOnlyMemory<byte> RemoveFields(ITransactionView view, ReadOnlyMemory<byte> key)
+    private ReadOnlyMemory<byte> RemoveFields(IProcedureView view, ReadOnlyMemory<byte> key)
     {
-        var keyspace = new Keyspace(view, node.UnixClock, this, view.MaxResultLength, budget);
-        if (!view.TryPeek(key.Span, out TransactionEntry entry) || entry.Attributes.Type is not EntryType.Hash)
+        var keyspace = new Keyspace(view, node.Api.UnixClock, this, view.MaxResultLength, budget);
+        if (!view.TryPeek(key.Span, out ProcedureEntry entry) || entry.Attributes.Type is not EntryType.Hash)
         {
             return default;
         }
@@ -151,29 +146,29 @@ internal sealed class FieldExpirer(PinyonNode node, MemoryBudget budget, IKeyspa
     private async Task ScanAsync()
     {
         await Task.Yield();
-        foreach (CacheGroup group in node.GroupNames.Select(node.FindGroup).OfType<CacheGroup>())
+        foreach (CacheGroup group in node.Api.Groups.Names.Select(node.Api.Groups.Find).OfType<CacheGroup>())
         {
-            foreach (IReadOnlyList<ReadOnlyMemory<byte>> keys in group.Local.ListKeys(EntryType.Hash, KeysPerBatch))
+            foreach (IReadOnlyList<ReadOnlyMemory<byte>> keys in group.Api.Local.ListKeys(EntryType.Hash, KeysPerBatch))
             {
                 foreach (ReadOnlyMemory<byte> key in keys) Inspect(group, key.Span);
-                await Task.Delay(ScanPause, node.Time, node.Tasks.Stopping);
+                await Task.Delay(ScanPause, node.Api.Time, node.Api.Tasks.Stopping);
             }
         }
     }
 
     private void Inspect(CacheGroup group, ReadOnlySpan<byte> key)
     {
-        using Transaction transaction = group.CreateTransaction(TransactionKind.ReadOnly);
-        transaction.Declare(key);
-        if (transaction.TryBegin()) Schedule(transaction, key);
+        using IProcedureContext context = group.Api.CreateProcedureContext(ProcedureKind.ReadOnly);
+        context.Declare(key);
+        if (context.TryBegin()) Schedule(context, key);
         else _schedule.Add(group.Name, key, Now);
     }
 
-    private void Schedule(ITransactionView view, ReadOnlySpan<byte> key)
+    private void Schedule(IProcedureView view, ReadOnlySpan<byte> key)
     {
         try
         {
-            var keyspace = new Keyspace(view, node.UnixClock, this, view.MaxResultLength, budget);
+            var keyspace = new Keyspace(view, node.Api.UnixClock, this, view.MaxResultLength, budget);
             using var hash = HashCollection.Open(keyspace, key, EntryType.Hash, OpenMode.Maintain);
             hash.ScheduleExpiration();
         }

@@ -1,3 +1,4 @@
+using Pinyon.FrontEnds;
 using Pinyon.Resp.Keyspaces;
 
 namespace Pinyon.Resp.Collections;

@@ -1,8 +1,8 @@
 using System.Text;
+using Pinyon.FrontEnds;
 using Pinyon.Resp.Cluster;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
-using Pinyon.Routing;
 
 namespace Pinyon.Resp.Commands;
 
@@ -34,7 +34,7 @@ internal static class ClusterCommands
     /// <summary>Returns the current slot map, after checking which members clients can use.</summary>
     public static async Task<SlotMap> GetMapAsync(RespSession session)
     {
-        await session.Server.Node.ClientAddresses.RefreshAsync().WaitAsync(session.Closed);
+        await session.Server.Node.Api.RedisCluster.RefreshAsync().WaitAsync(session.Closed);
         return GetMap(session);
     }
 
@@ -63,7 +63,7 @@ internal static class ClusterCommands
     private static void Accept(RespSession session, CommandArguments arguments, RespWriter reply) => reply.WriteOk();
 
     private static void GetKeySlot(RespSession session, CommandArguments arguments, RespWriter reply) =>
-        reply.WriteInteger(KeySlot.Of(arguments[2], useHashTags: true));
+        reply.WriteInteger(RedisClusterDirectory.GetSlot(arguments[2]));
 
     private static void GetId(RespSession session, CommandArguments arguments, RespWriter reply) =>
         reply.WriteBulkString(GetMap(session).Self.Id);
@@ -139,8 +139,8 @@ internal static class ClusterCommands
     {
         var info = new InfoText();
         info.Add("cluster_state", "ok");
-        info.Add("cluster_slots_assigned", KeySlot.Count);
-        info.Add("cluster_slots_ok", KeySlot.Count);
+        info.Add("cluster_slots_assigned", RedisClusterDirectory.SlotCount);
+        info.Add("cluster_slots_ok", RedisClusterDirectory.SlotCount);
         info.Add("cluster_slots_pfail", 0);
         info.Add("cluster_slots_fail", 0);
         info.Add("cluster_known_nodes", map.Nodes.Count);

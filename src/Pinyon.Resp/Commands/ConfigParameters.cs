@@ -1,8 +1,7 @@
 using System.Collections.Concurrent;
 using System.Globalization;
 using System.Net;
-using Pinyon.Groups;
-using Pinyon.KeyEvents;
+using Pinyon.FrontEnds;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Monitoring;
 using Pinyon.Resp.Tracking;
@@ -18,7 +17,7 @@ internal static class ConfigParameters
     public static IReadOnlyList<ConfigParameter> All { get; } =
     [
         // The parameters that can be changed while the node runs. Applications turn on notifications at their start.
-        new("notify-keyspace-events", session => $"{session.Server.Node.KeyEvents.Notifier.Classes}", PrepareEvents)
+        new("notify-keyspace-events", session => $"{session.Server.Node.Api.KeyEvents.Notifier.Classes}", PrepareEvents)
         {
             Permission = RespPermissions.Write,
         },
@@ -73,8 +72,8 @@ internal static class ConfigParameters
     {
         // A database that is not in use yet will inherit the policy of database 0.
         PinyonNode node = session.Server.Node;
-        CacheGroup group = node.FindGroup(session.GroupName) ?? node.GetGroup(PinyonNodeOptions.DefaultGroup);
-        return MaxMemoryPolicy.GetName(group.Options);
+        CacheGroup group = node.Api.Groups.Find(session.GroupName) ?? node.GetGroup(PinyonNodeOptions.DefaultGroup);
+        return MaxMemoryPolicy.GetName(group.Api.Options);
     }
 
     /// <summary>Returns the port on which a session's connection was accepted.</summary>
@@ -85,7 +84,7 @@ internal static class ConfigParameters
 
     private static ConfigChange PrepareEvents(RespSession session, string text) =>
         KeyspaceEventClasses.TryParse(text, out KeyspaceEventClasses classes)
-            ? new ConfigChange(Refusal: null, () => session.Server.Node.KeyEvents.Notifier.ConfigureAsync(classes))
+            ? new ConfigChange(Refusal: null, () => session.Server.Node.Api.KeyEvents.Notifier.ConfigureAsync(classes))
             : ConfigChange.Refuse(KeyspaceEventClasses.InvalidText);
 
     private static string Restart(string flags) => $"restart the node with {flags} to change it";

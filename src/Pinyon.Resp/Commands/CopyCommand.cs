@@ -1,8 +1,7 @@
+using Pinyon.FrontEnds;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Keyspaces;
-using Pinyon.Transactions;
-using Pinyon.Transactions.Snapshots;
 
 namespace Pinyon.Resp.Commands;
 
@@ -46,7 +45,7 @@ internal static class CopyCommand
         {
             reply.WriteError(SameKeyError);
         }
-        else if (!keyspace.TryPeek(source, out TransactionEntry entry) || (!replaces && keyspace.Contains(target)))
+        else if (!keyspace.TryPeek(source, out ProcedureEntry entry) || (!replaces && keyspace.Contains(target)))
         {
             reply.WriteInteger(0);
         }
@@ -79,7 +78,7 @@ internal static class CopyCommand
         await SessionTransaction.RunAsync(session, async transaction =>
         {
             transaction.Coordinator.KeepsLocks = true;
-            var sources = new SnapshotClient(node.GetGroup(session.GroupName), session);
+            var sources = new SnapshotTransfer(node.GetGroup(session.GroupName), session);
             KeySnapshot source = await sources.ReadAsync(keys[0], readsValue: true);
             isCopied = source.Entry is not null && await TryStoreAsync(session, group, keys[1], source, replaces);
             if (!isCopied) return true;
@@ -98,7 +97,7 @@ internal static class CopyCommand
     private static async Task<bool> TryStoreAsync(
         RespSession session, CacheGroup group, CacheKey key, KeySnapshot source, bool replaces)
     {
-        var targets = new SnapshotClient(group, session);
+        var targets = new SnapshotTransfer(group, session);
         if (!replaces && (await targets.ReadAsync(key, readsValue: false)).Entry is not null) return false;
 
         await targets.WriteAsync(
@@ -121,7 +120,7 @@ internal static class CopyCommand
 
             if (!arguments.Is(i, "DB"u8) || ++i == arguments.Count) return RespErrors.Syntax;
             if (DatabaseCommands.ParseNumber(arguments, i, out int database) is { } error) return error;
-            targetGroup = session.Server.Node.Databases.GetGroupName(database);
+            targetGroup = session.Server.Node.Api.Databases.GetGroupName(database);
         }
 
         if (targetGroup == session.GroupName) return null;

@@ -1,3 +1,4 @@
+using Pinyon.FrontEnds;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
 
@@ -38,7 +39,7 @@ internal static class DatabaseCommands
         }
 
         session.Database = database;
-        session.GroupName = session.Server.Node.Databases.GetGroupName(database);
+        session.GroupName = session.Server.Node.Api.Databases.GetGroupName(database);
         reply.WriteOk();
     }
 
@@ -47,7 +48,7 @@ internal static class DatabaseCommands
         // Every connection starts in database 0, so every token may return to it. Its commands check the token.
         if (database == 0) return null;
 
-        string group = session.Server.Node.Databases.GetGroupName(database);
+        string group = session.Server.Node.Api.Databases.GetGroupName(database);
         bool isAllowed = session.Grant?.AllowsGroup(group, RespPermissions.None) ?? false;
         return isAllowed ? null : $"NOPERM this user has no permissions to access database {database}";
     }

@@ -1,8 +1,7 @@
-using Pinyon.Groups;
+using Pinyon.FrontEnds;
 using Pinyon.Resp.Cluster;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
-using Pinyon.Routing;
 using static Pinyon.Resp.Connections.CommandFlags;
 
 namespace Pinyon.Resp.Commands;
@@ -26,8 +25,8 @@ internal static class FlushCommands
         // A cluster-aware client adds up the counts of all nodes.
         SlotMap? map = session.IsClusterMode ? await ClusterCommands.GetMapAsync(session) : null;
         CacheGroup group = session.Server.Node.GetGroup(session.GroupName);
-        SlotSet slots = map is null ? SlotSet.All : SlotSet.All.Where(map.IsAnnouncedHere);
-        reply.WriteInteger(await group.CountInSlotsAsync(slots, session.Closed));
+        Func<int, bool> slots = slot => map is null || map.IsAnnouncedHere(slot);
+        reply.WriteInteger(await group.Api.CountInSlotsAsync(slots, session.Closed));
     }
 
     private static ValueTask FlushAsync(RespSession session, StoredCommand command, RespWriter reply) =>
@@ -35,7 +34,7 @@ internal static class FlushCommands
 
     private static async ValueTask FlushAllAsync(RespSession session, StoredCommand command, RespWriter reply)
     {
-        DatabaseTable databases = session.Server.Node.Databases;
+        DatabaseTable databases = session.Server.Node.Api.Databases;
         int[] inUse = await databases.FindInUseAsync();
         await ClearAsync(session, command, inUse.Select(databases.GetGroupName), reply);
     }

@@ -1,7 +1,6 @@
 using System.Runtime.InteropServices;
 using System.Text;
-using Pinyon.PubSub;
-using Pinyon.Reports;
+using Pinyon.FrontEnds;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Monitoring;
@@ -49,7 +48,7 @@ internal sealed class InfoReport
         _maySeeActivity = session.Grant?.AllowsNode(RespPermissions.Admin) is true;
     }
 
-    private MemberReport Report => _report ??= _server.Node.Reports.CreateLocalReport();
+    private MemberReport Report => _report ??= _server.Node.Api.Reports.CreateLocalReport();
 
     /// <summary>Runs INFO. Its arguments are section names, <c>default</c>, <c>all</c> or <c>everything</c>.</summary>
     public static void Write(RespSession session, CommandArguments arguments, RespWriter reply)
@@ -135,7 +134,7 @@ internal sealed class InfoReport
         foreach ((string name, long value) in counters.Read()) _text.Add(name, value);
         _text.Add("instantaneous_ops_per_sec", counters.MeasureCommandRate());
 
-        PubSubService channels = _server.Node.Channels;
+        IPubSub channels = _server.Node.Api.Channels;
         _text.Add("pubsub_channels", channels.Subscriptions.Count(SubscriptionKind.Channel));
         _text.Add("pubsub_patterns", channels.Subscriptions.Count(SubscriptionKind.Pattern));
         _text.Add("pubsubshard_channels", channels.Subscriptions.Count(SubscriptionKind.ShardChannel));
@@ -191,11 +190,11 @@ internal sealed class InfoReport
     private void AddKeyspace()
     {
         PinyonNode node = _server.Node;
-        foreach (int database in node.Databases.InUse)
+        foreach (int database in node.Api.Databases.InUse)
         {
-            string group = node.Databases.GetGroupName(database);
+            string group = node.Api.Databases.GetGroupName(database);
             if (!_maySeeActivity && _session.Grant?.AllowsGroup(group, RespPermissions.Read) is not true) continue;
-            if (node.FindGroup(group)?.Statistics is not { Entries: > 0 } statistics) continue;
+            if (node.Api.Groups.Find(group)?.Statistics is not { Entries: > 0 } statistics) continue;
             _text.Add(
                 $"db{database}", $"keys={statistics.Entries},expires={statistics.Store.ExpiringEntries},avg_ttl=0");
         }

@@ -1,8 +1,7 @@
-using Pinyon.Reports;
+using Pinyon.FrontEnds;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Keyspaces;
-using Pinyon.Transactions;
 
 namespace Pinyon.Resp.Commands;
 
@@ -55,7 +54,7 @@ internal static class MemoryCommands
         {
             reply.WriteError(error);
         }
-        else if (keyspace.TryPeek(arguments[2], out TransactionEntry entry))
+        else if (keyspace.TryPeek(arguments[2], out ProcedureEntry entry))
         {
             EntryAttributes attributes = entry.Attributes;
             int timer = attributes.ExpiresAt != 0 || attributes.TimeToIdle != 0 ? TimerBytes : 0;
@@ -83,7 +82,7 @@ internal static class MemoryCommands
 
     private static void GetStatistics(RespSession session, CommandArguments arguments, RespWriter reply)
     {
-        MemberReport report = session.Server.Node.Reports.CreateLocalReport();
+        MemberReport report = session.Server.Node.Api.Reports.CreateLocalReport();
         long keys = report.Groups.Sum(group => group.Totals.Entries);
         long clientBytes = session.Server.Buffers.UsedBytes;
         reply.WriteMapHeader(6);
@@ -98,7 +97,7 @@ internal static class MemoryCommands
     private static void Diagnose(RespSession session, CommandArguments arguments, RespWriter reply)
     {
         const long Megabyte = 1 << 20;
-        MemberReport report = session.Server.Node.Reports.CreateLocalReport();
+        MemberReport report = session.Server.Node.Api.Reports.CreateLocalReport();
         string verdict = report.IsMemoryOvercommitted
             ? "A full cache would leave too little memory for the process. Lower --memory, or raise the limit."
             : "The process has enough memory for a full cache.";
@@ -112,7 +111,7 @@ internal static class MemoryCommands
     /// <summary>Returns the lines that explain a group's OOM errors, or an empty string if it has had none.</summary>
     private static string DescribeRefusedWrites(RespSession session, string group)
     {
-        long count = session.Server.Node.FindGroup(group)?.Statistics.OutOfMemoryWrites ?? 0;
+        long count = session.Server.Node.Api.Groups.Find(group)?.Statistics.OutOfMemoryWrites ?? 0;
         if (count == 0) return "";
         return $"Writes to the group '{group}' that failed with OOM since startup: {count}.\n"
             + "Keys that may not be evicted can use three quarters of their group's share of\n"

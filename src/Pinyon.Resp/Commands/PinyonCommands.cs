@@ -1,10 +1,8 @@
 using System.Text.Unicode;
-using Pinyon.Entries;
-using Pinyon.Loading;
+using Pinyon.FrontEnds;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Keyspaces;
-using Pinyon.Transactions;
 using static Pinyon.Resp.Connections.CommandFlags;
 
 namespace Pinyon.Resp.Commands;
@@ -15,10 +13,10 @@ namespace Pinyon.Resp.Commands;
 /// </summary>
 internal static class PinyonCommands
 {
-    private static readonly string TooManyTags = $"ERR an entry can have at most {LoadResultValidator.MaxTags} tags";
+    private static readonly string TooManyTags = $"ERR an entry can have at most {TagList.MaxTags} tags";
 
     private static readonly string InvalidTag =
-        $"ERR a tag must be 1 to {LoadResultValidator.MaxTagBytes} bytes of UTF-8, and must not start with a zero byte";
+        $"ERR a tag must be 1 to {TagList.MaxTagBytes} bytes of UTF-8, and must not start with a zero byte";
 
     public static Command[] Rows { get; } =
     [
@@ -60,7 +58,7 @@ internal static class PinyonCommands
     private static void AddTags(CommandArguments arguments, Keyspace keyspace, RespWriter reply)
     {
         ReadOnlySpan<byte> key = arguments[1];
-        bool exists = keyspace.TryPeek(key, out TransactionEntry entry);
+        bool exists = keyspace.TryPeek(key, out ProcedureEntry entry);
         List<ReadOnlyMemory<byte>> tags = Decode(entry);
         int oldCount = tags.Count;
         string? error = CollectTags(arguments, start: 2, tags);
@@ -75,7 +73,7 @@ internal static class PinyonCommands
 
     private static void GetTags(CommandArguments arguments, Keyspace keyspace, RespWriter reply)
     {
-        keyspace.TryPeek(arguments[1], out TransactionEntry entry);
+        keyspace.TryPeek(arguments[1], out ProcedureEntry entry);
         List<ReadOnlyMemory<byte>> tags = Decode(entry);
         reply.WriteArrayHeader(tags.Count);
         foreach (ReadOnlyMemory<byte> tag in tags) reply.WriteBulkString(tag.Span);
@@ -121,7 +119,7 @@ internal static class PinyonCommands
             if (!IsValidTag(arguments[i])) return InvalidTag;
             byte[] tag = arguments[i].ToArray();
             if (!tags.Exists(other => other.Span.SequenceEqual(tag))) tags.Add(tag);
-            if (tags.Count > LoadResultValidator.MaxTags) return TooManyTags;
+            if (tags.Count > TagList.MaxTags) return TooManyTags;
         }
 
         return null;
@@ -129,8 +127,8 @@ internal static class PinyonCommands
 
     // Tags that start with a zero byte are reserved; see TagList.
     private static bool IsValidTag(ReadOnlySpan<byte> tag) =>
-        tag is [not 0, ..] and { Length: <= LoadResultValidator.MaxTagBytes } && Utf8.IsValid(tag);
+        tag is [not 0, ..] and { Length: <= TagList.MaxTagBytes } && Utf8.IsValid(tag);
 
-    private static List<ReadOnlyMemory<byte>> Decode(in TransactionEntry entry) =>
+    private static List<ReadOnlyMemory<byte>> Decode(in ProcedureEntry entry) =>
         entry.Attributes.Tags.IsEmpty ? [] : [.. TagList.Decode(entry.Attributes.Tags.Span)];
 }

@@ -1,4 +1,4 @@
-using Pinyon.PubSub;
+using Pinyon.FrontEnds;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.PubSub;
@@ -126,7 +126,8 @@ internal static class PubSubCommands
         }
 
         CacheKey filter = call.Count == 3 ? new CacheKey(call[2]) : AnyName;
-        HashSet<CacheKey> names = await session.Server.Node.Channels.Collector.ListAsync(kind, filter, session.Closed);
+        HashSet<CacheKey> names =
+            await session.Server.Node.Api.Channels.Collector.ListAsync(kind, filter, session.Closed);
 
         // The collector takes an empty pattern for none, but in Redis it matches only the empty name.
         if (call.Count == 3 && filter.IsEmpty) names.RemoveWhere(static name => !name.IsEmpty);
@@ -142,16 +143,16 @@ internal static class PubSubCommands
         SubscriptionKind kind, RespSession session, StoredCommand call, RespWriter reply)
     {
         IEnumerable<ReadOnlyMemory<byte>> names = Enumerable.Range(2, call.Count - 2).Select(index => call[index]);
-        bool hasTooManyNames = call.Count - 2 > SubscriptionCollector.MaxCountedChannels;
-        if (hasTooManyNames || names.Any(static name => name.Length > PubSubService.MaxChannelLength))
+        bool hasTooManyNames = call.Count - 2 > ISubscriptionCollector.MaxCountedChannels;
+        if (hasTooManyNames || names.Any(static name => name.Length > IPubSub.MaxChannelLength))
         {
-            reply.WriteError($"ERR one call can count at most {SubscriptionCollector.MaxCountedChannels} channels, "
-                + $"whose names have at most {PubSubService.MaxChannelLength} bytes");
+            reply.WriteError($"ERR one call can count at most {ISubscriptionCollector.MaxCountedChannels} channels, "
+                + $"whose names have at most {IPubSub.MaxChannelLength} bytes");
             return;
         }
 
         CacheKey[] channels = [.. names.Select(static name => new CacheKey(name))];
-        long[] counts = await session.Server.Node.Channels.Collector.CountAsync(kind, channels, session.Closed);
+        long[] counts = await session.Server.Node.Api.Channels.Collector.CountAsync(kind, channels, session.Closed);
         reply.WriteArrayHeader(2 * channels.Length);
         for (int i = 0; i < channels.Length; i++)
         {
@@ -162,7 +163,7 @@ internal static class PubSubCommands
 
     private static async ValueTask CountPatternsAsync(RespSession session, StoredCommand call, RespWriter reply)
     {
-        SubscriptionCollector collector = session.Server.Node.Channels.Collector;
+        ISubscriptionCollector collector = session.Server.Node.Api.Channels.Collector;
         reply.WriteInteger((await collector.ListAsync(SubscriptionKind.Pattern, AnyName, session.Closed)).Count);
     }
 }

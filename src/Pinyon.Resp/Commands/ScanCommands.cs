@@ -1,4 +1,4 @@
-using Pinyon.Requests;
+using Pinyon.FrontEnds;
 using Pinyon.Resp.Cluster;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
@@ -24,7 +24,8 @@ internal static class ScanCommands
     private static AsyncSessionCommand Row(string name, int arity, string summary, AsyncSessionHandler handler) =>
         new(name, arity, CommandFlags.ReadOnly, summary, handler);
 
-    private static KeyLister GetLister(RespSession session) => session.Server.Node.GetGroup(session.GroupName).Lister;
+    private static IKeyLister GetLister(RespSession session) =>
+        session.Server.Node.GetGroup(session.GroupName).Api.Lister;
 
     private static async ValueTask ScanAsync(RespSession session, StoredCommand command, RespWriter reply)
     {

@@ -1,4 +1,5 @@
 using System.Globalization;
+using Pinyon.FrontEnds;
 using Pinyon.Resp.Codec;
 
 namespace Pinyon.Resp.Commands;

@@ -1,7 +1,7 @@
+using Pinyon.FrontEnds;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Keyspaces;
-using Pinyon.Transactions;
 using static Pinyon.Resp.Connections.CommandFlags;
 
 namespace Pinyon.Resp.Commands;
@@ -106,7 +106,7 @@ internal static class StringCommands
         int start = reply.Length;
         if (options.ReturnsOldValue && WriteValue(key, keyspace, reply) is StringLookup.WrongType) return;
 
-        TransactionEntry old = default;
+        ProcedureEntry old = default;
         bool exists = !options.IsPlain && keyspace.TryPeek(key, out old);
         if (exists ? options.IfAbsent : options.IfPresent)
         {
@@ -173,7 +173,7 @@ internal static class StringCommands
 
         // As in Redis, an invalid time is reported only if the key holds a string.
         ReadOnlySpan<byte> key = arguments[1];
-        bool isString = keyspace.PeekString(key, out TransactionEntry entry) is StringLookup.Found;
+        bool isString = keyspace.PeekString(key, out ProcedureEntry entry) is StringLookup.Found;
         if (options.ParseTime(arguments, keyspace.Now, out long? expiresAt) is { } error && isString)
         {
             reply.WriteError(error);
@@ -340,7 +340,7 @@ internal static class StringCommands
     // Gets the length of a string, which is 0 for a missing key. Writes an error and returns false for another type.
     private static bool TryGetLength(ReadOnlySpan<byte> key, Keyspace keyspace, RespWriter reply, out long length)
     {
-        StringLookup lookup = keyspace.PeekString(key, out TransactionEntry entry);
+        StringLookup lookup = keyspace.PeekString(key, out ProcedureEntry entry);
         length = lookup is StringLookup.Found ? entry.Length : 0;
         if (lookup is StringLookup.WrongType) reply.WriteError(RespErrors.WrongType);
         return lookup is not StringLookup.WrongType;

@@ -1,7 +1,7 @@
+using Pinyon.Primitives;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Keyspaces;
-using Pinyon.Timing;
 
 namespace Pinyon.Resp.Commands;
 
@@ -30,7 +30,7 @@ internal static class WaitCommand
         UnconfirmedWrites writes = session.Writes;
         TimeProvider time = session.Server.Time;
         if (writes.Since.Count == 0) writes.Add(session.GroupName, time.GetTimestamp());
-        int attainable = writes.Since.Keys.Min(name => session.Server.Node.GetGroup(name).Local.MaxReplicas);
+        int attainable = writes.Since.Keys.Min(name => session.Server.Node.GetGroup(name).Api.Local.MaxReplicas);
 
         // A queued WAIT asks the members only once.
         if (session.Features.Get<MultiState>() is { IsExecuting: true }) wanted = 0;
@@ -55,7 +55,7 @@ internal static class WaitCommand
         {
             await Task.WhenAny(session.Writes.Confirmation).WaitAsync(deadline.Remaining, server.Time, session.Closed);
             Task<int?[]> confirmation = Task.WhenAll(
-                session.Writes.Since.Select(group => server.Node.Confirmer.CountAsync(group.Key, group.Value)));
+                session.Writes.Since.Select(group => server.Node.Api.Confirmer.CountAsync(group.Key, group.Value)));
             session.Writes.Confirmation = confirmation;
             int?[] counts = await confirmation.WaitAsync(deadline.Remaining, server.Time, session.Closed);
             return Array.Exists(counts, static count => count is null) ? null : counts.Min();

@@ -1,4 +1,4 @@
-using Pinyon.Budgets;
+using Pinyon.Primitives;
 using Pinyon.Resp.Codec;
 
 namespace Pinyon.Resp.Connections;

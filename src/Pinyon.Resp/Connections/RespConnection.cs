@@ -1,5 +1,5 @@
 using System.Net;
-using Pinyon.Analysis;
+using Pinyon.FrontEnds;
 using Pinyon.Resp.Codec;
 
 namespace Pinyon.Resp.Connections;
@@ -122,7 +122,7 @@ internal sealed class RespConnection : IDisposable
     /// <summary>Serves the client until the connection closes. The task never fails.</summary>
     public async Task RunAsync()
     {
-        using IDisposable tracking = _server.Node.Reporter.ClientLoads.Track("redis", GetClientName, GetUsage);
+        using IDisposable tracking = _server.Node.Api.ClientLoads.Track("redis", GetClientName, GetUsage);
         try
         {
             Transport.Start(_signal);

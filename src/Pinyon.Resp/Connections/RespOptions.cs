@@ -1,4 +1,4 @@
-using Pinyon.Transactions;
+using Pinyon.FrontEnds;
 
 namespace Pinyon.Resp.Connections;
 

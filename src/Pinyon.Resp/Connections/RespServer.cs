@@ -1,6 +1,6 @@
 using System.Collections.Concurrent;
 using Microsoft.Extensions.Logging;
-using Pinyon.Budgets;
+using Pinyon.Primitives;
 
 namespace Pinyon.Resp.Connections;
 
@@ -53,7 +53,7 @@ internal sealed class RespServer : IAsyncDisposable
         Logger = logger;
         Commands = commands;
         _createExecutor = createExecutor;
-        MemoryBudget memory = node.RequestMemory;
+        MemoryBudget memory = node.Api.RequestMemory;
         Buffers = new MemoryBudget(options.BufferBytes, time, memory, share: 1.0 / 4)
         {
             // The spare only borrows, so that each release of it also wakes the connections that wait for buffers.
@@ -248,7 +248,7 @@ internal sealed class RespServer : IAsyncDisposable
         if (!_isStopping)
         {
             ConnectionLog.Refused(Logger);
-            Node.Refusals.OnConnectionRefused();
+            Node.Api.Health.Refusals.OnConnectionRefused();
             transport.Send("-ERR max number of clients reached\r\n"u8);
         }
 

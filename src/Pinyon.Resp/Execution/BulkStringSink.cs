@@ -1,5 +1,5 @@
 using System.Globalization;
-using Pinyon.Entries;
+using Pinyon.FrontEnds;
 using Pinyon.Resp.Codec;
 
 namespace Pinyon.Resp.Execution;

@@ -1,3 +1,4 @@
+using Pinyon.FrontEnds;
 using Pinyon.Resp.Cluster;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
@@ -34,14 +35,14 @@ internal sealed class CommandExecutor(RespSession session) : ICommandExecutor
 
     public int Prefetch(ReadOnlySpan<byte> input)
     {
-        Span<ulong> hashes = stackalloc ulong[EntryStore.PrefetchCount];
+        Span<ulong> hashes = stackalloc ulong[LocalAccessor.PrefetchCount];
         int count = 0;
         while (count < hashes.Length && KeyLookahead.TryReadKey(ref input, out ReadOnlySpan<byte> key))
         {
             hashes[count++] = new EntryKey(key).Hash;
         }
 
-        _group?.Local.Prefetch(hashes[..count]);
+        _group?.Api.Local.Prefetch(hashes[..count]);
         return count;
     }
 
@@ -134,7 +135,7 @@ internal sealed class CommandExecutor(RespSession session) : ICommandExecutor
     // Adds a script or an EXEC to the pipeline, if possible.
     private bool TryForward(Command command, CommandArguments arguments)
     {
-        if (command is not ForwardableCommand forwardable || Group.Local.IsOnlyMember) return false;
+        if (command is not ForwardableCommand forwardable || Group.Api.Local.IsOnlyMember) return false;
         if (forwardable.Forward(session, command, arguments) is not { } forwarded) return false;
         if (_pipeline?.CanAdd(forwarded) is false) return false;
 

@@ -1,4 +1,4 @@
-using Pinyon.Requests;
+using Pinyon.FrontEnds;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Keyspaces;
 
@@ -57,7 +57,7 @@ internal sealed class ForwardedGet(DataCommand row, StoredCommand stored, bool i
     }
 
     private ValueTask<ItemOutcome> ReadAloneAsync(Pipeline pipeline, bool isRepeated = false) =>
-        pipeline.Group.LoadAtOwnerAsync(_key, isRepeated, pipeline.Session.Closed);
+        pipeline.Group.Api.LoadAtOwnerAsync(_key, isRepeated, pipeline.Session.Closed);
 
     private ValueTask<bool> WaitForValueAsync(Pipeline pipeline) => pipeline.WaitsForMissingKeys
         ? pipeline.Session.Features.GetOrAdd<StampedeGuard>()

@@ -1,9 +1,6 @@
-using Pinyon.Entries;
-using Pinyon.Requests;
+using Pinyon.FrontEnds;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Keyspaces;
-using Pinyon.Store;
-using Pinyon.Transactions;
 
 namespace Pinyon.Resp.Execution;
 
@@ -19,7 +16,7 @@ internal static class LocalCommands
     public static bool TryGet(CacheGroup group, ReadOnlySpan<byte> key, RespWriter output, out bool isMissing)
     {
         var sink = new BulkStringSink(output);
-        LocalReadStatus status = group.Local.Read(key, load: true, LocalAccessor.MaxCopiedLength, ref sink, out _);
+        LocalReadStatus status = group.Api.Local.Read(key, load: true, LocalAccessor.MaxCopiedLength, ref sink, out _);
         isMissing = status is LocalReadStatus.Miss;
         if (status is LocalReadStatus.WrongType) output.WriteError(RespErrors.WrongType);
         return status is LocalReadStatus.Hit or LocalReadStatus.WrongType;
@@ -28,7 +25,7 @@ internal static class LocalCommands
     public static bool TrySet(
         CacheGroup group, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long timeToLive, RespWriter output)
     {
-        if (!group.Local.TrySet(key, value, timeToLive, out ItemOutcome outcome)) return false;
+        if (!group.Api.Local.TrySet(key, value, timeToLive, out ItemOutcome outcome)) return false;
 
         if (outcome.Error is { } error) output.WriteError(FailureErrors.ToError(error));
         else output.WriteOk();
@@ -38,21 +35,21 @@ internal static class LocalCommands
     /// <summary>Executes MGET atomically, unless its reply exceeds <see cref="SplitRead.MaxAtomicBytes"/>.</summary>
     public static bool TryGetMany(CacheGroup group, CommandArguments arguments, RespWriter output)
     {
-        if (group.Options.HasLoader) return false;
-        for (int i = 1; i < arguments.Count && !group.Local.IsOnlyMember; i++)
+        if (group.Api.Options.HasLoader) return false;
+        for (int i = 1; i < arguments.Count && !group.Api.Local.IsOnlyMember; i++)
         {
-            if (!group.Local.Serves(group.Local.GetSlot(arguments[i]))) return false;
+            if (!group.Api.Local.Serves(group.Api.Local.GetSlot(arguments[i]))) return false;
         }
 
-        using Transaction transaction = group.CreateTransaction(TransactionKind.ReadOnly);
-        for (int i = 1; i < arguments.Count; i++) transaction.Declare(arguments[i]);
-        Prefetch(group, transaction.Keys);
-        if (!transaction.TryBegin()) return false;
+        using IProcedureContext context = group.Api.CreateProcedureContext(ProcedureKind.ReadOnly);
+        for (int i = 1; i < arguments.Count; i++) context.Declare(arguments[i]);
+        context.Prefetch();
+        if (!context.TryBegin()) return false;
 
         int start = output.Length;
         try
         {
-            if (TryWriteValues(transaction, arguments, output)) return true;
+            if (TryWriteValues(context, arguments, output)) return true;
         }
         catch (BufferLimitException)
         {
@@ -63,18 +60,7 @@ internal static class LocalCommands
         return false;
     }
 
-    private static void Prefetch(CacheGroup group, ReadOnlySpan<DeclaredKey> keys)
-    {
-        Span<ulong> hashes = stackalloc ulong[EntryStore.PrefetchCount];
-        for (int start = 0; start < keys.Length; start += hashes.Length)
-        {
-            int count = Math.Min(keys.Length - start, hashes.Length);
-            for (int i = 0; i < count; i++) hashes[i] = keys[start + i].Key.Hash;
-            group.Local.Prefetch(hashes[..count]);
-        }
-    }
-
-    private static bool TryWriteValues(Transaction transaction, CommandArguments arguments, RespWriter output)
+    private static bool TryWriteValues(IProcedureContext context, CommandArguments arguments, RespWriter output)
     {
         int keyCount = arguments.Count - 1;
         int freeBytes = SplitRead.MaxAtomicBytes;
@@ -82,8 +68,8 @@ internal static class LocalCommands
         output.WriteArrayHeader(keyCount);
         for (int i = 1; i <= keyCount; i++)
         {
-            bool exists = transaction.TryRead(
-                arguments[i], out TransactionEntry entry, out ReadOnlySpan<byte> value, offset: 0, freeBytes);
+            bool exists = context.TryRead(
+                arguments[i], out ProcedureEntry entry, out ReadOnlySpan<byte> value, offset: 0, freeBytes);
             if (exists && entry.Length > freeBytes) return false;
 
             freeBytes -= value.Length;
@@ -93,7 +79,7 @@ internal static class LocalCommands
         }
 
         // Count the reads only now, because a command that gives up is executed again.
-        for (int i = 0; i < keyCount; i++) transaction.CountRead(arguments[i + 1], isHit[i]);
+        for (int i = 0; i < keyCount; i++) context.CountRead(arguments[i + 1], isHit[i]);
         return true;
     }
 }

@@ -1,10 +1,9 @@
 using System.Runtime.CompilerServices;
-using Pinyon.Requests;
+using Pinyon.FrontEnds;
+using Pinyon.Primitives;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Keyspaces;
-using Pinyon.Timing;
-using Pinyon.Transactions;
 
 namespace Pinyon.Resp.Execution;
 
@@ -82,7 +81,7 @@ internal sealed class Pipeline(RespSession session, CacheGroup group, RespProced
     public bool CanAdd(DataCommand command, CommandArguments arguments)
     {
         // In a cluster of one node, the other commands wait instead, because they then run in order and atomically.
-        if (command.Route is not DataRoute.Get && group.Local.IsOnlyMember) return false;
+        if (command.Route is not DataRoute.Get && group.Api.Local.IsOnlyMember) return false;
         if (OverlapGroup is not null || !_order.MayOverlap(command, arguments)) return false;
         return HasRoom(command.CountKeys(arguments), arguments.Encoded.Length);
     }
@@ -98,8 +97,8 @@ internal sealed class Pipeline(RespSession session, CacheGroup group, RespProced
     public bool CanOvertake(DataCommand command, CommandArguments arguments)
     {
         if (command.Keys != KeyPositions.One || WaitsForMissingKeys) return false;
-        int slot = group.Local.GetSlot(arguments[1]);
-        return group.Local.Serves(slot) && !_pendingSlots.MayContain(slot);
+        int slot = group.Api.Local.GetSlot(arguments[1]);
+        return group.Api.Local.Serves(slot) && !_pendingSlots.MayContain(slot);
     }
 
     /// <summary>Copies a command into the pipeline.</summary>
@@ -118,7 +117,7 @@ internal sealed class Pipeline(RespSession session, CacheGroup group, RespProced
             DataRoute.MultiGet => new SplitRead(command, stored),
             DataRoute.MultiSet when arguments.Count % 2 == 1 => new SplitCount(command, stored),
             DataRoute.Delete or DataRoute.Count => new SplitCount(command, stored),
-            _ => new ForwardedTransaction(command, stored, _commands is [.., ForwardedTransaction last] ? last : null),
+            _ => new ForwardedProcedure(command, stored, _commands is [.., ForwardedProcedure last] ? last : null),
         };
         Add(forwarded, startedAt);
         _order.Add(command, arguments);
@@ -126,7 +125,7 @@ internal sealed class Pipeline(RespSession session, CacheGroup group, RespProced
         // No further command joins a pipeline with more keys.
         for (int i = Math.Min(command.CountKeys(arguments), MaxKeys) - 1; i >= 0; i--)
         {
-            _pendingSlots.Add(group.Local.GetSlot(command.GetKey(arguments, i)));
+            _pendingSlots.Add(group.Api.Local.GetSlot(command.GetKey(arguments, i)));
         }
     }
 
@@ -225,7 +224,7 @@ internal sealed class Pipeline(RespSession session, CacheGroup group, RespProced
         long maxValueBytes = LocalAccessor.MaxCopiedLength;
         int earlyBytes = 2 * (_earlyReplies?.Length ?? 0); // A buffer grows by doubling.
         if (_keyCount > 1) maxValueBytes = TryGrowToFullSize() ? MaxValueBytes - earlyBytes : MaxUnreservedValueBytes;
-        return group.CreateBatch(Math.Min(_keyCount, MaxKeys), maxValueBytes, holdsMisses: WaitsForMissingKeys);
+        return group.Api.CreateBatch(Math.Min(_keyCount, MaxKeys), maxValueBytes, holdsMisses: WaitsForMissingKeys);
     }
 
     // Reserves memory for a command with so many keys that it is alone in the pipeline, or writes its error.

@@ -1,12 +1,12 @@
+using Pinyon.FrontEnds;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Keyspaces;
-using Pinyon.Transactions;
 
 namespace Pinyon.Resp.Execution;
 
 /// <summary>A command that treats each of its keys alike, and is split into one operation for each slot.</summary>
 /// <remarks>
-/// The keys of one slot become a transaction with the same command. A key that is alone in its slot becomes a plain
+/// The keys of one slot become a procedure with the same command. A key that is alone in its slot becomes a plain
 /// operation if there is one. A command with many keys runs in steps, each with a batch of its own.
 /// </remarks>
 internal abstract class SplitCommand(DataCommand row, StoredCommand stored) : ForwardedCommand(row, stored)
@@ -34,8 +34,8 @@ internal abstract class SplitCommand(DataCommand row, StoredCommand stored) : Fo
     {
         CacheGroup group = pipeline.Group;
 
-        // Every key of an MGET is loaded separately in a group with a loader, because a transaction does not load.
-        bool joinsKeys = KeyCount > 1 && !(Row.Route is DataRoute.MultiGet && group.Options.HasLoader);
+        // Every key of an MGET is loaded separately in a group with a loader, because a procedure does not load.
+        bool joinsKeys = KeyCount > 1 && !(Row.Route is DataRoute.MultiGet && group.Api.Options.HasLoader);
         bool isOneLargePart = joinsKeys && KeyCount > MaxKeysPerStep && (_hasOneSlot ??= HasOneSlot(group));
         int stepKeys = isOneLargePart ? pipeline.Session.Server.Options.MaxTransactionKeys : MaxKeysPerStep;
         int end = Math.Min(KeyCount, _nextKey + stepKeys);
@@ -53,7 +53,7 @@ internal abstract class SplitCommand(DataCommand row, StoredCommand stored) : Fo
         foreach (Part part in Parts)
         {
             bool isPlain = part.KeyNumbers is null && Row.Route is not DataRoute.Count;
-            part.Index = isPlain ? AddOperation(pipeline, part.FirstKeyNumber) : AddTransaction(pipeline, part);
+            part.Index = isPlain ? AddOperation(pipeline, part.FirstKeyNumber) : AddProcedure(pipeline, part);
         }
     }
 
@@ -71,7 +71,7 @@ internal abstract class SplitCommand(DataCommand row, StoredCommand stored) : Fo
     private int GetPosition(int keyNumber) => 1 + (keyNumber * Row.Keys.Step);
 
     private CacheKey GetKey(CacheGroup group, int keyNumber) =>
-        new CacheKey(Stored[GetPosition(keyNumber)]).WithHashTags(group.Options.UseHashTags);
+        new CacheKey(Stored[GetPosition(keyNumber)]).WithHashTags(group.Api.Options.UseHashTags);
 
     private bool HasOneSlot(CacheGroup group)
     {
@@ -102,7 +102,7 @@ internal abstract class SplitCommand(DataCommand row, StoredCommand stored) : Fo
         _ => pipeline.Batch.AddSet(GetKeyOfStep(keyNumber), Stored[GetPosition(keyNumber) + 1], timeToLive: 0),
     };
 
-    private int AddTransaction(Pipeline pipeline, Part part)
+    private int AddProcedure(Pipeline pipeline, Part part)
     {
         List<int> keyNumbers = part.KeyNumbers ?? [part.FirstKeyNumber];
         int step = Row.Keys.Step;
@@ -130,12 +130,12 @@ internal abstract class SplitCommand(DataCommand row, StoredCommand stored) : Fo
         /// <summary>The positions of all the operation's keys, or null if it has only one.</summary>
         public List<int>? KeyNumbers { get; set; }
 
-        /// <summary>The operation's transaction, or null for a plain operation.</summary>
+        /// <summary>The operation's procedure, or null for a plain operation.</summary>
         public ProcedureCall? Call { get; set; }
 
         /// <summary>The operation's index in the batch.</summary>
         public int Index { get; set; }
 
-        public bool IsTransaction => Call is not null;
+        public bool IsProcedure => Call is not null;
     }
 }

@@ -1,5 +1,5 @@
 using System.Text;
-using Pinyon.Requests;
+using Pinyon.FrontEnds;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Keyspaces;
 
@@ -34,7 +34,7 @@ internal sealed class SplitCount(DataCommand row, StoredCommand stored) : SplitC
             ItemOutcome outcome = await pipeline.GetOutcomeAsync(part.Index);
             if (outcome.Error is { } error) _error ??= FailureErrors.ToError(error);
             else if (part.Call is { } call) AddReply((await pipeline.GetRepliesAsync(call, outcome)).Span);
-            else if (outcome.IsFound) _count++;
+            else if (outcome.IsRemoved) _count++;
         }
         catch (CacheException exception)
         {

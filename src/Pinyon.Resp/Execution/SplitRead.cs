@@ -1,7 +1,6 @@
-using Pinyon.Requests;
+using Pinyon.FrontEnds;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Keyspaces;
-using Pinyon.Transactions;
 
 namespace Pinyon.Resp.Execution;
 
@@ -9,12 +8,12 @@ namespace Pinyon.Resp.Execution;
 internal sealed class SplitRead(DataCommand row, StoredCommand stored) : SplitCommand(row, stored)
 {
     /// <summary>
-    /// The total size in bytes of the values that one MGET reads in transactions. Values beyond it are read and
+    /// The total size in bytes of the values that one MGET reads in procedures. Values beyond it are read and
     /// streamed one by one, and therefore not atomically.
     /// </summary>
     public const int MaxAtomicBytes = 1 << 20;
 
-    /// <summary>For each transaction: its unwritten values, or nothing if its keys are read one by one.</summary>
+    /// <summary>For each procedure: its unwritten values, or nothing if its keys are read one by one.</summary>
     private Dictionary<Part, ReadOnlyMemory<byte>>? _values;
 
     private long _reservedBytes;
@@ -55,7 +54,7 @@ internal sealed class SplitRead(DataCommand row, StoredCommand stored) : SplitCo
     private ValueTask WriteValueAsync(Pipeline pipeline, CacheKey key, Part part, RespWriter output)
     {
         OrderedBatch batch = pipeline.Batch;
-        if (part.IsTransaction || !batch.IsFinished(part.Index)) return ReadAndWriteAsync(pipeline, key, part, output);
+        if (part.IsProcedure || !batch.IsFinished(part.Index)) return ReadAndWriteAsync(pipeline, key, part, output);
 
         ValueTask write = ValueReplies.WriteAsync(pipeline, batch[part.Index], isOtherTypeAnError: false, output);
         batch.Release(part.Index);
@@ -67,14 +66,14 @@ internal sealed class SplitRead(DataCommand row, StoredCommand stored) : SplitCo
         ItemOutcome outcome;
         try
         {
-            if (part.IsTransaction && await TakeValueAsync(pipeline, part) is { IsEmpty: false } value)
+            if (part.IsProcedure && await TakeValueAsync(pipeline, part) is { IsEmpty: false } value)
             {
                 await ValueReplies.CopyReplyAsync(pipeline.Session, value, output);
                 return;
             }
 
-            outcome = part.IsTransaction
-                ? await pipeline.Group.LoadAtOwnerAsync(key, isRepeated: false, pipeline.Session.Closed)
+            outcome = part.IsProcedure
+                ? await pipeline.Group.Api.LoadAtOwnerAsync(key, isRepeated: false, pipeline.Session.Closed)
                 : await pipeline.GetOutcomeAsync(part.Index);
         }
         catch (CacheException exception)
@@ -83,10 +82,10 @@ internal sealed class SplitRead(DataCommand row, StoredCommand stored) : SplitCo
         }
 
         await ValueReplies.WriteAsync(pipeline, outcome, isOtherTypeAnError: false, output);
-        if (!part.IsTransaction) pipeline.Batch.Release(part.Index);
+        if (!part.IsProcedure) pipeline.Batch.Release(part.Index);
     }
 
-    // Returns the encoded next value of a transaction's reply, or nothing if the key must be read by itself.
+    // Returns the encoded next value of a procedure's reply, or nothing if the key must be read by itself.
     private async ValueTask<ReadOnlyMemory<byte>> TakeValueAsync(Pipeline pipeline, Part part)
     {
         _values ??= [];
@@ -101,7 +100,7 @@ internal sealed class SplitRead(DataCommand row, StoredCommand stored) : SplitCo
         return values[..Math.Max(length, 0)];
     }
 
-    // Returns the elements of a transaction's reply, or nothing if they are too large.
+    // Returns the elements of a procedure's reply, or nothing if they are too large.
     private async ValueTask<ReadOnlyMemory<byte>> ReadValuesAsync(Pipeline pipeline, Part part)
     {
         await pipeline.RunUntilAsync(part.Index);
@@ -114,7 +113,7 @@ internal sealed class SplitRead(DataCommand row, StoredCommand stored) : SplitCo
 
             _reservedBytes += maxLength;
             ProcedureCall limited = part.Call! with { MaxCopiedBytes = maxLength };
-            outcome = await pipeline.Group.TransactAsync(limited);
+            outcome = await pipeline.Group.Api.CallAsync(limited);
         }
 
         if (outcome.IsResultTooLarge || outcome.NeedsMemory) return default;

@@ -1,9 +1,9 @@
+using Pinyon.FrontEnds;
+using Pinyon.Primitives;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Keyspaces;
 using Pinyon.Store;
-using Pinyon.Timing;
-using Pinyon.Transactions;
 
 namespace Pinyon.Resp.Execution;
 
@@ -30,7 +30,7 @@ internal sealed class StampedeGuard
 
     /// <summary>Returns the group's longest wait for a missing key, or null if GET does not wait.</summary>
     public static TimeSpan? GetTimeout(CacheGroup group) =>
-        group.Options.HasLoader ? null : group.Options.StampedeTimeout;
+        group.Api.Options.HasLoader ? null : group.Api.Options.StampedeTimeout;
 
     /// <summary>Acquires the lease of a missing key, or waits until its holder has written the key.</summary>
     /// <param name="session">The session whose GET has missed.</param>
@@ -45,14 +45,14 @@ internal sealed class StampedeGuard
         if (session.Grant?.AllowsGroup(group.Name, RespPermissions.Write) is not true) return false;
 
         TimeProvider time = session.Server.Time;
-        TimeSpan duration = group.Options.StampedeTimeout!.Value;
+        TimeSpan duration = group.Api.Options.StampedeTimeout!.Value;
         (bool isGranted, bool hasEntry) =
-            await group.Leases.AcquireOrWaitAsync(key, duration, TimeSpan.Zero, session.Closed);
+            await group.Api.Leases.AcquireOrWaitAsync(key, duration, TimeSpan.Zero, session.Closed);
         if (!isGranted && !hasEntry && !HoldsLease(time.GetTimestamp()))
         {
             await session.FlushAsync();
             (isGranted, hasEntry) =
-                await group.Leases.AcquireOrWaitAsync(key, duration, deadline.Remaining, session.Closed);
+                await group.Api.Leases.AcquireOrWaitAsync(key, duration, deadline.Remaining, session.Closed);
         }
 
         if (isGranted)
@@ -67,7 +67,7 @@ internal sealed class StampedeGuard
     /// <summary>Forgets the leases that a successful write command of this session has certainly revoked.</summary>
     public void OnWritten(string group, DataCommand command, CommandArguments arguments)
     {
-        if (_leases.Count == 0 || command.GetKind(arguments) is not TransactionKind.PlainWrite) return;
+        if (_leases.Count == 0 || command.GetKind(arguments) is not ProcedureKind.PlainWrite) return;
         for (int i = 0; i < command.CountKeys(arguments); i++)
         {
             _leases.Remove((group, new EntryKey(command.GetKey(arguments, i)).Hash));

@@ -1,18 +1,18 @@
+using Pinyon.FrontEnds;
 using Pinyon.Resp.Codec;
 using Pinyon.Store;
-using Pinyon.Transactions;
 
 namespace Pinyon.Resp.Keyspaces;
 
 /// <summary>
-/// Computes, before a transaction's commands run, an upper bound for the bytes of values that they copy to the heap.
+/// Computes, before a procedure's commands run, an upper bound for the bytes of values that they copy to the heap.
 /// </summary>
 /// <remarks>
 /// The length of a few items of a large collection is unknown, and the whole length would be far too high a bound.
 /// Until a command writes, such items therefore count with a typical length. If they are longer,
-/// <see cref="Keyspace.CheckReplyLength"/> has the transaction repeated.
+/// <see cref="Keyspace.CheckReplyLength"/> has the procedure repeated.
 /// </remarks>
-internal struct CopyEstimate(ITransactionView view)
+internal struct CopyEstimate(IProcedureView view)
 {
     private const int TypicalItemBytes = 32;
 
@@ -32,7 +32,7 @@ internal struct CopyEstimate(ITransactionView view)
     public static bool ReturnsFewItems(DataCommand command, CommandArguments arguments) =>
         command.ReturnedItems?.Invoke(arguments) is >= -MaxFewItems and <= MaxFewItems;
 
-    /// <summary>Adds the next command of the transaction.</summary>
+    /// <summary>Adds the next command of the procedure.</summary>
     /// <param name="command">The command's row.</param>
     /// <param name="arguments">The command's arguments.</param>
     /// <param name="isLast">Whether no later command can read the values that this command writes.</param>
@@ -50,12 +50,12 @@ internal struct CopyEstimate(ITransactionView view)
             written = command.Target is TargetKey.First ? written + length : Math.Max(written, length);
         }
 
-        if (isLast || command.GetKind(arguments) is TransactionKind.ReadOnly) return;
+        if (isLast || command.GetKind(arguments) is ProcedureKind.ReadOnly) return;
         _writtenLengths ??= [];
         for (int i = command.CountKeys(arguments) - 1; i >= 0; i--)
         {
             ReadOnlySpan<byte> key = command.GetKey(arguments, i);
-            _writtenLengths[KeyHash.Compute(key)] = Math.Max(GetLength(key), written + arguments.Encoded.Length);
+            _writtenLengths[new EntryKey(key).Hash] = Math.Max(GetLength(key), written + arguments.Encoded.Length);
         }
     }
 
@@ -71,7 +71,7 @@ internal struct CopyEstimate(ITransactionView view)
 
     private readonly long GetLength(ReadOnlySpan<byte> key)
     {
-        if (_writtenLengths?.TryGetValue(KeyHash.Compute(key), out long length) is true) return length;
-        return view.TryPeek(key, out TransactionEntry entry) ? entry.Length : 0;
+        if (_writtenLengths?.TryGetValue(new EntryKey(key).Hash, out long length) is true) return length;
+        return view.TryPeek(key, out ProcedureEntry entry) ? entry.Length : 0;
     }
 }

@@ -1,6 +1,6 @@
+using Pinyon.FrontEnds;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
-using Pinyon.Transactions;
 
 namespace Pinyon.Resp.Keyspaces;
 
@@ -79,10 +79,10 @@ internal sealed class DataCommand : Command
     public override RespPermissions GetPermissions(CommandArguments arguments) =>
         ReadsOldValue?.Invoke(arguments) is true ? Permissions | RespPermissions.Read : Permissions;
 
-    public TransactionKind GetKind(CommandArguments arguments)
+    public ProcedureKind GetKind(CommandArguments arguments)
     {
-        if (!Has(CommandFlags.Write)) return TransactionKind.ReadOnly;
-        return IsPlainWrite?.Invoke(arguments) is true ? TransactionKind.PlainWrite : TransactionKind.Update;
+        if (!Has(CommandFlags.Write)) return ProcedureKind.ReadOnly;
+        return IsPlainWrite?.Invoke(arguments) is true ? ProcedureKind.PlainWrite : ProcedureKind.Update;
     }
 
     /// <summary>Returns the number of key arguments of a call, including repeated keys. It can be 0.</summary>
@@ -131,7 +131,7 @@ internal sealed class DataCommand : Command
 
     // An MSET without its last value is not split, because only its handler writes the error.
     private bool CanSplit(CommandArguments arguments) =>
-        Route is DataRoute.MultiSet ? arguments.Count % 2 == 1 : Route is not DataRoute.Transaction;
+        Route is DataRoute.MultiSet ? arguments.Count % 2 == 1 : Route is not DataRoute.Procedure;
 }
 
 /// <summary>
@@ -143,8 +143,8 @@ internal delegate void DataHandler(CommandArguments arguments, Keyspace keyspace
 /// <summary>The way in which a <see cref="DataCommand"/> reaches the owners of its keys.</summary>
 internal enum DataRoute : byte
 {
-    /// <summary>As one transaction, or by snapshot execution if the keys have several owners.</summary>
-    Transaction,
+    /// <summary>As one procedure, or by snapshot execution if the keys have several owners.</summary>
+    Procedure,
 
     /// <summary>As a typed read.</summary>
     Get,

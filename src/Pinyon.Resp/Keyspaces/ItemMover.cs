@@ -1,5 +1,5 @@
+using Pinyon.FrontEnds;
 using Pinyon.Resp.Codec;
-using Pinyon.Transactions;
 
 namespace Pinyon.Resp.Keyspaces;
 

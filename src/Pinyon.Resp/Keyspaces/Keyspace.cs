@@ -1,9 +1,7 @@
-using Pinyon.Budgets;
-using Pinyon.Entries;
+using Pinyon.FrontEnds;
+using Pinyon.Primitives;
 using Pinyon.Resp.Codec;
 using Pinyon.Store;
-using Pinyon.Timing;
-using Pinyon.Transactions;
 
 namespace Pinyon.Resp.Keyspaces;
 
@@ -17,21 +15,21 @@ namespace Pinyon.Resp.Keyspaces;
 /// <param name="maxReplyLength">The length up to which values may be added to the reply's writer, in bytes.</param>
 /// <param name="budget">The node's memory for commands on collections.</param>
 internal readonly struct Keyspace(
-    ITransactionView view, UnixClock clock, IKeyspaceObserver? observer, long maxReplyLength, MemoryBudget budget)
+    IProcedureView view, UnixClock clock, IKeyspaceObserver? observer, long maxReplyLength, MemoryBudget budget)
 {
     private readonly long _unixOffset = clock.GetOffset(view.Now);
 
     /// <summary>The current Unix time in milliseconds. It is the same for all commands of a transaction.</summary>
     public long Now => view.Now + _unixOffset;
 
-    /// <inheritdoc cref="ITransactionView.MaxValueLength"/>
+    /// <inheritdoc cref="IProcedureView.MaxValueLength"/>
     public int MaxValueLength => view.MaxValueLength;
 
     /// <summary>Whether <see cref="CheckReplyLength"/> may end the running command in order to get memory.</summary>
     public bool IsRepeatable { get; init; }
 
     /// <summary>The underlying entries, of which collections read and patch ranges.</summary>
-    public ITransactionView View => view;
+    public IProcedureView View => view;
 
     public MemoryBudget CollectionBudget => budget;
 
@@ -41,20 +39,20 @@ internal readonly struct Keyspace(
     public bool Contains(ReadOnlySpan<byte> key) => view.TryPeek(key, out _);
 
     /// <summary>Reads an entry's metadata without counting as an access.</summary>
-    public bool TryPeek(ReadOnlySpan<byte> key, out TransactionEntry entry) => view.TryPeek(key, out entry);
+    public bool TryPeek(ReadOnlySpan<byte> key, out ProcedureEntry entry) => view.TryPeek(key, out entry);
 
     /// <summary>Counts an access to an entry, and returns whether the entry exists.</summary>
     public bool Touch(ReadOnlySpan<byte> key) => view.TryTouch(key, out _);
 
     /// <summary>Reads the metadata of a string without counting as an access.</summary>
-    public StringLookup PeekString(ReadOnlySpan<byte> key, out TransactionEntry entry) =>
+    public StringLookup PeekString(ReadOnlySpan<byte> key, out ProcedureEntry entry) =>
         Classify(view.TryPeek(key, out entry), entry);
 
     /// <summary>
     /// Reads up to <paramref name="maxLength"/> bytes of a string. The bytes are valid until the next read.
     /// </summary>
     public StringLookup ReadString(
-        ReadOnlySpan<byte> key, int maxLength, out TransactionEntry entry, out ReadOnlySpan<byte> value) =>
+        ReadOnlySpan<byte> key, int maxLength, out ProcedureEntry entry, out ReadOnlySpan<byte> value) =>
         Classify(view.TryRead(key, out entry, out value, offset: 0, maxLength), entry);
 
     /// <summary>
@@ -72,7 +70,7 @@ internal readonly struct Keyspace(
     /// <summary>Does the same as <see cref="CopyString"/>, but leaves the counting to its caller.</summary>
     public StringLookup CopyUncounted(ReadOnlySpan<byte> key, RespWriter reply, long offset, int length)
     {
-        while (view.TryTouch(key, out TransactionEntry entry))
+        while (view.TryTouch(key, out ProcedureEntry entry))
         {
             StringLookup lookup = Classify(exists: true, entry);
             int count = (int)Math.Clamp(entry.Length - offset, 0, length);
@@ -104,9 +102,9 @@ internal readonly struct Keyspace(
     }
 
     /// <summary>Returns the Unix time at which an entry's time to live ends, or null if it has none.</summary>
-    public long? GetExpiresAt(in TransactionEntry entry) => entry.Attributes.ExpiresAt == 0
+    public long? GetExpiresAt(in ProcedureEntry entry) => entry.Attributes.ExpiresAt == 0
         ? null
-        : ExpirationPolicy.SaturatingAdd(entry.Attributes.ExpiresAt, _unixOffset);
+        : Milliseconds.SaturatingAdd(entry.Attributes.ExpiresAt, _unixOffset);
 
     /// <summary>Returns the attributes of a new string.</summary>
     /// <param name="expiresAt">A future Unix time, or null for the group's default time to live.</param>
@@ -158,7 +156,7 @@ internal readonly struct Keyspace(
     /// Lets an existing entry expire at a Unix time, or deletes it if that time has passed, and reports the event.
     /// Returns an error text if the change was refused.
     /// </summary>
-    public string? Expire(ReadOnlySpan<byte> key, in TransactionEntry entry, long expiresAt)
+    public string? Expire(ReadOnlySpan<byte> key, in ProcedureEntry entry, long expiresAt)
     {
         if (expiresAt > Now) return SetExpiration(key, entry, expiresAt - _unixOffset, KeyspaceEvent.Expire);
         Delete(key);
@@ -169,24 +167,24 @@ internal readonly struct Keyspace(
     /// Removes an existing entry's time to live, if it has one, and reports the event. Returns an error text if the
     /// change was refused.
     /// </summary>
-    public string? Persist(ReadOnlySpan<byte> key, in TransactionEntry entry) =>
+    public string? Persist(ReadOnlySpan<byte> key, in ProcedureEntry entry) =>
         entry.Attributes.ExpiresAt == 0 ? null : SetExpiration(key, entry, expiresAt: 0, KeyspaceEvent.Persist);
 
-    /// <inheritdoc cref="ITransactionView.GetChangeStamp"/>
+    /// <inheritdoc cref="IProcedureView.GetChangeStamp"/>
     public ulong GetChangeStamp(ReadOnlySpan<byte> key) => view.GetChangeStamp(key);
 
     /// <summary>Reports an event, as soon as the change is committed.</summary>
     public void Notify(KeyspaceEvent keyspaceEvent, ReadOnlySpan<byte> key)
     {
         if (observer?.Wants(keyspaceEvent) is not true) return;
-        if (view is BufferedView buffer) buffer.Defer(key, CreateNotification(observer, view.GroupName, keyspaceEvent));
+        if (view is IWriteBuffer buffer) buffer.Defer(key, CreateNotification(observer, view.GroupName, keyspaceEvent));
         else observer.OnEvent(view.GroupName, keyspaceEvent, key);
     }
 
     private static Action<byte[]> CreateNotification(IKeyspaceObserver target, string group, KeyspaceEvent change) =>
         key => target.OnEvent(group, change, key);
 
-    private static StringLookup Classify(bool exists, in TransactionEntry entry)
+    private static StringLookup Classify(bool exists, in ProcedureEntry entry)
     {
         if (!exists) return StringLookup.Missing;
         return entry.Attributes.Type is EntryType.String ? StringLookup.Found : StringLookup.WrongType;
@@ -194,7 +192,7 @@ internal readonly struct Keyspace(
 
     // An entry that has been evicted since it was looked up counts as evicted after the change.
     private string? SetExpiration(
-        ReadOnlySpan<byte> key, in TransactionEntry entry, long expiresAt, KeyspaceEvent keyspaceEvent)
+        ReadOnlySpan<byte> key, in ProcedureEntry entry, long expiresAt, KeyspaceEvent keyspaceEvent)
     {
         WriteStatus status = view.SetExpiration(key, expiresAt, entry.Attributes.TimeToIdle);
         if (status is WriteStatus.Stored) Notify(keyspaceEvent, key);

@@ -1,7 +1,7 @@
 namespace Pinyon.Resp.Keyspaces;
 
 /// <summary>
-/// Ends a transaction that has changed nothing, because a reply needs more memory than the client's node has reserved.
-/// The node then reserves the memory and repeats the transaction.
+/// Ends a procedure that has changed nothing, because a reply needs more memory than the client's node has reserved.
+/// The node then reserves the memory and repeats the procedure.
 /// </summary>
 internal sealed class ReplyMemoryException() : Exception("The reply needs more memory than was reserved.");

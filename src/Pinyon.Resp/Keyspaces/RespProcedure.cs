@@ -1,25 +1,22 @@
 using System.Diagnostics.CodeAnalysis;
-using Pinyon.Budgets;
-using Pinyon.Requests;
+using Pinyon.FrontEnds;
+using Pinyon.Primitives;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
-using Pinyon.Timing;
-using Pinyon.Transactions;
-using Pinyon.Transactions.Snapshots;
 
 namespace Pinyon.Resp.Keyspaces;
 
 /// <summary>
 /// Runs data commands in the three places where their keys can be: on the client's own node, at another owner that
-/// received the commands in a transaction, and on a snapshot.
+/// received the commands in a procedure call, and on a snapshot.
 /// </summary>
 /// <remarks>
 /// <para>
-/// A transaction's argument is the commands as the client sent them. The result is their replies, ready to be copied to
-/// the client. The procedure's name selects the protocol version of the replies.
+/// A procedure call's argument is the commands as the client sent them. The result is their replies, ready to be copied
+/// to the client. The procedure's name selects the protocol version of the replies.
 /// </para>
 /// <para>
-/// The client's node cannot know how large the stored values are. A transaction that would copy more than
+/// The client's node cannot know how large the stored values are. A procedure call that would copy more than
 /// <see cref="CommandMemory.UnreservedBytes"/> therefore only reports their length, and is sent again when the node has
 /// reserved that much <see cref="CommandMemory"/>.
 /// </para>
@@ -38,7 +35,7 @@ internal sealed class RespProcedure(CommandTable commands, UnixClock clock, Memo
     /// <summary>Appended to a procedure's name if a lack of memory must prevent all of its writes.</summary>
     public const string AtomicSuffix = "-atomic";
 
-    /// <summary>The estimated length of a transaction's replies apart from the stored values in them.</summary>
+    /// <summary>The estimated length of a procedure call's replies apart from the stored values in them.</summary>
     private const int FramingBytes = 192 << 10;
 
     [ThreadStatic]
@@ -49,19 +46,19 @@ internal sealed class RespProcedure(CommandTable commands, UnixClock clock, Memo
     /// <summary>Receives the changes that commands make, or null if nobody listens.</summary>
     public IKeyspaceObserver? Observer { get; set; }
 
-    /// <summary>Creates the transaction that runs one or more concatenated commands at their keys' owner.</summary>
+    /// <summary>Creates the procedure call that runs one or more concatenated commands at their keys' owner.</summary>
     public static ProcedureCall CreateCall(
-        TransactionKind kind, CacheKey[] keys, ReadOnlyMemory<byte> commands, RespProtocol protocol, bool copies = true)
+        ProcedureKind kind, CacheKey[] keys, ReadOnlyMemory<byte> commands, RespProtocol protocol, bool copies = true)
     {
         string name = protocol is RespProtocol.Resp3 ? Resp3Name : Resp2Name;
         return new(name, kind, keys, commands) { MaxCopiedBytes = copies ? CommandMemory.UnreservedBytes : 0 };
     }
 
-    /// <summary>Creates the transaction that runs one command at its keys' owner.</summary>
+    /// <summary>Creates the procedure call that runs one command at its keys' owner.</summary>
     public static ProcedureCall CreateCall(DataCommand row, StoredCommand command, RespProtocol protocol) =>
         CreateCall(row.GetKind(command.Arguments), row.GetKeys(command.Arguments), command.Encoded, protocol);
 
-    /// <summary>Lets a node run the transactions that <c>CreateCall</c> creates.</summary>
+    /// <summary>Lets a node run the procedure calls that <c>CreateCall</c> creates.</summary>
     public void Register(ProcedureTable procedures)
     {
         procedures.Register(Resp2Name, (view, argument) => Run(view, argument.Span, RespProtocol.Resp2, Observer));
@@ -74,21 +71,21 @@ internal sealed class RespProcedure(CommandTable commands, UnixClock clock, Memo
     /// <returns>False if nothing was changed or written, and the command must be routed.</returns>
     public bool TryRunLocally(CacheGroup group, DataCommand command, CommandArguments arguments, RespWriter reply)
     {
-        using Transaction transaction = group.CreateTransaction(command.GetKind(arguments));
+        using IProcedureContext context = group.Api.CreateProcedureContext(command.GetKind(arguments));
         int keyCount = command.CountKeys(arguments);
-        for (int i = 0; i < keyCount; i++) transaction.Declare(command.GetKey(arguments, i));
-        if (!transaction.TryBegin()) return false;
+        for (int i = 0; i < keyCount; i++) context.Declare(command.GetKey(arguments, i));
+        if (!context.TryBegin()) return false;
 
-        var copies = new CopyEstimate(transaction);
+        var copies = new CopyEstimate(context);
         bool copiesLittle = !command.CopiesValues(arguments) || CopyEstimate.ReturnsFewItems(command, arguments);
         if (!copiesLittle) copies.Add(command, arguments, isLast: true);
         if (copies.Bytes > CommandMemory.UnreservedBytes) return false;
 
         int start = reply.Length;
-        if (command.ReturnedItems is not null) transaction.MaxCopiedBytes = CommandMemory.UnreservedBytes;
+        if (command.ReturnedItems is not null) context.MaxCopiedBytes = CommandMemory.UnreservedBytes;
         try
         {
-            RunHandler(transaction, command, arguments, reply);
+            RunHandler(context, command, arguments, reply);
             return true;
         }
         catch (ReplyMemoryException)
@@ -103,10 +100,10 @@ internal sealed class RespProcedure(CommandTable commands, UnixClock clock, Memo
         RunHandler(new SnapshotView(group, keys: [], clock.EntryTime, maxCopiedBytes: 0), command, arguments, reply);
 
     /// <summary>
-    /// Returns the replies to a routed transaction. If the transaction needs memory, reserves it and sends the
-    /// transaction again. If it could not run at one owner, runs it on a snapshot.
+    /// Returns the replies to a routed procedure call. If the procedure call needs memory, reserves it and sends the
+    /// procedure call again. If it could not run at one owner, runs it on a snapshot.
     /// </summary>
-    /// <exception cref="CacheException">The transaction failed.</exception>
+    /// <exception cref="CacheException">The procedure call failed.</exception>
     public async ValueTask<ReadOnlyMemory<byte>> GetRepliesAsync(
         RespSession session, CacheGroup group, ProcedureCall call, ItemOutcome outcome)
     {
@@ -133,21 +130,21 @@ internal sealed class RespProcedure(CommandTable commands, UnixClock clock, Memo
     /// <exception cref="CacheException">The transaction failed.</exception>
     public async ValueTask<ReadOnlyMemory<byte>> SendAsync(RespSession session, CacheGroup group, ProcedureCall call)
     {
-        if (!group.Local.HasOneOwner(call.Keys)) return await RunHereAsync(session, group, call);
+        if (!group.Api.Local.HasOneOwner(call.Keys)) return await RunHereAsync(session, group, call);
         ItemOutcome outcome = (await SessionTransaction.CallAsync(session, group, [call]))[0];
         return await GetRepliesAsync(session, group, call, outcome);
     }
 
     /// <summary>Reports the events of commands that have run on a snapshot, once their writes are visible.</summary>
     public Task NotifyAfterCommitAsync(
-        TransactionCoordinator transaction, CacheGroup group, List<(KeyspaceEvent Event, byte[] Key)> events) =>
+        ITransaction transaction, CacheGroup group, List<(KeyspaceEvent Event, byte[] Key)> events) =>
         transaction.DeferAsync(() =>
         {
             foreach ((KeyspaceEvent change, byte[] key) in events) Observer?.OnEvent(group.Name, change, key);
             return Task.CompletedTask;
         });
 
-    private void RunHandler(ITransactionView view, DataCommand command, CommandArguments arguments, RespWriter reply)
+    private void RunHandler(IProcedureView view, DataCommand command, CommandArguments arguments, RespWriter reply)
     {
         int start = reply.Length;
         var keyspace = new Keyspace(view, clock, Observer, (long)start + view.MaxResultLength, budget);
@@ -167,13 +164,13 @@ internal sealed class RespProcedure(CommandTable commands, UnixClock clock, Memo
     private async ValueTask<ReadOnlyMemory<byte>> RunHereAsync(
         RespSession session, CacheGroup group, ProcedureCall call)
     {
-        bool needsNoLock = call is { Kind: TransactionKind.ReadOnly, Keys.Length: 1 };
+        bool needsNoLock = call is { Kind: ProcedureKind.ReadOnly, Keys.Length: 1 };
         if (needsNoLock) return await RunOnSnapshotAsync(session, group, call, writer: null);
 
         ReadOnlyMemory<byte> replies = default;
         await SessionTransaction.RunAsync(session, async transaction =>
         {
-            transaction.Coordinator.KeepsLocks |= call.Kind is TransactionKind.Update;
+            transaction.Coordinator.KeepsLocks |= call.Kind is ProcedureKind.Update;
             replies = await TryMoveAsync(session, group, call);
             if (replies.IsEmpty) replies = await RunOnSnapshotAsync(session, group, call, transaction.Coordinator);
             return true;
@@ -198,18 +195,19 @@ internal sealed class RespProcedure(CommandTable commands, UnixClock clock, Memo
     }
 
     private async Task<ReadOnlyMemory<byte>> RunOnSnapshotAsync(
-        RespSession session, CacheGroup group, ProcedureCall call, TransactionCoordinator? writer)
+        RespSession session, CacheGroup group, ProcedureCall call, ITransaction? writer)
     {
-        var client = new SnapshotClient(group, session);
+        var client = new SnapshotTransfer(group, session);
         while (true)
         {
             KeySnapshot[] snapshots = await client.ReadAsync(call.Keys, GetAccessedKeys(call.Argument.Span));
-            long maxCopiedBytes = session.Memory.ValueBytes / SnapshotClient.CopiesPerValue;
+            long maxCopiedBytes = session.Memory.ValueBytes / SnapshotTransfer.CopiesPerValue;
             var view = new SnapshotView(group, snapshots, clock.EntryTime, maxCopiedBytes);
             ReadOnlyMemory<byte> replies = Run(view, call.Argument.Span, GetProtocol(call), observer: view);
             if (view.RefusedBytes > 0)
             {
-                await SessionTransaction.ReserveValuesAsync(session, SnapshotClient.CopiesPerValue * view.RefusedBytes);
+                await SessionTransaction.ReserveValuesAsync(
+                    session, SnapshotTransfer.CopiesPerValue * view.RefusedBytes);
                 continue;
             }
 
@@ -220,11 +218,14 @@ internal sealed class RespProcedure(CommandTable commands, UnixClock clock, Memo
         }
     }
 
-    private ReadOnlyMemory<byte> RunAtomic(ITransactionView view, ReadOnlyMemory<byte> input, RespProtocol protocol)
+    private ReadOnlyMemory<byte> RunAtomic(IProcedureView view, ReadOnlyMemory<byte> input, RespProtocol protocol)
     {
-        if (view is not Transaction { CanRunOutOfMemory: true } store) return Run(view, input.Span, protocol, Observer);
+        if (view is not IProcedureContext { CanRunOutOfMemory: true } store)
+        {
+            return Run(view, input.Span, protocol, Observer);
+        }
 
-        var buffer = new BufferedView(BufferedView.MaxUncountedBytes);
+        IWriteBuffer buffer = store.CreateBuffer();
         buffer.Attach(store);
         ReadOnlyMemory<byte> replies = Run(buffer, input.Span, protocol, Observer);
         buffer.CommitAtOnce(store);
@@ -233,7 +234,7 @@ internal sealed class RespProcedure(CommandTable commands, UnixClock clock, Memo
 
     /// <exception cref="InvalidDataException">A command is malformed.</exception>
     private ReadOnlyMemory<byte> Run(
-        ITransactionView view, ReadOnlySpan<byte> rest, RespProtocol protocol, IKeyspaceObserver? observer)
+        IProcedureView view, ReadOnlySpan<byte> rest, RespProtocol protocol, IKeyspaceObserver? observer)
     {
         long copiedBytes = CopiesValues(rest) ? EstimateCopiedBytes(view, rest) : 0;
         try
@@ -247,7 +248,7 @@ internal sealed class RespProcedure(CommandTable commands, UnixClock clock, Memo
     }
 
     private ReadOnlyMemory<byte> Run(
-        ITransactionView view,
+        IProcedureView view,
         ReadOnlySpan<byte> rest,
         RespProtocol protocol,
         IKeyspaceObserver? observer,
@@ -306,7 +307,7 @@ internal sealed class RespProcedure(CommandTable commands, UnixClock clock, Memo
         return false;
     }
 
-    private long EstimateCopiedBytes(ITransactionView view, ReadOnlySpan<byte> rest)
+    private long EstimateCopiedBytes(IProcedureView view, ReadOnlySpan<byte> rest)
     {
         var copies = new CopyEstimate(view);
         while (TryTake(ref rest, out DataCommand? command, out CommandArguments arguments))

@@ -1,7 +1,6 @@
-using Pinyon.Budgets;
-using Pinyon.Requests;
+using Pinyon.FrontEnds;
+using Pinyon.Primitives;
 using Pinyon.Resp.Connections;
-using Pinyon.Transactions;
 
 namespace Pinyon.Resp.Keyspaces;
 
@@ -10,12 +9,12 @@ namespace Pinyon.Resp.Keyspaces;
 /// owners. While it is open, all of the session's procedure calls belong to it.
 /// </summary>
 /// <remarks>The one irrevocable transaction cannot release its locks in order to wait, so it overdraws.</remarks>
-internal sealed class SessionTransaction(TransactionCoordinator coordinator)
+internal sealed class SessionTransaction(ITransaction coordinator)
 {
     /// <summary>The limiters of which the transaction holds one permit each, until a conflict or its end.</summary>
     private readonly List<MemoryBudget> _permits = [];
 
-    public TransactionCoordinator Coordinator => coordinator;
+    public ITransaction Coordinator => coordinator;
 
     public static bool IsOpen(RespSession session) => session.Features.Get<SessionTransaction>() is not null;
 
@@ -26,7 +25,7 @@ internal sealed class SessionTransaction(TransactionCoordinator coordinator)
     /// <param name="session">The session.</param>
     /// <param name="body">Returns false to abort a new transaction. It runs again after each conflict.</param>
     /// <param name="mode">The mode of a new transaction, if the client may write.</param>
-    /// <inheritdoc cref="TransactionCoordinator.RunAsync" path="/exception"/>
+    /// <inheritdoc cref="ITransaction.RunAsync" path="/exception"/>
     public static async ValueTask RunAsync(
         RespSession session,
         Func<SessionTransaction, ValueTask<bool>> body,
@@ -42,8 +41,9 @@ internal sealed class SessionTransaction(TransactionCoordinator coordinator)
         if (!MayWrite(session)) mode = TransactionMode.Optimistic;
 
         // A transaction can span databases, so all irrevocable ones must exclude each other in the same group.
-        CacheGroup group = session.Server.Node.GetGroup(session.Server.Node.Databases.GetGroupName(0));
-        SessionTransaction transaction = session.Features.Set(new SessionTransaction(group.CreateCoordinator(mode)));
+        CacheGroup group = session.Server.Node.GetGroup(session.Server.Node.Api.Databases.GetGroupName(0));
+        SessionTransaction transaction =
+            session.Features.Set(new SessionTransaction(group.Api.CreateTransaction(mode)));
         try
         {
             session.HoldsLocks = true;
@@ -61,8 +61,8 @@ internal sealed class SessionTransaction(TransactionCoordinator coordinator)
     /// <summary>Runs procedures in the session's open transaction, or else each as a transaction by itself.</summary>
     public static ValueTask<ItemOutcome[]> CallAsync(RespSession session, CacheGroup group, ProcedureCall[] calls) =>
         session.Features.Get<SessionTransaction>() is { } open
-            ? group.TransactAsync(open.Coordinator, calls)
-            : group.TransactAsync(calls);
+            ? group.Api.CallAsync(open.Coordinator, calls)
+            : group.Api.CallAsync(calls);
 
     /// <summary>Waits like <see cref="CommandMemory.ReserveValuesAsync"/>, but never while holding locks.</summary>
     public static ValueTask ReserveValuesAsync(RespSession session, long bytes) =>

@@ -1,7 +1,5 @@
-using Pinyon.Analysis;
+using Pinyon.FrontEnds;
 using Pinyon.Store;
-using Pinyon.Transactions;
-using Pinyon.Transactions.Snapshots;
 
 namespace Pinyon.Resp.Keyspaces;
 
@@ -9,12 +7,12 @@ namespace Pinyon.Resp.Keyspaces;
 /// A view of copies of entries. It records which keys the commands change, and the keyspace events that are due once
 /// the changes have been committed.
 /// </summary>
-internal sealed class SnapshotView : ITransactionView, IKeyspaceObserver
+internal sealed class SnapshotView : IProcedureView, IKeyspaceObserver
 {
     private readonly Dictionary<CacheKey, KeySnapshot> _keys;
     private readonly EntryAttributes _defaults;
     private readonly long _maxCopiedBytes;
-    private readonly GroupAnalyzer _analyzer;
+    private readonly IReadRecorder _analyzer;
 
     /// <summary>The range that <see cref="TryRead"/> has returned last, which is stored without a copy.</summary>
     private ReadOnlyMemory<byte> _lastRead;
@@ -22,15 +20,14 @@ internal sealed class SnapshotView : ITransactionView, IKeyspaceObserver
     /// <summary>Creates a view of <paramref name="keys"/> with the limits and defaults of the local group.</summary>
     public SnapshotView(CacheGroup group, IEnumerable<KeySnapshot> keys, long now, long maxCopiedBytes)
     {
-        _analyzer = group.Analyzer;
+        _analyzer = group.Api.Analyzer;
         _maxCopiedBytes = maxCopiedBytes;
         _keys = keys.ToDictionary(static snapshot => snapshot.Key);
-        ITransactionHost host = group.TransactionHost;
         GroupName = group.Name;
         Now = now;
-        MaxValueLength = host.Entries.MaxValueLength;
-        MaxResultLength = host.MaxResultLength;
-        _defaults = host.Entries.CreateAttributes(now);
+        MaxValueLength = group.Api.MaxValueLength;
+        MaxResultLength = group.Api.MaxResultLength;
+        _defaults = group.Api.CreateAttributes(now);
     }
 
     public string GroupName { get; }
@@ -43,7 +40,7 @@ internal sealed class SnapshotView : ITransactionView, IKeyspaceObserver
 
     public List<(KeyspaceEvent Event, byte[] Key)> Events { get; } = [];
 
-    /// <inheritdoc cref="Transaction.RefusedBytes"/>
+    /// <summary>The length that <see cref="MayCopy"/> has refused, or 0.</summary>
     public long RefusedBytes { get; private set; }
 
     public bool MayCopy(long bytes)
@@ -53,18 +50,18 @@ internal sealed class SnapshotView : ITransactionView, IKeyspaceObserver
         return RefusedBytes == 0;
     }
 
-    public bool TryPeek(ReadOnlySpan<byte> key, out TransactionEntry entry)
+    public bool TryPeek(ReadOnlySpan<byte> key, out ProcedureEntry entry)
     {
-        TransactionEntry? found = Find(key).Entry;
+        ProcedureEntry? found = Find(key).Entry;
         entry = found.GetValueOrDefault();
         return found is not null;
     }
 
-    public bool TryTouch(ReadOnlySpan<byte> key, out TransactionEntry entry) => TryPeek(key, out entry);
+    public bool TryTouch(ReadOnlySpan<byte> key, out ProcedureEntry entry) => TryPeek(key, out entry);
 
     public bool TryRead(
         scoped ReadOnlySpan<byte> key,
-        out TransactionEntry entry,
+        out ProcedureEntry entry,
         out ReadOnlySpan<byte> value,
         long offset = 0,
         int maxLength = int.MaxValue)
@@ -151,7 +148,7 @@ internal sealed class SnapshotView : ITransactionView, IKeyspaceObserver
     private WriteStatus Store(KeySnapshot snapshot, ReadOnlyMemory<byte> value, in EntryAttributes attributes)
     {
         if (value.Length > MaxValueLength) return WriteStatus.TooLarge;
-        snapshot.Entry = new TransactionEntry(value.Length, Version: 0, attributes);
+        snapshot.Entry = new ProcedureEntry(value.Length, Version: 0, attributes);
         snapshot.Value = value;
         snapshot.Change = SnapshotChange.Set;
         return WriteStatus.Stored;

@@ -1,4 +1,4 @@
-using Pinyon.Reports;
+using Pinyon.FrontEnds;
 using Pinyon.Resp.Connections;
 
 namespace Pinyon.Resp.Monitoring;
@@ -42,7 +42,7 @@ internal sealed class InfoCounters(RespServer server)
     private (string Name, long Value)[] ReadSinceStart()
     {
         RespStatistics clients = server.Statistics;
-        GroupStatistics[] groups = [.. server.Node.LocalGroups.Select(group => group.Statistics)];
+        GroupStatistics[] groups = [.. server.Node.Api.Groups.Statistics];
         var totals = GroupTotals.Sum(groups.Select(group => GroupTotals.From(group)));
         return
         [
@@ -57,7 +57,7 @@ internal sealed class InfoCounters(RespServer server)
             ("keyspace_hits", totals.Hits),
             ("keyspace_misses", totals.Reads - totals.Hits),
             ("total_error_replies", clients.ErrorReplies),
-            ("pubsub_undelivered_messages", server.Node.Channels.UndeliveredMessages),
+            ("pubsub_undelivered_messages", server.Node.Api.Channels.UndeliveredMessages),
         ];
     }
 }

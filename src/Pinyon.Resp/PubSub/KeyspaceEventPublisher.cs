@@ -1,10 +1,10 @@
-using Pinyon.KeyEvents;
+using Pinyon.FrontEnds;
 using Pinyon.Resp.Keyspaces;
 
 namespace Pinyon.Resp.PubSub;
 
 /// <summary>Publishes the events of commands that run as transactions. The core reports all other changes.</summary>
-internal sealed class KeyspaceEventPublisher(KeyspaceNotifier notifier) : IKeyspaceObserver
+internal sealed class KeyspaceEventPublisher(IKeyspaceNotifier notifier) : IKeyspaceObserver
 {
     public bool Wants(KeyspaceEvent keyspaceEvent) => notifier.Classes.Has(keyspaceEvent.Class);
 

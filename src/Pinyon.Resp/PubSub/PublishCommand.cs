@@ -1,4 +1,4 @@
-using Pinyon.PubSub;
+using Pinyon.FrontEnds;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
 
@@ -14,15 +14,15 @@ internal sealed class PublishCommand(string name, SubscriptionKind kind, string 
     /// <summary>Returns the error reply if the message may not be published.</summary>
     public static string? FindError(RespSession session, CommandArguments arguments)
     {
-        if (session.Server.Node.JoinObstacle is not null) return RespErrors.NotJoined;
-        if (arguments[1].Length > PubSubService.MaxChannelLength)
+        if (session.Server.Node.Api.Health.JoinObstacle is not null) return RespErrors.NotJoined;
+        if (arguments[1].Length > IPubSub.MaxChannelLength)
         {
-            return $"ERR a channel's name must not be longer than {PubSubService.MaxChannelLength} bytes";
+            return $"ERR a channel's name must not be longer than {IPubSub.MaxChannelLength} bytes";
         }
 
-        if (arguments[2].Length > PubSubService.MaxPayloadBytes)
+        if (arguments[2].Length > IPubSub.MaxPayloadBytes)
         {
-            return $"ERR a message must not be larger than {PubSubService.MaxPayloadBytes} bytes. Store the data under "
+            return $"ERR a message must not be larger than {IPubSub.MaxPayloadBytes} bytes. Store the data under "
                 + "a key, and publish the key";
         }
 
@@ -37,14 +37,14 @@ internal sealed class PublishCommand(string name, SubscriptionKind kind, string 
     public async Task<long> CountReceiversAsync(RespSession session, StoredCommand call)
     {
         SubscriptionKind[] kinds = kind is SubscriptionKind.Channel ? [kind, SubscriptionKind.Pattern] : [kind];
-        SubscriptionCollector collector = session.Server.Node.Channels.Collector;
+        ISubscriptionCollector collector = session.Server.Node.Api.Channels.Collector;
         long[][] counts = await Task.WhenAll(
             kinds.Select(each => collector.CountAsync(each, [new CacheKey(call[1])], CancellationToken.None)));
         return counts.Sum(static count => count[0]);
     }
 
     /// <summary>Publishes the message of a valid call, and returns the number of receivers in the cluster.</summary>
-    public Task<long> StartAsync(RespSession session, StoredCommand call) => session.Server.Node.Channels
+    public Task<long> StartAsync(RespSession session, StoredCommand call) => session.Server.Node.Api.Channels
         .PublishAsync(new ChannelMessage(kind, session.GroupName, new CacheKey(call[1]), call[2]))
         .AsTask();
 }

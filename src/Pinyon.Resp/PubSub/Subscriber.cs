@@ -1,5 +1,5 @@
-using Pinyon.Budgets;
-using Pinyon.PubSub;
+using Pinyon.FrontEnds;
+using Pinyon.Primitives;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
 
@@ -16,7 +16,7 @@ internal sealed class Subscriber(RespSession session) : IChannelSubscriber, IDis
     private readonly HashSet<CacheKey> _patterns = [];
     private readonly HashSet<CacheKey> _shardChannels = [];
 
-    private SubscriptionTable Table => session.Server.Node.Channels.Subscriptions;
+    private ISubscriptionTable Table => session.Server.Node.Api.Channels.Subscriptions;
 
     public int Count(SubscriptionKind kind) => GetNames(kind).Count;
 
@@ -29,7 +29,7 @@ internal sealed class Subscriber(RespSession session) : IChannelSubscriber, IDis
     /// <summary>Adds a subscription unless the connection has it. Returns an error text at a limit.</summary>
     public string? Subscribe(SubscriptionKind kind, ReadOnlySpan<byte> name)
     {
-        int maxLength = kind is SubscriptionKind.Pattern ? KeyPattern.MaxLength : PubSubService.MaxChannelLength;
+        int maxLength = kind is SubscriptionKind.Pattern ? KeyPattern.MaxLength : IPubSub.MaxChannelLength;
         if (name.Length > maxLength) return $"ERR the name must not be longer than {maxLength} bytes";
 
         var key = new CacheKey(name.ToArray());
@@ -42,8 +42,8 @@ internal sealed class Subscriber(RespSession session) : IChannelSubscriber, IDis
         if (!Table.TryAdd(kind, key, this))
         {
             _budget.Release(BytesPerSubscription + name.Length);
-            return $"ERR the patterns on this node must not exceed {SubscriptionTable.MaxPatternBytes} bytes in total. "
-                + "Subscribe to channels instead";
+            return $"ERR the patterns on this node must not exceed {ISubscriptionTable.MaxPatternBytes} bytes "
+                + "in total. Subscribe to channels instead";
         }
 
         GetNames(kind).Add(key);

@@ -1,7 +1,7 @@
+using Pinyon.FrontEnds;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Scripting.Lua;
-using Pinyon.Transactions;
 
 namespace Pinyon.Resp.Scripting;
 
@@ -24,7 +24,7 @@ internal sealed record ScriptCall(
     /// <summary>Whether the client uses tracking, so that its node must learn of each undeclared key.</summary>
     public bool IsTracked { get; init; }
 
-    public TransactionKind Kind => IsReadOnly ? TransactionKind.ReadOnly : TransactionKind.Update;
+    public ProcedureKind Kind => IsReadOnly ? ProcedureKind.ReadOnly : ProcedureKind.Update;
 
     public bool Declares(ReadOnlySpan<byte> key)
     {

@@ -1,5 +1,5 @@
-using Pinyon.Budgets;
-using Pinyon.Requests;
+using Pinyon.FrontEnds;
+using Pinyon.Primitives;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Execution;
@@ -7,7 +7,6 @@ using Pinyon.Resp.Keyspaces;
 using Pinyon.Resp.PubSub;
 using Pinyon.Resp.Scripting.Lua;
 using Pinyon.Resp.Tracking;
-using Pinyon.Transactions;
 
 namespace Pinyon.Resp.Scripting;
 
@@ -38,7 +37,7 @@ internal sealed class ScriptDriver(RespSession session, SessionTransaction trans
     private readonly RespServer _server = session.Server;
     private readonly ScriptEngine _engine = session.Server.Features.GetRequired<ScriptEngine>();
     private readonly CacheGroup _group = session.Server.Node.GetGroup(session.GroupName);
-    private readonly TransactionCoordinator _coordinator = transaction.Coordinator;
+    private readonly ITransaction _coordinator = transaction.Coordinator;
     private readonly HashSet<ulong> _undeclaredKeys = [];
     private TimeSpan _timeLimit = session.Server.Options.ScriptTimeout;
     private long _startedAt;
@@ -70,7 +69,7 @@ internal sealed class ScriptDriver(RespSession session, SessionTransaction trans
         try
         {
             // Lock first, so that scripts that wait for one key leave the permits to others. Then the time starts.
-            await _group.LockAsync(_coordinator, call.Keys);
+            await _group.Api.LockAsync(_coordinator, call.Keys);
             await transaction.TakePermitAsync(IsReader ? _engine.ReaderPermits : _engine.Permits, _timeLimit);
             _startedAt = _server.Time.GetTimestamp();
 
@@ -182,7 +181,7 @@ internal sealed class ScriptDriver(RespSession session, SessionTransaction trans
 
         try
         {
-            bool readsKeys = procedure.Kind is not TransactionKind.PlainWrite;
+            bool readsKeys = procedure.Kind is not ProcedureKind.PlainWrite;
             bool isWithinBound = _undeclaredKeys.Count <= MaxUndeclaredKeys;
             _coordinator.KeepsLocks = isWithinBound ? readsKeys : row.ReturnedItems is not null;
             ReadOnlyMemory<byte> encoded =

@@ -1,5 +1,5 @@
 using Microsoft.Extensions.Logging;
-using Pinyon.Budgets;
+using Pinyon.Primitives;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Keyspaces;
 using Pinyon.Resp.Scripting.Lua;
@@ -33,7 +33,7 @@ internal sealed partial class ScriptEngine(RespServer server) : IDisposable
 
     /// <summary>The memory of all interpreters, beyond their <see cref="LuaState.UnreservedBytes"/>.</summary>
     public MemoryBudget Memory { get; } =
-        new(server.Options.MaxScriptBytes, parent: server.Node.RequestMemory, share: 1.0 / 16);
+        new(server.Options.MaxScriptBytes, parent: server.Node.Api.RequestMemory, share: 1.0 / 16);
 
     /// <summary>The permits of the scripts that <see cref="MaxRunning"/> counts.</summary>
     public MemoryBudget Permits { get; } = new(MaxRunning, server.Time);

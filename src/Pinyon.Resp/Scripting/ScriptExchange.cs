@@ -25,8 +25,8 @@ internal sealed class ScriptExchange : IDisposable
         _server = server;
         _node = server.Node;
         Cache = cache;
-        _subscription = _node.Channels.Subscribe(Channel, ReceiveAsync);
-        _node.OnLeaving = HandOverAsync;
+        _subscription = _node.Api.Channels.Subscribe(Channel, ReceiveAsync);
+        _node.Api.OnLeaving = HandOverAsync;
     }
 
     /// <summary>The first byte of a message.</summary>
@@ -97,7 +97,7 @@ internal sealed class ScriptExchange : IDisposable
     {
         try
         {
-            await _node.Channels.PublishToMembersAsync(Channel, message);
+            await _node.Api.Channels.PublishToMembersAsync(Channel, message);
         }
         catch (CacheException)
         {
@@ -144,6 +144,6 @@ internal sealed class ScriptExchange : IDisposable
     private Task AnswerAsync(ReadOnlySpan<byte> memberName, byte[] answer)
     {
         string member = Encoding.UTF8.GetString(memberName);
-        return member == _node.Self.Name ? ReceiveAsync(answer) : _node.Channels.SendAsync(member, Channel, answer);
+        return member == _node.Self.Name ? ReceiveAsync(answer) : _node.Api.Channels.SendAsync(member, Channel, answer);
     }
 }

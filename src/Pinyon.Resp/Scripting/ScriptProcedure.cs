@@ -1,10 +1,9 @@
 using System.Text;
-using Pinyon.Requests;
+using Pinyon.FrontEnds;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Keyspaces;
 using Pinyon.Resp.Scripting.Lua;
-using Pinyon.Transactions;
 
 namespace Pinyon.Resp.Scripting;
 
@@ -27,9 +26,9 @@ internal sealed class ScriptProcedure(ScriptEngine engine, ScriptCache cache)
     public (ScriptOutcome Outcome, ReadOnlyMemory<byte> Reply)? TryRunLocally(
         CacheGroup group, ScriptCall call, CommandArguments arguments)
     {
-        using Transaction transaction = group.CreateTransaction(call.Kind);
-        foreach (CacheKey key in call.Keys) transaction.Declare(key);
-        return transaction.TryBegin() ? Run(transaction, call, arguments) : null;
+        using IProcedureContext context = group.Api.CreateProcedureContext(call.Kind);
+        foreach (CacheKey key in call.Keys) context.Declare(key);
+        return context.TryBegin() ? Run(context, call, arguments) : null;
     }
 
     /// <summary>Makes the attempt on this node or at another owner.</summary>
@@ -39,14 +38,14 @@ internal sealed class ScriptProcedure(ScriptEngine engine, ScriptCache cache)
     {
         if (IsTooLarge(call, command.Arguments)) return (ScriptOutcome.NeedsLocks, default);
         if (TryRunLocally(group, call, command.Arguments) is { } result) return result;
-        return call.Keys.Length > 0 && group.Local.HasOneOwner(call.Keys)
-            ? Decode(await group.TransactAsync(Encode(call, command)))
+        return call.Keys.Length > 0 && group.Api.Local.HasOneOwner(call.Keys)
+            ? Decode(await group.Api.CallAsync(Encode(call, command)))
             : (ScriptOutcome.NeedsLocks, default);
     }
 
     /// <summary>Makes the attempt for another member.</summary>
     /// <exception cref="InvalidDataException">The argument is malformed.</exception>
-    public ReadOnlyMemory<byte> Receive(ITransactionView view, ReadOnlyMemory<byte> argument)
+    public ReadOnlyMemory<byte> Receive(IProcedureView view, ReadOnlyMemory<byte> argument)
     {
         if (argument.Length - HeaderBytes - ShaBytes is < 0 or > MaxCallBytes) throw Malformed();
         ReadOnlySpan<byte> header = argument.Span[..HeaderBytes];
@@ -54,7 +53,7 @@ internal sealed class ScriptProcedure(ScriptEngine engine, ScriptCache cache)
         ReadOnlySpan<byte> rest = argument.Span[(HeaderBytes + ShaBytes)..];
         ParseStatus status = new CommandParser().Parse(rest, out CommandArguments arguments, out int length);
         if (status is not ParseStatus.Complete || arguments.Count < ScriptCall.FirstKeyIndex) throw Malformed();
-        if (!Enum.IsDefined((RespProtocol)header[0]) || view is not Transaction store) throw Malformed();
+        if (!Enum.IsDefined((RespProtocol)header[0]) || view is not IProcedureContext store) throw Malformed();
 
         Script script = cache.Find(sha) ?? cache.Add(rest[length..]);
         var call = new ScriptCall(
@@ -111,7 +110,8 @@ internal sealed class ScriptProcedure(ScriptEngine engine, ScriptCache cache)
         _ => false,
     };
 
-    private (ScriptOutcome, ReadOnlyMemory<byte>) Run(Transaction store, ScriptCall call, CommandArguments arguments)
+    private (ScriptOutcome, ReadOnlyMemory<byte>) Run(
+        IProcedureContext store, ScriptCall call, CommandArguments arguments)
     {
         try
         {

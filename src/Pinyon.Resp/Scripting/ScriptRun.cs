@@ -1,9 +1,9 @@
-using Pinyon.Budgets;
+using Pinyon.FrontEnds;
+using Pinyon.Primitives;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Keyspaces;
 using Pinyon.Resp.Scripting.Lua;
-using Pinyon.Transactions;
 
 namespace Pinyon.Resp.Scripting;
 
@@ -21,7 +21,7 @@ internal sealed class ScriptRun : IDisposable
 
     private readonly ScriptEngine _engine;
     private readonly ScriptCall _call;
-    private readonly Transaction? _store;
+    private readonly IProcedureContext? _store;
     private readonly LuaState _state;
     private readonly LuaValues _values;
     private readonly RespWriter _command;
@@ -36,14 +36,14 @@ internal sealed class ScriptRun : IDisposable
     /// instead of doing slow work or using large buffers.
     /// </param>
     /// <exception cref="ScriptException">The script cannot be compiled.</exception>
-    public ScriptRun(ScriptEngine engine, ScriptCall call, CommandArguments arguments, Transaction? store)
+    public ScriptRun(ScriptEngine engine, ScriptCall call, CommandArguments arguments, IProcedureContext? store)
     {
         bool isBrief = store is not null;
         Buffers buffers = isBrief ? _briefBuffers ??= new(SmallBuffers) : new(engine.Server.Buffers);
         _engine = engine;
         _call = call;
         _store = store;
-        Writes = isBrief ? buffers.Writes : null;
+        if (store is not null) Writes = buffers.Writes ??= store.CreateBuffer();
         Writes?.Attach(store!);
         _command = buffers.Command;
         _parser = buffers.Parser;
@@ -72,7 +72,7 @@ internal sealed class ScriptRun : IDisposable
     public ReadOnlyMemory<byte> Result { get; private set; }
 
     /// <summary>The uncommitted writes of a run at the owner.</summary>
-    public BufferedView? Writes { get; }
+    public IWriteBuffer? Writes { get; }
 
     public bool HasInstructionsLeft => _state.HasInstructionsLeft;
 
@@ -197,12 +197,16 @@ internal sealed class ScriptRun : IDisposable
         return command.FindSessionHandler(arguments) is null;
     }
 
-    private void Execute(DataCommand command, CommandArguments arguments, BufferedView view)
+    private void Execute(DataCommand command, CommandArguments arguments, IWriteBuffer view)
     {
         try
         {
             var keyspace = new Keyspace(
-                view, _engine.Server.Node.UnixClock, _engine.Observer, view.MaxResultLength, _engine.CollectionBudget);
+                view,
+                _engine.Server.Node.Api.UnixClock,
+                _engine.Observer,
+                view.MaxResultLength,
+                _engine.CollectionBudget);
             command.Handler(arguments, keyspace, Reply);
         }
         catch (CacheException exception)
@@ -228,6 +232,6 @@ internal sealed class ScriptRun : IDisposable
 
         public CommandParser Parser { get; } = new();
 
-        public BufferedView Writes => field ??= new(BufferedView.MaxUncountedBytes);
+        public IWriteBuffer? Writes { get; set; }
     }
 }

@@ -1,6 +1,5 @@
 using System.Runtime.InteropServices;
-using Pinyon.KeyEvents;
-using Pinyon.Operations;
+using Pinyon.FrontEnds;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Keyspaces;
@@ -37,7 +36,7 @@ internal sealed class ClientTracker : IWatchListener
     public ClientTracker(PinyonNode node)
     {
         _node = node;
-        node.KeyEvents.Watcher.Listener = this;
+        node.Api.KeyEvents.Watcher.Listener = this;
     }
 
     public bool IsActive => _isActive;
@@ -72,10 +71,10 @@ internal sealed class ClientTracker : IWatchListener
     public bool TryEnable(TrackingClient client, TrackingOptions options, out Task watching)
     {
         watching = Task.CompletedTask;
-        _node.KeyEvents.EnableWatches();
+        _node.Api.KeyEvents.EnableWatches();
         lock (_lock)
         {
-            if (_prefixes.Keys.Union(options.Prefixes).Count() > KeyWatcher.MaxPrefixes) return false;
+            if (_prefixes.Keys.Union(options.Prefixes).Count() > IKeyWatcher.MaxPrefixes) return false;
 
             client.Options = options;
             client.IsRedirectBroken = false;
@@ -86,7 +85,7 @@ internal sealed class ClientTracker : IWatchListener
                 if (!_prefixes.TryAdd(prefix, [client])) _prefixes[prefix].Add(client);
             }
 
-            if (options.IsBroadcast) watching = _node.KeyEvents.Watcher.WatchPrefixesAsync(_prefixes.Keys);
+            if (options.IsBroadcast) watching = _node.Api.KeyEvents.Watcher.WatchPrefixesAsync(_prefixes.Keys);
             return true;
         }
     }
@@ -105,7 +104,7 @@ internal sealed class ClientTracker : IWatchListener
                 if (clients.Remove(client) && clients.Count == 0) _prefixes.Remove(prefix);
             }
 
-            if (_prefixes.Count != prefixCount) _ = _node.KeyEvents.Watcher.WatchPrefixesAsync(_prefixes.Keys);
+            if (_prefixes.Count != prefixCount) _ = _node.Api.KeyEvents.Watcher.WatchPrefixesAsync(_prefixes.Keys);
             _isActive = _clients.Count > 0;
             if (!_isActive) ForgetLocked(group: null);
         }
@@ -115,7 +114,7 @@ internal sealed class ClientTracker : IWatchListener
     public ValueTask TrackAsync(TrackingClient client, DataCommand command, CommandArguments arguments)
     {
         // Getting the group creates the storage of a database at its first use.
-        LocalGroup group = _node.GetLocalGroup(_node.GetGroup(client.Session.GroupName).Name);
+        string group = _node.GetGroup(client.Session.GroupName).Name;
         HashSet<Task>? watches = null;
         for (int i = 0; i < command.CountKeys(arguments); i++)
         {
@@ -169,12 +168,12 @@ internal sealed class ClientTracker : IWatchListener
     private static bool IsOwnWrite(TrackingClient client, ulong origin) =>
         client.Options.IsNoLoop && client.IsWriting(origin);
 
-    private bool IsDatabase(string group) => _node.Databases.FindNumber(group) is not null;
+    private bool IsDatabase(string group) => _node.Api.Databases.FindNumber(group) is not null;
 
-    private Task TrackLocked(TrackingClient client, LocalGroup group, CacheKey key)
+    private Task TrackLocked(TrackingClient client, string group, CacheKey key)
     {
-        client.CachedGroups.Add(group.Name);
-        TrackedKey tracked = _keys.TryGet(group.Name, key, out TrackedKey? existing) ? existing : new TrackedKey();
+        client.CachedGroups.Add(group);
+        TrackedKey tracked = _keys.TryGet(group, key, out TrackedKey? existing) ? existing : new TrackedKey();
         long id = client.Session.Id;
         if (!tracked.ClientIds.AsSpan().Contains(id))
         {
@@ -185,7 +184,7 @@ internal sealed class ClientTracker : IWatchListener
 
         if (existing is null)
         {
-            _keys.Add(group.Name, key, tracked);
+            _keys.Add(group, key, tracked);
             tracked.Watch = WatchAsync(group, key);
         }
 
@@ -193,16 +192,16 @@ internal sealed class ClientTracker : IWatchListener
         return tracked.Watch;
     }
 
-    private async Task WatchAsync(LocalGroup group, CacheKey key)
+    private async Task WatchAsync(string group, CacheKey key)
     {
-        if (await _node.KeyEvents.Watcher.WatchAsync(group, key)) return;
-        lock (_lock) InvalidateLocked(group.Name, key, origin: 0);
+        if (await _node.Api.KeyEvents.Watcher.WatchAsync(group, key)) return;
+        lock (_lock) InvalidateLocked(group, key, origin: 0);
     }
 
     private void EvictExcessLocked()
     {
         if (_maxKeys > 0 && _keys.Count > _maxKeys) EvictLocked(minCount: (int)(_keys.Count - _maxKeys));
-        while (_keys.Bytes + (_items * sizeof(long)) > _node.MemoryPlan.WatchedKeyBytes) EvictLocked(minCount: 1);
+        while (_keys.Bytes + (_items * sizeof(long)) > _node.Api.MemoryPlan.WatchedKeyBytes) EvictLocked(minCount: 1);
     }
 
     private void EvictLocked(int minCount)

@@ -1,8 +1,7 @@
-using Pinyon.Requests;
+using Pinyon.FrontEnds;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Keyspaces;
-using Pinyon.Transactions;
 
 namespace Pinyon.Resp.Tracking;
 
@@ -96,7 +95,7 @@ internal sealed class TrackingClient(RespSession session, ClientTracker tracker)
         ItemOutcome outcome;
         try
         {
-            outcome = await group.TransactAsync(write);
+            outcome = await group.Api.CallAsync(write);
         }
         finally
         {

@@ -1,8 +1,7 @@
-using Pinyon.Requests;
+using Pinyon.FrontEnds;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Keyspaces;
-using Pinyon.Transactions;
 
 namespace Pinyon.Resp.Transactions;
 
@@ -25,11 +24,11 @@ internal sealed class DistributedExec(RespSession session, List<QueuedCommand> q
     private bool _groupsBySlot;
 
     /// <summary>Stores the replies. Returns false, and writes nothing, if a watched key has changed.</summary>
-    /// <inheritdoc cref="TransactionCoordinator.RunAsync" path="/exception"/>
+    /// <inheritdoc cref="ITransaction.RunAsync" path="/exception"/>
     public async ValueTask<bool> RunAsync(int[] indexes, KeyValuePair<WatchedKey, ulong>[] watches)
     {
         // The replies of one call are held while the next one runs.
-        session.Memory.MinValueBytes = (long)SnapshotClient.CopiesPerValue * _group.TransactionHost.MaxResultLength;
+        session.Memory.MinValueBytes = (long)SnapshotTransfer.CopiesPerValue * _group.Api.MaxResultLength;
         bool isUnchanged = false;
         await SessionTransaction.RunAsync(session, async transaction =>
         {
@@ -85,8 +84,8 @@ internal sealed class DistributedExec(RespSession session, List<QueuedCommand> q
 
         (string?, int) GetDestination(CacheKey key)
         {
-            int slot = _group.GetSlot(key);
-            owners.TryAdd(slot, _group.Local.GetOwner(slot).Name);
+            int slot = _group.Api.GetSlot(key);
+            owners.TryAdd(slot, _group.Api.Local.GetOwner(slot).Name);
             return _groupsBySlot ? (null, slot) : (owners[slot], 0);
         }
     }

@@ -1,4 +1,4 @@
-using Pinyon.Requests;
+using Pinyon.FrontEnds;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Execution;
@@ -198,8 +198,8 @@ internal sealed class MultiExecutor(RespSession session, MultiState state, RespW
         if (SessionTransaction.IsOpen(session) || _watches.Any(watch => watch.Key.Group != group)) return false;
 
         var part = new TransactionPart(_queue, indexes, _watches, session.Protocol);
-        return group.Local.HasOneOwner(part.Call.Keys)
-            && await TryCompleteAsync(part, await group.TransactAsync(part.StandaloneCall));
+        return group.Api.Local.HasOneOwner(part.Call.Keys)
+            && await TryCompleteAsync(part, await group.Api.CallAsync(part.StandaloneCall));
     }
 
     private async ValueTask<bool> TryCompleteAsync(TransactionPart part, ItemOutcome outcome)

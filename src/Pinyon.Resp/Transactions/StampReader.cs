@@ -1,8 +1,7 @@
-using Pinyon.Requests;
+using Pinyon.FrontEnds;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Keyspaces;
-using Pinyon.Transactions;
 
 namespace Pinyon.Resp.Transactions;
 
@@ -31,6 +30,6 @@ internal static class StampReader
     {
         using var query = new RespWriter();
         WatchProtocol.WriteQuery(query, key);
-        return RespProcedure.CreateCall(TransactionKind.ReadOnly, [key], query.Detach(), RespProtocol.Resp2);
+        return RespProcedure.CreateCall(ProcedureKind.ReadOnly, [key], query.Detach(), RespProtocol.Resp2);
     }
 }

@@ -1,6 +1,6 @@
+using Pinyon.FrontEnds;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Keyspaces;
-using Pinyon.Transactions;
 
 namespace Pinyon.Resp.Transactions;
 
@@ -33,15 +33,15 @@ internal sealed class TransactionPart
             CommandArguments arguments = queue[index].Call.Arguments;
             commands.WriteRaw(arguments.Encoded);
             keys.AddRange(command.GetKeys(arguments));
-            TransactionKind kind = command.GetKind(arguments);
-            if (kind is not TransactionKind.ReadOnly) writes += command.Route is DataRoute.MultiSet ? 2 : 1;
-            isPlain &= kind is TransactionKind.PlainWrite;
-            ReturnsValues |= command.ReturnsValue && kind is not TransactionKind.PlainWrite;
+            ProcedureKind kind = command.GetKind(arguments);
+            if (kind is not ProcedureKind.ReadOnly) writes += command.Route is DataRoute.MultiSet ? 2 : 1;
+            isPlain &= kind is ProcedureKind.PlainWrite;
+            ReturnsValues |= command.ReturnsValue && kind is not ProcedureKind.PlainWrite;
         }
 
         // A read among plain writes makes an update, because the read would see those writes if the part were resent.
-        TransactionKind combined = writes > 0 ? TransactionKind.Update : TransactionKind.ReadOnly;
-        if (isPlain) combined = TransactionKind.PlainWrite;
+        ProcedureKind combined = writes > 0 ? ProcedureKind.Update : ProcedureKind.ReadOnly;
+        if (isPlain) combined = ProcedureKind.PlainWrite;
         Call = RespProcedure.CreateCall(combined, [.. keys], commands.Detach(), protocol);
 
         // A single write other than MSET is refused as a whole anyway.

@@ -1,8 +1,8 @@
 using System.Collections.Concurrent;
 using System.ComponentModel;
 using System.Runtime.InteropServices;
+using Pinyon.Primitives;
 using Pinyon.Resp.Connections;
-using Pinyon.Timing;
 
 namespace Pinyon.Resp.Transport;
 

@@ -1,6 +1,6 @@
 using Pinyon.AspNetCore.Configuration;
+using Pinyon.Primitives;
 using Pinyon.Server.Configuration.Values;
-using Pinyon.Text;
 
 namespace Pinyon.Server.Access;
 

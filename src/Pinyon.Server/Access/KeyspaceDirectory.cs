@@ -1,4 +1,5 @@
 using System.Collections.Frozen;
+using Pinyon.FrontEnds;
 
 namespace Pinyon.Server.Access;
 
@@ -11,10 +12,11 @@ namespace Pinyon.Server.Access;
 internal sealed class KeyspaceDirectory(PinyonNode node, CancellationToken shutdown)
 {
     /// <summary>The declared groups, except for the databases db1 to db15, which are looked up on each use.</summary>
-    private readonly FrozenDictionary<string, Keyspace>.AlternateLookup<ReadOnlySpan<char>> _keyspaces = node.GroupNames
-        .Where(name => !DatabaseNames.IsNumbered(name))
-        .ToFrozenDictionary(name => name, name => new Keyspace(node.GetGroup(name), shutdown), StringComparer.Ordinal)
-        .GetAlternateLookup<ReadOnlySpan<char>>();
+    private readonly FrozenDictionary<string, Keyspace>.AlternateLookup<ReadOnlySpan<char>> _keyspaces =
+        node.Api.Groups.Names
+            .Where(name => !DatabaseNames.IsNumbered(name))
+            .ToFrozenDictionary(name => name, name => new Keyspace(node.GetGroup(name), shutdown), StringComparer.Ordinal)
+            .GetAlternateLookup<ReadOnlySpan<char>>();
 
     /// <summary>
     /// Checks a client's permissions for a group, and then looks up the group. In this order, a client cannot tell
@@ -35,13 +37,14 @@ internal sealed class KeyspaceDirectory(PinyonNode node, CancellationToken shutd
     }
 
     /// <summary>Returns the declared groups and the databases in use for which a client has any permission.</summary>
-    public IReadOnlyDictionary<string, Keyspace> GetVisible(ClientGrant grant) => node.GroupNames
-        .Where(name => grant.AllowsGroup(name, ClientPermissions.None))
-        .ToDictionary(name => name, name => Find(name)!, StringComparer.Ordinal);
+    public IReadOnlyDictionary<string, Keyspace> GetVisible(ClientGrant grant) =>
+        node.Api.Groups.Names
+            .Where(name => grant.AllowsGroup(name, ClientPermissions.None))
+            .ToDictionary(name => name, name => Find(name)!, StringComparer.Ordinal);
 
     /// <summary>Returns a group that only others declare, or null. <see cref="Open"/> must have allowed it.</summary>
     public Keyspace? FindUndeclared(string group) =>
-        node.OpenUndeclaredGroup(group) is { } found ? new Keyspace(found, shutdown) : null;
+        node.Api.Groups.OpenUndeclared(group) is { } found ? new Keyspace(found, shutdown) : null;
 
     private Keyspace? Find(ReadOnlySpan<char> group)
     {

@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Primitives;
+using Pinyon.FrontEnds;
 using Pinyon.Peering.Identity;
 using Pinyon.Server.Configuration.Values;
 

@@ -1,7 +1,6 @@
 using System.Globalization;
-using Pinyon.Entries;
-using Pinyon.Loading;
-using Pinyon.Text;
+using Pinyon.FrontEnds;
+using Pinyon.Primitives;
 
 namespace Pinyon.Server.Api;
 
@@ -103,7 +102,7 @@ internal static class ApiArguments
 
     public static void Tags(IReadOnlyList<string> tags)
     {
-        if (LoadResultValidator.Validate(tags) is { } error) throw ApiException.Invalid(error);
+        if (TagList.Validate(tags) is { } error) throw ApiException.Invalid(error);
 
         // Removing this tag would remove no entry. The other reserved tag is valid, because a dump can contain it.
         if (tags.Contains(TagList.Expired)) throw ApiException.Invalid(@"The tag \0expired is reserved. Use another.");

@@ -1,3 +1,5 @@
+using Pinyon.FrontEnds;
+
 namespace Pinyon.Server.Api;
 
 /// <summary>The validated arguments for one page of a scan.</summary>

@@ -1,7 +1,7 @@
 using Pinyon.AspNetCore.Configuration;
+using Pinyon.Primitives;
 using Pinyon.Server.Configuration.Values;
 using Pinyon.Server.Loaders;
-using Pinyon.Text;
 
 namespace Pinyon.Server.Configuration;
 

@@ -1,8 +1,8 @@
 using System.Net;
 using Pinyon.AspNetCore.Configuration;
+using Pinyon.Primitives;
 using Pinyon.Server.Configuration.Values;
 using Pinyon.Server.Loaders;
-using Pinyon.Text;
 using static Pinyon.AspNetCore.Configuration.ValueParsers;
 
 namespace Pinyon.Server.Configuration;

@@ -1,10 +1,10 @@
 using System.Text.RegularExpressions;
 using Pinyon.AspNetCore.Configuration;
+using Pinyon.Primitives;
 using Pinyon.Server.Configuration.Values;
 using Pinyon.Server.Loaders;
 using Pinyon.Server.Loaders.Sql;
 using Pinyon.Store;
-using Pinyon.Text;
 using static Pinyon.AspNetCore.Configuration.ValueParsers;
 
 namespace Pinyon.Server.Configuration;

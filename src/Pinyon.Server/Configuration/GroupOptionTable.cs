@@ -30,7 +30,7 @@ internal static class GroupOptionTable
             help += $" The default for a database is {ConfiguredGroup.DefaultSqlLoads}.";
         }
 
-        string flag = $"--{GroupList.GetOptionName(setting.Name)}";
+        string flag = $"--{GroupListParser.GetOptionName(setting.Name)}";
         if (Settings.All.Any(each => each.Flag == flag)) help += $" Overrides `{flag}`.";
         return (setting.Name, value is GroupSettings.NotSet ? null : value, help);
     }

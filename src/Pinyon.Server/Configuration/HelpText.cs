@@ -103,7 +103,8 @@ internal static class HelpText
         foreach ((string key, string? value, string description) in GroupOptionTable.All)
         {
             string plain = description.Replace("`", "", StringComparison.Ordinal);
-            AppendEntry(text, $";{GroupList.GetOptionName(key)}=", plain, $"key: {key}; default: {value ?? "none"}");
+            AppendEntry(
+                text, $";{GroupListParser.GetOptionName(key)}=", plain, $"key: {key}; default: {value ?? "none"}");
         }
 
         return text.Append(Reference).Append(Examples).ToString();

@@ -1,4 +1,4 @@
-using Pinyon.KeyEvents;
+using Pinyon.FrontEnds;
 using Pinyon.Server.Configuration.Values;
 
 namespace Pinyon.Server.Configuration;

@@ -3,7 +3,8 @@ using System.Net;
 using Microsoft.Extensions.Logging.Abstractions;
 using Pinyon.AspNetCore.Configuration;
 using Pinyon.Etcd;
-using Pinyon.KeyEvents;
+using Pinyon.FrontEnds;
+using Pinyon.Primitives;
 using Pinyon.Server.Access;
 using Pinyon.Server.Configuration.Values;
 using Pinyon.Server.Loaders;
@@ -192,8 +193,8 @@ internal sealed class ServerOptionsReader
         void WarnIf(bool isTooHigh, string flag, long bytes)
         {
             if (!isTooHigh) return;
-            _warnings.Add($"{flag} is {Text.Quantity.FormatSize(bytes)}, which is too much for the memory limit of "
-                + $"{Text.Quantity.FormatSize(plan.LimitBytes)}. Lower it, or give the process more memory.");
+            _warnings.Add($"{flag} is {Quantity.FormatSize(bytes)}, which is too much for the memory limit of "
+                + $"{Quantity.FormatSize(plan.LimitBytes)}. Lower it, or give the process more memory.");
         }
     }
 

@@ -1,7 +1,7 @@
 using System.Diagnostics.CodeAnalysis;
 using Pinyon.AspNetCore.Configuration;
+using Pinyon.Primitives;
 using Pinyon.Server.Configuration.Values;
-using Pinyon.Text;
 
 namespace Pinyon.Server.Configuration;
 

@@ -1,6 +1,6 @@
 using Grpc.Core;
-using Pinyon.Budgets;
-using Pinyon.Reports;
+using Pinyon.FrontEnds;
+using Pinyon.Primitives;
 using Pinyon.Server.Access;
 using Pinyon.Server.Api;
 using Pinyon.Server.Grpc.Calls;
@@ -332,7 +332,7 @@ internal sealed class CacheService(
     /// <summary>Collects the members' reports, and acquires the call's permit to respond with them.</summary>
     private async Task<ClusterReport> CollectReportsAsync(ServerCallContext context)
     {
-        ClusterReport cluster = await node.Reports.CollectAsync(diagnose: false, context.CancellationToken);
+        ClusterReport cluster = await node.Api.Reports.CollectAsync(diagnose: false, context.CancellationToken);
         GrpcCall.Of(context).ReportPermit = reports.Acquire();
         return cluster;
     }

@@ -67,7 +67,7 @@ internal sealed class GrpcFrontEnd(
             if (call.RequiredPermissions is ClientPermissions.Read or ClientPermissions.Write)
             {
                 string? client = call.Grant.GetClientName(context);
-                node.Reporter.ClientLoads.Record("grpc", client, new(1, call.RequestBytes, call.ResponseBytes));
+                node.Api.ClientLoads.Record("grpc", client, new(1, call.RequestBytes, call.ResponseBytes));
             }
 
             call.Finish(context.RequestAborted.IsCancellationRequested);

@@ -1,7 +1,7 @@
 using Google.Protobuf;
 using Google.Protobuf.WellKnownTypes;
-using Pinyon.Diagnostics;
-using Pinyon.Reports;
+using Pinyon.FrontEnds;
+using Pinyon.Primitives;
 using Pinyon.Server.Api;
 using Pinyon.V1;
 

@@ -1,6 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 using Microsoft.AspNetCore.WebUtilities;
+using Pinyon.FrontEnds;
 
 namespace Pinyon.Server.Loaders;
 

@@ -1,5 +1,4 @@
 using System.Net.Http.Headers;
-using Pinyon.Loading;
 
 namespace Pinyon.Server.Loaders;
 
@@ -26,7 +25,7 @@ internal static class HttpValidator
         string[] values = [entityTag, modified, control, GetValue(response.Content.Headers, "Expires")];
         if (Array.Exists(values, static value => value.AsSpan().ContainsAnyExceptInRange(' ', '~'))) return null;
         string validator = string.Join(Separator, values);
-        return LoadResultValidator.IsValidValidator(validator) ? validator : null;
+        return LoadResult.IsValidValidator(validator) ? validator : null;
     }
 
     /// <summary>Makes a request conditional.</summary>

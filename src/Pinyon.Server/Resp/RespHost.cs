@@ -1,6 +1,6 @@
 using System.Diagnostics.Metrics;
 using System.Security.Cryptography;
-using Pinyon.Blocking;
+using Pinyon.Primitives;
 using Pinyon.Resp;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Transport;
@@ -41,7 +41,7 @@ internal sealed class RespHost : IHostedService, IAsyncDisposable, IDisposable
         ILogger logger = services.GetRequiredService<ILoggerFactory>().CreateLogger("Pinyon.Resp");
         var time = services.GetRequiredService<TimeProvider>();
         Server = RespServerFactory.Create(node, CreateOptions(options, services), time, logger);
-        if (options.KeyspaceEvents is { } classes) node.KeyEvents.Notifier.SetDefault(classes);
+        if (options.KeyspaceEvents is { } classes) node.Api.KeyEvents.Notifier.SetDefault(classes);
         RespInstruments.Publish(services.GetRequiredService<IMeterFactory>(), Server);
         AdvertiseClusterPort(isOpen: false);
     }
@@ -101,7 +101,7 @@ internal sealed class RespHost : IHostedService, IAsyncDisposable, IDisposable
         if (_options.RespCluster is not { } port) return;
         string host = port.IsWildcard ? Server.Node.Self.Address.Host : $"{port.Address}";
         HostPort address = _options.RespClusterAdvertise ?? new HostPort(host, port.Port);
-        Server.Node.ClientAddresses.Advertise(address, isOpen);
+        Server.Node.Api.RedisCluster.Advertise(address, isOpen);
     }
 }
 

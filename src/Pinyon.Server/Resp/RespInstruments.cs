@@ -1,5 +1,5 @@
 using System.Diagnostics.Metrics;
-using Pinyon.Diagnostics;
+using Pinyon.FrontEnds;
 using Pinyon.Resp.Connections;
 
 namespace Pinyon.Server.Resp;
@@ -9,7 +9,7 @@ internal static class RespInstruments
 {
     public static void Publish(IMeterFactory meters, RespServer server)
     {
-        Meter meter = meters.Create(NodeMeter.Name);
+        Meter meter = meters.Create(NodeApi.MeterName);
         KeyValuePair<string, object?> node = new("pinyon.node", server.Node.Self.Name);
         UpDown("connections", "{connection}", "Open connections of Redis clients.", each => each.ConnectedClients);
         UpDown("buffers.size", "By", "Memory for large commands and unsent replies.", each => each.BufferBytes);

@@ -13,7 +13,7 @@ internal sealed class RespProcedureHost : IHostedService
     public RespProcedureHost(PinyonNode node, ServerOptions options)
     {
         Procedure = RespServerFactory.RegisterProcedure(node);
-        if (options.KeyspaceEvents is { } classes) node.KeyEvents.Notifier.SetDefault(classes);
+        if (options.KeyspaceEvents is { } classes) node.Api.KeyEvents.Notifier.SetDefault(classes);
     }
 
     public RespProcedure Procedure { get; }

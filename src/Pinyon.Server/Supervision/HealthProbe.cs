@@ -1,5 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
-using Pinyon.Reports;
+using Pinyon.FrontEnds;
 
 namespace Pinyon.Server.Supervision;
 

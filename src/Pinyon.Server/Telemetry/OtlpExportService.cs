@@ -5,7 +5,7 @@ using OpenTelemetry.Exporter;
 using OpenTelemetry.Metrics;
 using OpenTelemetry.Resources;
 using OpenTelemetry.Trace;
-using Pinyon.Diagnostics;
+using Pinyon.FrontEnds;
 using Pinyon.Server.Configuration;
 
 namespace Pinyon.Server.Telemetry;
@@ -50,12 +50,12 @@ internal sealed partial class OtlpExportService(OtlpOptions otlp, string nodeNam
         int interval = ReadEnvironmentMilliseconds("OTEL_METRIC_EXPORT_INTERVAL") ?? MetricsIntervalMilliseconds;
         _metrics = Sdk.CreateMeterProviderBuilder()
             .SetResourceBuilder(CreateResource(nodeName))
-            .AddMeter(NodeMeter.Name, "System.Runtime")
+            .AddMeter(NodeApi.MeterName, "System.Runtime")
             .AddReader(new PeriodicExportingMetricReader(exporter, interval))
             .Build();
         _traces = Sdk.CreateTracerProviderBuilder()
             .SetResourceBuilder(CreateResource(nodeName))
-            .AddSource(NodeMeter.Name, RequestTracing.SourceName)
+            .AddSource(NodeApi.MeterName, RequestTracing.SourceName)
             .SetSampler(new ParentBasedSampler(new RequestSampler(new TraceIdRatioBasedSampler(otlp.TraceSampleRatio))))
             .AddProcessor(
                 new BatchActivityExportProcessor(new OtlpTraceExporter(CreateExporterOptions(otlp, "traces"))))

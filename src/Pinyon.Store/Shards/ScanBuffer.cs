@@ -74,7 +74,7 @@ internal sealed class ScanBuffer : IScanValueSource
         {
             ReadOnlySpan<byte> key = _keys.AsSpan(record.KeyStart, record.KeyLength);
             EntryInfo info = record.Info;
-            var entry = new ScannedEntry(this, key, in info, record.ConsumerMask, now);
+            var entry = new VisitedEntry(this, key, in info, record.ConsumerMask, now);
             sink.Visit(in entry);
         }
     }

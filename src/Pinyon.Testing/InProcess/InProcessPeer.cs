@@ -1,9 +1,10 @@
 using System.Buffers;
 using System.Net.Sockets;
-using Pinyon.Budgets;
+using Pinyon.FrontEnds;
 using Pinyon.Messages;
 using Pinyon.Peering;
 using Pinyon.Peering.Codecs;
+using Pinyon.Primitives;
 
 namespace Pinyon.Testing.InProcess;
 
@@ -26,7 +27,7 @@ internal sealed class InProcessPeer(
     private long _lastReplyTimestamp = time.GetTimestamp();
     private bool _isOpen;
     private (IPeerHandler? Receiver, GroupAnnouncement? Announcement) _announced;
-    private (IPeerHandler Receiver, IClientSession Session)? _client;
+    private (IPeerHandler Receiver, IClientNodeSession Session)? _client;
 
     /// <summary>For a member's requests to a client: the client's handler, and an action to disconnect it.</summary>
     private (IPeerHandler Handler, Action Close)? Reverse { get; init; }
@@ -183,7 +184,7 @@ internal sealed class InProcessPeer(
     }
 
     // Registers a client with the member's current process. Returns null if the sender is no client.
-    private IClientSession? GetSession(IPeerHandler handler)
+    private IClientNodeSession? GetSession(IPeerHandler handler)
     {
         if (observer?.ClientHandler is not { } clientHandler) return null;
         if (_client?.Receiver == handler) return _client.Value.Session;

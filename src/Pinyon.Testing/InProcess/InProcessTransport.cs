@@ -1,5 +1,4 @@
 using System.Collections.Concurrent;
-using Pinyon.Budgets;
 using Pinyon.Messages;
 
 namespace Pinyon.Testing.InProcess;

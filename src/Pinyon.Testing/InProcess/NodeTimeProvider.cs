@@ -1,4 +1,4 @@
-using Pinyon.Timing;
+using Pinyon.Primitives;
 
 namespace Pinyon.Testing.InProcess;
 

@@ -1,5 +1,5 @@
 using System.Collections.Concurrent;
-using Pinyon.Blocking;
+using Pinyon.Primitives;
 
 namespace Pinyon.Testing.InProcess;
 

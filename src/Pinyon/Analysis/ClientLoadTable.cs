@@ -1,5 +1,6 @@
 using System.Runtime.InteropServices;
-using Pinyon.Timing;
+using Pinyon.FrontEnds;
+using Pinyon.Primitives;
 
 namespace Pinyon.Analysis;
 
@@ -8,7 +9,7 @@ namespace Pinyon.Analysis;
 /// A full table adds its less active half to the rows named <c>*</c>. As in Space-Saving (Metwally et al., 2005), later
 /// rows start at the rank of the removed ones, so a client with 1 % of the requests stays whatever the others do.
 /// </remarks>
-internal sealed class ClientLoadTable(HybridClock clock)
+internal sealed class ClientLoadTable(HybridClock clock) : IClientLoadRecorder
 {
     /// <summary>The maximum number of rows for one minute.</summary>
     public const int MaxRows = 256;
@@ -52,7 +53,7 @@ internal sealed class ClientLoadTable(HybridClock clock)
         BytesSent: >= 0 and <= MaxCount,
     });
 
-    /// <summary>Adds to a client's row. Bytes without a request, such as heartbeats, create no row.</summary>
+    /// <inheritdoc/>
     public void Record(string protocol, string? name, ClientUsage usage)
     {
         var key = (protocol, name?[..Math.Min(name.Length, MaxNameLength)] ?? Others);
@@ -64,10 +65,7 @@ internal sealed class ClientLoadTable(HybridClock clock)
         }
     }
 
-    /// <summary>Polls a connection's own counters until the result is disposed, at no cost to its requests.</summary>
-    /// <param name="protocol">The <see cref="ClientLoad.Protocol"/> of the connection.</param>
-    /// <param name="getName">Returns the client's current name.</param>
-    /// <param name="getTotals">Returns the usage since the connection was opened.</param>
+    /// <inheritdoc/>
     public IDisposable Track(string protocol, Func<string?> getName, Func<ClientUsage> getTotals)
     {
         var connection = new TrackedConnection(this, protocol, getName, getTotals);
@@ -151,18 +149,4 @@ internal sealed class ClientLoadTable(HybridClock clock)
             }
         }
     }
-}
-
-/// <summary>A client's requests, and the bytes that a node has received from it and sent to it.</summary>
-[StructLayout(LayoutKind.Auto)]
-internal readonly record struct ClientUsage(long Requests, long Received, long Sent)
-{
-    public static ClientUsage operator +(ClientUsage left, ClientUsage right) =>
-        new(left.Requests + right.Requests, left.Received + right.Received, left.Sent + right.Sent);
-
-    public static ClientUsage operator -(ClientUsage left, ClientUsage right) =>
-        new(left.Requests - right.Requests, left.Received - right.Received, left.Sent - right.Sent);
-
-    public ClientLoad ToLoad(string protocol, string name) =>
-        new() { Name = name, Protocol = protocol, Requests = Requests, BytesReceived = Received, BytesSent = Sent };
 }

@@ -1,3 +1,5 @@
+using Pinyon.FrontEnds;
+
 namespace Pinyon.Analysis;
 
 /// <summary>Counts durations from 1 µs to four minutes, with an error of at most 9 %. Not thread-safe.</summary>

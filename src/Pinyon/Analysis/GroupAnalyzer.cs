@@ -1,9 +1,8 @@
 using System.Runtime.CompilerServices;
 using System.Text.Unicode;
-using Pinyon.Diagnostics;
-using Pinyon.Routing;
+using Pinyon.FrontEnds;
+using Pinyon.Primitives;
 using Pinyon.Store;
-using Pinyon.Timing;
 
 namespace Pinyon.Analysis;
 
@@ -15,11 +14,12 @@ namespace Pinyon.Analysis;
 /// can be compared with another node's misses.
 /// </remarks>
 internal sealed class GroupAnalyzer(string group, KeyHistory history, ConfiguredPatterns patterns, HybridClock clock)
+    : IReadRecorder
 {
     private readonly Lock _lock = new();
 
     // Keeps equal keys of different groups apart in the history.
-    private readonly ulong _salt = MemberHash.OfName(group);
+    private readonly ulong _salt = StableHash.OfName(group);
     private readonly Sampler _hits = new();
     private readonly Sampler _misses = new();
     private readonly Sampler _loads = new();
@@ -53,23 +53,20 @@ internal sealed class GroupAnalyzer(string group, KeyHistory history, Configured
         if (KeyHistory.IsTracked(key.Hash ^ _salt)) history.RecordRead(key.Hash ^ _salt);
     }
 
-    /// <summary>Counts a hit on a copy of an entry: in the near cache, or in a transaction's snapshot.</summary>
+    /// <inheritdoc/>
     public void RecordCopyHit(ReadOnlySpan<byte> key)
     {
         if (_hits.Selects(_copyHitCount.Increment())) SampleHit(key);
     }
 
-    /// <summary>Samples an L1 hit. <paramref name="number"/> is the result of incrementing its counter.</summary>
+    /// <inheritdoc/>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public void RecordL1Hit(string key, long number)
     {
         if (_hits.Selects(number)) SampleHit(key);
     }
 
-    /// <summary>Counts a miss.</summary>
-    /// <param name="key">The key.</param>
-    /// <param name="knownCause">The cause, or null to look it up in the history.</param>
-    /// <param name="wasCountedAsHit">Whether the key's owner has returned an entry that the caller cannot use.</param>
+    /// <inheritdoc/>
     public void RecordMiss(scoped EntryKey key, MissCause? knownCause, bool wasCountedAsHit = false)
     {
         if (_misses.Selects(_missCount.Increment())) SampleMiss(key, knownCause, wasCountedAsHit);
@@ -85,7 +82,7 @@ internal sealed class GroupAnalyzer(string group, KeyHistory history, Configured
     public bool? WasRead(ulong keyHash) =>
         KeyHistory.IsTracked(keyHash ^ _salt) ? history.WasRead(keyHash ^ _salt) : null;
 
-    /// <summary>Counts the load of a key, which shared its duration with the other keys of a batch.</summary>
+    /// <inheritdoc/>
     public void RecordLoad(ReadOnlySpan<byte> key, TimeSpan duration, int batchSize)
     {
         if (!_loads.Selects(_loadCount.Increment())) return;

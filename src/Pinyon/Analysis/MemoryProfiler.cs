@@ -1,6 +1,6 @@
-using Pinyon.Diagnostics;
+using Pinyon.FrontEnds;
+using Pinyon.Primitives;
 using Pinyon.Store;
-using Pinyon.Timing;
 
 namespace Pinyon.Analysis;
 
@@ -16,7 +16,7 @@ namespace Pinyon.Analysis;
 /// <param name="isServed">Returns whether a read at this node would find an entry.</param>
 /// <param name="time">The clock by which entries expire.</param>
 internal sealed class MemoryProfiler(
-    string group, EntryStore store, GroupAnalyzer analyzer, Func<ScannedEntry, bool> isServed, MonotonicTime time)
+    string group, EntryStore store, GroupAnalyzer analyzer, Func<VisitedEntry, bool> isServed, MonotonicTime time)
 {
     /// <summary>The number of entries that are scanned at once when a scan starts.</summary>
     public const int InitialEntries = 20_000;
@@ -100,7 +100,7 @@ internal sealed class MemoryProfiler(
     }
 
     private sealed class Scan(
-        GroupAnalyzer analyzer, Func<ScannedEntry, bool> isServed, StoreStatistics atStart, long startedAt)
+        GroupAnalyzer analyzer, Func<VisitedEntry, bool> isServed, StoreStatistics atStart, long startedAt)
         : IEntryFilter, IScanSink
     {
         // The consumers of an entry: the exact count, or the count in which a tracked key stands for others.
@@ -138,7 +138,7 @@ internal sealed class MemoryProfiler(
             return analyzer.WasRead(KeyHash.Compute(key)) is null ? 0 : Sampled;
         }
 
-        public void Visit(scoped in ScannedEntry entry)
+        public void Visit(scoped in VisitedEntry entry)
         {
             int weight = entry.ConsumerMask is Sampled ? KeyHistory.KeysPerTrackedKey : 1;
             long bytes = entry.Key.Length + entry.Info.Length;

@@ -1,3 +1,5 @@
+using Pinyon.FrontEnds;
+
 namespace Pinyon.Analysis;
 
 /// <summary>Turns the snapshots of all nodes into an <see cref="AnalysisReport"/>.</summary>

@@ -1,5 +1,5 @@
-using Pinyon.Diagnostics;
-using Pinyon.Timing;
+using Pinyon.FrontEnds;
+using Pinyon.Primitives;
 
 namespace Pinyon.Analysis;
 
@@ -19,13 +19,10 @@ internal sealed class StalenessAuditor(
     GroupAnalyzer analyzer,
     Func<CacheKey, CancellationToken, ValueTask<ulong>> getVersion,
     BackgroundTasks tasks,
-    MonotonicTime time)
+    MonotonicTime time) : IStalenessAuditor
 {
     /// <summary>The least time between the starts of two audits of a group on one node.</summary>
     public const long IntervalMilliseconds = 500;
-
-    /// <summary>The size of the largest value that is audited.</summary>
-    public const int MaxValueBytes = 1 << 20;
 
     /// <summary>The time that a writer has between changing the origin and invalidating the key.</summary>
     public const long GraceMilliseconds = 2000;
@@ -35,8 +32,7 @@ internal sealed class StalenessAuditor(
     private long _allowedAt;
     private volatile bool _isRunning;
 
-    /// <summary>Decides whether to audit a read, if it is a hit.</summary>
-    /// <param name="weight">The number of reads for which this one stands.</param>
+    /// <inheritdoc/>
     public bool Selects(long weight = 1)
     {
         // Between two audits, this method writes nothing that threads share.
@@ -49,10 +45,7 @@ internal sealed class StalenessAuditor(
             && Interlocked.CompareExchange(ref _allowedAt, now + IntervalMilliseconds, allowedAt) == allowedAt;
     }
 
-    /// <summary>Audits a key. Never throws: an audit in which anything fails has no result.</summary>
-    /// <param name="key">The key, whose bytes must not change.</param>
-    /// <param name="read">Returns the version and value of the key's entry. Version 0 skips the audit.</param>
-    /// <param name="load">Returns the origin's value, or null if the origin has none.</param>
+    /// <inheritdoc/>
     public async Task RunAsync(CacheKey key, Func<Task<(ulong, byte[]?)>> read, Func<Task<byte[]?>> load)
     {
         if (Interlocked.Exchange(ref _isRunning, true)) return;

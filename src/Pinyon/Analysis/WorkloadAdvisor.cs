@@ -1,7 +1,8 @@
 using System.Globalization;
 using System.Text;
 using System.Text.RegularExpressions;
-using Pinyon.Diagnostics;
+using Pinyon.FrontEnds;
+using Pinyon.Primitives;
 
 namespace Pinyon.Analysis;
 

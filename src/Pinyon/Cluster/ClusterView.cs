@@ -2,7 +2,7 @@ using System.Collections.Immutable;
 using Pinyon.Cluster.Slots;
 using Pinyon.Messages;
 using Pinyon.NearCaching.Leases;
-using Pinyon.Routing;
+using Pinyon.Placement;
 
 namespace Pinyon.Cluster;
 
@@ -256,7 +256,7 @@ internal sealed class ClusterView
     /// The lease, or null if the sender must not cache the results: it is unknown or has a different member list, or
     /// the request was redirected or addresses this node as a fallback node.
     /// </returns>
-    public GrantedLease? FindReadLease(PeerHeader header, ClientLink? client = null)
+    public GrantedLease? FindReadLease(PeerHeader header, ClientNodeLink? client = null)
     {
         bool isRerouted = header.IsRedirected || header.FallbackRank > 0;
         if (!header.UsesNearCache || isRerouted || header.RingChecksum != RingChecksum) return null;

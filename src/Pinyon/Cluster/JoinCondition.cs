@@ -1,5 +1,4 @@
 using Pinyon.Diagnostics;
-using Pinyon.Membership;
 using Pinyon.Messages;
 
 namespace Pinyon.Cluster;

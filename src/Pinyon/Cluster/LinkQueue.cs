@@ -1,4 +1,5 @@
 using System.Runtime.InteropServices;
+using Pinyon.FrontEnds;
 using Pinyon.Messages;
 
 namespace Pinyon.Cluster;

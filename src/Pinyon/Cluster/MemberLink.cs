@@ -1,8 +1,7 @@
 using Pinyon.Diagnostics;
 using Pinyon.Messages;
 using Pinyon.NearCaching.Leases;
-using Pinyon.Routing;
-using Pinyon.Timing;
+using Pinyon.Primitives;
 
 namespace Pinyon.Cluster;
 
@@ -207,7 +206,7 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
     // The holder behind a closed link may be an earlier process with the name of a member that has confirmed.
     public bool MayMiss(RemovalAnnouncement announcement) => IsClosed
         ? GrantedLease.IsActive(_node.Time.Now)
-        : !announcement.Includes(MemberHash.OfName(Member.Name));
+        : !announcement.Includes(StableHash.OfName(Member.Name));
 
     PeerHello IPeerObserver.Hello => _node.Hello;
 

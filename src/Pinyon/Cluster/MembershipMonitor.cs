@@ -1,5 +1,4 @@
 using Pinyon.Diagnostics;
-using Pinyon.Membership;
 
 namespace Pinyon.Cluster;
 

@@ -1,13 +1,12 @@
 using System.Diagnostics.CodeAnalysis;
 using Microsoft.Extensions.Logging;
 using Pinyon.Analysis;
-using Pinyon.Budgets;
-using Pinyon.Cluster.Watermarks;
 using Pinyon.Diagnostics;
+using Pinyon.FrontEnds;
+using Pinyon.Invalidation;
 using Pinyon.Messages;
-using Pinyon.Timing;
+using Pinyon.Primitives;
 using Pinyon.Transactions;
-using Pinyon.Transactions.Locking;
 
 namespace Pinyon.Cluster;
 
@@ -68,7 +67,7 @@ internal sealed record NodeContext(TimeProvider TimeProvider, NodeMeter Meter, I
     /// <summary>Owns the tasks that no caller awaits. It is stopped when the node's disposal begins.</summary>
     public BackgroundTasks Tasks { get; init; } = new(Logger);
 
-    /// <summary>The procedures that front ends have registered for transactions.</summary>
+    /// <summary>The procedures that front ends have registered.</summary>
     public ProcedureTable Procedures { get; } = new();
 
     /// <summary>The memory for the locks and buffered writes of distributed transactions.</summary>
@@ -120,6 +119,12 @@ internal sealed record NodeContext(TimeProvider TimeProvider, NodeMeter Meter, I
 
     /// <summary>Called with the group and key of a hash that a client has stored. Its fields may expire.</summary>
     public Action<string, CacheKey>? OnHashImported { get; set; }
+
+    /// <summary>The callback that reads the peer port's statistics, or null while the node has no peer port.</summary>
+    public Func<PeerPortStatistics>? ReadPeerPortStatistics { get; set; }
+
+    /// <summary>The record of contacts with nodes of other clusters, or null while the node has no peer port.</summary>
+    public ForeignNodeLog? ForeignNodes { get; set; }
 }
 
 /// <summary>Keeps a client connected to the members of its cluster.</summary>

@@ -3,7 +3,7 @@ using Pinyon.Cluster.Slots;
 using Pinyon.Diagnostics;
 using Pinyon.Messages;
 using Pinyon.NearCaching.Leases;
-using Pinyon.Routing;
+using Pinyon.Placement;
 
 namespace Pinyon.Cluster;
 
@@ -82,7 +82,7 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
         _linkObserver = linkObserver;
         OldViewTimeout = options.RequestTimeout < MaxOldViewTimeout ? options.RequestTimeout : MaxOldViewTimeout;
         ReadLeases = new ReadLeaseGrantor(node.Clock, node.Time);
-        Clients = new ClientRegistry(this, node);
+        Clients = new ClientNodeRegistry(this, node);
         MembershipSnapshot snapshot = _membership.Current ?? throw new ArgumentException(
             $"{nameof(options.Membership)} has no members: its {nameof(IMembershipProvider.Current)} is null.",
             nameof(options));
@@ -125,7 +125,7 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
     public ReadLeaseGrantor ReadLeases { get; }
 
     /// <summary>The clients that are connected to this node.</summary>
-    public ClientRegistry Clients { get; }
+    public ClientNodeRegistry Clients { get; }
 
     /// <summary>
     /// The number of read leases held by this node that expired unexpectedly while their near-cache entries were in

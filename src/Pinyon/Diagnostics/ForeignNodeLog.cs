@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Logging;
+using Pinyon.Primitives;
 
 namespace Pinyon.Diagnostics;
 

@@ -1,3 +1,5 @@
+using Pinyon.Primitives;
+
 namespace Pinyon.Diagnostics;
 
 /// <summary>

@@ -168,9 +168,6 @@ internal static partial class NodeLog
     [LoggerMessage(16, LogLevel.Error, "Periodic maintenance threw an exception. It is retried every 100 ms.")]
     public static partial void MaintenanceFailed(ILogger logger, Exception exception);
 
-    [LoggerMessage(64, LogLevel.Error, "A background task threw an unexpected exception.")]
-    public static partial void BackgroundTaskFailed(ILogger logger, Exception exception);
-
     [LoggerMessage(70, LogLevel.Warning, "A slow member delays requests. {Problem}")]
     public static partial void SlowMember(ILogger logger, string problem);
 

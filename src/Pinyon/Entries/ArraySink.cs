@@ -1,3 +1,5 @@
+using Pinyon.FrontEnds;
+
 namespace Pinyon.Entries;
 
 /// <summary>Receives a value of any data type into a new array.</summary>

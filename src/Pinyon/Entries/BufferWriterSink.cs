@@ -1,4 +1,5 @@
 using System.Buffers;
+using Pinyon.FrontEnds;
 
 namespace Pinyon.Entries;
 

@@ -1,4 +1,5 @@
 using System.Runtime.InteropServices;
+using Pinyon.FrontEnds;
 
 namespace Pinyon.Entries;
 

@@ -1,5 +1,5 @@
 using System.Buffers.Binary;
-using Pinyon.Loading;
+using Pinyon.FrontEnds;
 
 namespace Pinyon.Entries;
 
@@ -25,7 +25,7 @@ internal readonly ref struct EntryPrefix
 
     /// <summary>The maximum size of a prefix, in bytes.</summary>
     public const int MaxLength =
-        1 + TimesLength + LoadResultValidator.MaxValidatorLength + ContentTypeCodec.MaxLength + TagList.MaxLength;
+        1 + TimesLength + LoadResult.MaxValidatorLength + ContentTypeCodec.MaxLength + TagList.MaxLength;
 
     /// <summary>The bit in a prefix's first byte that marks a negative cache entry.</summary>
     public const byte NegativeBit = 1;

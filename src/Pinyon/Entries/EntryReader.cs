@@ -1,8 +1,9 @@
 using System.Runtime.CompilerServices;
+using Pinyon.FrontEnds;
 using Pinyon.Loading;
-using Pinyon.Routing;
+using Pinyon.Placement;
+using Pinyon.Primitives;
 using Pinyon.Store;
-using Pinyon.Timing;
 
 namespace Pinyon.Entries;
 
@@ -13,7 +14,7 @@ namespace Pinyon.Entries;
 /// <remarks>
 /// Only the methods that serve a client's read count as an access, which restarts the time to idle and protects the
 /// entry from eviction: <c>Read</c>, <c>Lookup</c>, <see cref="TryPin"/>, <see cref="Locate"/> and <see cref="Touch"/>.
-/// Only those methods wait for a transaction on the key (see <see cref="KeyLockTable"/>).
+/// Only those methods wait for a procedure on the key (see <see cref="KeyLockTable"/>).
 /// </remarks>
 internal sealed class EntryReader(EntryStore store, InvalidationWatermarks watermarks, MonotonicTime time)
 {
@@ -27,7 +28,7 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
     public OriginHealth? Origin { get; init; }
 
     /// <summary>The locks of the group's keys.</summary>
-    public KeyLockTable Locks { get; } = new(time);
+    public KeyLockTable KeyLocks { get; } = new(time);
 
     /// <summary>Returns the slot that a stored key has in this group.</summary>
     public int GetSlot(ReadOnlySpan<byte> key) => KeySlot.Of(key, UsesHashTags);
@@ -60,7 +61,7 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
         scoped EntryKey key, int slot, int maxBytes, ref TSink sink, bool servesStale = false)
         where TSink : IValueSink, allows ref struct
     {
-        long now = Locks.GetTime(key.Hash);
+        long now = KeyLocks.GetTime(key.Hash);
         var entry = new ValueSinkAdapter<TSink>(sink, Math.Min(maxBytes, StoreOptions.MaxValueBytesLimit));
         if (ReadStore(key, now, ref entry) is not ReadStatus.Found) return new EntryLookupResult(EntryState.Absent);
         if (entry.IsTooLarge)
@@ -87,11 +88,11 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
     /// <returns>False if the store's limit on pinned memory is reached.</returns>
     public bool TryPin(in CacheKey key, out EntryLookupResult lookup, out EntryPin? pin, out int valueOffset)
     {
-        long now = Locks.GetTime(key.Hash);
+        long now = KeyLocks.GetTime(key.Hash);
         lookup = new EntryLookupResult(EntryState.Absent);
         valueOffset = 0;
         byte[] prefix;
-        lock (Locks.GetLock(key.Hash))
+        lock (KeyLocks.GetLock(key.Hash))
         {
             if (!TryPinWithPrefix(key, isAccess: true, out pin, out prefix)) return false;
         }
@@ -125,7 +126,7 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
         in CacheKey key, bool isAccess, out EntryPin? pin, out byte[] prefix, bool ignoresQuota = false)
     {
         prefix = [];
-        long now = Locks.GetTime(key.Hash);
+        long now = KeyLocks.GetTime(key.Hash);
         if (!store.TryPin(key.StoreKey, now, out pin, isAccess, ignoresQuota)) return GetLength(key) == 0;
         if (pin.Info.IsMarked) prefix = CopyPrefixBytes(pin);
         return true;
@@ -137,7 +138,7 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
     /// <param name="valueOffset">The offset of the value in the stored bytes, after the prefix.</param>
     public EntryLookupResult Locate(in CacheKey key, out EntryInfo info, out int valueOffset)
     {
-        long now = Locks.GetTime(key.Hash);
+        long now = KeyLocks.GetTime(key.Hash);
         var sink = new BoundedSink(NoValue);
         info = default;
         valueOffset = 0;
@@ -164,11 +165,11 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
 
     /// <inheritdoc cref="EntryStore.TryReadRange"/>
     public bool TryReadRange(in CacheKey key, ulong version, long valueOffset, Span<byte> target) =>
-        store.TryReadRange(key.StoreKey, version, valueOffset, target, Locks.GetTime(key.Hash));
+        store.TryReadRange(key.StoreKey, version, valueOffset, target, KeyLocks.GetTime(key.Hash));
 
     /// <inheritdoc cref="EntryStore.GetChecksum"/>
     public ulong? GetChecksum(in CacheKey key, ulong version) =>
-        store.GetChecksum(key.StoreKey, version, Locks.GetTime(key.Hash));
+        store.GetChecksum(key.StoreKey, version, KeyLocks.GetTime(key.Hash));
 
     /// <summary>Looks up a key, and returns both its value and the metadata that an update must preserve.</summary>
     /// <param name="key">The key to look up.</param>
@@ -201,7 +202,7 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
     public EntryLookupResult ReadStart(
         scoped in CacheKey key, byte[] buffer, out EntryMetadata metadata, out ReadOnlySpan<byte> start)
     {
-        long now = Locks.GetTime(key.Hash);
+        long now = KeyLocks.GetTime(key.Hash);
         var sink = new BufferSink(buffer);
         if (store.Read(key.StoreKey, now, ref sink) is not ReadStatus.Found)
         {
@@ -220,17 +221,17 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
     public MissCause? FindMissCause(scoped EntryKey key)
     {
         var sink = new CopySink(NoValue);
-        bool isStored = store.Peek(key, Locks.GetTime(key.Hash), ref sink) is ReadStatus.Found;
+        bool isStored = store.Peek(key, KeyLocks.GetTime(key.Hash), ref sink) is ReadStatus.Found;
         return isStored ? Peek(CreateKey(key.Bytes), out _).KnownMissCause : null;
     }
 
     /// <inheritdoc cref="EntryStore.GetUsage"/>
-    public EntryUsage? GetUsage(in CacheKey key) => store.GetUsage(key.StoreKey, Locks.GetTime(key.Hash));
+    public EntryUsage? GetUsage(in CacheKey key) => store.GetUsage(key.StoreKey, KeyLocks.GetTime(key.Hash));
 
     // Reads the store only once, so that the value and the metadata belong to the same version.
     private EntryLookupResult Read(in CacheKey key, int maxLength, bool isAccess, out EntryMetadata metadata)
     {
-        long now = Locks.GetTime(key.Hash);
+        long now = KeyLocks.GetTime(key.Hash);
         var sink = new BoundedSink(maxLength);
         metadata = default;
         ReadStatus status =
@@ -244,14 +245,14 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
         return hasValue ? lookup with { Value = stored.AsMemory(valueOffset) } : lookup;
     }
 
-    // Reads the store for a client. Takes the key's lock only if the read overlaps a transaction.
+    // Reads the store for a client. Takes the key's lock only if the read overlaps a procedure.
     private ReadStatus ReadStore<TSink>(scoped EntryKey key, long now, ref TSink sink)
         where TSink : IEntrySink, allows ref struct
     {
-        if (Locks.TryBeginRead(key.Hash, out int sequence))
+        if (KeyLocks.TryBeginRead(key.Hash, out int sequence))
         {
             ReadStatus status = store.Read(key, now, ref sink);
-            if (Locks.IsReadValid(key.Hash, sequence)) return status;
+            if (KeyLocks.IsReadValid(key.Hash, sequence)) return status;
         }
 
         return ReadStoreLocked(key, now, ref sink);
@@ -260,7 +261,7 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
     private ReadStatus ReadStoreLocked<TSink>(scoped EntryKey key, long now, ref TSink sink)
         where TSink : IEntrySink, allows ref struct
     {
-        lock (Locks.GetLock(key.Hash)) return store.Read(key, now, ref sink);
+        lock (KeyLocks.GetLock(key.Hash)) return store.Read(key, now, ref sink);
     }
 
     /// <summary>
@@ -272,7 +273,7 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
     public byte[]? ReadStored(in CacheKey key, out EntryInfo info, int maxBytes = int.MaxValue)
     {
         var sink = new CopySink(maxBytes);
-        store.Peek(key.StoreKey, Locks.GetTime(key.Hash), ref sink);
+        store.Peek(key.StoreKey, KeyLocks.GetTime(key.Hash), ref sink);
         info = sink.Info;
         return sink.Value;
     }
@@ -305,7 +306,7 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
     public long GetLength(in CacheKey key)
     {
         var sink = new CopySink(-1);
-        store.Peek(key.StoreKey, Locks.GetTime(key.Hash), ref sink);
+        store.Peek(key.StoreKey, KeyLocks.GetTime(key.Hash), ref sink);
         return sink.Info.Length;
     }
 
@@ -315,7 +316,7 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
     /// <param name="entry">The entry that the scan is visiting.</param>
     /// <param name="slot">The slot of the entry's key.</param>
     /// <param name="hasNoLoader">Whether the store has never had a stale or negative entry from a loader.</param>
-    public bool IsVisible(scoped in ScannedEntry entry, int slot, bool hasNoLoader)
+    public bool IsVisible(scoped in VisitedEntry entry, int slot, bool hasNoLoader)
     {
         EntryInfo info = entry.Info;
         bool needsPrefix = info.IsMarked && !(hasNoLoader && info.Version > watermarks.Highest);
@@ -330,7 +331,7 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
     }
 
     /// <summary>Returns the data type of an entry found by a scan.</summary>
-    public EntryType GetEntryType(scoped in ScannedEntry entry) =>
+    public EntryType GetEntryType(scoped in VisitedEntry entry) =>
         entry.Info.IsMarked ? Peek(CreateKey(entry.Key), out _).Type : EntryType.String;
 
     /// <summary>
@@ -339,7 +340,7 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
     /// <param name="entry">The entry that the scan is visiting.</param>
     /// <param name="slot">The slot of the entry's key.</param>
     /// <param name="version">The version that was checked, for a conditional removal.</param>
-    public bool IsInvalidated(scoped in ScannedEntry entry, int slot, out ulong version)
+    public bool IsInvalidated(scoped in VisitedEntry entry, int slot, out ulong version)
     {
         EntryInfo info = entry.Info;
         version = info.Version;
@@ -363,7 +364,7 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
             ? new EntryLookupResult(EntryState.Absent, Version: info.Version)
             : new EntryLookupResult(EntryState.Found, Value: default, info.Flags, info.Version)
             {
-                TimeToLive = ExpirationPolicy.ToRemaining(info.ExpiresAt, now),
+                TimeToLive = Milliseconds.ToRemaining(info.ExpiresAt, now),
                 IsExpired = info.Version <= watermarks.Expired,
                 NearCacheLifetime = GetNearCacheLifetime(info.TimeToIdle, info.ExpiresAt, now),
             };
@@ -384,7 +385,7 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
             return new EntryLookupResult(
                 EntryState.NegativeHit,
                 Version: info.Version,
-                TimeToLive: ExpirationPolicy.ToRemaining(info.ExpiresAt, now));
+                TimeToLive: Milliseconds.ToRemaining(info.ExpiresAt, now));
         }
 
         bool isRefreshDue = prefix.RefreshAt != 0 && now >= prefix.RefreshAt;
@@ -395,7 +396,7 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
             Value: default,
             info.Flags,
             info.Version,
-            ExpirationPolicy.ToRemaining(expiresAt, now),
+            Milliseconds.ToRemaining(expiresAt, now),
             isRefreshDue && !isStale)
         {
             Type = prefix.Type,
@@ -438,7 +439,7 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
     {
         long lifetime = expiresAt == 0
             ? ExpirationPolicy.MaxNearCacheLifetime
-            : Math.Min(ExpirationPolicy.MaxNearCacheLifetime, ExpirationPolicy.ToRemaining(expiresAt, now));
+            : Math.Min(ExpirationPolicy.MaxNearCacheLifetime, Milliseconds.ToRemaining(expiresAt, now));
         return timeToIdle == 0 ? lifetime : Math.Min(lifetime, Math.Max(1, timeToIdle / 3));
     }
 

@@ -1,4 +1,5 @@
 using Pinyon.Analysis;
+using Pinyon.FrontEnds;
 using Pinyon.Store;
 
 namespace Pinyon.Entries;

@@ -1,3 +1,5 @@
+using Pinyon.Primitives;
+
 namespace Pinyon.Entries;
 
 /// <summary>
@@ -22,38 +24,19 @@ internal sealed class ExpirationPolicy(GroupOptions options, ulong seed)
     public const long RevalidationPeriod = 600_000;
 
     private readonly Jitter _jitter = new(options.JitterRatio, seed);
-    private readonly long _refreshAfter = ToMilliseconds(options.RefreshAfter);
-    private readonly long _notFoundTimeToLive = ToMilliseconds(options.NotFoundTimeToLive);
-    private long _timeToLive = ToMilliseconds(options.TimeToLive);
-    private long _timeToIdle = ToMilliseconds(options.TimeToIdle);
+    private readonly long _refreshAfter = Milliseconds.From(options.RefreshAfter);
+    private readonly long _notFoundTimeToLive = Milliseconds.From(options.NotFoundTimeToLive);
+    private long _timeToLive = Milliseconds.From(options.TimeToLive);
+    private long _timeToIdle = Milliseconds.From(options.TimeToIdle);
 
-    public long StaleIfError { get; } = ToMilliseconds(options.StaleIfError);
+    public long StaleIfError { get; } = Milliseconds.From(options.StaleIfError);
 
     /// <summary>Adopts a new default time to live and time to idle, for the entries that are written next.</summary>
     public void SetDefaults(GroupOptions changed)
     {
-        Volatile.Write(ref _timeToLive, ToMilliseconds(changed.TimeToLive));
-        Volatile.Write(ref _timeToIdle, ToMilliseconds(changed.TimeToIdle));
+        Volatile.Write(ref _timeToLive, Milliseconds.From(changed.TimeToLive));
+        Volatile.Write(ref _timeToIdle, Milliseconds.From(changed.TimeToIdle));
     }
-
-    /// <summary>
-    /// Converts a duration to milliseconds, or null to 0. Rounds up, so that a positive duration never becomes 0, which
-    /// means no limit.
-    /// </summary>
-    public static long ToMilliseconds(TimeSpan? time) => (long)Math.Ceiling(time?.TotalMilliseconds ?? 0);
-
-    public static long SaturatingAdd(long left, long right) =>
-        left > long.MaxValue - right ? long.MaxValue : left + right;
-
-    /// <summary>Converts a remaining time to an absolute time. Zero means "never" and is returned unchanged.</summary>
-    public static long ToAbsolute(long remaining, long now) => remaining == 0 ? 0 : SaturatingAdd(now, remaining);
-
-    /// <summary>
-    /// Returns the milliseconds until <paramref name="absoluteTime"/>, at least 1. Returns 0 if
-    /// <paramref name="absoluteTime"/> is 0, which means "never".
-    /// </summary>
-    public static long ToRemaining(long absoluteTime, long now) =>
-        absoluteTime == 0 ? 0 : Math.Max(1, absoluteTime - now);
 
     public long GetTimeToLive(long requested) => requested != 0 ? requested : _jitter.Shorten(_timeToLive);
 

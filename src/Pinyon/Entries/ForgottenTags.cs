@@ -1,3 +1,5 @@
+using Pinyon.FrontEnds;
+
 namespace Pinyon.Entries;
 
 /// <summary>

@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
-using Pinyon.Routing;
-using Pinyon.Timing;
+using Pinyon.FrontEnds;
+using Pinyon.Placement;
+using Pinyon.Primitives;
 
 namespace Pinyon.Entries;
 
@@ -8,7 +9,7 @@ namespace Pinyon.Entries;
 /// The invalidation watermarks of a group. An entry is invalid if its version is at or below the watermark of the
 /// group, of its slot, of one of its tags, or of a prefix of its key.
 /// </summary>
-internal sealed class InvalidationWatermarks
+internal sealed class InvalidationWatermarks : IWatermarks
 {
     // Raising a watermark invalidates entries in constant time, including old entries that arrive later from other
     // members. Tags are identified by a hash that is the same on all members. A hash collision invalidates extra
@@ -214,7 +215,7 @@ internal sealed class InvalidationWatermarks
     /// </summary>
     public void RaiseTag(ReadOnlySpan<byte> tag, ulong version)
     {
-        lock (_lock) RaiseTagLocked(MemberHash.Of(tag), version);
+        lock (_lock) RaiseTagLocked(StableHash.Of(tag), version);
     }
 
     /// <summary>

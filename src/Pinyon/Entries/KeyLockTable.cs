@@ -1,26 +1,26 @@
 using System.Numerics;
-using Pinyon.Timing;
+using Pinyon.Primitives;
 
 namespace Pinyon.Entries;
 
 /// <summary>
-/// The locks under which a group's keys are written, and which make a transaction on several keys atomic for readers
+/// The locks under which a group's keys are written, and which make a procedure on several keys atomic for readers
 /// and writers.
 /// </summary>
 /// <param name="time">The clock by which entries expire.</param>
 internal sealed class KeyLockTable(MonotonicTime time)
 {
     // Keys are divided by hash into 64 stripes, so a set of stripes is one 64-bit mask. A write of one key holds the
-    // lock of its stripe. A transaction holds the locks of all its keys, and takes them in ascending order.
+    // lock of its stripe. A procedure holds the locks of all its keys, and takes them in ascending order.
     //
-    // Readers take no lock. Each stripe has a sequence number, which is odd while a transaction holds the stripe:
+    // Readers take no lock. Each stripe has a sequence number, which is odd while a procedure holds the stripe:
     //
-    //   transaction      lock, 7 ── write a ── write b ── 8, unlock
+    //   procedure      lock, 7 ── write a ── write b ── 8, unlock
     //   reader       6 ── read a ── 7: changed, so read again under the lock ── read a
     //
     // A write of one key leaves the number unchanged, because the store already makes that write atomic.
     //
-    // Time stands still in a transaction. Each stripe records when its transaction began, and that thread reads and
+    // Time stands still in a procedure. Each stripe records when its procedure began, and that thread reads and
     // writes the stripe's keys at that time. Other threads see such a key expire, but leave its entry in the store.
     //
     // Lock order: key locks, then the lock of a load lease or of the invalidation watermarks, then the store's locks.
@@ -49,10 +49,10 @@ internal sealed class KeyLockTable(MonotonicTime time)
         Invariant.Assert(GetLock(key.Hash).IsHeldByCurrentThread, "A key is changed only under its lock.");
 
     /// <summary>
-    /// Begins a transaction, which excludes all other readers and writers from the stripes in <paramref name="mask"/>
+    /// Begins a procedure, which excludes all other readers and writers from the stripes in <paramref name="mask"/>
     /// until <see cref="Exit"/>. The thread must not hold any key lock yet.
     /// </summary>
-    /// <returns>The time of the transaction: <paramref name="heldTime"/>, or else the current time.</returns>
+    /// <returns>The time of the procedure: <paramref name="heldTime"/>, or else the current time.</returns>
     public long Enter(ulong mask, long? heldTime = null)
     {
         for (ulong rest = mask; rest != 0; rest &= rest - 1)
@@ -63,7 +63,7 @@ internal sealed class KeyLockTable(MonotonicTime time)
         }
 
         // Read the clock last, so that an entry that another thread has just decided to remove is expired here too.
-        // Until now, the stripes have had the time of an earlier transaction, which only retains more entries.
+        // Until now, the stripes have had the time of an earlier procedure, which only retains more entries.
         long now = heldTime ?? time.Now;
         for (ulong rest = mask; rest != 0; rest &= rest - 1)
         {
@@ -73,7 +73,7 @@ internal sealed class KeyLockTable(MonotonicTime time)
         return now;
     }
 
-    /// <summary>Adds a key's stripe to this thread's transaction, which began at <paramref name="now"/>.</summary>
+    /// <summary>Adds a key's stripe to this thread's procedure, which began at <paramref name="now"/>.</summary>
     /// <returns>False if the stripe stays busy. It is locked out of order, so waiting longer could deadlock.</returns>
     public bool TryExtend(in CacheKey key, long now)
     {
@@ -86,36 +86,36 @@ internal sealed class KeyLockTable(MonotonicTime time)
         return true;
     }
 
-    /// <summary>Ends the transaction that this thread has begun with the same <paramref name="mask"/>.</summary>
+    /// <summary>Ends the procedure that this thread has begun with the same <paramref name="mask"/>.</summary>
     public void Exit(ulong mask)
     {
         for (; mask != 0; mask &= mask - 1)
         {
             int stripe = BitOperations.TrailingZeroCount(mask);
             ref int sequence = ref _states[stripe * Stride].Sequence;
-            Invariant.Assert(int.IsOddInteger(sequence), "A stripe has one transaction at a time, which ends once.");
+            Invariant.Assert(int.IsOddInteger(sequence), "A stripe has one procedure at a time, which ends once.");
             Volatile.Write(ref sequence, sequence + 1);
             _locks[stripe].Exit();
         }
     }
 
-    /// <summary>Begins a read without a lock. Returns false if a transaction holds the key's stripe.</summary>
+    /// <summary>Begins a read without a lock. Returns false if a procedure holds the key's stripe.</summary>
     public bool TryBeginRead(ulong keyHash, out int sequence)
     {
         sequence = Volatile.Read(ref _states[GetStripe(keyHash) * Stride].Sequence);
         return (sequence & 1) == 0;
     }
 
-    /// <summary>Returns whether no transaction has entered the key's stripe since <see cref="TryBeginRead"/>.</summary>
+    /// <summary>Returns whether no procedure has entered the key's stripe since <see cref="TryBeginRead"/>.</summary>
     public bool IsReadValid(ulong keyHash, int sequence) =>
         Volatile.Read(ref _states[GetStripe(keyHash) * Stride].Sequence) == sequence;
 
-    /// <summary>Returns the time of this thread's transaction on a key, or the current time if there is none.</summary>
+    /// <summary>Returns the time of this thread's procedure on a key, or the current time if there is none.</summary>
     public long GetTime(ulong keyHash) =>
         IsInTransaction(keyHash) && GetLock(keyHash).IsHeldByCurrentThread ? GetStartTime(keyHash) : time.Now;
 
-    /// <summary>Returns whether a transaction holds a key's stripe, and began before the key's entry expired.</summary>
-    public bool IsLiveInTransaction(ulong keyHash, long expirationTime) =>
+    /// <summary>Returns whether a procedure holds a key's stripe, and began before the key's entry expired.</summary>
+    public bool IsLiveInProcedure(ulong keyHash, long expirationTime) =>
         IsInTransaction(keyHash) && GetStartTime(keyHash) < expirationTime;
 
     private bool IsInTransaction(ulong keyHash) => !TryBeginRead(keyHash, out _);

@@ -1,6 +1,7 @@
 using System.Buffers.Binary;
 using System.Buffers.Text;
-using Pinyon.Routing;
+using Pinyon.FrontEnds;
+using Pinyon.Primitives;
 
 namespace Pinyon.Entries;
 
@@ -29,7 +30,7 @@ internal ref struct TagHashEnumerator(ReadOnlySpan<byte> tags)
 
         if (_tags.IsEmpty) return false;
         ReadOnlySpan<byte> tag = TagList.ReadNext(ref _tags);
-        Current = MemberHash.Of(tag);
+        Current = StableHash.Of(tag);
         _hashes = TagList.GetCombinedHashes(tag);
         return true;
     }

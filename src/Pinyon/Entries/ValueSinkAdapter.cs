@@ -1,3 +1,4 @@
+using Pinyon.FrontEnds;
 using Pinyon.Store;
 
 namespace Pinyon.Entries;

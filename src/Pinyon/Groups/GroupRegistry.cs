@@ -2,10 +2,11 @@ using System.Collections.Frozen;
 using System.Collections.Immutable;
 using Pinyon.Cluster;
 using Pinyon.Diagnostics;
+using Pinyon.FrontEnds;
 using Pinyon.Messages;
 using Pinyon.Operations;
+using Pinyon.Placement;
 using Pinyon.Replication;
-using Pinyon.Routing;
 
 namespace Pinyon.Groups;
 
@@ -204,7 +205,10 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
             long now = _node.Time.Now;
             if (_directory.RemoveExpired(_views, now)) ApplyDefinitionsLocked();
             DropUnusedGroupsLocked(now);
-            foreach (LocalGroup database in _lastDeclaredAt.Keys.Where(IsDatabase)) database.ReleaseShareIfEmpty();
+            foreach (LocalGroup database in _lastDeclaredAt.Keys.Where(IsDatabase))
+            {
+                database.Maintenance.ReleaseShareIfEmpty();
+            }
             ReportProblemsLocked(now);
             if (now - _repeatedAt >= RepeatInterval)
             {
@@ -248,7 +252,7 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
         lock (_lock)
         {
             _storedSlots = slots;
-            foreach (LocalGroup group in All) group.SetStoredSlots(slots);
+            foreach (LocalGroup group in All) group.SlotDropper.SetStoredSlots(slots[group.Options.ReplicaCount]);
         }
     }
 
@@ -290,7 +294,7 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
             _lastDeclaredAt[group] = _node.Time.Now;
             TryMarkForClientsLocked(group);
             OnCreated?.Invoke(group);
-            group.SetStoredSlots(_storedSlots);
+            group.SlotDropper.SetStoredSlots(_storedSlots[group.Options.ReplicaCount]);
             PublishLocked([.. All, group]);
             if (!isDatabase) NodeLog.UndeclaredGroupCreated(_node.Logger, name);
             return group;
@@ -315,7 +319,7 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
         }
 
         if (!DatabaseNames.IsNumbered(name) || FindDefaultOptionsLocked() is not { } defaults) return null;
-        GroupOptions inherited = DatabaseTable.CreateOptions(name, defaults);
+        GroupOptions inherited = CreateDatabaseOptions(name, defaults);
         inherited.UseHashTags = usesHashTags;
         return inherited;
     }
@@ -338,8 +342,8 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
             if (changed.Length == 0) continue;
 
             foreach (GroupSetting setting in changed) setting.Set(group.Options, setting.Get(next));
-            group.ApplyChangedOptions();
-            group.SetStoredSlots(_storedSlots);
+            group.Expiration.SetDefaults(group.Options);
+            group.SlotDropper.SetStoredSlots(_storedSlots[group.Options.ReplicaCount]);
             PublishLocked(All);
         }
 
@@ -469,4 +473,39 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
         if (problems.Count == 0 && _problems.Length > 0) NodeLog.GroupsAgree(_node.Logger);
         _problems = [.. problems];
     }
+
+    /// <summary>
+    /// Sweeps every group, because the invalidated entries of any group count against the node's limit on unevictable
+    /// entries.
+    /// </summary>
+    public bool RemoveInvalidatedEntries()
+    {
+        bool hasRemoved = false;
+        foreach (LocalGroup group in All) hasRemoved |= group.Maintenance.RemoveInvalidatedEntries();
+        return hasRemoved;
+    }
+
+    /// <inheritdoc cref="GroupMaintenance.SweepAfterEviction"/>
+    public void SweepAfterEviction(long writtenBytes)
+    {
+        foreach (LocalGroup group in All) group.Maintenance.SweepAfterEviction(writtenBytes);
+    }
+
+    /// <summary>Returns the options of a database that no member configures.</summary>
+    /// <param name="name">The name of the database's group.</param>
+    /// <param name="defaults">The options of the group <c>default</c>, whose storage options are inherited.</param>
+    private static GroupOptions CreateDatabaseOptions(string name, GroupOptions defaults) => new()
+    {
+        Name = name,
+        UseHashTags = true,
+        ReplicaCount = defaults.ReplicaCount,
+        WaitForReplicas = defaults.WaitForReplicas,
+        CapacityShare = defaults.CapacityShare,
+        EnableNearCache = defaults.EnableNearCache,
+        NearCacheMinReadsPerSecond = defaults.NearCacheMinReadsPerSecond,
+        Eviction = defaults.Eviction,
+        EvictionScope = defaults.EvictionScope,
+        MidpointOldPercent = defaults.MidpointOldPercent,
+        MidpointOldTime = defaults.MidpointOldTime,
+    };
 }

@@ -1,7 +1,7 @@
 using System.Collections.Immutable;
 using Pinyon.Messages;
+using Pinyon.Primitives;
 using Pinyon.Store.Eviction;
-using Pinyon.Text;
 using static System.Globalization.CultureInfo;
 
 namespace Pinyon.Groups;

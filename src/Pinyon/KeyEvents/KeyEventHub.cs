@@ -1,6 +1,8 @@
 using System.Runtime.CompilerServices;
 using Pinyon.Cluster;
 using Pinyon.Entries;
+using Pinyon.FrontEnds;
+using Pinyon.Groups;
 using Pinyon.Messages;
 using Pinyon.Operations;
 using Pinyon.PubSub;
@@ -11,7 +13,7 @@ namespace Pinyon.KeyEvents;
 /// Passes the changes of the keys that this node serves to keyspace notifications, to this node's own watch listener,
 /// and to the members that watch them. The groups are not observed until one of these features is used.
 /// </summary>
-internal sealed class KeyEventHub : IViewObserver
+internal sealed class KeyEventHub : IViewObserver, IKeyEvents
 {
     private readonly Lock _lock = new();
     private readonly ConditionalWeakTable<LocalGroup, GroupObserver> _groups = [];
@@ -25,17 +27,22 @@ internal sealed class KeyEventHub : IViewObserver
     /// <summary>Creates the hub. Pass each group to <see cref="Add"/> before the group serves a request.</summary>
     /// <param name="findDatabase">Returns the database number of a group, or null.</param>
     /// <param name="channels">Publishes the keyspace notifications.</param>
+    /// <param name="groups">The groups that this node stores.</param>
     /// <param name="views">The source of the current cluster view.</param>
     /// <param name="node">The node's shared clocks and limits.</param>
     public KeyEventHub(
-        Func<string, int?> findDatabase, PubSubService channels, ViewPublisher views, NodeContext node)
+        Func<string, int?> findDatabase,
+        PubSubService channels,
+        GroupRegistry groups,
+        ViewPublisher views,
+        NodeContext node)
     {
         Notifier = new KeyspaceNotifier(channels, views, node)
         {
             FindDatabase = findDatabase,
             OnSettingChanged = ObserveAll,
         };
-        Watcher = new KeyWatcher(views, node);
+        Watcher = new KeyWatcher(groups, views, node);
         Grantor = new WatchGrantor(group => findDatabase(group) is not null, views, node);
     }
 
@@ -45,9 +52,13 @@ internal sealed class KeyEventHub : IViewObserver
 
     public WatchGrantor Grantor { get; }
 
+    IKeyspaceNotifier IKeyEvents.Notifier => Notifier;
+
+    IKeyWatcher IKeyEvents.Watcher => Watcher;
+
     private IWatchListener? ActiveListener => Watcher.Listener is { IsActive: true } listener ? listener : null;
 
-    /// <summary>Starts to observe the groups. Call this before the first use of <see cref="Watcher"/>.</summary>
+    /// <inheritdoc/>
     public void EnableWatches()
     {
         if (_hasWatches) return;
@@ -108,8 +119,8 @@ internal sealed class KeyEventHub : IViewObserver
     private void ObserveLocked(LocalGroup group, GroupObserver observer)
     {
         KeyspaceEventClasses classes = Notifier.Classes;
-        group.Observer = _isObservingForWatches || classes.IsEnabled ? observer : null;
-        group.ReportCreationsTo(classes.IsEnabled && classes.Has(KeyspaceEventClasses.NewKey) ? observer : null);
+        group.Events.Observer = _isObservingForWatches || classes.IsEnabled ? observer : null;
+        group.Events.ReportCreationsTo(classes.IsEnabled && classes.Has(KeyspaceEventClasses.NewKey) ? observer : null);
     }
 
     private sealed class GroupObserver(KeyEventHub hub, LocalGroup group) : IKeyObserver

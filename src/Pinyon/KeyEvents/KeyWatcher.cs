@@ -1,4 +1,6 @@
 using Pinyon.Cluster;
+using Pinyon.FrontEnds;
+using Pinyon.Groups;
 using Pinyon.Messages;
 using Pinyon.NearCaching.Leases;
 using Pinyon.Operations;
@@ -9,7 +11,7 @@ namespace Pinyon.KeyEvents;
 /// Watches keys and key prefixes at their owners, so that this node's clients can cache values. The
 /// <see cref="Listener"/> is told of every change, or else that changes may have been missed.
 /// </summary>
-internal sealed class KeyWatcher(ViewPublisher views, NodeContext node)
+internal sealed class KeyWatcher(GroupRegistry groups, ViewPublisher views, NodeContext node) : IKeyWatcher
 {
     // This node holds a watch lease from each owner whose keys it watches. A watch lease follows the rule of a read
     // lease: as long as its number is unchanged, the owner has reported every change, or is about to.
@@ -28,14 +30,8 @@ internal sealed class KeyWatcher(ViewPublisher views, NodeContext node)
     /// <summary>The time between two renewals of a watch lease, in milliseconds.</summary>
     public const long RenewalInterval = ReadLeaseTimes.Duration / 3;
 
-    /// <summary>The maximum number of prefixes that one node watches. Owners compare each with every write.</summary>
-    public const int MaxPrefixes = 128;
-
-    /// <summary>The maximum length of a watched prefix, in bytes.</summary>
-    public const int MaxPrefixLength = PeerItem.MaxPrefixLength;
-
     /// <summary>The size of the largest <see cref="NameList"/> of prefixes.</summary>
-    public const int MaxPrefixListBytes = MaxPrefixes * (sizeof(ushort) + PeerItem.MaxPrefixLength);
+    public const int MaxPrefixListBytes = IKeyWatcher.MaxPrefixes * (sizeof(ushort) + PeerItem.MaxPrefixLength);
 
     /// <summary>The time after which an unanswered request ends a watch lease.</summary>
     public static readonly TimeSpan RequestTimeout = TimeSpan.FromMilliseconds(ReadLeaseTimes.Duration);
@@ -46,14 +42,13 @@ internal sealed class KeyWatcher(ViewPublisher views, NodeContext node)
     private NameList _prefixes = NameList.Empty;
     private long _missReportedAt;
 
+    /// <inheritdoc/>
     public IWatchListener? Listener { get; set; }
 
-    /// <summary>Watches a key until it changes once. Read the key only after the task has completed.</summary>
-    /// <param name="group">The key's group.</param>
-    /// <param name="key">The key, whose bytes must stay unchanged.</param>
-    /// <returns>False if the key cannot be watched now, for example because its owner is unreachable.</returns>
-    public async ValueTask<bool> WatchAsync(LocalGroup group, CacheKey key)
+    /// <inheritdoc/>
+    public async ValueTask<bool> WatchAsync(string groupName, CacheKey key)
     {
+        if (groups.Find(groupName) is not { } group) return false;
         int slot = key.WithHashTags(group.UsesHashTags).Slot;
         ClusterView view = views.Current;
         if (view.IsServing(slot)) return true;
@@ -78,13 +73,10 @@ internal sealed class KeyWatcher(ViewPublisher views, NodeContext node)
 
         // The near cache can have a value that the owner had evicted or reloaded before it recorded the watch.
         group.NearCache?.Cache.Invalidate(key.StoreKey, node.Time.Now);
-        lock (_lock) return result is { Status: PeerStatus.Found } && WatchLeaseGrant.NumberOf(result) == lease.Number;
+        lock (_lock) return result is { Status: PeerStatus.Ok } && WatchLeaseGrant.NumberOf(result) == lease.Number;
     }
 
-    /// <summary>
-    /// Replaces the watched prefixes, which apply to all databases. The task completes when the reachable owners have
-    /// them, and never fails.
-    /// </summary>
+    /// <inheritdoc/>
     public Task WatchPrefixesAsync(IReadOnlyCollection<CacheKey> prefixes)
     {
         lock (_lock)
@@ -123,7 +115,7 @@ internal sealed class KeyWatcher(ViewPublisher views, NodeContext node)
             keys.Clear();
         }
 
-        return Array.ConvertAll(request.Items, static _ => new PeerResult(PeerStatus.Found));
+        return Array.ConvertAll(request.Items, static _ => new PeerResult(PeerStatus.Ok));
     }
 
     /// <summary>Ends the lease from a member that is down, because its keys are now read elsewhere.</summary>

@@ -3,6 +3,8 @@ using System.Collections.Immutable;
 using System.Globalization;
 using System.Text;
 using Pinyon.Cluster;
+using Pinyon.Entries;
+using Pinyon.FrontEnds;
 using Pinyon.PubSub;
 
 namespace Pinyon.KeyEvents;
@@ -16,7 +18,7 @@ namespace Pinyon.KeyEvents;
 /// time. A node sends its setting to all members when it is made, and to a member that becomes reachable. It also sends
 /// the setting to one member per second, because a member can restart unnoticed.
 /// </remarks>
-internal sealed class KeyspaceNotifier : IViewObserver
+internal sealed class KeyspaceNotifier : IViewObserver, IKeyspaceNotifier
 {
     private static readonly CacheKey SettingChannel = new("pinyon:notify-keyspace-events");
 
@@ -41,21 +43,21 @@ internal sealed class KeyspaceNotifier : IViewObserver
     /// <summary>Called after <see cref="Classes"/> has changed.</summary>
     public required Action OnSettingChanged { get; init; }
 
-    /// <summary>The notifications that are turned on in the cluster.</summary>
+    /// <inheritdoc/>
     public KeyspaceEventClasses Classes => _setting.Classes;
 
-    /// <summary>Applies the setting from this node's configuration, unless one has been made at run time.</summary>
+    /// <inheritdoc/>
     public void SetDefault(KeyspaceEventClasses classes) =>
         Adopt(new Setting(classes, IsFromRunTime: false, _node.Clock.Next(_setting.Version)));
 
-    /// <summary>Changes the setting, and completes when the reachable members have it. The task never fails.</summary>
+    /// <inheritdoc/>
     public Task ConfigureAsync(KeyspaceEventClasses classes)
     {
         Adopt(new Setting(classes, IsFromRunTime: true, _node.Clock.Next(_setting.Version)));
         return Task.WhenAll(_views.Current.Links.Select(SendSettingAsync));
     }
 
-    /// <summary>Publishes the events of a change that is not part of a transaction.</summary>
+    /// <summary>Publishes the events of a change that is not part of a procedure.</summary>
     public void Notify(string group, KeyChange change, ReadOnlySpan<byte> key)
     {
         (string name, char eventClass) = change switch
@@ -73,11 +75,7 @@ internal sealed class KeyspaceNotifier : IViewObserver
         if (change is KeyChange.SetWithExpiration) Notify(group, KeyChange.ExpirationChanged, key);
     }
 
-    /// <summary>Publishes an event if its class is turned on. The caller may hold locks.</summary>
-    /// <param name="group">The key's group.</param>
-    /// <param name="name">The event's name, such as <c>del</c>.</param>
-    /// <param name="eventClass">The letter that turns the event on.</param>
-    /// <param name="key">The key, which is copied.</param>
+    /// <inheritdoc/>
     public void Notify(string group, string name, char eventClass, ReadOnlySpan<byte> key)
     {
         KeyspaceEventClasses classes = Classes;
@@ -101,7 +99,7 @@ internal sealed class KeyspaceNotifier : IViewObserver
     private void Post(string group, string family, int database, ReadOnlySpan<byte> suffix, ReadOnlySpan<byte> payload)
     {
         string prefix = string.Create(CultureInfo.InvariantCulture, $"__{family}@{database}__:");
-        if (prefix.Length + suffix.Length > PubSubService.MaxChannelLength) return;
+        if (prefix.Length + suffix.Length > IPubSub.MaxChannelLength) return;
         byte[] channel = [.. Encoding.ASCII.GetBytes(prefix), .. suffix];
         _channels.Post(new ChannelMessage(SubscriptionKind.Channel, group, new CacheKey(channel), payload.ToArray()));
     }

@@ -1,4 +1,5 @@
 using Pinyon.Cluster;
+using Pinyon.FrontEnds;
 using Pinyon.Messages;
 using Pinyon.NearCaching.Leases;
 
@@ -107,8 +108,8 @@ internal sealed class WatchGrantor(Func<string, bool> isDatabase, ViewPublisher 
         {
             lease ??= AddLeaseLocked(link);
             lease.RenewedAt = node.Time.Now;
-            lease.Prefixes = [.. renewal.Prefixes.Decode().Take(KeyWatcher.MaxPrefixes).Select(key => key.Copy())];
-            return new PeerResult(PeerStatus.Found) { Detail = lease.Grant };
+            lease.Prefixes = [.. renewal.Prefixes.Decode().Take(IKeyWatcher.MaxPrefixes).Select(key => key.Copy())];
+            return new PeerResult(PeerStatus.Ok) { Detail = lease.Grant };
         }
 
         // Only a renewal starts a lease, because a lease without the holder's prefixes would miss their changes.
@@ -118,7 +119,7 @@ internal sealed class WatchGrantor(Func<string, bool> isDatabase, ViewPublisher 
 
         while (WatchedBytes > node.MemoryPlan.WatchedKeyBytes) EvictLocked(_leases.MaxBy(each => each.Keys.Bytes)!);
         lease.Keys.Add(request.Group, item.Key.Copy(), value: true);
-        return new PeerResult(PeerStatus.Found) { Detail = lease.Grant };
+        return new PeerResult(PeerStatus.Ok) { Detail = lease.Grant };
     }
 
     private Lease AddLeaseLocked(MemberLink link)

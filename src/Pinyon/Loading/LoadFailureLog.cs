@@ -1,6 +1,6 @@
 using Microsoft.Extensions.Logging;
 using Pinyon.Diagnostics;
-using Pinyon.Timing;
+using Pinyon.Primitives;
 
 namespace Pinyon.Loading;
 

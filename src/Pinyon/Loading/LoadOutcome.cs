@@ -1,4 +1,5 @@
 using System.Text;
+using Pinyon.FrontEnds;
 
 namespace Pinyon.Loading;
 

@@ -1,5 +1,5 @@
 using System.Runtime.InteropServices;
-using Pinyon.Timing;
+using Pinyon.Primitives;
 
 namespace Pinyon.Loading;
 

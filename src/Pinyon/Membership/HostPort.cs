@@ -2,7 +2,7 @@ using System.Diagnostics.CodeAnalysis;
 using System.Globalization;
 using System.Net;
 
-namespace Pinyon.Clustering;
+namespace Pinyon.Membership;
 
 /// <summary>
 /// A host and a TCP port, written as <c>host:port</c>. An IPv6 address is enclosed in brackets, as in

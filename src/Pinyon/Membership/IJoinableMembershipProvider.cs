@@ -1,4 +1,4 @@
-namespace Pinyon.Clustering;
+namespace Pinyon.Membership;
 
 /// <summary>
 /// A membership provider that this node actively joins and leaves, such as gossip, DNS or etcd, as opposed to a plain

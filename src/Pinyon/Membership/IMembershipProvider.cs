@@ -1,4 +1,4 @@
-namespace Pinyon.Clustering;
+namespace Pinyon.Membership;
 
 /// <summary>Provides the list of cluster members as a sequence of complete, immutable snapshots.</summary>
 /// <remarks>

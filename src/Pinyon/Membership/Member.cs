@@ -1,7 +1,7 @@
 using System.Text;
-using Pinyon.Text;
+using Pinyon.Primitives;
 
-namespace Pinyon.Clustering;
+namespace Pinyon.Membership;
 
 /// <summary>Describes one node of the cluster: its name, its address, and its share of the hash slots.</summary>
 /// <remarks>

@@ -1,4 +1,4 @@
-namespace Pinyon.Clustering;
+namespace Pinyon.Membership;
 
 /// <summary>
 /// The liveness of a member according to a membership provider. The states are those of the SWIM protocol.

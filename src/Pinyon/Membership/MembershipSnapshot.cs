@@ -1,6 +1,6 @@
 using System.Collections.Immutable;
 
-namespace Pinyon.Clustering;
+namespace Pinyon.Membership;
 
 /// <summary>An immutable list of the cluster's members at one point in time, sorted by name.</summary>
 public sealed class MembershipSnapshot

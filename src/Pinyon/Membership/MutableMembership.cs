@@ -1,7 +1,7 @@
 using System.Runtime.CompilerServices;
-using Pinyon.Blocking;
+using Pinyon.Primitives;
 
-namespace Pinyon.Clustering;
+namespace Pinyon.Membership;
 
 /// <summary>
 /// A membership provider whose member list is set by the application, for example from its own service discovery.

@@ -1,4 +1,4 @@
-namespace Pinyon.Clustering;
+namespace Pinyon.Membership;
 
 /// <summary>
 /// The exception that is thrown when a starting node finds that another running node has its name. The starting node

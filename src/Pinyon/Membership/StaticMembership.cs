@@ -1,6 +1,6 @@
 using System.Runtime.CompilerServices;
 
-namespace Pinyon.Clustering;
+namespace Pinyon.Membership;
 
 /// <summary>A membership provider with a fixed member list. Every node should be given the same list.</summary>
 /// <example>

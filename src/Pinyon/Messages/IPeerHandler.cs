@@ -29,7 +29,7 @@ internal interface IPeerHandler
     /// <summary>Registers the connection of a client.</summary>
     /// <param name="name">The client's name.</param>
     /// <param name="client">Sends requests to the client over that connection. Disposing it closes the latter.</param>
-    IClientSession AcceptClient(string name, IPeer client) => throw new NotSupportedException();
+    IClientNodeSession AcceptClient(string name, IPeer client) => throw new NotSupportedException();
 
     /// <summary>
     /// Executes a request from another member on this node and returns the reply. The request is never forwarded to a

@@ -1,5 +1,4 @@
 using System.Net.Sockets;
-using Pinyon.Membership;
 
 namespace Pinyon.Messages;
 

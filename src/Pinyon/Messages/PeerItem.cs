@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using System.Runtime.InteropServices;
+using Pinyon.FrontEnds;
 using Pinyon.Store;
 
 namespace Pinyon.Messages;
@@ -12,7 +13,7 @@ namespace Pinyon.Messages;
 /// <see cref="PeerOperation"/> names a tag, a key prefix, a channel or a member. Empty if the item has no subject.
 /// </param>
 /// <param name="Value">
-/// The caller's data: the value to write, the message to publish, or the argument of a transaction.
+/// The caller's data: the value to write, the message to publish, or the argument of a procedure.
 /// </param>
 /// <param name="Flags">The entry's flags, which are stored unchanged.</param>
 /// <param name="TimeToLive">
@@ -92,18 +93,18 @@ internal readonly record struct PeerItem(
         init => Detail = value;
     }
 
-    /// <summary>The procedure and its keys, if the operation runs transactions; otherwise null.</summary>
-    public PeerTransaction? Transaction
+    /// <summary>The procedure and its keys, if the operation runs procedures; otherwise null.</summary>
+    public PeerProcedure? Procedure
     {
-        get => Detail as PeerTransaction;
+        get => Detail as PeerProcedure;
         init => Detail = value;
     }
 
     /// <summary>The operation-specific data of any type, or null if the item has none.</summary>
     public PeerDetail? Detail { get; init; }
 
-    /// <summary>The number of keys in the item. Only a transaction has more than one.</summary>
-    public int KeyCount => Transaction?.Keys.Length ?? 1;
+    /// <summary>The number of keys in the item. Only a procedure has more than one.</summary>
+    public int KeyCount => Procedure?.Keys.Length ?? 1;
 
     /// <summary>The size in bytes of the item's key and of the variable-length data in its detail.</summary>
     public long KeyBytes => Key.Bytes.Length + (Detail?.Bytes ?? 0);
@@ -125,4 +126,16 @@ internal readonly record struct PeerItem(
 
     /// <summary>Whether this read continues one that the analysis has counted, for example after a load.</summary>
     public bool IsRepeated { get; init; }
+
+    /// <summary>Gives every key of the items the slot that it has in a group with or without hash tags.</summary>
+    public static void AssignSlots(PeerItem[] items, bool useHashTags)
+    {
+        foreach (ref PeerItem item in items.AsSpan())
+        {
+            CacheKey key = item.Key.WithHashTags(useHashTags);
+            if (key.Slot != item.Key.Slot) item = item with { Key = key };
+            if (item.Procedure is not { Keys: var keys }) continue;
+            for (int i = 0; i < keys.Length; i++) keys[i] = keys[i].WithHashTags(useHashTags);
+        }
+    }
 }

@@ -102,9 +102,9 @@ internal enum PeerOperation : byte
     /// Extends the sender's load lease (its exclusive permission to load a key) while the load is still running.
     /// </summary>
     /// <remarks>
-    /// Each item has a <see cref="LoadLeaseRenewal"/>. The result <see cref="PeerStatus.Found"/> means that the load
-    /// has exceeded its timeout but may still store its value. <see cref="PeerStatus.NotFound"/> means that the lease
-    /// is gone.
+    /// Each item has a <see cref="LoadLeaseRenewal"/>. The result <see cref="PeerStatus.LoadOverdue"/> means that the
+    /// load has exceeded its timeout but may still store its value. <see cref="PeerStatus.NotFound"/> means that the
+    /// lease is gone.
     /// </remarks>
     RenewLoadLease,
 
@@ -112,7 +112,7 @@ internal enum PeerOperation : byte
     /// Releases the sender's load lease (its exclusive permission to load a key) without storing a value.
     /// </summary>
     /// <remarks>
-    /// Each item has the entry's tags and a <see cref="LoadLeaseRelease"/>. The result <see cref="PeerStatus.Found"/>
+    /// Each item has the entry's tags and a <see cref="LoadLeaseRelease"/>. The result <see cref="PeerStatus.Ok"/>
     /// means that the key was neither written nor invalidated during the load.
     /// </remarks>
     ReleaseLoadLease,
@@ -142,15 +142,15 @@ internal enum PeerOperation : byte
     GetReport,
 
     /// <summary>
-    /// Runs transactions that only read. Each item has a <see cref="PeerTransaction"/>, and its value is the argument.
+    /// Runs procedures that only read. Each item has a <see cref="PeerProcedure"/>, and its value is the argument.
     /// </summary>
-    ReadTransaction,
+    ReadProcedure,
 
-    /// <summary>Runs transactions whose writes do not depend on the existing entries, and so can be repeated.</summary>
-    WriteTransaction,
+    /// <summary>Runs procedures whose writes do not depend on the existing entries, and so can be repeated.</summary>
+    WriteProcedure,
 
-    /// <summary>Runs transactions whose writes depend on the existing entries.</summary>
-    UpdateTransaction,
+    /// <summary>Runs procedures whose writes depend on the existing entries.</summary>
+    UpdateProcedure,
 
     /// <summary>
     /// Counts the receiver's subscribers. Each item has a channel as its key and a <see cref="ChannelScope"/>, and each
@@ -183,7 +183,7 @@ internal enum PeerOperation : byte
 
     /// <summary>
     /// Announces the removal of the tag or prefix in the single item's key, which has an <see cref="UpcomingRemoval"/>.
-    /// <see cref="PeerStatus.Found"/> confirms that the receiver has stopped serving its cached copies of the affected
+    /// <see cref="PeerStatus.Ok"/> confirms that the receiver has stopped serving its cached copies of the affected
     /// entries. <see cref="PeerStatus.Busy"/> asks the sender to delay the removal.
     /// </summary>
     AnnounceRemoval,

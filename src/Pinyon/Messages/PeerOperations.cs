@@ -16,7 +16,7 @@ internal static class PeerOperations
     /// <summary>The statuses of a write whose value does not fit in the store.</summary>
     private static readonly PeerStatus[] NoSpace = [TooLarge, OutOfMemory, Busy];
 
-    private static readonly PeerStatus[] TransactionStatuses =
+    private static readonly PeerStatus[] ProcedureStatuses =
         [Executed, SeveralOwners, NoSuchProcedure, ResultTooLarge, ProcedureFailed, NeedsMemory, NotSent, Busy];
 
     /// <summary>One row for each operation, in the order of their numbers.</summary>
@@ -37,9 +37,9 @@ internal static class PeerOperations
         {
             AppliedStatuses = [Stored],
         },
-        new(PeerOperation.Delete, Writes | ForOwner, [Found, NotFound, ConditionFailed, .. Refusals])
+        new(PeerOperation.Delete, Writes | ForOwner, [Removed, NotFound, ConditionFailed, .. Refusals])
         {
-            AppliedStatuses = [Found, NotFound],
+            AppliedStatuses = [Removed, NotFound],
         },
         new(PeerOperation.Clear, Writes | Broadcast, [Stored, DeadlineExceeded, Busy])
         {
@@ -54,7 +54,7 @@ internal static class PeerOperations
             MaxKeyLength = PeerItem.MaxTagLength,
         },
         new(PeerOperation.Explain, ForOwner, [Found, NotFound, NotSent, Busy]),
-        new(PeerOperation.Invalidate, Urgent, [Found]) { MinItems = 0 },
+        new(PeerOperation.Invalidate, Urgent, [Ok]) { MinItems = 0 },
         new(PeerOperation.Replicate,
             Writes | Urgent, [Stored, NotFound, ConditionFailed, DeadlineExceeded, Refused, .. NoSpace])
         {
@@ -64,19 +64,19 @@ internal static class PeerOperations
         new(PeerOperation.RenewReadLease, Urgent, []) { MinItems = 0, MaxItems = 0 },
         new(PeerOperation.Update,
             Writes | ForOwner | NotRepeatable | BuffersValue,
-            [Found, NotFound, Stored, ConditionFailed, NotANumber, Overflow, WrongType, .. NoSpace, .. Refusals])
+            [Updated, NotFound, Stored, ConditionFailed, NotANumber, Overflow, WrongType, .. NoSpace, .. Refusals])
         {
-            AppliedStatuses = [Found, Stored],
+            AppliedStatuses = [Updated, Stored],
             Detail = typeof(PeerUpdate),
             MaxItems = 1,
         },
         new(PeerOperation.Touch, Reads | ForOwner, [Found, NotFound]),
-        new(PeerOperation.Scan, ForOwner | LargeReplies, [Found, Busy, RejectedByFallback])
+        new(PeerOperation.Scan, ForOwner | LargeReplies, [Ok, Busy, RejectedByFallback])
         {
             Detail = typeof(PeerScan),
             MaxItems = 1,
         },
-        new(PeerOperation.ExchangeSlotStatus, Urgent, [Found, Busy])
+        new(PeerOperation.ExchangeSlotStatus, Urgent, [Ok, Busy])
         {
             Detail = typeof(SlotStatusMessage),
             MaxItems = 1,
@@ -88,7 +88,7 @@ internal static class PeerOperations
             MaxItems = 1,
             MaxKeyLength = 0,
         },
-        new(PeerOperation.Publish, Broadcast | BuffersValue, [Found, NotFound, TooLarge, Busy])
+        new(PeerOperation.Publish, Broadcast | BuffersValue, [Ok, NotFound, TooLarge, Busy])
         {
             Detail = typeof(ChannelScope),
         },
@@ -97,11 +97,11 @@ internal static class PeerOperations
         {
             Detail = typeof(LoadLeaseRequest),
         },
-        new(PeerOperation.RenewLoadLease, ForOwner | ManagesLease | Urgent, [LoadLeaseGranted, Found, NotFound])
+        new(PeerOperation.RenewLoadLease, ForOwner | ManagesLease | Urgent, [LoadLeaseGranted, LoadOverdue, NotFound])
         {
             Detail = typeof(LoadLeaseRenewal),
         },
-        new(PeerOperation.ReleaseLoadLease, ForOwner | ManagesLease | Urgent, [Found, NotFound])
+        new(PeerOperation.ReleaseLoadLease, ForOwner | ManagesLease | Urgent, [Ok, NotFound])
         {
             Detail = typeof(LoadLeaseRelease),
         },
@@ -121,30 +121,30 @@ internal static class PeerOperations
             MinKeyLength = 1,
             MaxKeyLength = PeerItem.MaxPrefixLength,
         },
-        new(PeerOperation.GetReport, LargeReplies, [Found, TooLarge, Busy])
+        new(PeerOperation.GetReport, LargeReplies, [Ok, TooLarge, Busy])
         {
             Detail = typeof(ReportRequest),
             MaxItems = 1,
             MaxKeyLength = 0,
         },
-        DefineTransaction(PeerOperation.ReadTransaction, Reads, []),
-        DefineTransaction(PeerOperation.WriteTransaction, Writes, Refusals),
-        DefineTransaction(
-            PeerOperation.UpdateTransaction, Writes | NotRepeatable, [Conflict, .. NoSpace, .. Refusals]),
-        new(PeerOperation.CountSubscribers, Broadcast, [Found]) { Detail = typeof(ChannelScope) },
-        new(PeerOperation.ListSubscriptions, Broadcast | LargeReplies, [Found, TooLarge, Busy])
+        DefineProcedure(PeerOperation.ReadProcedure, Reads, []),
+        DefineProcedure(PeerOperation.WriteProcedure, Writes, Refusals),
+        DefineProcedure(
+            PeerOperation.UpdateProcedure, Writes | NotRepeatable, [Conflict, .. NoSpace, .. Refusals]),
+        new(PeerOperation.CountSubscribers, Broadcast, [Ok]) { Detail = typeof(ChannelScope) },
+        new(PeerOperation.ListSubscriptions, Broadcast | LargeReplies, [Ok, TooLarge, Busy])
         {
             Detail = typeof(ChannelScope),
             MaxItems = 1,
         },
-        new(PeerOperation.WatchKeys, Urgent, [Found, NotFound])
+        new(PeerOperation.WatchKeys, Urgent, [Ok, NotFound])
         {
             Detail = typeof(KeyWatch),
             OptionalDetails = [typeof(WatchLeaseRenewal)],
         },
-        new(PeerOperation.ReportChanges, Urgent, [Found]) { Detail = typeof(ChangeReport) },
-        new(PeerOperation.ProbeMembers, Urgent, [Found]) { MinKeyLength = 1 },
-        new(PeerOperation.AnnounceRemoval, Urgent, [Found, NotFound, Busy])
+        new(PeerOperation.ReportChanges, Urgent, [Ok]) { Detail = typeof(ChangeReport) },
+        new(PeerOperation.ProbeMembers, Urgent, [Ok]) { MinKeyLength = 1 },
+        new(PeerOperation.AnnounceRemoval, Urgent, [Ok, NotFound, Busy])
         {
             Detail = typeof(UpcomingRemoval),
             MaxItems = 1,
@@ -157,9 +157,9 @@ internal static class PeerOperations
             MaxItems = 1,
             MaxKeyLength = 0,
         },
-        new(PeerOperation.ConfirmReplicas, Urgent, [Found]) { MaxItems = 1, MaxKeyLength = 0 },
-        new(PeerOperation.GetTopology, Urgent, [Found, NotFound]) { MaxItems = 1, MaxKeyLength = 0 },
-        new(PeerOperation.UpdateTopology, Urgent, [Found])
+        new(PeerOperation.ConfirmReplicas, Urgent, [Ok]) { MaxItems = 1, MaxKeyLength = 0 },
+        new(PeerOperation.GetTopology, Urgent, [Ok, NotFound]) { MaxItems = 1, MaxKeyLength = 0 },
+        new(PeerOperation.UpdateTopology, Urgent, [Ok])
         {
             Detail = typeof(Topology),
             MaxItems = 1,
@@ -200,9 +200,9 @@ internal static class PeerOperations
     /// <inheritdoc cref="BuffersValue"/>
     public static bool NeedsValueInMemory(this PeerOperation operation) => operation.Has(BuffersValue);
 
-    /// <summary>Returns whether each item of the operation is a <see cref="PeerTransaction"/>.</summary>
-    public static bool IsTransaction(this PeerOperation operation) =>
-        operation.GetDefinition().Detail == typeof(PeerTransaction);
+    /// <summary>Returns whether each item of the operation is a <see cref="PeerProcedure"/>.</summary>
+    public static bool IsProcedure(this PeerOperation operation) =>
+        operation.GetDefinition().Detail == typeof(PeerProcedure);
 
     /// <summary>Returns whether the operation reads or changes the receiver's storage of the request's group.</summary>
     public static bool NeedsStorage(this PeerOperation operation) => operation.Has(ForOwner | Writes);
@@ -259,10 +259,10 @@ internal static class PeerOperations
     private static bool Has(this PeerOperation operation, OperationTraits trait) =>
         operation.GetDefinition().Has(trait);
 
-    private static OperationDefinition DefineTransaction(
+    private static OperationDefinition DefineProcedure(
         PeerOperation operation, OperationTraits traits, PeerStatus[] refusals) =>
-        new(operation, traits | ForOwner | LargeReplies | BuffersValue, [.. TransactionStatuses, .. refusals])
+        new(operation, traits | ForOwner | LargeReplies | BuffersValue, [.. ProcedureStatuses, .. refusals])
         {
-            Detail = typeof(PeerTransaction),
+            Detail = typeof(PeerProcedure),
         };
 }

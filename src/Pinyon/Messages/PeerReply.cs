@@ -1,4 +1,4 @@
-using Pinyon.Budgets;
+using Pinyon.Primitives;
 
 namespace Pinyon.Messages;
 

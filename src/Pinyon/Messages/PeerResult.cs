@@ -1,8 +1,10 @@
+using Pinyon.FrontEnds;
+
 namespace Pinyon.Messages;
 
 /// <summary>The result for one item of a request to another member.</summary>
 /// <param name="Status">The outcome of the operation for this item.</param>
-/// <param name="Value">The data for the caller: a value that was read, a transaction's result, or a report.</param>
+/// <param name="Value">The data for the caller: a value that was read, a procedure's result, or a report.</param>
 /// <param name="Flags">The entry's flags.</param>
 /// <param name="Version">
 /// The entry's current version at the owner, or the version assigned to the write; zero if there is none.
@@ -87,13 +89,13 @@ internal readonly record struct PeerResult(
 
     /// <summary>
     /// The number of bytes that the receiver withheld because of a limit in the item: those that the item's
-    /// <see cref="PeerReadOptions"/> exclude from the start of the value, or a transaction's
-    /// <see cref="TransactionSize"/>.
+    /// <see cref="PeerReadOptions"/> exclude from the start of the value, or a procedure's
+    /// <see cref="ProcedureSize"/>.
     /// </summary>
     public int OmittedLength => Detail switch
     {
         PeerEntryMetadata whole => (int)Math.Clamp(whole.Length - Length, 0, int.MaxValue),
-        TransactionSize size when Status is PeerStatus.NeedsMemory => size.Length,
+        ProcedureSize size when Status is PeerStatus.NeedsMemory => size.Length,
         _ => 0,
     };
 

@@ -1,4 +1,5 @@
-using Pinyon.Routing;
+using Pinyon.FrontEnds;
+using Pinyon.Placement;
 
 namespace Pinyon.Messages;
 

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using Pinyon.FrontEnds;
 
 namespace Pinyon.Messages;
 

@@ -1,4 +1,4 @@
-using Pinyon.Routing;
+using Pinyon.Placement;
 
 namespace Pinyon.Messages;
 

@@ -5,7 +5,7 @@ namespace Pinyon.Messages;
 /// </summary>
 internal enum PeerStatus : byte
 {
-    /// <summary>The entry existed: a read returned it, a delete removed it, or an update changed it.</summary>
+    /// <summary>The key has an entry, which the request has not changed.</summary>
     Found,
 
     /// <summary>There was no entry to return, remove or update.</summary>
@@ -90,33 +90,33 @@ internal enum PeerStatus : byte
     /// <summary>The receiver's store is full, and may not evict entries to make space. Nothing changed.</summary>
     OutOfMemory,
 
-    /// <summary>The transaction ran, and <see cref="PeerResult.Value"/> holds its result.</summary>
+    /// <summary>The procedure ran, and <see cref="PeerResult.Value"/> holds its result.</summary>
     Executed,
 
     /// <summary>
-    /// The transaction has changed nothing, and needs a distributed transaction: the receiver does not own all its
+    /// The procedure has changed nothing, and needs a distributed transaction: the receiver does not own all its
     /// slots, or cannot buffer and reserve its writes in one call.
     /// </summary>
     SeveralOwners,
 
-    /// <summary>The transaction did not run, because the receiver has no procedure of that name.</summary>
+    /// <summary>The procedure did not run, because the receiver has no procedure of that name.</summary>
     NoSuchProcedure,
 
     /// <summary>
-    /// The transaction ran, and its writes stay. Its result was dropped, because it exceeds a size limit or the message
+    /// The procedure ran, and its writes stay. Its result was dropped, because it exceeds a size limit or the message
     /// budget had no space for it.
     /// </summary>
     ResultTooLarge,
 
     /// <summary>
-    /// The transaction's procedure threw an exception, and the result has a <see cref="PeerError"/>. The procedure's
+    /// The procedure threw an exception, and the result has a <see cref="PeerError"/>. The procedure's
     /// earlier writes stay.
     /// </summary>
     ProcedureFailed,
 
     /// <summary>
-    /// The transaction did not run, because it would copy more than <see cref="PeerTransaction.MaxCopiedBytes"/>. The
-    /// result has a <see cref="TransactionSize"/>.
+    /// The procedure did not run, because it would copy more than <see cref="PeerProcedure.MaxCopiedBytes"/>. The
+    /// result has a <see cref="ProcedureSize"/>.
     /// </summary>
     NeedsMemory,
 
@@ -140,4 +140,16 @@ internal enum PeerStatus : byte
     /// slot is migrating, an entry was evicted, memory is short, or the locks have expired.
     /// </summary>
     Conflict,
+
+    /// <summary>A delete has removed the key's entry.</summary>
+    Removed,
+
+    /// <summary>An update has changed an existing entry.</summary>
+    Updated,
+
+    /// <summary>A request that neither reads nor writes a key's entry has succeeded.</summary>
+    Ok,
+
+    /// <summary>The sender's load has exceeded its timeout, but may still store its value.</summary>
+    LoadOverdue,
 }

@@ -1,3 +1,5 @@
+using Pinyon.Entries;
+
 namespace Pinyon.Messages;
 
 /// <summary>Describes an atomic read-modify-write operation that the owner applies to one entry.</summary>

@@ -1,5 +1,5 @@
 using System.Runtime.InteropServices;
-using Pinyon.Routing;
+using Pinyon.Placement;
 
 namespace Pinyon.Messages;
 

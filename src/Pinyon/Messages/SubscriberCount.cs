@@ -6,5 +6,5 @@ internal sealed record SubscriberCount(int Count) : PeerDetail
     /// <summary>Returns the count in a result, or zero if the result has none.</summary>
     public static int Of(in PeerResult result) => (result.Detail as SubscriberCount)?.Count ?? 0;
 
-    public PeerResult ToResult() => new(PeerStatus.Found) { Detail = this };
+    public PeerResult ToResult() => new(PeerStatus.Ok) { Detail = this };
 }

@@ -1,5 +1,5 @@
 using System.Collections.Immutable;
-using Pinyon.Routing;
+using Pinyon.Placement;
 
 namespace Pinyon.Messages;
 

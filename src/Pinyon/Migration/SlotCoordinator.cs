@@ -4,9 +4,9 @@ using Pinyon.Cluster.Slots;
 using Pinyon.Diagnostics;
 using Pinyon.Entries;
 using Pinyon.Messages;
+using Pinyon.Placement;
+using Pinyon.Primitives;
 using Pinyon.Replication;
-using Pinyon.Routing;
-using Pinyon.Timing;
 
 namespace Pinyon.Migration;
 
@@ -170,7 +170,7 @@ internal sealed class SlotCoordinator(
         }
 
         await OnStatusAsync(message);
-        return new PeerResult(PeerStatus.Found)
+        return new PeerResult(PeerStatus.Ok)
         {
             Detail = _sessions.GetValueOrDefault(message.Sender.Name)?.CreateReply(),
         };

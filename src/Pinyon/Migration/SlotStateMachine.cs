@@ -1,6 +1,6 @@
 using Pinyon.Cluster.Slots;
 using Pinyon.Messages;
-using Pinyon.Routing;
+using Pinyon.Placement;
 
 namespace Pinyon.Migration;
 
@@ -72,7 +72,7 @@ internal sealed class SlotStateMachine
     private OrderedDictionary<string, PeerState> _peers = new(StringComparer.Ordinal);
     private SlotTable _table;
     private (int Min, int Max) _replicaCounts;
-    private Placement? _placement;
+    private OwnerSelector? _placement;
     private long _lastId;
 
     /// <summary>
@@ -686,7 +686,10 @@ internal sealed class SlotStateMachine
     private void UpdatePlacement()
     {
         Presence[] presences = [.. _table.Members.Members.Select(member => GetPresence(member.Name))];
-        if (_placement?.Matches(_table, presences) is not true) _placement = new Placement(_slots, _table, presences);
+        if (_placement?.Matches(_table, presences) is not true)
+        {
+            _placement = new OwnerSelector(_slots, _table, presences);
+        }
 
         Presence GetPresence(string name)
         {

@@ -1,5 +1,5 @@
 using System.Collections.Concurrent;
-using Pinyon.Budgets;
+using Pinyon.Primitives;
 
 namespace Pinyon.NearCaching;
 

@@ -1,9 +1,10 @@
 using System.Runtime.InteropServices;
 using Pinyon.Entries;
+using Pinyon.FrontEnds;
 using Pinyon.Messages;
 using Pinyon.NearCaching.Leases;
+using Pinyon.Primitives;
 using Pinyon.Store;
-using Pinyon.Timing;
 
 namespace Pinyon.NearCaching;
 
@@ -132,7 +133,7 @@ internal sealed class NearCache : IDisposable
         }
 
         lease.MarkUsed(now);
-        entry = new LocalEntry(info.Version, info.Flags, ExpirationPolicy.ToRemaining(header.ExpiresAt, entryTime));
+        entry = new LocalEntry(info.Version, info.Flags, Milliseconds.ToRemaining(header.ExpiresAt, entryTime));
         int valueOffset = NearCacheHeader.Length;
         if (hasPrefix)
         {

@@ -1,11 +1,11 @@
 using System.Runtime.InteropServices;
 using Pinyon.Analysis;
 using Pinyon.Cluster;
-using Pinyon.Diagnostics;
 using Pinyon.Entries;
+using Pinyon.FrontEnds;
 using Pinyon.Messages;
 using Pinyon.NearCaching.Leases;
-using Pinyon.Routing;
+using Pinyon.Primitives;
 using Pinyon.Store;
 
 namespace Pinyon.NearCaching;
@@ -202,7 +202,7 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
     {
         if (items is [{ Detail: InvalidationRound { Announcement: { } announcement } }]
             && _node.Clock.Now <= announcement.ValidUntil
-            && announcement.Includes(MemberHash.OfName(_views.Current.Self.Name)))
+            && announcement.Includes(StableHash.OfName(_views.Current.Self.Name)))
         {
             return Invalidator.BeginWriteAllAsync(_views.ReadLeases.GetUninformedHolders(announcement));
         }
@@ -267,7 +267,7 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
         long cacheUntil = sent.SentAt + lifetime;
         if (cacheUntil <= now) return;
 
-        long expiresAt = ExpirationPolicy.ToAbsolute(result.TimeToLive, sent.EntryTime);
+        long expiresAt = Milliseconds.ToAbsolute(result.TimeToLive, sent.EntryTime);
         var header = new NearCacheHeader(lease.Id, sent.LastInvalidation, expiresAt, sent.EntryTime + lifetime);
         Cache.Add(key.StoreKey, result, header, cacheUntil, now);
     }

@@ -1,8 +1,8 @@
 using System.Collections.Concurrent;
 using Pinyon.Cluster;
-using Pinyon.Diagnostics;
 using Pinyon.Messages;
 using Pinyon.NearCaching.Leases;
+using Pinyon.Primitives;
 
 namespace Pinyon.NearCaching;
 

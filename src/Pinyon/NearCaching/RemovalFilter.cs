@@ -1,7 +1,7 @@
 using Pinyon.Entries;
+using Pinyon.FrontEnds;
 using Pinyon.Messages;
-using Pinyon.Routing;
-using Pinyon.Timing;
+using Pinyon.Primitives;
 
 namespace Pinyon.NearCaching;
 
@@ -57,7 +57,7 @@ internal sealed class RemovalFilter(InvalidationWatermarks watermarks, Monotonic
         var removal = new Removal(upcoming.Id, time.Now + AnnouncementTimeout)
         {
             Prefix = upcoming.IsPrefix ? name.ToArray() : null,
-            TagHash = upcoming.IsPrefix ? null : MemberHash.Of(name),
+            TagHash = upcoming.IsPrefix ? null : StableHash.Of(name),
         };
         lock (_lock)
         {

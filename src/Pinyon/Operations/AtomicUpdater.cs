@@ -1,8 +1,8 @@
 using Pinyon.Entries;
+using Pinyon.FrontEnds;
 using Pinyon.Messages;
+using Pinyon.Primitives;
 using Pinyon.Store;
-using Pinyon.Timing;
-using Pinyon.Transactions;
 
 namespace Pinyon.Operations;
 
@@ -58,7 +58,7 @@ internal sealed class AtomicUpdater(EntryEditor entries, HybridClock clock, Mono
         if (options.Version > notAfter) return WriteRules.DeadlineExceeded(options.Version);
         if (entries.Reader.WasInvalidatedSince(item.Key, lookup, metadata)) return null;
 
-        PeerStatus success = lookup.VisibleVersion == 0 ? PeerStatus.Stored : PeerStatus.Found;
+        PeerStatus success = lookup.VisibleVersion == 0 ? PeerStatus.Stored : PeerStatus.Updated;
         return Write(item, lookup, metadata, sum.Span, options) switch
         {
             WriteStatus.Stored => new PeerResult(success, sum, Version: options.Version),
@@ -113,7 +113,7 @@ internal sealed class AtomicUpdater(EntryEditor entries, HybridClock clock, Mono
     private WriteOptions WithExpiration(in PeerItem item, in EntryMetadata metadata, in WriteOptions options)
     {
         PeerUpdateKind kind = item.Update!.Kind;
-        long expiresAt = ExpirationPolicy.ToAbsolute(item.TimeToLive, time.Now);
+        long expiresAt = Milliseconds.ToAbsolute(item.TimeToLive, time.Now);
         return options with
         {
             ExpiresAt = kind is PeerUpdateKind.Idle ? metadata.ExpiresAt : expiresAt,

@@ -1,5 +1,5 @@
-using Pinyon.Budgets;
 using Pinyon.NearCaching.Leases;
+using Pinyon.Primitives;
 
 namespace Pinyon.Operations;
 

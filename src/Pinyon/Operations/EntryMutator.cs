@@ -1,9 +1,9 @@
 using Pinyon.Entries;
 using Pinyon.Entries.LargeValues;
+using Pinyon.FrontEnds;
 using Pinyon.Messages;
+using Pinyon.Primitives;
 using Pinyon.Store;
-using Pinyon.Timing;
-using Pinyon.Transactions;
 
 namespace Pinyon.Operations;
 
@@ -19,7 +19,7 @@ internal sealed class EntryMutator(
     HybridClock clock,
     MonotonicTime time)
 {
-    /// <summary>Changes parts of entries, for atomic updates and transactions.</summary>
+    /// <summary>Changes parts of entries, for atomic updates and procedures.</summary>
     public EntryEditor Editor { get; } = new(reader, largeValues, writer, times, time);
 
     private AtomicUpdater Updater => field ??= new(Editor, clock, time);
@@ -116,7 +116,7 @@ internal sealed class EntryMutator(
             WriteStatus status = Editor.Remove(item.Key, options);
             if (status == (lookup.Version == 0 ? WriteStatus.NotFound : WriteStatus.Removed))
             {
-                PeerStatus outcome = lookup.VisibleVersion == 0 ? PeerStatus.NotFound : PeerStatus.Found;
+                PeerStatus outcome = lookup.VisibleVersion == 0 ? PeerStatus.NotFound : PeerStatus.Removed;
                 return new PeerResult(outcome, Version: options.Version);
             }
         }
@@ -129,7 +129,7 @@ internal sealed class EntryMutator(
         WriteOptions completeOptions = options with
         {
             Flags = item.Flags,
-            ExpiresAt = timeToLive == 0 ? 0 : ExpirationPolicy.ToAbsolute(timeToLive, time.Now),
+            ExpiresAt = timeToLive == 0 ? 0 : Milliseconds.ToAbsolute(timeToLive, time.Now),
             TimeToIdle = times.GetTimeToIdle(item.TimeToIdle),
         };
         return writer.Write(item.Key, CreatePrefix(item), write.Value, completeOptions, write.Received);

@@ -74,7 +74,7 @@ internal static class FallbackWritePolicy
             if (view.FindLink(name) is { State: not LinkState.Down } link) link.StartProbe();
         }
 
-        return [.. request.Items.Select(static _ => new PeerResult(PeerStatus.Found))];
+        return [.. request.Items.Select(static _ => new PeerResult(PeerStatus.Ok))];
     }
 
     /// <summary>Returns the refusal or redirect for a write that this node must not apply, or else null.</summary>

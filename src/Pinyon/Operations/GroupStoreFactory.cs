@@ -1,5 +1,6 @@
 using System.Text;
-using Pinyon.Routing;
+using Pinyon.Placement;
+using Pinyon.Primitives;
 using Pinyon.Store;
 
 namespace Pinyon.Operations;
@@ -60,7 +61,7 @@ internal static class GroupStoreFactory
     /// same after a restart.
     /// </summary>
     public static ulong GetJitterSeed(string node, string group) =>
-        MemberHash.Of(Encoding.UTF8.GetBytes($"{node}/{group}"));
+        StableHash.Of(Encoding.UTF8.GetBytes($"{node}/{group}"));
 
     // Only collections can be oversized. A growing one exists twice for a moment, so it gets a quarter of the memory.
     private static int GetMaxOversizedBytes(long nodeBytes)

@@ -1,11 +1,11 @@
 using Pinyon.Cluster;
 using Pinyon.Entries;
+using Pinyon.Invalidation;
 using Pinyon.Loading;
-using Pinyon.Loading.Leases;
 using Pinyon.Messages;
 using Pinyon.NearCaching;
 using Pinyon.Replication;
-using Pinyon.Transactions.Locking;
+using Pinyon.Transactions;
 
 namespace Pinyon.Operations;
 
@@ -34,10 +34,10 @@ internal sealed class KeyWriter(
     public required LoadLeaseTable LoadLeases { get; init; }
 
     /// <summary>The locks under which keys are written.</summary>
-    public required KeyLockTable Locks { get; init; }
+    public required KeyLockTable KeyLocks { get; init; }
 
-    /// <inheritdoc cref="LocalGroup.Locks"/>
-    public required LockManager TransactionLocks { get; init; }
+    /// <inheritdoc cref="LocalGroup.TransactionLocks"/>
+    public required TransactionLockManager TransactionLocks { get; init; }
 
     /// <summary>Receives the changes that callers make, or null if nobody listens.</summary>
     public IKeyObserver? Observer { get; set; }
@@ -54,7 +54,7 @@ internal sealed class KeyWriter(
         if (LoadLeases.Find(item.Key) is { } lease && ApplyUnderLoadLease(write, lease) is { } applied) return applied;
         if (write.Operation is PeerOperation.SetWithLoadLease) return new PeerResult(PeerStatus.NotFound);
         PeerResult result;
-        lock (Locks.GetLock(item.Key.Hash)) result = ApplyLocked(write);
+        lock (KeyLocks.GetLock(item.Key.Hash)) result = ApplyLocked(write);
         // Revoke any load lease that was granted during the write, so that its holder cannot store an older value.
         if (write.Operation.IsApplied(result.Status)) LoadLeases.Revoke(item.Key);
         return result;
@@ -80,7 +80,7 @@ internal sealed class KeyWriter(
         PeerResult result;
         var leased = item.Detail as LoadLeaseWrite;
         TaskCompletionSource<LoadLeaseRelease?>? waiters = null;
-        lock (Locks.GetLock(item.Key.Hash))
+        lock (KeyLocks.GetLock(item.Key.Hash))
         {
             lock (lease.Lock)
             {
@@ -122,7 +122,7 @@ internal sealed class KeyWriter(
 
     private void OnWrittenLocked(in CacheKey key, KeyChange? change)
     {
-        Locks.AssertHeld(key);
+        KeyLocks.AssertHeld(key);
         flights?[key].DetachLocked(key);
         if (change is { } reported) Observer?.OnChanged(key.Bytes.Span, reported);
     }
@@ -143,7 +143,7 @@ internal sealed class KeyWriter(
         PeerOperation.Set => write.Item.TimeToLive > 0 ? KeyChange.SetWithExpiration : KeyChange.Set,
         PeerOperation.Replicate when Observer is not null && views.Current.IsServing(write.Item.Key.Slot) =>
             KeyChange.Replicated,
-        PeerOperation.Delete when status is PeerStatus.Found => KeyChange.Removed,
+        PeerOperation.Delete when status is PeerStatus.Removed => KeyChange.Removed,
         PeerOperation.Update => write.Item.Update!.Change,
         _ => null,
     };

@@ -1,10 +1,10 @@
 using System.Runtime.CompilerServices;
-using Pinyon.Budgets;
 using Pinyon.Cluster;
+using Pinyon.FrontEnds;
 using Pinyon.Loading;
 using Pinyon.Messages;
+using Pinyon.Primitives;
 using Pinyon.Replication;
-using Pinyon.Timing;
 
 namespace Pinyon.Operations;
 
@@ -26,7 +26,12 @@ internal sealed class OperationExecutor(
     /// <exception cref="OperationCanceledException">The caller cancelled. Writes may have been applied.</exception>
     public ValueTask<OperationResults> ExecuteAsync(PeerRequest request, Caller caller, CancellationToken cancellation)
     {
-        if (request.Header.FallbackRank > 0) group.PrepareFallback(request.Items);
+        if (request.Header.FallbackRank > 0)
+        {
+            // A request to a fallback node must not find outdated entries.
+            foreach (PeerItem item in request.Items) group.SlotDropper.DropLeftovers(item.Key.Slot);
+        }
+
         return request.Operation switch
         {
             PeerOperation.Get or PeerOperation.Load => _reads.HandleAsync(request, caller, cancellation),
@@ -51,7 +56,7 @@ internal sealed class OperationExecutor(
         CacheKey key = write.Item.Key;
         if (!views.Current.IsServing(key.Slot)) return false;
 
-        var sequence = WriteSequence.Begin(group, views);
+        var sequence = WriteSequence.Begin(group.NearCache, group.Replicas, views);
         try
         {
             if (!sequence.TryAdmit(new(in key), write.Operation.DependsOnEntry(write.Item), out _)) return false;
@@ -85,7 +90,7 @@ internal sealed class OperationExecutor(
         request = received?.Request ?? request;
 
         // 1. Admit the items. Each of the others gets a redirect or a refusal.
-        using var sequence = WriteSequence.Begin(group, views);
+        using var sequence = WriteSequence.Begin(group.NearCache, group.Replicas, views);
         var results = new PeerResult[request.Items.Length];
         bool[]? isRefused = Admit(request, sequence, results);
 
@@ -104,7 +109,7 @@ internal sealed class OperationExecutor(
             results[i] = replyBytes < maxReplyBytes ? Apply(request, i, sequence, received) : new(PeerStatus.NotSent);
             if (results[i].Status is PeerStatus.Locked)
             {
-                lockDeadline ??= group.Locks.CreateDeadline(request.Header);
+                lockDeadline ??= group.TransactionLocks.CreateDeadline(request.Header);
                 results[i] = await RetryInTurnAsync(request, i, lockDeadline.Value, sequence, received);
             }
 
@@ -142,7 +147,7 @@ internal sealed class OperationExecutor(
         PeerResult[] results = await group.LoadLeases.HandleAsync(request, token);
         for (int i = 0; i < results.Length; i++)
         {
-            if (results[i].Status is PeerStatus.Found && request.Items[i].Detail is LoadLeaseRelease release)
+            if (results[i].Status is PeerStatus.Ok && request.Items[i].Detail is LoadLeaseRelease release)
             {
                 RecordLeasedLoad(request.Items[i].Key, release.Token, results.Length);
             }
@@ -159,14 +164,14 @@ internal sealed class OperationExecutor(
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     private async ValueTask<OperationResults> RunAsync(PeerRequest request, Caller caller, CancellationToken token)
     {
-        long estimate = caller.IsLocal ? 0 : group.Transactions.EstimateReplyBytes(request);
+        long estimate = caller.IsLocal ? 0 : group.Procedures.EstimateReplyBytes(request);
         using BudgetReservation? reservation = await caller.ReserveAsync(estimate, request.BudgetTimeout, token);
         if (reservation is null) return new([.. request.Items.Select(static _ => new PeerResult(PeerStatus.Busy))]);
 
         PeerResult[] results = request.Operation switch
         {
             PeerOperation.Scan => [await group.Scans.HandleAsync(request)],
-            PeerOperation.UpdateTransaction when request.Items[0].Transaction!.Ticket is { } ticket =>
+            PeerOperation.UpdateProcedure when request.Items[0].Procedure!.Ticket is { } ticket =>
                 await group.Participants.CallAsync(request, ticket, caller.MaxReplyBytes),
             _ when request.Operation.IsWrite() => await WriteAsync(request, caller.MaxReplyBytes, token),
             _ => await InspectAsync(request, caller.MaxReplyBytes, token),
@@ -183,7 +188,7 @@ internal sealed class OperationExecutor(
         return new(results, larger ?? DropValues(request.Operation, results));
     }
 
-    // Runs read-only transactions, or reads the metadata of keys.
+    // Runs read-only procedures, or reads the metadata of keys.
     private async ValueTask<PeerResult[]> InspectAsync(PeerRequest request, long maxReplyBytes, CancellationToken token)
     {
         var results = new PeerResult[request.Items.Length];
@@ -194,7 +199,7 @@ internal sealed class OperationExecutor(
             results[i] = replyBytes < maxReplyBytes ? Inspect(request, request.Items[i]) : new(PeerStatus.NotSent);
             if (results[i].Status is PeerStatus.Locked)
             {
-                lockDeadline ??= group.Locks.CreateDeadline(request.Header);
+                lockDeadline ??= group.TransactionLocks.CreateDeadline(request.Header);
                 results[i] = await RetryInTurnAsync(request, i, lockDeadline.Value, sequence: null, received: null);
             }
 
@@ -213,7 +218,7 @@ internal sealed class OperationExecutor(
     {
         PeerResult result = DelaysMigration()
             ? new(PeerStatus.Locked)
-            : await group.Locks.RunInTurnAsync(request.Items[index], deadline, Run, DelaysMigration);
+            : await group.TransactionLocks.RunInTurnAsync(request.Items[index], deadline, Run, DelaysMigration);
         bool mustReturn = result.Status is PeerStatus.Locked && DelaysMigration();
         return mustReturn ? new(PeerStatus.Moved, Owner: views.Current.Self) : result;
 
@@ -225,10 +230,11 @@ internal sealed class OperationExecutor(
 
     private PeerResult Inspect(PeerRequest request, in PeerItem item)
     {
-        if (item.Transaction is not null) return group.Transactions.Run(request, item, sequence: null);
+        if (item.Procedure is not null) return group.Procedures.Run(request, item, sequence: null);
         if (views.Current.ShouldRedirect(item.Key.Slot, request.Header, out PeerResult moved)) return moved;
-        if (group.Locks.BlocksRead(item.Key.Hash)) return new PeerResult(PeerStatus.Locked);
-        return request.Operation is PeerOperation.Touch ? group.Touch(item.Key) : group.Explain(item.Key);
+        if (group.TransactionLocks.BlocksRead(item.Key.Hash)) return new PeerResult(PeerStatus.Locked);
+        return request.Operation is PeerOperation.Touch ? group.KeyReader.Touch(item.Key) : group.Inspector.Explain(
+            item.Key);
     }
 
     // Returns which items are refused, or null if none is.
@@ -239,7 +245,7 @@ internal sealed class OperationExecutor(
         {
             ref readonly PeerItem item = ref request.Items[i];
             CacheKey key = item.Key;
-            ReadOnlySpan<CacheKey> keys = item.Transaction?.Keys ?? new ReadOnlySpan<CacheKey>(in key);
+            ReadOnlySpan<CacheKey> keys = item.Procedure?.Keys ?? new ReadOnlySpan<CacheKey>(in key);
             if (request.Operation is PeerOperation.Replicate)
             {
                 sequence.AdmitCopy(key);
@@ -266,9 +272,9 @@ internal sealed class OperationExecutor(
             Request = request,
             Received = received?.Uncommitted,
         };
-        PeerResult result = item.Transaction is null
+        PeerResult result = item.Procedure is null
             ? Apply(write, sequence, index)
-            : group.Transactions.Run(request, item, sequence);
+            : group.Procedures.Run(request, item, sequence);
         Count(result.Status);
         return result;
     }

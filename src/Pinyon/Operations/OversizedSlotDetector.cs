@@ -1,6 +1,6 @@
 using Pinyon.Cluster;
 using Pinyon.Diagnostics;
-using Pinyon.Routing;
+using Pinyon.Placement;
 using Pinyon.Store;
 
 namespace Pinyon.Operations;
@@ -81,7 +81,7 @@ internal sealed class OversizedSlotDetector(GroupOptions options, EntryStore sto
             return 0;
         }
 
-        public void Visit(scoped in ScannedEntry entry)
+        public void Visit(scoped in VisitedEntry entry)
         {
         }
     }

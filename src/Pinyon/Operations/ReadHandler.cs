@@ -1,9 +1,8 @@
-using Pinyon.Budgets;
 using Pinyon.Cluster;
 using Pinyon.Entries;
 using Pinyon.Loading;
 using Pinyon.Messages;
-using Pinyon.Timing;
+using Pinyon.Primitives;
 
 namespace Pinyon.Operations;
 
@@ -13,6 +12,11 @@ namespace Pinyon.Operations;
 /// <param name="node">The node's shared clocks and counters.</param>
 internal sealed class ReadHandler(LocalGroup group, ViewPublisher views, NodeContext node)
 {
+    /// <summary>
+    /// The upper bound on the time that a caller waits for a load, which keeps the timeout within the range of timers.
+    /// </summary>
+    private static readonly TimeSpan MaxLoadWait = TimeSpan.FromDays(1);
+
     // The size of a reply is bounded, however large the values are. Values are copied into the reply until it is full.
     // The remaining items get the status "not sent", and the requesting member asks for them again. A value that is too
     // large to copy is streamed from the store, but only if it is the first item. Every reply therefore answers at
@@ -28,7 +32,7 @@ internal sealed class ReadHandler(LocalGroup group, ViewPublisher views, NodeCon
     public async ValueTask<OperationResults> HandleAsync(
         PeerRequest request, Caller caller, CancellationToken cancellationToken)
     {
-        HashSet<CacheKey>? locked = group.Locks.IsEmpty ? null : await WaitForCommitsAsync(request);
+        HashSet<CacheKey>? locked = group.TransactionLocks.IsEmpty ? null : await WaitForCommitsAsync(request);
         ClusterView view = views.Current;
         var reply = new ReplyBuilder(request.Items.Length, caller.MaxReplyBytes);
         BudgetReservation share = BudgetReservation.None;
@@ -79,7 +83,7 @@ internal sealed class ReadHandler(LocalGroup group, ViewPublisher views, NodeCon
             if (reply.Results[0].Status is PeerStatus.NotSent)
             {
                 bool isGranted = request.Items[0].IsForL1 && TryGrant(caller, request.Items[0]);
-                EntryLookupResult lookup = await group.OpenAsync(request.Items[0], cancellationToken);
+                EntryLookupResult lookup = await group.KeyReader.OpenAsync(request.Items[0], cancellationToken);
 
                 // The slot can have migrated, and lost its entries here, while the read waited for a pin.
                 CacheKey key = request.Items[0].Key;
@@ -113,10 +117,11 @@ internal sealed class ReadHandler(LocalGroup group, ViewPublisher views, NodeCon
     private async ValueTask<HashSet<CacheKey>?> WaitForCommitsAsync(PeerRequest request)
     {
         HashSet<CacheKey>? locked = null;
-        Deadline deadline = group.Locks.CreateDeadline(request.Header);
-        foreach (PeerItem item in Array.FindAll(request.Items, item => group.Locks.BlocksRead(item.Key.Hash)))
+        Deadline deadline = group.TransactionLocks.CreateDeadline(request.Header);
+        PeerItem[] blocked = Array.FindAll(request.Items, item => group.TransactionLocks.BlocksRead(item.Key.Hash));
+        foreach (PeerItem item in blocked)
         {
-            PeerResult turn = await group.Locks.RunInTurnAsync(item, deadline, static () => default);
+            PeerResult turn = await group.TransactionLocks.RunInTurnAsync(item, deadline, static () => default);
             if (turn.Status is PeerStatus.Locked) (locked ??= []).Add(item.Key);
         }
 
@@ -127,11 +132,15 @@ internal sealed class ReadHandler(LocalGroup group, ViewPublisher views, NodeCon
     // this node and never requested from another member, so two members that each consider the other to be the owner
     // cannot deadlock.
     private ValueTask<LoadOutcome[]> LoadAsync(
-        PeerRequest request, List<int> indexes, CancellationToken cancellationToken) =>
-        group.LoadAsync(
-            [.. indexes.Select(index => request.Items[index])],
-            TimeSpan.FromMilliseconds(Math.Min(request.Header.WaitMilliseconds, int.MaxValue)),
+        PeerRequest request, List<int> indexes, CancellationToken cancellationToken)
+    {
+        var timeout = TimeSpan.FromMilliseconds(Math.Min(request.Header.WaitMilliseconds, int.MaxValue));
+        return group.Loader!.LoadAsync(
+            [.. indexes.Select(index => request.Items[index].Key)],
+            isPrivate: indexes.TrueForAll(index => request.Items[index].ReadOptions is { IsPrivate: true }),
+            timeout < MaxLoadWait ? timeout : MaxLoadWait,
             cancellationToken);
+    }
 
     private PeerResult? Lookup(
         ClusterView view, PeerRequest request, Caller caller, int index, int maxValueBytes)
@@ -147,14 +156,17 @@ internal sealed class ReadHandler(LocalGroup group, ViewPublisher views, NodeCon
         // If the requester may cache this key, record that before reading the store. A concurrent write is then certain
         // to find the record and invalidate the requester's copy (see TrackingTable).
         bool isGranted = TryGrant(caller, item);
-        if (group.CheckUnchanged(item) is { } unchanged) return WithGrant(caller, key, unchanged, isGranted);
-        return ToResult(caller, request, item, group.LookupWithinLimit(item, maxValueBytes), isGranted);
+        if (group.KeyReader.CheckUnchanged(item) is { } unchanged) return WithGrant(caller, key, unchanged, isGranted);
+        return ToResult(caller, request, item, group.KeyReader.LookupWithinLimit(item, maxValueBytes), isGranted);
     }
 
     private bool TryGrant(Caller caller, in PeerItem item)
     {
         if (caller.ReadLease is not { } readLease || group.NearCache is not { } nearCache) return false;
-        if (!nearCache.TryGrant(readLease, item.Key, isForL1: item.IsForL1 && group.Contains(item.Key))) return false;
+        if (!nearCache.TryGrant(readLease, item.Key, isForL1: item.IsForL1 && group.KeyReader.Contains(item.Key)))
+        {
+            return false;
+        }
 
         // Check the slot last: a migration that seals it afterwards finds the record, and invalidates the copy. A
         // fallback node that has not taken the slot over grants nothing.
@@ -165,7 +177,7 @@ internal sealed class ReadHandler(LocalGroup group, ViewPublisher views, NodeCon
     private PeerResult WithGrant(Caller caller, in CacheKey key, in PeerResult result, bool isGranted)
     {
         if (caller.IsLocal) return result;
-        return isGranted ? group.AddTags(key, result) : result with { NearCacheMilliseconds = 0 };
+        return isGranted ? group.KeyReader.AddTags(key, result) : result with { NearCacheMilliseconds = 0 };
     }
 
     /// <summary>Returns the result of a lookup, or null if this node must load the key.</summary>

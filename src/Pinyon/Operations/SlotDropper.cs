@@ -1,6 +1,6 @@
 using Pinyon.Cluster;
 using Pinyon.Entries;
-using Pinyon.Routing;
+using Pinyon.Placement;
 
 namespace Pinyon.Operations;
 

@@ -4,13 +4,13 @@ using System.Runtime.InteropServices;
 using Pinyon.Cluster;
 using Pinyon.Messages;
 using Pinyon.NearCaching;
+using Pinyon.Primitives;
 using Pinyon.Replication;
-using Pinyon.Timing;
 
 namespace Pinyon.Operations;
 
 /// <summary>
-/// The steps that every write takes at the owner, whether it is a set, an update, a transaction or a replicated entry,
+/// The steps that every write takes at the owner, whether it is a set, an update, a procedure or a replicated entry,
 /// and whether its caller is local or another member. Each step is taken for all keys before the next step.
 /// </summary>
 /// <remarks>Instances are pooled, and must not be used after disposal. Not thread-safe.</remarks>
@@ -38,7 +38,8 @@ internal sealed class WriteSequence : IDisposable
     private readonly List<ReplicaWrite> _changes = [];
     private readonly List<ReplicaCall> _calls = [];
     private readonly PeerResult[] _onlyResult = new PeerResult[1];
-    private LocalGroup _group = null!;
+    private NearCacheCoordinator? _nearCache;
+    private GroupReplicator _replicas = null!;
     private ViewPublisher _views = null!;
 
     // The first _unleasedKeys keys were in no near cache. _invalidation covers the other keys.
@@ -55,10 +56,10 @@ internal sealed class WriteSequence : IDisposable
     {
         get
         {
-            if (!_group.Replicas.HasRecipients) return false;
+            if (!_replicas.HasRecipients) return false;
             foreach ((CacheKey key, _) in Keys)
             {
-                if (_group.Replicas.MustWait(key.Slot)) return true;
+                if (_replicas.MustWait(key.Slot)) return true;
             }
 
             return false;
@@ -70,11 +71,12 @@ internal sealed class WriteSequence : IDisposable
 
     private Span<(CacheKey Key, int? Epoch)> Keys => CollectionsMarshal.AsSpan(_keys);
 
-    public static WriteSequence Begin(LocalGroup group, ViewPublisher views)
+    public static WriteSequence Begin(NearCacheCoordinator? nearCache, GroupReplicator replicas, ViewPublisher views)
     {
         WriteSequence sequence = _spare ?? (Pool.TryDequeue(out WriteSequence? pooled) ? pooled : new());
         _spare = null;
-        sequence._group = group;
+        sequence._nearCache = nearCache;
+        sequence._replicas = replicas;
         sequence._views = views;
         return sequence;
     }
@@ -104,7 +106,7 @@ internal sealed class WriteSequence : IDisposable
     /// <summary>Step 2, as far as it needs no message. Returns false if a member has a key in its near cache.</summary>
     public bool TryInvalidate()
     {
-        for (; _group.NearCache is { } nearCache && _unleasedKeys < _keys.Count; _unleasedKeys++)
+        for (; _nearCache is { } nearCache && _unleasedKeys < _keys.Count; _unleasedKeys++)
         {
             if (!nearCache.Invalidator.TryBeginWrite(Keys[_unleasedKeys].Key)) return false;
         }
@@ -123,8 +125,8 @@ internal sealed class WriteSequence : IDisposable
         if (!_views.Current.IsServing(key.Slot)) return false;
         (CacheKey, int?) admitted = (key, _views.WriteBarrier.Enter(key.Slot));
         bool mayApply = _views.Current.IsServing(key.Slot)
-            && _group.NearCache?.Invalidator.TryBeginWrite(key) is not false;
-        if (mayApply && _group.NearCache is not null) _keys.Insert(_unleasedKeys++, admitted);
+            && _nearCache?.Invalidator.TryBeginWrite(key) is not false;
+        if (mayApply && _nearCache is not null) _keys.Insert(_unleasedKeys++, admitted);
         else _keys.Add(admitted);
         return mayApply;
     }
@@ -134,7 +136,7 @@ internal sealed class WriteSequence : IDisposable
     {
         Invariant.Assert(_mayApply, "A write is applied only after its near-cache entries were invalidated.");
         Invariant.Assert(change.Version != 0, "Every applied write has a version.");
-        if (_group.Replicas.HasRecipients) _changes.Add(change);
+        if (_replicas.HasRecipients) _changes.Add(change);
     }
 
     /// <summary>Step 4. Completes when every awaited replica has stored the changes or has timed out.</summary>
@@ -152,18 +154,18 @@ internal sealed class WriteSequence : IDisposable
     /// <summary>Step 5. Without step 4, the changes are replicated in the background.</summary>
     public void Dispose()
     {
-        Invariant.Assert(_group is not null, "A write ends once.");
+        Invariant.Assert(_replicas is not null, "A write ends once.");
         try
         {
             foreach (ReplicaWrite change in CollectionsMarshal.AsSpan(_changes))
             {
-                _group.Replicas.ForwardToReplicas(change);
+                _replicas.ForwardToReplicas(change);
             }
         }
         finally
         {
             _invalidation.Dispose();
-            foreach ((CacheKey key, _) in Keys[.._unleasedKeys]) _group.NearCache!.Invalidator.EndWrite(key);
+            foreach ((CacheKey key, _) in Keys[.._unleasedKeys]) _nearCache!.Invalidator.EndWrite(key);
             ExitBarrier(first: 0);
         }
 
@@ -174,7 +176,7 @@ internal sealed class WriteSequence : IDisposable
     private async ValueTask<PeerResult> ReplicateAsync(PeerResult[] results, bool endsSequence)
     {
         using WriteSequence? ending = endsSequence ? this : null;
-        GroupReplicator replicas = _group.Replicas;
+        GroupReplicator replicas = _replicas;
         Deadline deadline = replicas.CreateDeadline();
         for (int attempt = 1; _changes.Count > 0; attempt++)
         {
@@ -189,7 +191,7 @@ internal sealed class WriteSequence : IDisposable
 
     private async ValueTask SendInvalidationsAsync(PeerRequest request)
     {
-        if (_group.NearCache is not { } nearCache) return;
+        if (_nearCache is not { } nearCache) return;
         PeerItem[] keys = [.. _keys.Skip(_unleasedKeys).Select(static each => new PeerItem(each.Key))];
         _invalidation = request.Operation.IsBroadcast()
             ? await nearCache.BeginBroadcastWriteAsync(request.Items)
@@ -212,7 +214,8 @@ internal sealed class WriteSequence : IDisposable
         // After an exception in step 4, a call may still be running.
         if (_changes.Count > 0) _calls.Clear();
         _changes.Clear();
-        _group = null!;
+        _nearCache = null;
+        _replicas = null!;
         _views = null!;
         _unleasedKeys = 0;
         _invalidation = default;

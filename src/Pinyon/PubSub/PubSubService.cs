@@ -1,6 +1,8 @@
 using System.Collections.Immutable;
 using System.Runtime.CompilerServices;
 using Pinyon.Cluster;
+using Pinyon.FrontEnds;
+using Pinyon.Invalidation;
 using Pinyon.Messages;
 using Pinyon.Requests;
 
@@ -19,7 +21,7 @@ namespace Pinyon.PubSub;
 /// channels bypass that queue and are not ordered, because a member replies only after its handlers have finished.
 /// </para>
 /// </remarks>
-internal sealed class PubSubService(ViewPublisher views, TimeSpan timeout, NodeContext node)
+internal sealed class PubSubService(ViewPublisher views, TimeSpan timeout, NodeContext node) : IPubSub
 {
     /// <summary>
     /// The maximum combined size of an internal message and its channel name, in bytes. The largest Lua script fits.
@@ -28,12 +30,6 @@ internal sealed class PubSubService(ViewPublisher views, TimeSpan timeout, NodeC
 
     /// <summary>The maximum number of internal messages from other members that are handled concurrently.</summary>
     public const int MaxConcurrentMessages = 1_024;
-
-    /// <summary>The maximum size of a client's message, in bytes.</summary>
-    public const int MaxPayloadBytes = 8 << 20;
-
-    /// <summary>The maximum length of the name of a client's channel, in bytes.</summary>
-    public const int MaxChannelLength = 4 << 10;
 
     private readonly ConditionalWeakTable<MemberLink, LinkQueue> _queues = [];
 
@@ -50,17 +46,14 @@ internal sealed class PubSubService(ViewPublisher views, TimeSpan timeout, NodeC
     /// <summary>Lists and counts the subscriptions of the clients of all members.</summary>
     public SubscriptionCollector Collector => field ??= new SubscriptionCollector(Subscriptions, views, timeout, node);
 
-    /// <summary>
-    /// How often a client message was not passed to a member, because the member was down or its queue was full. A
-    /// failed request counts once.
-    /// </summary>
+    /// <inheritdoc/>
     public long UndeliveredMessages => Interlocked.Read(ref _undeliveredMessages);
 
-    /// <summary>
-    /// Delivers a message to the subscribed clients of all reachable members. Messages arrive in the order of the
-    /// calls, even if the caller does not await each one. The caller must limit the messages that it has in flight.
-    /// </summary>
-    /// <returns>The number of subscriptions that have received the message. The task never fails.</returns>
+    ISubscriptionTable IPubSub.Subscriptions => Subscriptions;
+
+    ISubscriptionCollector IPubSub.Collector => Collector;
+
+    /// <inheritdoc/>
     public async ValueTask<long> PublishAsync(ChannelMessage message)
     {
         List<LinkQueue.Ticket> tickets = [];
@@ -95,10 +88,7 @@ internal sealed class PubSubService(ViewPublisher views, TimeSpan timeout, NodeC
         Subscriptions.Deliver(message);
     }
 
-    /// <summary>
-    /// Subscribes <paramref name="handler"/> to all messages on an internal channel, including those that this node
-    /// publishes. Dispose the result to unsubscribe.
-    /// </summary>
+    /// <inheritdoc/>
     public IDisposable Subscribe(CacheKey channel, Func<ReadOnlyMemory<byte>, Task> handler)
     {
         var subscription = new Subscription(this, channel, handler);
@@ -106,18 +96,11 @@ internal sealed class PubSubService(ViewPublisher views, TimeSpan timeout, NodeC
         return subscription;
     }
 
-    /// <summary>
-    /// Sends a message to the subscribers of an internal channel on all members, and completes when all subscribers
-    /// have handled it.
-    /// </summary>
-    /// <remarks>Each member passes the message on to its clients. A client that misses it causes no error.</remarks>
-    /// <exception cref="CacheException">
-    /// The message is too large, or some members may have missed it. The exception lists those members.
-    /// </exception>
+    /// <inheritdoc/>
     public Task PublishAsync(CacheKey channel, ReadOnlyMemory<byte> message, CancellationToken cancellationToken) =>
         BroadcastAsync(CreateInternalRequest(channel, message, views.Current.Self.Name), cancellationToken);
 
-    /// <summary>Publishes a message on an internal channel that the members do not pass on to their clients.</summary>
+    /// <inheritdoc/>
     public Task PublishToMembersAsync(CacheKey channel, ReadOnlyMemory<byte> message) =>
         BroadcastAsync(CreateInternalRequest(channel, message), CancellationToken.None);
 
@@ -144,7 +127,7 @@ internal sealed class PubSubService(ViewPublisher views, TimeSpan timeout, NodeC
             .Select(sent => new Broadcaster.MemberFailure(sent.First, sent.Second!))]);
     }
 
-    /// <summary>Sends a message on an internal channel to the named member, and ignores a failure.</summary>
+    /// <inheritdoc/>
     public Task SendAsync(string member, CacheKey channel, ReadOnlyMemory<byte> message) =>
         views.Current.FindLink(member) is { } link
             ? SendAsync(link, channel, message, CancellationToken.None)
@@ -225,7 +208,7 @@ internal sealed class PubSubService(ViewPublisher views, TimeSpan timeout, NodeC
             // reads the sending member's connection.
             await Task.Yield();
             await NotifySubscribersAsync(item);
-            return new PeerResult(PeerStatus.Found);
+            return new PeerResult(PeerStatus.Ok);
         }
         finally
         {
@@ -267,7 +250,8 @@ internal sealed class PubSubService(ViewPublisher views, TimeSpan timeout, NodeC
         SubscriptionKind kind = ((ChannelScope)item.Detail!).Kind;
         bool isForClients = kind is SubscriptionKind.Channel or SubscriptionKind.ShardChannel;
         if (!isForClients) return new PeerResult(PeerStatus.NotFound);
-        if (item.Stream is not null || item.Length > MaxPayloadBytes || item.Key.Bytes.Length > MaxChannelLength)
+        bool isPayloadTooLarge = item.Stream is not null || item.Length > IPubSub.MaxPayloadBytes;
+        if (isPayloadTooLarge || item.Key.Bytes.Length > IPubSub.MaxChannelLength)
         {
             return new PeerResult(PeerStatus.TooLarge);
         }

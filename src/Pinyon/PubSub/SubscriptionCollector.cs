@@ -1,6 +1,7 @@
-using Pinyon.Budgets;
 using Pinyon.Cluster;
+using Pinyon.FrontEnds;
 using Pinyon.Messages;
+using Pinyon.Primitives;
 
 namespace Pinyon.PubSub;
 
@@ -8,13 +9,9 @@ namespace Pinyon.PubSub;
 /// Lists and counts the subscriptions of the clients of all members. A member that does not reply is left out.
 /// </summary>
 internal sealed class SubscriptionCollector(
-    SubscriptionTable table, ViewPublisher views, TimeSpan timeout, NodeContext node)
+    SubscriptionTable table, ViewPublisher views, TimeSpan timeout, NodeContext node) : ISubscriptionCollector
 {
-    /// <summary>The maximum number of channels in one call of <see cref="CountAsync"/>.</summary>
-    public const int MaxCountedChannels = 10_000;
-
-    /// <summary>Returns the number of subscribers of each channel.</summary>
-    /// <exception cref="CacheException">A member is too busy to answer.</exception>
+    /// <inheritdoc/>
     public async Task<long[]> CountAsync(
         SubscriptionKind kind, CacheKey[] channels, CancellationToken cancellationToken)
     {
@@ -29,8 +26,7 @@ internal sealed class SubscriptionCollector(
         return counts;
     }
 
-    /// <summary>Returns the distinct subscribed names that match a glob, or all for the empty glob.</summary>
-    /// <exception cref="CacheException">A member is too busy to answer, or has too many matching names.</exception>
+    /// <inheritdoc/>
     public async Task<HashSet<CacheKey>> ListAsync(
         SubscriptionKind kind, CacheKey filter, CancellationToken cancellationToken)
     {
@@ -47,7 +43,7 @@ internal sealed class SubscriptionCollector(
         request.Items,
         item => GetKind(item) is { } kind
             ? new SubscriberCount(table.CountSubscribers(kind, item.Key)).ToResult()
-            : new PeerResult(PeerStatus.Found));
+            : new PeerResult(PeerStatus.Ok));
 
     /// <summary>Answers another member's <see cref="PeerOperation.ListSubscriptions"/>.</summary>
     public async ValueTask<OperationResults> HandleListAsync(
@@ -67,7 +63,7 @@ internal sealed class SubscriptionCollector(
 
         BudgetReservation? share = await budget.ReserveAsync(bytes, request.BudgetTimeout, cancellationToken);
         if (share is null) return new(new PeerResult(PeerStatus.Busy));
-        return new([new PeerResult(PeerStatus.Found) { Detail = NameList.Of(names) }], share);
+        return new([new PeerResult(PeerStatus.Ok) { Detail = NameList.Of(names) }], share);
     }
 
     private static SubscriptionKind? GetKind(in PeerItem item) =>

@@ -1,3 +1,5 @@
+using Pinyon.FrontEnds;
+
 namespace Pinyon.PubSub;
 
 /// <summary>The subscriptions of this node's clients.</summary>
@@ -5,11 +7,8 @@ namespace Pinyon.PubSub;
 /// Messages are delivered under the table's lock, so a subscriber receives nothing after <see cref="Remove"/> has
 /// returned. A channel is found by its hash, but every pattern is compared with every message's channel.
 /// </remarks>
-internal sealed class SubscriptionTable
+internal sealed class SubscriptionTable : ISubscriptionTable
 {
-    /// <summary>The total length of the distinct patterns, which bounds the work for one message.</summary>
-    public const int MaxPatternBytes = 64 << 10;
-
     private readonly Lock _lock = new();
     private readonly Dictionary<CacheKey, IChannelSubscriber[]> _channels = [];
     private readonly Dictionary<CacheKey, IChannelSubscriber[]> _patterns = [];
@@ -22,8 +21,7 @@ internal sealed class SubscriptionTable
     public static bool Matches(in CacheKey pattern, in CacheKey channel) =>
         pattern.IsEmpty == channel.IsEmpty && new KeyPattern(pattern.Bytes).Matches(channel.Bytes.Span);
 
-    /// <summary>Adds a subscription that the subscriber does not have yet. The table keeps the name's bytes.</summary>
-    /// <returns>False if a new pattern would exceed <see cref="MaxPatternBytes"/>.</returns>
+    /// <inheritdoc/>
     public bool TryAdd(SubscriptionKind kind, CacheKey name, IChannelSubscriber subscriber)
     {
         lock (_lock)
@@ -32,7 +30,7 @@ internal sealed class SubscriptionTable
             IChannelSubscriber[] others = names.GetValueOrDefault(name) ?? [];
             if (kind is SubscriptionKind.Pattern && others.Length == 0)
             {
-                if (_patternBytes + name.Bytes.Length > MaxPatternBytes) return false;
+                if (_patternBytes + name.Bytes.Length > ISubscriptionTable.MaxPatternBytes) return false;
                 _patternBytes += name.Bytes.Length;
             }
 
@@ -41,6 +39,7 @@ internal sealed class SubscriptionTable
         }
     }
 
+    /// <inheritdoc/>
     public void Remove(SubscriptionKind kind, CacheKey name, IChannelSubscriber subscriber)
     {
         lock (_lock)
@@ -75,7 +74,7 @@ internal sealed class SubscriptionTable
         }
     }
 
-    /// <summary>Returns the number of distinct channels or patterns that have subscribers.</summary>
+    /// <inheritdoc/>
     public int Count(SubscriptionKind kind)
     {
         lock (_lock) return GetNames(kind).Count;
@@ -118,14 +117,4 @@ internal sealed class SubscriptionTable
         SubscriptionKind.ShardChannel => _shardChannels,
         _ => throw new ArgumentOutOfRangeException(nameof(kind), kind, "Clients have no subscriptions of this kind."),
     };
-}
-
-/// <summary>A client that receives the messages of its subscriptions in a <see cref="SubscriptionTable"/>.</summary>
-internal interface IChannelSubscriber
-{
-    /// <summary>Copies a message for the client. Locks are held, so the method must not block or throw.</summary>
-    /// <param name="message">The message.</param>
-    /// <param name="pattern">The subscribed pattern that matched, or null for a subscription of the channel.</param>
-    /// <returns>Whether the client counts as a receiver.</returns>
-    bool TryDeliver(in ChannelMessage message, CacheKey? pattern);
 }

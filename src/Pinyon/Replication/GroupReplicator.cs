@@ -2,11 +2,10 @@ using System.Diagnostics.CodeAnalysis;
 using System.Runtime.InteropServices;
 using Pinyon.Cluster;
 using Pinyon.Cluster.Slots;
-using Pinyon.Diagnostics;
 using Pinyon.Loading;
 using Pinyon.Messages;
-using Pinyon.Routing;
-using Pinyon.Timing;
+using Pinyon.Placement;
+using Pinyon.Primitives;
 
 namespace Pinyon.Replication;
 
@@ -222,7 +221,7 @@ internal sealed class GroupReplicator(
         ulong version = entries.Reissue(write, conflictingVersion, out ulong previousVersion);
         if (version == 0) return write;
 
-        // The result of a transaction has no version.
+        // The result of a procedure has no version.
         ref PeerResult result = ref results[write.ItemIndex];
         if (result.Version != 0 && result.Version == previousVersion) result = result with { Version = version };
         return write with { Version = version };

@@ -1,7 +1,7 @@
 using Pinyon.Cluster;
 using Pinyon.Cluster.Slots;
 using Pinyon.Diagnostics;
-using Pinyon.Routing;
+using Pinyon.Placement;
 
 namespace Pinyon.Replication;
 

@@ -1,9 +1,10 @@
 using System.Buffers;
 using Pinyon.Cluster;
 using Pinyon.Entries;
+using Pinyon.FrontEnds;
 using Pinyon.Messages;
+using Pinyon.Primitives;
 using Pinyon.Store;
-using Pinyon.Transactions;
 
 namespace Pinyon.Replication;
 
@@ -66,7 +67,7 @@ internal sealed class ReplicaPatcher(
 
         // Wait for a concurrent writer, who changes the entry before logging the patch.
         CacheKey key = write.Key;
-        using Lock.Scope scope = Reader.Locks.GetLock(key.Hash).EnterScope();
+        using Lock.Scope scope = Reader.KeyLocks.GetLock(key.Hash).EnterScope();
         EntryLookupResult lookup = Reader.Peek(key, out EntryMetadata entry);
         ulong version = lookup.VisibleVersion;
         long maxBytes = Math.Min(entry.Length, PeerPatchChain.MaxBytes);
@@ -75,7 +76,7 @@ internal sealed class ReplicaPatcher(
         if (memberVersion is not null && memberVersion != oldestBase) return null;
         if (Reader.GetChecksum(key, version) is not { } checksum) return null;
 
-        long timeToLive = ExpirationPolicy.ToRemaining(entry.ExpiresAt, node.EntryTime.Now);
+        long timeToLive = Milliseconds.ToRemaining(entry.ExpiresAt, node.EntryTime.Now);
         return new PeerItem(key, Flags: lookup.Flags, TimeToLive: timeToLive)
         {
             TimeToIdle = entry.TimeToIdle,
@@ -96,7 +97,7 @@ internal sealed class ReplicaPatcher(
     /// </returns>
     public PeerResult Apply(in PeerItem item, out bool hasChanged)
     {
-        Reader.Locks.AssertHeld(item.Key);
+        Reader.KeyLocks.AssertHeld(item.Key);
         PeerEntryState state = item.State!;
         PeerPatchChain chain = state.Chain!;
         EntryLookupResult lookup = Reader.Peek(item.Key, out EntryMetadata entry);
@@ -118,13 +119,13 @@ internal sealed class ReplicaPatcher(
         EntryAttributes attributes = EntryAttributes.Of(lookup, entry) with
         {
             Flags = item.Flags,
-            ExpiresAt = ExpirationPolicy.ToAbsolute(item.TimeToLive, node.EntryTime.Now),
+            ExpiresAt = Milliseconds.ToAbsolute(item.TimeToLive, node.EntryTime.Now),
             TimeToIdle = item.TimeToIdle,
         };
         WriteOptions options =
             EntryEditor.CompareAndSet(version, state.Version) with { IdleRemaining = state.IdleRemaining };
         PatchRanges ranges = Concatenate(chain.Patches.AsSpan(first));
-        int maxBufferLength = node.MemoryPlan.MaxTransactionResultBytes;
+        int maxBufferLength = node.MemoryPlan.MaxProcedureResultBytes;
         hasChanged = editor.Patch(item.Key, version, entry, chain.Length, ranges, attributes, options, maxBufferLength)
             is WriteStatus.Stored;
         return hasChanged ? stored : needsValue;

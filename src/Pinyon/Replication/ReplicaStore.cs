@@ -1,9 +1,10 @@
 using System.Text;
 using Pinyon.Entries;
 using Pinyon.Entries.LargeValues;
+using Pinyon.FrontEnds;
 using Pinyon.Messages;
+using Pinyon.Primitives;
 using Pinyon.Store;
-using Pinyon.Timing;
 
 namespace Pinyon.Replication;
 
@@ -109,8 +110,8 @@ internal sealed class ReplicaStore(
     /// </returns>
     public ulong Reissue(in ReplicaWrite write, ulong conflictingVersion, out ulong previousVersion)
     {
-        // A transaction patches the version that it has read, and would take a new version for an eviction.
-        using Lock.Scope scope = reader.Locks.GetLock(write.Key.Hash).EnterScope();
+        // A procedure patches the version that it has read, and would take a new version for an eviction.
+        using Lock.Scope scope = reader.KeyLocks.GetLock(write.Key.Hash).EnterScope();
 
         // Issue the version before reading the entry, so that any clear from now on has a higher version.
         previousVersion = write.Version;
@@ -294,7 +295,7 @@ internal sealed class ReplicaStore(
         long now = info.IsMarked || info.ExpiresAt != 0 ? time.Now : 0;
         long expiresAt = prefix.RefreshAt == 0 ? info.ExpiresAt : prefix.ExpiresAt;
         ReadOnlyMemory<byte> value = stored.AsMemory(info.IsMarked ? prefix.Length : 0);
-        return new PeerItem(write.Key, value, info.Flags, ExpirationPolicy.ToRemaining(expiresAt, now))
+        return new PeerItem(write.Key, value, info.Flags, Milliseconds.ToRemaining(expiresAt, now))
         {
             TimeToIdle = info.TimeToIdle,
             Type = prefix.Type,
@@ -308,10 +309,10 @@ internal sealed class ReplicaStore(
                 IsProvisional = prefix.IsProvisional,
                 Frequency = usage.Frequency,
                 IdleRemaining = usage.IdleRemaining,
-                RefreshIn = ExpirationPolicy.ToRemaining(prefix.RefreshAt, now),
+                RefreshIn = Milliseconds.ToRemaining(prefix.RefreshAt, now),
                 Validator = prefix.Validator.IsEmpty ? null : Encoding.ASCII.GetString(prefix.Validator),
                 StaleIfError =
-                    ExpirationPolicy.ToRemaining(info.ExpiresAt, now) - ExpirationPolicy.ToRemaining(expiresAt, now),
+                    Milliseconds.ToRemaining(info.ExpiresAt, now) - Milliseconds.ToRemaining(expiresAt, now),
             },
         };
     }
@@ -324,8 +325,8 @@ internal sealed class ReplicaStore(
         Type = item.Type,
         IsNegative = item.State!.IsNegative,
         IsProvisional = item.State.IsProvisional,
-        RefreshAt = item.State.RefreshIn == 0 ? 0 : ExpirationPolicy.ToAbsolute(item.State.RefreshIn, time.Now),
-        ExpiresAt = item.TimeToLive == 0 ? 0 : ExpirationPolicy.ToAbsolute(item.TimeToLive, time.Now),
+        RefreshAt = item.State.RefreshIn == 0 ? 0 : Milliseconds.ToAbsolute(item.State.RefreshIn, time.Now),
+        ExpiresAt = item.TimeToLive == 0 ? 0 : Milliseconds.ToAbsolute(item.TimeToLive, time.Now),
         Validator = item.State.Validator is { } validator ? Encoding.ASCII.GetBytes(validator) : [],
         ContentType = ContentTypeCodec.Encode(item.ContentType),
         Tags = item.Tags.IsDefaultOrEmpty ? default : TagList.Encode(item.Tags),
@@ -345,7 +346,7 @@ internal sealed class ReplicaStore(
         var options = new WriteOptions(
             state.Version,
             item.Flags,
-            expiresAt == 0 ? 0 : ExpirationPolicy.SaturatingAdd(expiresAt, state.StaleIfError),
+            expiresAt == 0 ? 0 : Milliseconds.SaturatingAdd(expiresAt, state.StaleIfError),
             item.TimeToIdle,
             Condition.IfNewer,
             state.KnownUntil)
@@ -375,7 +376,7 @@ internal sealed class ReplicaStore(
         item.Key,
         new WriteOptions(
             state.Version,
-            ExpiresAt: ExpirationPolicy.ToAbsolute(
+            ExpiresAt: Milliseconds.ToAbsolute(
                 Math.Min(item.TimeToLive, ExpirationPolicy.TombstoneLifetime), time.Now),
             When: Condition.IfNewer));
 

@@ -2,7 +2,7 @@ using Pinyon.Cluster;
 using Pinyon.Cluster.Slots;
 using Pinyon.Entries;
 using Pinyon.Messages;
-using Pinyon.Routing;
+using Pinyon.Placement;
 using Pinyon.Store;
 
 namespace Pinyon.Replication;

@@ -4,11 +4,10 @@ using System.Runtime.InteropServices;
 using System.Text;
 using Pinyon.Cluster;
 using Pinyon.Cluster.Slots;
-using Pinyon.Diagnostics;
 using Pinyon.Entries;
 using Pinyon.Messages;
-using Pinyon.Routing;
-using Pinyon.Timing;
+using Pinyon.Placement;
+using Pinyon.Primitives;
 
 namespace Pinyon.Replication;
 
@@ -353,7 +352,7 @@ internal sealed class ReplicationSender(
     /// </summary>
     private TimeSpan GetRetryDelay(int attempt)
     {
-        ulong hash = MemberHash.Of(Encoding.UTF8.GetBytes($"{views.Current.Self.Name}/{attempt}"));
+        ulong hash = StableHash.Of(Encoding.UTF8.GetBytes($"{views.Current.Self.Name}/{attempt}"));
         return MinRetryDelay * (1 + (hash % 8));
     }
 

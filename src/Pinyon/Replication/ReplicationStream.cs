@@ -1,6 +1,7 @@
 using Pinyon.Cluster;
-using Pinyon.Diagnostics;
-using Pinyon.Routing;
+using Pinyon.FrontEnds;
+using Pinyon.Placement;
+using Pinyon.Primitives;
 
 namespace Pinyon.Replication;
 
@@ -200,7 +201,7 @@ internal sealed class ReplicationStream(string member, NodeContext node, Action 
         catch (Exception exception)
         {
             // An unexpected failure, such as a full heap, must not stop the stream. A scan replaces the lost batch.
-            NodeLog.BackgroundTaskFailed(node.Logger, exception);
+            BackgroundTasks.BackgroundTaskFailed(node.Logger, exception);
             lock (_lock) onKeysLost();
             return false;
         }

@@ -1,6 +1,6 @@
 using Pinyon.Diagnostics;
-using Pinyon.Routing;
-using Pinyon.Timing;
+using Pinyon.Placement;
+using Pinyon.Primitives;
 
 namespace Pinyon.Replication;
 

@@ -1,7 +1,7 @@
 using Pinyon.Cluster;
 using Pinyon.Entries;
 using Pinyon.Messages;
-using Pinyon.Routing;
+using Pinyon.Placement;
 using Pinyon.Store;
 
 namespace Pinyon.Replication;
@@ -140,7 +140,7 @@ internal sealed class SlotScanner(
             return 0;
         }
 
-        public void Visit(scoped in ScannedEntry entry)
+        public void Visit(scoped in VisitedEntry entry)
         {
         }
     }
@@ -152,7 +152,7 @@ internal sealed class SlotScanner(
         public uint GetConsumerMask(scoped ReadOnlySpan<byte> key, scoped in EntryInfo info) =>
             (includesEntries || info.IsTombstone) && slots.Contains(reader.GetSlot(key)) ? 1u : 0u;
 
-        public void Visit(scoped in ScannedEntry entry) =>
+        public void Visit(scoped in VisitedEntry entry) =>
             found.Add(new ReplicaWrite(reader.CreateKey(entry.Key), entry.Info.Version, entry.Info.IsTombstone)
             {
                 IsCopy = true,

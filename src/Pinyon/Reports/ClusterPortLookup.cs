@@ -1,4 +1,5 @@
 using Pinyon.Cluster;
+using Pinyon.FrontEnds;
 
 namespace Pinyon.Reports;
 

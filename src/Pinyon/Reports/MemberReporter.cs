@@ -1,14 +1,13 @@
 using System.Collections.Immutable;
 using Pinyon.Analysis;
-using Pinyon.Budgets;
 using Pinyon.Cluster;
+using Pinyon.FrontEnds;
 using Pinyon.Groups;
 using Pinyon.Messages;
 using Pinyon.Migration;
 using Pinyon.Operations;
+using Pinyon.Primitives;
 using Pinyon.Replication;
-using Pinyon.Text;
-using Pinyon.Timing;
 
 namespace Pinyon.Reports;
 
@@ -112,11 +111,11 @@ internal sealed class MemberReporter(
     {
         if (kind is not (ReportKind.Analysis or ReportKind.AnalysisWithClients)) return null;
 
-        ImmutableArray<ClientLink> clients = kind is ReportKind.AnalysisWithClients ? views.Clients.Links : [];
+        ImmutableArray<ClientNodeLink> clients = kind is ReportKind.AnalysisWithClients ? views.Clients.Links : [];
         Task<NodeSnapshot?[]> replies = Task.WhenAll(clients.Select(AskClientAsync));
         long uptimeSeconds = (node.Time.Now / TimeSpan.MillisecondsPerSecond) + 1;
         uint window = (uint)Math.Min(GroupAnalyzer.GetWindowSeconds(node.Clock), uptimeSeconds);
-        GroupSnapshot[] own = [.. groups.All.SelectMany(group => group.Analyze())];
+        GroupSnapshot[] own = [.. groups.All.SelectMany(group => group.Inspector.Analyze())];
 
         NodeSnapshot[] others = [.. (await replies).OfType<NodeSnapshot>()];
         return new NodeSnapshot(
@@ -149,7 +148,7 @@ internal sealed class MemberReporter(
 
             BudgetReservation? share = await budget.ReserveAsync(json.Length, request.BudgetTimeout, cancellationToken);
             if (share is null) return Refuse(PeerStatus.Busy);
-            return new([new PeerResult(PeerStatus.Found, json)], share);
+            return new([new PeerResult(PeerStatus.Ok, json)], share);
         }
         finally
         {
@@ -160,7 +159,7 @@ internal sealed class MemberReporter(
             new(new PeerResult(status));
     }
 
-    private async Task<NodeSnapshot?> AskClientAsync(ClientLink client)
+    private async Task<NodeSnapshot?> AskClientAsync(ClientNodeLink client)
     {
         if (!client.IsResponsive) return null;
         try
@@ -205,7 +204,7 @@ internal sealed class MemberReporter(
     }
 
     private static IEnumerable<HotKeyReport> GetHotKeys(LocalGroup group) => HotKeyReport.Merge(group
-        .GetHottestKeys(GroupReport.MaxHotKeys)
+        .Inspector.GetHottestKeys(GroupReport.MaxHotKeys)
         .Where(hot => hot.ReadsPerSecond >= MinReadsPerSecond)
         .Select(hot => HotKeyReport.Create(hot.Key.Span, hot.ReadsPerSecond)));
 

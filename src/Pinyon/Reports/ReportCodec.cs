@@ -1,6 +1,7 @@
 using System.Text.Json;
 using System.Text.Json.Serialization;
 using Pinyon.Analysis;
+using Pinyon.FrontEnds;
 using Pinyon.Messages;
 
 namespace Pinyon.Reports;
@@ -53,7 +54,7 @@ internal static class ReportCodec
             throw new IOException($"{sender} has a report of more than {MaxReportBytes >> 20} MB");
         }
 
-        if (result.Status is not PeerStatus.Found) throw new IOException($"{sender} is too busy to send a report");
+        if (result.Status is not PeerStatus.Ok) throw new IOException($"{sender} is too busy to send a report");
         try
         {
             if (reply.IsStreamed) result = await result.ReadToEndAsync(timeout);

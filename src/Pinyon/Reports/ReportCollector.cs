@@ -1,7 +1,8 @@
 using Pinyon.Analysis;
 using Pinyon.Cluster;
+using Pinyon.FrontEnds;
 using Pinyon.Messages;
-using Pinyon.Routing;
+using Pinyon.Placement;
 
 namespace Pinyon.Reports;
 
@@ -13,7 +14,7 @@ namespace Pinyon.Reports;
 /// <param name="reporter">Creates this node's own report.</param>
 /// <param name="views">The source of the current cluster view.</param>
 /// <param name="node">The shared services of this node.</param>
-internal sealed class ReportCollector(MemberReporter reporter, ViewPublisher views, NodeContext node)
+internal sealed class ReportCollector(MemberReporter reporter, ViewPublisher views, NodeContext node) : IReportCollector
 {
     /// <summary>How long to wait for a member's report. A diagnosis also waits for the member's pings.</summary>
     public static readonly TimeSpan ReportTimeout = TimeSpan.FromSeconds(2);
@@ -22,13 +23,13 @@ internal sealed class ReportCollector(MemberReporter reporter, ViewPublisher vie
 
     private readonly Dictionary<ReportKind, Task<ClusterReport>> _running = [];
 
-    /// <summary>Creates this node's report without contacting other members.</summary>
+    /// <inheritdoc/>
     public MemberReport CreateLocalReport() => reporter.CreateReport();
 
-    /// <inheritdoc cref="MemberStatus.DescribeState"/>
+    /// <inheritdoc/>
     public string DescribeState(Member member) => MemberStatus.DescribeState(member, views.Current);
 
-    /// <summary>Divides the slots into equal ranges, and counts each member's assigned slots in each range.</summary>
+    /// <inheritdoc/>
     public IEnumerable<(Member Member, int[] Counts)> CountAssignedSlots(int rangeCount)
     {
         ClusterView view = views.Current;
@@ -41,21 +42,11 @@ internal sealed class ReportCollector(MemberReporter reporter, ViewPublisher vie
         return view.Members.Zip(counts);
     }
 
-    /// <summary>
-    /// Asks every member for its report. A member that fails or is slow gets a row with an error, and does not fail
-    /// the call.
-    /// </summary>
-    /// <param name="diagnose">
-    /// Whether every member should ping all others, and also report its group settings and open files.
-    /// </param>
-    /// <param name="cancellationToken">Stops waiting. The collection continues for other callers.</param>
+    /// <inheritdoc/>
     public Task<ClusterReport> CollectAsync(bool diagnose, CancellationToken cancellationToken) =>
         JoinCollectionAsync(diagnose ? ReportKind.Diagnosis : ReportKind.Plain).WaitAsync(cancellationToken);
 
-    /// <summary>Explains the cluster's recent behavior, from the observations of all members and clients.</summary>
-    /// <param name="seesGroup">Returns whether the reader may see a group.</param>
-    /// <param name="seesNodes">Whether the reader may see the members' problems and their clients.</param>
-    /// <param name="cancellationToken">Stops waiting. The collection continues for other callers.</param>
+    /// <inheritdoc/>
     public async Task<AnalysisReport> AnalyzeAsync(
         Func<string, bool> seesGroup, bool seesNodes, CancellationToken cancellationToken)
     {
@@ -63,7 +54,7 @@ internal sealed class ReportCollector(MemberReporter reporter, ViewPublisher vie
         return cluster.Analyze(seesGroup, seesNodes, node.TimeProvider.GetUtcNow());
     }
 
-    /// <summary>Asks every member for a report that has the input of <see cref="ClusterReport.Analyze"/>.</summary>
+    /// <inheritdoc/>
     public Task<ClusterReport> CollectObservationsAsync(CancellationToken cancellationToken) =>
         JoinCollectionAsync(ReportKind.Analysis).WaitAsync(cancellationToken);
 

@@ -1,8 +1,7 @@
 using System.Numerics;
-using Pinyon.Blocking;
 using Pinyon.Cluster;
 using Pinyon.Diagnostics;
-using Pinyon.Timing;
+using Pinyon.Primitives;
 
 namespace Pinyon.Reports;
 

@@ -1,3 +1,5 @@
+using Pinyon.FrontEnds;
+
 namespace Pinyon.Reports;
 
 /// <summary>Decides which end of a slow link is the cause: a member is slow if most of its links are.</summary>

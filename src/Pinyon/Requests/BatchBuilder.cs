@@ -9,8 +9,8 @@ namespace Pinyon.Requests;
 /// </summary>
 internal sealed class BatchBuilder(PeerItem[] items)
 {
-    /// <summary>The number of keys at which a batch is full. One more transaction still fits in a request.</summary>
-    private const int MaxKeys = OperationDefinition.MaxRequestKeys - PeerTransaction.MaxKeys;
+    /// <summary>The number of keys at which a batch is full. One more procedure still fits in a request.</summary>
+    private const int MaxKeys = OperationDefinition.MaxRequestKeys - PeerProcedure.MaxKeys;
 
     /// <summary>
     /// The size in bytes at which a batch is full and a new one is started. The last item added may take the batch over

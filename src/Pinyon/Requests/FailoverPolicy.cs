@@ -1,6 +1,7 @@
 using Pinyon.Cluster;
+using Pinyon.FrontEnds;
 using Pinyon.Messages;
-using Pinyon.Timing;
+using Pinyon.Primitives;
 
 namespace Pinyon.Requests;
 

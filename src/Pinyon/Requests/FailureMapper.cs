@@ -1,3 +1,4 @@
+using Pinyon.FrontEnds;
 using Pinyon.Messages;
 
 namespace Pinyon.Requests;
@@ -111,14 +112,14 @@ internal static class FailureMapper
         outcome.Error ?? (outcome.Result.Type is EntryType.String ? null : CreateWrongTypeException());
 
     // Returns whether the request was certainly not applied: it was never sent, or was rejected as too large or busy.
-    // For a transaction, such a rejection proves nothing, because the write may have been applied and only its large
+    // For a procedure, such a rejection proves nothing, because the write may have been applied and only its large
     // reply rejected.
     private static bool WasNotApplied(PeerException exception, in PeerItem item)
     {
         if (exception.WasNeverSent) return true;
 
         bool wasRejected = exception is { IsReplyFailure: false, Failure: PeerFailure.TooLarge or PeerFailure.Busy };
-        return wasRejected && item.Transaction is null;
+        return wasRejected && item.Procedure is null;
     }
 
     private static ItemOutcome Fail(CacheFailure failure, string message) =>

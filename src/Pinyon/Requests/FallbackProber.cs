@@ -1,6 +1,6 @@
 using Pinyon.Cluster;
 using Pinyon.Messages;
-using Pinyon.Timing;
+using Pinyon.Primitives;
 
 namespace Pinyon.Requests;
 

@@ -1,8 +1,7 @@
 using System.Text;
-using Pinyon.Entries;
-using Pinyon.Loading;
+using Pinyon.FrontEnds;
 using Pinyon.Messages;
-using Pinyon.Text;
+using Pinyon.Primitives;
 
 namespace Pinyon.Requests;
 
@@ -39,7 +38,7 @@ internal static class ItemMapper
         }
 
         IReadOnlyList<string> tags = value.Tags ?? [];
-        if (LoadResultValidator.Validate(tags) is { } error)
+        if (TagList.Validate(tags) is { } error)
         {
             throw new ArgumentException(error, nameof(value));
         }
@@ -51,8 +50,8 @@ internal static class ItemMapper
             ContentType = value.ContentType,
             IsHot = value.IsHot,
             Type = value.Type,
-            TimeToLive = ExpirationPolicy.ToMilliseconds(value.TimeToLive),
-            TimeToIdle = ExpirationPolicy.ToMilliseconds(value.TimeToIdle),
+            TimeToLive = Milliseconds.From(value.TimeToLive),
+            TimeToIdle = Milliseconds.From(value.TimeToIdle),
             Tags = tags.Count == 0
                 ? default
                 : [.. tags.Select(tag => (ReadOnlyMemory<byte>)StrictUtf8.GetBytes(tag))],
@@ -64,7 +63,7 @@ internal static class ItemMapper
 
     public static PeerItem ToTagItem(string tag)
     {
-        if (LoadResultValidator.Validate([tag]) is { } error)
+        if (TagList.Validate([tag]) is { } error)
         {
             throw new ArgumentException(error, nameof(tag));
         }

@@ -1,8 +1,8 @@
 using System.Text;
 using Pinyon.Cluster;
-using Pinyon.Diagnostics;
+using Pinyon.FrontEnds;
 using Pinyon.Messages;
-using Pinyon.Timing;
+using Pinyon.Primitives;
 
 namespace Pinyon.Requests;
 

@@ -1,4 +1,5 @@
 using Pinyon.Cluster;
+using Pinyon.FrontEnds;
 using Pinyon.Messages;
 using Pinyon.Operations;
 

@@ -1,10 +1,9 @@
-using Pinyon.Budgets;
 using Pinyon.Cluster;
-using Pinyon.Diagnostics;
+using Pinyon.FrontEnds;
 using Pinyon.Messages;
 using Pinyon.NearCaching;
+using Pinyon.Primitives;
 using Pinyon.Store;
-using Pinyon.Timing;
 
 namespace Pinyon.Requests;
 

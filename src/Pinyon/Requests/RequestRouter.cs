@@ -1,13 +1,13 @@
 using System.Buffers;
 using System.Runtime.CompilerServices;
-using Pinyon.Budgets;
 using Pinyon.Cluster;
 using Pinyon.Diagnostics;
 using Pinyon.Entries;
+using Pinyon.FrontEnds;
 using Pinyon.Messages;
 using Pinyon.NearCaching;
 using Pinyon.Operations;
-using Pinyon.Timing;
+using Pinyon.Primitives;
 
 namespace Pinyon.Requests;
 
@@ -54,17 +54,8 @@ internal sealed class RequestRouter(
     /// <summary>Serves the reads and writes that need no request.</summary>
     public LocalAccessor Local { get; } = new(localGroup, views, node);
 
-    /// <summary>The node's limit on callers that wait for another caller's load lease.</summary>
-    public required LeaseWaiterLimiter LeaseWaiters { private get; init; }
-
-    public LoadLeaseClient Leases => field ??= new(this, LeaseWaiters, node.TimeProvider);
-
-    /// <summary>The group's staleness audit, or null if it is turned off.</summary>
-    public AuditClient? Audits { get; set; }
-
-    public TransactionCoordinator CreateCoordinator(TransactionMode mode) => new(this, mode, node);
-
-    public L2Cache AsL2Cache() => new(this, node);
+    /// <summary>Runs this node's loader for the items of a request that their owners could not load.</summary>
+    public Func<RoutedRequest, CancellationToken, Task> LoadMissingAsync { private get; set; } = null!;
 
     /// <summary>Returns the deadline for a request that starts now.</summary>
     public Deadline CreateDeadline() => Deadline.After(timeout, node.TimeProvider);
@@ -72,7 +63,7 @@ internal sealed class RequestRouter(
     /// <summary>Creates a request that starts now, and gives each item's key its slot in this group.</summary>
     public RoutedRequest CreateRequest(PeerOperation operation, PeerItem[] items)
     {
-        LocalGroup.AssignSlots(items);
+        PeerItem.AssignSlots(items, LocalGroup.UsesHashTags);
         return new RoutedRequest(views.Current, operation, items, CreateDeadline());
     }
 
@@ -279,9 +270,9 @@ internal sealed class RequestRouter(
         if (!call.Operation.IsLoadLeaseOperation()) LocalGroup.Analyzer.RecordRequest(call.Deadline);
 
         // Members audit the hits that they serve, but servers do not have the loaders of their clients.
-        if (Audits is not null && node.IsClient && call is { Operation: PeerOperation.Load, Items: [var first, ..] })
+        if (node.IsClient && call is { Operation: PeerOperation.Load, Items: [var first, ..] })
         {
-            Audits.Offer(first.Key.Bytes.Span, call.Items.Length);
+            LocalGroup.Analyzer.HitSampled?.Invoke(first.Key.Bytes.Span, call.Items.Length);
         }
     }
 
@@ -352,13 +343,13 @@ internal sealed class RequestRouter(
             {
                 // After a false miss, a client that reconnects would replace a session with an empty one.
                 _ when node.IsClient && !loads => new(default, refusal),
-                PeerOperation.ReadTransaction => new(LocalGroup.Transactions.ReadBeforeJoin(call.Items[i])),
+                PeerOperation.ReadProcedure => new(LocalGroup.Procedures.ReadBeforeJoin(call.Items[i])),
                 _ when call.Operation.IsRead() => new(new PeerResult(PeerStatus.NotFound) { IsNotLoaded = loads }),
                 _ => new(default, refusal),
             };
         }
 
-        if (loads) await new LeasedLoader(this, views, node).LoadMissingAsync(call, cancellationToken);
+        if (loads) await LoadMissingAsync(call, cancellationToken);
         return false;
     }
 
@@ -405,7 +396,7 @@ internal sealed class RequestRouter(
         bool mayLoad = LocalGroup.HasLoader && !call.LoadsOnlyAtOwner;
         if (mayLoad && Array.Exists(call.Outcomes, static outcome => outcome.Result.IsNotLoaded))
         {
-            await new LeasedLoader(this, views, node).LoadMissingAsync(call, cancellationToken);
+            await LoadMissingAsync(call, cancellationToken);
         }
     }
 

@@ -1,8 +1,9 @@
 using System.Collections.Immutable;
 using Pinyon.Cluster;
+using Pinyon.FrontEnds;
 using Pinyon.Messages;
 using Pinyon.NearCaching.Leases;
-using Pinyon.Timing;
+using Pinyon.Primitives;
 
 namespace Pinyon.Requests;
 
@@ -123,7 +124,8 @@ internal sealed record RoutedRequest(
         foreach (ref readonly ItemOutcome outcome in Outcomes.AsSpan())
         {
             bool isFinal = outcome.Result.Status is PeerStatus.Found or PeerStatus.Unchanged or PeerStatus.NotFound
-                or PeerStatus.Stored or PeerStatus.Executed;
+                or PeerStatus.Stored or PeerStatus.Executed or PeerStatus.Removed or PeerStatus.Updated
+                or PeerStatus.Ok or PeerStatus.LoadOverdue;
             if (!isFinal || outcome is not { Error: null, Rank: 0 }) return false;
             if (hasLoader && outcome.Result.IsNotLoaded) return false;
         }

@@ -10,12 +10,23 @@ namespace Pinyon.Architecture.Tests.Cycles;
 /// </remarks>
 internal sealed class CycleFinder
 {
+    /// <summary>
+    /// Folders of the core whose types are separate nodes too, because they belong to several layers. A feature's
+    /// folder has the caller's side, which uses the router, and the owner's side, which the executor uses.
+    /// </summary>
+    private static readonly string[] LayeredFolders =
+    [
+        "Advanced", "Batching", "Monitoring", "FrontEnds", "Requests", "Operations",
+        "Analysis", "Invalidation", "Loading", "Replication", "Scans", "Transactions",
+    ];
+
     private readonly Dictionary<string, Dictionary<string, Usage>> _dependencies = new(StringComparer.Ordinal);
     private readonly HashSet<string> _parents;
 
     private CycleFinder(IReadOnlyCollection<Usage> usages)
     {
         _parents = [.. usages.SelectMany(usage => ParentsOf(usage.From).Concat(ParentsOf(usage.Namespace)))];
+        _parents.UnionWith(LayeredFolders.Select(folder => $"Pinyon.{folder}"));
         foreach (Usage usage in usages)
         {
             string from = NodeOf(usage.User);

@@ -6,7 +6,7 @@ namespace Pinyon.Architecture.Tests.Dependencies;
 [Trait("Tier", "integration")]
 public sealed class FolderDependencyTests
 {
-    private const string Ring = "Pinyon.Routing.*";
+    private const string Ring = "Pinyon.Placement.*";
     private const string Peers = "Pinyon.Messages.*";
     private const string Groups = "Pinyon";
     private const string Store = "Pinyon.Store.EntryStore";
@@ -34,13 +34,13 @@ public sealed class FolderDependencyTests
         new("Pinyon.Store.Shards", [Store]),
 
         // The core library: the ring depends only on the member list, not on liveness or transport.
-        new("Pinyon.Routing",
+        new("Pinyon.Placement",
             [Groups, Peers, "Pinyon.Loading.*", "Pinyon.Membership.*", "Pinyon.Store.*"],
             "Pinyon.Membership.Member", "Pinyon.Membership.MembershipSnapshot", "Pinyon.Membership.HostPort"),
-        new("Pinyon.Loading", ["Pinyon.Requests.*", "Pinyon.Operations.*"]),
+        new("Pinyon.Primitives", ["Pinyon.*"]),
         new("Pinyon.Membership",
-            [Groups, Peers, Ring, "Pinyon.Loading.*", "Pinyon.Store.*"], "Pinyon.Routing.MemberHash"),
-        new("Pinyon.Messages", [Ring, "Pinyon.Loading.*"], "Pinyon.Routing.SlotSet", "Pinyon.Routing.ReplicaSlots"),
+            [Groups, Peers, Ring, "Pinyon.Loading.*", "Pinyon.Store.*"]),
+        new("Pinyon.Messages", [Ring, "Pinyon.Loading.*"], "Pinyon.Placement.SlotSet", "Pinyon.Placement.ReplicaSlots"),
 
         // The server: a front end uses the keyspace, but no other front end and nothing behind the keyspace.
         new("Pinyon.Server.Http", ["Pinyon.Server.Resp.*", "Pinyon.Server.Admin.*", .. BehindKeyspace]),
@@ -80,17 +80,17 @@ public sealed class FolderDependencyTests
             .ShouldContain(usage => usage.From == "Pinyon.Messages" && usage.Type == "Pinyon.Membership.Member");
 
     [Theory]
-    [InlineData("Pinyon.Routing", "Pinyon.Membership.IMembership? _field;")]
-    [InlineData("Pinyon.Routing", "object M() => typeof(Messages.PeerLink);")]
-    [InlineData("Pinyon.Routing", "string M() => nameof(Pinyon.Messages.PeerLink);")]
-    [InlineData("Pinyon.Routing", "int M() => Messages.PeerLink.Limit;")]
-    [InlineData("Pinyon.Routing", "List<Messages.PeerLink[]>? _field;")]
+    [InlineData("Pinyon.Placement", "Pinyon.Membership.IMembership? _field;")]
+    [InlineData("Pinyon.Placement", "object M() => typeof(Messages.PeerLink);")]
+    [InlineData("Pinyon.Placement", "string M() => nameof(Pinyon.Messages.PeerLink);")]
+    [InlineData("Pinyon.Placement", "int M() => Messages.PeerLink.Limit;")]
+    [InlineData("Pinyon.Placement", "List<Messages.PeerLink[]>? _field;")]
     [InlineData("Pinyon.Messages", "void M() { var ring = new CacheGroup().Ring; }")]
     [InlineData("Pinyon.Messages", "object M() => new CacheGroup().Ring;")]
     [InlineData("Pinyon.Messages", "int M() => new CacheGroup().Ring.Size;")]
     [InlineData("Pinyon.Membership", "void M(CacheGroup group) { }")]
     [InlineData("Pinyon.Membership.Gossip", "void M(Messages.PeerLink link) { }")]
-    [InlineData("Pinyon.Messages", "Routing.SlotTable? _field;")]
+    [InlineData("Pinyon.Messages", "Placement.SlotTable? _field;")]
     [InlineData("Pinyon.Store.Eviction", "Pinyon.Store.EntryStore? _field;")]
     [InlineData("Pinyon.Store.Eviction", "Pinyon.Store.Shards.Shard? _field;")]
     [InlineData("Pinyon.Store.Pages", "Pinyon.Store.Entries.EntryLayout? _field;")]
@@ -102,8 +102,8 @@ public sealed class FolderDependencyTests
             .ShouldContain(fault => fault.StartsWith("Offender.cs:2: ", StringComparison.Ordinal));
 
     [Theory]
-    [InlineData("Pinyon.Routing", "Membership.Member? _field;")]
-    [InlineData("Pinyon.Routing", "string M() => \"Pinyon.Messages.PeerLink\"; // Pinyon.Messages.PeerLink")]
+    [InlineData("Pinyon.Placement", "Membership.Member? _field;")]
+    [InlineData("Pinyon.Placement", "string M() => \"Pinyon.Messages.PeerLink\"; // Pinyon.Messages.PeerLink")]
     [InlineData("Pinyon.Messages", "Membership.IMembership? _field;")]
     [InlineData("Pinyon.Store.Shards", "Entries.EntryLayout? _field;")]
     [InlineData("Pinyon.Server.Http", "Keyspace? _field;")]
@@ -116,8 +116,8 @@ public sealed class FolderDependencyTests
     private static Usage[] Usages(string folder, string member)
     {
         SourceFile world = new("World.cs", """
-            namespace Pinyon { class CacheGroup { public Routing.SlotTable Ring = new(); } }
-            namespace Pinyon.Routing { class SlotTable { public int Size; } }
+            namespace Pinyon { class CacheGroup { public Placement.SlotTable Ring = new(); } }
+            namespace Pinyon.Placement { class SlotTable { public int Size; } }
             namespace Pinyon.Messages { class PeerLink { public const int Limit = 1; } }
             namespace Pinyon.Membership { class Member; interface IMembership; }
             namespace Pinyon.Store { class EntryStore; }

@@ -1,38 +1,74 @@
-using System.Reflection.Metadata;
-using System.Reflection.PortableExecutable;
+using Microsoft.CodeAnalysis;
 
 namespace Pinyon.Architecture.Tests.Dependencies;
 
-/// <summary>Checks that front ends know cache operations, but neither the peer protocol nor the cluster.</summary>
-/// <remarks>
-/// An assembly's type references include the types that its source never names, such as the type of a <c>var</c> or a
-/// type in the signature of a called method.
-/// </remarks>
+/// <summary>Checks that front ends use the core only through its public types and its declared internal API.</summary>
+[Trait("Tier", "integration")]
 public sealed class FrontEndBoundaryTests
 {
+    /// <summary>
+    /// The API, the store's types in its signatures, and the utilities that know nothing about a cache (which
+    /// <see cref="FolderDependencyTests"/> checks).
+    /// </summary>
+    private static readonly string[] Allowed =
+    [
+        "Pinyon.FrontEnds",
+        "Pinyon.Store.EntryKey", "Pinyon.Store.StoreStatistics", "Pinyon.Store.ValuePatch", "Pinyon.Store.WriteStatus",
+        "Pinyon.Primitives",
+    ];
+
+    /// <summary>The folders and types that configure or construct a node, and so choose its parts.</summary>
+    private static readonly string[] NodeConstruction =
+    [
+        "Pinyon.AspNetCore.Configuration", "Pinyon.AspNetCore.Discovery", "Pinyon.AspNetCore.PinyonOptions",
+        "Pinyon.AspNetCore.Hosting.NodeFactory", "Pinyon.AspNetCore.Hosting.NodeSetup",
+        "Pinyon.Server.Configuration", "Pinyon.Server.ServerHost", "Pinyon.Server.StartupErrors",
+    ];
+
     [Theory]
     [InlineData("Pinyon.AspNetCore")]
     [InlineData("Pinyon.FusionCache")]
     [InlineData("Pinyon.Resp")]
     [InlineData("Pinyon.Server")]
-    public void Front_ends_use_no_type_from_the_Messages_or_Cluster_namespace(string project) =>
-        FindForbiddenTypes(project)
-            .Select(type => $"{project} uses {type}: move that code behind CacheGroup or PinyonNode")
+    public void A_front_end_uses_no_internal_type_of_the_core_outside_FrontEnds(string project) =>
+        FindForbiddenUsages(project)
+            .Where(usage => !NodeConstruction.Contains(usage.From) && !NodeConstruction.Contains($"{usage.User}"))
+            .Select(usage => $"{usage.Location} uses {usage.Type}: go through NodeApi or GroupApi")
             .ShouldBeNone();
 
-    [Fact]
-    public void The_boundary_check_detects_message_types_in_the_peer_transport() =>
-        FindForbiddenTypes("Pinyon.Peering").ShouldContain("Pinyon.Messages.PeerItem");
+    [Theory]
+    [InlineData("Pinyon.Peering", "Pinyon.Messages.PeerItem")]
+    [InlineData("Pinyon.AspNetCore", "Pinyon.Membership.Gossip.GossipMembership")]
+    public void Code_that_builds_a_node_must_use_the_core_directly(string project, string type) =>
+        FindForbiddenUsages(project).ShouldContain(usage => usage.Type == type);
 
-    private static string[] FindForbiddenTypes(string project)
+    // Even the code that constructs a node has no reason to know the view of the cluster.
+    [Theory]
+    [InlineData("Pinyon.AspNetCore")]
+    [InlineData("Pinyon.Server")]
+    public void Constructing_a_node_needs_neither_the_cluster_view_nor_messages(string project) =>
+        FindForbiddenUsages(project)
+            .Where(usage => usage.IsOf("Pinyon.Cluster.*") || usage.IsOf("Pinyon.Messages"))
+            .ShouldAllBe(usage => usage.Type == "Pinyon.Messages.IPeerTransport");
+
+    [Fact]
+    public void Every_file_of_the_core_has_the_namespace_of_its_folder() =>
+        SourceTree.Current.Product
+            .Where(file => $"{file.Folder}/".StartsWith("src/Pinyon/", StringComparison.Ordinal))
+            .Where(file => TypeFolders.NamespaceOf(file) != TypeFolders.FolderOf(file))
+            .Select(file => $"{file.Folder}/{file.Name}")
+            .ShouldBeNone();
+
+    private static IEnumerable<Usage> FindForbiddenUsages(string project)
     {
-        string assembly = SourceTree.Current.Projects.Single(each => each.Name == project).Assembly;
-        using PEReader image = new(File.OpenRead(Path.Combine(AppContext.BaseDirectory, assembly + ".dll")));
-        MetadataReader metadata = image.GetMetadataReader();
-        return [.. metadata.TypeReferences.Select(handle => $"{TypeNames.Of(metadata, handle)}").Where(IsForbidden)];
+        HashSet<TypeName> internalTypes = [.. FindInternalTypes("Pinyon"), .. FindInternalTypes("Pinyon.Store")];
+        return ProductUsages.All
+            .Where(usage => Usage.IsWithin(usage.From, project))
+            .Where(usage => internalTypes.Contains(usage.Used) && !Array.Exists(Allowed, usage.IsOf));
     }
 
-    private static bool IsForbidden(string type) =>
-        type.StartsWith("Pinyon.Messages.", StringComparison.Ordinal)
-        || type.StartsWith("Pinyon.Cluster.", StringComparison.Ordinal);
+    private static IEnumerable<TypeName> FindInternalTypes(string project) =>
+        ProductCode.Projects[project].GetSymbolsWithName(_ => true, SymbolFilter.Type)
+            .Where(type => type is { ContainingType: null, DeclaredAccessibility: not Accessibility.Public })
+            .Select(type => new TypeName(type.ContainingNamespace.ToDisplayString(), type.Name));
 }

@@ -104,7 +104,7 @@ public sealed partial class NameTests
         new RepositoryNames(
         [
             new SourceFile("src/Pinyon/Loading/Flight.cs", "namespace Pinyon.Loading; class Flight { int Join; }"),
-            new SourceFile("src/Pinyon/Routing/Slot.cs", "namespace Pinyon.Routing; class Slot { int Stripe; }"),
+            new SourceFile("src/Pinyon/Placement/Slot.cs", "namespace Pinyon.Placement; class Slot { int Stripe; }"),
             new SourceFile("a.proto", "service Peers { rpc GetMany(A) returns (B); } message A { int32 copy_ms = 1; }"),
         ]));
 

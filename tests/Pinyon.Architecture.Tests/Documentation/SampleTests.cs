@@ -13,7 +13,7 @@ public sealed class SampleTests
         using Microsoft.AspNetCore.Builder; using Microsoft.Extensions.DependencyInjection;
         using Microsoft.Extensions.Hosting; using Microsoft.Extensions.Logging;
         using Microsoft.Extensions.Caching.Hybrid; using Pinyon;
-        using Pinyon.Advanced; using Pinyon.Batching; using Pinyon.Clustering; using Pinyon.Monitoring;
+        using Pinyon.Advanced; using Pinyon.Batching; using Pinyon.Membership; using Pinyon.Monitoring;
 
         internal static class Sample
         {

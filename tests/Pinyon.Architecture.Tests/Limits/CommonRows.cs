@@ -35,7 +35,7 @@ internal static class CommonRows
         {
             Topic = LimitTopic.Common,
             Resource = "Tags of an entry",
-            Bound = "{LoadResultValidator.MaxTags}, of {LoadResultValidator.MaxTagBytes} bytes each",
+            Bound = "{TagList.MaxTags}, of {TagList.MaxTagBytes} bytes each",
             WhenFull = "The write is rejected",
             Test = "KeyCommandTests.Deleting_by_tag_or_prefix_invalidates_keys_on_every_node",
         },
@@ -68,9 +68,9 @@ internal static class CommonRows
         {
             Topic = LimitTopic.Common,
             Resource = "Transaction",
-            Bound = "{PeerTransaction.MaxKeys} keys, or fewer in a small container",
+            Bound = "{PeerProcedure.MaxKeys} keys, or fewer in a small container",
             WhenFull = "The transaction is rejected as too large, and changes nothing",
-            Test = "TransactionViewTests.A_transaction_with_too_many_keys_is_refused",
+            Test = "ProcedureViewTests.A_transaction_with_too_many_keys_is_refused",
         },
         new()
         {

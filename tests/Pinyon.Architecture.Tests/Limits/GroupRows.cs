@@ -10,14 +10,14 @@ internal static class GroupRows
             Topic = LimitTopic.DotNet,
             Resource = ".NET clients of one server",
             Bound = "Three quarters of the limit on peer connections",
-            Time = "A silent client counts for {ClientRegistry.HeartbeatTimeout}",
+            Time = "A silent client counts for {ClientNodeRegistry.HeartbeatTimeout}",
             WhenFull = "Further clients are refused, and keep trying",
             Test = "ClientHostingTests.A_client_beyond_the_limit_is_refused_until_another_disconnects",
         },
         new()
         {
             Resource = "Backplane messages that a client remembers, to deliver each of them once",
-            Bound = "{ClientRequestHandler.MaxRecentMessages}",
+            Bound = "{ClientNodeRequestHandler.MaxRecentMessages}",
             WhenFull = "The oldest message is forgotten",
             Test = "ClientTests.Each_message_arrives_once_even_beyond_the_deduplication_window",
         },

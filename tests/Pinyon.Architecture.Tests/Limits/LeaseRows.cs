@@ -20,7 +20,7 @@ internal static class LeaseRows
             Bound = "{MemoryPlan.MaxLeaseWaiters}, or fewer in a small container or with keys above "
                 + "{LeaseWaiterLimiter.KeyBytesPerPermit:bytes}, and at most half of a server's connections and gRPC "
                 + "calls",
-            Time = "Each waits for up to about {LoadLeaseClient.WaitTimeout}",
+            Time = "Each waits for up to about {LoadLeaseRequester.WaitTimeout}",
             WhenFull = "Further callers that would have to wait fail as busy",
             Test = "GetOrLeaseTests.Waiters_beyond_the_limit_fail_as_busy_while_other_keys_can_be_leased",
         },

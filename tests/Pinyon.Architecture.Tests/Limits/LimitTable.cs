@@ -48,7 +48,7 @@ internal static class LimitTable
             Resource = "Peer connections, from members and .NET clients",
             Bound = "{PeeringOptions.MaxConnections}, or 1/{FileDescriptorBudget.PeerDivisor} of the open file limit "
                 + "if that is lower; 1/8 of that for unauthenticated connections from unknown addresses",
-            Time = "The handshake may take {ServerConnection.HandshakeTimeout}",
+            Time = "The handshake may take {InboundConnection.HandshakeTimeout}",
             WhenFull = "The oldest connection is closed; connections from members are closed last",
             Shown = ["node.peerPort.peerConnections", "node.peerPort.closed"],
             Test = "PeerListenerTests.A_connection_beyond_the_limit_closes_the_oldest_connection",
@@ -128,9 +128,9 @@ internal static class LimitTable
         new()
         {
             Resource = "Temporary connections for gossip messages, to addresses that other nodes can choose",
-            Bound = "{GossipClient.MaxConcurrentSends}, of which {GossipClient.MaxSendsToUnknownMembers} may go to "
+            Bound = "{GossipTransport.MaxConcurrentSends}, of which {GossipTransport.MaxSendsToUnknownMembers} may go to "
                 + "unknown members",
-            Time = "{GossipClient.SendTimeout}",
+            Time = "{GossipTransport.SendTimeout}",
             WhenFull = "Further messages that need a temporary connection are not sent",
             Test = "GossipTransportTests.At_the_concurrency_limit_gossip_to_unknown_members_is_skipped_first",
         },
@@ -160,7 +160,7 @@ internal static class LimitTable
         new()
         {
             Resource = "Unread replies on one peer connection",
-            Bound = "{RequestServer.MaxUnreadBytes:bytes}, plus the replies of requests that have already started",
+            Bound = "{Responder.MaxUnreadBytes:bytes}, plus the replies of requests that have already started",
             Time = "{FrameWriter.WriteTimeout} for each {FrameWriter.MaxWriteBytes:bytes}",
             WhenFull = "Further requests for values wait; the connection is closed if a write times out",
             Shown = ["node.peerPort.bufferedBytes", "node.peerPort.closed"],
@@ -186,7 +186,7 @@ internal static class LimitTable
         new()
         {
             Resource = "Requests queued for a member or client that is not reading them",
-            Bound = "{RequestClient.MaxQueuedBytes:bytes}",
+            Bound = "{Requester.MaxQueuedBytes:bytes}",
             Time = "{--request-timeout}",
             WhenFull = "Further requests to that member fail as busy",
             Shown = ["node.peerErrors"],

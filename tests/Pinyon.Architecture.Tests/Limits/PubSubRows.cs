@@ -9,7 +9,7 @@ internal static class PubSubRows
         {
             Topic = LimitTopic.Redis,
             Resource = "A published message",
-            Bound = "{PubSubService.MaxPayloadBytes:bytes}, and {PubSubService.MaxChannelLength:bytes} for its channel",
+            Bound = "{IPubSub.MaxPayloadBytes:bytes}, and {IPubSub.MaxChannelLength:bytes} for its channel",
             WhenFull = "The command fails",
             Test = "PubSubTests.PUBLISH_accepts_messages_up_to_the_size_limit_and_no_larger",
         },
@@ -18,14 +18,14 @@ internal static class PubSubRows
             Topic = LimitTopic.Redis,
             Resource = "Subscriptions of all clients of a node",
             Bound = "Half the size of the buffer memory, at {Subscriber.BytesPerSubscription} bytes plus the name for "
-                + "each subscription; {SubscriptionTable.MaxPatternBytes:bytes} of distinct patterns",
+                + "each subscription; {ISubscriptionTable.MaxPatternBytes:bytes} of distinct patterns",
             WhenFull = "The subscription gets an error",
             Test = "PubSubTests.Subscriptions_over_the_limit_fail_until_a_subscriber_disconnects",
         },
         new()
         {
             Resource = "Channels in one `PUBSUB` command",
-            Bound = "{SubscriptionCollector.MaxCountedChannels} to count; from each other member, a list as large as "
+            Bound = "{ISubscriptionCollector.MaxCountedChannels} to count; from each other member, a list as large as "
                 + "a replication stream",
             Time = "The request timeout",
             WhenFull = "The command fails",
@@ -52,7 +52,7 @@ internal static class PubSubRows
         {
             Topic = LimitTopic.Redis,
             Resource = "Prefixes under `CLIENT TRACKING`",
-            Bound = "{KeyWatcher.MaxPrefixes} of {PeerItem.MaxPrefixLength} bytes",
+            Bound = "{IKeyWatcher.MaxPrefixes} of {PeerItem.MaxPrefixLength} bytes",
             WhenFull = "`CLIENT TRACKING` fails",
             Test = "TrackingTests.Too_many_or_overlapping_BCAST_prefixes_are_refused",
         },

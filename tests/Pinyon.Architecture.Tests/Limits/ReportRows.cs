@@ -46,7 +46,7 @@ internal static class ReportRows
         new()
         {
             Resource = "Audits of a group on a node",
-            Bound = "One at a time, of up to {StalenessAuditor.MaxValueBytes:bytes}",
+            Bound = "One at a time, of up to {IStalenessAuditor.MaxValueBytes:bytes}",
             Time = "At least {StalenessAuditor.IntervalMilliseconds:ms} apart",
             WhenFull = "Further hits are not audited",
             Test = "AuditTests.Audits_follow_the_configured_ratio_up_to_two_per_second",

@@ -10,7 +10,7 @@ internal static class RespCommandRows
             Topic = LimitTopic.Transactions,
             Resource = "Commands and keys of one `MULTI`",
             Bound = "One for every {RespOptions.BytesPerTransactionKey:bytes} of `--max-body`, from "
-                + "{RespOptions.MinTransactionKeys} to {PeerTransaction.MaxKeys}. All commands together must fit in "
+                + "{RespOptions.MinTransactionKeys} to {PeerProcedure.MaxKeys}. All commands together must fit in "
                 + "`--max-body`",
             WhenFull = "The command gets an error, and `EXEC` answers `EXECABORT`",
             Test = "TransactionCommandTests.A_transaction_that_exceeds_its_limits_aborts_and_frees_its_memory",
@@ -77,7 +77,7 @@ internal static class RespCommandRows
         {
             Topic = LimitTopic.Transactions,
             Resource = "Waiting for a key that a transaction has locked",
-            Bound = "About {LockManager.DefaultTimeout}, or {TransactionCoordinator.Timeout} for another transaction",
+            Bound = "About {TransactionLockManager.DefaultTimeout}, or {TransactionCoordinator.Timeout} for another transaction",
             WhenFull = "The request fails as busy (`TRYAGAIN`), and changes nothing",
             Test = "IsolationTests.Requests_that_are_blocked_by_an_endless_script_time_out",
         },

@@ -30,9 +30,9 @@ internal static class RespServerRows
         new()
         {
             Resource = "Requests to other members for `CLUSTER SLOTS` and its relatives",
-            Bound = "One ping of each member every {ClientAddressDirectory.RefreshInterval}, and one report every "
+            Bound = "One ping of each member every {RedisClusterDirectory.RefreshInterval}, and one report every "
                 + "{ClusterPortLookup.Lifetime}, or every {ClusterPortLookup.RetryDelay} while a member is joining",
-            Time = "{ClientAddressDirectory.RefreshTimeout}",
+            Time = "{RedisClusterDirectory.RefreshTimeout}",
             WhenFull = "The command uses the addresses that the node already knows",
             Test = "ClusterModeTests.CLUSTER_SLOTS_replies_promptly_and_omits_a_frozen_member",
         },

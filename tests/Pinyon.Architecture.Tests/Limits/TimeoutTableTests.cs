@@ -27,13 +27,13 @@ public sealed partial class TimeoutTableTests
         "UnstoredCopyCounter", "ViewPublisher", "BatchScheduler",
 
         // Timers of Redis's cluster mode, which the page of limits lists.
-        "ClientAddressDirectory", "ClusterPortLookup",
+        "RedisClusterDirectory", "ClusterPortLookup",
 
         // The ranges of timers and numbers.
         "ItemMapper.MaxMilliseconds", "MemoryBudget.MaxTimeout",
 
         // Copies of a listed constant in another unit.
-        "GossipMembership.JoinTimeout", "LoadLeaseClient.MaxDuration", "ReplicationSender.TombstoneLifetime",
+        "GossipMembership.JoinTimeout", "LoadLeaseRequester.MaxDuration", "ReplicationSender.TombstoneLifetime",
     ];
 
     private static string PagePath => Path.Combine(SourceTree.Current.Root, "docs/internals/peer-protocol.md");

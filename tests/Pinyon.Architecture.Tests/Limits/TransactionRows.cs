@@ -11,7 +11,7 @@ internal static class TransactionRows
             Resource = "Result of one transaction, and the bytes that it reads from one value",
             Bound = "64 MB plus 64 KB, or less in a small container",
             WhenFull = "The caller gets an error instead of the result. The transaction's writes stay",
-            Test = "TransactionRoutingTests.A_transaction_that_exceeds_the_message_budget_reports_whether_it_ran",
+            Test = "ProcedureRoutingTests.A_transaction_that_exceeds_the_message_budget_reports_whether_it_ran",
         },
         new()
         {
@@ -35,7 +35,7 @@ internal static class TransactionRows
             Resource = "Missing keys under `WATCH` in a group",
             Bound = "65,536, or less in a small container",
             WhenFull = "The key that was watched first counts as changed",
-            Test = "TransactionViewTests.The_oldest_change_stamp_is_invalidated_when_the_limit_is_exceeded",
+            Test = "ProcedureViewTests.The_oldest_change_stamp_is_invalidated_when_the_limit_is_exceeded",
         },
         new()
         {

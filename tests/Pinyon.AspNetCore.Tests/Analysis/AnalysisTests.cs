@@ -1,6 +1,6 @@
 using System.Globalization;
 using Microsoft.Extensions.Caching.Hybrid;
-using Pinyon.Analysis;
+using Pinyon.FrontEnds;
 using Pinyon.Testing;
 
 namespace Pinyon.AspNetCore.Tests.Analysis;
@@ -280,7 +280,7 @@ public sealed class AnalysisTests
             await cluster.Nodes[0].GetGroup("g1").GetAsync("secret:1");
 
             AnalysisReport report =
-                await cluster.Nodes[0].Node.Reports.AnalyzeAsync(name => name == "g0", seesNodes: false, default);
+                await cluster.Nodes[0].Node.Api.Reports.AnalyzeAsync(name => name == "g0", seesNodes: false, default);
 
             (report.Groups.Single().Name, report.Traffic.Reads).ShouldBe(("g0", 1));
         });

@@ -1,5 +1,6 @@
-using Pinyon.Analysis;
+using Pinyon.FrontEnds;
 using Pinyon.Testing;
+using Pinyon.TestKit;
 
 namespace Pinyon.AspNetCore.Tests.Analysis;
 
@@ -103,7 +104,7 @@ public sealed class AuditTests
         await cluster.AddAsync(pinyon => pinyon.AddHybridCache());
         await cluster.PassAsync(120);
 
-        cluster.Nodes.ShouldAllBe(node => node.Node.GroupProblem == null);
+        cluster.Nodes.ShouldAllBe(node => node.Node.FindProblem(HealthProblem.Groups) == null);
     });
 
     private static void Run(double ratio, Func<VirtualCluster, Task> test) => VirtualCluster.Run(

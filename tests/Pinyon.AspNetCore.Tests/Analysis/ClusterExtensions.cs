@@ -1,5 +1,5 @@
 using Microsoft.Extensions.DependencyInjection;
-using Pinyon.Analysis;
+using Pinyon.FrontEnds;
 using Pinyon.Testing;
 
 namespace Pinyon.AspNetCore.Tests.Analysis;
@@ -7,7 +7,7 @@ namespace Pinyon.AspNetCore.Tests.Analysis;
 internal static class ClusterExtensions
 {
     public static Task<AnalysisReport> AnalyzeAsync(this VirtualNode node) =>
-        node.Node.Reports.AnalyzeAsync(_ => true, seesNodes: true, CancellationToken.None);
+        node.Node.Api.Reports.AnalyzeAsync(_ => true, seesNodes: true, CancellationToken.None);
 
     public static Task<AnalysisReport> AnalyzeAsync(this VirtualCluster cluster) => cluster.Nodes[0].AnalyzeAsync();
 

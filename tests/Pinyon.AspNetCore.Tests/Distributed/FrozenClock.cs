@@ -1,5 +1,5 @@
 using Microsoft.Extensions.Time.Testing;
-using Pinyon.Timing;
+using Pinyon.Primitives;
 
 namespace Pinyon.AspNetCore.Tests.Distributed;
 

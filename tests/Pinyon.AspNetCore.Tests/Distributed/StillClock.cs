@@ -1,6 +1,6 @@
 using Microsoft.Extensions.Internal;
 using Microsoft.Extensions.Time.Testing;
-using Pinyon.Timing;
+using Pinyon.Primitives;
 
 namespace Pinyon.AspNetCore.Tests.Distributed;
 

@@ -1,4 +1,6 @@
 using Microsoft.Extensions.Options;
+using Pinyon.FrontEnds;
+using Pinyon.TestKit;
 using Pinyon.TestKit.Processes;
 
 namespace Pinyon.AspNetCore.Tests.Hosting;
@@ -31,7 +33,7 @@ public sealed class AutomaticPortTests : IDisposable
 
         next.Node.Self.Name.ShouldBe($"web-{next.Node.Self.Address.Port}");
         foreach (string key in keys) (await next.Node.GetGroup("default").GetAsync(key, Token)).ShouldNotBeNull();
-        next.Node.MembershipProblem.ShouldBeNull();
+        next.Node.FindProblem(HealthProblem.Membership).ShouldBeNull();
     }
 
     [Fact]

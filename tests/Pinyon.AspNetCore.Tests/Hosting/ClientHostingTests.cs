@@ -2,6 +2,7 @@ using Microsoft.Extensions.Caching.Hybrid;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Options;
+using Pinyon.FrontEnds;
 using Pinyon.Peering;
 using Pinyon.TestKit;
 using Pinyon.TestKit.Processes;
@@ -95,9 +96,10 @@ public sealed class ClientHostingTests : IDisposable
             (await CheckHealthAsync(clients[9])).Description!.ShouldContain("at most 9 clients");
             await Wait.UntilAsync(() => clients[9].Node.Statistics.LinksDown == 1);
             server.Node.Statistics.PeerPort.ClientConnections.ShouldBe(9);
-            server.Node.Reports.CreateLocalReport().Problems.ShouldHaveSingleItem().Message.ShouldContain("ulimit -n");
+            server.Node.Api.Reports.CreateLocalReport().Problems
+                .ShouldHaveSingleItem().Message.ShouldContain("ulimit -n");
             clients[0].Dispose();
-            await Wait.UntilAsync(() => clients[9].Node.MembershipProblem is null);
+            await Wait.UntilAsync(() => clients[9].Node.FindProblem(HealthProblem.Membership) is null);
         }
         finally
         {

@@ -1,5 +1,7 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Options;
+using Pinyon.FrontEnds;
+using Pinyon.TestKit;
 using Pinyon.TestKit.Processes;
 
 namespace Pinyon.AspNetCore.Tests.Hosting;
@@ -27,7 +29,7 @@ public sealed class ClusterIdentityTests
         await ownGroup.SetAsync(key, new CacheValue(new byte[200_000]), Token);
 
         (await foreignGroup.GetAsync(key, Token)).ShouldNotBeNull().Bytes.ToArray().ShouldBe("foreign"u8.ToArray());
-        own.Node.ForeignNodeProblem.ShouldNotBeNull().ShouldContain(reason);
+        own.Node.FindProblem(HealthProblem.ForeignNode).ShouldNotBeNull().ShouldContain(reason);
     }
 
     [Fact]
@@ -43,7 +45,8 @@ public sealed class ClusterIdentityTests
 
         await own.Node.GetGroup("default").SetAsync(key, new CacheValue("own"u8.ToArray()), Token);
 
-        own.Node.ForeignNodeProblem.ShouldNotBeNull().ShouldContain("belongs to another cluster with the same name");
+        own.Node.FindProblem(HealthProblem.ForeignNode)
+            .ShouldNotBeNull().ShouldContain("belongs to another cluster with the same name");
     }
 
     [Theory]

@@ -3,7 +3,9 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Pinyon.AspNetCore.Monitoring;
 using Pinyon.AspNetCore.Tests.Hybrid;
+using Pinyon.FrontEnds;
 using Pinyon.Testing;
+using Pinyon.TestKit;
 
 namespace Pinyon.AspNetCore.Tests.Hosting;
 
@@ -22,7 +24,8 @@ public sealed class LateJoinTests
             CacheGroup group = node.GetGroup();
 
             GetStatus(node).ShouldBe("waiting");
-            node.Node.MembershipProblem.ShouldNotBeNull().ShouldMatch("1 of the 2 members.*publishNotReadyAddresses");
+            node.Node.FindProblem(HealthProblem.Membership)
+                .ShouldNotBeNull().ShouldMatch("1 of the 2 members.*publishNotReadyAddresses");
             (await group.GetAsync("k", Token)).ShouldBeNull();
             await ShouldBeRefusedAsync(group.SetAsync("k", new CacheValue(new byte[1]), Token).AsTask());
             await ShouldBeRefusedAsync(group.IncrementAsync("k", 1, cancellationToken: Token).AsTask());

@@ -71,7 +71,7 @@ public sealed class LifecycleTests
         NodeHostedService service = second.Services.GetServices<IHostedService>().OfType<NodeHostedService>().Single();
 
         service.LeaveAsync().IsCompleted.ShouldBeTrue("only a node that has begun to join has to leave");
-        first.Node.Membership.ShouldBeOfType<GossipMembership>().Current.Members.ShouldHaveSingleItem();
+        first.Node.Api.Membership.ShouldBeOfType<GossipMembership>().Current.Members.ShouldHaveSingleItem();
         await group.ClearAsync(Token);
 
         foreach (string key in Keys) (await GroupOf(first).GetAsync(key, Token)).ShouldBeNull();

@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Options;
+using Pinyon.FrontEnds;
 using Pinyon.Testing;
 using Pinyon.TestKit;
 using Pinyon.TestKit.Processes;
@@ -15,11 +16,12 @@ public sealed class MinMembersTests
         using Application first = new(null, "Pinyon:Name=a", $"Pinyon:PeerEndpoint={seed}", "Pinyon:MinMembers=2");
         using Application second = new(null, "Pinyon:PeerEndpoint=0", $"Pinyon:Seeds={seed}");
         await first.StartAsync();
-        first.Node.MembershipProblem.ShouldNotBeNull().ShouldContain("reaches 1 of the 2 members that MinMembers");
+        first.Node.FindProblem(HealthProblem.Membership)
+            .ShouldNotBeNull().ShouldContain("reaches 1 of the 2 members that MinMembers");
 
         await second.StartAsync();
 
-        await Wait.UntilAsync(() => first.Node.MembershipProblem is null);
+        await Wait.UntilAsync(() => first.Node.FindProblem(HealthProblem.Membership) is null);
     }
 
     [Fact]
@@ -30,7 +32,7 @@ public sealed class MinMembersTests
 
         await app.StartAsync();
 
-        app.Node.MembershipProblem.ShouldNotBeNull().ShouldContain("reaches 1 of the 2 members");
+        app.Node.FindProblem(HealthProblem.Membership).ShouldNotBeNull().ShouldContain("reaches 1 of the 2 members");
     }
 
     [Fact]
@@ -40,14 +42,14 @@ public sealed class MinMembersTests
         {
             var node = cluster.Nodes[0].Get<PinyonNode>();
             await cluster.AdvanceAsync(TimeSpan.FromMinutes(1));
-            node.MembershipProblem.ShouldBeNull();
+            node.FindProblem(HealthProblem.Membership).ShouldBeNull();
 
             cluster.Partition(cluster.Nodes[1]);
             await cluster.AdvanceAsync(TimeSpan.FromSeconds(8));
-            node.MembershipProblem.ShouldNotBeNull().ShouldContain("reaches 1 of the 2 members");
+            node.FindProblem(HealthProblem.Membership).ShouldNotBeNull().ShouldContain("reaches 1 of the 2 members");
 
             await cluster.HealAsync();
-            node.MembershipProblem.ShouldBeNull();
+            node.FindProblem(HealthProblem.Membership).ShouldBeNull();
         });
     }
 
@@ -59,7 +61,8 @@ public sealed class MinMembersTests
 
         await app.StartAsync();
 
-        app.Node.MembershipProblem.ShouldNotBeNull().ShouldContain("no member replies at its seeds");
+        app.Node.FindProblem(HealthProblem.Membership)
+            .ShouldNotBeNull().ShouldContain("no member replies at its seeds");
     }
 
     [Fact]

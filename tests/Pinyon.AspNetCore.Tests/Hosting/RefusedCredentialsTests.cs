@@ -1,5 +1,6 @@
 using System.Net;
 using Pinyon.AspNetCore.Monitoring;
+using Pinyon.FrontEnds;
 using Pinyon.TestKit;
 using Pinyon.TestKit.Processes;
 
@@ -30,7 +31,8 @@ public sealed class RefusedCredentialsTests : IDisposable
         await newcomer.StartAsync();
 
         GetStatus(newcomer).ShouldBe("waiting");
-        newcomer.Node.MembershipProblem.ShouldNotBeNull().ShouldMatch($"credentials.*:{_memberPort}");
+        newcomer.Node.FindProblem(HealthProblem.Membership)
+            .ShouldNotBeNull().ShouldMatch($"credentials.*:{_memberPort}");
         newcomer.Log.ShouldContain(line => line.Contains("credentials", StringComparison.Ordinal));
         GetStatus(member).ShouldBe("ready");
     }

@@ -3,6 +3,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Options;
 using Pinyon.Testing;
+using Pinyon.TestKit;
 
 namespace Pinyon.AspNetCore.Tests.Hybrid;
 

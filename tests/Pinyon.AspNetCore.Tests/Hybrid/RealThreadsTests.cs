@@ -1,7 +1,7 @@
 using Microsoft.Extensions.DependencyInjection;
 using Pinyon.AspNetCore.Hybrid.Calls;
 using Pinyon.AspNetCore.Tests.Distributed;
-using Pinyon.Timing;
+using Pinyon.Primitives;
 
 namespace Pinyon.AspNetCore.Tests.Hybrid;
 

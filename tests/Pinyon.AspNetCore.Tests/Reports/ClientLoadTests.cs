@@ -1,4 +1,5 @@
 using Pinyon.Analysis;
+using Pinyon.FrontEnds;
 using Pinyon.Testing;
 
 namespace Pinyon.AspNetCore.Tests.Reports;
@@ -39,5 +40,5 @@ public sealed class ClientLoadTests
         });
 
     private static async Task<IReadOnlyList<ClientLoad>> AnalyzeAsync(VirtualCluster cluster, bool seesNodes = true) =>
-        (await cluster.Nodes[0].Node.Reports.AnalyzeAsync(_ => true, seesNodes, CancellationToken.None)).Clients;
+        (await cluster.Nodes[0].Node.Api.Reports.AnalyzeAsync(_ => true, seesNodes, CancellationToken.None)).Clients;
 }

@@ -1,5 +1,6 @@
 using System.Text;
 using System.Text.Json.Nodes;
+using Pinyon.FrontEnds;
 using Pinyon.Messages;
 using Pinyon.Reports;
 using Pinyon.Testing;
@@ -79,7 +80,7 @@ public sealed class MemberReportTests
     public void A_report_limits_the_number_and_length_of_hot_keys() =>
         VirtualCluster.Run(1, AddSixGroups, async cluster =>
         {
-            foreach (string name in cluster.Nodes[0].Node.GroupNames)
+            foreach (string name in cluster.Nodes[0].Node.Api.Groups.Names)
             {
                 for (int i = 0; i < 12; i++)
                 {
@@ -90,7 +91,7 @@ public sealed class MemberReportTests
                 }
             }
 
-            IReadOnlyList<GroupReport> groups = cluster.Nodes[0].Node.Reports.CreateLocalReport().Groups;
+            IReadOnlyList<GroupReport> groups = cluster.Nodes[0].Node.Api.Reports.CreateLocalReport().Groups;
 
             groups[3].HotKeys.Count.ShouldBe(10);
             groups.Sum(group => group.HotKeys.Count).ShouldBe(50);
@@ -149,7 +150,7 @@ public sealed class MemberReportTests
         int reports = 0;
         AddSource(cluster.Nodes[1], report => report with { UptimeMs = ++reports });
         using var cancellation = new CancellationTokenSource();
-        Task<ClusterReport> first = cluster.Nodes[0].Node.Reports.CollectAsync(diagnose: false, cancellation.Token);
+        Task<ClusterReport> first = cluster.Nodes[0].Node.Api.Reports.CollectAsync(diagnose: false, cancellation.Token);
         Task<ClusterReport[]> others = Task.WhenAll(Enumerable.Range(0, 100).Select(_ => CollectAsync(cluster)));
 
         cancellation.Cancel();
@@ -165,7 +166,7 @@ public sealed class MemberReportTests
         PeerReply[] replies = await Task.WhenAll(Enumerable.Range(0, 10).Select(_ => RequestAsync()));
 
         replies.Count(reply => reply.Results[0].Status is PeerStatus.Busy).ShouldBe(2);
-        (await RequestAsync()).Results[0].Status.ShouldBe(PeerStatus.Found);
+        (await RequestAsync()).Results[0].Status.ShouldBe(PeerStatus.Ok);
 
         Task<PeerReply> RequestAsync() => cluster.Nodes[0].Node.Handler
             .HandleAsync(ReportCodec.CreateRequest(ReportKind.Diagnosis, clock: 0), CancellationToken.None).AsTask();
@@ -250,7 +251,7 @@ public sealed class MemberReportTests
     private static void Run(Func<VirtualCluster, Task> test) => VirtualCluster.Run(3, _ => { }, test);
 
     private static Task<ClusterReport> CollectAsync(VirtualCluster cluster, bool diagnose = false) =>
-        cluster.Nodes[0].Node.Reports.CollectAsync(diagnose, CancellationToken.None);
+        cluster.Nodes[0].Node.Api.Reports.CollectAsync(diagnose, CancellationToken.None);
 
     private static void AddSource(VirtualNode node, Func<MemberReport, MemberReport> change) =>
         node.Node.Reporter.AddSource(new ChangingSource(change));

@@ -1,4 +1,4 @@
-using Pinyon.Analysis;
+using Pinyon.FrontEnds;
 using Pinyon.Reports;
 using Pinyon.Testing;
 
@@ -23,7 +23,7 @@ public sealed class SlowMemberTests
             {
                 AnalysisFinding finding = (await AnalyzeAsync(node)).ShouldHaveSingleItem();
                 (finding.Code, finding.Subject).ShouldBe(("slow_member", "node2"));
-                node.Node.Reports.CreateLocalReport().Status.ShouldBe("ready");
+                node.Node.Api.Reports.CreateLocalReport().Status.ShouldBe("ready");
             }
 
             GetProblems(cluster.Nodes[1]).ShouldHaveSingleItem().Message.ShouldStartWith("node2 is slow");
@@ -117,7 +117,7 @@ public sealed class SlowMemberTests
     [Fact]
     public void Refused_connections_on_two_members_cause_one_finding_for_a_minute() => Run(3, async cluster =>
     {
-        foreach (VirtualNode node in cluster.Nodes.Skip(1)) node.Node.Refusals.OnConnectionRefused();
+        foreach (VirtualNode node in cluster.Nodes.Skip(1)) node.Node.Api.Health.Refusals.OnConnectionRefused();
         await cluster.AdvanceAsync(TimeSpan.FromSeconds(59));
 
         (await AnalyzeAsync(cluster.Nodes[0])).ShouldHaveSingleItem().Message.ShouldStartWith("On node2, node3: ");
@@ -128,10 +128,10 @@ public sealed class SlowMemberTests
     private static void Run(int size, Func<VirtualCluster, Task> test) => VirtualCluster.Run(size, _ => { }, test);
 
     private static IReadOnlyList<HealthProblem> GetProblems(VirtualNode node) =>
-        node.Node.Reports.CreateLocalReport().Problems;
+        node.Node.Api.Reports.CreateLocalReport().Problems;
 
     private static async Task<IReadOnlyList<AnalysisFinding>> AnalyzeAsync(VirtualNode node, bool seesNodes = true) =>
-        (await node.Node.Reports.AnalyzeAsync(_ => true, seesNodes, CancellationToken.None)).Findings;
+        (await node.Node.Api.Reports.AnalyzeAsync(_ => true, seesNodes, CancellationToken.None)).Findings;
 
     private sealed class OversizedSource : IReportSource
     {

@@ -1,5 +1,5 @@
 using System.Text.Json;
-using Pinyon.Analysis;
+using Pinyon.FrontEnds;
 
 namespace Pinyon.Cli.Tests.Analyze;
 

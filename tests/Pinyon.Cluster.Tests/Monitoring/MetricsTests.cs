@@ -7,7 +7,7 @@ using Microsoft.AspNetCore.Routing;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Time.Testing;
 using OpenTelemetry.Metrics;
-using Pinyon.Timing;
+using Pinyon.Primitives;
 
 namespace Pinyon.Cluster.Tests.Monitoring;
 

@@ -1,8 +1,9 @@
 using System.Buffers;
 using System.Text;
+using Pinyon.FrontEnds;
 using Pinyon.Messages;
 using Pinyon.Peering.Codecs;
-using Pinyon.Routing;
+using Pinyon.Placement;
 using Pinyon.Store;
 
 namespace Pinyon.Peering.Tests.Codecs;
@@ -39,7 +40,7 @@ internal static class Messages
         int count = operation switch
         {
             PeerOperation.RenewReadLease => 0,
-            _ when operation.IsTransaction() => random.Next(1, 5),
+            _ when operation.IsProcedure() => random.Next(1, 5),
             PeerOperation.Clear or PeerOperation.Update or PeerOperation.Scan or PeerOperation.ExchangeSlotStatus
                 or >= PeerOperation.DropEntries => 1,
             PeerOperation.Invalidate => random.Next(10),
@@ -69,8 +70,8 @@ internal static class Messages
             text.Append($" {item.State} {item.Update} {scan?.Cursor} {scan?.Count} {scan?.CountOnly} ");
             text.Append($"{scan?.ReturnsEntries} {item.ReadOptions} {ListsOf(item.Detail)} ");
             text.Append(HexOf(scan?.Pattern ?? default));
-            text.Append($" {item.Transaction} ");
-            text.AppendJoin(',', item.Transaction?.Keys.Select(key => HexOf(key.Bytes)) ?? []);
+            text.Append($" {item.Procedure} ");
+            text.AppendJoin(',', item.Procedure?.Keys.Select(key => HexOf(key.Bytes)) ?? []);
         }
 
         return text.ToString();
@@ -127,7 +128,7 @@ internal static class Messages
             PeerOperation.Update => item with { Update = AnyUpdate(random) },
             PeerOperation.Scan => item with { Scan = AnyScan(random) },
             PeerOperation.Replicate => item with { State = AnyState(random) },
-            _ when operation.IsTransaction() => item with { Transaction = AnyTransaction(random, item.Key) },
+            _ when operation.IsProcedure() => item with { Procedure = AnyTransaction(random, item.Key) },
             _ => item with { Detail = AnyItemDetail(random, operation) },
         };
     }
@@ -186,7 +187,7 @@ internal static class Messages
             MissCause = (MissCause)random.Next(5),
             MissingSeconds = (uint)random.Next(),
         },
-        4 => new TransactionSize(random.Next()),
+        4 => new ProcedureSize(random.Next()),
         5 => new LoadLeaseGrant(AnyNumber(random), IsYes(random), IsYes(random)),
         6 => new SubscriberCount(random.Next()),
         7 => AnyNames(random),
@@ -274,10 +275,10 @@ internal static class Messages
         return new PeerUpdate(kind, (long)AnyNumber(random));
     }
 
-    private static PeerTransaction AnyTransaction(Random random, CacheKey first)
+    private static PeerProcedure AnyTransaction(Random random, CacheKey first)
     {
         CacheKey[] keys = [first, .. AnyByteStrings(random, random.Next(5)).Select(bytes => new CacheKey(bytes))];
-        return new PeerTransaction(AnyText(random, 1, PeerTransaction.MaxProcedureLength), keys)
+        return new PeerProcedure(AnyText(random, 1, PeerProcedure.MaxProcedureLength), keys)
         {
             MaxCopiedBytes = random.Next(),
             Ticket = IsYes(random) ? null : new TransactionTicket(

@@ -1,4 +1,5 @@
 using System.Text;
+using Pinyon.FrontEnds;
 using Pinyon.Messages;
 using Pinyon.Peering.Codecs;
 
@@ -44,7 +45,8 @@ public sealed class ReplyCodecTests
         "Found", "NotFound", "Stored", "Moved", "DeadlineExceeded", "TooLarge", "NoSuchGroup", "NotSent", "LoadFailed",
         "ConditionFailed", "Busy", "TimedOut", "NotANumber", "Overflow", "RejectedByFallback", "Unchanged",
         "LoadLeaseGranted", "WrongType", "OutOfMemory", "Executed", "SeveralOwners", "NoSuchProcedure",
-        "ResultTooLarge", "ProcedureFailed", "NeedsMemory", "Refused", "NotShared", "Locked", "Conflict",
+        "ResultTooLarge", "ProcedureFailed", "NeedsMemory", "Refused", "NotShared", "Locked", "Conflict", "Removed",
+        "Updated", "Ok", "LoadOverdue",
     ]);
 
     [Theory]

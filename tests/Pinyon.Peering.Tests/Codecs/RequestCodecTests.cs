@@ -1,4 +1,5 @@
 using System.Buffers;
+using Pinyon.FrontEnds;
 using Pinyon.Messages;
 using Pinyon.Peering.Codecs;
 using Pinyon.Store;
@@ -55,7 +56,7 @@ public sealed class RequestCodecTests
             "Get", "Load", "Set", "Delete", "Clear", "RemoveTag", "Explain", "Invalidate", "Replicate",
             "RenewReadLease", "Update", "Touch", "Scan", "ExchangeSlotStatus", "DropEntries", "Publish",
             "AcquireLoadLease", "RenewLoadLease", "ReleaseLoadLease", "SetWithLoadLease", "ReportReads", "RemovePrefix",
-            "GetReport", "ReadTransaction", "WriteTransaction", "UpdateTransaction", "CountSubscribers",
+            "GetReport", "ReadProcedure", "WriteProcedure", "UpdateProcedure", "CountSubscribers",
             "ListSubscriptions", "WatchKeys", "ReportChanges", "ProbeMembers", "AnnounceRemoval", "ControlTransaction",
             "ConfirmReplicas", "GetTopology", "UpdateTopology",
         ]);
@@ -277,22 +278,22 @@ public sealed class RequestCodecTests
     [Fact]
     public void An_invalid_transaction_causes_the_matching_protocol_error()
     {
-        CacheKey[] most = [.. Enumerable.Repeat(new CacheKey("k"), PeerTransaction.MaxKeys)];
-        var small = new PeerTransaction(new string('p', PeerTransaction.MaxProcedureLength), ["k"]);
-        var largest = new PeerTransaction("p", most);
+        CacheKey[] most = [.. Enumerable.Repeat(new CacheKey("k"), PeerProcedure.MaxKeys)];
+        var small = new PeerProcedure(new string('p', PeerProcedure.MaxProcedureLength), ["k"]);
+        var largest = new PeerProcedure("p", most);
 
         Judge(small, largest).ShouldBe(ProtocolError.None);
         Judge(largest, largest).ShouldBe(ProtocolError.None);
         Judge(largest, largest, small).ShouldBe(ProtocolError.TooManyItems);
         Judge(largest with { Keys = [.. most, "k"] }).ShouldBe(ProtocolError.BadDetail);
-        Judge(small with { Procedure = "" }).ShouldBe(ProtocolError.BadDetail);
-        Judge(small with { Procedure = small.Procedure + "p" }).ShouldBe(ProtocolError.BadDetail);
-        Validate(Of(PeerOperation.ReadTransaction, new PeerItem("k"))).ShouldBe(ProtocolError.WrongDetail);
+        Judge(small with { Name = "" }).ShouldBe(ProtocolError.BadDetail);
+        Judge(small with { Name = small.Name + "p" }).ShouldBe(ProtocolError.BadDetail);
+        Validate(Of(PeerOperation.ReadProcedure, new PeerItem("k"))).ShouldBe(ProtocolError.WrongDetail);
         Validate(Of(PeerOperation.Set, small.ToItem(default))).ShouldBe(ProtocolError.WrongDetail);
 
-        static ProtocolError Judge(params PeerTransaction[] transactions) => Validate(Of(
-            PeerOperation.UpdateTransaction,
-            [.. transactions.Select(each => new PeerItem("k") { Transaction = each })]));
+        static ProtocolError Judge(params PeerProcedure[] transactions) => Validate(Of(
+            PeerOperation.UpdateProcedure,
+            [.. transactions.Select(each => new PeerItem("k") { Procedure = each })]));
     }
 
     [Fact]

@@ -314,8 +314,8 @@ public sealed class ClientConnectionFaultTests : IDisposable
     private Peer Connect(PeerConnectionOptions options)
     {
         var member = new Member("node1", $"127.0.0.1:{((IPEndPoint)_owner.LocalEndpoint).Port}");
-        Action<ClientConnection> carry = connection =>
-            new ClientConnectionDriver(connection, member, options, _watchdog) { StartThread = StartThread }.Start();
+        Action<OutboundConnection> carry = connection =>
+            new OutboundConnectionDriver(connection, member, options, _watchdog) { StartThread = StartThread }.Start();
         return new Peer(member, options, carry, observer: null, onDisposed: static _ => { });
     }
 

@@ -4,8 +4,8 @@ using System.Net;
 using System.Net.Sockets;
 using Pinyon.Peering.Connections;
 using Pinyon.Peering.Connections.Sockets;
+using Pinyon.Primitives;
 using Pinyon.Testing.InProcess;
-using Pinyon.Timing;
 
 namespace Pinyon.Peering.Tests.Connections;
 

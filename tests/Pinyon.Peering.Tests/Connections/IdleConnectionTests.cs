@@ -21,7 +21,7 @@ public sealed class IdleConnectionTests : IAsyncDisposable
     private readonly RecordingPeerHandler _handler = new();
     private readonly ThreadCounter _clientThreads = new();
     private readonly ThreadCounter _serverThreads = new();
-    private readonly List<ClientConnection> _clients = [];
+    private readonly List<OutboundConnection> _clients = [];
     private PeerListener _listener = null!;
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;
@@ -81,9 +81,9 @@ public sealed class IdleConnectionTests : IAsyncDisposable
         await GetAsync(_clients[1], keyLength: 1);
     }
 
-    private static void Close(ClientConnection client) => client.Close(PeerFailure.Unreachable, "the test closed it");
+    private static void Close(OutboundConnection client) => client.Close(PeerFailure.Unreachable, "the test closed it");
 
-    private static async Task GetAsync(ClientConnection client, int keyLength)
+    private static async Task GetAsync(OutboundConnection client, int keyLength)
     {
         byte[] key = [.. Enumerable.Range(0, keyLength).Select(i => (byte)i)];
         PeerReply reply = await client.SendAsync(PeerRequests.Get(key), LongTimeout, Token);
@@ -111,9 +111,9 @@ public sealed class IdleConnectionTests : IAsyncDisposable
         };
         for (int i = 0; i < count; i++)
         {
-            var client = new ClientConnection(member, options, observer: null);
+            var client = new OutboundConnection(member, options, observer: null);
             _clients.Add(client);
-            new ClientConnectionDriver(client, member, options, _watchdog) { StartThread = _clientThreads.Start }
+            new OutboundConnectionDriver(client, member, options, _watchdog) { StartThread = _clientThreads.Start }
                 .Start();
             await GetAsync(client, keyLength: 1);
         }

@@ -3,7 +3,7 @@ using Pinyon.Messages;
 using Pinyon.Peering.Connections;
 using Pinyon.Peering.Connections.Serving;
 using Pinyon.Peering.Tests.Hosting;
-using Pinyon.Routing;
+using Pinyon.Placement;
 using Pinyon.Testing.InProcess;
 using Pinyon.TestKit.Network;
 
@@ -118,7 +118,7 @@ public sealed class PeerConnectionVirtualTimeTests
         byte[] answer = new byte[1000];
         int count = await client.ReadAsync(answer);
 
-        _time.Elapsed.ShouldBe(ServerConnection.HandshakeTimeout + Latency);
+        _time.Elapsed.ShouldBe(InboundConnection.HandshakeTimeout + Latency);
         HelloMessage.Read(answer.AsSpan(0, count), out HelloMessage? hello, out _).ShouldBe(FrameReadStatus.Complete);
         hello!.RejectionReason.ShouldBe("The client's hello took more than 5 s.");
         (await client.ReadAsync(answer)).ShouldBe(0);
@@ -194,7 +194,7 @@ public sealed class PeerConnectionVirtualTimeTests
     {
         private readonly ManualTimeProvider _time;
         private readonly List<string> _events;
-        private readonly ClientConnection _client;
+        private readonly OutboundConnection _client;
         private readonly Task _connection;
 
         public World(ManualTimeProvider time, List<string> events, NodeTimeProvider? clientsClock)
@@ -204,7 +204,7 @@ public sealed class PeerConnectionVirtualTimeTests
             Port = new PeerPortContext(this, NullLogger.Instance, time);
             (InMemoryConnection client, ServersEnd) = InMemoryConnection.Make(time, Latency);
             var options = new PeerConnectionOptions { Time = (TimeProvider?)clientsClock ?? time };
-            _client = new ClientConnection(new Member("node1", "127.0.0.1:1"), options, this);
+            _client = new OutboundConnection(new Member("node1", "127.0.0.1:1"), options, this);
             Func<Task>? whenRunning = clientsClock is null ? null : clientsClock.WhenRunningAsync;
             _connection = Task.WhenAll(
                 InMemoryConnectionDriver.RunClientAsync(_client, client, whenRunning),

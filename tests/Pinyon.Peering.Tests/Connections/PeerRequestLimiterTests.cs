@@ -1,4 +1,5 @@
 using System.Net.Sockets;
+using Pinyon.FrontEnds;
 using Pinyon.Messages;
 using Pinyon.Peering.Connections;
 using Pinyon.Peering.Connections.Serving;
@@ -107,11 +108,11 @@ public sealed class PeerRequestLimiterTests : IAsyncLifetime
         using RawPeerConnection other = await ConnectAsync();
         await other.SendAsync(RawPeerConnection.Frame(1, Revoke));
         await other.ReadAsync();
-        await EventuallyAsync(() => _host.Port.BufferedBytes > RequestServer.MaxUnreadBytes / 2);
+        await EventuallyAsync(() => _host.Port.BufferedBytes > Responder.MaxUnreadBytes / 2);
 
         for (int replies = 0; replies <= Count;)
         {
-            _host.Port.BufferedBytes.ShouldBeLessThan(3 * RequestServer.MaxUnreadBytes);
+            _host.Port.BufferedBytes.ShouldBeLessThan(3 * Responder.MaxUnreadBytes);
             (FrameHeader frame, _) = await _client.ReadAsync();
             frame.Type.ShouldBeOneOf(FrameType.Reply, FrameType.Ping);
             if (frame.Type is FrameType.Reply) replies++;

@@ -29,7 +29,7 @@ public sealed class PollingSocketStreamTests
             new PeerPortContext(new RecordingPeerHandler(), NullLogger.Instance, TimeProvider.System);
         var member = new Member("node1", "127.0.0.1:1");
         var options = new PeerConnectionOptions { KeepAliveTimeout = Timeout.InfiniteTimeSpan };
-        var client = new ClientConnection(member, options, observer: null);
+        var client = new OutboundConnection(member, options, observer: null);
         ConnectionThread.Start(() => Serve(port, other, certificate), static _ => { });
         ConnectionThread.Start(() => Carry(client, one, certificate), client.Close);
 
@@ -44,13 +44,13 @@ public sealed class PollingSocketStreamTests
     {
         using var stream = new SslStream(new PollingSocketStream(socket));
         stream.AuthenticateAsServer(certificate);
-        using var connection = new ServerConnection(port, stream);
+        using var connection = new InboundConnection(port, stream);
         while (connection.Receive(stream.Read(connection.ReceiveBuffer.Span)))
         {
         }
     }
 
-    private static void Carry(ClientConnection connection, Socket socket, X509Certificate2 certificate)
+    private static void Carry(OutboundConnection connection, Socket socket, X509Certificate2 certificate)
     {
         using var stream = new SslStream(new PollingSocketStream(socket));
         stream.AuthenticateAsClient(new SslClientAuthenticationOptions

@@ -91,20 +91,20 @@ public sealed class ReplicatedWriteAllocationTests
         private readonly MemoryStream _requests = new(capacity: 8 << 10);
         private readonly MemoryStream _replies = new(capacity: 8 << 10);
         private readonly TimeProvider _time;
-        private readonly ServerConnection _server;
-        private ClientConnection? _client;
+        private readonly InboundConnection _server;
+        private OutboundConnection? _client;
 
         public ManualConnection(IPeerHandler handler, TimeProvider time)
         {
             _time = time;
             var port = new PeerPortContext(handler, NullLogger.Instance, time);
-            _server = new ServerConnection(port, _replies);
+            _server = new InboundConnection(port, _replies);
         }
 
         public IPeer Connect(Member member, IPeerObserver? observer = null)
         {
             var options = new PeerConnectionOptions { Time = _time };
-            _client = new ClientConnection(member, options, observer);
+            _client = new OutboundConnection(member, options, observer);
             _client.Open(_requests);
             return this;
         }

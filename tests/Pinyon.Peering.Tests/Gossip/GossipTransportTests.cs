@@ -1,10 +1,9 @@
 using System.Net;
 using System.Net.Sockets;
 using Microsoft.Extensions.Logging;
-using Pinyon.Budgets;
-using Pinyon.Membership;
 using Pinyon.Membership.Gossip;
 using Pinyon.Membership.Gossip.Messages;
+using Pinyon.Messages;
 using Pinyon.Peering.Gossip;
 using Pinyon.Peering.Tests.Hosting;
 using Pinyon.Peering.Tests.Identity;
@@ -36,7 +35,7 @@ public sealed class GossipTransportTests
     {
         await using GossipingNode one = await GossipingNode.StartAsync("one", [], [MemberFiles.Secret]);
         PeerIdentity identity = MemberFiles.WithSecret("two", MemberFiles.Secret.Replace('0', '9'));
-        GossipClient outsider = ClientWithoutTimeLimit(identity);
+        GossipTransport outsider = ClientWithoutTimeLimit(identity);
 
         await Should.ThrowAsync<PeerCertificateException>(
             outsider.SendAsync(new GossipPeer(one.Address), Hello(), useNewConnection: false, Token));
@@ -51,7 +50,7 @@ public sealed class GossipTransportTests
     public async Task Gossip_arrives_over_both_reused_and_new_connections(bool afresh)
     {
         await using GossipingNode one = await GossipingNode.StartAsync("one", [], []);
-        GossipClient client = ClientWithoutTimeLimit();
+        GossipTransport client = ClientWithoutTimeLimit();
         for (int i = 0; i < 3; i++)
         {
             await client.SendAsync(new GossipPeer(one.Address, "one"), Hello($"m{i}"), afresh, Token);
@@ -76,7 +75,7 @@ public sealed class GossipTransportTests
     public async Task Malformed_gossip_messages_are_dropped_and_logged_once()
     {
         await using GossipingNode one = await GossipingNode.StartAsync("one", [], []);
-        GossipClient client = ClientWithoutTimeLimit();
+        GossipTransport client = ClientWithoutTimeLimit();
         var to = new GossipPeer(one.Address);
         byte[] good = Hello();
         byte[] older = [.. good[..2], 0, 0, .. good[4..]], newer = [.. good[..2], 9, 9, .. good[4..]];
@@ -98,7 +97,7 @@ public sealed class GossipTransportTests
         Assert.SkipWhen(OperatingSystem.IsMacOS(), "macOS has only one loopback address.");
         const int count = 100;
         await using GossipingNode one = await GossipingNode.StartAsync("one", [], [], IPAddress.Any);
-        GossipClient client = ClientWithoutTimeLimit();
+        GossipTransport client = ClientWithoutTimeLimit();
 
         for (int i = 1; i <= count; i++)
         {
@@ -114,25 +113,25 @@ public sealed class GossipTransportTests
     {
         using var silent = new Socket(SocketType.Stream, ProtocolType.Tcp);
         silent.Bind(new IPEndPoint(IPAddress.Loopback, 0));
-        silent.Listen(2 * GossipClient.MaxConcurrentSends);
+        silent.Listen(2 * GossipTransport.MaxConcurrentSends);
         var address = new HostPort("127.0.0.1", ((IPEndPoint)silent.LocalEndPoint!).Port);
         var time = new ManualTimeProvider();
-        var client = new GossipClient(new PeeringOptions { TimeProvider = time }, _ => null);
+        var client = new GossipTransport(new PeeringOptions { TimeProvider = time }, _ => null);
 
         List<Task> toUnknownMembers = Send(new GossipPeer(address, "stranger", 1));
         List<Task> toSeeds = Send(new GossipPeer(address));
 
-        toUnknownMembers.Count(task => !task.IsCompleted).ShouldBe(GossipClient.MaxSendsToUnknownMembers);
+        toUnknownMembers.Count(task => !task.IsCompleted).ShouldBe(GossipTransport.MaxSendsToUnknownMembers);
         toSeeds.Count(task => !task.IsCompleted)
-            .ShouldBe(GossipClient.MaxConcurrentSends - GossipClient.MaxSendsToUnknownMembers);
+            .ShouldBe(GossipTransport.MaxConcurrentSends - GossipTransport.MaxSendsToUnknownMembers);
         time.Advance(TimeSpan.FromSeconds(1));
         await Task.WhenAll([.. toUnknownMembers, .. toSeeds]).ConfigureAwait(
             ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
-        Send(new GossipPeer(address)).Count(task => !task.IsCompleted).ShouldBe(GossipClient.MaxConcurrentSends);
+        Send(new GossipPeer(address)).Count(task => !task.IsCompleted).ShouldBe(GossipTransport.MaxConcurrentSends);
 
         List<Task> Send(GossipPeer to) =>
         [
-            .. Enumerable.Range(0, GossipClient.MaxConcurrentSends + 1)
+            .. Enumerable.Range(0, GossipTransport.MaxConcurrentSends + 1)
                 .Select(_ => client.SendAsync(to, Hello(), useNewConnection: false, Token)),
         ];
     }
@@ -140,7 +139,7 @@ public sealed class GossipTransportTests
     /// <summary>
     /// Creates a client with a stopped clock, because on a busy machine a message may exceed the one-second timeout.
     /// </summary>
-    private static GossipClient ClientWithoutTimeLimit(PeerIdentity? identity = null) =>
+    private static GossipTransport ClientWithoutTimeLimit(PeerIdentity? identity = null) =>
         new(new PeeringOptions { Identity = identity, TimeProvider = new ManualTimeProvider() }, _ => null);
 
     /// <summary>Encodes a gossip message with which a new member joins and reports itself as alive.</summary>

@@ -1,6 +1,5 @@
 using System.Net;
 using Microsoft.Extensions.Logging;
-using Pinyon.Budgets;
 using Pinyon.Messages;
 
 namespace Pinyon.Peering.Tests.Hosting;

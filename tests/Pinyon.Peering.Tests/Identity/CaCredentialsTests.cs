@@ -1,7 +1,6 @@
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using System.Text;
-using Pinyon.Membership;
 using Pinyon.Peering.Identity;
 using Pinyon.TestKit;
 

@@ -1,7 +1,7 @@
 using System.Net;
 using Microsoft.Extensions.Logging.Abstractions;
-using Pinyon.Diagnostics;
 using Pinyon.Peering.Port;
+using Pinyon.Primitives;
 
 namespace Pinyon.Peering.Tests.Port;
 

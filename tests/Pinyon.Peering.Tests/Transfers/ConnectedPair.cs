@@ -1,10 +1,11 @@
 using System.Buffers;
-using Pinyon.Budgets;
+using Pinyon.FrontEnds;
 using Pinyon.Messages;
 using Pinyon.Peering.Connections;
 using Pinyon.Peering.Connections.Serving;
 using Pinyon.Peering.Tests.Hosting;
 using Pinyon.Peering.Transfers;
+using Pinyon.Primitives;
 using Pinyon.Testing.InProcess;
 using Pinyon.TestKit.Network;
 
@@ -19,7 +20,7 @@ internal sealed class ConnectedPair : IPeerHandler
 
     public static readonly TimeSpan Timeout = TimeSpan.FromSeconds(30);
 
-    private readonly RequestClient _acceptorsClient;
+    private readonly Requester _acceptorsClient;
     private readonly Task _reading;
 
     private ConnectedPair(ManualTimeProvider time, double bytesPerSecond)
@@ -31,11 +32,11 @@ internal sealed class ConnectedPair : IPeerHandler
         var options = new PeerConnectionOptions { Time = time, Limits = limits };
         var member = new Member("node1", "127.0.0.1:1");
         (ClientsEnd, ServersEnd) = InMemoryConnection.Make(time, TimeSpan.FromMilliseconds(1), bytesPerSecond);
-        Client = new ClientConnection(member, options, observer: null);
-        Server = new ServerConnection(port, ServersEnd);
-        Client.Multiplexer.Server = new RequestServer(Client.Multiplexer, port, CancellationToken.None);
+        Client = new OutboundConnection(member, options, observer: null);
+        Server = new InboundConnection(port, ServersEnd);
+        Client.Multiplexer.Server = new Responder(Client.Multiplexer, port, CancellationToken.None);
         Server.Multiplexer.Client = _acceptorsClient =
-            new RequestClient(Server.Multiplexer, member, options, observer: null, hasAccepted: true);
+            new Requester(Server.Multiplexer, member, options, observer: null, hasAccepted: true);
         _reading = Task.WhenAll(
             InMemoryConnectionDriver.RunClientAsync(Client, ClientsEnd),
             InMemoryConnectionDriver.ServeAsync(Server, ServersEnd));
@@ -47,9 +48,9 @@ internal sealed class ConnectedPair : IPeerHandler
 
     public LogRecorder Log { get; } = new();
 
-    public ClientConnection Client { get; }
+    public OutboundConnection Client { get; }
 
-    public ServerConnection Server { get; }
+    public InboundConnection Server { get; }
 
     public InMemoryConnection ClientsEnd { get; }
 
@@ -157,7 +158,7 @@ internal sealed class ConnectedPair : IPeerHandler
             side.IsReceiving.ShouldBeFalse();
             side.Writer.GetTransfers().ShouldBeEmpty();
             side.Client!.HasPendingRequests.ShouldBeFalse();
-            (side.Server is RequestServer server ? server.BufferedBytes : side.BufferedBytes).ShouldBe(0);
+            (side.Server is Responder server ? server.BufferedBytes : side.BufferedBytes).ShouldBe(0);
         }
     }
 }

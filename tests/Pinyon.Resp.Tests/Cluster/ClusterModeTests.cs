@@ -141,7 +141,7 @@ public sealed class ClusterModeTests
         node => node.Configure(options => options.AddGroup("default", group => group.UseHashTags = true)));
 
     private static void Advertise(RespCluster cluster, int node, bool isOpen) => cluster.Servers[node].Node
-        .ClientAddresses
+        .Api.RedisCluster
         .Advertise(new HostPort($"cache{node}", FirstPort + node), isOpen);
 
     private static TestClient[] ConnectToAll(RespCluster cluster) =>

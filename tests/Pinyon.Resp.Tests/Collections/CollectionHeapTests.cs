@@ -1,4 +1,5 @@
-using Pinyon.Budgets;
+using Pinyon.FrontEnds;
+using Pinyon.Primitives;
 using Pinyon.Resp.Collections;
 
 namespace Pinyon.Resp.Tests.Collections;

@@ -1,8 +1,8 @@
 using System.Text;
-using Pinyon.Budgets;
+using Pinyon.FrontEnds;
+using Pinyon.Primitives;
 using Pinyon.Resp.Collections;
 using Pinyon.Resp.Keyspaces;
-using Pinyon.Transactions;
 
 namespace Pinyon.Resp.Tests.Collections;
 
@@ -227,10 +227,10 @@ public sealed class CollectionModelTests
         var budget = new MemoryBudget(maxBytes: 8 << 20);
         test(body =>
         {
-            using Transaction transaction = group.CreateTransaction(TransactionKind.Update);
+            using IProcedureContext transaction = group.Api.CreateProcedureContext(ProcedureKind.Update);
             transaction.Declare(Key);
             transaction.TryBegin().ShouldBeTrue();
-            body(new Keyspace(transaction, node.UnixClock, observer: null, int.MaxValue, budget));
+            body(new Keyspace(transaction, node.Api.UnixClock, observer: null, int.MaxValue, budget));
         });
         return Task.CompletedTask;
     });
@@ -242,7 +242,7 @@ public sealed class CollectionModelTests
         foreach (string member in added) set.Set(Bytes(member));
         foreach (string member in removed ?? []) set.Remove(Bytes(member)).ShouldBeTrue();
         set.Commit().ShouldBeNull();
-        keyspace.TryPeek(Key, out TransactionEntry entry).ShouldBeTrue();
+        keyspace.TryPeek(Key, out ProcedureEntry entry).ShouldBeTrue();
         return entry.Length;
     }
 

@@ -1,4 +1,5 @@
 using System.Runtime.InteropServices;
+using Pinyon.FrontEnds;
 using Pinyon.Resp.Collections;
 
 namespace Pinyon.Resp.Tests.Collections;

@@ -1,4 +1,5 @@
-using Pinyon.Budgets;
+using Pinyon.FrontEnds;
+using Pinyon.Primitives;
 using Pinyon.Resp.Collections;
 using Pinyon.Resp.Commands;
 
@@ -17,7 +18,7 @@ public sealed class CollectionLimitTests
     public void A_union_whose_result_exceeds_the_size_limit_is_refused(string command) => Run(async client =>
     {
         const int MemberLength = 20_000;
-        int membersPerKey = SmallPlan.MaxTransactionResultBytes / 3 / MemberLength;
+        int membersPerKey = SmallPlan.MaxProcedureResultBytes / 3 / MemberLength;
         foreach (string key in "a b c d".Split(' '))
         {
             for (int i = 0; i < membersPerKey; i++)

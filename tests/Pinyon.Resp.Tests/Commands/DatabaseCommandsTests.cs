@@ -16,7 +16,7 @@ public sealed class DatabaseCommandsTests
         {
             (await cluster.Connect(0, isClusterMode).CallAsync($"SELECT {database}")).ShouldBe(reply);
 
-            cluster.Servers[0].Node.GroupNames.ShouldBe(["default"]);
+            cluster.Servers[0].Node.Api.Groups.Names.ShouldBe(["default"]);
         });
 
     [Fact]

@@ -1,4 +1,5 @@
-using Pinyon.Budgets;
+using Pinyon.FrontEnds;
+using Pinyon.Primitives;
 using Pinyon.Resp.Collections;
 
 namespace Pinyon.Resp.Tests.Commands;
@@ -139,7 +140,7 @@ public sealed class FieldExpirationTests
             const int KeyBytes = 30_000;
             TestClient client = cluster.Connect();
             await cluster.Virtual.AdvanceAsync(TimeSpan.FromSeconds(5));
-            long count = 2 * cluster.Virtual.Nodes[0].Node.MemoryPlan.QueueBytes / KeyBytes;
+            long count = 2 * cluster.Virtual.Nodes[0].Node.Api.MemoryPlan.QueueBytes / KeyBytes;
             for (int i = 0; i < count; i++)
             {
                 string key = $"{i}".PadRight(KeyBytes, 'x');

@@ -1,3 +1,4 @@
+using Pinyon.FrontEnds;
 using Pinyon.Resp.Connections;
 
 namespace Pinyon.Resp.Tests.Connections;

@@ -1,5 +1,6 @@
 using Pinyon.Resp.Connections;
 using Pinyon.Testing;
+using Pinyon.TestKit;
 
 namespace Pinyon.Resp.Tests.Harness;
 

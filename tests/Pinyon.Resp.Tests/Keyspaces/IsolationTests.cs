@@ -1,7 +1,7 @@
-using Pinyon.Requests;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Scripting;
 using Pinyon.Testing;
+using Pinyon.Transactions;
 
 namespace Pinyon.Resp.Tests.Keyspaces;
 
@@ -266,7 +266,7 @@ public sealed class IsolationTests
     public void An_oversized_transaction_applies_nothing_and_frees_its_buffers() => Run(2, async cluster =>
     {
         TestClient client = cluster.Connect();
-        long count = (cluster.Virtual.Nodes[1].Node.MemoryPlan.TransactionBytes >> 20) + 1;
+        long count = (cluster.Virtual.Nodes[1].Node.Api.MemoryPlan.TransactionBytes >> 20) + 1;
         string[] writes =
             [.. Enumerable.Range(0, (int)count).Select(i => $"SETRANGE {cluster.KeyOwnedBy(1, $"{i}-")} {1 << 20} x")];
         string increment = $"INCR {cluster.KeyOwnedBy(0)}";

@@ -1,8 +1,7 @@
 using System.Text;
+using Pinyon.FrontEnds;
 using Pinyon.Messages;
 using Pinyon.Resp.Keyspaces;
-using Pinyon.Transactions;
-using Pinyon.Transactions.Snapshots;
 
 namespace Pinyon.Resp.Tests.Keyspaces;
 
@@ -97,8 +96,8 @@ public sealed class RespProcedureTests
         });
 
     private static async Task<PeerResult> SendAsync(RespCluster cluster, string procedure, string argument) =>
-        (await cluster.Virtual.Nodes[0].GetGroup().TransactAsync(new ProcedureCall(
-            procedure, TransactionKind.Update, [cluster.KeyOwnedBy(1)], Encoding.Latin1.GetBytes(argument)))).Result;
+        (await cluster.Virtual.Nodes[0].GetGroup().Api.CallAsync(new ProcedureCall(
+            procedure, ProcedureKind.Update, [cluster.KeyOwnedBy(1)], Encoding.Latin1.GetBytes(argument)))).Result;
 
     private sealed class EventLog : List<string>, IKeyspaceObserver
     {

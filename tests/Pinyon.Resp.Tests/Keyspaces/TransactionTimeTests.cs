@@ -1,8 +1,9 @@
 using Microsoft.Extensions.Time.Testing;
+using Pinyon.FrontEnds;
 using Pinyon.Operations;
 using Pinyon.Resp.Connections;
 using Pinyon.Testing.InProcess;
-using Pinyon.Transactions;
+using Pinyon.TestKit;
 
 namespace Pinyon.Resp.Tests.Keyspaces;
 
@@ -56,11 +57,11 @@ public sealed class TransactionTimeTests
         long lengthForOthers = -1;
         var other = new Thread(() =>
         {
-            group.Tick(maxWork: 1000);
-            lengthForOthers = group.Transactions.Entries.Reader.GetLength("k");
+            group.Maintenance.Tick(maxWork: 1000);
+            lengthForOthers = group.Procedures.Entries.Reader.GetLength("k");
         });
 
-        using Transaction transaction = node.GetGroup("default").CreateTransaction(TransactionKind.Update);
+        using IProcedureContext transaction = node.GetGroup("default").Api.CreateProcedureContext(ProcedureKind.Update);
         transaction.Declare("k"u8);
         transaction.TryBegin().ShouldBeTrue();
         _time.Advance(TimeSpan.FromSeconds(1));

@@ -1,4 +1,4 @@
-using Pinyon.KeyEvents;
+using Pinyon.FrontEnds;
 using Pinyon.Resp.Tests.Execution;
 using Pinyon.Testing;
 
@@ -98,7 +98,7 @@ public sealed class KeyspaceNotificationTests
             await ConfigureAsync(cluster, "Eg");
             await subscriber.CallAsync("PSUBSCRIBE *");
 
-            (await cluster.AddAsync()).Node.KeyEvents.Notifier.SetDefault(default);
+            (await cluster.AddAsync()).Node.Api.KeyEvents.Notifier.SetDefault(default);
             await cluster.Virtual.AdvanceAsync(TimeSpan.FromSeconds(3));
             string key = cluster.KeyOwnedBy(2);
             await cluster.Connect(0).PipelineAsync($"SET {key} 1", $"DEL {key}");
@@ -118,17 +118,17 @@ public sealed class KeyspaceNotificationTests
             byte[] key = new byte[60_000];
 
             // Nothing is sent during this loop, because it awaits nothing.
-            for (long bytes = 0; bytes < 2 * node.MemoryPlan.QueueBytes; bytes += key.Length)
+            for (long bytes = 0; bytes < 2 * node.Api.MemoryPlan.QueueBytes; bytes += key.Length)
             {
-                node.KeyEvents.Notifier.Notify("default", "del", KeyspaceEventClasses.Generic, key);
+                node.Api.KeyEvents.Notifier.Notify("default", "del", KeyspaceEventClasses.Generic, key);
             }
 
-            node.Channels.UndeliveredMessages.ShouldBePositive();
+            node.Api.Channels.UndeliveredMessages.ShouldBePositive();
         });
 
     private static Task ConfigureAsync(RespCluster cluster, string text)
     {
         KeyspaceEventClasses.TryParse(text, out KeyspaceEventClasses classes).ShouldBeTrue();
-        return cluster.Servers[0].Node.KeyEvents.Notifier.ConfigureAsync(classes);
+        return cluster.Servers[0].Node.Api.KeyEvents.Notifier.ConfigureAsync(classes);
     }
 }

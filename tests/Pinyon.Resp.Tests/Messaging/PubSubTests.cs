@@ -1,3 +1,4 @@
+using Pinyon.FrontEnds;
 using Pinyon.PubSub;
 using Pinyon.Resp.Connections;
 
@@ -96,13 +97,13 @@ public sealed class PubSubTests
         TestClient subscriber = cluster.Connect(1);
         await subscriber.CallAsync("SUBSCRIBE news");
 
-        (await publisher.CallAsync("PUBLISH", "news", new byte[PubSubService.MaxPayloadBytes + 1]))
+        (await publisher.CallAsync("PUBLISH", "news", new byte[IPubSub.MaxPayloadBytes + 1]))
             .ShouldStartWith("-ERR a message must not be larger");
-        (await publisher.CallAsync("PUBLISH", new byte[PubSubService.MaxChannelLength + 1], "a"))
+        (await publisher.CallAsync("PUBLISH", new byte[IPubSub.MaxChannelLength + 1], "a"))
             .ShouldStartWith("-ERR a channel's name");
-        (await publisher.CallAsync("PUBLISH", "news", new byte[PubSubService.MaxPayloadBytes])).ShouldBe(":1");
+        (await publisher.CallAsync("PUBLISH", "news", new byte[IPubSub.MaxPayloadBytes])).ShouldBe(":1");
 
-        (await subscriber.ReadReplyAsync()).Items[2].Bytes.Length.ShouldBe(PubSubService.MaxPayloadBytes);
+        (await subscriber.ReadReplyAsync()).Items[2].Bytes.Length.ShouldBe(IPubSub.MaxPayloadBytes);
     });
 
     [Fact]
@@ -114,7 +115,7 @@ public sealed class PubSubTests
             var message = new ChannelMessage(SubscriptionKind.Channel, "default", new("news"), new byte[2 << 20]);
             long allocatedBefore = GC.GetAllocatedBytesForCurrentThread();
 
-            cluster.Servers[0].Node.Channels.Subscriptions.Deliver(message).ShouldBeInRange(1, 10);
+            ((PubSubService)cluster.Servers[0].Node.Api.Channels).Subscriptions.Deliver(message).ShouldBeInRange(1, 10);
 
             (GC.GetAllocatedBytesForCurrentThread() - allocatedBefore).ShouldBeLessThan(50 << 20);
         },
@@ -135,7 +136,7 @@ public sealed class PubSubTests
     [Fact]
     public void PUBSUB_NUMSUB_with_too_many_channels_fails() => RespCluster.Run(1, async cluster =>
     {
-        string names = string.Join(' ', Enumerable.Range(0, SubscriptionCollector.MaxCountedChannels + 1));
+        string names = string.Join(' ', Enumerable.Range(0, ISubscriptionCollector.MaxCountedChannels + 1));
 
         (await cluster.Connect().CallAsync($"PUBSUB NUMSUB {names}")).ShouldStartWith("-ERR one call can count");
     });
@@ -172,7 +173,7 @@ public sealed class PubSubTests
             await admin.CallAsync("AUTH all");
             await limited.PipelineAsync("AUTH limited", "HELLO 3", "PSUBSCRIBE *");
 
-            await cluster.Servers[0].Node.Channels.PublishAsync("internal", new byte[1], CancellationToken.None);
+            await cluster.Servers[0].Node.Api.Channels.PublishAsync("internal", new byte[1], CancellationToken.None);
             (await admin.PipelineAsync("SELECT 1", "PUBLISH c secret", "SELECT 0", "PUBLISH c open"))
                 .ShouldBe(["OK", ":0", "OK", ":1"]);
 

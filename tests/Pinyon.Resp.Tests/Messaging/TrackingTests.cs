@@ -1,5 +1,6 @@
-using Pinyon.KeyEvents;
+using Pinyon.FrontEnds;
 using Pinyon.Resp.Tracking;
+using Pinyon.TestKit;
 
 namespace Pinyon.Resp.Tests.Messaging;
 
@@ -229,7 +230,7 @@ public sealed class TrackingTests
     [Fact]
     public void Too_many_or_overlapping_BCAST_prefixes_are_refused() => RespCluster.Run(1, async cluster =>
     {
-        string prefixes = string.Concat(Enumerable.Range(0, KeyWatcher.MaxPrefixes).Select(i => $" PREFIX {i}:"));
+        string prefixes = string.Concat(Enumerable.Range(0, IKeyWatcher.MaxPrefixes).Select(i => $" PREFIX {i}:"));
         await ConnectAsync(cluster, $" BCAST{prefixes}");
         TestClient client = cluster.Connect();
 

@@ -1,5 +1,5 @@
 using System.Text;
-using Pinyon.Budgets;
+using Pinyon.Primitives;
 using Pinyon.Resp.Scripting.Lua;
 
 namespace Pinyon.Resp.Tests.Scripting;

@@ -1,4 +1,4 @@
-using Pinyon.Budgets;
+using Pinyon.Primitives;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Scripting;
 
@@ -197,7 +197,7 @@ public sealed class ScriptCommandTests
         async cluster =>
         {
             TestClient client = cluster.Connect();
-            int limit = cluster.Virtual.Nodes[0].GetGroup().TransactionHost.MaxResultLength;
+            int limit = cluster.Virtual.Nodes[0].GetGroup().Api.MaxResultLength;
             string[] keys = [.. Enumerable.Range(0, (limit / 1_000_000) + 1).Select(static i => $"k{i}")];
             foreach (string key in keys) await client.CallAsync("SETRANGE", key, 999_999, "x");
 

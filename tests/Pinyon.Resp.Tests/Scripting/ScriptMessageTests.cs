@@ -1,8 +1,7 @@
+using Pinyon.FrontEnds;
 using Pinyon.Messages;
-using Pinyon.Requests;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Scripting;
-using Pinyon.Transactions;
 
 namespace Pinyon.Resp.Tests.Scripting;
 
@@ -49,8 +48,8 @@ public sealed class ScriptMessageTests
 
     private static async Task<PeerResult> SendAsync(RespCluster cluster, string procedure, byte[] request)
     {
-        var call = new ProcedureCall(procedure, TransactionKind.ReadOnly, Keys, request);
-        ItemOutcome outcome = await cluster.Virtual.Nodes[0].GetGroup().TransactAsync(call);
+        var call = new ProcedureCall(procedure, ProcedureKind.ReadOnly, Keys, request);
+        ItemOutcome outcome = await cluster.Virtual.Nodes[0].GetGroup().Api.CallAsync(call);
         return outcome.Result;
     }
 }

@@ -80,7 +80,7 @@ internal static partial class ConfigurationPage
         page.Append(Applications).Append(GroupOptions);
         foreach ((string key, string? value, string description) in GroupOptionTable.All)
         {
-            page.Append($"| `{GroupList.GetOptionName(key)}`, `{key}` | {value ?? "none"} | {description} |\n");
+            page.Append($"| `{GroupListParser.GetOptionName(key)}`, `{key}` | {value ?? "none"} | {description} |\n");
         }
 
         return page.ToString();

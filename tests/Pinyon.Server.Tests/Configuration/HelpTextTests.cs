@@ -24,7 +24,8 @@ public sealed class HelpTextTests
     [Fact]
     public void The_help_describes_every_group_option() =>
         GroupOptionTable.All.ShouldAllBe(option =>
-            UnwrappedText.Contains($" ;{GroupList.GetOptionName(option.Key)}= {option.Description.Replace("`", "")} "));
+            UnwrappedText.Contains(
+                $" ;{GroupListParser.GetOptionName(option.Key)}= {option.Description.Replace("`", "")} "));
 
     [Fact]
     public void The_short_help_fits_one_screen_and_points_to_the_full_help()

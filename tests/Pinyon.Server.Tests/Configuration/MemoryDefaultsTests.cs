@@ -1,6 +1,7 @@
 using Microsoft.AspNetCore.Builder;
 using Microsoft.Extensions.DependencyInjection;
-using Pinyon.Budgets;
+using Pinyon.FrontEnds;
+using Pinyon.Primitives;
 using Pinyon.Server.Configuration;
 using Pinyon.Server.Http.Limits;
 using Pinyon.Server.Resp;
@@ -76,7 +77,7 @@ public sealed class MemoryDefaultsTests
         MemoryBudget[] parts =
         [
             resp.Buffers, resp.KeyMemory, resp.ValueMemory, resp.SubscriptionMemory, resp.Node.Budgets.RepliesSent,
-            resp.Node.TransactionMemory,
+            resp.Node.Context.TransactionMemory,
         ];
 
         const int Bytes = 100_000;

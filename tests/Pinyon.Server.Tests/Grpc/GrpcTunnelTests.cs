@@ -5,7 +5,7 @@ using Grpc.Core;
 using Grpc.Net.Client;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;
-using Pinyon.Budgets;
+using Pinyon.FrontEnds;
 using Pinyon.Messages;
 using Pinyon.Peering;
 using Pinyon.Peering.Connections;
@@ -149,7 +149,7 @@ public sealed class GrpcTunnelTests : IAsyncDisposable
         using RawGrpcClient client = await RawGrpcClient.ConnectAsync(_endpoint.Port);
         await Wait.UntilAsync(() => server.Statistics.GrpcConnections == 1);
 
-        _time.Advance(ServerConnection.HandshakeTimeout);
+        _time.Advance(InboundConnection.HandshakeTimeout);
 
         (await client.ReadResetAsync()).ShouldBeNull();
     }

@@ -1,5 +1,6 @@
 using System.Net.Sockets;
 using System.Text;
+using Pinyon.FrontEnds;
 using Pinyon.Server.Loaders;
 using Pinyon.Server.Tests.Configuration.Values;
 

@@ -6,6 +6,7 @@ using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.Extensions.Time.Testing;
+using Pinyon.FrontEnds;
 using Pinyon.Server.Loaders;
 
 namespace Pinyon.Server.Tests.Loaders;

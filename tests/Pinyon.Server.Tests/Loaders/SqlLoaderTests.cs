@@ -4,6 +4,7 @@ using System.Net.Sockets;
 using System.Text;
 using Microsoft.Data.Sqlite;
 using MySqlConnector;
+using Pinyon.FrontEnds;
 using Pinyon.Server.Configuration;
 using Pinyon.Server.Loaders.Sql;
 using Pinyon.TestKit.Processes;

@@ -4,6 +4,7 @@ using System.Text.Json;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.Extensions.DependencyInjection;
 using Pinyon.AspNetCore.Hosting;
+using Pinyon.FrontEnds;
 using Pinyon.Reports;
 using Pinyon.Server.Access;
 using Pinyon.Server.Tests.Configuration;

@@ -1,6 +1,6 @@
 using Pinyon.Cluster.Slots;
 using Pinyon.Migration;
-using Pinyon.Routing;
+using Pinyon.Placement;
 
 namespace Pinyon.Simulation.Tests.SlotMachine;
 

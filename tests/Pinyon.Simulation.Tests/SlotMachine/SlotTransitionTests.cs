@@ -1,6 +1,6 @@
 using Pinyon.Messages;
 using Pinyon.Migration;
-using Pinyon.Routing;
+using Pinyon.Placement;
 using static Pinyon.Simulation.Tests.SlotMachine.SlotRole;
 
 namespace Pinyon.Simulation.Tests.SlotMachine;

@@ -11,5 +11,5 @@ internal readonly struct CallbackSink(Action called) : IEntrySink, IScanSink
 
     public void Commit(scoped in EntryInfo info) => called();
 
-    public void Visit(scoped in ScannedEntry entry) => called();
+    public void Visit(scoped in VisitedEntry entry) => called();
 }

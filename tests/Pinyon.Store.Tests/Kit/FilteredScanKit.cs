@@ -166,7 +166,7 @@ public abstract class FilteredScanKit(StoreSetup setup) : StoreKit(setup)
 
         public Dictionary<string, string> Values { get; } = [];
 
-        public void Visit(scoped in ScannedEntry entry)
+        public void Visit(scoped in VisitedEntry entry)
         {
             string key = Encoding.UTF8.GetString(entry.Key);
             Readers[key] = entry.ConsumerMask;

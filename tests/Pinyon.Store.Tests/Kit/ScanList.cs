@@ -9,5 +9,5 @@ internal readonly struct ScanList() : IScanSink
 
     public IEnumerable<string> Keys => Seen.Select(entry => entry.Key);
 
-    public void Visit(scoped in ScannedEntry entry) => Seen.Add((Encoding.UTF8.GetString(entry.Key), entry.Info));
+    public void Visit(scoped in VisitedEntry entry) => Seen.Add((Encoding.UTF8.GetString(entry.Key), entry.Info));
 }

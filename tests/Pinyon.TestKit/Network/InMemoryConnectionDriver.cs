@@ -14,7 +14,8 @@ internal static class InMemoryConnectionDriver
     /// <param name="whenRunning">
     /// Awaited before received bytes are processed. Completes when the process is not frozen.
     /// </param>
-    public static async Task RunClientAsync(ClientConnection connection, Stream stream, Func<Task>? whenRunning = null)
+    public static async Task RunClientAsync(
+        OutboundConnection connection, Stream stream, Func<Task>? whenRunning = null)
     {
         connection.Open(stream);
         while (!connection.IsClosed)
@@ -27,12 +28,12 @@ internal static class InMemoryConnectionDriver
 
     /// <summary>Runs the server side until the connection closes.</summary>
     public static Task ServeAsync(PeerPortContext port, Stream stream) =>
-        ServeAsync(new ServerConnection(port, stream), stream);
+        ServeAsync(new InboundConnection(port, stream), stream);
 
     /// <inheritdoc cref="ServeAsync(PeerPortContext, Stream)"/>
-    public static async Task ServeAsync(ServerConnection server, Stream stream)
+    public static async Task ServeAsync(InboundConnection server, Stream stream)
     {
-        using ServerConnection connection = server;
+        using InboundConnection connection = server;
         while (connection.Receive(await stream.ReadAsync(connection.ReceiveBuffer)))
         {
         }

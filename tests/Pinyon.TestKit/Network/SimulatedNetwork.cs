@@ -1,6 +1,5 @@
 using System.Net.Sockets;
 using Microsoft.Extensions.Logging.Abstractions;
-using Pinyon.Budgets;
 using Pinyon.Messages;
 using Pinyon.Peering;
 using Pinyon.Peering.Connections.Serving;

@@ -1,4 +1,3 @@
-using Pinyon.Budgets;
 using Pinyon.Messages;
 using Pinyon.Peering;
 using Pinyon.Peering.Connections;
@@ -24,7 +23,7 @@ internal sealed class SimulatedTransport(
     public IPeer Connect(Member member, IPeerObserver? observer = null) =>
         new Peer(member, _connectionOptions, connection => _ = CarryAsync(connection, member), observer, _ => { });
 
-    private async Task CarryAsync(ClientConnection connection, Member member)
+    private async Task CarryAsync(OutboundConnection connection, Member member)
     {
         try
         {

@@ -1,6 +1,6 @@
 using Pinyon.Cluster;
 using Pinyon.Cluster.Slots;
-using Pinyon.Routing;
+using Pinyon.Placement;
 using Pinyon.Testing.InProcess;
 using Pinyon.Tests.Diagnostics;
 using Pinyon.Tests.Operations;

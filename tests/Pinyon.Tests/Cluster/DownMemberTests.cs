@@ -1,3 +1,4 @@
+using Pinyon.FrontEnds;
 using Pinyon.Messages;
 using Pinyon.Testing.InProcess;
 using Pinyon.Tests.Migration;
@@ -121,7 +122,7 @@ public sealed class DownMemberTests
         ChangingCluster.Run("abc", ChangingCluster.Group(replicas: 1), async cluster =>
         {
             await FillAsync(cluster);
-            ScanPage first = await cluster.On('b').ScanAsync(default, count: 1);
+            ScanPage first = await cluster.On('b').Api.ScanAsync(default, count: 1);
             char owner = cluster['b'].GetOwner(first.Keys[0]).Name[0];
             await cluster.StopAsync(owner);
 
@@ -140,8 +141,11 @@ public sealed class DownMemberTests
             if (hasLeft) await cluster['b'].LeaveAsync();
             await cluster.StopAsync('b');
 
-            List<EntryScanPage> pages = [await cluster.On('a').ScanEntriesAsync(default, count: 1_000)];
-            while (!pages[^1].IsLast) pages.Add(await cluster.On('a').ScanEntriesAsync(pages[^1].Next, count: 1_000));
+            List<EntryScanPage> pages = [await cluster.On('a').Api.ScanEntriesAsync(default, count: 1_000)];
+            while (!pages[^1].IsLast)
+            {
+                pages.Add(await cluster.On('a').Api.ScanEntriesAsync(pages[^1].Next, count: 1_000));
+            }
 
             pages.Sum(page => page.Entries.Count).ShouldBe(Keys.Length);
             pages.Count(page => page.IsFromFallback).ShouldBe(hasLeft ? 0 : 2);
@@ -179,7 +183,7 @@ public sealed class DownMemberTests
         List<string> keys = [];
         do
         {
-            ScanPage page = await group.ScanAsync(cursor, count: 10);
+            ScanPage page = await group.Api.ScanAsync(cursor, count: 10);
             keys.AddRange(page.Keys.Select(key => key.ToString()));
             ScanCursor.TryParse(page.Next.ToString(), out cursor).ShouldBeTrue();
         }

@@ -1,6 +1,6 @@
 using Pinyon.NearCaching.Leases;
+using Pinyon.Primitives;
 using Pinyon.Testing.InProcess;
-using Pinyon.Timing;
 
 namespace Pinyon.Tests.Cluster;
 

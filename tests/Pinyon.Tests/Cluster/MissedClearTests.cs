@@ -1,6 +1,6 @@
 using System.Text;
 using Pinyon.Messages;
-using Pinyon.Routing;
+using Pinyon.Primitives;
 using Pinyon.Testing.InProcess;
 using Pinyon.TestKit;
 using Pinyon.Tests.Operations;
@@ -105,7 +105,7 @@ public sealed class MissedClearTests
     public async Task A_watermark_more_than_a_day_in_the_future_is_ignored(ulong all, ulong otherTags, ulong tag)
     {
         await using ReplicaCluster cluster = With(replicas: 0);
-        ulong hash = MemberHash.Of("tag"u8);
+        ulong hash = StableHash.Of("tag"u8);
 
         cluster[cluster.Owner].Handler.OnWatermarksReceived(
             new GroupWatermarks("default", all, otherTags, [new(hash, tag)]));

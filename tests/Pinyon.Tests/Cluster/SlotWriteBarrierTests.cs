@@ -1,5 +1,5 @@
 using Pinyon.Cluster.Slots;
-using Pinyon.Routing;
+using Pinyon.Placement;
 
 namespace Pinyon.Tests.Cluster;
 

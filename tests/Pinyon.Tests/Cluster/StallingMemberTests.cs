@@ -1,6 +1,6 @@
-using Pinyon.Budgets;
 using Pinyon.Messages;
 using Pinyon.Testing.InProcess;
+using Pinyon.TestKit;
 using Pinyon.TestKit.Network;
 
 namespace Pinyon.Tests.Cluster;
@@ -91,7 +91,7 @@ public sealed class StallingMemberTests
             clock.Thaw();
             network.SetLink(Members[0], Members[2], InProcessLinkState.Up);
             await PassAsync(50);
-            owner.GetLocalGroup(PinyonNodeOptions.DefaultGroup).Contains(key).ShouldBeFalse();
+            owner.GetLocalGroup(PinyonNodeOptions.DefaultGroup).KeyReader.Contains(key).ShouldBeFalse();
 
             SetLinks(network, InProcessLinkState.Up);
             await PassAsync(5_000);
@@ -112,7 +112,7 @@ public sealed class StallingMemberTests
         {
             await writer.GetGroup(PinyonNodeOptions.DefaultGroup).SetAsync(key, new CacheValue(new byte[length]));
 
-            owner.GetLocalGroup(PinyonNodeOptions.DefaultGroup).Contains(key).ShouldBeTrue();
+            owner.GetLocalGroup(PinyonNodeOptions.DefaultGroup).KeyReader.Contains(key).ShouldBeTrue();
         });
 
     // A write is valid for the shortest time if its connection is open but has been silent.

@@ -1,7 +1,7 @@
 using System.Runtime.CompilerServices;
 using Pinyon.Cluster;
 using Pinyon.Cluster.Slots;
-using Pinyon.Routing;
+using Pinyon.Placement;
 using Pinyon.TestKit;
 
 namespace Pinyon.Tests.Cluster;

@@ -1,4 +1,5 @@
 using Pinyon.Testing.InProcess;
+using Pinyon.TestKit;
 using Pinyon.Tests.Cluster;
 using Pinyon.Tests.Operations;
 

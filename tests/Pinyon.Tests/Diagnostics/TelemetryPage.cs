@@ -2,6 +2,7 @@ using System.Diagnostics.Metrics;
 using System.Reflection;
 using Microsoft.Extensions.Logging;
 using Pinyon.Diagnostics;
+using Pinyon.Primitives;
 
 namespace Pinyon.Tests.Diagnostics;
 
@@ -86,7 +87,8 @@ internal static class TelemetryPage
     };
 
     private static IEnumerable<string> EventTables() =>
-        from method in typeof(NodeLog).GetMethods(BindingFlags.Static | BindingFlags.Public)
+        from type in new[] { typeof(NodeLog), typeof(BackgroundTasks) }
+        from method in type.GetMethods(BindingFlags.Static | BindingFlags.Public)
         let message = method.GetCustomAttribute<LoggerMessageAttribute>()
         where message is not null
         orderby message.Level descending, message.EventId

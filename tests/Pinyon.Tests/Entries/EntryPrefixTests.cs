@@ -1,4 +1,5 @@
 using Pinyon.Entries;
+using Pinyon.FrontEnds;
 
 namespace Pinyon.Tests.Entries;
 

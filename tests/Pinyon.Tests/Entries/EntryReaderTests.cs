@@ -1,7 +1,8 @@
 using Microsoft.Extensions.Time.Testing;
 using Pinyon.Entries;
+using Pinyon.FrontEnds;
+using Pinyon.Primitives;
 using Pinyon.Store;
-using Pinyon.Timing;
 
 namespace Pinyon.Tests.Entries;
 

@@ -1,6 +1,7 @@
 using Pinyon.Entries;
-using Pinyon.Routing;
-using Pinyon.Timing;
+using Pinyon.FrontEnds;
+using Pinyon.Placement;
+using Pinyon.Primitives;
 
 namespace Pinyon.Tests.Entries;
 

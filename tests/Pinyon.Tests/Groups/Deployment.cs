@@ -43,5 +43,5 @@ internal static class Deployment
 
     /// <summary>Returns the names of the groups that a node stores, whether or not it declares them.</summary>
     public static IEnumerable<string> StoredGroups(this ChangingCluster cluster, char name) =>
-        ((Pinyon.Diagnostics.INodeStatisticsSource)cluster[name]).Groups.Select(group => group.Key);
+        cluster[name].LocalGroups.All.Select(group => group.Name);
 }

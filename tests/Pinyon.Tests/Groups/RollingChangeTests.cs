@@ -1,4 +1,6 @@
+using Pinyon.FrontEnds;
 using Pinyon.Messages;
+using Pinyon.TestKit;
 using Pinyon.Tests.Migration;
 using Pinyon.Tests.Replication;
 using static Pinyon.Tests.Groups.Deployment;
@@ -98,19 +100,20 @@ public sealed class RollingChangeTests
     public void Group_settings_that_differ_between_nodes_are_reported_until_they_match() =>
         Run(Versions["one replica"], async (cluster, _) =>
         {
-            cluster['b'].GroupProblem.ShouldBeNull();
+            cluster['b'].FindProblem(HealthProblem.Groups).ShouldBeNull();
 
             await cluster.RestartAsync('a', Members, UsersWith(group => group.TimeToLive = TimeSpan.FromMinutes(5)));
 
-            string problem = cluster['b'].GroupProblem.ShouldNotBeNull();
+            string problem = cluster['b'].FindProblem(HealthProblem.Groups).ShouldNotBeNull();
             problem.ShouldContain(
                 "'users' has different settings on a: ReplicaCount is 1 here and 0 there; TimeToLive");
-            cluster['a'].GroupProblem.ShouldNotBeNull().ShouldContain("TimeToLive is 5m here and not set there");
+            cluster['a'].FindProblem(HealthProblem.Groups)
+                .ShouldNotBeNull().ShouldContain("TimeToLive is 5m here and not set there");
             cluster.Log.Texts.ShouldContain(text => text.Contains(problem));
 
             await cluster.RestartAsync('a', Members, Versions["one replica"]!);
 
-            Members.ShouldAllBe(name => cluster[name].GroupProblem == null);
+            Members.ShouldAllBe(name => cluster[name].FindProblem(HealthProblem.Groups) == null);
         });
 
     private static void Run(GroupOptions? first, Func<ChangingCluster, CheckedClient, Task> test) =>
@@ -126,7 +129,7 @@ public sealed class RollingChangeTests
         });
 
     private static CacheGroup[] Declaring(ChangingCluster cluster, IEnumerable<char> names) =>
-        [.. names.Select(name => cluster[name].FindGroup(Users)).OfType<CacheGroup>()];
+        [.. names.Select(name => cluster[name].Api.Groups.Find(Users)).OfType<CacheGroup>()];
 
     // Restarts one node while the client uses the others, and then checks all keys. The node is down during the first
     // steps, which therefore include the requests that involve every member.

@@ -1,5 +1,7 @@
+using Pinyon.FrontEnds;
 using Pinyon.Groups;
 using Pinyon.Messages;
+using Pinyon.TestKit;
 using Pinyon.Tests.Migration;
 using static Pinyon.Tests.Groups.Deployment;
 
@@ -120,7 +122,8 @@ public sealed class UndeclaredGroupTests
         await cluster.PassAsync(2_000);
 
         (await cluster.UsersOn('Y').GetAsync("key-1"))!.Value.TimeToLive.ShouldBe(TimeSpan.FromSeconds(58));
-        cluster['a'].GroupProblem.ShouldNotBeNull().ShouldContain("MaxEntries is 0 here and 1000 there");
+        cluster['a'].FindProblem(HealthProblem.Groups)
+            .ShouldNotBeNull().ShouldContain("MaxEntries is 0 here and 1000 there");
     });
 
     [Fact]
@@ -137,7 +140,8 @@ public sealed class UndeclaredGroupTests
         await cluster.PassAsync(2_000);
 
         refusal.Failure.ShouldBe(CacheFailure.NoSuchGroup);
-        cluster[cluster['X'].GetOwner("key").Name[0]].GroupProblem.ShouldNotBeNull().ShouldContain("stores 64 groups");
+        cluster[cluster['X'].GetOwner("key").Name[0]].FindProblem(HealthProblem.Groups)
+            .ShouldNotBeNull().ShouldContain("stores 64 groups");
     });
 
     [Fact]
@@ -188,7 +192,8 @@ public sealed class UndeclaredGroupTests
 
             await Assert.ThrowsAsync<CacheException>(
                 () => cluster.UsersOn('b').RemoveAsync("{shop}:1", TestContext.Current.CancellationToken).AsTask());
-            cluster['b'].GroupProblem.ShouldNotBeNull().ShouldContain("UseHashTags on here but off at a");
+            cluster['b'].FindProblem(HealthProblem.Groups)
+                .ShouldNotBeNull().ShouldContain("UseHashTags on here but off at a");
         });
 
     [Fact]

@@ -1,5 +1,5 @@
 using Pinyon.Messages;
-using Pinyon.Routing;
+using Pinyon.Placement;
 using Pinyon.Testing.InProcess;
 using Pinyon.TestKit;
 using Pinyon.Tests.Loading;
@@ -312,7 +312,7 @@ public sealed class DifferentViewsTests
                 .First(key => OwnerOf(ListOf('a'), key) == "b" && OwnerOf(ListOf('b'), key) == "a");
             foreach (char name in "ab") cluster.Start($"{name}", "ab", isReady: !startsEmpty);
             await cluster.PassAsync(100);
-            foreach (char name in "ab") ((MutableMembership)cluster[name].Membership).Set(ListOf(name));
+            foreach (char name in "ab") ((MutableMembership)cluster[name].Api.Membership).Set(ListOf(name));
             await Task.WhenAll("ab".Select(name => cluster[name].JoinAsync()));
 
             await Task.WhenAll("ab".Select(name => cluster.On(name).GetAsync(key).AsTask()));

@@ -1,3 +1,5 @@
+using Pinyon.FrontEnds;
+using Pinyon.KeyEvents;
 using Pinyon.Messages;
 using Pinyon.Tests.Operations;
 
@@ -29,10 +31,10 @@ public sealed class WatchGrantorTests
                 Sender = watcher,
             };
             var renewal = new PeerItem { Detail = new WatchLeaseRenewal(NameList.Empty) };
-            owner.KeyEvents.HandleWatches(
+            ((KeyEventHub)owner.Api.KeyEvents).HandleWatches(
                 new PeerRequest(PeerOperation.WatchKeys, PinyonNodeOptions.DefaultGroup, header, [renewal, .. own]));
 
-            owner.KeyEvents.Grantor.WatchedBytes
+            ((KeyEventHub)owner.Api.KeyEvents).Grantor.WatchedBytes
                 .ShouldBeInRange(plan.WatchedKeyBytes / 4, plan.WatchedKeyBytes + (2 * KeyLength), watcher);
         }
     }

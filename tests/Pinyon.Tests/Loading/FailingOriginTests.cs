@@ -1,7 +1,9 @@
+using Pinyon.FrontEnds;
 using Pinyon.Loading;
+using Pinyon.Primitives;
 using Pinyon.Testing;
 using Pinyon.Testing.InProcess;
-using Pinyon.Timing;
+using Pinyon.TestKit;
 using Reply = Pinyon.Tests.Loading.VirtualOrigin.Reply;
 
 namespace Pinyon.Tests.Loading;
@@ -94,7 +96,8 @@ public sealed class FailingOriginTests
 
             foreach (string key in Keys) (await origin.GetAsync(key)).Text.ShouldBe("new");
 
-            IEnumerable<string> problems = origin.Cluster.Nodes.SelectMany(node => node.Node.OriginProblems);
+            IEnumerable<string> problems =
+            origin.Cluster.Nodes.Select(node => node.Node.FindProblem(HealthProblem.Origin)).OfType<string>();
             problems.ShouldHaveSingleItem().ShouldContain($"for {count} of its keys");
             await origin.PassAsync(75_000);
             problems.ShouldBeEmpty();

@@ -1,5 +1,4 @@
 using Microsoft.Extensions.Logging.Abstractions;
-using Pinyon.Membership;
 using Pinyon.Testing.InProcess;
 
 namespace Pinyon.Tests.Membership;

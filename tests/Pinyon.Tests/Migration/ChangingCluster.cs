@@ -1,9 +1,11 @@
 using System.Text;
 using Pinyon.Cluster;
 using Pinyon.Entries;
+using Pinyon.FrontEnds;
 using Pinyon.Messages;
-using Pinyon.Routing;
+using Pinyon.Placement;
 using Pinyon.Testing.InProcess;
+using Pinyon.TestKit;
 using Pinyon.Tests.Diagnostics;
 using Pinyon.Tests.Operations;
 
@@ -133,7 +135,7 @@ internal sealed class ChangingCluster : IAsyncDisposable
         {
             Name = name,
             Membership = list,
-            Client = char.IsUpper(name[0]) ? new ClientOptions(ServerAddresses ?? ListedAddresses()) : null,
+            Client = char.IsUpper(name[0]) ? new ClientNodeOptions(ServerAddresses ?? ListedAddresses()) : null,
             HasLocalCache = HasLocalCache,
             Transport = Transport.CreateSender(member, time),
             MemoryBytes = MemoryBytes,
@@ -147,7 +149,7 @@ internal sealed class ChangingCluster : IAsyncDisposable
         _clocks[name[0]] = time;
         _lists[name] = list;
         _nodes[name] = node;
-        if (!node.IsClient) Transport.Listen(member, node.Handler);
+        if (!node.Api.IsClient) Transport.Listen(member, node.Handler);
         Transport.SetLink(member, InProcessLinkState.Up);
         if (joins && isReady) _ = node.JoinAsync();
 
@@ -246,7 +248,8 @@ internal sealed class ChangingCluster : IAsyncDisposable
     /// Returns the value that a node stores locally for a key, whether or not it owns the key, or null.
     /// </summary>
     public string? StoredAt(char name, CacheKey key) =>
-        this[name].GetLocalGroup(PinyonNodeOptions.DefaultGroup).Lookup(key.WithHashTags(Groups[0].UseHashTags))
+        this[name].GetLocalGroup(PinyonNodeOptions.DefaultGroup).KeyReader
+            .Lookup(key.WithHashTags(Groups[0].UseHashTags))
             is { State: EntryState.Found } found
             ? Encoding.ASCII.GetString(found.Value.Span)
             : null;

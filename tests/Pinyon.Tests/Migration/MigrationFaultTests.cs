@@ -1,6 +1,7 @@
 using Pinyon.Messages;
-using Pinyon.Routing;
+using Pinyon.Placement;
 using Pinyon.Testing.InProcess;
+using Pinyon.TestKit;
 using Pinyon.Tests.Operations;
 
 namespace Pinyon.Tests.Migration;
@@ -55,7 +56,7 @@ public sealed class MigrationFaultTests
             await cluster['b'].PingAsync("a");
             await cluster.PassAsync(5_000);
 
-            keys.ShouldAllBe(key => cluster['c'].View.IsServing(key.Slot));
+            keys.ShouldAllBe(key => cluster['c'].Views.Current.IsServing(key.Slot));
             keys.Count(key => cluster.StoredAt('c', key) is not null).ShouldBe(replicas == 0 ? received : Count);
         });
 

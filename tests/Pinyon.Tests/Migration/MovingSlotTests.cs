@@ -1,5 +1,6 @@
 using Pinyon.Messages;
 using Pinyon.Testing.InProcess;
+using Pinyon.TestKit;
 using Pinyon.Tests.Operations;
 
 namespace Pinyon.Tests.Migration;

@@ -1,4 +1,5 @@
 using Pinyon.Testing.InProcess;
+using Pinyon.TestKit;
 
 namespace Pinyon.Tests.Migration;
 

@@ -1,5 +1,6 @@
 using Pinyon.Messages;
 using Pinyon.Testing.InProcess;
+using Pinyon.TestKit;
 
 namespace Pinyon.Tests.Migration;
 

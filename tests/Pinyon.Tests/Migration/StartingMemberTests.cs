@@ -1,7 +1,7 @@
 using Pinyon.Cluster;
-using Pinyon.Membership;
 using Pinyon.Messages;
 using Pinyon.Testing.InProcess;
+using Pinyon.TestKit;
 
 namespace Pinyon.Tests.Migration;
 

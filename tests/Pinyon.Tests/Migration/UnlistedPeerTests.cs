@@ -1,7 +1,8 @@
 using Pinyon.Messages;
 using Pinyon.Migration;
-using Pinyon.Routing;
+using Pinyon.Placement;
 using Pinyon.Testing.InProcess;
+using Pinyon.TestKit;
 
 namespace Pinyon.Tests.Migration;
 
@@ -15,14 +16,14 @@ public sealed class UnlistedPeerTests
         {
             for (int i = 0; i < SlotCoordinator.MaxUnlistedPeers; i++)
             {
-                (await SendStatusAsync(cluster['a'], $"unlisted-{i}")).ShouldBe(PeerStatus.Found);
+                (await SendStatusAsync(cluster['a'], $"unlisted-{i}")).ShouldBe(PeerStatus.Ok);
             }
 
             (await SendStatusAsync(cluster['a'], "surplus")).ShouldBe(PeerStatus.Busy);
 
             // The node finds the processes unreachable, and forgets them.
             await cluster.PassAsync(5_000);
-            (await SendStatusAsync(cluster['a'], "surplus")).ShouldBe(PeerStatus.Found);
+            (await SendStatusAsync(cluster['a'], "surplus")).ShouldBe(PeerStatus.Ok);
         });
 
     [Fact]

@@ -1,4 +1,5 @@
 using Pinyon.Messages;
+using Pinyon.TestKit;
 using Pinyon.Tests.Operations;
 
 namespace Pinyon.Tests.NearCaching;

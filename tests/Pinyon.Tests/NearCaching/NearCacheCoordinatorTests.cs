@@ -1,6 +1,7 @@
 using Pinyon.Cluster;
 using Pinyon.Messages;
 using Pinyon.NearCaching;
+using Pinyon.TestKit;
 
 namespace Pinyon.Tests.NearCaching;
 

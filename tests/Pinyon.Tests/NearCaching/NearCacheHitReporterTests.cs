@@ -1,6 +1,5 @@
+using Pinyon.FrontEnds;
 using Pinyon.Messages;
-using Pinyon.NearCaching;
-using Pinyon.Requests;
 using Pinyon.Tests.Migration;
 using Pinyon.Tests.Operations;
 
@@ -16,7 +15,7 @@ public sealed class NearCacheHitReporterTests
                 .Select(i => new CacheKey($"{{shop-{i}}}:cart"))
                 .First(each => cluster.On('a').GetOwner(each).Name == "b" && cluster['a'].GetOwner(each).Name == "c");
             await cluster.SetAsync('a', key, "nut");
-            L2Cache l2 = cluster.On('a').AsL2Cache();
+            L2Cache l2 = cluster.On('a').Api.L2;
 
             EntryChangeToken? token = null;
             for (int i = 0; i < 30; i++)

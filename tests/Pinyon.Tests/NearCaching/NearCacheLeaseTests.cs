@@ -1,6 +1,7 @@
 using Pinyon.Messages;
 using Pinyon.NearCaching.Leases;
 using Pinyon.Testing.InProcess;
+using Pinyon.TestKit;
 using Pinyon.Tests.Cluster;
 
 namespace Pinyon.Tests.NearCaching;

@@ -1,5 +1,6 @@
 using System.Text;
 using Pinyon.Entries;
+using Pinyon.FrontEnds;
 using Pinyon.Messages;
 using Pinyon.NearCaching;
 using Pinyon.NearCaching.Leases;

@@ -1,6 +1,6 @@
 using Pinyon.Messages;
+using Pinyon.Primitives;
 using Pinyon.Testing.InProcess;
-using Pinyon.Timing;
 
 namespace Pinyon.Tests.NearCaching;
 

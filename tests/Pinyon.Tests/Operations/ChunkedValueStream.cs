@@ -1,3 +1,5 @@
+using Pinyon.FrontEnds;
+
 namespace Pinyon.Tests.Operations;
 
 /// <summary>A value that arrives in chunks, as if from another member.</summary>

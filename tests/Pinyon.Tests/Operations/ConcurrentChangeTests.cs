@@ -2,8 +2,8 @@ using System.Text;
 using Microsoft.Extensions.Time.Testing;
 using Pinyon.Entries;
 using Pinyon.Messages;
+using Pinyon.Primitives;
 using Pinyon.Store;
-using Pinyon.Timing;
 
 namespace Pinyon.Tests.Operations;
 

@@ -1,7 +1,7 @@
 using Microsoft.Extensions.Time.Testing;
 using Pinyon.Messages;
+using Pinyon.Primitives;
 using Pinyon.Store;
-using Pinyon.Timing;
 
 namespace Pinyon.Tests.Operations;
 
@@ -57,7 +57,7 @@ public sealed class ConditionTests : IDisposable
         ulong version = Set("first", Condition.Always).Version;
 
         Delete(version + 1).ShouldBe(new PeerResult(PeerStatus.ConditionFailed, Version: version));
-        Delete(version).Status.ShouldBe(PeerStatus.Found);
+        Delete(version).Status.ShouldBe(PeerStatus.Removed);
         Delete(version).ShouldBe(new PeerResult(PeerStatus.ConditionFailed));
     }
 

@@ -1,8 +1,8 @@
 using System.Text;
 using Microsoft.Extensions.Time.Testing;
 using Pinyon.Messages;
+using Pinyon.Primitives;
 using Pinyon.Store;
-using Pinyon.Timing;
 
 namespace Pinyon.Tests.Operations;
 
@@ -33,7 +33,7 @@ public sealed class EntryUpdateTests : IDisposable
 
         PeerResult result = Update(kind, "1", amount: 1, flags: 9, timeToLive: 99);
 
-        result.Status.ShouldBe(PeerStatus.Found);
+        result.Status.ShouldBe(PeerStatus.Updated);
         PeerResult now = Get();
         (Text(now), now.Flags, now.TimeToLive, now.Version).ShouldBe((expected, 7U, 6_000, result.Version));
         _entries.Watermarks.RaiseTag("tree"u8, now.Version);
@@ -80,7 +80,7 @@ public sealed class EntryUpdateTests : IDisposable
 
         PeerResult result = Update(PeerUpdateKind.Expire, "", timeToLive: 60_000);
 
-        result.Status.ShouldBe(PeerStatus.Found);
+        result.Status.ShouldBe(PeerStatus.Updated);
         result.Version.ShouldBeGreaterThan(before);
         Get().TimeToLive.ShouldBe(60_000);
         _time.Advance(TimeSpan.FromMilliseconds(4_999));
@@ -134,7 +134,7 @@ public sealed class EntryUpdateTests : IDisposable
 
         PeerResult result = _entries.Apply(PeerOperation.Update, item);
 
-        result.Status.ShouldBe(happens ? PeerStatus.Found : PeerStatus.ConditionFailed);
+        result.Status.ShouldBe(happens ? PeerStatus.Updated : PeerStatus.ConditionFailed);
         Text(Get()).ShouldBe(happens ? "42" : "41");
     }
 

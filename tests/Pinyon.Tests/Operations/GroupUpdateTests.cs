@@ -120,7 +120,7 @@ public sealed class GroupUpdateTests : IAsyncDisposable
     }
 
     [Theory]
-    [InlineData(PeerStatus.Found)]
+    [InlineData(PeerStatus.Updated)]
     [InlineData(PeerStatus.Stored)]
     [InlineData(PeerStatus.TimedOut)]
     internal async Task A_reply_without_the_expected_data_is_invalid_and_leaves_an_update_in_doubt(PeerStatus status)

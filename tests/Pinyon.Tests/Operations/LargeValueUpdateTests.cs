@@ -1,8 +1,9 @@
 using Microsoft.Extensions.Time.Testing;
 using Pinyon.Entries;
+using Pinyon.FrontEnds;
 using Pinyon.Messages;
+using Pinyon.Primitives;
 using Pinyon.Store;
-using Pinyon.Timing;
 
 namespace Pinyon.Tests.Operations;
 
@@ -104,7 +105,10 @@ public sealed class LargeValueUpdateTests : IDisposable
         ];
         long before = GC.GetAllocatedBytesForCurrentThread();
 
-        foreach (PeerItem item in changes) _entries.Apply(PeerOperation.Update, item).Status.ShouldBe(PeerStatus.Found);
+        foreach (PeerItem item in changes)
+        {
+            _entries.Apply(PeerOperation.Update, item).Status.ShouldBe(PeerStatus.Updated);
+        }
 
         (GC.GetAllocatedBytesForCurrentThread() - before).ShouldBeLessThan(Large);
         PeerResult changed = _entries.Apply(PeerOperation.Get, new PeerItem("k"));

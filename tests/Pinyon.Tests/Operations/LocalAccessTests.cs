@@ -1,8 +1,8 @@
 using System.Buffers;
 using System.Text;
 using Pinyon.Entries;
+using Pinyon.FrontEnds;
 using Pinyon.Operations;
-using Pinyon.Requests;
 using Pinyon.TestKit;
 using Pinyon.Tests.NearCaching;
 using Pinyon.Tests.Replication;
@@ -30,7 +30,8 @@ public sealed class LocalAccessTests
 
         WriteSequence[] UseSequences()
         {
-            WriteSequence[] all = [.. Enumerable.Range(0, 1_000).Select(_ => WriteSequence.Begin(group, views: null!))];
+            WriteSequence[] all =
+                [.. Enumerable.Range(0, 1_000).Select(_ => WriteSequence.Begin(null, group.Replicas, views: null!))];
             foreach (WriteSequence sequence in all) sequence.Dispose();
             return all;
         }
@@ -74,7 +75,7 @@ public sealed class LocalAccessTests
         {
             output.Clear();
             long before = GC.GetAllocatedBytesForCurrentThread();
-            isSynchronous &= owner.Local.TrySet(key.Bytes.Span, "pine"u8, timeToLive: 1000, out _);
+            isSynchronous &= owner.Api.Local.TrySet(key.Bytes.Span, "pine"u8, timeToLive: 1000, out _);
 #pragma warning disable CA2012 // The calls must complete synchronously, so there is nothing to await.
             isSynchronous &= owner.CopyToAsync(key, output, token).IsCompletedSuccessfully;
             isSynchronous &= holder.CopyToAsync(cluster.Key, output, token).IsCompletedSuccessfully;
@@ -183,7 +184,7 @@ public sealed class LocalAccessTests
         async cluster =>
         {
             var observer = new RecordingObserver();
-            foreach (CacheGroup each in cluster.GetGroups()) each.Local.Observer = observer;
+            foreach (CacheGroup each in cluster.GetGroups()) each.Api.Local.Observer = observer;
             CacheGroup group = cluster.GetRemoteGroup("k");
 
             await group.SetAsync("k", new CacheValue("1"u8.ToArray()));
@@ -205,7 +206,7 @@ public sealed class LocalAccessTests
         await using var node = new PinyonNode(new PinyonNodeOptions { Name = "alone", MemoryBytes = 4 << 20 });
         CacheGroup group = node.GetGroup(PinyonNodeOptions.DefaultGroup);
         var observer = new RecordingObserver();
-        group.Local.Observer = observer;
+        group.Api.Local.Observer = observer;
         CacheKey[] keys = CreateKeys(1000);
 
         foreach (CacheKey key in keys) TrySet(group, key, new string('x', 10_000)).ShouldBeTrue();
@@ -248,12 +249,12 @@ public sealed class LocalAccessTests
     {
         var output = new ArrayBufferWriter<byte>();
         var sink = new BufferWriterSink(output);
-        LocalReadStatus status = group.Local.Read(key.Bytes.Span, load: true, maxLength, ref sink, out _);
+        LocalReadStatus status = group.Api.Local.Read(key.Bytes.Span, load: true, maxLength, ref sink, out _);
         return (status, Encoding.ASCII.GetString(output.WrittenSpan));
     }
 
     private static bool TrySet(CacheGroup group, CacheKey key, string value) =>
-        group.Local.TrySet(key.Bytes.Span, Encoding.ASCII.GetBytes(value), timeToLive: 0, out _);
+        group.Api.Local.TrySet(key.Bytes.Span, Encoding.ASCII.GetBytes(value), timeToLive: 0, out _);
 
     private sealed class RecordingObserver : IKeyObserver
     {

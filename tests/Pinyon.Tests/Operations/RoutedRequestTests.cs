@@ -1,5 +1,7 @@
+using Pinyon.FrontEnds;
 using Pinyon.Messages;
 using Pinyon.Requests;
+using Pinyon.TestKit;
 
 namespace Pinyon.Tests.Operations;
 

@@ -1,9 +1,10 @@
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
-using Pinyon.Budgets;
+using Pinyon.FrontEnds;
 using Pinyon.Messages;
 using Pinyon.Operations;
 using Pinyon.Testing.InProcess;
+using Pinyon.TestKit;
 using Pinyon.Tests.Cluster;
 
 namespace Pinyon.Tests.Operations;
@@ -82,7 +83,7 @@ internal sealed class TestCluster : IAsyncDisposable
     public Task<PeerResult> StoredAtAsync(string name, CacheKey key)
     {
         LocalGroup group = _nodes[name].GetLocalGroup(PinyonNodeOptions.DefaultGroup);
-        return Task.FromResult(PeerResultMapper.ToResult(group.Lookup(key.WithHashTags(group.UsesHashTags))));
+        return Task.FromResult(PeerResultMapper.ToResult(group.KeyReader.Lookup(key.WithHashTags(group.UsesHashTags))));
     }
 
     /// <summary>Makes every node ping its members now, instead of a moment later.</summary>

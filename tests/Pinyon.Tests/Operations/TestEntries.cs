@@ -1,12 +1,11 @@
 using Microsoft.Extensions.Logging.Abstractions;
-using Pinyon.Diagnostics;
 using Pinyon.Entries;
 using Pinyon.Entries.LargeValues;
+using Pinyon.FrontEnds;
 using Pinyon.Messages;
 using Pinyon.Operations;
+using Pinyon.Primitives;
 using Pinyon.Store;
-using Pinyon.Timing;
-using Pinyon.Transactions;
 
 namespace Pinyon.Tests.Operations;
 
@@ -25,7 +24,7 @@ internal sealed class TestEntries
         var largeValues = new LargeValueStore(
             new LargeValueReader(_reader, TimeProvider.System),
             new LargeValueWriter(store, time, TimeProvider.System, new BackgroundTasks(NullLogger.Instance)));
-        var writer = new EntryWriter(store, _reader.Locks) { MaxValueBytes = StoreOptions.MaxValueBytesLimit };
+        var writer = new EntryWriter(store, _reader.KeyLocks) { MaxValueBytes = StoreOptions.MaxValueBytesLimit };
         _entries = new EntryMutator(_reader, largeValues, writer, times, clock, time);
     }
 

@@ -50,9 +50,9 @@ public sealed class UnknownOutcomeTests
     [InlineData(PeerFailure.TooLarge)]
     internal void A_failed_update_transaction_has_an_unknown_outcome(PeerFailure failure)
     {
-        PeerItem item = new PeerTransaction("procedure", ["k"]).ToItem(default);
+        PeerItem item = new PeerProcedure("procedure", ["k"]).ToItem(default);
 
-        FailureMapper.ToException(new PeerException(failure, "b is away"), PeerOperation.UpdateTransaction, item)
+        FailureMapper.ToException(new PeerException(failure, "b is away"), PeerOperation.UpdateProcedure, item)
             .Failure.ShouldBe(CacheFailure.OutcomeUnknown);
     }
 
@@ -89,7 +89,7 @@ public sealed class UnknownOutcomeTests
         var exception = new PeerException(failure, "b is away");
         var item = new PeerItem(new CacheKey(new byte[1]));
 
-        PeerOperation[] updates = [PeerOperation.Update, PeerOperation.UpdateTransaction];
+        PeerOperation[] updates = [PeerOperation.Update, PeerOperation.UpdateProcedure];
         foreach (PeerOperation operation in Enum.GetValues<PeerOperation>().Except(updates))
         {
             FailureMapper.ToException(exception, operation, item).Failure.ShouldBe(expected);

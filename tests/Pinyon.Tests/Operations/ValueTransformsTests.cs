@@ -1,8 +1,8 @@
 using System.Text;
 using Microsoft.Extensions.Time.Testing;
 using Pinyon.Messages;
+using Pinyon.Primitives;
 using Pinyon.Store;
-using Pinyon.Timing;
 
 namespace Pinyon.Tests.Operations;
 
@@ -63,7 +63,7 @@ public sealed class ValueTransformsTests
 
         PeerStatus status = entries.Apply(PeerOperation.Update, item).Status;
 
-        return status is PeerStatus.Found or PeerStatus.Stored
+        return status is PeerStatus.Updated or PeerStatus.Stored
             ? (null, Encoding.ASCII.GetString(entries.Apply(PeerOperation.Get, new PeerItem("k")).Value.Span))
             : (status, "");
     }

@@ -1,7 +1,7 @@
 using Microsoft.Extensions.Time.Testing;
 using Pinyon.Messages;
+using Pinyon.Primitives;
 using Pinyon.Store;
-using Pinyon.Timing;
 
 namespace Pinyon.Tests.Operations;
 

@@ -1,7 +1,7 @@
 using Microsoft.Extensions.Time.Testing;
 using Pinyon.Messages;
+using Pinyon.Primitives;
 using Pinyon.Store;
-using Pinyon.Timing;
 
 namespace Pinyon.Tests.Operations;
 
@@ -159,7 +159,7 @@ public sealed class WriteDeadlineTests : IAsyncDisposable
         late.Status.ShouldBe(PeerStatus.DeadlineExceeded);
         late.RejectionClock.ShouldBeGreaterThan(newer, "the clock for the next try");
         version.ShouldBe(newer);
-        again.Status.ShouldBeOneOf(PeerStatus.Stored, PeerStatus.Found);
+        again.Status.ShouldBeOneOf(PeerStatus.Stored, PeerStatus.Removed);
     }
 
     [Fact]

@@ -1,7 +1,9 @@
+using Pinyon.FrontEnds;
 using Pinyon.Testing;
+using Pinyon.TestKit;
 using Pinyon.Tests.Diagnostics;
 using Pinyon.Tests.Operations;
-using Pinyon.Tests.Transactions;
+using Pinyon.Tests.Procedures;
 
 namespace Pinyon.Tests.Replication;
 
@@ -49,7 +51,7 @@ public sealed class FullReplicaTests
         }
 
         replica.GetGroup(group.Name).Statistics.UnstoredCopies.ShouldBe(2);
-        replica.UnstoredCopyProblem.ShouldNotBeNull().ShouldContain("too large");
+        replica.FindProblem(HealthProblem.UnstoredCopies).ShouldNotBeNull().ShouldContain("too large");
         log.Events.Where(name => name.Contains("Copies", StringComparison.Ordinal)).ShouldBe(["47 CopiesTooLarge"]);
     }
 

@@ -1,7 +1,7 @@
 using Pinyon.Messages;
 using Pinyon.Testing.InProcess;
 using Pinyon.Tests.Operations;
-using Pinyon.Tests.Transactions;
+using Pinyon.Tests.Procedures;
 
 namespace Pinyon.Tests.Replication;
 

@@ -1,3 +1,4 @@
+using Pinyon.FrontEnds;
 using Pinyon.Messages;
 using Pinyon.Testing.InProcess;
 using Pinyon.Tests.Operations;

@@ -2,7 +2,7 @@ using System.Buffers;
 using Pinyon.Messages;
 using Pinyon.Peering.Codecs;
 using Pinyon.Testing.InProcess;
-using Pinyon.Tests.Transactions;
+using Pinyon.Tests.Procedures;
 
 namespace Pinyon.Tests.Replication;
 

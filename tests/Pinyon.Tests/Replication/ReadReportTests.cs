@@ -3,6 +3,7 @@ using Pinyon.Cluster;
 using Pinyon.Diagnostics;
 using Pinyon.Messages;
 using Pinyon.Testing.InProcess;
+using Pinyon.TestKit;
 using Pinyon.Tests.Operations;
 
 namespace Pinyon.Tests.Replication;

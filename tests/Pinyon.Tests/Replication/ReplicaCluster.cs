@@ -2,6 +2,7 @@ using System.Text;
 using Pinyon.Entries;
 using Pinyon.Messages;
 using Pinyon.Testing.InProcess;
+using Pinyon.TestKit;
 using Pinyon.Tests.Operations;
 
 namespace Pinyon.Tests.Replication;
@@ -68,7 +69,7 @@ internal sealed class ReplicaCluster : IAsyncDisposable
         _cluster.StoredAtAsync(name, key ?? Key);
 
     /// <summary>Returns the state of the key at one node.</summary>
-    public EntryState StateAt(string name) => _cluster[name].GetLocalGroup("default").Lookup(Key).State;
+    public EntryState StateAt(string name) => _cluster[name].GetLocalGroup("default").KeyReader.Lookup(Key).State;
 
     public async Task<string?> GetAsync(string name, CacheKey? key = null) =>
         await On(name).GetAsync(key ?? Key, Cancellation) is { } entry

@@ -1,4 +1,6 @@
-using Pinyon.Routing;
+using Pinyon.FrontEnds;
+using Pinyon.Placement;
+using Pinyon.TestKit;
 using Pinyon.Tests.Migration;
 
 namespace Pinyon.Tests.Replication;
@@ -18,14 +20,14 @@ public sealed class ReplicaMonitorTests
             await cluster.PassAsync(60_000);
 
             CountUnderReplicated(cluster, members.Replace("b", "")).ShouldBe(KeySlot.Count);
-            cluster['a'].ReplicaProblem.ShouldNotBeNull().ShouldContain("too few replicas");
+            cluster['a'].FindProblem(HealthProblem.MissingReplicas).ShouldNotBeNull().ShouldContain("too few replicas");
             cluster.Log.Texts.Count(line => line.Contains("Replicas have been missing")).ShouldBe(members.Length - 1);
 
             cluster.Start("b", members);
             await cluster.PassAsync(3_000);
 
             CountUnderReplicated(cluster, members).ShouldBe(0);
-            cluster['a'].ReplicaProblem.ShouldBeNull();
+            cluster['a'].FindProblem(HealthProblem.MissingReplicas).ShouldBeNull();
         });
 
     [Fact]

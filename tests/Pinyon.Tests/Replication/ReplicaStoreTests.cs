@@ -3,9 +3,9 @@ using Microsoft.Extensions.Time.Testing;
 using Pinyon.Entries;
 using Pinyon.Entries.LargeValues;
 using Pinyon.Messages;
+using Pinyon.Primitives;
 using Pinyon.Replication;
 using Pinyon.Store;
-using Pinyon.Timing;
 
 namespace Pinyon.Tests.Replication;
 
@@ -26,7 +26,7 @@ public sealed class ReplicaStoreTests : IDisposable
         var watermarks = new InvalidationWatermarks(bytes: 1 << 16);
         _clock = new HybridClock(_time);
         _reader = new EntryReader(_store, watermarks, time);
-        var writer = new EntryWriter(_store, _reader.Locks);
+        var writer = new EntryWriter(_store, _reader.KeyLocks);
         _entries = new ReplicaStore(_reader, new LargeValueReader(_reader, _time), writer, watermarks, _clock, time);
     }
 
@@ -154,11 +154,11 @@ public sealed class ReplicaStoreTests : IDisposable
         Receive(7, "nut");
         var replicator = new Thread(() => _entries.Reissue(new ReplicaWrite("k", 7), conflictingVersion: 9, out _));
 
-        _reader.Locks.Enter(KeyLockTable.MaskOf("k"));
+        _reader.KeyLocks.Enter(KeyLockTable.MaskOf("k"));
         replicator.Start();
         SpinWait.SpinUntil(() => replicator.ThreadState is ThreadState.WaitSleepJoin or ThreadState.Stopped, 1000);
         ulong versionInTransaction = _reader.Lookup("k").Version;
-        _reader.Locks.Exit(KeyLockTable.MaskOf("k"));
+        _reader.KeyLocks.Exit(KeyLockTable.MaskOf("k"));
         replicator.Join();
 
         versionInTransaction.ShouldBe(7UL);

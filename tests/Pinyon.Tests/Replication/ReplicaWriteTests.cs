@@ -1,7 +1,7 @@
 using Pinyon.Messages;
+using Pinyon.Primitives;
 using Pinyon.Testing.InProcess;
 using Pinyon.TestKit;
-using Pinyon.Timing;
 
 namespace Pinyon.Tests.Replication;
 

@@ -2,8 +2,9 @@ using System.Text;
 using Microsoft.Extensions.Logging.Abstractions;
 using Pinyon.Cluster;
 using Pinyon.Diagnostics;
+using Pinyon.FrontEnds;
+using Pinyon.Placement;
 using Pinyon.Replication;
-using Pinyon.Routing;
 using Pinyon.Testing.InProcess;
 
 namespace Pinyon.Tests.Replication;

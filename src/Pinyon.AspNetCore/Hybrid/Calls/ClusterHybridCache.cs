@@ -5,10 +5,8 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Pinyon.AspNetCore.Hybrid.Tiers;
 using Pinyon.AspNetCore.Serialization;
-using Pinyon.Blocking;
-using Pinyon.Diagnostics;
-using Pinyon.Requests;
-using Pinyon.Timing;
+using Pinyon.FrontEnds;
+using Pinyon.Primitives;
 
 namespace Pinyon.AspNetCore.Hybrid.Calls;
 
@@ -41,8 +39,8 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
 
     public ClusterHybridCache(CacheGroup group, PinyonHybridCacheOptions options, IServiceProvider services)
     {
-        L2Cache l2 = group.AsL2Cache();
-        Meter meter = services.GetRequiredService<IMeterFactory>().Create(NodeMeter.Name);
+        L2Cache l2 = group.Api.L2;
+        Meter meter = services.GetRequiredService<IMeterFactory>().Create(NodeApi.MeterName);
         ILogger logger = services.GetRequiredService<ILoggerFactory>().CreateLogger("Pinyon.HybridCache");
         _events = new HybridEventReporter(
             group.Name, l2.Counters, l2.Analyzer, options, meter, new NonThrowingLogger(logger), l2.Time);

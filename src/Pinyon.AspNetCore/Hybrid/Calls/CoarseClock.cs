@@ -1,5 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
-using Pinyon.Timing;
+using Pinyon.Primitives;
 
 namespace Pinyon.AspNetCore.Hybrid.Calls;
 

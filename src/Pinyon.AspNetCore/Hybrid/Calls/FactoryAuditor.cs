@@ -1,7 +1,7 @@
 using Microsoft.Extensions.Caching.Hybrid;
-using Pinyon.Analysis;
 using Pinyon.AspNetCore.Hybrid.Tiers;
 using Pinyon.AspNetCore.Serialization;
+using Pinyon.FrontEnds;
 
 namespace Pinyon.AspNetCore.Hybrid.Calls;
 
@@ -11,9 +11,9 @@ namespace Pinyon.AspNetCore.Hybrid.Calls;
 /// and is awaited even after its timeout.
 /// </remarks>
 internal sealed class FactoryAuditor(
-    StalenessAuditor auditor, ValueCodecProvider codecs, HybridCacheComponents components)
+    IStalenessAuditor auditor, ValueCodecProvider codecs, HybridCacheComponents components)
 {
-    /// <inheritdoc cref="StalenessAuditor.Selects"/>
+    /// <inheritdoc cref="IStalenessAuditor.Selects"/>
     public bool Selects(long weight = 1) => auditor.Selects(weight);
 
     /// <summary>Audits an entry, without changing the cache. Never throws.</summary>
@@ -23,7 +23,7 @@ internal sealed class FactoryAuditor(
         Func<PinyonEntryContext, CancellationToken, ValueTask<T>> factory,
         CancellationToken cancellationToken)
     {
-        if (entry.LocalOnly is not null || entry.Size > StalenessAuditor.MaxValueBytes) return;
+        if (entry.LocalOnly is not null || entry.Size > IStalenessAuditor.MaxValueBytes) return;
         if (call.Options.HasFlag(HybridCacheEntryFlags.DisableUnderlyingData) || !entry.TryRead(out T cached)) return;
 
         long maxTime = EntryLifetime.ToMilliseconds(components.MaxFactoryTime, 0);

@@ -1,6 +1,6 @@
 using Microsoft.Extensions.Caching.Hybrid;
 using Pinyon.AspNetCore.Hybrid.Tiers;
-using Pinyon.Requests.Batching;
+using Pinyon.FrontEnds;
 
 namespace Pinyon.AspNetCore.Hybrid.Calls;
 

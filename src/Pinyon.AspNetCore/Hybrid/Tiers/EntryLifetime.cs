@@ -1,6 +1,7 @@
 using System.Security.Cryptography;
 using Pinyon.AspNetCore.Serialization;
-using Pinyon.Entries;
+using Pinyon.FrontEnds;
+using Pinyon.Primitives;
 
 namespace Pinyon.AspNetCore.Hybrid.Tiers;
 
@@ -76,5 +77,5 @@ internal readonly record struct EntryLifetime(long TimeToLive, string[] Tags, En
     }
 
     public static long ToMilliseconds(TimeSpan? time, long defaultValue) =>
-        time is null ? defaultValue : Math.Clamp(ExpirationPolicy.ToMilliseconds(time), 0, MaxMilliseconds);
+        time is null ? defaultValue : Math.Clamp(Milliseconds.From(time), 0, MaxMilliseconds);
 }

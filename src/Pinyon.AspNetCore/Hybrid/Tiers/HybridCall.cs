@@ -1,5 +1,5 @@
 using Microsoft.Extensions.Caching.Hybrid;
-using Pinyon.Requests.Batching;
+using Pinyon.FrontEnds;
 
 namespace Pinyon.AspNetCore.Hybrid.Tiers;
 

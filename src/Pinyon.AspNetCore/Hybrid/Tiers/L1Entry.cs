@@ -1,5 +1,5 @@
 using System.Runtime.CompilerServices;
-using Pinyon.NearCaching;
+using Pinyon.FrontEnds;
 
 namespace Pinyon.AspNetCore.Hybrid.Tiers;
 

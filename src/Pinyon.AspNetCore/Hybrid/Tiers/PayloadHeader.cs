@@ -1,7 +1,7 @@
 using System.Buffers;
 using System.Buffers.Binary;
 using System.Text;
-using Pinyon.Loading;
+using Pinyon.FrontEnds;
 
 namespace Pinyon.AspNetCore.Hybrid.Tiers;
 
@@ -96,7 +96,7 @@ internal readonly record struct PayloadHeader(
 
         var tags = new string[count];
         for (int i = 0; i < count; i++) tags[i] = ReadString(ref reader) ?? "";
-        if (LoadResultValidator.Validate(tags) is not null) return null;
+        if (TagList.Validate(tags) is not null) return null;
         return new EntryReloadInfo(failSafePeriod, refreshPeriod, tags)
         {
             ETag = etag.Length == 0 ? null : etag,

@@ -4,7 +4,7 @@ using System.Runtime.InteropServices;
 using System.Text;
 using Microsoft.Extensions.Caching.Hybrid;
 using Pinyon.AspNetCore.Serialization;
-using Pinyon.Entries;
+using Pinyon.Primitives;
 
 namespace Pinyon.AspNetCore.Hybrid.Tiers;
 
@@ -46,7 +46,7 @@ internal sealed class PayloadSerializer(
 
             if (isReadable && IsSameFormat(header, codec))
             {
-                long timeToLive = ExpirationPolicy.ToMilliseconds(found.TimeToLive);
+                long timeToLive = Milliseconds.From(found.TimeToLive);
                 var entry = new TypedL1Entry<T>(call, header.ReloadInfo, size, sentAt, timeToLive)
                 {
                     Version = found.Version,

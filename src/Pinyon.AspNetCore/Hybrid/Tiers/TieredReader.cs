@@ -1,6 +1,6 @@
 using System.Runtime.CompilerServices;
 using Pinyon.Entries;
-using Pinyon.Requests;
+using Pinyon.FrontEnds;
 
 namespace Pinyon.AspNetCore.Hybrid.Tiers;
 

@@ -1,5 +1,5 @@
+using Pinyon.Primitives;
 using Pinyon.Server.Rest.Contracts;
-using Pinyon.Text;
 
 namespace Pinyon.Cli.Doctor.Checks;
 

@@ -17,7 +17,7 @@ internal sealed class ConnectionMemoryLimiter(long maxBytes)
     public const int MinReportedChange = 64 << 10;
 
     private readonly Lock _lock = new();
-    private readonly Dictionary<ServerConnection, long> _usage = [];
+    private readonly Dictionary<InboundConnection, long> _usage = [];
     private long _total;
 
     /// <summary>The number of bytes that all incoming peer connections currently buffer.</summary>
@@ -37,7 +37,7 @@ internal sealed class ConnectionMemoryLimiter(long maxBytes)
     /// The connection with the largest usage, which the caller must close, if the total exceeds the limit; otherwise
     /// null.
     /// </returns>
-    public ServerConnection? Report(ServerConnection connection, long bytes)
+    public InboundConnection? Report(InboundConnection connection, long bytes)
     {
         lock (_lock)
         {

@@ -1,9 +1,9 @@
 using Microsoft.Extensions.Logging;
 using Pinyon.Analysis;
-using Pinyon.Budgets;
-using Pinyon.Diagnostics;
+using Pinyon.FrontEnds;
 using Pinyon.Messages;
 using Pinyon.Peering.Transfers;
+using Pinyon.Primitives;
 
 namespace Pinyon.Peering.Connections.Serving;
 

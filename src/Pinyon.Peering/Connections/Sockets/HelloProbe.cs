@@ -1,6 +1,5 @@
 using System.Net.Sockets;
 using System.Security.Authentication;
-using Pinyon.Membership;
 using Pinyon.Messages;
 
 namespace Pinyon.Peering.Connections.Sockets;

@@ -2,8 +2,8 @@ using System.Security;
 using System.Text;
 using Microsoft.Win32.SafeHandles;
 using Pinyon.AspNetCore.Configuration;
+using Pinyon.Primitives;
 using Pinyon.Server.Loaders;
-using Pinyon.Text;
 
 namespace Pinyon.Server.Configuration.Values;
 

@@ -1,5 +1,5 @@
 using System.Buffers;
-using Pinyon.Budgets;
+using Pinyon.Primitives;
 
 namespace Pinyon.Server.Http.Limits;
 

@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.IO.Pipelines;
+using Pinyon.FrontEnds;
 using Pinyon.Server.Http.Requests;
 
 namespace Pinyon.Server.Http.Responses;

@@ -1,6 +1,5 @@
 using System.Text.Json.Serialization.Metadata;
-using Pinyon.Analysis;
-using Pinyon.Reports;
+using Pinyon.FrontEnds;
 using Pinyon.Server.Access;
 using Pinyon.Server.Api;
 using Pinyon.Server.Http.Requests;
@@ -11,7 +10,7 @@ namespace Pinyon.Server.Rest.Cluster;
 
 /// <summary>The REST operations on groups, members and this node. docs/reference/rest.md describes them.</summary>
 internal sealed class ClusterEndpoints(
-    ReportCollector reports, KeyspaceDirectory keyspaces, ReportResponseLimiter limiter, NodeLeaver leaver)
+    IReportCollector reports, KeyspaceDirectory keyspaces, ReportResponseLimiter limiter, NodeLeaver leaver)
     : IRestEndpoints
 {
     private const ClientPermissions Admin = ClientPermissions.Admin;

@@ -1,4 +1,5 @@
 using System.Text;
+using Pinyon.FrontEnds;
 using Pinyon.Server.Api;
 using Pinyon.Server.Http.Limits;
 using Pinyon.Server.Http.Responses;

@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.Text;
-using Pinyon.Budgets;
+using Pinyon.FrontEnds;
+using Pinyon.Primitives;
 using Pinyon.Resp.Collections;
 using Pinyon.Resp.Commands;
 using Pinyon.Server.Api;

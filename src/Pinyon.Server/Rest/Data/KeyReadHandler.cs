@@ -1,5 +1,6 @@
 using System.Globalization;
-using Pinyon.Diagnostics;
+using Pinyon.FrontEnds;
+using Pinyon.Primitives;
 using Pinyon.Server.Access;
 using Pinyon.Server.Api;
 using Pinyon.Server.Http;

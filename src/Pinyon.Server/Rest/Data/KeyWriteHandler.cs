@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Primitives;
+using Pinyon.FrontEnds;
 using Pinyon.Server.Api;
 using Pinyon.Server.Http.Limits;
 using Pinyon.Server.Http.Responses;

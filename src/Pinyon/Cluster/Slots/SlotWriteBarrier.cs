@@ -1,4 +1,5 @@
-using Pinyon.Routing;
+using Pinyon.Placement;
+using Pinyon.Primitives;
 
 namespace Pinyon.Cluster.Slots;
 

@@ -1,6 +1,6 @@
-using Pinyon.Diagnostics;
+using Pinyon.FrontEnds;
+using Pinyon.Primitives;
 using Pinyon.Store;
-using Pinyon.Timing;
 
 namespace Pinyon.Entries.LargeValues;
 

@@ -1,8 +1,7 @@
 using System.Net;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
-using Pinyon.Blocking;
-using Pinyon.Diagnostics;
+using Pinyon.Primitives;
 
 namespace Pinyon.Membership.Dns;
 

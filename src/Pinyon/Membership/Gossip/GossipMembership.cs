@@ -1,9 +1,8 @@
 using System.Net.Sockets;
 using Microsoft.Extensions.Logging;
-using Pinyon.Blocking;
 using Pinyon.Diagnostics;
 using Pinyon.Membership.Gossip.Messages;
-using Pinyon.Timing;
+using Pinyon.Primitives;
 
 namespace Pinyon.Membership.Gossip;
 

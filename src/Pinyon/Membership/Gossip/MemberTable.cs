@@ -1,7 +1,7 @@
 using System.Buffers.Binary;
 using System.Text;
 using Pinyon.Membership.Gossip.Messages;
-using Pinyon.Routing;
+using Pinyon.Primitives;
 
 namespace Pinyon.Membership.Gossip;
 
@@ -138,7 +138,7 @@ internal sealed class MemberTable
         Span<byte> bytes = stackalloc byte[Encoding.UTF8.GetMaxByteCount(rumor.Name.Length) + sizeof(ulong)];
         BinaryPrimitives.WriteUInt64LittleEndian(bytes, rumor.Incarnation);
         int length = Encoding.UTF8.GetBytes(rumor.Name, bytes[sizeof(ulong)..]);
-        return MemberHash.Of(bytes[..(sizeof(ulong) + length)]);
+        return StableHash.Of(bytes[..(sizeof(ulong) + length)]);
     }
 
     private void AddToLive(Entry entry, long now)

@@ -1,7 +1,7 @@
 using System.Net;
 using System.Text;
 using Pinyon.Membership.Gossip.Messages;
-using Pinyon.Routing;
+using Pinyon.Primitives;
 
 namespace Pinyon.Membership.Gossip;
 
@@ -40,7 +40,7 @@ internal sealed class SeedList
     /// <summary>The sorted hashes of the configured seeds, which are equal on nodes with the same seeds.</summary>
     public IReadOnlyList<uint> Hashes { get; }
 
-    public static uint HashOf(HostPort address) => (uint)MemberHash.Of(Encoding.UTF8.GetBytes(address.ToString()));
+    public static uint HashOf(HostPort address) => (uint)StableHash.Of(Encoding.UTF8.GetBytes(address.ToString()));
 
     /// <summary>Returns a seed's position in the list, from 1, or 0 if the address is not a seed.</summary>
     public uint GetPosition(HostPort address) => (uint)(Array.IndexOf(_addresses, address) + 1);

@@ -1,4 +1,4 @@
-using Pinyon.Diagnostics;
+using Pinyon.Primitives;
 
 namespace Pinyon.NearCaching.Leases;
 

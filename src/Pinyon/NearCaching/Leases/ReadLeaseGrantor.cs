@@ -1,5 +1,5 @@
 using Pinyon.Messages;
-using Pinyon.Timing;
+using Pinyon.Primitives;
 
 namespace Pinyon.NearCaching.Leases;
 

@@ -19,7 +19,8 @@ public sealed class GroupConfigurationTests
         {
             string policy = key is "Eviction" ? "" : ";eviction=midpoint-lru";
             ConfiguredGroup group =
-                new TestMachine().OptionsOf("--groups", $"a{policy};{GroupList.GetOptionName(key)}={value}").Groups[0];
+                new TestMachine().OptionsOf("--groups", $"a{policy};{GroupListParser.GetOptionName(key)}={value}")
+                    .Groups[0];
 
             group.Options.ShouldBeEquivalentTo(key is "Eviction" ? new GroupOptions { Name = "a" } : plain.Options);
             (group.CheckKey, group.MaxValueBytes).ShouldBe((plain.CheckKey, plain.MaxValueBytes));

@@ -1,6 +1,6 @@
 using Pinyon.AspNetCore.Configuration;
+using Pinyon.Primitives;
 using Pinyon.Server.Configuration;
-using Pinyon.Text;
 
 namespace Pinyon.Server.Tests.Configuration.Groups;
 
@@ -32,10 +32,10 @@ public sealed class GroupListTests
     }
 
     [Theory]
-    [InlineData("", $"takes groups of the form {GroupList.Form}, not ''", "")]
-    [InlineData("a,", $"takes groups of the form {GroupList.Form}, not ''", "")]
-    [InlineData("a;", $"takes groups of the form {GroupList.Form}, not 'a;'", "")]
-    [InlineData("a;=x", $"takes groups of the form {GroupList.Form}, not 'a;=...'", "")]
+    [InlineData("", $"takes groups of the form {GroupListParser.Form}, not ''", "")]
+    [InlineData("a,", $"takes groups of the form {GroupListParser.Form}, not ''", "")]
+    [InlineData("a;", $"takes groups of the form {GroupListParser.Form}, not 'a;'", "")]
+    [InlineData("a;=x", $"takes groups of the form {GroupListParser.Form}, not 'a;=...'", "")]
     [InlineData("a;share=1e999", "share takes a number such as 0.5, not '1e999'")]
     [InlineData("a=ftp://h/", $"from takes {ConfiguredGroup.OriginForm}, not 'ftp://h/'")]
     [InlineData("a=file:/no/such/place", "from names file:/no/such/place, a directory that does not exist")]

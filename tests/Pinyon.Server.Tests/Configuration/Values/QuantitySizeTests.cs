@@ -1,4 +1,4 @@
-using Pinyon.Text;
+using Pinyon.Primitives;
 
 namespace Pinyon.Server.Tests.Configuration.Values;
 

@@ -1,7 +1,0 @@
-namespace Pinyon.Blocking;
-
-/// <summary>
-/// A synchronization context on which Pinyon's code may continue. Unless a derived class overrides
-/// <see cref="SynchronizationContext.Post"/>, continuations run on the thread pool.
-/// </summary>
-internal class PinyonContext : SynchronizationContext;

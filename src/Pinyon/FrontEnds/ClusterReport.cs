@@ -1,0 +1,73 @@
+using Pinyon.Analysis;
+
+namespace Pinyon.FrontEnds;
+
+/// <summary>The reports of all members, as one node collected them.</summary>
+/// <param name="Self">The name of the node that collected the reports.</param>
+/// <param name="Members">One row for each member that is alive or suspect, sorted by name.</param>
+internal sealed record ClusterReport(string Self, IReadOnlyList<MemberStatus> Members)
+{
+    /// <summary>The number of clients that an analysis names.</summary>
+    public const int MaxClients = 10;
+
+    /// <summary>Builds the analysis from the members' observations.</summary>
+    public AnalysisReport Analyze(Func<string, bool> seesGroup, bool seesNodes, DateTimeOffset now)
+    {
+        NodeSnapshot[] nodes = [.. Members.Select(member => member.Report?.Analysis).OfType<NodeSnapshot>()];
+        AnalysisReport report = ReportBuilder.Build(nodes, seesGroup, now) with
+        {
+            MissingMembers = [.. Members.Where(member => member.Report is null).Select(member => member.Member.Name)],
+        };
+        if (!seesNodes) return report with { DotnetClients = 0, MissingDotnetClients = 0 };
+        return report with
+        {
+            Findings = [.. FindMemberProblems(), .. report.Findings],
+            Clients = ClientLoadTable.Merge(Members.SelectMany(member => member.Report?.ClientLoads ?? []), MaxClients),
+        };
+    }
+
+    /// <summary>Adds up the statistics and merges the hot keys that the members reported for a group.</summary>
+    public GroupSummary Summarize(string group)
+    {
+        GroupReport[] parts =
+            [.. Members.SelectMany(member => member.Report?.Groups ?? []).Where(part => part.Name == group)];
+        IEnumerable<MemberStatus> missing = Members.Where(member => member.Report is null);
+        return new GroupSummary(
+            GroupTotals.Sum(parts.Select(part => part.Totals)),
+            HotKeyReport.Merge(parts.SelectMany(part => part.HotKeys)),
+            [.. missing.Select(member => member.Member.Name)]);
+    }
+
+    // Returns one finding for each missing member, and one for each problem however many members have it.
+    private IEnumerable<AnalysisFinding> FindMemberProblems()
+    {
+        MemberStatus[] missing = [.. Members.Where(member => member.Report is null)];
+        foreach (MemberStatus member in missing)
+        {
+            string message = $"{member.Error?.TrimEnd('.')}. The analysis omits {member.Member.Name}.";
+            string code = member.State is "slow" ? HealthProblem.SlowMember : HealthProblem.UnreachableMembers;
+            yield return CreateFinding(code, member.Member.Name, message);
+        }
+
+        var problems = Members
+            .SelectMany(member => member.Report?.Problems ?? [], (member, problem) => (member.Member.Name, problem))
+            .Where(each => missing.Length == 0 || each.problem.Code is not HealthProblem.UnreachableMembers)
+            .GroupBy(each => each.problem, each => each.Name);
+        foreach (IGrouping<HealthProblem, string> names in problems)
+        {
+            (string code, string message) = names.Key;
+            if (code is not HealthProblem.SlowMember) message = $"On {string.Join(", ", names)}: {message}";
+            yield return CreateFinding(code, names.ToArray() is [var only] ? only : null, message);
+        }
+
+        static AnalysisFinding CreateFinding(string code, string? member, string message) =>
+            new() { Code = code, Subject = member, Message = message, NextStep = HealthProblem.GetFix(code) };
+    }
+}
+
+/// <summary>The statistics of one cache group in the whole cluster.</summary>
+/// <param name="Totals">The sum of the statistics of the members that sent a report.</param>
+/// <param name="HotKeys">The most frequently read keys, highest rate first.</param>
+/// <param name="MissingMembers">The members that sent no report, so that their statistics are missing.</param>
+internal sealed record GroupSummary(
+    GroupTotals Totals, IReadOnlyList<HotKeyReport> HotKeys, IReadOnlyList<string> MissingMembers);

@@ -1,0 +1,28 @@
+using Pinyon.Groups;
+
+namespace Pinyon.FrontEnds;
+
+/// <summary>The part of a <see cref="MemberReport"/> that describes one cache group on that member.</summary>
+/// <param name="Name">The name of the group.</param>
+/// <param name="IsDeclared">False if the member stores the group only because other members declare it.</param>
+/// <param name="Totals">The group's counters and size on the member.</param>
+/// <param name="HotKeys">The keys that the member serves most often, from its store or its near cache.</param>
+/// <param name="Settings">The result of <see cref="DescribeSettings"/>. Set only in a diagnosis.</param>
+internal sealed record GroupReport(
+    string Name,
+    bool IsDeclared,
+    GroupTotals Totals,
+    IReadOnlyList<HotKeyReport> HotKeys,
+    IReadOnlyDictionary<string, string>? Settings = null)
+{
+    /// <summary>The maximum number of hot keys that are reported for one group.</summary>
+    public const int MaxHotKeys = 10;
+
+    /// <summary>The used fraction of the group's limit on entries that may not be evicted.</summary>
+    public double UnevictableUsage { get; init; }
+
+    /// <summary>Returns the formatted values of the options that members exchange, by configuration key.</summary>
+    public static IReadOnlyDictionary<string, string> DescribeSettings(GroupOptions options) =>
+        GroupSettings.All.ToDictionary(
+            setting => setting.Name, setting => setting.Format(setting.Get(options)), StringComparer.Ordinal);
+}

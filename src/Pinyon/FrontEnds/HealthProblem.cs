@@ -1,0 +1,67 @@
+namespace Pinyon.FrontEnds;
+
+// The pinyon command compiles this file too.
+
+/// <summary>A degraded state of a member that an operator should investigate.</summary>
+/// <param name="Code">The kind of problem. Newer versions may add codes to the constants of this type.</param>
+/// <param name="Message">A description of the problem.</param>
+internal sealed record HealthProblem(string Code, string Message)
+{
+    /// <summary>A node of another cluster has answered at a member's address.</summary>
+    public const string ForeignNode = "foreign_node";
+
+    /// <summary>The member reaches fewer members than its configured minimum, or cannot discover them.</summary>
+    public const string Membership = "membership";
+
+    /// <summary>Other members use a different member list.</summary>
+    public const string RingMismatch = "ring_mismatch";
+
+    /// <summary>The member's latest requests to some other members have failed.</summary>
+    public const string UnreachableMembers = "unreachable_members";
+
+    /// <summary>Members have failed recently, and are no longer listed. Only a diagnosis reports this.</summary>
+    public const string LostMembers = "lost_members";
+
+    /// <summary>Some slots that the member serves have fewer replicas than a group asks for.</summary>
+    public const string MissingReplicas = "missing_replicas";
+
+    /// <summary>The origin of a group is failing or overloaded.</summary>
+    public const string Origin = "origin";
+
+    /// <summary>The member's groups differ from those of other members.</summary>
+    public const string Groups = "groups";
+
+    /// <summary>The member could not store replicated or migrated entries that are too large or unevictable.</summary>
+    public const string UnstoredCopies = "unstored_copies";
+
+    /// <summary>The member rejects writes, because a group is full of entries that may not be evicted.</summary>
+    public const string FullGroup = "full_group";
+
+    /// <summary>A member, or the network between members, has delayed most pings for several seconds.</summary>
+    public const string SlowMember = "slow_member";
+
+    /// <summary>A connection limit of the member has refused a client within the last minute.</summary>
+    public const string ConnectionLimit = "connection_limit";
+
+    /// <summary>Returns what an operator should do about a kind of problem.</summary>
+    public static string GetFix(string code) => code switch
+    {
+        ForeignNode => "Correct the address in the member list, or give all members the same --cluster.",
+        Membership => "Start the missing members, or correct --min-members and the settings that find members.",
+        RingMismatch =>
+            "If a member is joining or leaving, run the command again. Otherwise give every node the same members, "
+            + "weights and zones; 'pinyon members --node URL' shows a node's list.",
+        LostMembers =>
+            "Check why they failed, and restart or replace them. Their entries without a replica are missing. This "
+            + "warning ends after ten minutes.",
+        MissingReplicas => "Start the members that are down, and stop no other member until the replicas are back.",
+        Origin => "Check the origin and the members' logs. If it has spare capacity, raise max-concurrent-loads.",
+        Groups => "Give all members the same group settings, and restart the members that have old ones.",
+        UnstoredCopies => "Raise --memory, or add members if they are full, and write the lost entries again.",
+        FullGroup => "Delete keys, add members or raise their --memory, or change --eviction-scope.",
+        UnreachableMembers => "Start the members that are down, or check the network between the peer ports.",
+        SlowMember => "Check CPU load and limit, swapping and network. Replace a single member that stays slow.",
+        ConnectionLimit => "Look for clients that leak connections, or raise the limit that the message names.",
+        _ => "See the log of the affected members.",
+    };
+}

@@ -1,0 +1,59 @@
+using Pinyon.Messages;
+using Pinyon.Procedures;
+
+namespace Pinyon.FrontEnds;
+
+/// <summary>Declares and locks the keys of a procedure that runs synchronously on this node.</summary>
+/// <remarks>Implemented by <see cref="ProcedureContext"/>.</remarks>
+internal interface IProcedureContext : IProcedureView, IDisposable
+{
+    /// <summary>Whether the store can refuse a write because it may not evict other entries.</summary>
+    bool CanRunOutOfMemory { get; }
+
+    /// <inheritdoc cref="PeerProcedure.MaxCopiedBytes"/>
+    int MaxCopiedBytes { get; set; }
+
+    /// <summary>Declares a key that the procedure may use, and copies its bytes.</summary>
+    void Declare(ReadOnlySpan<byte> key);
+
+    /// <summary>Declares a key that the procedure may use, without copying its bytes.</summary>
+    void Declare(in CacheKey key);
+
+    /// <summary>Prefetches the entries of the declared keys into the CPU cache.</summary>
+    void Prefetch();
+
+    /// <summary>Creates a write buffer, which can be attached to this context and to later ones.</summary>
+    IWriteBuffer CreateBuffer();
+
+    /// <summary>Locks the declared keys, if the procedure can complete on this node without waiting.</summary>
+    /// <returns>
+    /// False if another member owns a key, or a replica or a near cache must be awaited. Route the procedure instead.
+    /// </returns>
+    bool TryBegin();
+
+    /// <summary>Lets an open procedure that has not written yet use a key that it may not have declared.</summary>
+    /// <returns>False if the key has another owner or needs a wait. The procedure must then write nothing.</returns>
+    bool TryUse(ReadOnlySpan<byte> key);
+}
+
+/// <summary>A view that holds writes back, so that either all of them are applied or none.</summary>
+/// <remarks>Implemented by <see cref="BufferedView"/>.</remarks>
+internal interface IWriteBuffer : IProcedureView
+{
+    /// <summary>Sets the view of the store for the next procedure.</summary>
+    void Attach(IProcedureView store);
+
+    /// <summary>Empties a view that has no shared budget, so that another procedure can use it.</summary>
+    void Clear();
+
+    /// <summary>Runs an action, such as a notification about a key, after the commit.</summary>
+    void Defer(ReadOnlySpan<byte> key, Action<byte[]> action);
+
+    /// <summary>Reserves the store's memory, and then commits.</summary>
+    /// <exception cref="WriteBufferFullException">The store lacks memory. Nothing has been written.</exception>
+    /// <exception cref="CacheException">The store has refused a write despite the reservation.</exception>
+    void CommitAtOnce(IProcedureContext context);
+}
+
+/// <summary>Ends a procedure whose <see cref="BufferedView"/> has exhausted its memory.</summary>
+internal sealed class WriteBufferFullException() : Exception("The procedure's writes do not fit in its buffer.");

@@ -1,0 +1,96 @@
+using Pinyon.Cluster;
+using Pinyon.Diagnostics;
+using Pinyon.Groups;
+using Pinyon.Operations;
+using Pinyon.Reports;
+
+namespace Pinyon.FrontEnds;
+
+/// <summary>Combines the findings of a node's monitors for readiness probes, health checks and the log.</summary>
+internal sealed class NodeHealth(
+    NodeStatisticsSource source, MembershipMonitor members, GroupRegistry groups, ViewPublisher views, NodeContext node)
+{
+    private readonly NodeHealthLogger _log = new(node.Logger, source, node.DescribeOption);
+    private volatile bool _hasImportedSlots;
+
+    /// <summary>Receives the refusals of the front ends' connection limits.</summary>
+    public RefusalMonitor Refusals { get; } = new(node.Time);
+
+    /// <inheritdoc cref="PinyonNode.HasRingMismatch"/>
+    public bool HasRingMismatch => _log.HasRingMismatch;
+
+    /// <inheritdoc cref="NodeContext.IsLeaving"/>
+    public bool IsLeaving => node.IsLeaving;
+
+    /// <summary>Why this member cannot join its cluster, or null. A client never waits to join.</summary>
+    public string? JoinObstacle => node.IsClient ? null : node.StartGate.Obstacle;
+
+    /// <inheritdoc cref="IDiscoveryHealth.IsSeparated"/>
+    public bool IsSeparated => views.Membership is IDiscoveryHealth { IsSeparated: true };
+
+    /// <summary>
+    /// Returns whether this node has received the slots that were assigned to it when it joined. Once true, the result
+    /// stays true during the imports that later membership changes cause.
+    /// </summary>
+    public bool HasImportedInitialSlots()
+    {
+        if (!_hasImportedSlots && views.Current.States.Importing.IsEmpty) _hasImportedSlots = true;
+        return _hasImportedSlots;
+    }
+
+    /// <summary>Returns all degraded states that an operator should investigate, most specific first.</summary>
+    public IEnumerable<HealthProblem> FindProblems()
+    {
+        if (node.ForeignNodes?.Problem is { } foreignNode)
+        {
+            yield return new(
+                HealthProblem.ForeignNode,
+                $"{foreignNode} No data is exchanged with it. Check the cluster name and the configured addresses.");
+        }
+
+        if (members.Problem is { } membership) yield return new(HealthProblem.Membership, membership);
+        if (HasRingMismatch)
+        {
+            yield return new(
+                HealthProblem.RingMismatch,
+                "Other nodes use a different member list, so reads can be stale. Give every node the same list.");
+        }
+
+        if (source.Statistics.LinksDown is > 0 and var count)
+        {
+            string message = count == 1
+                ? "One member cannot be reached. Fallback nodes serve its keys."
+                : $"{count} members cannot be reached. Fallback nodes serve their keys.";
+            if (node.IsClient)
+            {
+                message = $"This client cannot reach {count} of its servers, and its log says why. Requests for their "
+                    + "keys fail as long as the other servers reach them.";
+            }
+
+            yield return new(HealthProblem.UnreachableMembers, message);
+        }
+
+        if (source.ReplicaMonitor.Problem is { } replicas) yield return new(HealthProblem.MissingReplicas, replicas);
+        foreach (string origin in Find(group => group.Loader?.Problem)) yield return new(HealthProblem.Origin, origin);
+        if (groups.Problem is { } settings) yield return new(HealthProblem.Groups, settings);
+        string? copies = Find(group => group.UnstoredCopies.Problem).FirstOrDefault();
+        if (copies is not null) yield return new(HealthProblem.UnstoredCopies, copies);
+        string? fullGroup = Find(group => group.FullGroupMonitor.Problem).FirstOrDefault();
+        if (fullGroup is not null) yield return new(HealthProblem.FullGroup, fullGroup);
+        if (source.LinkMonitor.Problem is { } slow) yield return new(HealthProblem.SlowMember, slow);
+        foreach (string limit in Refusals.Problems) yield return new(HealthProblem.ConnectionLimit, limit);
+    }
+
+    /// <summary>Updates the monitors, and logs their changes. The node calls this method once per second.</summary>
+    public void Check(bool hasStartedToJoin)
+    {
+        NodeStatistics now = source.Statistics;
+        _log.Check(now, views.Current.RingChecksum, views.Current.TakeRingMismatch(), node.Time.Now);
+        members.Check();
+        source.ReplicaMonitor.Check();
+        if (node.StartGate.IsOpen && now.Migration.SlotsImporting == 0) _hasImportedSlots = true;
+        if (hasStartedToJoin && !IsLeaving) _log.LogImportProgress(now.Migration.SlotsImporting);
+    }
+
+    private IEnumerable<string> Find(Func<LocalGroup, string?> problem) => groups.All.Select(problem).OfType<string>();
+}

@@ -1,0 +1,83 @@
+using Pinyon.Cluster;
+using Pinyon.FrontEnds;
+using Pinyon.Messages;
+using Pinyon.Operations;
+using Pinyon.Primitives;
+
+namespace Pinyon.Invalidation;
+
+/// <summary>
+/// Tells all members that a tag or key prefix is about to be removed. Each member then stops serving its cached copies
+/// of the affected entries, and retains all other copies. A member can also delay the removal, if removals arrive
+/// faster than it can sweep them.
+/// </summary>
+internal sealed class RemovalAnnouncer(LocalGroup localGroup, ViewPublisher views, NodeContext node)
+{
+    private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(50);
+
+    /// <summary>How long a member may take to confirm. Otherwise the owners invalidate all its copies.</summary>
+    private static readonly TimeSpan ReplyTimeout = TimeSpan.FromMilliseconds(500);
+
+    /// <summary>Announces the removal of a tag or prefix.</summary>
+    /// <returns>The members that have confirmed, or null if the operation concerns all entries.</returns>
+    /// <exception cref="CacheException">A member was still delaying the removal at the deadline.</exception>
+    public async ValueTask<RemovalAnnouncement?> AnnounceAsync(
+        PeerOperation operation, CacheKey name, Deadline deadline, CancellationToken cancellationToken)
+    {
+        if (operation is PeerOperation.Clear || StableHash.Of(name.Bytes.Span) == TagList.ExpiredHash) return null;
+
+        ClusterView view = views.Current;
+        ulong now = node.Clock.Next();
+        ulong id = now ^ StableHash.OfName(view.Self.Name);
+        var item = new PeerItem(name) { Detail = new UpcomingRemoval(id, operation is PeerOperation.RemovePrefix) };
+        var header = new PeerHeader(view.RingChecksum, now, IsRedirected: false, NotAfter: 0);
+        var request = new PeerRequest(PeerOperation.AnnounceRemoval, localGroup.Name, header, [item]);
+
+        // Begin with this node, so that a removal that has to wait here costs no requests.
+        string?[] confirmed =
+            [await AnnounceToAsync(link: null), .. await Task.WhenAll(view.Links.Select(AnnounceToAsync))];
+        ulong[] members = [.. confirmed.OfType<string>().Select(StableHash.OfName)];
+        return new RemovalAnnouncement(id, HybridClock.Add(now, RemovalAnnouncement.Lifetime), members);
+
+        // Returns the member's name if it has confirmed.
+        async Task<string?> AnnounceToAsync(MemberLink? link)
+        {
+            string member = (link?.Member ?? view.Self).Name;
+            PeerStatus status;
+            while ((status = await SendAsync(link, request, cancellationToken)) is PeerStatus.Busy)
+            {
+                if (deadline.Remaining < RetryDelay) throw CreateBusyException(member);
+                await Task.Delay(RetryDelay, node.TimeProvider, cancellationToken);
+            }
+
+            return status is PeerStatus.Ok ? member : null;
+        }
+    }
+
+    /// <summary>Records an announcement on this node, and passes it on to this node's clients.</summary>
+    public async ValueTask<PeerStatus> HandleAsync(PeerRequest request)
+    {
+        PeerStatus status = localGroup.Invalidator.Announce(request.Items[0]);
+        if (status is PeerStatus.Ok) await views.Clients.NotifyCachesAsync(request);
+        return status;
+    }
+
+    private static CacheException CreateBusyException(string member) => new(
+        CacheFailure.Busy,
+        $"Tags or prefixes are being removed faster than {member} can sweep them. Nothing was removed; retry later.");
+
+    private async ValueTask<PeerStatus> SendAsync(
+        MemberLink? link, PeerRequest request, CancellationToken cancellationToken)
+    {
+        if (link is null) return await HandleAsync(request);
+        if (link.State is LinkState.Down) return PeerStatus.NotFound;
+        try
+        {
+            return (await link.SendAsync(request, ReplyTimeout, cancellationToken)).Results[0].Status;
+        }
+        catch (PeerException)
+        {
+            return PeerStatus.NotFound;
+        }
+    }
+}

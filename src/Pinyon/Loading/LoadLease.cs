@@ -1,0 +1,88 @@
+using System.Runtime.InteropServices;
+using Pinyon.Messages;
+
+namespace Pinyon.Loading;
+
+/// <summary>
+/// Tracks which callers currently have permission to load one key. Each such caller holds a lease token that expires
+/// unless it is renewed. Hold <see cref="Lock"/> while using this class.
+/// </summary>
+/// <param name="loadTimeout">
+/// The load timeout in milliseconds, after which a second caller may be granted a token.
+/// </param>
+internal sealed class LoadLease(long loadTimeout)
+{
+    // A lease token is the version that the loaded entry will have. The next caller gets a token when the previous
+    // token is in one of these states:
+    //
+    //   released    The holder's factory failed or was cancelled.
+    //   expired     The token was not renewed for two seconds, because the holder died or never received it.
+    //   timed out   The token is still being renewed, but the load timeout has passed. It stays valid, because the
+    //               slow load may still finish first. At most two tokens are valid at once, to protect a slow origin.
+    //
+    // A token with a fixed duration is not renewed. It expires after that duration, and never times out.
+
+    /// <summary>The time after which a lease token expires unless its holder renews it, in milliseconds.</summary>
+    public const long RenewalTimeout = 2000;
+
+    /// <summary>The longest duration of a lease token that is not renewed, in milliseconds.</summary>
+    public const long MaxFixedDuration = 60_000;
+
+    private const int MaxTokens = 2;
+
+    private readonly List<LeaseToken> _tokens = new(MaxTokens);
+
+    public Lock Lock { get; } = new();
+
+    /// <summary>
+    /// Completes when the lease is released or revoked, so that the waiting callers try again to acquire it. The result
+    /// is the holder's release, or null if the lease was revoked. Continuations run on the completing thread.
+    /// </summary>
+    public TaskCompletionSource<LoadLeaseRelease?> Changed { get; set; } = new();
+
+    /// <summary>
+    /// Whether the lease has been revoked and removed from its table, which invalidates all its tokens.
+    /// </summary>
+    public bool IsRevoked { get; set; }
+
+    /// <summary>
+    /// The latest expiration time among the lease's tokens, which may be in the past, or 0 if the lease has no tokens.
+    /// </summary>
+    public long ExpiresAt => _tokens.Select(static token => token.ExpiresAt).DefaultIfEmpty().Max();
+
+    /// <summary>Removes expired tokens, and returns the earliest time at which another token can be granted.</summary>
+    public long GetNextGrantTime(long now)
+    {
+        _tokens.RemoveAll(token => token.ExpiresAt <= now);
+        return _tokens switch
+        {
+            [] => now,
+            [var only] => Math.Min(only.ExpiresAt, only.TimesOutAt),
+            _ => _tokens.Min(static token => token.ExpiresAt),
+        };
+    }
+
+    /// <summary>Adds the lease token <paramref name="version"/>.</summary>
+    /// <param name="version">The version that the loaded entry will have.</param>
+    /// <param name="fixedDuration">The token's duration in milliseconds, or 0 if its holder renews it.</param>
+    /// <param name="now">The current time in milliseconds.</param>
+    public void Grant(ulong version, long fixedDuration, long now) => _tokens.Add(fixedDuration == 0
+        ? new LeaseToken(version, now + RenewalTimeout, now + loadTimeout)
+        : new LeaseToken(version, now + Math.Min(fixedDuration, MaxFixedDuration), TimesOutAt: long.MaxValue));
+
+    public bool HasToken(ulong version) => !IsRevoked && _tokens.Exists(token => token.Version == version);
+
+    /// <summary>Renews the lease token <paramref name="version"/>, which must belong to this lease.</summary>
+    /// <returns>True if the load is still within the load timeout.</returns>
+    public bool Renew(ulong version, long now)
+    {
+        int index = _tokens.FindIndex(token => token.Version == version);
+        _tokens[index] = _tokens[index] with { ExpiresAt = now + RenewalTimeout };
+        return now < _tokens[index].TimesOutAt;
+    }
+
+    public void Release(ulong version) => _tokens.RemoveAll(token => token.Version == version);
+
+    [StructLayout(LayoutKind.Auto)]
+    private readonly record struct LeaseToken(ulong Version, long ExpiresAt, long TimesOutAt);
+}

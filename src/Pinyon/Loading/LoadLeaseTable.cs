@@ -1,0 +1,256 @@
+using System.Collections.Concurrent;
+using Pinyon.Cluster;
+using Pinyon.Entries;
+using Pinyon.FrontEnds;
+using Pinyon.Messages;
+using Pinyon.Primitives;
+
+namespace Pinyon.Loading;
+
+/// <summary>
+/// Ensures that only one caller in the cluster computes a missing value, when callers compute values in their own
+/// processes. The key's owner grants that caller a load lease, and the other callers wait for its value.
+/// </summary>
+/// <param name="reader">Reads the group's entries.</param>
+/// <param name="loadTimeout">The load timeout, after which a second caller may be granted a lease for the key.</param>
+/// <param name="maxBytes">
+/// The memory limit for all leases, in bytes. Above it, requests for new leases are rejected as busy.
+/// </param>
+/// <param name="views">The source of the current cluster view.</param>
+/// <param name="node">The node's shared clocks.</param>
+internal sealed class LoadLeaseTable(
+    EntryReader reader, TimeSpan loadTimeout, long maxBytes, ViewPublisher views, NodeContext node)
+{
+    // The protocol, with two callers A and B:
+    //
+    //   A                               owner                          B
+    //   acquire ──────────────────────► granted: lease token 7
+    //   runs its factory                B waits ◄───────────────────── acquire
+    //   renew 7, twice a second ──────►
+    //   set with lease 7, the value ──► stored as version 7 ─────────► found: B reads the value
+    //
+    // A write revokes the key's lease, so a value that was loaded before the write is not stored. So does the removal
+    // of a prefix. Clears and tag removals need not: they invalidate entries with earlier versions, and a loaded value
+    // gets its lease token, which was issued before the load started, as its version.
+    //
+    // These are the leases of Nishtala et al., "Scaling Memcache at Facebook" (2013), except that waiters do not poll.
+
+    /// <summary>The estimated memory used by one load lease, in bytes, not counting its key.</summary>
+    private const int BytesPerLease = 512;
+
+    /// <summary>
+    /// The time in milliseconds for which a caller whose lease has expired can still store its value, unless another
+    /// caller acquires the lease.
+    /// </summary>
+    private const long RetentionMilliseconds = 10_000;
+
+    private readonly ConcurrentDictionary<CacheKey, LoadLease> _leases = new();
+    private readonly MemoryBudget _memory = new(maxBytes);
+
+    /// <summary>
+    /// The load timeout in milliseconds. After it, a second caller may be granted a lease for the same key.
+    /// </summary>
+    public long LoadTimeoutMilliseconds { get; } = Milliseconds.From(loadTimeout);
+
+    /// <summary>Returns the load lease for <paramref name="key"/>, or null if the key has none.</summary>
+    public LoadLease? Find(in CacheKey key) => _memory.UsedBytes == 0 ? null : _leases.GetValueOrDefault(key);
+
+    /// <summary>
+    /// Handles a request to acquire, renew or release load leases. A request to acquire a single lease can wait, up to
+    /// the time in its header, while another caller holds the lease. A request for several leases never waits, because
+    /// it would hold some leases while it waits for others.
+    /// </summary>
+    public async ValueTask<PeerResult[]> HandleAsync(PeerRequest request, CancellationToken cancellationToken)
+    {
+        var results = new PeerResult[request.Items.Length];
+        for (int i = 0; i < results.Length; i++)
+        {
+            results[i] = await HandleItemAsync(request, request.Items[i], cancellationToken);
+        }
+
+        return results;
+    }
+
+    private async ValueTask<PeerResult> HandleItemAsync(
+        PeerRequest request, PeerItem item, CancellationToken cancellationToken)
+    {
+        if (views.Current.ShouldRedirect(item.Key.Slot, request.Header, out PeerResult moved)) return moved;
+        return item.Detail switch
+        {
+            LoadLeaseRenewal renewal => new PeerResult(Renew(item.Key, renewal.Token)),
+            LoadLeaseRelease release => new PeerResult(Release(item, release)),
+            _ => await AcquireAsync(request, item.Key, (LoadLeaseRequest)item.Detail!, cancellationToken),
+        };
+    }
+
+    private async ValueTask<PeerResult> AcquireAsync(
+        PeerRequest request, CacheKey key, LoadLeaseRequest wanted, CancellationToken cancellationToken)
+    {
+        bool mayWait = request.Items.Length == 1 && !wanted.DoesNotWait;
+        long waitUntil = node.Time.Now + (mayWait ? request.Header.WaitMilliseconds : 0);
+        LoadLeaseRelease? release = null;
+        while (true)
+        {
+            PeerResult? result =
+                TryAcquire(key, wanted, release, out Task<LoadLeaseRelease?> changed, out long availableAt);
+            if (result is not null) return result.Value;
+            if (release is { ReleasesAllWaiters: true }) return ToResult(LoadLeaseGrant.WithoutToken);
+
+            long now = node.Time.Now;
+            if (now >= waitUntil) return new PeerResult(PeerStatus.NotFound);
+            var wait = TimeSpan.FromMilliseconds(Math.Max(0, Math.Min(waitUntil, availableAt) - now));
+            bool hasChanged = await changed.CompletesWithinAsync(wait, node.TimeProvider, cancellationToken);
+            release = hasChanged ? await changed : null;
+            if (views.Current.ShouldRedirect(key.Slot, request.Header, out PeerResult moved)) return moved;
+        }
+    }
+
+    /// <summary>Revokes a load lease and removes it from the table. The caller must hold the lease's lock.</summary>
+    /// <returns>The signal that wakes the waiting callers. Pass it to <see cref="Wake"/> afterward.</returns>
+    public TaskCompletionSource<LoadLeaseRelease?> RevokeLocked(in CacheKey key, LoadLease lease)
+    {
+        lease.IsRevoked = true;
+        if (_leases.TryRemove(new(key, lease))) _memory.Release(SizeOf(key));
+        return lease.Changed;
+    }
+
+    /// <summary>
+    /// Wakes the callers that wait for a revoked lease. They resume on this thread, unless it holds the key's lock, as
+    /// it does in a procedure. The caller must not hold the lease's lock.
+    /// </summary>
+    public void Wake(in CacheKey key, TaskCompletionSource<LoadLeaseRelease?> waiters)
+    {
+        bool holdsKeyLock = reader.KeyLocks.GetLock(key.Hash).IsHeldByCurrentThread;
+        if (holdsKeyLock) node.Tasks.Defer(() => waiters.TrySetResult(null));
+        else waiters.TrySetResult(null);
+    }
+
+    /// <summary>
+    /// Releases a caller's lease token without storing a value, and wakes the waiting callers so that one of them can
+    /// acquire the lease.
+    /// </summary>
+    /// <returns>"Found" if no write or invalidation has superseded the caller's load; otherwise "not found".</returns>
+    public PeerStatus Release(in PeerItem item, LoadLeaseRelease release)
+    {
+        if (Find(item.Key) is not { } lease) return PeerStatus.NotFound;
+        TaskCompletionSource<LoadLeaseRelease?> changed;
+        lock (lease.Lock)
+        {
+            if (!lease.HasToken(release.Token)) return PeerStatus.NotFound;
+            lease.Release(release.Token);
+            changed = lease.Changed;
+            lease.Changed = new TaskCompletionSource<LoadLeaseRelease?>();
+            if (lease.ExpiresAt == 0) RevokeLocked(item.Key, lease);
+        }
+
+        changed.TrySetResult(release);
+        byte[] tags = item.Tags.IsDefaultOrEmpty ? [] : TagList.Encode(item.Tags);
+        bool isCurrent = !reader.IsSuperseded(release.Token, item.Key, tags);
+        return isCurrent ? PeerStatus.Ok : PeerStatus.NotFound;
+    }
+
+    /// <summary>Revokes the load lease of a key that was just written, if the key has a lease.</summary>
+    public void Revoke(in CacheKey key)
+    {
+        if (Find(key) is { } lease) RevokeIf(key, lease, static (_, _) => true);
+    }
+
+    /// <summary>
+    /// Revokes the load leases of all keys that match a predicate, such as keys that this node no longer owns.
+    /// </summary>
+    public void RevokeWhere(Predicate<CacheKey> predicate) => RevokeWhere((key, _) => predicate(key));
+
+    /// <summary>Removes the load leases that expired more than ten seconds ago.</summary>
+    public void Tick()
+    {
+        if (_memory.UsedBytes > 0)
+        {
+            RevokeWhere((_, lease) => lease.ExpiresAt + RetentionMilliseconds < node.Time.Now);
+        }
+    }
+
+    private static int SizeOf(in CacheKey key) => BytesPerLease + key.Bytes.Length;
+
+    private static PeerResult ToResult(LoadLeaseGrant grant) => new(PeerStatus.LoadLeaseGranted) { Detail = grant };
+
+    /// <summary>Makes one attempt to acquire the load lease for a key.</summary>
+    /// <returns>
+    /// The result for the caller, or null if the caller must wait until <paramref name="changed"/> completes or until
+    /// the time <paramref name="availableAt"/>, and then try again.
+    /// </returns>
+    private PeerResult? TryAcquire(
+        in CacheKey key,
+        LoadLeaseRequest wanted,
+        LoadLeaseRelease? previous,
+        out Task<LoadLeaseRelease?> changed,
+        out long availableAt)
+    {
+        changed = Task.FromResult<LoadLeaseRelease?>(null);
+        availableAt = 0;
+        if ((Find(key) ?? Add(key)) is not { } lease) return new PeerResult(PeerStatus.Busy);
+        lock (lease.Lock)
+        {
+            if (lease.IsRevoked) return null;
+
+            // Look up the key again under the lease's lock, and grant no lease if a value was stored meanwhile.
+            // Storing takes the same lock, so the previous lease holder either has stored its value or still holds the
+            // lease.
+            EntryLookupResult lookup = reader.Peek(key, out _);
+            bool isCached = lookup.VisibleVersion != 0 || (wanted.AcceptsNegativeEntry && !lookup.IsMissing);
+            if (isCached && lookup.Version != wanted.ReplacedVersion && !wanted.ReplacesAnyVersion)
+            {
+                if (lease.ExpiresAt == 0) RevokeLocked(key, lease);
+                return new PeerResult(PeerStatus.Found);
+            }
+
+            long now = node.Time.Now;
+            changed = lease.Changed.Task;
+            availableAt = lease.GetNextGrantTime(now);
+            if (availableAt > now) return null;
+            if (wanted.OnlyWaits)
+            {
+                if (lease.ExpiresAt == 0) RevokeLocked(key, lease);
+                return new PeerResult(PeerStatus.NotFound);
+            }
+
+            ulong leaseToken = node.Clock.Next(lookup.Version);
+            lease.Grant(leaseToken, wanted.FixedDuration, now);
+            return ToResult(new LoadLeaseGrant(
+                leaseToken,
+                HasEntry: lookup.VisibleVersion != 0,
+                HasPreviousLoadFailed: previous is { HasFailed: true }));
+        }
+    }
+
+    private LoadLease? Add(in CacheKey key)
+    {
+        // Create the lease with its own copy of the key, because the key is a slice of a message that may be large.
+        var created = new LoadLease(LoadTimeoutMilliseconds);
+        if (!_memory.TryReserve(SizeOf(key))) return null;
+        LoadLease lease = _leases.GetOrAdd(key.Copy(), created);
+        if (lease != created) _memory.Release(SizeOf(key));
+        return lease;
+    }
+
+    private PeerStatus Renew(in CacheKey key, ulong token)
+    {
+        if (Find(key) is not { } lease) return PeerStatus.NotFound;
+        lock (lease.Lock)
+        {
+            if (!lease.HasToken(token)) return PeerStatus.NotFound;
+            return lease.Renew(token, node.Time.Now) ? PeerStatus.LoadLeaseGranted : PeerStatus.LoadOverdue;
+        }
+    }
+
+    private void RevokeWhere(Func<CacheKey, LoadLease, bool> predicate)
+    {
+        foreach ((CacheKey key, LoadLease lease) in _leases) RevokeIf(key, lease, predicate);
+    }
+
+    private void RevokeIf(CacheKey key, LoadLease lease, Func<CacheKey, LoadLease, bool> predicate)
+    {
+        TaskCompletionSource<LoadLeaseRelease?>? changed;
+        lock (lease.Lock) changed = predicate(key, lease) ? RevokeLocked(key, lease) : null;
+        if (changed is not null) Wake(key, changed);
+    }
+}

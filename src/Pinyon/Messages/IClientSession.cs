@@ -1,4 +1,0 @@
-namespace Pinyon.Messages;
-
-/// <summary>Handles the requests of one client's connection. Dispose it when the connection closes.</summary>
-internal interface IClientSession : IPeerHandler, IDisposable;

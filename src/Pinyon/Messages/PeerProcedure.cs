@@ -1,0 +1,63 @@
+using Pinyon.FrontEnds;
+
+namespace Pinyon.Messages;
+
+/// <summary>
+/// Describes a call of a procedure that the owner of its keys runs. The item's value is the argument.
+/// </summary>
+/// <param name="Name">The name under which the owner has registered the code to run.</param>
+/// <param name="Keys">The keys that the procedure may use. The transaction is routed by the first key.</param>
+internal sealed record PeerProcedure(string Name, CacheKey[] Keys) : PeerDetail
+{
+    /// <summary>The maximum number of keys in one transaction.</summary>
+    public const int MaxKeys = 50_000;
+
+    /// <summary>The maximum length of a procedure's name, in characters.</summary>
+    public const int MaxProcedureLength = 64;
+
+    /// <summary>
+    /// The total length of the stored values that the procedure may copy to the heap, for which the caller has reserved
+    /// memory. A procedure that needs more changes nothing, and the status is <see cref="PeerStatus.NeedsMemory"/>.
+    /// </summary>
+    public int MaxCopiedBytes { get; init; } = int.MaxValue;
+
+    /// <summary>
+    /// A number by which the sender recognizes the transaction's writes in a <see cref="ChangeReport"/>, or zero.
+    /// </summary>
+    public ulong Origin { get; init; }
+
+    /// <summary>
+    /// The distributed transaction that this call belongs to, or null if the call is a whole transaction.
+    /// </summary>
+    public TransactionTicket? Ticket { get; init; }
+
+    /// <summary>The encoded size in bytes of the keys after the first, which is the item's own key.</summary>
+    public override long Bytes
+    {
+        get
+        {
+            long bytes = 0;
+            for (int i = 1; i < Keys.Length; i++) bytes += sizeof(ushort) + Keys[i].Bytes.Length;
+            return bytes;
+        }
+    }
+
+    /// <summary>Returns the request item that runs this transaction with an argument.</summary>
+    /// <exception cref="CacheException">The transaction has more than <see cref="MaxKeys"/> keys.</exception>
+    public PeerItem ToItem(ReadOnlyMemory<byte> argument) => Keys.Length <= MaxKeys
+        ? new PeerItem(Keys[0], argument) { Procedure = this }
+        : throw new CacheException(
+            CacheFailure.TooLarge, $"A transaction can have at most {MaxKeys} keys. Split it into smaller ones.");
+}
+
+/// <summary>Makes a <see cref="PeerProcedure"/> a call within a distributed transaction.</summary>
+/// <param name="Id">Identifies one attempt of the transaction in the cluster.</param>
+/// <param name="Timestamp">The start of the first attempt. In a conflict, the lower timestamp wins.</param>
+/// <param name="Mode">How the transaction is isolated.</param>
+/// <param name="MayWaitForOlder">
+/// Whether waiting for an older transaction cannot deadlock, for example because this one holds no locks yet.
+/// </param>
+/// <param name="KeepsLocks">Whether the keys of this call stay locked even if the writes are published.</param>
+/// <param name="PublishesWrites">Whether an irrevocable transaction lets others read its writes before its end.</param>
+internal sealed record TransactionTicket(
+    ulong Id, ulong Timestamp, TransactionMode Mode, bool MayWaitForOlder, bool KeepsLocks, bool PublishesWrites);

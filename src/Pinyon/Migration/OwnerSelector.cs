@@ -1,0 +1,139 @@
+using Pinyon.Cluster;
+using Pinyon.Placement;
+
+namespace Pinyon.Migration;
+
+/// <summary>
+/// Selects the members that should own and replicate each slot. They are the first members of the slot's preference
+/// list, skipping those that are leaving or unreachable.
+/// </summary>
+internal sealed class OwnerSelector
+{
+    /// <summary>
+    /// The most members for which whole sets of slots are selected at once. That is much faster than selecting each
+    /// slot, but computes a rank for all slots, which takes too long in a large cluster.
+    /// </summary>
+    private const int SmallClusterSize = 8;
+
+    private readonly SlotTable _table;
+    private readonly Presence[] _presences;
+    private readonly Dictionary<string, SlotSet> _preferred;
+    private readonly Dictionary<int, Dictionary<string, SlotSet>> _allCopies = [];
+    private (SlotSet Slots, Dictionary<string, SlotSet>?[] ByReplicaCount) _copies = (SlotSet.Empty, []);
+
+    /// <summary>Computes the preferred owners.</summary>
+    /// <param name="slots">The slots to place.</param>
+    /// <param name="table">The preference lists.</param>
+    /// <param name="presences">The presence of each member of the table. A leaving member counts as absent.</param>
+    public OwnerSelector(SlotSet slots, SlotTable table, Presence[] presences)
+    {
+        _table = table;
+        _presences = presences;
+        _preferred = SelectFirst(slots, count: 1, WithPresence(each => each is Presence.Up or Presence.Unknown));
+    }
+
+    /// <summary>Whether any member can own slots.</summary>
+    public bool HasPreferredOwners => _preferred.Count > 0;
+
+    /// <summary>The length of a preference list, without the members that follow in a rotating order.</summary>
+    private int RankCount => Math.Min(ClusterView.MaxFallbackNodes + 1, _presences.Length);
+
+    /// <summary>Returns whether this placement was computed from the given inputs.</summary>
+    public bool Matches(SlotTable table, Presence[] presences) =>
+        table == _table && presences.AsSpan().SequenceEqual(_presences);
+
+    /// <summary>Returns the slots in which a member is the first one that is neither leaving nor unreachable.</summary>
+    public SlotSet GetPreferred(string member) => _preferred.GetValueOrDefault(member, SlotSet.Empty);
+
+    /// <summary>
+    /// Returns the subset of <paramref name="slots"/> that a member should store, as owner or replica, in a group with
+    /// the given replica count. A member that is down but not absent keeps its place.
+    /// </summary>
+    public SlotSet GetCopies(string member, SlotSet slots, int replicaCount)
+    {
+        if (!slots.Equals(_copies.Slots) || _copies.ByReplicaCount.Length == 0)
+        {
+            _copies = (slots, new Dictionary<string, SlotSet>?[GroupOptions.MaxReplicaCount + 1]);
+        }
+
+        Dictionary<string, SlotSet> copies = _copies.ByReplicaCount[replicaCount] ??= SelectCopies(slots, replicaCount);
+        return copies.GetValueOrDefault(member, SlotSet.Empty) | (GetPreferred(member) & slots);
+    }
+
+    /// <summary>Returns how many of all slots a member should store in a group with the given replica count.</summary>
+    public int CountCopies(string member, int replicaCount)
+    {
+        if (!_allCopies.TryGetValue(replicaCount, out Dictionary<string, SlotSet>? copies))
+        {
+            copies = SelectCopies(SlotSet.All, replicaCount);
+            _allCopies[replicaCount] = copies;
+        }
+
+        return copies.GetValueOrDefault(member, SlotSet.Empty).Count;
+    }
+
+    /// <summary>Assigns each slot to the first member in its preference list that has a complete copy of it.</summary>
+    /// <param name="slots">The slots to assign.</param>
+    /// <param name="getComplete">Returns the slots of which a member has a complete copy.</param>
+    public Dictionary<string, SlotSet> SelectFirstCopies(SlotSet slots, Func<string, SlotSet> getComplete)
+    {
+        if (slots.IsEmpty) return [];
+        SlotSet[] complete = [.. _table.Members.Members.Select(member => getComplete(member.Name))];
+        SlotSet copied = complete.Aggregate(SlotSet.Empty, (all, each) => all | (each & slots));
+        return SelectFirst(copied, count: 1, complete);
+    }
+
+    private Dictionary<string, SlotSet> SelectCopies(SlotSet slots, int replicaCount) =>
+        SelectFirst(slots, replicaCount + 1, WithPresence(each => each is not Presence.Absent));
+
+    private SlotSet[] WithPresence(Func<Presence, bool> isEligible) =>
+        Array.ConvertAll(_presences, presence => isEligible(presence) ? SlotSet.All : SlotSet.Empty);
+
+    // Returns the slots of each member that is among the first `count` eligible members of a slot's preference list.
+    // `eligible` has the slots for which each member is eligible.
+    private Dictionary<string, SlotSet> SelectFirst(SlotSet slots, int count, SlotSet[] eligible)
+    {
+        SlotSet[] selected = [.. eligible.Select(_ => SlotSet.Empty)];
+        count = Math.Min(count, eligible.Count(each => !each.IsEmpty));
+
+        // lacking[n] has the slots that need more than n further members.
+        SlotSet[] lacking = [.. Enumerable.Repeat(slots, count), SlotSet.Empty];
+        for (int rank = 0; rank < RankCount + eligible.Length && !lacking[0].IsEmpty; rank++)
+        {
+            SlotSet found = SlotSet.Empty;
+            foreach ((int member, SlotSet ranked) in GroupByMember(lacking[0], rank).Index())
+            {
+                SlotSet added = (ranked & eligible[member]) - selected[member];
+                selected[member] |= added;
+                found |= added;
+            }
+
+            for (int n = 0; n < count; n++) lacking[n] = (lacking[n] - found) | lacking[n + 1];
+        }
+
+        return selected.Index()
+            .Where(each => !each.Item.IsEmpty)
+            .ToDictionary(each => _table.Members.Members[each.Index].Name, each => each.Item);
+    }
+
+    // Returns, for each member, the subset of the slots that have the member at the given rank. Beyond the last
+    // fallback node, the members follow in a rotating order. Their real ranks would take seconds to compute in a large
+    // cluster.
+    private IEnumerable<SlotSet> GroupByMember(SlotSet slots, int rank)
+    {
+        int memberCount = _presences.Length;
+        if (rank < RankCount && memberCount <= SmallClusterSize)
+        {
+            return Enumerable.Range(0, memberCount).Select(member => _table.SlotsAtRank(member, rank) & slots);
+        }
+
+        var groups = new SlotSet.Builder?[memberCount];
+        foreach (int slot in slots)
+        {
+            int member = rank < RankCount ? _table.MemberAt(slot, rank) : (slot + rank) % memberCount;
+            (groups[member] ??= new SlotSet.Builder()).Add(slot);
+        }
+
+        return groups.Select(group => group?.ToSet() ?? SlotSet.Empty);
+    }
+}

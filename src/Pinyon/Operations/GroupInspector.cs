@@ -1,0 +1,81 @@
+using Pinyon.Analysis;
+using Pinyon.Cluster;
+using Pinyon.Entries;
+using Pinyon.FrontEnds;
+using Pinyon.Messages;
+using Pinyon.NearCaching;
+using Pinyon.Store;
+
+namespace Pinyon.Operations;
+
+/// <summary>Describes the local part of a group to operators: single keys, hot keys, and the workload.</summary>
+internal sealed class GroupInspector(
+    LocalGroup group,
+    EntryStore store,
+    EntryReader reader,
+    HotKeyTracker hotKeys,
+    MemoryProfiler profiler,
+    NodeContext node)
+{
+    /// <summary>Returns this node's observations of the group's requests and memory.</summary>
+    public IEnumerable<GroupSnapshot> Analyze() => group.Analyzer.GetSnapshots(IsMissing)
+        .Append(profiler.GetSnapshot())
+        .OfType<GroupSnapshot>()
+        .Select(snapshot => snapshot with { IsAudited = group.Options.AuditRatio > 0 });
+
+    /// <summary>
+    /// Returns up to <paramref name="count"/> of the most frequently read keys from the store, and as many from the
+    /// near cache. A key's owner does not see the reads that the near caches of other members serve.
+    /// </summary>
+    public IReadOnlyList<HotKey> GetHottestKeys(int count) =>
+    [
+        .. store.GetHotKeys(count, node.EntryTime.Now),
+        .. group.NearCache?.Cache.GetHotKeys(count, node.Time.Now) ?? [],
+    ];
+
+    /// <summary>
+    /// Returns diagnostic data for a key: the entry's metadata, whether the key is hot, and the names of the members
+    /// that have it in their near caches.
+    /// </summary>
+    public PeerResult Explain(in CacheKey key)
+    {
+        EntryLookupResult lookup = reader.Peek(key, out EntryMetadata metadata);
+        // Update the hot keys here, because the periodic update runs only if the group has a near cache.
+        hotKeys.Tick(node.EntryTime.Now);
+        PeerResult result = lookup.State is EntryState.Found
+            ? PeerResultMapper.ToResult(lookup)
+            : new PeerResult(PeerStatus.NotFound);
+        var usage = new KeyUsage(hotKeys.Contains(key.Hash), [.. group.NearCache?.GetHolderNames(key) ?? []]);
+        return result with { Detail = Describe(usage, key, lookup, metadata), NearCacheMilliseconds = 0 };
+    }
+
+    private KeyUsage Describe(KeyUsage usage, in CacheKey key, in EntryLookupResult lookup, in EntryMetadata metadata)
+    {
+        Removal removal = group.Analyzer.FindRemoval(key.Hash);
+        KeyHistory history = node.KeyHistory;
+        return lookup switch
+        {
+            { State: EntryState.Found } => usage with
+            {
+                Length = (uint)metadata.Length,
+                Tags = metadata.Tags.IsEmpty ? default : TagList.Decode(metadata.Tags.Span),
+            },
+            { State: EntryState.NegativeHit } => usage with { IsNegative = true },
+            { State: EntryState.Stale } => usage with
+            {
+                MissCause = MissCause.Expired,
+                MissingSeconds = (uint)((node.EntryTime.Now - metadata.ExpiresAt) / TimeSpan.MillisecondsPerSecond),
+            },
+
+            // The sweep has not reached the entry yet, so the invalidation is recent.
+            { KnownMissCause: { } cause } => usage with { MissCause = cause },
+            _ => usage with
+            {
+                MissCause = removal.Cause,
+                MissingSeconds = history.GetAge(removal.Time == 0 ? history.AllKeys.CompleteSince : removal.Time),
+            },
+        };
+    }
+
+    private bool IsMissing(ReadOnlySpan<byte> key) => reader.Peek(reader.CreateKey(key), out _).IsMissing;
+}

@@ -1,0 +1,21 @@
+using System.Collections.Frozen;
+
+namespace Pinyon.Primitives;
+
+/// <summary>
+/// Converts enum values to snake-case names, such as <c>not_found</c>, for use in metrics and traces. The names are
+/// computed once.
+/// </summary>
+internal static class SnakeCase<T>
+    where T : struct, Enum
+{
+    private static readonly FrozenDictionary<T, string> Names =
+        Enum.GetValues<T>().ToFrozenDictionary(value => value, value => ToSnakeCase(value.ToString()));
+
+    public static string Of(T value) => Names[value];
+
+    private static string ToSnakeCase(string name) => string.Concat(name.Select((letter, i) =>
+        char.IsAsciiLetterUpper(letter) && i > 0
+            ? $"_{char.ToLowerInvariant(letter)}"
+            : $"{char.ToLowerInvariant(letter)}"));
+}

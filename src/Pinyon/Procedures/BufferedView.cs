@@ -1,0 +1,222 @@
+using Pinyon.FrontEnds;
+using Pinyon.Store;
+
+namespace Pinyon.Procedures;
+
+/// <summary>
+/// A view that keeps its writes in memory until they are committed, so that a transaction can be abandoned. If its
+/// memory is exhausted, it throws <see cref="WriteBufferFullException"/> and must not be used again.
+/// </summary>
+/// <param name="maxBytes">The maximum total size of the buffered writes, and the maximum size of one read.</param>
+/// <param name="tryReserve">Reserves a number of bytes in a shared budget, or null if there is none.</param>
+internal sealed class BufferedView(int maxBytes, Func<long, bool>? tryReserve = null) : IWriteBuffer
+{
+    /// <summary>The size limit of a buffer that lasts for one call, and therefore needs no budget.</summary>
+    public const int MaxUncountedBytes = 256 << 10;
+
+    /// <summary>The memory of a written key or a deferred action, apart from the key and the value.</summary>
+    private const int BytesPerObject = 256;
+
+    private readonly Dictionary<ulong, BufferedWrite> _writes = [];
+    private List<Action>? _deferred;
+    private Action<long>? _reserve;
+    private IProcedureView _store = null!;
+    private bool _hasWrittenSinceAttach;
+    private long _bytes;
+
+    public IReadOnlyCollection<BufferedWrite> Writes => _writes.Values;
+
+    public string GroupName => _store.GroupName;
+
+    public long Now => _store.Now;
+
+    public int MaxValueLength => _store.MaxValueLength;
+
+    public int MaxCollectionLength => _store.MaxCollectionLength;
+
+    public int MaxResultLength => _store.MaxResultLength;
+
+    public int MaxRewrittenLength => Math.Min(maxBytes / 4, MaxResultLength);
+
+    /// <inheritdoc/>
+    public void Attach(IProcedureView store)
+    {
+        _store = store;
+        _hasWrittenSinceAttach = false;
+    }
+
+    /// <inheritdoc/>
+    public void Clear()
+    {
+        _writes.Clear();
+        _deferred = null;
+        _bytes = 0;
+    }
+
+    /// <summary>Returns the buffered state of a key, or null if the key has not been written.</summary>
+    public BufferedWrite? Find(ReadOnlySpan<byte> key) =>
+        _writes.Count == 0 ? null : _writes.GetValueOrDefault(new EntryKey(key).Hash);
+
+    /// <inheritdoc/>
+    public void Defer(ReadOnlySpan<byte> key, Action<byte[]> action)
+    {
+        Reserve(BytesPerObject + key.Length);
+        byte[] copy = key.ToArray();
+        (_deferred ??= []).Add(() => action(copy));
+    }
+
+    /// <inheritdoc/>
+    public void CommitAtOnce(IProcedureContext context)
+    {
+        var store = (ProcedureContext)context;
+        var reservation = new StoreReservation(store.Store);
+        bool fits = true;
+        foreach (BufferedWrite write in _writes.Values) fits = fits && reservation.Add(write) is WriteStatus.Stored;
+        reservation.Release();
+        if (!fits) throw new WriteBufferFullException();
+        if (TryCommit(store)) return;
+
+        throw new CacheException(
+            CacheFailure.OutcomeUnknown, "The node ran out of memory, so only some keys may have been written.");
+    }
+
+    /// <summary>Applies the writes, whose reservation has just been released, and runs the deferred actions.</summary>
+    /// <returns>False if the store has refused a write nevertheless.</returns>
+    public bool TryCommit(ProcedureContext store)
+    {
+        // Remove keys last, so that a renamed key keeps its value if the new entry is refused.
+        store.HasReservedMemory = true;
+        foreach (BufferedWrite write in _writes.Values)
+        {
+            if (write.Entry is not null && write.ApplyTo(store) is not WriteStatus.Stored) return false;
+        }
+
+        foreach (BufferedWrite write in _writes.Values)
+        {
+            if (write.Entry is null) store.Remove(write.Key.Bytes.Span);
+        }
+
+        _deferred?.ForEach(static action => action());
+        return true;
+    }
+
+    public bool MayCopy(long bytes) => _hasWrittenSinceAttach || _store.MayCopy(bytes);
+
+    public long GetLockTime(ReadOnlySpan<byte> key) => _store.GetLockTime(key);
+
+    public void CountRead(ReadOnlySpan<byte> key, bool isHit) => _store.CountRead(key, isHit);
+
+    public EntryAttributes CreateAttributes() => _store.CreateAttributes();
+
+    public ulong GetChangeStamp(ReadOnlySpan<byte> key) => _store.GetChangeStamp(key);
+
+    public bool TryPeek(ReadOnlySpan<byte> key, out ProcedureEntry entry) =>
+        Find(key) is { } write ? TryGetEntry(write, out entry) : _store.TryPeek(key, out entry);
+
+    public bool TryTouch(ReadOnlySpan<byte> key, out ProcedureEntry entry) =>
+        Find(key) is { } write ? TryGetEntry(write, out entry) : _store.TryTouch(key, out entry);
+
+    public bool TryRead(
+        scoped ReadOnlySpan<byte> key,
+        out ProcedureEntry entry,
+        out ReadOnlySpan<byte> value,
+        long offset = 0,
+        int maxLength = int.MaxValue)
+    {
+        // Reading one byte too many shows whether the range exceeds the limit.
+        int limit = Math.Min(maxBytes, MaxResultLength);
+        if (limit < MaxResultLength && Find(key) is null)
+        {
+            bool exists = _store.TryRead(key, out entry, out value, offset, Math.Min(maxLength, limit + 1));
+            return value.Length <= limit ? exists : throw new WriteBufferFullException();
+        }
+
+        value = default;
+        while (TryTouch(key, out entry))
+        {
+            long length = Math.Clamp(entry.Length - offset, 0, maxLength);
+            if (length > limit) throw new WriteBufferFullException();
+            byte[] range = new byte[length];
+            if (!TryCopy(key, entry.Version, offset, range)) continue;
+            value = range;
+            return true;
+        }
+
+        return false;
+    }
+
+    public bool TryCopy(ReadOnlySpan<byte> key, ulong version, long offset, Span<byte> destination) =>
+        Find(key)?.TryCopy(_store, offset, destination) ?? _store.TryCopy(key, version, offset, destination);
+
+    public WriteStatus Set(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in EntryAttributes attributes)
+    {
+        if (value.Length > MaxValueLength) return WriteStatus.TooLarge;
+
+        // The tags may be a part of the message that carried the call.
+        GetOrAdd(key).Replace(value, attributes with { Tags = attributes.Tags.ToArray() });
+        return WriteStatus.Stored;
+    }
+
+    public WriteStatus WriteRange(ReadOnlySpan<byte> key, long offset, ReadOnlySpan<byte> bytes)
+    {
+        if (offset + bytes.Length > MaxValueLength) return WriteStatus.TooLarge;
+        BufferedWrite write = GetOrAdd(key);
+        while (true)
+        {
+            if (write.Entry is null) write.Replace(value: default, CreateAttributes());
+            int length = (int)Math.Max(write.Entry!.Value.Length, offset + bytes.Length);
+            if (write.TryPatch(_store, length, new PatchRanges((int)offset, bytes))) return WriteStatus.Stored;
+        }
+    }
+
+    public WriteStatus Patch(ReadOnlySpan<byte> key, ulong version, ValuePatch patch)
+    {
+        if (patch.Length > MaxCollectionLength) return WriteStatus.TooLarge;
+        BufferedWrite write = GetOrAdd(key);
+        bool isPatched = write.Entry?.Version == version && write.TryPatch(_store, patch.Length, patch.Ranges);
+        return isPatched ? WriteStatus.Stored : WriteStatus.NotFound;
+    }
+
+    public WriteStatus SetExpiration(ReadOnlySpan<byte> key, long expiresAt, long timeToIdle)
+    {
+        BufferedWrite write = GetOrAdd(key);
+        if (write.Entry is not { } entry) return WriteStatus.NotFound;
+        EntryAttributes attributes = entry.Attributes with { ExpiresAt = expiresAt, TimeToIdle = timeToIdle };
+        write.Entry = entry with { Attributes = attributes };
+        write.HasNewExpiration = true;
+        return WriteStatus.Stored;
+    }
+
+    public bool Remove(ReadOnlySpan<byte> key)
+    {
+        BufferedWrite write = GetOrAdd(key);
+        bool existed = write.Entry is not null;
+        write.Entry = null;
+        return existed;
+    }
+
+    private static bool TryGetEntry(BufferedWrite write, out ProcedureEntry entry)
+    {
+        entry = write.Entry.GetValueOrDefault();
+        return write.Entry is not null;
+    }
+
+    // Keys are told apart by a 64-bit hash with a secret seed, as in the near cache's TrackingTable.
+    private BufferedWrite GetOrAdd(ReadOnlySpan<byte> key)
+    {
+        _hasWrittenSinceAttach = true;
+        if (Find(key) is { } existing) return existing;
+
+        Reserve(BytesPerObject + key.Length);
+        ProcedureEntry? stored = _store.TryPeek(key, out ProcedureEntry entry) ? entry : null;
+        var write = new BufferedWrite(new CacheKey(key.ToArray()), stored, _reserve ??= Reserve);
+        _writes.Add(write.Key.Hash, write);
+        return write;
+    }
+
+    private void Reserve(long bytes)
+    {
+        _bytes += bytes;
+        if (_bytes > maxBytes || tryReserve?.Invoke(bytes) is false) throw new WriteBufferFullException();
+    }
+}

@@ -1,0 +1,439 @@
+using Pinyon.Entries;
+using Pinyon.FrontEnds;
+using Pinyon.Messages;
+using Pinyon.Store;
+
+namespace Pinyon.Procedures;
+
+/// <summary>
+/// The context of a procedure that runs on declared keys in this node's store. It holds locks from
+/// <see cref="TryBegin"/> until it is disposed, so use it on one thread, and do not await meanwhile.
+/// </summary>
+/// <example>
+/// <code>
+/// using IProcedureContext context = group.Api.CreateProcedureContext(ProcedureKind.Update);
+/// context.Declare(key);
+/// if (context.TryBegin()) context.WriteRange(key, offset, bytes);
+/// </code>
+/// </example>
+internal sealed class ProcedureContext : IProcedureContext
+{
+    // Writes go straight to the store. The key locks (see KeyLockTable) exclude other writers, and hide the
+    // intermediate states from readers. A write still checks the stored version, because eviction can remove an entry
+    // without the lock.
+    //
+    // All writes get the version that was issued when the procedure began, or the next higher one that the key
+    // allows. A process that freezes in the middle of a procedure therefore cannot overwrite the writes that a
+    // fallback node accepts meanwhile.
+
+    /// <summary>The number of keys up to which <see cref="TryUse"/> adds keys.</summary>
+    private const int MaxExtendedKeys = 256;
+
+    private const int MaxRetainedBufferLength = PeerResult.MaxInlineValueLength;
+
+    /// <summary>The stored bytes that a lookup copies, so that reading a small value takes a single step.</summary>
+    private const int StartLength = EntryPrefix.MaxLength + (4 << 10);
+
+    [ThreadStatic]
+    private static ProcedureContext? _unused;
+
+    private readonly DeclaredKeySet _keys = new();
+    private readonly byte[] _startBuffer = new byte[StartLength];
+    private IProcedureHost? _host;
+    private byte[] _readBuffer = [];
+    private ulong _version;
+    private bool _isOpen;
+
+    private ProcedureContext()
+    {
+    }
+
+    public bool IsReadOnly { get; private set; }
+
+    /// <summary>Whether <see cref="TryBegin"/> has begun the procedure, which then cannot await replicas.</summary>
+    public bool IsSynchronous { get; private set; }
+
+    /// <summary>The state that the host needs to extend and to end the procedure.</summary>
+    public object? HostState { get; set; }
+
+    /// <summary>The write deadline, as a clock value.</summary>
+    public ulong NotAfter { get; set; }
+
+    /// <inheritdoc cref="IProcedureHost.Store"/>
+    public EntryStore Store => Host.Store;
+
+    /// <inheritdoc/>
+    public bool CanRunOutOfMemory => !Store.IsEvictable(expiresAt: 0, timeToIdle: 0);
+
+    /// <inheritdoc/>
+    public int MaxCopiedBytes { get; set; }
+
+    /// <inheritdoc cref="WriteOptions.IsReserved"/>
+    public bool HasReservedMemory { get; set; }
+
+    /// <summary>The length that <see cref="MayCopy"/> has refused, or 0.</summary>
+    public int RefusedBytes { get; private set; }
+
+    /// <summary>The declared keys, each with the procedure's last write to it.</summary>
+    public Span<DeclaredKey> Keys => _keys.All;
+
+    /// <inheritdoc/>
+    public string GroupName => Host.GroupName;
+
+    /// <inheritdoc/>
+    public long Now { get; private set; }
+
+    /// <inheritdoc/>
+    public int MaxValueLength => Entries.MaxValueLength;
+
+    /// <inheritdoc/>
+    public int MaxCollectionLength => Entries.MaxCollectionLength;
+
+    /// <inheritdoc/>
+    public int MaxResultLength => Host.MaxResultLength;
+
+    private IProcedureHost Host => _host ?? throw new ObjectDisposedException(nameof(ProcedureContext));
+
+    private EntryEditor Entries => Host.Entries;
+
+    /// <summary>Returns a context without keys. Reuses this thread's previous context if possible.</summary>
+    public static ProcedureContext Create(IProcedureHost host, bool isReadOnly)
+    {
+        ProcedureContext context = _unused ?? new ProcedureContext();
+        _unused = null;
+        context._host = host;
+        context.IsReadOnly = isReadOnly;
+        context.MaxCopiedBytes = int.MaxValue;
+        context.RefusedBytes = 0;
+        context.HostState = null;
+        context.NotAfter = ulong.MaxValue;
+        context.HasReservedMemory = false;
+        return context;
+    }
+
+    /// <inheritdoc/>
+    public void Declare(ReadOnlySpan<byte> key) => Declare(_keys.Copy(key));
+
+    /// <inheritdoc/>
+    public void Declare(in CacheKey key)
+    {
+        if (_isOpen) throw new InvalidOperationException("Declare all keys before the procedure begins.");
+        _keys.Add(key.WithHashTags(Host.UsesHashTags));
+    }
+
+    /// <inheritdoc/>
+    public void Prefetch()
+    {
+        Span<ulong> hashes = stackalloc ulong[EntryStore.PrefetchCount];
+        for (int start = 0; start < Keys.Length; start += hashes.Length)
+        {
+            int count = Math.Min(hashes.Length, Keys.Length - start);
+            for (int i = 0; i < count; i++) hashes[i] = Keys[start + i].Key.Hash;
+            Store.Prefetch(hashes[..count]);
+        }
+    }
+
+    /// <inheritdoc/>
+    public IWriteBuffer CreateBuffer() => new BufferedView(BufferedView.MaxUncountedBytes);
+
+    /// <inheritdoc/>
+    public bool TryBegin()
+    {
+        IsSynchronous = Host.TryBegin(this);
+        return IsSynchronous;
+    }
+
+    /// <inheritdoc/>
+    public bool TryUse(ReadOnlySpan<byte> key)
+    {
+        if (_keys.Contains(key)) return true;
+        if (Keys.Length >= MaxExtendedKeys) return false;
+
+        // Replication can outlast the procedure, and with it the buffer of the key set.
+        CacheKey copy = IsSynchronous ? _keys.Copy(key) : new CacheKey(key.ToArray());
+        return Host.TryExtend(this, copy.WithHashTags(Host.UsesHashTags));
+    }
+
+    /// <summary>Adds a key that the host has locked after the procedure began.</summary>
+    public void AddLocked(in CacheKey key) => _keys.Add(key);
+
+    /// <summary>Enables reads and writes. The host calls this method after it has locked the keys.</summary>
+    /// <param name="now">The value of <see cref="Now"/>.</param>
+    /// <param name="version">The version for the procedure's writes.</param>
+    public void Open(long now, ulong version)
+    {
+        Now = now;
+        _version = version;
+        _isOpen = true;
+    }
+
+    /// <inheritdoc/>
+    public long GetLockTime(ReadOnlySpan<byte> key) => GetKey(key).LockTime ?? Now;
+
+    public void SetLockTime(ReadOnlySpan<byte> key, long time) => GetKey(key).LockTime = time;
+
+    /// <inheritdoc/>
+    public bool MayCopy(long bytes)
+    {
+        int neededBytes = (int)Math.Min(bytes, MaxResultLength);
+        RefusedBytes = neededBytes > MaxCopiedBytes && !HasWritten() ? neededBytes : 0;
+        return RefusedBytes == 0;
+    }
+
+    /// <inheritdoc/>
+    public bool TryPeek(ReadOnlySpan<byte> key, out ProcedureEntry entry) =>
+        TryConvert(Entries.Reader.Peek(GetKey(key).Key, out EntryMetadata metadata), metadata, out entry);
+
+    /// <inheritdoc/>
+    public bool TryTouch(ReadOnlySpan<byte> key, out ProcedureEntry entry)
+    {
+        ref DeclaredKey declared = ref GetKey(key);
+        bool exists = TryConvert(Entries.Reader.Touch(declared.Key, out EntryMetadata metadata), metadata, out entry);
+        declared.Located = (entry.Version, metadata.PrefixLength);
+        return exists;
+    }
+
+    /// <inheritdoc/>
+    public bool TryRead(
+        scoped ReadOnlySpan<byte> key,
+        out ProcedureEntry entry,
+        out ReadOnlySpan<byte> value,
+        long offset = 0,
+        int maxLength = int.MaxValue)
+    {
+        ArgumentOutOfRangeException.ThrowIfNegative(offset);
+        ref DeclaredKey declared = ref GetKey(key);
+        EntryReader reader = Entries.Reader;
+        while (TryConvert(reader.ReadStart(declared.Key, _startBuffer, out var found, out value), found, out entry))
+        {
+            declared.Located = (entry.Version, found.PrefixLength);
+            int length = (int)Math.Clamp(entry.Length - offset, 0, maxLength);
+            if (length == 0 || offset + length <= value.Length)
+            {
+                value = value.Slice(length == 0 ? 0 : (int)offset, length);
+                return true;
+            }
+
+            Span<byte> range = GetReadBuffer(length);
+            if (!reader.TryReadRange(declared.Key, entry.Version, found.PrefixLength + offset, range)) continue;
+            value = range;
+            return true;
+        }
+
+        value = default;
+        return false;
+    }
+
+    /// <inheritdoc/>
+    public bool TryCopy(ReadOnlySpan<byte> key, ulong version, long offset, Span<byte> destination)
+    {
+        if (destination.IsEmpty) return true;
+        ref DeclaredKey declared = ref GetKey(key);
+        if (version == 0) return false;
+        if (declared.Located.Version != version)
+        {
+            if (Entries.Reader.Peek(declared.Key, out EntryMetadata metadata).VisibleVersion != version) return false;
+            declared.Located = (version, metadata.PrefixLength);
+        }
+
+        return Entries.Reader.TryReadRange(declared.Key, version, declared.Located.PrefixLength + offset, destination);
+    }
+
+    /// <inheritdoc/>
+    public void CountRead(ReadOnlySpan<byte> key, bool isHit)
+    {
+        Host.Counters.Gets.Add(1);
+        var hashed = new EntryKey(key);
+        if (isHit) Host.Analyzer.RecordHit(hashed, Host.Counters.Hits.Increment());
+        else Host.Analyzer.RecordMiss(hashed, Entries.Reader.FindMissCause(hashed));
+    }
+
+    /// <inheritdoc/>
+    public EntryAttributes CreateAttributes() => Entries.CreateAttributes(Now);
+
+    /// <inheritdoc/>
+    public WriteStatus Set(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in EntryAttributes attributes)
+    {
+        ref DeclaredKey declared = ref GetWritableKey(key);
+        ulong conflictingVersion = 0;
+        while (true)
+        {
+            var options = new WriteOptions(NextVersion(declared, conflictingVersion), When: Condition.IfNewer)
+            {
+                IsReserved = HasReservedMemory,
+            };
+            WriteResult result = Entries.Write(declared.Key, value, attributes, options);
+            if (result.Status is not WriteStatus.ConditionFailed) return Record(ref declared, result.Status, options);
+            conflictingVersion = result.CurrentVersion;
+        }
+    }
+
+    /// <inheritdoc/>
+    public WriteStatus Copy(ReadOnlySpan<byte> source, ReadOnlySpan<byte> target, in EntryAttributes attributes)
+    {
+        if (!TryPeek(source, out ProcedureEntry entry)) return WriteStatus.NotFound;
+        if (entry.Attributes.Type is EntryType.String || entry.Length <= MaxResultLength)
+        {
+            return TryRead(source, out _, out ReadOnlySpan<byte> value)
+                ? Set(target, value, attributes)
+                : WriteStatus.NotFound;
+        }
+
+        ref DeclaredKey declared = ref GetWritableKey(target);
+        ulong conflictingVersion = 0;
+        while (true)
+        {
+            var options = new WriteOptions(NextVersion(declared, conflictingVersion), When: Condition.IfNewer);
+            WriteResult result = Entries.Copy(GetKey(source).Key, entry, declared.Key, attributes, options);
+            if (result.Status is not WriteStatus.ConditionFailed) return Record(ref declared, result.Status, options);
+            conflictingVersion = result.CurrentVersion;
+        }
+    }
+
+    /// <inheritdoc/>
+    public WriteStatus WriteRange(ReadOnlySpan<byte> key, long offset, ReadOnlySpan<byte> bytes)
+    {
+        ArgumentOutOfRangeException.ThrowIfNegative(offset);
+        ref DeclaredKey declared = ref GetWritableKey(key);
+        while (true)
+        {
+            WriteOptions options = PrepareChange(declared, out EntryLookupResult lookup, out EntryMetadata metadata);
+            EntryAttributes attributes =
+                lookup.VisibleVersion == 0 ? CreateAttributes() : EntryAttributes.Of(lookup, metadata);
+            WriteStatus status = Entries.WriteRange(
+                declared.Key, lookup.VisibleVersion, metadata, offset, bytes, attributes, options, MaxResultLength);
+            if (status is not WriteStatus.ConditionFailed) return Record(ref declared, status, options);
+        }
+    }
+
+    /// <inheritdoc/>
+    public WriteStatus Patch(ReadOnlySpan<byte> key, ulong version, ValuePatch patch)
+    {
+        ref DeclaredKey declared = ref GetWritableKey(key);
+        WriteOptions options = PrepareChange(declared, out EntryLookupResult lookup, out EntryMetadata metadata);
+        if (version == 0 || lookup.VisibleVersion != version) return WriteStatus.NotFound;
+        var attributes = EntryAttributes.Of(lookup, metadata);
+        WriteStatus status = Entries.Patch(
+            declared.Key, version, metadata, patch.Length, patch.Ranges, attributes, options, MaxResultLength);
+        return status is WriteStatus.ConditionFailed ? WriteStatus.NotFound : Record(ref declared, status, options);
+    }
+
+    /// <inheritdoc/>
+    public WriteStatus SetExpiration(ReadOnlySpan<byte> key, long expiresAt, long timeToIdle)
+    {
+        ref DeclaredKey declared = ref GetWritableKey(key);
+        while (true)
+        {
+            WriteOptions options = PrepareChange(declared, out EntryLookupResult lookup, out EntryMetadata metadata);
+            if (lookup.VisibleVersion == 0) return WriteStatus.NotFound;
+            WriteStatus status = Entries.SetExpiration(
+                declared.Key, lookup, metadata, options with { ExpiresAt = expiresAt, TimeToIdle = timeToIdle });
+            if (status is not WriteStatus.ConditionFailed) return Record(ref declared, status, options);
+        }
+    }
+
+    /// <inheritdoc/>
+    public bool Remove(ReadOnlySpan<byte> key)
+    {
+        ref DeclaredKey declared = ref GetWritableKey(key);
+        while (true)
+        {
+            WriteOptions options = PrepareChange(declared, out EntryLookupResult lookup, out _);
+            WriteStatus expected = lookup.Version == 0 ? WriteStatus.NotFound : WriteStatus.Removed;
+            if (Entries.Remove(declared.Key, options) != expected) continue;
+            Record(ref declared, WriteStatus.Removed, options);
+            declared.HasChanged |= lookup.State is not EntryState.Absent;
+            return lookup.VisibleVersion != 0;
+        }
+    }
+
+    /// <inheritdoc/>
+    public ulong GetChangeStamp(ReadOnlySpan<byte> key) => TryPeek(key, out ProcedureEntry entry)
+        ? entry.Version
+        : Entries.MissingKeys.GetOrAdd(GetKey(key).Key.Hash, Host.Clock.Next());
+
+    /// <summary>Ends the procedure, which makes its writes visible to other callers.</summary>
+    public void Dispose()
+    {
+        if (_host is not { } host) return;
+        _host = null;
+        _isOpen = false;
+        if (IsSynchronous)
+        {
+            IsSynchronous = false;
+            host.End(this);
+        }
+
+        _keys.Clear();
+        if (_readBuffer.Length > MaxRetainedBufferLength) _readBuffer = [];
+        _unused = this;
+    }
+
+    private static bool TryConvert(in EntryLookupResult lookup, in EntryMetadata metadata, out ProcedureEntry entry)
+    {
+        bool exists = lookup.State is EntryState.Found;
+        entry = exists ? new(metadata.Length, lookup.Version, EntryAttributes.Of(lookup, metadata)) : default;
+        return exists;
+    }
+
+    private static WriteStatus Record(ref DeclaredKey key, WriteStatus status, in WriteOptions options)
+    {
+        if (status is not (WriteStatus.Stored or WriteStatus.Removed)) return status;
+        key.Version = options.Version;
+        key.IsRemoved = status is WriteStatus.Removed;
+        key.HasChanged |= status is WriteStatus.Stored;
+        return status;
+    }
+
+    private bool HasWritten()
+    {
+        foreach (ref DeclaredKey key in Keys)
+        {
+            if (key.Version != 0) return true;
+        }
+
+        return false;
+    }
+
+    private ref DeclaredKey GetKey(scoped ReadOnlySpan<byte> key)
+    {
+        if (!_isOpen) throw new InvalidOperationException("The procedure has not begun, or has already ended.");
+        return ref _keys.Get(key);
+    }
+
+    private ref DeclaredKey GetWritableKey(scoped ReadOnlySpan<byte> key)
+    {
+        if (IsReadOnly) throw new InvalidOperationException("A read-only procedure cannot write.");
+        return ref GetKey(key);
+    }
+
+    private Span<byte> GetReadBuffer(int length)
+    {
+        if (length > MaxResultLength)
+        {
+            throw new CacheException(
+                CacheFailure.TooLarge,
+                $"A procedure can read at most {MaxResultLength} bytes of a value. Read the value in ranges.");
+        }
+
+        if (length > _readBuffer.Length) _readBuffer = GC.AllocateUninitializedArray<byte>(length);
+        return _readBuffer.AsSpan(0, length);
+    }
+
+    // Looks up a key, and returns the options for a write that succeeds only if the stored entry is still the same.
+    private WriteOptions PrepareChange(in DeclaredKey key, out EntryLookupResult lookup, out EntryMetadata metadata)
+    {
+        lookup = Entries.Reader.Peek(key.Key, out metadata);
+        WriteOptions options = EntryEditor.CompareAndSet(lookup.Version, NextVersion(key, lookup.Version));
+        return options with { IsReserved = HasReservedMemory };
+    }
+
+    private ulong NextVersion(in DeclaredKey key, ulong storedVersion)
+    {
+        ulong previous = Math.Max(key.Version, storedVersion);
+        if (previous < _version) return _version;
+
+        Host.Clock.Next(above: previous); // Later writes and clears must get a higher version than this write.
+        return previous + 1;
+    }
+}

@@ -1,0 +1,58 @@
+using Pinyon.Analysis;
+using Pinyon.Cluster;
+using Pinyon.Diagnostics;
+using Pinyon.Groups;
+using Pinyon.Membership.Gossip;
+using Pinyon.Messages;
+using Pinyon.Migration;
+using Pinyon.Replication;
+using Pinyon.Store;
+
+namespace Pinyon.Reports;
+
+/// <summary>Reads the counters of a node's components.</summary>
+internal sealed class NodeStatisticsSource(
+    SharedBudget memory,
+    MessageBudgets budgets,
+    GroupRegistry groups,
+    SlotCoordinator slots,
+    ViewPublisher views,
+    NodeContext node) : INodeStatisticsSource
+{
+    public required SlowLinkMonitor LinkMonitor { get; init; }
+
+    public required ReplicaMonitor ReplicaMonitor { get; init; }
+
+    /// <inheritdoc/>
+    public NodeStatistics Statistics => new()
+    {
+        BudgetBytes = memory.Bytes,
+        PeerCalls = node.Counters.PeerCalls.Value,
+        PeerErrors = node.Counters.PeerErrors.Value,
+        PeerRequests = node.Counters.PeerRequests.Value,
+        RingMismatches = node.Counters.RingMismatches.Value,
+        Redirects = node.Counters.Redirects.Value,
+        WritesPastDeadline = node.Counters.WritesPastDeadline.Value,
+        LeasesLost = views.LeasesLost,
+        LeaseWaits = node.Counters.LeaseWaits.Value,
+        ClocksAhead = node.Clock.TimesAhead,
+        LinksOpen = views.Current.CountLinks(LinkState.Open),
+        LinksDown = views.Current.CountLinks(LinkState.Down),
+        LinksSlow = LinkMonitor.SlowLinks.Count,
+        LinksUnused = views.Current.CountLinks(LinkState.New),
+        MembershipErrors = node.Counters.MembershipErrors.Value,
+        Messages = budgets.Statistics,
+        PeerPort = node.ReadPeerPortStatistics?.Invoke() ?? default,
+        Migration = slots.Statistics,
+        UnderReplicatedSlots = ReplicaMonitor.UnderReplicatedSlots,
+        Gossip = (views.Membership as GossipMembership)?.Statistics ?? default,
+    };
+
+    /// <inheritdoc/>
+    IEnumerable<KeyValuePair<string, GroupStatistics>> INodeStatisticsSource.Groups =>
+        groups.All.Select(localGroup => KeyValuePair.Create(localGroup.Name, localGroup.Statistics));
+
+    /// <inheritdoc/>
+    IEnumerable<PatternCount> INodeStatisticsSource.PatternCounts =>
+        groups.All.SelectMany(localGroup => PatternMetrics.Read(localGroup.Name, localGroup.Analyzer));
+}

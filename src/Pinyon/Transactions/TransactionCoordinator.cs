@@ -1,0 +1,261 @@
+using System.Diagnostics.CodeAnalysis;
+using System.Text;
+using Pinyon.Cluster;
+using Pinyon.FrontEnds;
+using Pinyon.Messages;
+using Pinyon.Primitives;
+using Pinyon.Requests;
+
+namespace Pinyon.Transactions;
+
+/// <summary>
+/// Runs a series of procedure calls at any owners as one serializable transaction, and restarts it after a conflict.
+/// See docs/internals/transactions.md. Not thread-safe.
+/// </summary>
+/// <param name="home">The group of the lock with which an irrevocable transaction excludes all others.</param>
+/// <param name="mode">The mode of the first attempt.</param>
+/// <param name="node">The node's shared clocks.</param>
+[SuppressMessage("Design", "CA1001", Justification = "RunAttemptAsync disposes each attempt.")]
+internal sealed class TransactionCoordinator(RequestRouter home, TransactionMode mode, NodeContext node) : ITransaction
+{
+    /// <summary>How long a call waits for locks, and for how long a transaction is restarted after conflicts.</summary>
+    public static readonly TimeSpan Timeout = TimeSpan.FromSeconds(10);
+
+    /// <summary>The number of restarts after an owner has failed. They reach its fallback node.</summary>
+    private const int MaxFailovers = 2;
+
+    /// <summary>The number of restarts that even a transaction that outlasts the timeout gets.</summary>
+    private const int MinRestarts = 3;
+
+    /// <summary>
+    /// The number of redirects after which a request returns to the coordinator. Only then are its executed calls
+    /// renewed or aborted, and the migration behind the redirects may be waiting for that.
+    /// </summary>
+    private const int MaxRedirects = 4;
+
+    private const int MaxRestartDelayMilliseconds = 20;
+
+    private static readonly TimeSpan ResendDelay = TimeSpan.FromMilliseconds(1);
+
+    /// <summary>The key that the irrevocable transaction has locked. It never has an entry.</summary>
+    private static readonly CacheKey IrrevocableKey = new("\0irrevocable transaction");
+
+    private readonly ulong _timestamp = node.Clock.Next();
+    private readonly List<Func<Task>> _deferred = [];
+    private Deadline _deadline = Deadline.After(Timeout, node.TimeProvider);
+    private (RequestRouter Group, CacheKey[] Keys)? _conflict;
+    private TransactionAttempt _attempt = null!;
+    private TransactionMode _attemptMode;
+    private int _failovers;
+
+    /// <inheritdoc/>
+    public TransactionMode Mode { get; private set; } = mode;
+
+    /// <inheritdoc/>
+    public bool MayBecomeIrrevocable { get; set; }
+
+    /// <summary>Whether <see cref="PublishWrites"/> has been called.</summary>
+    public bool PublishesWrites { get; private set; }
+
+    /// <inheritdoc/>
+    public bool KeepsLocks { get; set; }
+
+    /// <inheritdoc/>
+    public bool HasWritten { get; set; }
+
+    /// <inheritdoc/>
+    public Action? OnConflict { get; set; }
+
+    /// <inheritdoc/>
+    public bool IsIrrevocable => Mode is TransactionMode.Irrevocable;
+
+    /// <inheritdoc/>
+    public async ValueTask RunAsync(Func<ValueTask<bool>> body)
+    {
+        for (int restarts = 0; ; restarts++)
+        {
+            try
+            {
+                await RunAttemptAsync(body, restarts);
+                return;
+            }
+            catch (TransactionAbortedException abort)
+            {
+                PrepareRestart(abort.Failure, restarts);
+            }
+            catch (CacheException failure) when (IsIrrevocable && HasWritten)
+            {
+                throw CreatePartialWriteError(failure);
+            }
+
+            // The next attempt waits for a conflicting lock, but nothing tells it when memory becomes free.
+            var delay = TimeSpan.FromMilliseconds(Math.Min(restarts / 4, MaxRestartDelayMilliseconds));
+            await Task.Delay(delay, node.TimeProvider, CancellationToken.None);
+        }
+    }
+
+    /// <summary>Runs calls that write different keys, with one request to each owner.</summary>
+    /// <returns>Outcomes that are executed, need memory, or cannot run at one owner.</returns>
+    /// <exception cref="TransactionAbortedException">The attempt has ended.</exception>
+    public async ValueTask<ItemOutcome[]> CallAsync(RequestRouter group, ProcedureCall[] calls)
+    {
+        HasWritten |= calls.Any(static call => call.Kind is not ProcedureKind.ReadOnly);
+        var deadline = Deadline.After(Timeout, node.TimeProvider);
+        var outcomes = new ItemOutcome[calls.Length];
+        for (int[] pending = [.. Enumerable.Range(0, calls.Length)]; pending.Length > 0;)
+        {
+            ThrowIfAborted();
+            if (deadline.Remaining == TimeSpan.Zero) throw new TransactionAbortedException(CreateContentionError());
+            ItemOutcome[] answers = await SendAsync(group, Array.ConvertAll(pending, index => calls[index]));
+            foreach ((int index, ItemOutcome answer) in pending.Zip(answers))
+            {
+                outcomes[index] = answer;
+                ThrowIfFailed(group, calls[index], answer);
+            }
+
+            pending = Array.FindAll(pending, index => outcomes[index].IsPostponed);
+            if (pending.Length > 0) await Task.Delay(ResendDelay, node.TimeProvider, CancellationToken.None);
+        }
+
+        return outcomes;
+    }
+
+    /// <summary>Locks keys without using them.</summary>
+    /// <exception cref="TransactionAbortedException">The attempt has ended.</exception>
+    public async ValueTask LockAsync(RequestRouter group, CacheKey[] keys)
+    {
+        if (keys.Length == 0) return;
+        if (group.Local.HasOneOwner(keys) && (await CallAsync(group, [CreateCall(keys)]))[0].IsExecuted) return;
+        await CallAsync(group, [.. keys.GroupBy(key => group.Local.GetSlot(key.Bytes.Span)).Select(CreateCall)]);
+
+        static ProcedureCall CreateCall(IEnumerable<CacheKey> keys) =>
+            new(ProcedureTable.Empty, ProcedureKind.ReadOnly, [.. keys], Argument: default) { MaxCopiedBytes = 0 };
+    }
+
+    /// <inheritdoc/>
+    public async ValueTask WaitForResourceAsync(ValueTask wait)
+    {
+        bool mustRestart = !wait.IsCompleted && _attempt.HoldsLocks && Mode is TransactionMode.Locking;
+        if (mustRestart) await _attempt.AbortAsync();
+        await wait;
+        if (!mustRestart) return;
+
+        _deadline = Deadline.After(Timeout, node.TimeProvider);
+        throw new TransactionAbortedException();
+    }
+
+    /// <inheritdoc/>
+    public Task DeferAsync(Func<Task> effect)
+    {
+        if (IsIrrevocable) return effect();
+        _deferred.Add(effect);
+        return Task.CompletedTask;
+    }
+
+    /// <inheritdoc/>
+    public void EnsureIrrevocable()
+    {
+        if (Mode is not TransactionMode.Locking) return;
+        throw new TransactionAbortedException(new(CacheFailure.TooLarge, "The transaction cannot be buffered."));
+    }
+
+    /// <inheritdoc/>
+    public void PublishWrites()
+    {
+        EnsureIrrevocable();
+        PublishesWrites = IsIrrevocable;
+    }
+
+    /// <inheritdoc/>
+    public void ThrowIfAborted() => _attempt.ThrowIfAborted();
+
+    private static CacheException CreateContentionError() =>
+        new(CacheFailure.NotAppliedInTime, "Other clients kept using the keys. The transaction was not committed.");
+
+    private static CacheException CreatePartialWriteError(CacheException? failure) => new(
+        CacheFailure.OutcomeUnknown,
+        $"Only some of the writes may have been applied. {failure?.Message ?? "The locks were lost."}");
+
+    private async ValueTask RunAttemptAsync(Func<ValueTask<bool>> body, int restarts)
+    {
+        ulong id = node.Clock.Next() ^ StableHash.Of(Encoding.UTF8.GetBytes(node.Self!.Name));
+        await using TransactionAttempt attempt = _attempt = new TransactionAttempt(id, node);
+        bool isStarving = Mode is TransactionMode.Optimistic && restarts >= MinRestarts;
+        using IDisposable? turn = isStarving ? node.ReaderTurns.TryTake(attempt.AbortAsync) : null;
+        _attemptMode = turn is null ? Mode : TransactionMode.Locking;
+        _deferred.Clear();
+        HasWritten = false;
+        KeepsLocks = true;
+
+        // 1. Wait for the contended keys first, because a transaction without locks may wait for any other.
+        if (IsIrrevocable) await LockAsync(home, [IrrevocableKey]);
+        else if (_conflict is { } conflict) await LockAsync(conflict.Group, conflict.Keys);
+
+        // 2. Make the calls, which lock their keys and buffer their writes at the owners.
+        if (!await body()) return;
+
+        // 3. Commit, and then run the effects that others must not see earlier.
+        await attempt.CommitAsync(HasWritten);
+        await Task.WhenAll(_deferred.Select(static effect => effect()));
+    }
+
+    private async ValueTask<ItemOutcome[]> SendAsync(RequestRouter group, ProcedureCall[] calls)
+    {
+        // Halving its timestamp makes an irrevocable transaction older than all others.
+        var ticket = new TransactionTicket(
+            _attempt.Id,
+            IsIrrevocable ? _timestamp / 2 : _timestamp,
+            _attemptMode,
+            MayWaitForOlder: IsIrrevocable || (!_attempt.HoldsLocks && calls.Length == 1),
+            KeepsLocks: KeepsLocks || !IsIrrevocable,
+            PublishesWrites);
+        PeerItem[] items = Array.ConvertAll(calls, call => call.ToItem(ticket));
+        RoutedRequest request = group.CreateRequest(PeerOperation.UpdateProcedure, items);
+        request.Targets = new RequestTarget[items.Length];
+        request.MaxRedirects = MaxRedirects;
+        long sentAt = node.Time.Now;
+        await group.ExecuteBatchAsync(request, CancellationToken.None);
+        _attempt.Record(group, request, sentAt);
+        return request.Outcomes;
+    }
+
+    private void ThrowIfFailed(RequestRouter group, ProcedureCall call, in ItemOutcome outcome)
+    {
+        if (outcome.IsExecuted || outcome.IsPostponed) return;
+        if (outcome.NeedsMemory || outcome.CannotRunAtOwner) return;
+        if (outcome.Result.Status is PeerStatus.Conflict)
+        {
+            _conflict = (group, call.Keys);
+            OnConflict?.Invoke();
+        }
+
+        throw new TransactionAbortedException(outcome.Result.Status switch
+        {
+            PeerStatus.Conflict => null,
+            PeerStatus.ResultTooLarge => new(CacheFailure.Busy, "The key's owner has no memory for the reply."),
+            _ => outcome.Error ?? new(CacheFailure.InvalidReply, $"A call failed: {outcome.Result.ErrorMessage}"),
+        });
+    }
+
+    // Throws the caller's error instead, if the transaction must not start again.
+    private void PrepareRestart(CacheException? failure, int restarts)
+    {
+        if (IsIrrevocable && HasWritten) throw CreatePartialWriteError(failure);
+        switch (failure?.Failure)
+        {
+            case CacheFailure.TooLarge when MayBecomeIrrevocable && Mode is TransactionMode.Locking:
+                Mode = TransactionMode.Irrevocable;
+                return;
+            case null when _deadline.Remaining > TimeSpan.Zero || restarts < MinRestarts:
+                return;
+            case null:
+                throw CreateContentionError();
+            case CacheFailure.OutcomeUnknown or CacheFailure.TimedOut or CacheFailure.Busy:
+                if (++_failovers <= MaxFailovers && _deadline.Remaining > TimeSpan.Zero) return;
+                throw new CacheException(
+                    CacheFailure.Busy, "An owner is overloaded or did not answer. Nothing was written.", failure);
+            default:
+                throw failure;
+        }
+    }
+}

@@ -1,0 +1,119 @@
+using Pinyon.Messages;
+using Pinyon.Primitives;
+
+namespace Pinyon.Transactions;
+
+/// <summary>
+/// Makes a group's <see cref="TransactionLockTable"/> thread-safe, and lets callers wait for its decisions.
+/// </summary>
+internal sealed class TransactionLockManager
+{
+    /// <summary>How long a single operation waits for a transaction, unless its request has a timeout.</summary>
+    public static readonly TimeSpan DefaultTimeout = TimeSpan.FromSeconds(2.5);
+
+    private static readonly TimeSpan StopCheckInterval = TimeSpan.FromMilliseconds(50);
+
+    private readonly Lock _lock = new();
+    private readonly Dictionary<LockRequest, TaskCompletionSource> _waiters = [];
+    private readonly TransactionLockTable _table;
+    private readonly HybridClock _clock;
+    private readonly TimeProvider _time;
+
+    public TransactionLockManager(HybridClock clock, TimeProvider time)
+    {
+        _clock = clock;
+        _time = time;
+        _table = new TransactionLockTable(request =>
+        {
+            if (_waiters.Remove(request, out TaskCompletionSource? waiter)) waiter.SetResult();
+        });
+    }
+
+    public bool IsEmpty => _table.IsEmpty;
+
+    /// <summary>Returns whether a read of a key must wait, because the stored value may have been replaced.</summary>
+    public bool BlocksRead(ulong keyHash) => _table.FindHolder(keyHash) is { BlocksReads: true };
+
+    /// <summary>
+    /// Returns whether a distributed transaction has locked a key. Call this method under the key's lock in the
+    /// <c>KeyLockTable</c>, so that no transaction reads the key before the write is applied.
+    /// </summary>
+    public bool BlocksWrite(ulong keyHash) => _table.FindHolder(keyHash) is { IsProcedure: true };
+
+    /// <summary>Returns whether a transaction has locked a key, and began before the key's entry expired.</summary>
+    public bool Retains(ulong keyHash, long expirationTime) => _table.FindHolder(keyHash)?.EntryTime < expirationTime;
+
+    /// <summary>Waits until a request is decided, and cancels it after the timeout.</summary>
+    public async ValueTask<LockState> AcquireAsync(LockRequest request, TimeSpan timeout)
+    {
+        TaskCompletionSource waiter;
+        lock (_lock)
+        {
+            _table.Acquire(request);
+            if (request.State is not LockState.Waiting) return request.State;
+            _waiters[request] = waiter = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        }
+
+        await using (_time.CreateTimer(_ => Cancel(request), state: null, timeout, Timeout.InfiniteTimeSpan))
+        {
+            await waiter.Task;
+        }
+
+        return request.State;
+    }
+
+    /// <summary>Returns the time until which the operations of a request wait for transactions.</summary>
+    public Deadline CreateDeadline(in PeerHeader header) => Deadline.After(
+        header.WaitMilliseconds > 0
+            ? TimeSpan.FromMilliseconds(Math.Min(header.WaitMilliseconds, int.MaxValue))
+            : DefaultTimeout,
+        _time);
+
+    /// <summary>
+    /// Runs a single operation that has found a key locked, between two transactions. Merely retrying would starve,
+    /// because a busy key passes from one transaction to the next.
+    /// </summary>
+    /// <returns>
+    /// The result of <paramref name="run"/>, or <see cref="PeerStatus.Locked"/> after the deadline or once
+    /// <paramref name="mustStop"/> has returned true.
+    /// </returns>
+    public async ValueTask<PeerResult> RunInTurnAsync(
+        PeerItem item, Deadline deadline, Func<PeerResult> run, Func<bool>? mustStop = null)
+    {
+        CacheKey[] keys = item.Procedure?.Keys ?? [item.Key];
+        LockHolder holder = keys.Length == 1 ? LockHolder.CreateBrief() : new(_clock.Next(), transactionId: null);
+        var request = new LockRequest(holder, keys.Select(static key => key.Hash), mayWaitForOlder: true);
+        Task<LockState> decision = AcquireAsync(request, deadline.Remaining).AsTask();
+        while (!await decision.CompletesWithinAsync(StopCheckInterval, _time, CancellationToken.None))
+        {
+            if (mustStop?.Invoke() is true) Cancel(request);
+        }
+
+        if (await decision is not LockState.Granted) return new(PeerStatus.Locked);
+        try
+        {
+            return run();
+        }
+        finally
+        {
+            Release(holder);
+        }
+    }
+
+    /// <inheritdoc cref="TransactionLockTable.Release(LockHolder)"/>
+    public void Release(LockHolder holder)
+    {
+        lock (_lock) _table.Release(holder);
+    }
+
+    /// <inheritdoc cref="TransactionLockTable.Release(LockHolder, IReadOnlyCollection{ulong})"/>
+    public void Release(LockHolder holder, IReadOnlyCollection<ulong> keys)
+    {
+        lock (_lock) _table.Release(holder, keys);
+    }
+
+    private void Cancel(LockRequest request)
+    {
+        lock (_lock) _table.Cancel(request);
+    }
+}

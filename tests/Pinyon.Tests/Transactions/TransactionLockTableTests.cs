@@ -1,0 +1,113 @@
+using Pinyon.Transactions;
+
+namespace Pinyon.Tests.Transactions;
+
+/// <summary>Explores every order in which the messages of three transactions can reach two owners.</summary>
+public sealed class TransactionLockTableTests
+{
+    /// <summary>The program of a single operation.</summary>
+    private const string Brief = "a";
+
+    // Spaces separate a transaction's rounds, and commas the concurrent requests of a round. The keys a and b have
+    // one owner, and c has another.
+    private static readonly string[] Programs = ["a c", "c a", "a,c", "ab", "b a", "c ab", Brief];
+
+    [Fact]
+    [Trait("Tier", "integration")]
+    public void Transactions_exclude_each_other_and_never_deadlock_in_any_interleaving()
+    {
+        int states = Programs.Sum(first => Programs.Sum(second => Programs.Sum(last => Explore(first, second, last))));
+
+        states.ShouldBeGreaterThan(10_000);
+    }
+
+    [Fact]
+    public void Waiters_that_hold_no_locks_are_granted_the_lock_oldest_first()
+    {
+        List<LockRequest> granted = [];
+        var table = new TransactionLockTable(granted.Add);
+        LockRequest[] requests = [.. new ulong[] { 3, 4, 1, 2 }
+            .Select(age => new LockRequest(new LockHolder(age, age), keys: [7], mayWaitForOlder: true))];
+
+        Array.ForEach(requests, table.Acquire);
+        for (int i = 0; i < requests.Length; i++) table.Release(granted[i].Holder);
+
+        granted.ShouldBe([requests[0], requests[2], requests[3], requests[1]]);
+    }
+
+    private static int Explore(params string[] programs)
+    {
+        HashSet<string> seen = [];
+        Queue<int[]> paths = new([[]]);
+        while (paths.TryDequeue(out int[]? path))
+        {
+            TransactionLockTable[] owners = [new(_ => { }), new(_ => { })];
+            Model[] models = [.. programs.Select((program, age) => new Model(program, age, owners))];
+            foreach (int choice in path) models.SelectMany(model => model.GetEvents()).ElementAt(choice)();
+            string state = string.Join<Model>(" | ", models);
+            if (!seen.Add(state)) continue;
+
+            models.SelectMany(model => model.GrantedKeys).ShouldBeUnique(state);
+            models[0].IsRefused.ShouldBeFalse($"the oldest transaction never restarts: {state}");
+            int eventCount = models.Sum(model => model.GetEvents().Count());
+            bool hasEnded = models.All(model => model.IsCommitted) && owners.All(owner => owner.IsEmpty);
+            (eventCount == 0).ShouldBe(hasEnded, state);
+            for (int choice = 0; choice < eventCount; choice++) paths.Enqueue([.. path, choice]);
+        }
+
+        return seen.Count;
+    }
+
+    /// <summary>A coordinator, which sends its rounds and then commits, or aborts and starts again.</summary>
+    private sealed class Model(string program, int age, TransactionLockTable[] owners)
+    {
+        private readonly string[][] _rounds = [.. program.Split(' ').Select(round => round.Split(','))];
+        private readonly LockHolder[] _holders =
+            program is Brief ? [LockHolder.CreateBrief()] : [new((ulong)age + 1, 1), new((ulong)age + 1, 1)];
+
+        private readonly SortedDictionary<string, LockRequest> _sent = [];
+        private readonly SortedSet<int> _released = [];
+
+        public bool IsCommitted { get; private set; }
+
+        public bool IsRefused => _sent.Values.Any(request => request.State is LockState.Refused);
+
+        public IEnumerable<char> GrantedKeys => _sent
+            .Where(each => each.Value.State is LockState.Granted && !_released.Contains(GetOwner(each.Key)))
+            .SelectMany(each => each.Key);
+
+        public IEnumerable<Action> GetEvents()
+        {
+            string[] round = Array.Find(_rounds, each => !each.All(IsGranted)) ?? [];
+            foreach (string keys in round.Except(_sent.Keys)) yield return () => Send(keys, round);
+            if (round.Any(keys => _sent.GetValueOrDefault(keys)?.State is null or LockState.Waiting)) yield break;
+            foreach (int owner in _sent.Keys.Select(GetOwner).Except(_released)) yield return () => Release(owner);
+        }
+
+        public override string ToString() =>
+            $"{program}: {string.Join(' ', _sent.Select(each => each.Key + each.Value.State))} "
+            + string.Concat(_released);
+
+        private static int GetOwner(string keys) => keys is "c" ? 1 : 0;
+
+        private bool IsGranted(string keys) => _sent.GetValueOrDefault(keys)?.State is LockState.Granted;
+
+        private void Send(string keys, string[] round)
+        {
+            bool mayWaitForOlder = _sent.Count == 0 && round.Length == 1;
+            _sent[keys] = new LockRequest(_holders[GetOwner(keys)], keys.Select(key => (ulong)key), mayWaitForOlder);
+            owners[GetOwner(keys)].Acquire(_sent[keys]);
+        }
+
+        private void Release(int owner)
+        {
+            owners[owner].Release(_holders[owner]);
+            _released.Add(owner);
+            if (!_released.SetEquals(_sent.Keys.Select(GetOwner))) return;
+            IsCommitted = !IsRefused;
+            if (IsCommitted) return;
+            _sent.Clear();
+            _released.Clear();
+        }
+    }
+}
