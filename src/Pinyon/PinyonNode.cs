@@ -424,6 +424,7 @@ public sealed class PinyonNode : IAsyncDisposable, IDisposable
 
     private void TickEverySecond()
     {
+        Context.RequestLog.Refresh();
         LocalGroups.Maintain();
         Api.Health.Check(_slots.HasStarted);
         Reporter.ClientLoads.Tick();

@@ -55,6 +55,8 @@ internal sealed record NodeContext(TimeProvider TimeProvider, NodeMeter Meter, I
 
     public NodeCounters Counters { get; } = new();
 
+    public RequestLog RequestLog { get; } = new(Logger);
+
     /// <summary>The recent removals of the keys of all groups.</summary>
     public KeyHistory KeyHistory
     {

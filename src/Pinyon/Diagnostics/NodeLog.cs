@@ -178,4 +178,19 @@ internal static partial class NodeLog
         "The membership provider did not stop within {Limit} of being cancelled. This node continues to shut down "
         + "without waiting for the provider.")]
     public static partial void MembershipStopTimedOut(ILogger logger, TimeSpan limit);
+
+    [LoggerMessage(72, LogLevel.Debug, "{Operation} '{Key}' in group {Group}: slot {Slot}, owner {Member}.")]
+    public static partial void OwnerChosen(
+        ILogger logger, string operation, string key, string group, int slot, string member);
+
+    [LoggerMessage(73, LogLevel.Debug,
+        "{Operation} '{Key}' in group {Group}: slot {Slot}, failing over to {Member}, because the owner is down.")]
+    public static partial void FailedOver(
+        ILogger logger, string operation, string key, string group, int slot, string member);
+
+    [LoggerMessage(74, LogLevel.Debug, "Get '{Key}' in group {Group}: served from this node's near cache.")]
+    public static partial void NearCacheHit(ILogger logger, string key, string group);
+
+    [LoggerMessage(75, LogLevel.Debug, "Loading '{Key}' in group {Group} from the origin.")]
+    public static partial void LoadStarted(ILogger logger, string key, string group);
 }

@@ -50,6 +50,12 @@ internal sealed class L2Cache(RequestRouter router, NodeContext node)
     /// </summary>
     public IWatermarks Watermarks { get; } = router.LocalGroup.Watermarks;
 
+    /// <summary>Logs at the debug level that the caller runs its own factory for a key.</summary>
+    public void LogLoad(in CacheKey key)
+    {
+        if (node.RequestLog.IsEnabled) node.RequestLog.LogLoad(router.LocalGroup.Name, key.Bytes.Span);
+    }
+
     /// <summary>Reads an entry from its owner.</summary>
     /// <param name="key">The key to read.</param>
     /// <param name="copy">The version and flags of the entry that the caller already has, if any.</param>

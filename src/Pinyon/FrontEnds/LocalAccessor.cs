@@ -81,11 +81,18 @@ internal sealed class LocalAccessor(LocalGroup group, ViewPublisher views, NodeC
         where TSink : IValueSink, allows ref struct
     {
         ClusterView view = views.Current;
-        if (view.IsServing(slot)) return ReadStore(key, slot, load, maxLength, ref sink, out entry);
+        bool isOwner = view.IsServing(slot);
+        LocalReadStatus status = isOwner
+            ? ReadStore(key, slot, load, maxLength, ref sink, out entry)
+            : ReadNearCache(view, key, slot, maxLength, ref sink, out entry);
 
-        // A read that continues asynchronously is counted there.
-        LocalReadStatus status = ReadNearCache(view, key, slot, maxLength, ref sink, out entry);
-        if (status is not LocalReadStatus.NeedsRequest) group.Counters.Gets.Add(1);
+        // A read that continues asynchronously is counted and logged there.
+        if (status is LocalReadStatus.NeedsRequest) return status;
+        if (!isOwner) group.Counters.Gets.Add(1);
+        if (!node.RequestLog.IsEnabled || status is LocalReadStatus.TooLarge) return status;
+
+        if (isOwner) node.RequestLog.LogTarget(PeerOperation.Get, group.Name, key.Bytes, slot, view.Self);
+        else node.RequestLog.LogNearCacheHit(group.Name, key.Bytes);
         return status;
     }
 

@@ -1,3 +1,4 @@
+using Pinyon.Diagnostics;
 using Pinyon.FrontEnds;
 using Pinyon.Primitives;
 
@@ -7,7 +8,8 @@ namespace Pinyon.Loading;
 /// Invokes a group's user-supplied loader on the loader threads, and converts exceptions and invalid results into
 /// failed <see cref="LoadResult"/> values.
 /// </summary>
-internal sealed class LoaderInvoker(GroupOptions options, LoadFailureLog failures, BackgroundTasks tasks)
+internal sealed class LoaderInvoker(
+    GroupOptions options, RequestLog log, LoadFailureLog failures, BackgroundTasks tasks)
 {
     private readonly LoadContext _loadContext = new(options.Name, isRefresh: false);
     private readonly LoadContext _refreshContext = new(options.Name, isRefresh: true);
@@ -80,6 +82,11 @@ internal sealed class LoaderInvoker(GroupOptions options, LoadFailureLog failure
         {
             // Do not call the loader if the load was cancelled while it was waiting for a thread.
             cancellationToken.ThrowIfCancellationRequested();
+            if (log.IsEnabled)
+            {
+                foreach (Flight flight in flights) log.LogLoad(options.Name, flight.Key.Bytes.Span);
+            }
+
             results = options.Loader is { } loader && (flights.Count == 1 || !SupportsBatches)
                 ? [Validate(await loader(flights[0].Key, context, cancellationToken), context)]
                 : ValidateBatch(

@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using Pinyon.Diagnostics;
 using Pinyon.FrontEnds;
 using Pinyon.Primitives;
 
@@ -17,6 +18,7 @@ internal sealed class ReadThroughLoader(
     OriginHealth origin,
     IFlightObserver observer,
     GroupCounters counters,
+    RequestLog log,
     LoadFailureLog failures,
     BackgroundTasks tasks,
     MonotonicTime clock,
@@ -51,7 +53,7 @@ internal sealed class ReadThroughLoader(
 
     private const int MaxPrivateKeys = 256;
 
-    private readonly LoaderInvoker _loader = new(options, failures, tasks);
+    private readonly LoaderInvoker _loader = new(options, log, failures, tasks);
     private readonly LoadLimiter _limiter = new(options.MaxConcurrentLoads, clock);
     private readonly ConcurrentDictionary<LoaderInvocation, bool> _invocations = new();
     private readonly TaskCompletionSource _drained = new(TaskCreationOptions.RunContinuationsAsynchronously);

@@ -102,7 +102,7 @@ internal sealed class LocalGroup : IAsyncDisposable
                 IsFallbackFor = slot => views.Current.IsServingAsFallback(slot),
             };
             Loader = new ReadThroughLoader(
-                options, loaded, flights, reader.Origin!, Events, Counters,
+                options, loaded, flights, reader.Origin!, Events, Counters, node.RequestLog,
                 new LoadFailureLog(Name, node.Logger, node.Time), node.Tasks, node.Time, node.TimeProvider);
         }
 

@@ -65,6 +65,11 @@ internal sealed class OperationExecutor(
 
             PeerResult applied = Apply(write, sequence, index: 0);
             if (applied.Status is PeerStatus.Locked) return false;
+            if (node.RequestLog.IsEnabled)
+            {
+                node.RequestLog.LogTarget(write.Operation, group.Name, key.Bytes.Span, key.Slot, views.Current.Self);
+            }
+
             result = awaitsReplicas ? sequence.ReplicateAndEndAsync(applied) : new(applied);
             if (awaitsReplicas) sequence = null;
             return true;

@@ -17,7 +17,7 @@ internal static class KeyText
         for (ReadOnlySpan<byte> rest = key[..Math.Min(key.Length, MaxLength)]; !rest.IsEmpty;)
         {
             bool isValid = Rune.DecodeFromUtf8(rest, out Rune rune, out int length) is OperationStatus.Done;
-            if (isValid && Rune.GetUnicodeCategory(rune) is not (UnicodeCategory.Control or UnicodeCategory.Format))
+            if (isValid && !IsInvisible(rune))
             {
                 text.Append(rune.ToString());
             }
@@ -31,4 +31,7 @@ internal static class KeyText
 
         return key.Length > MaxLength ? $"{text}…" : $"{text}";
     }
+
+    private static bool IsInvisible(Rune rune) => Rune.GetUnicodeCategory(rune) is UnicodeCategory.Control
+        or UnicodeCategory.Format or UnicodeCategory.LineSeparator or UnicodeCategory.ParagraphSeparator;
 }

@@ -161,6 +161,12 @@ internal sealed class ProcedureRunner(
             return false;
         }
 
+        if (node.RequestLog.IsEnabled && keys is [{ Key: var first }, ..])
+        {
+            PeerOperation operation = context.IsReadOnly ? PeerOperation.ReadProcedure : PeerOperation.UpdateProcedure;
+            node.RequestLog.LogTarget(operation, GroupName, first.Bytes.Span, first.Slot, views.Current.Self);
+        }
+
         context.HostState = sequence;
         LockKeys(context);
         if (!IsBlocked(context)) return true;

@@ -291,6 +291,7 @@ internal sealed class RequestRouter(
         LocalGroup.ThrowIfDisabled();
         bool hasWaited = true;
         RequestTarget target = call.GetTarget(0);
+        if (node.RequestLog.IsEnabled) LogTarget(call, RoutedRequest.CreateSingleBatch(target));
         if (target.Link is { } link)
         {
             List<int> pending = RoutedRequest.SingleIndex;
@@ -427,6 +428,7 @@ internal sealed class RequestRouter(
         if (readsNearCache && target is { Rank: 0, Link: { } link } && _nearCache is not null
             && _nearCache.TryRead(call.View, link, key, out PeerResult cached))
         {
+            if (node.RequestLog.IsEnabled) node.RequestLog.LogNearCacheHit(LocalGroup.Name, key.Bytes.Span);
             call.Outcomes[index] = new ItemOutcome(cached.Trim(call.Items[index].ReadOptions));
             return null;
         }
@@ -459,6 +461,7 @@ internal sealed class RequestRouter(
 
     private ValueTask SendBatchAsync(RoutedRequest call, Batch batch, CancellationToken cancellationToken)
     {
+        if (node.RequestLog.IsEnabled) LogTarget(call, batch);
         if (call.Targets is { } targets)
         {
             foreach (int index in batch.Indexes) targets[index] = batch.Target;
@@ -467,6 +470,19 @@ internal sealed class RequestRouter(
         return batch.Target.IsLocal
             ? _localHandler.HandleAsync(call, batch, cancellationToken)
             : _sender.SendBatchAsync(call, batch, attempts: 0, cancellationToken);
+    }
+
+    private void LogTarget(RoutedRequest call, Batch batch)
+    {
+        // The items of these operations have no key of a caller.
+        if (call.Operation is PeerOperation.Scan or PeerOperation.ControlTransaction) return;
+        Member member = batch.Target.Link?.Member ?? batch.Target.UnknownMember ?? call.View.Self;
+        foreach (int index in batch.Indexes)
+        {
+            CacheKey key = call.Items[index].Key;
+            node.RequestLog.LogTarget(
+                call.Operation, LocalGroup.Name, key.Bytes.Span, key.Slot, member, isFallback: batch.Target.Rank > 0);
+        }
     }
 }
 

@@ -9,6 +9,8 @@ internal sealed class RecordedLog : ILoggerFactory, ILogger
     private readonly ConcurrentQueue<(string Event, string Text)> _lines = [];
     private readonly ConcurrentDictionary<string, TaskCompletionSource<string>> _awaited = [];
 
+    public LogLevel MinLevel { get; set; } = LogLevel.Information;
+
     public IReadOnlyList<string> Texts => [.. _lines.Select(line => line.Text)];
 
     /// <summary>Ids and names of the events, in their order.</summary>
@@ -36,7 +38,7 @@ internal sealed class RecordedLog : ILoggerFactory, ILogger
         Awaited($"{eventId.Id} {eventId.Name}").TrySetResult(text);
     }
 
-    public bool IsEnabled(LogLevel logLevel) => true;
+    public bool IsEnabled(LogLevel logLevel) => logLevel >= MinLevel;
 
     public IDisposable? BeginScope<TState>(TState state)
         where TState : notnull => null;

@@ -190,6 +190,7 @@ internal sealed class HybridLoadOperation<T>(
         _cancellation.ThrowIfCancellationRequested();
         using var running = FactoryScope.Enter(components, _call.KeyText);
         components.Events.Report(HybridCacheEventKind.Load, _call.KeyText, _call.Tags);
+        _tiers.L2.LogLoad(_call.Key);
         long startedAt = components.Time.GetTimestamp();
         T value = await factory(context, _cancellation);
         _tiers.L2.Counters.LocalLoads.Add(1);

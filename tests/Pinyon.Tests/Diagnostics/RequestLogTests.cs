@@ -1,0 +1,90 @@
+using Microsoft.Extensions.Logging;
+using Pinyon.Testing.InProcess;
+using Pinyon.Tests.Operations;
+
+namespace Pinyon.Tests.Diagnostics;
+
+public sealed class RequestLogTests : IAsyncDisposable
+{
+    private static readonly byte[] Value = "secret"u8.ToArray();
+
+    private readonly RecordedLog _log = new() { MinLevel = LogLevel.Debug };
+    private readonly TestCluster _cluster;
+
+    public RequestLogTests()
+    {
+        var group = new GroupOptions { Name = "default", Loader = (_, _, _) => new(LoadResult.Found(Value)) };
+        _cluster = new TestCluster { Groups = [group], LoggerFactory = _log };
+        Member[] members = [TestCluster.MemberNamed("a"), TestCluster.MemberNamed("b")];
+        foreach (Member member in members) _cluster.Start(member.Name, members);
+    }
+
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
+
+    private CacheGroup Group => _cluster["a"].GetGroup("default");
+
+    private IEnumerable<string> Lines => _log.Texts.Where(text => text.Contains(" in group default"));
+
+    [Theory]
+    [InlineData("a")]
+    [InlineData("b")]
+    public async Task Each_request_logs_its_owner_once_and_a_miss_logs_its_load(string owner)
+    {
+        CacheKey key = TestCluster.KeysOf(_cluster["a"], owner).First();
+
+        await Group.GetAsync(key, Cancellation);
+        await Group.GetAsync(key, Cancellation);
+        await Group.SetAsync(key, new CacheValue(Value), Cancellation);
+        await Group.RemoveManyAsync([key], Cancellation);
+
+        string route = $"'{key}' in group default: slot {key.Slot}, owner {owner}.";
+        Lines.ShouldBe(
+        [
+            $"Get {route}", $"Loading '{key}' in group default from the origin.",
+            $"Get {route}", $"Set {route}", $"Delete {route}",
+        ]);
+    }
+
+    [Fact]
+    public async Task A_failover_names_the_fallback_node()
+    {
+        CacheKey key = TestCluster.KeysOf(_cluster["a"], "b").First();
+        _cluster.Transport.SetLink(TestCluster.MemberNamed("b"), InProcessLinkState.Refused);
+
+        await Group.GetIfPresentAsync(key, Cancellation);
+
+        Lines.Last().ShouldEndWith("failing over to a, because the owner is down.");
+    }
+
+    [Fact]
+    public async Task A_key_cannot_forge_a_line_or_control_the_terminal()
+    {
+        await Group.SetAsync("a\n\e[2J\u2028" + new string('x', 60_000), new CacheValue(Value), Cancellation);
+
+        string line = Lines.ShouldHaveSingleItem();
+        line.ShouldStartWith(@"Set 'a\x0a\x1b[2J\xe2\x80\xa8xxx");
+        line.Length.ShouldBeLessThan(250);
+    }
+
+    [Theory]
+    [InlineData(LogLevel.Information, 0)]
+    [InlineData(LogLevel.Debug, 1)]
+    public async Task A_running_node_follows_changes_of_the_log_level(LogLevel level, int lineCount)
+    {
+        foreach (LogLevel each in new[] { LogLevel.Warning, level })
+        {
+            _log.MinLevel = each;
+            _cluster.Time.Advance(TimeSpan.FromSeconds(1));
+        }
+
+        await Group.GetIfPresentAsync("key", Cancellation);
+
+        Lines.Count().ShouldBe(lineCount);
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        await _cluster.DisposeAsync();
+        _log.Dispose();
+    }
+}
