@@ -138,7 +138,7 @@ public sealed class AddPinyonTests
             ("RequestTimeout", "00:00:05"),
             ("Groups:users:TimeToLive", "00:10:00"),
             ("Groups:users:EnableNearCache", "false"),
-            ("Groups:users:Eviction", "s3-fifo"),
+            ("Groups:users:Eviction", "midpoint-lru"),
             ("Groups:users:MaxEntries", "7"),
             ("Groups:docs:ReplicaCount", "1"));
 
@@ -154,7 +154,7 @@ public sealed class AddPinyonTests
                     Name = "users",
                     TimeToLive = TimeSpan.FromMinutes(10),
                     EnableNearCache = false,
-                    Eviction = EvictionPolicyKind.S3Fifo,
+                    Eviction = EvictionPolicyKind.MidpointLru,
                     MaxEntries = 7,
                 },
             ]);

@@ -14,7 +14,6 @@ public sealed class SharedBudgetTests : IDisposable
         { EvictionPolicyKind.WTinyLfu, 30 },
         { EvictionPolicyKind.WTinyLfu, 100_000 },
         { EvictionPolicyKind.Lru, 1000 },
-        { EvictionPolicyKind.S3Fifo, 100 },
         { EvictionPolicyKind.MidpointLru, 100 },
     };
 
@@ -89,7 +88,6 @@ public sealed class SharedBudgetTests : IDisposable
 
     [Theory]
     [InlineData(EvictionPolicyKind.WTinyLfu)]
-    [InlineData(EvictionPolicyKind.S3Fifo)]
     [InlineData(EvictionPolicyKind.MidpointLru)]
     [Trait("Tier", "integration")]
     public void A_store_whose_entries_have_expired_lends_nearly_all_of_its_memory(EvictionPolicyKind policy)
@@ -276,7 +274,7 @@ public sealed class SharedBudgetTests : IDisposable
     [Trait("Tier", "integration")]
     public async Task Concurrent_writes_succeed_intact_while_stores_are_added_and_removed()
     {
-        EntryStore[] stores = [AddStore(1), AddStore(1, EvictionPolicyKind.S3Fifo)];
+        EntryStore[] stores = [AddStore(1), AddStore(1, EvictionPolicyKind.MidpointLru)];
         Task[] writers = [.. Enumerable.Range(0, 4).Select(seed => Task.Run(() => Churn(stores[seed % 2], seed)))];
 
         for (int seed = 4; !Array.TrueForAll(writers, writer => writer.IsCompleted); seed++)

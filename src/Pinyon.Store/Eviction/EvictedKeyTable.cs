@@ -9,7 +9,7 @@ internal sealed unsafe class EvictedKeyTable
 {
     // A key's hash selects a bucket and a 16-bit tag. A bucket lists its tags from the newest to the oldest, and 0 is a
     // free position. At most one in 4,096 other keys is mistaken for an evicted one. FrequencySketch errs far more
-    // often, and GhostQueue needs four times the memory.
+    // often.
     private const int BucketLength = 16;
 
     private readonly VirtualMemoryRange _memory;

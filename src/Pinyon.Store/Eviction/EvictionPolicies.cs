@@ -12,7 +12,6 @@ internal static class EvictionPolicies
         ("w-tinylfu", EvictionPolicyKind.WTinyLfu),
         ("lru", EvictionPolicyKind.Lru),
         ("midpoint-lru", EvictionPolicyKind.MidpointLru),
-        ("s3-fifo", EvictionPolicyKind.S3Fifo),
     ];
 
     private static readonly FrozenDictionary<string, EvictionPolicyKind> Kinds =
@@ -49,7 +48,6 @@ internal static class EvictionPolicies
             EvictionPolicyKind.Lru => new LruPolicy(entries) { Capacity = capacity },
             EvictionPolicyKind.MidpointLru =>
                 new MidpointLruPolicy(entries, capacity, expectedEntries, midpoint ?? new()),
-            EvictionPolicyKind.S3Fifo => new S3FifoPolicy(entries, capacity, expectedEntries),
             EvictionPolicyKind.WTinyLfu => new WTinyLfuPolicy(entries, capacity, expectedEntries),
             _ => throw new ArgumentOutOfRangeException(nameof(kind), kind, "Unknown eviction policy."),
         };

@@ -17,9 +17,4 @@ public enum EvictionPolicyKind : byte
     /// does not evict frequently used entries.
     /// </summary>
     MidpointLru,
-
-    /// <summary>
-    /// S3-FIFO: uses three FIFO queues (small, main and ghost) to quickly evict entries that are used only once.
-    /// </summary>
-    S3Fifo,
 }

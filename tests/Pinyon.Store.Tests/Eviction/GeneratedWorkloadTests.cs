@@ -33,20 +33,6 @@ public sealed class GeneratedWorkloadTests
         CountMisses(trace, entries => new LruPolicy(entries) { Capacity = Capacity }).ShouldBe(expected);
     }
 
-    [Theory]
-    [MemberData(nameof(Workloads))]
-    public void S3Fifo_misses_exactly_as_often_as_the_published_algorithm(string workload)
-    {
-        Trace trace = Generate(workload);
-        foreach (int threshold in (int[])[1, 2])
-        {
-            var model = new S3FifoModel(Capacity, threshold);
-            int expected = trace.Keys.Count(key => !model.Request(key));
-
-            CountMisses(trace, entries => new S3FifoPolicy(entries, Capacity, Capacity, threshold)).ShouldBe(expected);
-        }
-    }
-
     // These counts were recorded from a revision that matched the independent results on all recorded traces.
     [Theory]
     [InlineData("phase-popular", 0, 27717)]

@@ -26,33 +26,6 @@ public sealed class GoldenMissesTests
         Misses(trace, size, entries => new LruPolicy(entries) { Capacity = size }).ShouldBe(misses);
 
     [Theory]
-    [InlineData("oltp", 1000, 1, 546875)]
-    [InlineData("cpio", 49, 1, 99925)]
-    [InlineData("cpio", 490, 1, 94343)]
-    [InlineData("cpio", 14692, 1, 68354)]
-    [InlineData("scarab", 258, 1, 968409)]
-    [InlineData("web12", 138, 1, 56148)]
-    [InlineData("web12", 1376, 1, 26849)]
-    [InlineData("web12", 4127, 1, 18371)]
-    [InlineData("corda", 905, 1, 90468)]
-    [InlineData("mooncake-conv", 1828, 1, 266706)]
-    [InlineData("mooncake-conv", 18279, 1, 218200)]
-    [InlineData("oltp", 1000, 2, 540808)]
-    [InlineData("cpio", 49, 2, 99683)]
-    [InlineData("cpio", 490, 2, 94555)]
-    [InlineData("cpio", 14692, 2, 71506)]
-    [InlineData("scarab", 258, 2, 961142)]
-    [InlineData("web12", 138, 2, 56348)]
-    [InlineData("web12", 1376, 2, 26520)]
-    [InlineData("web12", 4127, 2, 18638)]
-    [InlineData("corda", 905, 2, 90468)]
-    [InlineData("mooncake-conv", 1828, 2, 266878)]
-    [InlineData("mooncake-conv", 18279, 2, 217651)]
-    public void S3Fifo_matches_the_reference_miss_counts_on_real_traces(
-        string trace, int size, int threshold, int misses) =>
-        Misses(trace, size, entries => new S3FifoPolicy(entries, size, size, threshold)).ShouldBe(misses);
-
-    [Theory]
     [InlineData("oltp", 187, 0, 777722)]
     [InlineData("oltp", 187, 100, 828719)]
     [InlineData("oltp", 187, 1000, 827178)]

@@ -133,7 +133,7 @@ public sealed class GroupConfigurationTests
     [InlineData("--eviction midpoint-lru --midpoint-old-percent 96",
         "--midpoint-old-percent must be from 5 to 95, not 96.")]
     [InlineData("--eviction x --midpoint-old-percent 9",
-        "--eviction takes one of w-tinylfu, lru, midpoint-lru, s3-fifo, not 'x'.")]
+        "--eviction takes one of w-tinylfu, lru, midpoint-lru, not 'x'.")]
     public void An_invalid_eviction_policy_setting_produces_one_error(string line, string sentence) =>
         new TestMachine().ErrorsOf(line.Split(' ')).ShouldBe([sentence]);
 

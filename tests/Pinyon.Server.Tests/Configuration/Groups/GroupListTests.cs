@@ -12,14 +12,14 @@ public sealed class GroupListTests
         string directory = AppContext.BaseDirectory;
         ServerOptions options = new TestMachine().OptionsOf(
             "--groups",
-            "users=https://origin.example/users/{key}?full=1;ttl=60s;refresh-after=30s;eviction=s3-fifo, "
+            "users=https://origin.example/users/{key}?full=1;ttl=60s;refresh-after=30s;eviction=midpoint-lru, "
             + $"docs=file:{directory}, "
             + "sessions;time-to-idle=30m;share=0.5;near-cache=off;replicas=2;wait-for-replicas=off;hash-tags=on");
 
         options.Groups.Select(group => group.Options.Name).ShouldBe(["users", "docs", "sessions"]);
         options.Groups[0].Options.TimeToLive.ShouldBe(TimeSpan.FromSeconds(60));
         options.Groups[0].Options.RefreshAfter.ShouldBe(TimeSpan.FromSeconds(30));
-        options.Groups[0].Options.Eviction.ShouldBe(EvictionPolicyKind.S3Fifo);
+        options.Groups[0].Options.Eviction.ShouldBe(EvictionPolicyKind.MidpointLru);
         options.Groups[0].Origin!.GetUrl("Ann/B")!.OriginalString
             .ShouldBe("https://origin.example/users/Ann%2FB?full=1");
         options.Groups[1].Directory.ShouldBe(directory);
@@ -46,7 +46,7 @@ public sealed class GroupListTests
     [InlineData("a;ttl=7", $"ttl takes {Quantity.DurationForm}, not '7'")]
     [InlineData("a;ttl", $"ttl takes {Quantity.DurationForm}, but is empty")]
     [InlineData("a;evicton=lru", "evicton is not a setting; did you mean eviction?")]
-    [InlineData("a;eviction=best", "eviction takes one of w-tinylfu, lru, midpoint-lru, s3-fifo, not 'best'")]
+    [InlineData("a;eviction=best", "eviction takes one of w-tinylfu, lru, midpoint-lru, not 'best'")]
     [InlineData("a;near-cache=maybe", "near-cache takes on, off, true or false, not 'maybe'")]
     [InlineData("a;refresh-after=1s", "refresh-after needs a loader")]
     [InlineData("a;replicas=4", "replicas must be from 0 to 3, not 4")]
