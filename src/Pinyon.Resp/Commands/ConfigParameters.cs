@@ -31,9 +31,6 @@ internal static class ConfigParameters
         Number("slowlog-max-len", min: 0, SlowLog.MaxCapacity,
             session => GetMonitor(session).SlowLog.Capacity,
             (session, value) => GetMonitor(session).SlowLog.SetCapacity((int)value)),
-        Number("latency-monitor-threshold", min: 0, long.MaxValue,
-            session => GetMonitor(session).Latency.ThresholdMilliseconds,
-            (session, value) => GetMonitor(session).Latency.ThresholdMilliseconds = value),
 
         // The parameters that follow from the node's configuration.
         Fixed("maxmemory", session => $"{session.Server.Node.Statistics.BudgetBytes}", Restart("--memory")),
@@ -57,6 +54,7 @@ internal static class ConfigParameters
         Unused("hash-max-listpack-value", 64),
         Unused("hash-max-ziplist-entries", 128),
         Unused("hash-max-ziplist-value", 64),
+        Unused("latency-monitor-threshold", 0),
         Unused("list-compress-depth", 0),
         Unused("list-max-listpack-size", -2),
         Unused("list-max-ziplist-size", -2),

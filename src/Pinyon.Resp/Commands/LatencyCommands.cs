@@ -19,11 +19,14 @@ internal static class LatencyCommands
         },
         Row("slowlog|len", 2, "Counts the entries of the slow log.", CountSlowLog),
         Row("slowlog|reset", 2, "Empties the slow log.", ResetSlowLog),
-        Row("latency|doctor", 2, "Summarizes the recorded delays as text.", Diagnose),
         Row("latency|histogram", -2, "Returns the distribution of each command's durations.", GetHistograms),
-        Row("latency|history", 3, "Returns the recorded delays of an event.", GetHistory),
-        Row("latency|latest", 2, "Returns the latest and the longest delay of each event.", GetLatest),
-        Row("latency|reset", -2, "Removes the recorded delays.", ResetLatency),
+
+        // Pinyon records no latency events, but monitoring tools ask for them and expect valid replies.
+        Row("latency|doctor", 2, "Names the commands that show delays.", (_, _, reply) =>
+            reply.WriteVerbatimString("Pinyon records no latency events. See SLOWLOG GET and LATENCY HISTOGRAM.\n")),
+        Row("latency|history", 3, "Returns an empty list.", (_, _, reply) => reply.WriteArrayHeader(0)),
+        Row("latency|latest", 2, "Returns an empty list.", (_, _, reply) => reply.WriteArrayHeader(0)),
+        Row("latency|reset", -2, "Returns 0.", (_, _, reply) => reply.WriteInteger(0)),
     ];
 
     private static SessionCommand Row(string name, int arity, string summary, SessionHandler handler) =>
@@ -71,57 +74,6 @@ internal static class LatencyCommands
     {
         GetMonitor(session).SlowLog.Clear();
         reply.WriteOk();
-    }
-
-    private static void GetLatest(RespSession session, CommandArguments arguments, RespWriter reply)
-    {
-        IReadOnlyList<LatencyEvent> events = GetMonitor(session).Latency.Events;
-        reply.WriteArrayHeader(events.Count);
-        foreach (LatencyEvent each in events)
-        {
-            reply.WriteArrayHeader(4);
-            reply.WriteBulkString(each.Name);
-            reply.WriteInteger(each.Samples[^1].UnixSeconds);
-            reply.WriteInteger(each.Samples[^1].Milliseconds);
-            reply.WriteInteger(each.MaxMilliseconds);
-        }
-    }
-
-    private static void GetHistory(RespSession session, CommandArguments arguments, RespWriter reply)
-    {
-        string name = arguments.Quote(2);
-        LatencySample[] samples =
-            [.. GetMonitor(session).Latency.Events.Where(each => each.Name == name).SelectMany(each => each.Samples)];
-        reply.WriteArrayHeader(samples.Length);
-        foreach (LatencySample sample in samples)
-        {
-            reply.WriteArrayHeader(2);
-            reply.WriteInteger(sample.UnixSeconds);
-            reply.WriteInteger(sample.Milliseconds);
-        }
-    }
-
-    private static void ResetLatency(RespSession session, CommandArguments arguments, RespWriter reply)
-    {
-        LatencyHistory history = GetMonitor(session).Latency;
-        int removed = arguments.Count == 2 ? history.Events.Count(each => history.Remove(each.Name)) : 0;
-        for (int i = 2; i < arguments.Count; i++)
-        {
-            if (history.Remove(arguments.Quote(i))) removed++;
-        }
-
-        reply.WriteInteger(removed);
-    }
-
-    private static void Diagnose(RespSession session, CommandArguments arguments, RespWriter reply)
-    {
-        LatencyHistory history = GetMonitor(session).Latency;
-        string text = history.ThresholdMilliseconds == 0
-            ? "Delays are not being recorded. Turn that on with CONFIG SET latency-monitor-threshold MILLISECONDS.\n"
-            : $"Commands that take {history.ThresholdMilliseconds} ms or more are being recorded.\n";
-        IEnumerable<string> findings = history.Events.Select(each =>
-            $"{each.Name}: {each.Samples.Count} samples, at most {each.MaxMilliseconds} ms. See SLOWLOG GET.\n");
-        reply.WriteVerbatimString(text + string.Concat(findings));
     }
 
     private static void GetHistograms(RespSession session, CommandArguments arguments, RespWriter reply)

@@ -3,7 +3,7 @@ using Pinyon.Resp.Connections;
 
 namespace Pinyon.Resp.Monitoring;
 
-/// <summary>Records every command in the statistics, and slow commands in the slow log and latency history.</summary>
+/// <summary>Records every command in the statistics, and slow commands in the slow log.</summary>
 internal sealed class CommandMonitor(CommandTable commands, TimeProvider time)
 {
     private readonly double _nanosecondsPerTimestamp = 1e9 / time.TimestampFrequency;
@@ -12,8 +12,6 @@ internal sealed class CommandMonitor(CommandTable commands, TimeProvider time)
     private readonly CommandCounters?[] _counters = new CommandCounters?[commands.All.Count];
 
     public SlowLog SlowLog { get; } = new(time);
-
-    public LatencyHistory Latency { get; } = new(time);
 
     /// <summary>
     /// Records a command whose reply has been written. Its duration has the unit of
@@ -26,7 +24,6 @@ internal sealed class CommandMonitor(CommandTable commands, TimeProvider time)
         GetCounters(command).RecordCall(nanoseconds, isError);
         long microseconds = nanoseconds / 1000;
         if (SlowLog.IsSlow(microseconds)) SlowLog.Add(session, command, arguments, microseconds);
-        Latency.Record(command, microseconds / 1000);
     }
 
     /// <summary>Records a command that was refused without being executed.</summary>

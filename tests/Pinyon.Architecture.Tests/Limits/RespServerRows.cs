@@ -15,13 +15,6 @@ internal static class RespServerRows
         },
         new()
         {
-            Resource = "The history of `LATENCY`",
-            Bound = "{LatencyEvent.MaxSamples} samples for each of two events",
-            WhenFull = "The oldest sample is dropped",
-            Test = "LatencyCommandTests.The_latency_history_and_the_slow_log_keep_a_bounded_number_of_samples",
-        },
-        new()
-        {
             Resource = "Arguments of `CONFIG`",
             Bound = "{ConfigCommands.MaxPatterns} patterns; {ConfigCommands.MaxValueBytes} bytes for a value",
             WhenFull = "The command gets an error",

@@ -23,15 +23,14 @@ public sealed class LatencyCommandTests
         });
 
     [Fact]
-    public void The_latency_history_and_the_slow_log_keep_a_bounded_number_of_samples() => RespCluster.Run(
+    public void Slow_commands_reach_the_histogram_and_the_bounded_slow_log_but_no_history() => RespCluster.Run(
         nodes: 1,
         configure: node => node.Configure(options => options.AddGroup(
             "default", group => group.StampedeTimeout = TimeSpan.FromSeconds(1.5))),
         test: async cluster =>
         {
             TestClient client = cluster.Connect();
-            await client.PipelineAsync("CONFIG SET latency-monitor-threshold 100", "PING");
-            (await client.CallAsync("LATENCY LATEST")).ShouldBe("[]");
+            (await client.CallAsync("CONFIG SET latency-monitor-threshold 100")).ShouldBe("OK");
 
             // The second GET of a missing key waits for a SET that never comes.
             for (int i = 0; i < 170; i++)
@@ -42,13 +41,11 @@ public sealed class LatencyCommandTests
                 await second.CallAsync($"GET key{i}");
             }
 
-            RespReply latest = (await client.RequestAsync("LATENCY LATEST")).Items.ShouldHaveSingleItem();
-            latest.Items[0].Text.ShouldBe("fast-command");
-            latest.Items[3].Integer.ShouldBeInRange(1000, 2000);
-            (await client.RequestAsync("LATENCY HISTORY fast-command")).Items.Count.ShouldBe(160);
+            (await client.PipelineAsync("LATENCY LATEST", "LATENCY HISTORY fast-command")).ShouldBe(["[]", "[]"]);
+            (await client.CallAsync("LATENCY DOCTOR")).ShouldContain("SLOWLOG GET");
             (await client.CallAsync("LATENCY HISTOGRAM get"))
                 .ShouldBe("[get, [calls, :340, histogram_usec, [:1, :170, :2097152, :340]]]");
             (await client.PipelineAsync("SLOWLOG LEN", "SLOWLOG RESET", "SLOWLOG LEN", "LATENCY RESET"))
-                .ShouldBe([":128", "OK", ":0", ":1"]);
+                .ShouldBe([":128", "OK", ":0", ":0"]);
         });
 }
