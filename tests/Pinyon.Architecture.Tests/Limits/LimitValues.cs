@@ -1,18 +1,10 @@
 using System.Globalization;
 using System.Reflection;
-using System.Text.RegularExpressions;
 
 namespace Pinyon.Architecture.Tests.Limits;
 
-/// <summary>Replaces the placeholders in the texts of the limits page with values from the code.</summary>
-/// <remarks>
-/// <code>
-///   {PeerServer.MaxCalls}             a constant, a static field, or the default value of an option
-///   {FrameHeader.MaxFrameSize:bytes}  a number formatted as a size; :ms formats milliseconds as a duration
-///   {--max-body}                      a flag, followed by its default value
-/// </code>
-/// </remarks>
-internal static partial class LimitValues
+/// <summary>Reads constants and default values from the code, and formats them as the documentation does.</summary>
+internal static class LimitValues
 {
     private const BindingFlags Any =
         BindingFlags.Static | BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic;
@@ -28,34 +20,26 @@ internal static partial class LimitValues
     /// <summary>Formats a constant or option that is a <see cref="TimeSpan"/> or a number of milliseconds.</summary>
     public static string FormatDuration(string name)
     {
-        object value = ValueOf(name);
-        return Format(value, value is TimeSpan ? "" : "ms");
+        TimeSpan time = ValueOf(name) is TimeSpan span ? span : TimeSpan.FromMilliseconds(NumberOf(name));
+        return time.TotalSeconds >= 1 ? $"{time.TotalSeconds} s" : $"{time.TotalMilliseconds} ms";
     }
 
-    /// <summary>Returns <paramref name="text"/> with each placeholder replaced by its value.</summary>
-    /// <exception cref="InvalidOperationException">A placeholder names an unknown type, member or flag.</exception>
-    public static string Fill(string text) => Placeholder().Replace(text, match =>
+    /// <summary>Formats a constant or option as a duration, size or count, depending on the documented unit.</summary>
+    public static string Format(string name, string unit) => unit switch
     {
-        string name = match.Groups["name"].Value;
-        return name.StartsWith("--", StringComparison.Ordinal)
-            ? $"`{name}` ({DefaultOf(name)})"
-            : Format(ValueOf(name), match.Groups["unit"].Value);
-    });
+        "s" or "ms" => FormatDuration(name),
+        "MB" or "KB" => FormatBytes(NumberOf(name)),
+        _ => NumberOf(name).ToString("N0", CultureInfo.InvariantCulture),
+    };
 
-    /// <summary>Returns whether <c>/statz</c> has a number at a JSON path such as <c>clients.connections</c>.</summary>
-    public static bool IsShown(string path)
+    public static string DefaultOf(string flag)
     {
-        Type? type = Types.Value["StatisticsReport"].Single();
-        foreach (string part in path.Split('.'))
-        {
-            type = part == "*"
-                ? type.GetGenericArguments()[^1]
-                : type.GetProperty(part, Any | BindingFlags.IgnoreCase)?.PropertyType;
-            if (type is null) return false;
-        }
-
-        return type.IsPrimitive;
+        var settings = (IEnumerable<object>)Types.Value["Settings"].Single().GetProperty("All", Any)!.GetValue(null)!;
+        return settings.Where(setting => Read(setting, "Flag") == flag).Select(setting => Read(setting, "Default"))
+            .SingleOrDefault() ?? throw new InvalidOperationException($"{flag} is not a setting with a default.");
     }
+
+    private static long NumberOf(string name) => Convert.ToInt64(ValueOf(name), CultureInfo.InvariantCulture);
 
     private static object ValueOf(string name)
     {
@@ -69,30 +53,9 @@ internal static partial class LimitValues
         return value ?? throw new InvalidOperationException($"{name} does not exist.");
     }
 
-    private static string DefaultOf(string flag)
-    {
-        var settings = (IEnumerable<object>)Types.Value["Settings"].Single().GetProperty("All", Any)!.GetValue(null)!;
-        return settings.Where(setting => Read(setting, "Flag") == flag).Select(setting => Read(setting, "Default"))
-            .SingleOrDefault() ?? throw new InvalidOperationException($"{flag} is not a setting with a default.");
-    }
-
     private static string? Read(object setting, string property) =>
         (string?)setting.GetType().GetProperty(property)!.GetValue(setting);
 
-    private static string Format(object value, string unit) => (value, unit) switch
-    {
-        (TimeSpan time, "") => FormatTime(time),
-        (_, "ms") => FormatTime(TimeSpan.FromMilliseconds(Convert.ToInt64(value, CultureInfo.InvariantCulture))),
-        (_, "bytes") => FormatBytes(Convert.ToInt64(value, CultureInfo.InvariantCulture)),
-        _ => Convert.ToInt64(value, CultureInfo.InvariantCulture).ToString("N0", CultureInfo.InvariantCulture),
-    };
-
-    private static string FormatTime(TimeSpan time) =>
-        time.TotalSeconds >= 1 ? $"{time.TotalSeconds} s" : $"{time.TotalMilliseconds} ms";
-
     private static string FormatBytes(long bytes) =>
         bytes >= 1 << 20 && bytes % (1 << 20) == 0 ? $"{bytes >> 20} MB" : $"{bytes >> 10} KB";
-
-    [GeneratedRegex(@"\{(?<name>[\w.-]+)(:(?<unit>\w+))?\}", RegexOptions.ExplicitCapture, 1000)]
-    private static partial Regex Placeholder();
 }
