@@ -8,12 +8,15 @@ export DOTNET_CLI_TELEMETRY_OPTOUT=1 DOTNET_NOLOGO=1 MSBUILDDISABLENODEREUSE=1
 usage() {
     cat <<TEXT
 Usage: ./run.sh [N] [FLAG ...]
+       ./run.sh tour
        ./run.sh demo
 
-Builds and runs "pinyon-server --local-cluster N FLAG ...".
+Builds and runs "pinyon-server --local-cluster N FLAG ...". The nodes have the
+sample group "scores", unless you pass "--demo off".
 
   N         the number of nodes (default 3)
   FLAG ...  passed to every node; "./run.sh 1 --help-all" lists the flags
+  tour      shows and checks the main ideas on real processes, in about a minute
   demo      runs a shop with three caching mistakes; press a key to kill a node
 
 Set SKIP_BUILD=1 to start the last build without building again.
@@ -26,6 +29,11 @@ project=src/Pinyon.Server program=pinyon-server arguments=(--local-cluster 3)
 case $1 in
     -h | --help) usage; exit 0 ;;
     '' | -*) ;;
+    tour)
+        (($# == 1)) || fail "tour takes no flags"
+        project=samples/Tour program=Tour arguments=()
+        shift
+        ;;
     demo)
         (($# == 1)) || fail "demo takes no flags"
         project=bench/Pinyon.Demo program=Pinyon.Demo arguments=()

@@ -1,5 +1,5 @@
-using System.Diagnostics;
 using System.Text.Json.Nodes;
+using Tour;
 
 namespace Pinyon.Demo;
 
@@ -12,7 +12,7 @@ internal sealed class DemoCluster(string origin) : IDisposable
     public static readonly int[] Numbers = [1, 2, 3];
 
     private readonly HttpClient _client = new(new SocketsHttpHandler { UseProxy = false });
-    private readonly Process?[] _processes = new Process?[Numbers.Length + 1];
+    private readonly ServerProcess?[] _processes = new ServerProcess?[Numbers.Length + 1];
 
     public static Uri AddressOf(int node) => new($"http://127.0.0.1:{9526 + node}/");
 
@@ -29,40 +29,20 @@ internal sealed class DemoCluster(string origin) : IDisposable
     /// </exception>
     public async Task StartAsync(int node, CancellationToken stop)
     {
-        // An interactive node exits when its standard input closes, so no node outlives a demo that is killed.
         string[] arguments =
         [
-            Path.Combine(AppContext.BaseDirectory, "pinyon-server.dll"), "--interactive", "--name", $"node{node}",
+            "--name", $"node{node}",
             "--http", $"{AddressOf(node).Port}", "--peer-listen", $"{7945 + node}", "--join", "127.0.0.1:7946",
             "--memory", "48MB", "--request-timeout", "30s", "--log-level", "information",
             "--groups", $"default;replicas=1,products={origin}/{{key}};replicas=1;share=2;near-cache-min-reads=20,"
                 + $"shop={origin}/{{key}};replicas=1;audit-ratio=0.05;not-found-time-to-live=0s",
         ];
-        var ready = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-        Process process = _processes[node] = Process.Start(new ProcessStartInfo("dotnet", arguments)
-        {
-            UseShellExecute = false,
-            RedirectStandardInput = true,
-            RedirectStandardOutput = true,
-            RedirectStandardError = true,
-        })!;
-        process.OutputDataReceived += (_, line) =>
-        {
-            if (line.Data?.Contains(" is ready", StringComparison.Ordinal) is true) ready.TrySetResult();
-        };
-        process.BeginOutputReadLine();
-        Task<string> errors = process.StandardError.ReadToEndAsync(stop);
-        if (await Task.WhenAny(ready.Task, errors) == ready.Task) return;
-        throw new InvalidOperationException($"node{node} did not start.\n{await errors}".TrimEnd());
+        ServerProcess process = _processes[node] = new ServerProcess(arguments);
+        await process.WaitUntilReadyAsync(stop);
     }
 
     /// <summary>Kills a node with SIGKILL, so that it cannot migrate its slots.</summary>
-    public void Kill(int node)
-    {
-        using Process? process = Interlocked.Exchange(ref _processes[node], null);
-        process?.Kill();
-        process?.WaitForExit();
-    }
+    public void Kill(int node) => Interlocked.Exchange(ref _processes[node], null)?.Dispose();
 
     /// <summary>Returns the state of each node, or null for a node that does not respond.</summary>
     public Task<NodeState?[]> GetStateAsync(CancellationToken stop) =>
