@@ -42,6 +42,20 @@ public sealed class AddPinyonTests
         await host.StopAsync(Token);
     }
 
+    [Theory]
+    [InlineData("PINYON", "/opt/pinyon")]
+    [InlineData("PINYON_PORT", "tcp://10.0.0.7:8000")] // Kubernetes sets this for a service named pinyon.
+    public void An_unrelated_environment_variable_is_ignored(string name, string value)
+    {
+        using IHost host = Build(builder =>
+        {
+            builder.Configuration.AddInMemoryCollection([new(name, value), new("Pinyon:Name", "jay")]);
+            builder.AddPinyon();
+        });
+
+        host.Services.GetRequiredService<IOptions<PinyonOptions>>().Value.Name.ShouldBe("jay");
+    }
+
     [Fact]
     public async Task Startup_reports_all_invalid_options_at_once()
     {

@@ -23,7 +23,11 @@ internal static class PinyonOptionsBinder
     public static void Bind(IConfiguration section, PinyonOptions options)
     {
         options.GroupsInCode ??= options.Groups.Count;
-        var reader = new SettingReader([SettingNode.FromConfiguration(section)], options.ConfigurationErrors);
+        var root = SettingNode.FromConfiguration(section);
+
+        // Every environment variable is a top-level key, so an unrelated one named PINYON gives the section a value.
+        if (section is IConfigurationSection named && named.Path == named.Key) root.Value = null;
+        var reader = new SettingReader([root], options.ConfigurationErrors);
         Bind(reader, options, beforeGroup: null);
         reader.Bind(nameof(options.JoinLocal), Switch, value => options.JoinLocal = value);
         reader.FlattenList(nameof(options.Servers));

@@ -219,6 +219,8 @@ public sealed class ServerOptionsReaderTests
             .WithVariable("PINYON__CONFIG", "cache.json")
             .WithVariable("pinyon__maxbody", "2MB")
             .WithVariable("PINYON__LOG_LEVEL", "")
+            .WithVariable("PINYON", "not ours")
+            .WithVariable("PINYON_PORT", "tcp://10.0.0.7:8000")
             .WithVariable("PINYON_SERVICE_PORT", "not ours");
 
         ServerOptions options = scene.OptionsOf("--name", "n1");
