@@ -22,6 +22,24 @@ internal static class PinyonCommand
     /// <summary>The error number EPIPE, which .NET reports as the HRESULT of an <see cref="IOException"/>.</summary>
     private const int BrokenPipe = 32;
 
+    /// <summary>The names that other programs use for the subcommands, for hints in usage errors.</summary>
+    private static readonly (string Command, string[] Names)[] Synonyms =
+    [
+        ("get", ["read", "cat"]),
+        ("set", ["put", "add", "write"]),
+        ("delete", ["del", "rm", "remove", "unlink"]),
+        ("scan", ["keys", "ls", "list"]),
+        ("invalidate", ["clear", "flush", "flushdb", "flushall", "purge"]),
+        ("explain", ["owner", "ttl", "type", "inspect"]),
+        ("members", ["status", "info", "nodes", "peers", "cluster"]),
+        ("top", ["stats", "monitor"]),
+        ("doctor", ["health", "check", "ping"]),
+        ("leave", ["stop", "shutdown", "drain"]),
+        ("dump", ["save", "backup", "export"]),
+        ("load", ["restore", "import"]),
+        ("--version", ["version"]),
+    ];
+
     /// <summary>Runs the program.</summary>
     /// <param name="args">The command line, without the program's name.</param>
     /// <param name="environment">The terminal, the environment variables and the clock.</param>
@@ -34,7 +52,7 @@ internal static class PinyonCommand
         {
             // Keys and values can begin with @, so arguments never name response files.
             var parser = new ParserConfiguration { ResponseFileTokenReplacer = null, EnablePosixBundling = false };
-            ParseResult arguments = CreateRoot(environment).Parse(args.Length == 0 ? ["--help"] : args, parser);
+            ParseResult arguments = CreateRoot(environment).Parse(ExpandHelp(args), parser);
             ThrowIfInvalid(arguments);
 
             var invocation = new InvocationConfiguration
@@ -65,6 +83,13 @@ internal static class PinyonCommand
             return ExitCode.Failed;
         }
     }
+
+    private static string[] ExpandHelp(string[] args) => args switch
+    {
+        [] or ["help"] => ["--help"],
+        ["help", var command, ..] => [command, "--help"],
+        _ => args,
+    };
 
     /// <summary>Returns the subcommands in the order in which help lists them.</summary>
     private static CliCommand[] CreateCommands() =>
@@ -126,17 +151,31 @@ internal static class PinyonCommand
         {
             // Only the name is shown, because the text after = can be a secret.
             string name = option.Split('=')[0];
-            string advice = name == "--token"
-                ? "Set PINYON_TOKEN, or use --token-file."
-                : "Put -- before a key or value that begins with -.";
+            string advice = name switch
+            {
+                "--token" => "Set PINYON_TOKEN, or use --token-file.",
+                "--host" or "--port" or "-p" or "--url" or "--server" or "--address" => "Use --node HOST:PORT.",
+                _ => "Put -- before a key or value that begins with -.",
+            };
             throw new CommandException(ExitCode.Usage, $"There is no option {name}. {advice}", hint);
         }
 
         if (arguments.Action is not ParseErrorAction) return;
-        string message = arguments.UnmatchedTokens is [var unmatched, ..]
-            ? $"'{unmatched}' is not {(command is CliCommand ? "an expected argument" : "a command")}."
-            : arguments.Errors[0].Message;
+        string message = arguments.UnmatchedTokens switch
+        {
+            [] => arguments.Errors[0].Message,
+            [var word, ..] when command is CliCommand => $"'{word}' is not an expected argument.",
+            [var word, ..] => DescribeUnknownCommand(word),
+        };
         throw new CommandException(ExitCode.Usage, message, hint);
+    }
+
+    private static string DescribeUnknownCommand(string word)
+    {
+        string name = word.ToLowerInvariant();
+        return Array.Find(Synonyms, row => row.Command == name || row.Names.Contains(name)).Command is { } meant
+            ? $"'{word}' is not a command. Did you mean 'pinyon {meant}'?"
+            : $"'{word}' is not a command.";
     }
 
     /// <summary>

@@ -13,6 +13,11 @@ public sealed class CommandLineTests
 
     [Theory]
     [InlineData("gte a", "'gte' is not a command")]
+    [InlineData("del a", "Did you mean 'pinyon delete'?")]
+    [InlineData("KEYS *", "Did you mean 'pinyon scan'?")]
+    [InlineData("GET a", "Did you mean 'pinyon get'?")]
+    [InlineData("--node 9527 status", "Did you mean 'pinyon members'?")]
+    [InlineData("--host a get b", "no option --host. Use --node")]
     [InlineData("--json", "command")]
     [InlineData("get", "pinyon get --help")]
     [InlineData("get a b", "'b' is not an expected argument")]
@@ -47,6 +52,12 @@ public sealed class CommandLineTests
 
         _requests.ShouldBeEmpty();
     }
+
+    [Theory]
+    [InlineData("help", "List the keys of a group.")]
+    [InlineData("help set", "--if-absent")]
+    public async Task The_help_command_describes_the_program_or_one_command(string line, string text) =>
+        (await _cli.RunAsync(line.Split(' '))).ShouldSucceed().ShouldContain(text);
 
     [Theory]
     [InlineData(null, "http://127.0.0.1:8080/v1/")]

@@ -1,4 +1,3 @@
-using Pinyon.AspNetCore.Configuration;
 using Pinyon.Text;
 
 namespace Pinyon.Server.Configuration;
@@ -13,8 +12,9 @@ internal static class CommandLine
     public const string NewToken = "--new-token";
     public const string LocalCluster = "--local-cluster";
 
-    private static readonly string[] Flags =
-        [.. Settings.All.Select(setting => setting.Flag), Help, HelpAll, Version, Health, NewToken, LocalCluster];
+    private static readonly string[] CommandFlags = [Help, HelpAll, Version, Health, NewToken, LocalCluster];
+
+    private static readonly string[] Flags = [.. Settings.All.Select(setting => setting.Flag), .. CommandFlags];
 
     /// <summary>
     /// The flags that the server accepts for compatibility with other cache servers. They may also be written with a
@@ -98,7 +98,7 @@ internal static class CommandLine
         if (RedisServerFlags.TryGetValue(flag, out string? advice)) return $"{flag} is a flag of Redis; {advice}.";
 
         string name = SecretRedactor.RedactName(flag);
-        return Spelling.FindNearest(name, Flags, known => known) is { } nearest
+        return FlagHints.Find(name, CommandFlags) is { } nearest
             ? $"{name} is not a flag; did you mean {nearest}?"
             : $"{substitute ?? name} is not a flag; {HelpText.Hint}";
     }

@@ -156,11 +156,9 @@ internal sealed class SettingSources
     /// </summary>
     private void ValidateKeys(SettingNode source, Func<Setting, string> spell) =>
         _errors.AddRange(source.ValidateKeys([.. Settings.All.Select(setting => setting.Key.Split(':')[0])], unknown =>
-        {
-            Setting? nearest = Spelling.FindNearest(unknown, Settings.All, setting => setting.Flag)
-                ?? Spelling.FindNearest(unknown, Settings.All, setting => setting.Key);
-            return nearest is null ? HelpText.Hint : $"did you mean {spell(nearest)} ({nearest.Flag})?";
-        }));
+            FlagHints.Find(unknown) is { } flag
+                ? $"did you mean {spell(Settings.Get(flag))} ({flag})?"
+                : HelpText.Hint));
 
     /// <summary>Adds a value at a key path such as <c>Etcd:Endpoints</c>, and creates missing sections.</summary>
     private static SettingNode Add(SettingNode source, string path, string subject, string? value)

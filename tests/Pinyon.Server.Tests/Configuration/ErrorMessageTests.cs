@@ -11,6 +11,11 @@ public sealed class ErrorMessageTests
     [InlineData("--memroy 1GB", "--memroy is not a flag; did you mean --memory?")]
     [InlineData("--memroy=1GB", "--memroy is not a flag; did you mean --memory?")]
     [InlineData("-memory 1GB", "-memory is not a flag; did you mean --memory?")]
+    [InlineData("--host 1", "--host is not a flag; did you mean --http?")]
+    [InlineData("--prot 1", "--prot is not a flag; did you mean --http?")]
+    [InlineData("--peers 1", "--peers is not a flag; did you mean --join?")]
+    [InlineData("--seeds 1", "--seeds is not a flag; did you mean --join?")]
+    [InlineData("--capacity 1", "--capacity is not a flag; did you mean --memory?")]
     [InlineData("--consul a:1", "--consul is not a flag; --help-all lists them.")]
     [InlineData("--maxmemory 1gb", "--maxmemory is a flag of Redis; use --memory.")]
     [InlineData("--requirepass=pine",
@@ -339,7 +344,7 @@ public sealed class ErrorMessageTests
         [
             "--memroy is not a flag; did you mean --memory?",
             "--peer-listen needs a value: --peer-listen [ADDR:]PORT.",
-            "The environment variable PINYON__PEERS is not a setting; did you mean PINYON__PEER (--peer)?",
+            "The environment variable PINYON__PEERS is not a setting; did you mean PINYON__SEEDS (--join)?",
             "--config names none.json, which does not exist.",
             "The key Drain in appsettings.json is not a setting; did you mean DrainTimeout (--drain-timeout)?",
             "--static puts 'n1' and 'n2' at one address, a:1.",
