@@ -51,6 +51,7 @@ internal sealed class HttpRouteTable
         HttpRoute geeApi = new("api", gee.GetByQueryAsync) { IsReadOnly = true, Group = options.ApiGroup };
         HttpRoute geePaths = new("_geecache/", gee.GetByPathAsync) { IsReadOnly = true, IsPerGroup = true };
         HttpRoute pythonPaths = new("cache/", python.GetAsync) { IsReadOnly = true, IsPerGroup = true };
+        HttpRoute homePage = new("", RedirectToDashboardAsync) { Access = RouteAccess.Anonymous };
         HttpRoute[] routes =
         [
             new(ProblemResponse.PathPrefix, rest.HandleAsync) { Access = RouteAccess.PerOperation },
@@ -68,7 +69,7 @@ internal sealed class HttpRouteTable
                 new("setpeer", spring.SetPeerAsync) { Access = RouteAccess.Write }),
             geePaths with { Path = options.GeecachePath },
             pythonPaths with { Path = options.PythonPath },
-            options.Root is RootApi.Sdcs ? sdcsRoot : documentsRoot,
+            (options.Root is RootApi.Sdcs ? sdcsRoot : documentsRoot) with { HomePage = homePage },
         ];
         Routes = [.. routes.DistinctBy(route => route.Path)];
         ApiPortRoutes =
@@ -89,6 +90,12 @@ internal sealed class HttpRouteTable
     /// responds to every other path with 404.
     /// </summary>
     public HttpRoute[] ApiPortRoutes { get; }
+
+    private static Task RedirectToDashboardAsync(HttpContext context)
+    {
+        context.Response.Redirect("./ui/"); // A relative URL also works behind a proxy's path prefix.
+        return Task.CompletedTask;
+    }
 
     private static HttpRoute[] WithPrefixedAliases(string prefix, params HttpRoute[] routes) =>
         [.. routes, .. routes.Select(route => route with { Path = prefix + route.Path })];

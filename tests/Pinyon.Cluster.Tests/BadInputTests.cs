@@ -86,6 +86,7 @@ public sealed class BadInputTests(ThreeNodes nodes) : IClassFixture<ThreeNodes>
 
     [Theory]
     [InlineData("GET / HTTP/1.1", "400", "The key is empty")]
+    [InlineData("GET /?key=user HTTP/1.1", "400", "--root-api documents")]
     [InlineData("DELETE / HTTP/1.1", "400", "The key is empty")]
     [InlineData("GET /%zz HTTP/1.1", "400", "without two hexadecimal digits")]
     [InlineData("GET /%C3%28 HTTP/1.1", "400", "not UTF-8")]

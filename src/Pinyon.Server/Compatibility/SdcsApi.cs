@@ -20,6 +20,10 @@ internal sealed class SdcsApi(
         "The key is empty. Use /v1/groups/{group}/keys/{key}; /v1/openapi.json describes the REST API, and the "
         + """dashboard is at /ui/. Clients of SDCS request /{key}, or POST {"key": "value"} to /.""");
 
+    private static readonly RequestError LrucacheRequestError = RequestError.BadRequest(
+        "/?key= belongs to LRUcache's API, but this path serves SDCS's, whose POST stores each field as a key. Start "
+        + "the nodes with --root-api documents, or send both the POST and the GET to /documents.");
+
     public Task HandleAsync(HttpContext context, ReadOnlySpan<char> path)
     {
         string method = context.Request.Method;
@@ -34,7 +38,12 @@ internal sealed class SdcsApi(
             return HttpResponses.WriteMethodNotAllowedAsync(context, path.IsEmpty ? "POST" : "GET, HEAD, DELETE");
         }
 
-        if (path.IsEmpty) return HttpResponses.WriteErrorAsync(context, EmptyKeyError);
+        if (path.IsEmpty)
+        {
+            bool isForLrucache = isGet && context.Request.Query.ContainsKey("key");
+            return HttpResponses.WriteErrorAsync(context, isForLrucache ? LrucacheRequestError : EmptyKeyError);
+        }
+
         if (KeyPathParser.Decode(path, out CacheKey key) is { } error)
         {
             return HttpResponses.WriteErrorAsync(context, error);

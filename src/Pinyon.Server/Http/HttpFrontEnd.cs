@@ -77,8 +77,9 @@ internal sealed partial class HttpFrontEnd(
         while (!routes[i].Matches(path)) i++;
 
         HttpRoute route = routes[i];
-        if (route.IsForData(path)) client = grant.GetClientName(context);
         bool isRead = HttpMethods.IsGet(context.Request.Method) || HttpMethods.IsHead(context.Request.Method);
+        if (target is "/" && isRead && AcceptsHtml(context.Request)) route = route.HomePage ?? route;
+        if (route.IsForData(path)) client = grant.GetClientName(context);
         ClientPermissions requiredPermissions = route.GetRequiredPermission(isRead);
         if (FindSourceError(context.Request.Headers, requiredPermissions, isRead) is { } reason)
         {
@@ -94,6 +95,9 @@ internal sealed partial class HttpFrontEnd(
             ? HttpResponses.WriteMethodNotAllowedAsync(context, ReadMethods)
             : route.Handler(context, path[route.Path.Length..], grant);
     }
+
+    private static bool AcceptsHtml(HttpRequest request) =>
+        request.Headers.Accept.ToString().Contains("text/html", StringComparison.OrdinalIgnoreCase);
 
     /// <summary>Returns the reason for refusing a request that a foreign web page may have caused, or null.</summary>
     private string? FindSourceError(IHeaderDictionary headers, ClientPermissions requiredPermissions, bool isRead)

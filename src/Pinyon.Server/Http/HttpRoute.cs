@@ -35,6 +35,9 @@ internal sealed record HttpRoute(string Path, HttpHandler Handler)
     /// </summary>
     public bool IsPerGroup { get; init; }
 
+    /// <summary>The route that replaces this one when a browser opens <c>/</c> without a query.</summary>
+    public HttpRoute? HomePage { get; init; }
+
     /// <summary>Returns true if this route handles the given request path, which has no leading slash.</summary>
     public bool Matches(ReadOnlySpan<char> path) =>
         Path.Length == 0 || Path[^1] == '/' ? path.StartsWith(Path) : path.SequenceEqual(Path);

@@ -69,6 +69,20 @@ public sealed class RequestSourceTests
     public async Task Each_listener_validates_the_Host_header_as_configured(string flags, string host, int status) =>
         (await SendAsync(flags, "GET /healthz", $"Host: {host}")).Status.ShouldBe(status);
 
+    [Theory]
+    [InlineData("", "GET /", "Accept: text/html,*/*", 302)]
+    [InlineData("", "GET /", "Accept: text/html|Sec-Fetch-Site: cross-site|Sec-Fetch-Mode: navigate", 302)]
+    [InlineData("--tokens tokens", "GET /", "Accept: text/html", 302)]
+    [InlineData("--root-api documents", "GET /", "Accept: text/html", 302)]
+    [InlineData("--root-api documents", "GET /?key=pine", "Accept: text/html", 404)]
+    [InlineData("--tokens tokens", "POST /", "Accept: text/html", 401)]
+    [InlineData("--http 1 --api-port 8080", "GET /", "Accept: text/html", 404)]
+    [InlineData("", "GET /", "Accept: */*", 400)]
+    [Trait("Tier", "integration")]
+    public async Task Only_a_browser_that_opens_the_root_is_redirected(
+        string flags, string request, string headers, int status) =>
+        (await SendAsync(flags, request, headers)).Status.ShouldBe(status);
+
     [Fact]
     public async Task A_loopback_API_port_validates_the_Host_header_even_if_the_main_port_is_public() =>
         (await SendAsync("--http 0.0.0.0:1 --api-port 8080", "GET /api?key=a", "Host: evil.example"))
