@@ -11,13 +11,15 @@ public sealed class RunScriptTests
     [Fact]
     public async Task The_script_detects_readiness_without_information_level_logs()
     {
-        await using RunScript script = await RunScript.StartAsync("./run.sh 2 --demo");
+        await using RunScript script = await RunScript.StartAsync("./run.sh 2");
 
         await script.ReadyAsync();
 
         using var client = new HttpClient();
         string score = await client.GetStringAsync(new Uri("http://127.0.0.1:9528/_geecache/scores/Tom"), Cancellation);
         score.ShouldBe("630");
+        client.DefaultRequestHeaders.Accept.ParseAdd("text/html");
+        (await client.GetStringAsync(new Uri("http://127.0.0.1:9528/"), Cancellation)).ShouldContain("main.js");
         script.Process.Output.ShouldNotContain("is ready:");
         script.Process.Output.ShouldContain("redis-cli -p 9727 get pine");
         Ports.IsFree(9728).ShouldBeFalse("every node has a Redis port");

@@ -22,6 +22,23 @@ public sealed class LocalClusterTests
     }
 
     [Theory]
+    [InlineData("3", "default scores")]
+    [InlineData("3 --groups users", "default users scores")]
+    [InlineData("3 --groups scores;ttl=1m", "default scores")]
+    [InlineData("3 --address 127.0.0.1", "default scores")]
+    [InlineData("1 -api", "default scores")]
+    [InlineData("3 --demo off", "default")]
+    public void The_nodes_have_the_sample_group_unless_it_is_turned_off(string line, string groups)
+    {
+        using var machine = new TestMachine();
+
+        LocalClusterPlan plan = machine.Read(["--local-cluster", .. line.Split(' ')]).LocalCluster!;
+
+        machine.OptionsOf([.. plan.GetArguments(0, seed: 0)]).Node.Groups.Select(group => group.Name)
+            .ShouldBe(groups.Split(' '));
+    }
+
+    [Theory]
     [InlineData("--demo", "--local-cluster takes the number of nodes, from 1 to 64.")]
     [InlineData("0", "--local-cluster takes the number of nodes, from 1 to 64.")]
     [InlineData("65", "--local-cluster takes the number of nodes, from 1 to 64.")]

@@ -74,6 +74,7 @@ internal sealed class CompatibilityFlags(
     private void TranslateLrucache(int port)
     {
         SelectCache("LRUcache");
+        Imply("--eviction", "midpoint-lru");
         IPAddress address = settings.Read("--ip", ParseIPAddress, IPAddress.Loopback);
         ListenAt(address, port);
         Imply("--root-api", "documents");
@@ -87,6 +88,7 @@ internal sealed class CompatibilityFlags(
     private void TranslateGeecache(int port)
     {
         SelectCache("GeeCache", "--ip", "--regport");
+        Imply("--eviction", "lru");
         ListenAt(IPAddress.Loopback, port);
         // Serve LRUcache's API at / too, because this may be an LRUcache command line that uses a GeeCache port.
         Imply("--root-api", "documents");
@@ -100,6 +102,7 @@ internal sealed class CompatibilityFlags(
     private void TranslatePythonCache(int port)
     {
         SelectCache("the Python cache", "--ip", "--regport", "--api");
+        Imply("--eviction", "lru");
         ListenAt(settings.Read("--address", ParseIPAddress, IPAddress.Loopback), port);
         if (settings.TryRead("--replicas", WholeNumber, out _)) warnings.Add(ReplicasHasNoEffect);
     }
@@ -111,6 +114,7 @@ internal sealed class CompatibilityFlags(
     private void TranslateSpringcache(int port)
     {
         SelectCache("springcache", "--ip", "--regport", "--api", "--address");
+        Imply("--eviction", "lru");
         settings.Reader.FlattenList("Peer");
         ExpectedMembers = settings.Read("--peer", Parsed<string>.Valid, "")
             .Split([',', ' '], StringSplitOptions.RemoveEmptyEntries);

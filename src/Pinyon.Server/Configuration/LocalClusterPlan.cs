@@ -44,6 +44,7 @@ internal sealed class LocalClusterPlan
         _sharedArguments.AddRange(flags
             .Where(flag => flag.Key != CommandLine.LocalCluster && !_firstPorts.ContainsKey(flag.Key))
             .Select(flag => $"{flag.Key}={flag.First()}"));
+        AddDefault("--demo", "on");
         AddDefault("--memory", "256MB");
         AddDefault("--log-level", "warning");
         AddDefault("--min-members", $"{Count / 2 + 1}");

@@ -36,8 +36,9 @@ internal static class Settings
     [
         new("--port PORT", "The port flag of the cache servers that Pinyon replaces. Normally, PORT is the HTTP port, "
             + "and members connect to PORT - 100. With --peer or --etcd, members connect to PORT itself. Without "
-            + "--address, --peer and --etcd, the flag also implies --root-api "
-            + "documents.") { DefaultText = "8080; GeeCache 8001, springcache 8888", Min = "101", Max = "65535" },
+            + "--address, --peer and --etcd, the flag also implies --root-api documents. Like the other flags of these "
+            + "caches, it selects their eviction policy: midpoint-lru for LRUcache, and otherwise lru.")
+            { DefaultText = "8080; GeeCache 8001, springcache 8888", Min = "101", Max = "65535" },
         new("--ip ADDR", "For compatibility with LRUcache, a cache server that Pinyon replaces: the IP address on "
             + "which this node listens for clients and members. Implies --root-api documents, which serves LRUcache's "
             + "API at /.",
@@ -233,7 +234,7 @@ internal static class Settings
             { DefaultText = "one group, named default", Summary = "Cache groups, their origins and options" },
         new("--demo on|off", "Adds a sample cache group named scores, whose built-in loader has values for the keys "
             + "Tom, Jack and Sam.")
-            { Summary = "Adds a sample group, scores" },
+            { DefaultText = "off; on with --local-cluster", Summary = "Adds a sample group, scores" },
         new("--replicas COUNT", "The number of members, 0 to 3, that store each entry in addition to its owner, in all "
             + "groups that do not set replicas themselves. With the Python cache's --address, the flag is ignored.",
             "With a replica, entries survive the crash of their owner, but use twice the memory, and writes wait for "

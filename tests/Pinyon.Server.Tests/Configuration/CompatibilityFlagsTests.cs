@@ -9,26 +9,51 @@ public sealed class CompatibilityFlagsTests : IDisposable
     public void Dispose() => _scene.Dispose();
 
     [Theory]
-    [InlineData("-regport 0", "LRUcache",
+    [InlineData("-regport 0", "LRUcache", "midpoint-lru",
         "--name 127.0.0.1-8080 --http 127.0.0.1:8080 --peer-listen 127.0.0.1:7980 --root-api documents "
         + "--peer-transport grpc")]
-    [InlineData("-ip=10.0.0.7 -port=8002 --regport=8001 --name a", "LRUcache",
+    [InlineData("-ip=10.0.0.7 -port=8002 --regport=8001 --name a", "LRUcache", "midpoint-lru",
         "--http 10.0.0.7:8002 --peer-listen 10.0.0.7:7902 --insecure-peers --root-api documents --join 10.0.0.7:7901 "
         + "--peer-transport grpc")]
-    [InlineData("-ip ::1 --root-api sdcs", "LRUcache",
+    [InlineData("-ip ::1 --root-api sdcs", "LRUcache", "midpoint-lru",
         "--name __1-8080 --http [::1]:8080 --peer-listen [::1]:7980 --peer-transport grpc")]
-    [InlineData("-api -port=8003 --name a", "GeeCache",
+    [InlineData("-api -port=8003 --name a", "GeeCache", "lru",
         "--http 127.0.0.1:8003 --peer-listen 127.0.0.1:7903 --root-api documents --demo --api-port 9999 "
         + "--join 127.0.0.1:7901,127.0.0.1:7902,127.0.0.1:7903")]
-    [InlineData("--address localhost --port 8001", "the Python cache",
+    [InlineData("--address localhost --port 8001", "the Python cache", "lru",
         "--name 127.0.0.1-8001 --http 127.0.0.1:8001 --peer-listen 127.0.0.1:7901")]
-    [InlineData("-name svc1 -peer svc1,svc2", "springcache",
+    [InlineData("-name svc1 -peer svc1,svc2", "springcache", "lru",
         "--http 0.0.0.0:9999 --peer-listen 0.0.0.0:8888 --advertise 10.0.0.7:8888 --insecure-peers "
         + "--etcd 127.0.0.1:2379 --demo --groups 'scores;share=9;ttl=30s' --peer-transport grpc")]
     public void The_flags_of_other_caches_are_translated_to_Pinyon_settings(
-        string flags, string cache, string settings) =>
+        string flags, string cache, string eviction, string settings) =>
         _scene.WithVariable("IP_ADDRESS", "10.0.0.7").OptionsOf(flags.Split(' ')).Translation
-            .ShouldBe($"The flags of {cache} stand for: {settings}");
+            .ShouldBe($"The flags of {cache} stand for: --eviction {eviction} {settings}");
+
+    [Theory]
+    [InlineData("-port=9000 --midpoint-old-time 2s", "MidpointLru")]
+    [InlineData("-port=8001", "Lru Lru")]
+    [InlineData("--name a --peer a", "Lru Lru")]
+    [InlineData("-port=9000 --eviction w-tinylfu", "WTinyLfu")]
+    [InlineData("--address 127.0.0.1 --groups a;eviction=w-tinylfu", "Lru WTinyLfu")]
+    public void Groups_use_the_other_caches_eviction_policy_unless_one_is_set(string flags, string policies) =>
+        _scene.WithVariable("IP_ADDRESS", "127.0.0.1").OptionsOf(flags.Split(' ')).Node.Groups
+            .Select(group => $"{group.Eviction}").ShouldBe(policies.Split(' '));
+
+    [Fact]
+    public void No_hint_leads_to_a_flag_of_another_cache()
+    {
+        foreach (Setting setting in Settings.ImitatedFlags)
+        {
+            using TestMachine machine = new TestMachine().WithVariable($"{setting.Variable}X", "1");
+
+            string[] errors = machine.ErrorsOf($"{setting.Flag}x", "1");
+
+            errors.Length.ShouldBe(2);
+            errors.SelectMany(error => error.Split(' ', '(', ')', '?'))
+                .Intersect(Settings.ImitatedFlags.Select(row => row.Flag)).ShouldBeEmpty();
+        }
+    }
 
     [Fact]
     public void A_command_line_with_only_Pinyon_flags_is_not_translated() =>
