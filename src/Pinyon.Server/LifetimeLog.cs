@@ -34,7 +34,7 @@ internal sealed partial class LifetimeLog(
         bool isEncrypted = options.HttpSecurity.Certificate is not null;
         string scheme = isEncrypted ? "https" : "http";
         if (node.JoinObstacle is not null) LogWaiting(_logger, node.Self.Name);
-        node.WhenJoined(() => LogReady(_logger, node.Self.Name, scheme, options.Http, options.Peer));
+        node.WhenReady(() => LogReady(_logger, node.Self.Name, scheme, options.Http, options.Peer));
         string transport = isEncrypted ? "TLS" : "plaintext";
         if (options.Grpc is { } grpc) LogGrpcPort(_logger, grpc, transport);
         if (options.Resp is { } resp) LogRespPort(_logger, resp, transport);

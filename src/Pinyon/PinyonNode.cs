@@ -490,15 +490,16 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
     /// <inheritdoc cref="DisposeAsync"/>
     public void Dispose() => BlockingCall.Dispose(this);
 
-    /// <summary>Runs <paramref name="action"/> when this node has joined its cluster, or now if it has.</summary>
-    internal void WhenJoined(Action action)
+    /// <summary>Runs <paramref name="action"/> when this node has joined and imported its slots.</summary>
+    internal void WhenReady(Action action)
     {
         _node.Tasks.Observe(RunAsync());
 
         async Task RunAsync()
         {
             await _node.StartGate.Opened;
-            action();
+            while (!HasImportedInitialSlots()) await Task.Delay(TickInterval, _node.TimeProvider, _node.Tasks.Stopping);
+            if (!IsLeaving) action();
         }
     }
 
@@ -534,7 +535,7 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
     /// </summary>
     internal bool HasImportedInitialSlots()
     {
-        if (!_hasImportedSlots && View.States.Importing.IsEmpty) _hasImportedSlots = true;
+        if (!_hasImportedSlots && !_slots.MayShareSlots() && View.States.Importing.IsEmpty) _hasImportedSlots = true;
         return _hasImportedSlots;
     }
 
@@ -628,7 +629,7 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
         _replicaMonitor.Check();
         Reporter.ClientLoads.Tick();
         KeyEvents.Notifier.RepeatSetting();
-        if (_node.StartGate.IsOpen && now.Migration.SlotsImporting == 0) _hasImportedSlots = true;
+        if (_node.StartGate.IsOpen) HasImportedInitialSlots(); // Records the import even if no probe asks.
         if (_slots.HasStarted && !IsLeaving) _monitor.LogImportProgress(now.Migration.SlotsImporting);
     }
 

@@ -95,7 +95,8 @@ internal sealed class NodeHealthCheck(PinyonNode node, IHostApplicationLifetime?
             Draining => "The node is leaving the cluster or shutting down.",
             _ when migration.SlotsImporting > 0 =>
                 $"The node is still importing {migration.SlotsImporting:N0} slots from their previous owners.",
-            _ => "The node's application has not finished starting.",
+            _ when IsHostStarting => "The node's application has not finished starting.",
+            _ => "The node is waiting for the other members to confirm which slots they serve.",
         };
     }
 

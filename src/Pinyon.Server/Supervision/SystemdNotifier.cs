@@ -36,7 +36,7 @@ internal sealed partial class SystemdNotifier : IDisposable
         _socketPath = socket;
         _logger = app.Logger;
         app.Lifetime.ApplicationStarted.Register(
-            () => app.Services.GetRequiredService<PinyonNode>().WhenJoined(() => Send("READY=1"u8)));
+            () => app.Services.GetRequiredService<PinyonNode>().WhenReady(() => Send("READY=1"u8)));
         app.Lifetime.ApplicationStopping.Register(() => OnStopping(app.Services));
         if (GetWatchdogInterval() is { } interval)
         {

@@ -53,6 +53,9 @@ internal sealed class SlotCoordinator(
     /// <summary>How long a scan stays throttled, and how long after a member's loss no scan is throttled.</summary>
     private static readonly TimeSpan ThrottleWindow = TimeSpan.FromMinutes(1);
 
+    /// <summary>How long after the start of a join <see cref="MayShareSlots"/> waits for other members.</summary>
+    private static readonly TimeSpan AgreementTimeout = TimeSpan.FromSeconds(5);
+
     private readonly Lock _lock = new();
     private readonly SemaphoreSlim _publishLock = new(1);
     private readonly ConcurrentDictionary<string, PeerSession> _sessions = new(StringComparer.Ordinal);
@@ -65,6 +68,7 @@ internal sealed class SlotCoordinator(
     private long _lastLossAt = int.MinValue;
     private long _runningAt = node.Time.Now;
     private long _resumingUntil;
+    private long _agreementDeadline = long.MinValue;
 
     /// <summary>
     /// Whether this node takes part in the cluster. Until then, it neither sends nor accepts a status.
@@ -105,6 +109,7 @@ internal sealed class SlotCoordinator(
         lock (_lock)
         {
             SlotStateMachine machine = _machine ?? CreateMachine(node.RunId);
+            _agreementDeadline = node.Time.Now + (long)AgreementTimeout.TotalMilliseconds;
 
             // The pings before the join can already have revealed a conflict of groups (see GroupRegistry).
             if (node.IsLeaving) machine.OnLeaving();
@@ -114,6 +119,22 @@ internal sealed class SlotCoordinator(
         }
 
         await WaitUntilAsync(static machine => !machine.IsInRound, cancellationToken);
+    }
+
+    /// <summary>
+    /// Returns whether this node has just joined, and another member may still serve the same slots. That happens if a
+    /// running member answers too late, because each of the two then takes over the other's slots.
+    /// </summary>
+    public bool MayShareSlots()
+    {
+        lock (_lock)
+        {
+            if (node.Time.Now >= _agreementDeadline) return false;
+            return !_machine!.HasAllWrites || _machine.Peers.Any(IsSilent);
+        }
+
+        bool IsSilent(PeerState peer) =>
+            !peer.IsUp && views.Current.FindLink(peer.Name) is { HasExited: false, IsStarting: false };
     }
 
     /// <summary>Hands over all slots and replicas, for a graceful leave.</summary>

@@ -199,6 +199,68 @@ public sealed class StartingMemberTests
         (await cluster.GetAsync('b', Key)).ShouldBe("new");
     });
 
+    [Fact]
+    public void A_node_announces_that_it_is_ready_only_when_it_serves_its_slots() => Run("ac", async cluster =>
+    {
+        cluster.Transport.BeforeDelivery = async (_, _) => await cluster.PassAsync(50);
+        cluster.Start("b", "abc", isReady: false);
+        cluster.Set("abc");
+
+        await JoinUntilReadyAsync(cluster['b']);
+
+        cluster['b'].View.IsServing(Key.Slot).ShouldBeTrue();
+    });
+
+    [Fact]
+    public void A_ready_node_has_the_writes_of_a_member_that_answered_its_join_too_late() => Run("", async cluster =>
+    {
+        cluster.Start("a", "ab", isReady: false);
+        await JoinUntilReadyAsync(cluster['a']);
+        await cluster.SetAsync('a', Key, "written");
+        cluster.SetLinks("a", "b", InProcessLinkState.Silent);
+        cluster.Start("b", "ab", isReady: false);
+        await cluster['b'].JoinAsync();
+        cluster.SetLinks("a", "b", InProcessLinkState.Up);
+
+        while (!cluster['b'].HasImportedInitialSlots()) await cluster.PassAsync(1);
+
+        (await cluster.GetAsync('b', Key)).ShouldBe("written");
+        cluster.ShouldBeSettled("ab");
+    });
+
+    [Theory]
+    [InlineData(InProcessLinkState.Refused, 0.1)]
+    [InlineData(InProcessLinkState.Silent, 5.1)]
+    internal void A_lost_member_delays_readiness_only_briefly(InProcessLinkState link, double seconds) =>
+        Run("a", async cluster =>
+        {
+            cluster.SetLinks("a", "b", link);
+            cluster.Start("b", "ab", isReady: false);
+
+            await JoinUntilReadyAsync(cluster['b']);
+
+            cluster.Time.Elapsed.TotalSeconds.ShouldBeLessThanOrEqualTo(seconds);
+        });
+
+    [Fact]
+    public void A_ready_node_stays_ready_when_a_member_falls_silent() => Run("", async cluster =>
+    {
+        foreach (char name in "ab") cluster.Start($"{name}", "ab", isReady: false);
+        await Task.WhenAll(JoinUntilReadyAsync(cluster['a']), JoinUntilReadyAsync(cluster['b']));
+
+        await cluster.CutOffAsync('a', "b");
+
+        cluster['b'].HasImportedInitialSlots().ShouldBeTrue();
+    });
+
+    private static async Task JoinUntilReadyAsync(PinyonNode node)
+    {
+        var ready = new TaskCompletionSource();
+        await node.JoinAsync();
+        node.WhenReady(ready.SetResult);
+        await ready.Task;
+    }
+
     private static void Run(string names, Func<ChangingCluster, Task> test) =>
         ChangingCluster.Run(names, ChangingCluster.Group(), test);
 
