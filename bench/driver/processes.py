@@ -101,9 +101,7 @@ class Processes:
             nodes.append(self.start_node(
                 build, f"node{i}", http_ports[i], peer_ports[i], "--static", members, *grpc, *resp, *flags))
         for node, port in zip(nodes, http_ports):
-            wait_until_ready(node, lambda: http_request(port, "/healthz"))
-        if count > 1:
-            time.sleep(1.5)  # The first node to start needs a moment to reconnect to the later ones.
+            wait_until_ready(node, lambda: http_request(port, "/healthz/ready"))
         return nodes, http_ports
 
     def start_redis(self):

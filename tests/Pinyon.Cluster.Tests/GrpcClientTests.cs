@@ -21,7 +21,6 @@ public sealed class GrpcClientTests
         await Task.WhenAll(
             cluster.Nodes[0].StartAsync(cluster.Nodes, "--grpc", $"{port}"),
             cluster.Nodes[1].StartAsync(cluster.Nodes));
-        await cluster.ConnectedAsync();
         string script = Path.Combine(AppContext.BaseDirectory, "clients", "grpc_client.py");
 
         await using var client = RunningProcess.Start(Python, script, ProtoDirectory, $"127.0.0.1:{port}");

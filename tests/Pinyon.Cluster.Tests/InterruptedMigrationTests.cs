@@ -48,6 +48,7 @@ public sealed class InterruptedMigrationTests(ITestOutputHelper output)
         await FillAsync(cluster);
 
         ServerNode target = cluster.Nodes[2];
+        target.WaitsUntilReady = false;
         await target.StartAsync(FlagsOf(cluster));
         await Task.WhenAll(sources.Select(
             source => source.Process.LineAsync($"slots to {target.Name}", Cancellation)));

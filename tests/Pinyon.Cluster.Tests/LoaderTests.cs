@@ -12,7 +12,6 @@ public sealed class LoaderTests
         await using var origin = new Origin();
         await using LocalCluster cluster = await LocalCluster.StartAsync(
             "--groups", $"users={origin.Address}u/{{key}}", "--request-timeout", "30s");
-        await cluster.ConnectedAsync();
 
         Task<HttpResponseMessage>[] callers =
         [
@@ -35,7 +34,6 @@ public sealed class LoaderTests
         await using var origin = new Origin();
         origin.Answer();
         await using LocalCluster cluster = await LocalCluster.StartAsync("--groups", $"users={origin.Address}{{key}}");
-        await cluster.ConnectedAsync();
 
         foreach (ServerNode node in cluster.Nodes)
         {
@@ -59,7 +57,6 @@ public sealed class LoaderTests
         (await TextAsync(answer)).ShouldBe("The value could not be loaded.\n");
         await cluster.Nodes[0].Process.LineAsync(
             "The request to the origin failed: ", TestContext.Current.CancellationToken);
-        await cluster.ConnectedAsync();
         await cluster.ShouldAnswerAsync();
     }
 
@@ -67,7 +64,6 @@ public sealed class LoaderTests
     public async Task Every_node_serves_the_sample_scores_in_demo_mode()
     {
         await using LocalCluster cluster = await LocalCluster.StartAsync("--demo");
-        await cluster.ConnectedAsync();
 
         foreach (ServerNode node in cluster.Nodes)
         {

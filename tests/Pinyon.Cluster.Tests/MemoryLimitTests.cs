@@ -118,7 +118,6 @@ public sealed class MemoryLimitTests(ITestOutputHelper output)
         {
             foreach (ServerNode node in cluster.Nodes) node.ControlGroup = new MemoryControlGroup(megabytes);
             await Task.WhenAll(cluster.Nodes.Select(node => node.StartAsync(cluster.Nodes, flags)));
-            await cluster.ConnectedAsync();
 
             await load(cluster);
 

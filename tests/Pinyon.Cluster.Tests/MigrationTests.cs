@@ -36,7 +36,6 @@ public sealed class MigrationTests(ITestOutputHelper output)
                 (await node.Process.ExitAsync(Cancellation)).ShouldBe(0, node.Process.Output);
                 await StartAsync(cluster, node, gossips);
                 await Task.WhenAll(cluster.Nodes.Select(each => cluster.SeesAsync(each, 3)));
-                await cluster.SettledAsync();
             });
             output.WriteLine($"{node.Name}: {report}");
             report.Failed.ShouldBeEmpty();
@@ -58,6 +57,7 @@ public sealed class MigrationTests(ITestOutputHelper output)
 
         SteadyLoad.Report report = await load.RunDuringAsync(async () =>
         {
+            cluster.Nodes[2].WaitsUntilReady = false;
             await StartAsync(cluster, cluster.Nodes[2], gossips: true);
             await cluster.SeesAsync(first[0], 3);
             await ShouldHaveAsync(cluster, [.. load.AcknowledgedKeys]);
@@ -82,8 +82,6 @@ public sealed class MigrationTests(ITestOutputHelper output)
             ["--join", $"127.0.0.1:{cluster.Nodes[0].PeerPort}", "--groups", $"users={origin.Address}{{key}}"];
         ServerNode[] first = [cluster.Nodes[0], cluster.Nodes[1]];
         foreach (ServerNode node in first) await node.StartAsync(options);
-        await cluster.SeesAsync(first[0], 2);
-        await cluster.SettledAsync(first);
         string[] keys = [.. Enumerable.Range(0, 500).Select(i => $"key-{i}")];
         List<string> paths = [.. keys.Select(key => $"_geecache/users/{key}")];
         await ShouldHaveAsync(cluster, paths, nodes: 2);
@@ -99,7 +97,6 @@ public sealed class MigrationTests(ITestOutputHelper output)
         {
             await cluster.Nodes[2].StartAsync(options);
             await cluster.SeesAsync(first[0], 3);
-            await cluster.SettledAsync();
             Signals.SendTerminate(cluster.Nodes[2].Process.Id);
             await Task.WhenAll(first.Select(node => cluster.SeesAsync(node, 2)));
         }

@@ -70,7 +70,6 @@ public sealed class MixedPlatformTests
         }
 
         await Task.WhenAll(cluster.Nodes.Select(node => cluster.SeesAsync(node, cluster.Nodes.Count)));
-        await cluster.ConnectedAsync();
     }
 
     private static async Task WriteValuesAsync(LocalCluster cluster)

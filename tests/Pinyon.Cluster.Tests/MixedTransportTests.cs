@@ -11,7 +11,6 @@ public sealed class MixedTransportTests
     {
         await using var cluster = LocalCluster.WithFreePorts(3);
         await Task.WhenAll(StartAsync(0, "grpc"), StartAsync(1, "grpc"), StartAsync(2, "tcp"));
-        await cluster.ConnectedAsync();
         int[] lengths = [10, 100_000, 5_000_000];
         byte[][] values = [.. Enumerable.Range(0, 9).Select(i => new byte[lengths[i / 3]])];
         foreach ((int i, byte[] value) in values.Index())
@@ -27,7 +26,6 @@ public sealed class MixedTransportTests
         await cluster.ReplicatedAsync();
         await cluster.Nodes[2].DisposeAsync();
         await StartAsync(2, "grpc");
-        await cluster.ConnectedAsync();
 
         foreach (ServerNode node in cluster.Nodes) await ShouldServeAsync(node, values, tcp: 0, grpc: 2);
 

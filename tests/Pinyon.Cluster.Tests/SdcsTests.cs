@@ -9,7 +9,6 @@ public sealed class SdcsTests(ITestOutputHelper output)
     public async Task Three_nodes_answer_an_SDCS_client_as_SDCS_does()
     {
         await using LocalCluster cluster = await LocalCluster.StartAsync();
-        await cluster.ConnectedAsync();
         string script = Path.Combine(AppContext.BaseDirectory, "clients", "sdcs.py");
 
         await using var client = RunningProcess.Start(

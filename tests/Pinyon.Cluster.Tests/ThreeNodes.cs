@@ -5,11 +5,7 @@ public sealed class ThreeNodes : IAsyncLifetime
 {
     internal LocalCluster Cluster { get; private set; } = null!;
 
-    public async ValueTask InitializeAsync()
-    {
-        Cluster = await LocalCluster.StartAsync();
-        await Cluster.ConnectedAsync();
-    }
+    public async ValueTask InitializeAsync() => Cluster = await LocalCluster.StartAsync();
 
     public ValueTask DisposeAsync() => Cluster.DisposeAsync();
 }

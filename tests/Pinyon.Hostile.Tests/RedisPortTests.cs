@@ -67,7 +67,6 @@ public sealed class RedisPortTests(ITestOutputHelper output)
         victim.ControlGroup = controlGroup;
         await Task.WhenAll(cluster.Nodes.Select((node, i) =>
             node.StartAsync(cluster.Nodes, "--resp", $"{ports[i]}", "--eviction", "lru")));
-        await cluster.ConnectedAsync();
         using RawClient good = await RawClient.ConnectAsync(ports[attacked]);
         string filler = new('x', 2000);
         for (int i = 0; i < 200 * nodes; i++)

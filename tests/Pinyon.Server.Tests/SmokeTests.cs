@@ -16,7 +16,6 @@ public sealed class SmokeTests
         await cluster.Nodes[0].StartAsync(flags);
         await Task.WhenAll(cluster.Nodes.Skip(1).Select(node => node.StartAsync(flags)));
         await Task.WhenAll(cluster.Nodes.Select(node => cluster.SeesAsync(node, members: 3)));
-        await cluster.ConnectedAsync();
 
         string[] keys = [.. Enumerable.Range(0, 30).Select(number => $"key{number}")];
         foreach (string key in keys) (await cluster.PostAsync(cluster.Nodes[0], Json(key))).EnsureSuccessStatusCode();

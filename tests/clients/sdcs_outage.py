@@ -52,9 +52,9 @@ def work_during(cluster, written, command):
 
 
 def is_whole(cluster):
-    seen = [json.loads(cluster.ask("GET", "/healthz", node=node)[2])["members"] for node in cluster.nodes]
-    return set(seen) == {len(cluster.nodes)} and not any(
-        node["linksDown"] or node["migration"]["slotsImporting"] for node in cluster.statistics())
+    reports = [json.loads(cluster.ask("GET", "/healthz", node=node)[2]) for node in cluster.nodes]
+    return all(report["status"] == "ready" and report["members"] == len(reports) and "problem" not in report
+               for report in reports)
 
 
 def steps(cluster, kill, start):

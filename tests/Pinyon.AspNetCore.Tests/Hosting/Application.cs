@@ -44,7 +44,7 @@ internal sealed class Application : ILogger, ILoggerProvider
     public static async Task ShouldFormAClusterAsync(params Application[] all)
     {
         await Task.WhenAll(all.Select(each => Task.Run(each.StartAsync, Token)));
-        await Wait.UntilAsync(() => all.All(each => each.Node.Members.Length >= all.Length && each.IsSettled));
+        await Wait.UntilAsync(() => all.All(each => each.Node.Members.Length >= all.Length && each.IsReady));
 
         await all[0].Node.GetGroup("default").SetAsync("pine", new CacheValue("nut"u8.ToArray()), Token);
         foreach (Application each in all)
@@ -53,7 +53,7 @@ internal sealed class Application : ILogger, ILoggerProvider
         }
     }
 
-    private bool IsSettled => Node.Statistics is { LinksDown: 0, Migration: { SlotsMigrating: 0, SlotsImporting: 0 } };
+    private bool IsReady => Node.HasImportedInitialSlots();
 
     public Task StartAsync() => _host.StartAsync(Token);
 

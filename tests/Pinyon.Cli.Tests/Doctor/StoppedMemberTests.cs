@@ -16,7 +16,6 @@ public sealed class StoppedMemberTests
     {
         Assert.SkipWhen(OperatingSystem.IsWindows(), "Windows has no SIGSTOP.");
         await using LocalCluster cluster = await LocalCluster.StartAsync("--memory", "64MB");
-        await cluster.ConnectedAsync();
         TestCli[] clis = [.. cluster.Nodes.Select(node => new TestCli($"127.0.0.1:{node.HttpPort}") { Width = 200 })];
 
         // Compile the code for reports first, which would otherwise take twenty times as long.

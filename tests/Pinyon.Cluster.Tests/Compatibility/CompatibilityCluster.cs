@@ -15,13 +15,9 @@ public sealed class CompatibilityCluster : IAsyncLifetime
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
-    public async ValueTask InitializeAsync()
-    {
-        Cluster = await LocalCluster.StartAsync(
-            "--demo", "--api-group", "default", "--geecache-path", "/my/gee", "--basepath", "/py/", "--memory", "64MB",
-            "--max-body", "1MB");
-        await Cluster.ConnectedAsync();
-    }
+    public async ValueTask InitializeAsync() => Cluster = await LocalCluster.StartAsync(
+        "--demo", "--api-group", "default", "--geecache-path", "/my/gee", "--basepath", "/py/", "--memory", "64MB",
+        "--max-body", "1MB");
 
     public ValueTask DisposeAsync()
     {

@@ -19,7 +19,6 @@ public sealed class SharedClusters : IAsyncLifetime, ICollectionFixture<SharedCl
         await Task.WhenAll(_secureNode.StartNodeAsync(0), ThreeNodes.StartNodeAsync(0));
         await Task.WhenAll(ThreeNodes.StartNodeAsync(1), ThreeNodes.StartNodeAsync(2));
         await ThreeNodes.SettleAsync(0, 1, 2);
-        await ThreeNodes.Processes.ConnectedAsync();
     }
 
     public async ValueTask DisposeAsync()

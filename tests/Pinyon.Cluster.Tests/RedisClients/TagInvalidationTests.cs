@@ -25,7 +25,6 @@ public sealed class TagInvalidationTests(ITestOutputHelper output)
         await cluster.StartNodeAsync(0);
         await Task.WhenAll(cluster.StartNodeAsync(1), cluster.StartNodeAsync(2));
         await cluster.SettleAsync(0, 1, 2);
-        await cluster.Processes.ConnectedAsync();
         var stored = new Queue<string>(Enumerable.Range(0, StoredTags).Select(i => $"tag{i}"));
         List<string> invalidated = [];
         await RunAsync("store", 1, [.. stored]);

@@ -37,7 +37,6 @@ public sealed class RedisFuzzerTests
         int[] ports = [.. cluster.Nodes.Select(_ => Ports.Next())];
         await Task.WhenAll(cluster.Nodes.Select((node, index) =>
             node.StartAsync(cluster.Nodes, "--resp", $"{ports[index]}", "--groups", $"default;replicas={replicas}")));
-        await cluster.ConnectedAsync();
         using var fuzzer = new DifferentialFuzzer(redisPort, ports);
 
         string[] reports = await fuzzer.RunAsync(GetSeeds(scenarios), Cancellation);

@@ -81,7 +81,6 @@ public sealed class RedisSuiteTests
         first.Variables = ["DOTNET_PROCESSOR_COUNT=2"];
         await Task.WhenAll(cluster.Nodes.Select(
             node => node.StartAsync(cluster.Nodes, "--resp", $"{(node == first ? respPort : Ports.Next())}")));
-        await cluster.ConnectedAsync();
     }
 
     // The unit runs most tests twice, first as Redis functions, and calls DEBUG between two tests. The copy, in the

@@ -30,7 +30,7 @@ public sealed class GrpcClusterTests(ITestOutputHelper output)
         {
             await Task.WhenAll(leaving.StartAsync(flags), killed.StartAsync(flags));
             foreach (ServerNode node in cluster.Nodes) await cluster.SeesAsync(node, members: 3);
-            await cluster.ConnectedAsync();
+            await cluster.SettledAsync();
         });
         await CallDuringAsync(cache, () =>
         {
@@ -61,7 +61,6 @@ public sealed class GrpcClusterTests(ITestOutputHelper output)
             foreach (ServerNode node in cluster.Nodes) node.ControlGroup = new MemoryControlGroup(128);
             await Task.WhenAll(cluster.Nodes.Select((node, i) =>
                 node.StartAsync(cluster.Nodes, "--grpc", $"{(i == 0 ? _port : Ports.Next())}")));
-            await cluster.ConnectedAsync();
             using var channel = GrpcChannel.ForAddress($"http://127.0.0.1:{_port}");
             var cache = new Cache.CacheClient(channel);
             ByteString message = RandomBytes(4_190_000);

@@ -178,7 +178,6 @@ public sealed class HttpOriginTests(HttpOriginTests.Deployment web) : IClassFixt
             await _origin.StartAsync(Cancellation);
             Cluster = await LocalCluster.StartAsync(
                 2, "--groups", $"web={Address}/token/{{key}};ttl=100ms;stale-if-error=1h");
-            await Cluster.ConnectedAsync();
         }
 
         public async ValueTask DisposeAsync()

@@ -55,7 +55,7 @@ internal sealed class LocalCluster : IAsyncDisposable
         return text.Contains($"\"members\":{members}");
     });
 
-    /// <summary>Waits until all slot migrations have completed.</summary>
+    /// <summary>Waits until the migrations of a membership change end, as <c>pinyon members</c> shows.</summary>
     /// <param name="nodes">The members to check, or null for all.</param>
     public async Task SettledAsync(IEnumerable<ServerNode>? nodes = null)
     {
@@ -63,20 +63,6 @@ internal sealed class LocalCluster : IAsyncDisposable
         {
             await UntilAsync(node, "finish moving slots", async () => await MovingAsync(node) == 0);
         }
-    }
-
-    /// <summary>
-    /// Waits until no node serves as fallback for a node that started later, and all slot migrations have completed.
-    /// </summary>
-    public async Task ConnectedAsync()
-    {
-        foreach (ServerNode node in Nodes)
-        {
-            await UntilAsync(node, "reach all members", async () =>
-                (await StatisticsAsync(node)).GetProperty("node").GetProperty("linksDown").GetInt64() == 0);
-        }
-
-        await SettledAsync();
     }
 
     /// <summary>Waits until the replicas of all slots are complete, so that a node can fail without a loss.</summary>

@@ -36,10 +36,10 @@ internal sealed class RunningProcess : IAsyncDisposable
             RedirectStandardOutput = true,
             RedirectStandardError = true,
             UseShellExecute = false,
-
-            // Profiling and spinning threads would take the processor time that the processes of a test have to share.
-            Environment = { ["DOTNET_TieredPGO"] = "0", ["DOTNET_ThreadPool_UnfairSemaphoreSpinLimit"] = "0" },
         };
+
+        // Run with the settings that users get. test.sh changes this one for the test process only.
+        start.Environment.Remove("DOTNET_EnableWriteXorExecute");
         var running = new RunningProcess(new Process { StartInfo = start });
         running._process.Start();
         running._process.BeginOutputReadLine();

@@ -23,6 +23,9 @@ internal sealed class ServerNode(string name, int httpPort, int peerPort, string
     /// <summary>The platform on which <see cref="Emulator"/> runs the node, or null for this machine's own.</summary>
     public string? Platform { get; set; }
 
+    /// <summary>Whether a start waits until the node is ready, or only until it accepts requests.</summary>
+    public bool WaitsUntilReady { get; set; } = true;
+
     public string Name => name;
 
     public int HttpPort => httpPort;
@@ -68,7 +71,7 @@ internal sealed class ServerNode(string name, int httpPort, int peerPort, string
         IReadOnlyList<string> program = Platform is null ? Command : Emulator.GetCommand(Platform, "pinyon-server.dll");
         _process = Run([.. before, .. program], [.. own, .. flags]);
         if (Platform is not null) _process.WaitTimeout = Emulator.WaitTimeout;
-        await _process.LineAsync("is ready", TestContext.Current.CancellationToken);
+        await _process.LineAsync(WaitsUntilReady ? "is ready" : "Members: ", TestContext.Current.CancellationToken);
     }
 
     private static RunningProcess Run(string[] command, IEnumerable<string> flags)
