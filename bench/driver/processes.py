@@ -6,6 +6,7 @@ import os
 import select
 import socket
 import subprocess
+import sys
 import tempfile
 import time
 import urllib.request
@@ -89,13 +90,17 @@ class Processes:
         return self.start(*build.launch_command, "--name", name, "--http", http_port, "--peer-listen", peer_port,
                           *(() if "--memory" in flags else ("--memory", "1GB")), *flags)
 
-    def start_cluster(self, build, count, *flags, grpc_ports=(), resp_ports=()):
-        """Starts pinyon-server processes with a static member list, and returns them and their HTTP ports."""
+    def start_cluster(self, build, count, *flags, grpc_ports=(), resp_ports=(), relay=None):
+        """Starts pinyon-server processes with a static member list, and returns them and their HTTP ports.
+
+        With a `relay`, node i reaches node j through the link named (i, j).
+        """
         ports = [port for port in free_ports(4 * count) if port not in (*grpc_ports, *resp_ports)]
         http_ports, peer_ports = ports[:count], ports[count:2 * count]
-        members = ",".join(f"node{i}=127.0.0.1:{port}" for i, port in enumerate(peer_ports))
         nodes = []
         for i in range(count):
+            members = ",".join(f"node{j}=127.0.0.1:{relay.add((i, j), port) if relay else port}"
+                               for j, port in enumerate(peer_ports))
             grpc = ("--grpc", grpc_ports[i]) if grpc_ports else ()
             resp = ("--resp", resp_ports[i]) if resp_ports else ()
             nodes.append(self.start_node(
@@ -110,6 +115,33 @@ class Processes:
         redis = self.start("redis-server", "--bind", "127.0.0.1", "--port", port, "--save", "")
         wait_until_ready(redis, lambda: socket.create_connection(("127.0.0.1", port)).close())
         return redis, port
+
+    def start_relay(self, round_trip_ms=1):
+        return Relay(self.start(sys.executable, Path(__file__).resolve().with_name("relay.py"), piped=True),
+                     round_trip_ms)
+
+
+class Relay:
+    """Controls relay.py, which delays and cuts the links between processes."""
+
+    def __init__(self, process, round_trip_ms):
+        self.process = process
+        self.round_trip_ms = round_trip_ms
+        self.ports = {}
+
+    def add(self, name, target_port):
+        """Adds a link, and returns the port to connect to instead of `target_port`."""
+        self.ports[name] = self.send("add", target_port, self.round_trip_ms)
+        return self.ports[name]
+
+    def change(self, command, *names):
+        """Applies "cut", "reset" or "heal" to the named links."""
+        for name in names:
+            self.send(command, self.ports[name])
+
+    def send(self, *words):
+        print(*words, file=self.process.stdin, flush=True)
+        return int(self.process.stdout.readline())
 
 
 class Worker:
