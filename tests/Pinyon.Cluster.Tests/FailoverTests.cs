@@ -10,12 +10,9 @@ namespace Pinyon.Cluster.Tests;
 /// <remarks>
 /// Latency depends on the machine, so these tests only print it. Tests in virtual time check its bounds.
 /// </remarks>
-[Collection(Alone)]
-[CollectionDefinition(Alone, DisableParallelization = true)]
+[Collection(typeof(RunsAlone))]
 public sealed class FailoverTests(ITestOutputHelper output)
 {
-    private const string Alone = "lost owners";
-
     private const int PerSecond = 2_000;
 
     /// <summary>New processes are slow until the JIT compiler has warmed up.</summary>

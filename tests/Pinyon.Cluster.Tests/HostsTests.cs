@@ -7,13 +7,10 @@ namespace Pinyon.Cluster.Tests;
 /// Tests the failover guarantee between hosts. Packets to a disconnected host are silently dropped, as with an
 /// unplugged cable.
 /// </summary>
-[Collection(Alone)]
-[CollectionDefinition(Alone, DisableParallelization = true)]
+[Collection(typeof(RunsAlone))]
 [Trait("Tier", "full")]
 public sealed class HostsTests(ITestOutputHelper output)
 {
-    private const string Alone = "hosts";
-
     private const int PerSecond = 500;
 
     private const int Keys = 200;

@@ -3,12 +3,9 @@ using System.Net;
 namespace Pinyon.Cluster.Tests;
 
 /// <summary>Tests slot migrations during which a node is killed or the migration times out.</summary>
-[Collection(Alone)]
-[CollectionDefinition(Alone, DisableParallelization = true)]
+[Collection(typeof(RunsAlone))]
 public sealed class InterruptedMigrationTests(ITestOutputHelper output)
 {
-    private const string Alone = "interrupted migration";
-
     private const int Entries = 40_000;
 
     private const int EntriesPerRequest = 1_000;

@@ -9,8 +9,7 @@ namespace Pinyon.Cluster.Tests;
 /// <summary>Tests servers with default settings under a real memory limit.</summary>
 /// <remarks>The tests run alone, because a request that waits too long for memory fails on a busy machine.</remarks>
 [Trait("Tier", "full")]
-[Collection(nameof(MemoryLimitTests))]
-[CollectionDefinition(nameof(MemoryLimitTests), DisableParallelization = true)]
+[Collection(typeof(RunsAlone))]
 public sealed class MemoryLimitTests(ITestOutputHelper output)
 {
     private const int Clients = 32;

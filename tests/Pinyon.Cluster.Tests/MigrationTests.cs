@@ -6,12 +6,9 @@ namespace Pinyon.Cluster.Tests;
 /// Tests the failover guarantee with real processes: a node that joins, leaves or restarts fails no request and loses
 /// no entry.
 /// </summary>
-[Collection(Alone)]
-[CollectionDefinition(Alone, DisableParallelization = true)]
+[Collection(typeof(RunsAlone))]
 public sealed class MigrationTests(ITestOutputHelper output)
 {
-    private const string Alone = "handoff";
-
     private const int PerSecond = 1_000;
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;

@@ -5,12 +5,9 @@ namespace Pinyon.Peering.Tests;
 
 /// <summary>Tests large values that are streamed from another member over real connections.</summary>
 /// <remarks>The tests measure the allocations of the process, so they run alone.</remarks>
-[Collection(Alone)]
-[CollectionDefinition(Alone, DisableParallelization = true)]
+[Collection(typeof(RunsAlone))]
 public sealed class LargeValueTests : IAsyncDisposable
 {
-    private const string Alone = "large values";
-
     /// <summary>A value size that exceeds the flow-control windows and buffers of a connection.</summary>
     private const int LargeLength = 12 << 20;
 
@@ -96,9 +93,9 @@ public sealed class LargeValueTests : IAsyncDisposable
         long least = long.MaxValue;
         for (int i = 0; i < Times; i++)
         {
-            long before = GC.GetTotalAllocatedBytes(precise: true);
+            long before = Allocations.InThisProcess();
             await node.GetGroup(Replicated).SetAsync(key, new CacheValue(value), Token);
-            least = Math.Min(least, GC.GetTotalAllocatedBytes(precise: true) - before);
+            least = Math.Min(least, Allocations.InThisProcess() - before);
         }
 
         least.ShouldBeLessThan(LargeLength);

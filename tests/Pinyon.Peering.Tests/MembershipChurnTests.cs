@@ -7,12 +7,9 @@ namespace Pinyon.Peering.Tests;
 
 /// <summary>Checks that a member that repeatedly joins and leaves over real connections leaks nothing.</summary>
 /// <remarks>Runs alone, because it measures the whole process and forces garbage collections.</remarks>
-[Collection(Alone)]
-[CollectionDefinition(Alone, DisableParallelization = true)]
+[Collection(typeof(RunsAlone))]
 public sealed class MembershipChurnTests : IAsyncLifetime
 {
-    private const string Alone = "members come and go";
-
     /// <summary>
     /// The number of joins, each with a peer connection and its thread. <c>ViewPublisherTests</c>
     /// runs a thousand in virtual time.

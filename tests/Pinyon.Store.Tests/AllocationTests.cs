@@ -1,6 +1,7 @@
 namespace Pinyon.Store.Tests;
 
 /// <summary>A full store does not allocate managed memory, with any eviction policy.</summary>
+[Collection(typeof(RunsAlone))]
 public sealed class AllocationTests
 {
     public static TheoryData<EvictionPolicyKind> Policies => [.. Enum.GetValues<EvictionPolicyKind>()];
@@ -13,9 +14,9 @@ public sealed class AllocationTests
         var value = new byte[100];
         Fill(store, value, first: 0, count: 100_000);
 
-        long before = GC.GetAllocatedBytesForCurrentThread();
+        long before = Allocations.OnThisThread();
         Fill(store, value, first: 100_000, count: 10_000);
-        long allocated = GC.GetAllocatedBytesForCurrentThread() - before;
+        long allocated = Allocations.OnThisThread() - before;
 
         // A table may grow occasionally; an entry allocates nothing.
         store.Statistics.Evicted.ShouldBeGreaterThan(10_000);

@@ -3,6 +3,7 @@ using Pinyon.Store.Tests.Kit;
 
 namespace Pinyon.Store.Tests;
 
+[Collection(typeof(RunsAlone))]
 public sealed class EntryStoreTests
 {
     [Fact]
@@ -72,9 +73,9 @@ public sealed class EntryStoreTests
         Span<byte> buffer = stackalloc byte[16];
         int hits = Read(store, buffer, 10_000);
 
-        long before = GC.GetAllocatedBytesForCurrentThread();
+        long before = Allocations.OnThisThread();
         hits += Read(store, buffer, 10_000);
-        long allocated = GC.GetAllocatedBytesForCurrentThread() - before;
+        long allocated = Allocations.OnThisThread() - before;
 
         allocated.ShouldBe(0);
         hits.ShouldBe(20_000);

@@ -3,6 +3,7 @@ using Pinyon.Store.Tests.Kit;
 namespace Pinyon.Store.Tests;
 
 /// <summary>Tests changing ranges of a value in place, range reads and checksums.</summary>
+[Collection(typeof(RunsAlone))]
 public sealed class PatchTests() : StoreKit(new StoreSetup(ShardCount: 1))
 {
     private static EntryKey Key => new("key"u8);
@@ -76,10 +77,10 @@ public sealed class PatchTests() : StoreKit(new StoreSetup(ShardCount: 1))
         store.Write(Key, new byte[9 << 20], new WriteOptions(1), 0);
         var sink = new PatchingSink(store);
 
-        long before = GC.GetAllocatedBytesForCurrentThread();
+        long before = Allocations.OnThisThread();
         store.Peek(Key, 0, ref sink).ShouldBe(ReadStatus.Found);
 
-        (GC.GetAllocatedBytesForCurrentThread() - before).ShouldBeLessThan(1 << 20);
+        (Allocations.OnThisThread() - before).ShouldBeLessThan(1 << 20);
         sink.Start[0].ShouldBe((byte)(sink.Version - 1));
     }
 

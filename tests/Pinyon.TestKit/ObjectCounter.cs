@@ -1,5 +1,6 @@
 using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
+using Pinyon.TestKit.Isolation;
 
 namespace Pinyon.TestKit;
 
@@ -16,10 +17,10 @@ internal static class ObjectCounter
     public static int? Count(Action action)
     {
         int collections = GC.CollectionCount(0);
-        long bytesBefore = GC.GetAllocatedBytesForCurrentThread();
+        long bytesBefore = Allocations.OnThisThread();
         byte[] first = new byte[1];
         action();
-        long bytes = GC.GetAllocatedBytesForCurrentThread() - bytesBefore;
+        long bytes = Allocations.OnThisThread() - bytesBefore;
         byte[] last = new byte[1];
 
         // Pass the markers to a method that is not inlined, so that they are not allocated on the stack.

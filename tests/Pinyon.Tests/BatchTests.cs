@@ -3,6 +3,7 @@ using static Pinyon.Tests.GroupCluster;
 namespace Pinyon.Tests;
 
 /// <summary>Tests batch reads with a size limit, and batch writes with conditions.</summary>
+[Collection(typeof(RunsAlone))]
 public sealed class BatchTests
 {
     [Theory]
@@ -38,10 +39,10 @@ public sealed class BatchTests
         CacheGroup group = cluster.GetGroups()[0];
         foreach (CacheKey key in keys) await group.SetAsync(key, new CacheValue(new byte[1 << 20]));
 
-        long before = GC.GetAllocatedBytesForCurrentThread();
+        long before = Allocations.OnThisThread();
         IReadOnlyList<BatchGetResult> results = await group.GetManyAsync(keys, maxBytes: 1000);
 
-        (GC.GetAllocatedBytesForCurrentThread() - before).ShouldBeLessThan(1 << 20);
+        (Allocations.OnThisThread() - before).ShouldBeLessThan(1 << 20);
         results.ShouldAllBe(result => result.OmittedLength == 1 << 20);
     });
 

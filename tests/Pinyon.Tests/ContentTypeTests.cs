@@ -5,6 +5,7 @@ using static Pinyon.Tests.GroupCluster;
 namespace Pinyon.Tests;
 
 /// <summary>Tests that an entry's content type stays with its value, wherever the entry goes.</summary>
+[Collection(typeof(RunsAlone))]
 public sealed class ContentTypeTests
 {
     private const string Common = "application/json";
@@ -148,9 +149,9 @@ public sealed class ContentTypeTests
         CacheGroup group = node.GetGroup(PinyonNodeOptions.DefaultGroup);
         var value = new CacheValue(new byte[1 << 20]) { ContentType = Common };
 
-        long before = GC.GetAllocatedBytesForCurrentThread();
+        long before = Allocations.OnThisThread();
         ValueTask set = group.SetAsync("k", value, Token);
-        long allocated = GC.GetAllocatedBytesForCurrentThread() - before;
+        long allocated = Allocations.OnThisThread() - before;
 
         set.IsCompleted.ShouldBeTrue();
         await set;

@@ -7,6 +7,7 @@ using Pinyon.AspNetCore.Distributed;
 namespace Pinyon.AspNetCore.Tests.Distributed;
 
 /// <summary>Tests behavior of Pinyon's distributed cache that the conformance tests do not cover.</summary>
+[Collection(typeof(RunsAlone))]
 public sealed class DistributedCacheTests : IAsyncLifetime
 {
     private readonly Instances _instances = new(1, 1);
@@ -80,10 +81,10 @@ public sealed class DistributedCacheTests : IAsyncLifetime
         var destination = new ArrayBufferWriter<byte>(value.Length);
         await Cache.SetAsync(key, [1], Token); // the first write creates the group's store
 
-        long before = GC.GetAllocatedBytesForCurrentThread();
+        long before = Allocations.OnThisThread();
         Task set = cache.SetAsync(key, new ReadOnlySequence<byte>(value), new(), Token).AsTask();
         Task get = cache.TryGetAsync(key, destination, Token).AsTask();
-        long allocated = GC.GetAllocatedBytesForCurrentThread() - before;
+        long allocated = Allocations.OnThisThread() - before;
 
         destination.WrittenCount.ShouldBe(value.Length, "all of it has happened on this thread");
         allocated.ShouldBeLessThan(value.Length / 4);

@@ -5,8 +5,7 @@ namespace Pinyon.AspNetCore.Tests.Distributed;
 /// <summary>
 /// Tests the synchronous methods in a process with two thread-pool threads, on keys that another process owns.
 /// </summary>
-[CollectionDefinition(DisableParallelization = true)]
-[Collection(typeof(StarvedPoolTests))]
+[Collection(typeof(RunsAlone))]
 [Trait("Tier", "integration")]
 public sealed class StarvedPoolTests
 {

@@ -6,7 +6,7 @@ using Pinyon.TestKit.Processes;
 namespace Pinyon.AspNetCore.Tests.Distributed;
 
 /// <summary>Runs the unchanged programs of two guides, and samples/RateLimiter, each as two processes.</summary>
-[Collection(typeof(StarvedPoolTests))]
+[Collection(typeof(RunsAlone))]
 [Trait("Tier", "integration")]
 public sealed class StoreSamplesTests : IAsyncDisposable
 {

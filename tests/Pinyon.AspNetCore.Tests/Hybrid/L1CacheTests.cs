@@ -9,6 +9,7 @@ namespace Pinyon.AspNetCore.Tests.Hybrid;
 /// <summary>
 /// Checks that the L1 cache is bounded and never stale, so that the read-your-writes guarantee holds for objects.
 /// </summary>
+[Collection(typeof(RunsAlone))]
 public sealed class L1CacheTests
 {
     private const string Key = Trio.Key;
@@ -383,9 +384,9 @@ public sealed class L1CacheTests
 
     private static long BytesOfHits(PinyonHybridCache cache, string end)
     {
-        long before = GC.GetAllocatedBytesForCurrentThread();
+        long before = Allocations.OnThisThread();
         ValueTask<string> plain = cache.GetOrCreateAsync(Key, 1, static (_, _) => ValueTask.FromResult(""));
         ValueTask<string> built = cache.GetOrCreateAsync($"pi{end}", 1, static (_, _) => ValueTask.FromResult(""));
-        return plain.IsCompleted && built.IsCompleted ? GC.GetAllocatedBytesForCurrentThread() - before : -1;
+        return plain.IsCompleted && built.IsCompleted ? Allocations.OnThisThread() - before : -1;
     }
 }

@@ -6,7 +6,7 @@ using Pinyon.Timing;
 namespace Pinyon.AspNetCore.Tests.Hybrid;
 
 /// <summary>HybridCache over sockets, with callers on many threads.</summary>
-[Collection(typeof(StarvedPoolTests))]
+[Collection(typeof(RunsAlone))]
 public sealed class RealThreadsTests
 {
     [Fact]

@@ -5,8 +5,7 @@ namespace Pinyon.Cli.Tests.Doctor;
 
 /// <summary>Runs alone, because other tests would delay the healthy members and the timer that thaws node3.</summary>
 [Trait("Tier", "integration")]
-[Collection(typeof(StoppedMemberTests))]
-[CollectionDefinition(DisableParallelization = true)]
+[Collection(typeof(RunsAlone))]
 public sealed class StoppedMemberTests
 {
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;

@@ -5,7 +5,7 @@ using Microsoft.Extensions.Hosting;
 namespace Pinyon.Cluster.Tests.Applications;
 
 /// <summary>Tests applications that are clients of real servers.</summary>
-[Collection(SamplesTests.Alone)]
+[Collection(typeof(RunsAlone))]
 public sealed class ClientTests : IAsyncLifetime
 {
     private readonly LocalCluster _cluster = LocalCluster.WithFreePorts(2);

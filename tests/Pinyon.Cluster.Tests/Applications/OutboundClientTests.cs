@@ -5,7 +5,7 @@ using Pinyon.TestKit.Hosts;
 namespace Pinyon.Cluster.Tests.Applications;
 
 /// <summary>Runs two instances of the Prices sample as clients, on a host that drops inbound connections.</summary>
-[Collection(SamplesTests.Alone)]
+[Collection(typeof(RunsAlone))]
 [Trait("Tier", "full")]
 public sealed class OutboundClientTests : IDisposable
 {

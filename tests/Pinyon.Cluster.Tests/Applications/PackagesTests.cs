@@ -4,7 +4,7 @@ using System.Xml.Linq;
 namespace Pinyon.Cluster.Tests.Applications;
 
 /// <summary>The packages, as a newcomer gets them.</summary>
-[Collection(SamplesTests.Alone)]
+[Collection(typeof(RunsAlone))]
 [Trait("Tier", "full")]
 public sealed class PackagesTests(NewApplication application) : IClassFixture<NewApplication>
 {

@@ -3,13 +3,10 @@ using System.Net.Http.Json;
 namespace Pinyon.Cluster.Tests.Applications;
 
 /// <summary>The applications under samples/, in processes of their own.</summary>
-[CollectionDefinition(Alone, DisableParallelization = true)]
-[Collection(Alone)]
+[Collection(typeof(RunsAlone))]
 [Trait("Tier", "full")]
 public sealed class SamplesTests : IDisposable
 {
-    public const string Alone = "Applications";
-
     private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("pinyon-sample-");
     private readonly HttpClient _client = new() { Timeout = TimeSpan.FromMinutes(5) };
 

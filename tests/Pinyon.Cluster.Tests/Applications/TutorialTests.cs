@@ -1,7 +1,7 @@
 namespace Pinyon.Cluster.Tests.Applications;
 
 /// <summary>Follows docs/start/tutorial.md with the shop that was built with the tests.</summary>
-[Collection(SamplesTests.Alone)]
+[Collection(typeof(RunsAlone))]
 [Trait("Tier", "full")]
 public sealed class TutorialTests
 {

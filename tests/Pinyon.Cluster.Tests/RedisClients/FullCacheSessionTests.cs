@@ -7,7 +7,7 @@ using StackExchange.Redis;
 namespace Pinyon.Cluster.Tests.RedisClients;
 
 /// <summary>Writes sessions, locks and counters while a cache-aside loop requests more pages than fit.</summary>
-[Collection(nameof(MembershipChangeTests))]
+[Collection(typeof(RunsAlone))]
 [Trait("Tier", "full")]
 public sealed class FullCacheSessionTests(ITestOutputHelper output)
 {

@@ -4,8 +4,7 @@ namespace Pinyon.Cluster.Tests.RedisClients;
 
 /// <summary>Covers the limits of Lua scripts that depend on real time or on the files of a real process.</summary>
 [Trait("Program", "native")]
-[Collection(nameof(HostileScriptTests))]
-[CollectionDefinition(nameof(HostileScriptTests), DisableParallelization = true)]
+[Collection(typeof(RunsAlone))]
 public sealed class HostileScriptTests
 {
     /// <summary>Makes <c>t</c> a list of 100,000 references to a string of 8 MB that converts to a number.</summary>

@@ -3,7 +3,7 @@ using StackExchange.Redis;
 namespace Pinyon.Cluster.Tests.RedisClients;
 
 /// <summary>A hash with 150 MB of fields and values, in a group with one replica.</summary>
-[Collection(nameof(MembershipChangeTests))]
+[Collection(typeof(RunsAlone))]
 [Trait("Tier", "full")]
 [Trait("Program", "native")]
 public sealed class LargeHashTests(ITestOutputHelper output) : IDisposable

@@ -5,8 +5,7 @@ namespace Pinyon.Cluster.Tests.RedisClients;
 
 /// <summary>A Redis client in standalone mode uses one node while other nodes fail and join.</summary>
 /// <remarks>The test runs alone, because a replica that is delayed by a second misses writes.</remarks>
-[Collection(nameof(MembershipChangeTests))]
-[CollectionDefinition(nameof(MembershipChangeTests), DisableParallelization = true)]
+[Collection(typeof(RunsAlone))]
 [Trait("Tier", "full")]
 [Trait("Program", "native")]
 public sealed class MembershipChangeTests(ITestOutputHelper output)

@@ -4,7 +4,7 @@ namespace Pinyon.Cluster.Tests.RedisClients;
 
 /// <summary>Microsoft's Redis output cache evicts tags in a database with a replica, while a node restarts.</summary>
 /// <remarks>The test runs alone, because a replica that is delayed by a second misses writes.</remarks>
-[Collection(nameof(MembershipChangeTests))]
+[Collection(typeof(RunsAlone))]
 [Trait("Tier", "full")]
 [Trait("Program", "native")]
 public sealed class OutputCacheRestartTests(ITestOutputHelper output)

@@ -4,7 +4,7 @@ namespace Pinyon.Cluster.Tests.RedisClients;
 
 /// <summary>Symfony and Laravel invalidate tags in a replicated database while a node is restarted.</summary>
 /// <remarks>The test runs alone, because a replica that is delayed by a second misses writes.</remarks>
-[Collection(nameof(MembershipChangeTests))]
+[Collection(typeof(RunsAlone))]
 [Trait("Tier", "full")]
 public sealed class TagInvalidationTests(ITestOutputHelper output)
 {

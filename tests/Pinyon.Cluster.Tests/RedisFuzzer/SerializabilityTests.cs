@@ -4,8 +4,7 @@ using Pinyon.TestKit;
 namespace Pinyon.Cluster.Tests.RedisFuzzer;
 
 /// <summary>Runs the <see cref="SerializabilityChecker"/> against real servers.</summary>
-[Collection(nameof(SerializabilityTests))]
-[CollectionDefinition(nameof(SerializabilityTests), DisableParallelization = true)]
+[Collection(typeof(RunsAlone))]
 public sealed class SerializabilityTests
 {
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;

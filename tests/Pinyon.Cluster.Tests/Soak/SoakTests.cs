@@ -5,12 +5,9 @@ namespace Pinyon.Cluster.Tests.Soak;
 /// <c>PINYON_SEED</c> and <c>PINYON_SOAK_DAYS</c> select the operations and their number.
 /// </summary>
 [Trait("Tier", "full")]
-[Collection(Alone)]
-[CollectionDefinition(Alone, DisableParallelization = true)]
+[Collection(typeof(RunsAlone))]
 public sealed class SoakTests(ITestOutputHelper output)
 {
-    private const string Alone = "soak";
-
     [Fact]
     public async Task The_cluster_keeps_its_guarantees_through_a_simulated_week_of_operations()
     {

@@ -5,6 +5,7 @@ using Pinyon.TestKit;
 namespace Pinyon.Peering.Tests.Codecs;
 
 /// <summary>Checks that reading a corrupted message never throws and allocates little.</summary>
+[Collection(typeof(RunsAlone))]
 public sealed class DamagedMessageTests
 {
     private const int Seed = 20261218;
@@ -90,7 +91,7 @@ public sealed class DamagedMessageTests
 
     private static long BytesTakenBy(byte[] bytes, bool isRequest, string where)
     {
-        long before = GC.GetAllocatedBytesForCurrentThread();
+        long before = Allocations.OnThisThread();
         try
         {
             _ = isRequest ? RequestCodec.Read(bytes, out _) : ReplyCodec.Read(bytes, out _);
@@ -100,6 +101,6 @@ public sealed class DamagedMessageTests
             throw new InvalidOperationException(where, fault);
         }
 
-        return GC.GetAllocatedBytesForCurrentThread() - before;
+        return Allocations.OnThisThread() - before;
     }
 }

@@ -4,8 +4,7 @@ using Pinyon.Peering.Codecs;
 namespace Pinyon.Peering.Tests.Codecs;
 
 /// <remarks>The cache is static, and other tests would replace its names, so these tests run alone.</remarks>
-[CollectionDefinition(DisableParallelization = true)]
-[Collection(typeof(NameCacheTests))]
+[Collection(typeof(RunsAlone))]
 public sealed class NameCacheTests
 {
     [Theory]

@@ -8,8 +8,7 @@ namespace Pinyon.Peering.Tests.Connections;
 
 /// <summary>Tests callers' continuations that run inline on the thread that read their replies.</summary>
 /// <remarks>The tests block thread-pool threads, so they run alone.</remarks>
-[CollectionDefinition(DisableParallelization = true)]
-[Collection(typeof(ReadLoopTests))]
+[Collection(typeof(RunsAlone))]
 public sealed class ReadLoopTests : IDisposable
 {
     private static readonly TimeSpan LongTimeout = TimeSpan.FromSeconds(30);

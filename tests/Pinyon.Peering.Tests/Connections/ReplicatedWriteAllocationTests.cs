@@ -9,6 +9,7 @@ using Pinyon.TestKit;
 namespace Pinyon.Peering.Tests.Connections;
 
 /// <summary>Counts the objects that an owner allocates for a replicated write, including its peer connection.</summary>
+[Collection(typeof(RunsAlone))]
 public sealed class ReplicatedWriteAllocationTests
 {
     private const int Rounds = 100;

@@ -4,6 +4,7 @@ using Pinyon.Resp.Collections;
 namespace Pinyon.Resp.Tests.Collections;
 
 /// <summary>Tests that the heap memory of commands does not grow with the size of their collections.</summary>
+[Collection(typeof(RunsAlone))]
 public sealed class CollectionHeapTests
 {
     private const int Megabyte = 1 << 20;
@@ -128,9 +129,9 @@ public sealed class CollectionHeapTests
     // Returns the bytes that a command allocates. A virtual cluster runs on the test's thread.
     private static async Task<long> MeasureAsync(TestClient client, string expectedReply, string command)
     {
-        long before = GC.GetAllocatedBytesForCurrentThread();
+        long before = Allocations.OnThisThread();
         (await client.CallAsync(command)).ShouldBe(expectedReply);
-        return GC.GetAllocatedBytesForCurrentThread() - before;
+        return Allocations.OnThisThread() - before;
     }
 
     private static void Run(Func<TestClient, Task> test) => RespCluster.Run(

@@ -5,6 +5,7 @@ using Pinyon.Resp.Commands;
 namespace Pinyon.Resp.Tests.Commands;
 
 /// <summary>Tests that commands on large collections fail before they fill the heap of a small container.</summary>
+[Collection(typeof(RunsAlone))]
 public sealed class CollectionLimitTests
 {
     private static readonly MemoryPlan SmallPlan = MemoryPlan.ForServer(limitBytes: 128 << 20, entryBytes: 64 << 20);
@@ -38,11 +39,11 @@ public sealed class CollectionLimitTests
     {
         const int Size = 100_000;
         var heap = new HeapAccount { Budget = new MemoryBudget(long.MaxValue) };
-        long before = GC.GetAllocatedBytesForCurrentThread();
+        long before = Allocations.OnThisThread();
 
         int[] indexes = new RandomCount(count, WithValues: false).PickIndexes(Size, heap);
 
-        (GC.GetAllocatedBytesForCurrentThread() - before).ShouldBeLessThan((count * sizeof(int)) + Size);
+        (Allocations.OnThisThread() - before).ShouldBeLessThan((count * sizeof(int)) + Size);
         indexes.Distinct().Count(index => index is >= 0 and < Size).ShouldBe(count);
         indexes.Average().ShouldBe(Size / 2, tolerance: Size / 20);
     }

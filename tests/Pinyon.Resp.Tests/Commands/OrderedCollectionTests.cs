@@ -3,6 +3,7 @@ using Pinyon.Resp.Tests.Execution;
 namespace Pinyon.Resp.Tests.Commands;
 
 /// <summary>Tests the costs, long replies and events of sorted sets and lists, at any of three nodes.</summary>
+[Collection(typeof(RunsAlone))]
 public sealed class OrderedCollectionTests
 {
     private const int Count = 5_000;
@@ -20,7 +21,7 @@ public sealed class OrderedCollectionTests
             string first = Member(0);
             string middle = Member(2500);
 
-            long before = GC.GetAllocatedBytesForCurrentThread();
+            long before = Allocations.OnThisThread();
             await client.ExpectAsync($"""
                 ZRANGEBYSCORE {set} 2500 (2501 => [{middle}]
                 ZREVRANK {set} {middle} => :2499
@@ -32,7 +33,7 @@ public sealed class OrderedCollectionTests
                 LINDEX {list} 1 => {first}
                 """);
 
-            (GC.GetAllocatedBytesForCurrentThread() - before).ShouldBeLessThan(Count * MemberLength / 2);
+            (Allocations.OnThisThread() - before).ShouldBeLessThan(Count * MemberLength / 2);
         });
 
     [Theory]

@@ -4,6 +4,7 @@ using Pinyon.Resp.Codec;
 namespace Pinyon.Resp.Tests.Execution;
 
 /// <summary>Tests that commands on local keys allocate nothing between the transport's read and its write.</summary>
+[Collection(typeof(RunsAlone))]
 public sealed class AllocationTests
 {
     private const int CommandCount = 300;
@@ -34,10 +35,10 @@ public sealed class AllocationTests
                 ByteBuffer replies = client.Transport.ToClient;
                 client.Transport.OnChanged = null;
 
-                long before = GC.GetAllocatedBytesForCurrentThread();
+                long before = Allocations.OnThisThread();
                 client.SendRaw(pipeline);
                 while (replies.Length < count * reply.Length) await Task.Yield();
-                long allocated = GC.GetAllocatedBytesForCurrentThread() - before;
+                long allocated = Allocations.OnThisThread() - before;
 
                 Encoding.ASCII.GetString(replies.Span).ShouldBe(string.Concat(Enumerable.Repeat(reply, count)));
                 replies.Consume(replies.Length);

@@ -3,6 +3,7 @@ using static Pinyon.Resp.Tests.Execution.ExecutionCluster;
 namespace Pinyon.Resp.Tests.Execution;
 
 /// <summary>Tests that large and unread replies are complete, in order and bounded.</summary>
+[Collection(typeof(RunsAlone))]
 public sealed class LargeReplyTests
 {
     [Fact]
@@ -67,11 +68,11 @@ public sealed class LargeReplyTests
             await client.CallAsync("SET", key, new byte[length]);
             client.IsReading = false;
 
-            long before = GC.GetAllocatedBytesForCurrentThread();
+            long before = Allocations.OnThisThread();
             for (int i = 0; i < 1000; i++) client.Send("GET", key);
             await cluster.Virtual.AdvanceAsync(TimeSpan.FromSeconds(1));
 
-            (GC.GetAllocatedBytesForCurrentThread() - before).ShouldBeLessThan(10 << 20);
+            (Allocations.OnThisThread() - before).ShouldBeLessThan(10 << 20);
             client.Session.OutputBytes.ShouldBeInRange(1, 128 << 10);
             client.IsReading = true;
             (await client.ReadReplyAsync()).Bytes.Length.ShouldBe(length);

@@ -6,6 +6,7 @@ using Pinyon.Testing;
 namespace Pinyon.Resp.Tests.Keyspaces;
 
 /// <summary>Tests that transactions, scripts and moves are isolated across owners.</summary>
+[Collection(typeof(RunsAlone))]
 public sealed class IsolationTests
 {
     /// <summary>Lua code that waits for ARGV[1] round trips to the owner of the first key.</summary>
@@ -436,11 +437,11 @@ public sealed class IsolationTests
             TestClient client = cluster.Connect();
             string source = cluster.KeyOwnedBy(1);
             await client.CallAsync([add, source, .. Enumerable.Range(0, Items).Select(static i => $"{i,500}"), "x"]);
-            long allocated = GC.GetAllocatedBytesForCurrentThread();
+            long allocated = Allocations.OnThisThread();
 
             await client.ExpectAsync(string.Format(move, source, cluster.KeyOwnedBy(2)));
 
-            (GC.GetAllocatedBytesForCurrentThread() - allocated).ShouldBeLessThan(Items * 500);
+            (Allocations.OnThisThread() - allocated).ShouldBeLessThan(Items * 500);
         });
 
     [Theory]

@@ -3,6 +3,7 @@ using Pinyon.Resp.Connections;
 
 namespace Pinyon.Resp.Tests.Messaging;
 
+[Collection(typeof(RunsAlone))]
 public sealed class PubSubTests
 {
     [Fact]
@@ -112,11 +113,11 @@ public sealed class PubSubTests
         {
             for (int i = 0; i < 50; i++) await cluster.Connect().CallAsync("SUBSCRIBE news");
             var message = new ChannelMessage(SubscriptionKind.Channel, "default", new("news"), new byte[2 << 20]);
-            long allocatedBefore = GC.GetAllocatedBytesForCurrentThread();
+            long allocatedBefore = Allocations.OnThisThread();
 
             cluster.Servers[0].Node.Channels.Subscriptions.Deliver(message).ShouldBeInRange(1, 10);
 
-            (GC.GetAllocatedBytesForCurrentThread() - allocatedBefore).ShouldBeLessThan(50 << 20);
+            (Allocations.OnThisThread() - allocatedBefore).ShouldBeLessThan(50 << 20);
         },
         options: new RespOptions { BufferBytes = 8 << 20 });
 

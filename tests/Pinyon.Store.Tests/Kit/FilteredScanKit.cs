@@ -4,6 +4,7 @@ using System.Text;
 namespace Pinyon.Store.Tests.Kit;
 
 /// <summary>Tests scans with a filter.</summary>
+[Collection(typeof(RunsAlone))]
 public abstract class FilteredScanKit(StoreSetup setup) : StoreKit(setup)
 {
     [Fact]
@@ -94,11 +95,11 @@ public abstract class FilteredScanKit(StoreSetup setup) : StoreKit(setup)
         var filter = new ByVersion(2, 2);
         ScanWhole(store, ref filter, ref seen);
 
-        long before = GC.GetAllocatedBytesForCurrentThread();
+        long before = Allocations.OnThisThread();
         var nothing = new ByVersion(3, 3);
         ScanWhole(store, ref nothing, ref seen);
 
-        (GC.GetAllocatedBytesForCurrentThread() - before).ShouldBe(0);
+        (Allocations.OnThisThread() - before).ShouldBe(0);
         seen.Readers.Keys.ShouldBe(["wanted"]);
     }
 

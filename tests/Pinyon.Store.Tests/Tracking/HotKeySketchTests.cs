@@ -2,6 +2,7 @@ using Pinyon.Store.Tracking;
 
 namespace Pinyon.Store.Tests.Tracking;
 
+[Collection(typeof(RunsAlone))]
 public sealed class HotKeySketchTests
 {
     private readonly HotKeySketch _sketch = new();
@@ -87,12 +88,12 @@ public sealed class HotKeySketchTests
     public void Recording_reads_allocates_no_memory()
     {
         _sketch.RecordReads(1, 1);
-        long before = GC.GetAllocatedBytesForCurrentThread();
+        long before = Allocations.OnThisThread();
         for (uint key = 1; key <= 1000; key++)
         {
             _sketch.RecordReads(key, key);
         }
 
-        (GC.GetAllocatedBytesForCurrentThread() - before).ShouldBe(0);
+        (Allocations.OnThisThread() - before).ShouldBe(0);
     }
 }

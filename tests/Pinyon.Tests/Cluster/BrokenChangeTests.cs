@@ -11,6 +11,7 @@ namespace Pinyon.Tests.Cluster;
 /// Tests view changes that throw. A failure before publishing leaves nothing behind, and a failure after publishing
 /// skips no step.
 /// </summary>
+[Collection(typeof(RunsAlone))]
 public sealed class BrokenChangeTests
 {
     [Fact]
@@ -88,9 +89,9 @@ public sealed class BrokenChangeTests
 
         ClusterView after = world.Views.Current;
         after.ShouldNotBeSameAs(before);
-        long allocated = GC.GetAllocatedBytesForCurrentThread();
+        long allocated = Allocations.OnThisThread();
         after.Slots.MemberAt(slot: 7, rank: 2).ShouldBe(before.Slots.MemberAt(slot: 7, rank: 2));
-        (GC.GetAllocatedBytesForCurrentThread() - allocated).ShouldBeLessThan(1000, "found for the view before");
+        (Allocations.OnThisThread() - allocated).ShouldBeLessThan(1000, "found for the view before");
     });
 
     [Fact]

@@ -6,6 +6,7 @@ using Pinyon.Timing;
 namespace Pinyon.Tests.Entries;
 
 /// <summary>Tests how long an entry may be near-cached: until the earliest of its limits.</summary>
+[Collection(typeof(RunsAlone))]
 public sealed class EntryReaderTests : IDisposable
 {
     private readonly FakeTimeProvider _time = new();
@@ -48,9 +49,9 @@ public sealed class EntryReaderTests : IDisposable
         store.Write(new EntryKey("k"u8), isTagged ? prefix.Encode(value) : value, options, now: 1);
         EntryLookupResult whole = reader.Lookup("k");
 
-        long before = GC.GetAllocatedBytesForCurrentThread();
+        long before = Allocations.OnThisThread();
         EntryLookupResult lookup = reader.Peek("k", out EntryMetadata metadata);
-        long allocated = GC.GetAllocatedBytesForCurrentThread() - before;
+        long allocated = Allocations.OnThisThread() - before;
 
         allocated.ShouldBeLessThan(8 << 10);
         lookup.ShouldBe(whole with { Value = default });

@@ -8,6 +8,7 @@ using Pinyon.Store;
 namespace Pinyon.Tests.NearCaching;
 
 /// <summary>Tests which entries the near cache stores and how long they are valid.</summary>
+[Collection(typeof(RunsAlone))]
 public sealed class NearCacheTests : IDisposable
 {
     private const ulong Ring = 1;
@@ -134,14 +135,14 @@ public sealed class NearCacheTests : IDisposable
         Reads("k", lease);
         byte[] key = "k"u8.ToArray();
 
-        long before = GC.GetAllocatedBytesForCurrentThread();
+        long before = Allocations.OnThisThread();
         for (int i = 0; i < 100; i++)
         {
             ArraySink sink = default;
             _nearCache.Read(new EntryKey(key), lease, now: 5100, entryTime: 5100, int.MaxValue, ref sink, out _);
         }
 
-        long allocated = (GC.GetAllocatedBytesForCurrentThread() - before) / 100;
+        long allocated = (Allocations.OnThisThread() - before) / 100;
         allocated.ShouldBeLessThanOrEqualTo(NearCacheHeader.Length + 1000 + 3 * IntPtr.Size);
     }
 

@@ -5,6 +5,7 @@ using Pinyon.Operations;
 namespace Pinyon.Tests.Operations;
 
 /// <summary>Large values are read in place, and a reply copies only a bounded amount of small values.</summary>
+[Collection(typeof(RunsAlone))]
 public sealed class LargeValueTests : IAsyncDisposable
 {
     private const int Megabyte = 1 << 20;
@@ -34,7 +35,7 @@ public sealed class LargeValueTests : IAsyncDisposable
     {
         byte[] value = await SetAsync("k", Large);
         byte[] chunk = new byte[100_000];
-        long before = GC.GetAllocatedBytesForCurrentThread();
+        long before = Allocations.OnThisThread();
 
         CacheEntry entry = (await Group.OpenAsync("k", Token)).ShouldNotBeNull();
         await using Stream stream = entry.Stream.ShouldNotBeNull();
@@ -45,7 +46,7 @@ public sealed class LargeValueTests : IAsyncDisposable
         }
 
         stream.Position.ShouldBe(Large);
-        (GC.GetAllocatedBytesForCurrentThread() - before).ShouldBeLessThan(Megabyte);
+        (Allocations.OnThisThread() - before).ShouldBeLessThan(Megabyte);
     }
 
     [Fact]
@@ -185,11 +186,11 @@ public sealed class LargeValueTests : IAsyncDisposable
         byte[] value = RandomBytes(Large);
         await SendAsync(Set("warm", new ChunkedValueStream(RandomBytes(Large), 60_000)));
         PeerRequest request = Set("k", new ChunkedValueStream(value, 60_000));
-        long before = GC.GetAllocatedBytesForCurrentThread();
+        long before = Allocations.OnThisThread();
 
         using PeerReply reply = await SendAsync(request);
 
-        (GC.GetAllocatedBytesForCurrentThread() - before).ShouldBeLessThan(Megabyte);
+        (Allocations.OnThisThread() - before).ShouldBeLessThan(Megabyte);
         reply.Results.Single().Status.ShouldBe(PeerStatus.Stored);
         (await Group.GetAsync("k", Token)).ShouldNotBeNull().Bytes.ToArray().ShouldBe(value);
         await Group.RemoveByTagAsync("tag", Token);

@@ -9,6 +9,7 @@ namespace Pinyon.Tests.Operations;
 /// <summary>
 /// Tests the atomic updates of large values, which happen inside the store without an outside copy.
 /// </summary>
+[Collection(typeof(RunsAlone))]
 public sealed class LargeValueUpdateTests : IDisposable
 {
     private const int Large = 1_000_000;
@@ -62,14 +63,14 @@ public sealed class LargeValueUpdateTests : IDisposable
     {
         _entries.Apply(PeerOperation.Set, Item(RandomBytes(Large)));
         _entries.WriteRange("k", Large, new byte[10]);
-        long before = GC.GetAllocatedBytesForCurrentThread();
+        long before = Allocations.OnThisThread();
 
         for (int i = 1; i < 6; i++)
         {
             _entries.WriteRange("k", Large + (10 * i), new byte[10]).ShouldBe(WriteStatus.Stored);
         }
 
-        (GC.GetAllocatedBytesForCurrentThread() - before).ShouldBeLessThan(100_000);
+        (Allocations.OnThisThread() - before).ShouldBeLessThan(100_000);
     }
 
     [Fact]
@@ -102,11 +103,11 @@ public sealed class LargeValueUpdateTests : IDisposable
             new("k") { TimeToIdle = 80_000, Update = new(PeerUpdateKind.Idle) },
             new("k", TimeToLive: 20_000) { Update = new(PeerUpdateKind.ExpireAndIdle) },
         ];
-        long before = GC.GetAllocatedBytesForCurrentThread();
+        long before = Allocations.OnThisThread();
 
         foreach (PeerItem item in changes) _entries.Apply(PeerOperation.Update, item).Status.ShouldBe(PeerStatus.Found);
 
-        (GC.GetAllocatedBytesForCurrentThread() - before).ShouldBeLessThan(Large);
+        (Allocations.OnThisThread() - before).ShouldBeLessThan(Large);
         PeerResult changed = _entries.Apply(PeerOperation.Get, new PeerItem("k"));
         changed.TimeToLive.ShouldBeInRange(20_000, 20_001);
         changed.Value.Span.SequenceEqual(value).ShouldBeTrue();
@@ -118,11 +119,11 @@ public sealed class LargeValueUpdateTests : IDisposable
     public void An_increment_rejects_a_large_value_without_copying_it()
     {
         _entries.Apply(PeerOperation.Set, Item([.. Enumerable.Repeat((byte)'1', 9 * Large)], "tree"));
-        long before = GC.GetAllocatedBytesForCurrentThread();
+        long before = Allocations.OnThisThread();
 
         PeerResult result = Change(PeerUpdateKind.Increment, [], amount: 1);
 
-        (GC.GetAllocatedBytesForCurrentThread() - before).ShouldBeLessThan(Large);
+        (Allocations.OnThisThread() - before).ShouldBeLessThan(Large);
         result.Status.ShouldBe(PeerStatus.NotANumber);
     }
 

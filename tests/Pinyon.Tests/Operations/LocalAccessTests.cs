@@ -12,8 +12,7 @@ namespace Pinyon.Tests.Operations;
 
 /// <summary>Tests the synchronous reads and writes of <see cref="LocalAccessor"/>, and their use by groups.</summary>
 /// <remarks>The tests run alone, because another test's trace listener would make every request allocate.</remarks>
-[CollectionDefinition(DisableParallelization = true)]
-[Collection(typeof(LocalAccessTests))]
+[Collection(typeof(RunsAlone))]
 public sealed class LocalAccessTests
 {
     private static readonly CacheValue Nut = new("nut"u8.ToArray());
@@ -73,7 +72,7 @@ public sealed class LocalAccessTests
         for (int round = 0; round < 3; round++)
         {
             output.Clear();
-            long before = GC.GetAllocatedBytesForCurrentThread();
+            long before = Allocations.OnThisThread();
             isSynchronous &= owner.Local.TrySet(key.Bytes.Span, "pine"u8, timeToLive: 1000, out _);
 #pragma warning disable CA2012 // The calls must complete synchronously, so there is nothing to await.
             isSynchronous &= owner.CopyToAsync(key, output, token).IsCompletedSuccessfully;
@@ -81,7 +80,7 @@ public sealed class LocalAccessTests
             isSynchronous &= owner.SetAsync(key, Nut, token).IsCompletedSuccessfully;
             isSynchronous &= owner.RemoveAsync(key, token).IsCompletedSuccessfully;
 #pragma warning restore CA2012
-            allocated = GC.GetAllocatedBytesForCurrentThread() - before;
+            allocated = Allocations.OnThisThread() - before;
         }
 
         (isSynchronous, allocated, Encoding.ASCII.GetString(output.WrittenSpan)).ShouldBe((true, 0, "pinenut"));

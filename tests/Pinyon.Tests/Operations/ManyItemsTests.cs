@@ -7,6 +7,7 @@ namespace Pinyon.Tests.Operations;
 /// Tests requests with many items. Requests that return no values copy none, and requests stop when their caller
 /// cancels.
 /// </summary>
+[Collection(typeof(RunsAlone))]
 public sealed class ManyItemsTests : IAsyncDisposable
 {
     private const int Large = 2 << 20;
@@ -30,9 +31,9 @@ public sealed class ManyItemsTests : IAsyncDisposable
     {
         await Group.SetAsync("k", new CacheValue(new byte[Large]) { Tags = ["tree"] }, Token);
 
-        long before = GC.GetAllocatedBytesForCurrentThread();
+        long before = Allocations.OnThisThread();
         PeerReply reply = SendAtOnce(request, count: 200);
-        long allocated = GC.GetAllocatedBytesForCurrentThread() - before;
+        long allocated = Allocations.OnThisThread() - before;
 
         reply.Results.Length.ShouldBe(200);
         allocated.ShouldBeLessThan(2 * Large);
@@ -45,9 +46,9 @@ public sealed class ManyItemsTests : IAsyncDisposable
         await Group.SetAsync("k", value, Token);
         PeerItem item = new PeerItem("k", TimeToLive: 5000) with { Update = new PeerUpdate(PeerUpdateKind.Expire) };
 
-        long before = GC.GetAllocatedBytesForCurrentThread();
+        long before = Allocations.OnThisThread();
         PeerReply reply = AtOnce(Send(PeerOperation.Update, [item], Token));
-        long allocated = GC.GetAllocatedBytesForCurrentThread() - before;
+        long allocated = Allocations.OnThisThread() - before;
 
         reply.Results[0].Status.ShouldBe(PeerStatus.Found);
         allocated.ShouldBeLessThan(Large / 2);

@@ -3,6 +3,7 @@ using Pinyon.Routing;
 namespace Pinyon.Tests.Routing;
 
 /// <summary>Tests that the optimized slot assignment equals a plain slot-by-slot assignment.</summary>
+[Collection(typeof(RunsAlone))]
 public sealed class CappedRingTests
 {
     private const int VirtualNodes = 64;
@@ -37,11 +38,11 @@ public sealed class CappedRingTests
         // Some 9,000 tables without two members each: with a new array for each it was 300 MB.
         var table = new SlotTable(Clusters.Equal(100));
         table.MemberAt(slot: 0, rank: 2);
-        long before = GC.GetAllocatedBytesForCurrentThread();
+        long before = Allocations.OnThisThread();
 
         for (int slot = 0; slot < KeySlot.Count; slot++) table.MemberAt(slot, rank: 2);
 
-        (GC.GetAllocatedBytesForCurrentThread() - before).ShouldBeLessThan(30 << 20);
+        (Allocations.OnThisThread() - before).ShouldBeLessThan(30 << 20);
     }
 
     // The algorithm that CappedRing describes: in a fixed order, assign each slot to the first member clockwise that is

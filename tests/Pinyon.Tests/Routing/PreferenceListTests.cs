@@ -3,6 +3,7 @@ using Pinyon.Routing;
 namespace Pinyon.Tests.Routing;
 
 /// <summary>Tests the preference list of a slot, for clusters of any size and weights.</summary>
+[Collection(typeof(RunsAlone))]
 public sealed class PreferenceListTests(ITestOutputHelper output)
 {
     private const int Ranks = 3;
@@ -76,13 +77,13 @@ public sealed class PreferenceListTests(ITestOutputHelper output)
             output.WriteLine($"rank {rank}: {TimeProvider.System.GetElapsedTime(timeBefore).TotalMilliseconds:0} ms");
         }
 
-        long before = GC.GetAllocatedBytesForCurrentThread();
+        long before = Allocations.OnThisThread();
         for (int slot = 0; slot < KeySlot.Count; slot++)
         {
             table.MemberAt(slot, slot % (Ranks + 1));
         }
 
-        (GC.GetAllocatedBytesForCurrentThread() - before).ShouldBe(0, "found once for each table");
+        (Allocations.OnThisThread() - before).ShouldBe(0, "found once for each table");
     }
 
     private static string NameAt(SlotTable table, int slot, int rank) =>

@@ -2,6 +2,7 @@ using Pinyon.Routing;
 
 namespace Pinyon.Tests.Routing;
 
+[Collection(typeof(RunsAlone))]
 public sealed class SlotTableTests
 {
     [Fact]
@@ -16,11 +17,11 @@ public sealed class SlotTableTests
     public void A_table_of_many_heavily_weighted_members_uses_bounded_memory()
     {
         MembershipSnapshot members = Clusters.Weighted(500, _ => 100, "heavy-");
-        long before = GC.GetAllocatedBytesForCurrentThread();
+        long before = Allocations.OnThisThread();
 
         var table = new SlotTable(members);
 
-        (GC.GetAllocatedBytesForCurrentThread() - before).ShouldBeLessThan(50 << 20);
+        (Allocations.OnThisThread() - before).ShouldBeLessThan(50 << 20);
         table.SlotsByMember().ShouldAllBe(slots => slots > 0);
     }
 

@@ -3,6 +3,7 @@ using Pinyon.Text;
 
 namespace Pinyon.Tests.Text;
 
+[Collection(typeof(RunsAlone))]
 public sealed class StrictUtf8Tests
 {
     [Theory]
@@ -49,10 +50,10 @@ public sealed class StrictUtf8Tests
     {
         string text = new('p', 100);
         StrictUtf8.GetBytes(text);
-        long before = GC.GetAllocatedBytesForCurrentThread();
+        long before = Allocations.OnThisThread();
 
         byte[] bytes = StrictUtf8.GetBytes(text);
 
-        (GC.GetAllocatedBytesForCurrentThread() - before).ShouldBeLessThanOrEqualTo(bytes.Length + 32);
+        (Allocations.OnThisThread() - before).ShouldBeLessThanOrEqualTo(bytes.Length + 32);
     }
 }

@@ -5,6 +5,7 @@ using Pinyon.Transactions;
 namespace Pinyon.Tests.Transactions;
 
 /// <summary>Tests what a transaction reads and writes on a single node.</summary>
+[Collection(typeof(RunsAlone))]
 public sealed class TransactionViewTests : IAsyncDisposable
 {
     private readonly TestCluster _cluster = TestCluster.Of("a");
@@ -129,11 +130,11 @@ public sealed class TransactionViewTests : IAsyncDisposable
     {
         _group.TryRun("set k 1");
         for (int i = 0; i < 100; i++) Update();
-        long before = GC.GetAllocatedBytesForCurrentThread();
+        long before = Allocations.OnThisThread();
 
         for (int i = 0; i < 1000; i++) Update();
 
-        (GC.GetAllocatedBytesForCurrentThread() - before).ShouldBeLessThan(1000);
+        (Allocations.OnThisThread() - before).ShouldBeLessThan(1000);
 
         void Update()
         {

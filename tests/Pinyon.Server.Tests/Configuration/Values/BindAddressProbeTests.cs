@@ -5,8 +5,7 @@ using Pinyon.Server.Configuration.Values;
 namespace Pinyon.Server.Tests.Configuration.Values;
 
 /// <summary>Runs alone: a process that another test starts holds a copy of each socket for a moment.</summary>
-[CollectionDefinition(DisableParallelization = true)]
-[Collection(typeof(BindAddressProbeTests))]
+[Collection(typeof(RunsAlone))]
 public sealed class BindAddressProbeTests
 {
     [Fact]
