@@ -86,7 +86,6 @@ public sealed class JoinTests(ITestOutputHelper output)
         string[] flags = ["--join", AddressOf(stays), "--memory", "64MB"];
         await Task.WhenAll(stays.StartAsync(flags), hangs.StartAsync(flags));
         await ShouldSeeAsync(cluster, cluster.Nodes, "after the start");
-        await cluster.SettledAsync();
         Signals.Freeze(hangs.Process.Id);
         await using var next = ServerNode.Run(
             ["--name", hangs.Name, "--http", $"{Ports.Next()}", "--peer-listen", $"{Ports.Next()}", .. flags]);

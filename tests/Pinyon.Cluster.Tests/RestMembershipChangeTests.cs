@@ -75,7 +75,6 @@ public sealed class RestMembershipChangeTests
         }
 
         await Task.WhenAll(nodes.Select(node => cluster.SeesAsync(node, count)));
-        await cluster.SettledAsync(nodes);
     }
 
     private static async Task RepeatDuringAsync(Func<Task> change, Func<string, Task> runRound)

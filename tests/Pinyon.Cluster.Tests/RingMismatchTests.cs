@@ -14,6 +14,8 @@ public sealed class RingMismatchTests
     {
         await using var one = ServerNode.WithFreePorts("node1");
         await using var two = ServerNode.WithFreePorts("node2");
+        one.WaitsUntilReady = two.WaitsUntilReady = false; // They never agree on the slots to import.
+
         // Names decide the owners. "alias" has the address of node2 and "other" that of node1, so each node sends keys
         // to the other for which the other sees another owner, including itself under an unknown name.
         await Task.WhenAll(

@@ -9,6 +9,7 @@ public sealed class RingMismatchTests
         CancellationToken cancellation = TestContext.Current.CancellationToken;
         ServerNode[] nodes = [.. new[] { "node1", "node2", "node3" }.Select(ServerNode.WithFreePorts)];
         await using ServerNode one = nodes[0], two = nodes[1], three = nodes[2];
+        foreach (ServerNode node in nodes) node.WaitsUntilReady = false; // node1 gives no slots to an unlisted node.
         await Task.WhenAll(one.StartAsync([one, two]), two.StartAsync(nodes), three.StartAsync(nodes));
         using var client = new HttpClient();
 

@@ -21,7 +21,6 @@ public sealed class ClientTests : IAsyncLifetime
         ];
         foreach (ServerNode node in _cluster.Nodes) await node.StartAsync(flags);
         foreach (ServerNode node in _cluster.Nodes) await _cluster.SeesAsync(node, 2);
-        await _cluster.SettledAsync();
     }
 
     public ValueTask DisposeAsync() => _cluster.DisposeAsync();

@@ -72,7 +72,6 @@ public sealed class OutboundClientTests : IDisposable
         {
             string seeds = string.Join(',', servers.Select(each => each.Peer));
             await server.StartAsync("--join", seeds, "--memory", "64MB", "--peer-secret-file", SecretFile);
-            await cluster.SettledAsync([server]);
         }
 
         // No request may fail. Just after a key has changed its owner, L1 may lag by one read lease.

@@ -33,7 +33,6 @@ public sealed class OtlpTests
         await second.StartAsync("--join", first.Peer,
             "--otlp", $"http://127.0.0.1:{grpc}", "--otlp-protocol", "grpc", "--trace-sample-ratio", "1");
         await cluster.SeesAsync(first, 2);
-        await cluster.SettledAsync();
         using var client = new HttpClient { BaseAddress = first.Http };
         int key = 0;
         while (!(await client.GetStringAsync($"v1/groups/default/explain/secret{key}", Cancellation))

@@ -37,7 +37,6 @@ public sealed class SerializabilityTests
         await using var cluster = LocalCluster.WithFreePorts(nodes);
         int[] ports = [.. cluster.Nodes.Select(_ => Ports.Next())];
         await Task.WhenAll(Enumerable.Range(0, nodes).Select(StartAsync));
-        await cluster.SettledAsync(cluster.Nodes);
 
         await CheckAsync(ports, async () =>
         {
@@ -47,7 +46,6 @@ public sealed class SerializabilityTests
                 Signals.SendTerminate(process.Id);
                 await process.ExitAsync(Cancellation);
                 await StartAsync(index);
-                await cluster.SettledAsync(cluster.Nodes);
             }
         });
 
