@@ -3,6 +3,7 @@ using System.Net.Sockets;
 using Pinyon.Messages;
 using Pinyon.Peering.Tests.Hosting;
 using Pinyon.Testing.InProcess;
+using Pinyon.TestKit.Processes;
 
 namespace Pinyon.Peering.Tests;
 
@@ -147,10 +148,7 @@ public sealed class PeerTransportTests : IAsyncLifetime
     [Fact]
     public async Task A_closed_port_is_reported_as_unreachable_with_a_readable_message()
     {
-        using var reserved = new Socket(SocketType.Stream, ProtocolType.Tcp);
-        reserved.Bind(new IPEndPoint(IPAddress.Loopback, 0));
-        int port = ((IPEndPoint)reserved.LocalEndPoint!).Port;
-        if (OperatingSystem.IsMacOS()) reserved.Close(); // macOS ignores connections to a port that is only bound.
+        int port = Ports.Next();
 
         PeerException fault = await FailAsync(Connect(port), PeerRequests.Get("k"u8));
 
@@ -175,7 +173,7 @@ public sealed class PeerTransportTests : IAsyncLifetime
     [Fact]
     public async Task A_request_fails_as_unreachable_when_its_connection_closes()
     {
-        using var listener = new TcpListener(IPAddress.Loopback, 0);
+        using var listener = new TcpListener(IPAddress.Loopback, Ports.Next());
         listener.Start();
         int port = ((IPEndPoint)listener.LocalEndpoint).Port;
         Task<PeerException> failing = FailAsync(Connect(port), PeerRequests.Get("k"u8));

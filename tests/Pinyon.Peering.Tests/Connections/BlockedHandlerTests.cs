@@ -1,7 +1,6 @@
 using System.Collections.Concurrent;
 using Pinyon.Messages;
 using Pinyon.Peering.Tests.Hosting;
-using Pinyon.TestKit.Processes;
 
 namespace Pinyon.Peering.Tests.Connections;
 
@@ -26,7 +25,7 @@ public sealed class BlockedHandlerTests : IPeerHandler, IDisposable
     [Fact]
     public async Task A_ping_bypasses_a_blocked_request_while_other_requests_stay_in_order()
     {
-        await using PeerHost host = await PeerHost.StartAsync(this, port: Ports.Next());
+        await using PeerHost host = await PeerHost.StartAsync(this);
         using var transport = new PeerTransport(new PeeringOptions());
         IPeer peer = ((IPeerTransport)transport).Connect(new Member("node1", $"127.0.0.1:{host.Address.Port}"));
         string[] keys = ["block", .. Enumerable.Range(0, 100).Select(number => $"key{number}")];

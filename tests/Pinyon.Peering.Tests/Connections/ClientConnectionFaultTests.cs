@@ -4,6 +4,7 @@ using Pinyon.Messages;
 using Pinyon.Peering.Connections;
 using Pinyon.Peering.Connections.Sockets;
 using Pinyon.Peering.Tests.Hosting;
+using Pinyon.TestKit.Processes;
 
 namespace Pinyon.Peering.Tests.Connections;
 
@@ -14,7 +15,7 @@ public sealed class ClientConnectionFaultTests : IDisposable
     private static readonly TimeSpan LongTimeout = TimeSpan.FromSeconds(30);
     private static readonly PeerReply Reply = new(1, 2, [new PeerResult(PeerStatus.Found, "v"u8.ToArray())]);
 
-    private readonly TcpListener _owner = new(IPAddress.Loopback, 0);
+    private readonly TcpListener _owner = new(IPAddress.Loopback, Ports.Next());
     private readonly ReadLoopWatchdog _watchdog = new(TimeProvider.System);
     private Peer _connection;
     private volatile bool _hasThreads = true;

@@ -2,7 +2,6 @@ using System.Text;
 using Pinyon.Messages;
 using Pinyon.Peering.Tests.Hosting;
 using Pinyon.Testing.InProcess;
-using Pinyon.TestKit.Processes;
 
 namespace Pinyon.Peering.Tests.Connections;
 
@@ -22,7 +21,7 @@ public sealed class ClientConnectionTests : IAsyncLifetime
         _transport = new PeerTransport(new PeeringOptions { MaxMessageBytes = 1 << 20, TimeProvider = _time });
 
     public async ValueTask InitializeAsync() =>
-        _host = await PeerHost.StartAsync(_handler, port: Ports.Next());
+        _host = await PeerHost.StartAsync(_handler);
 
     public async ValueTask DisposeAsync()
     {

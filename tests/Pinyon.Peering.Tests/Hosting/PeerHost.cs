@@ -2,6 +2,7 @@ using System.Net;
 using Microsoft.Extensions.Logging;
 using Pinyon.Budgets;
 using Pinyon.Messages;
+using Pinyon.TestKit.Processes;
 
 namespace Pinyon.Peering.Tests.Hosting;
 
@@ -25,14 +26,14 @@ internal sealed class PeerHost : IAsyncDisposable
 
     /// <summary>Starts a peer port.</summary>
     public static async Task<PeerHost> StartAsync(
-        IPeerHandler handler, PeeringOptions? options = null, MessageBudgets? budgets = null, int port = 0)
+        IPeerHandler handler, PeeringOptions? options = null, MessageBudgets? budgets = null, int? port = null)
     {
         var log = new LogRecorder();
         var loggers = LoggerFactory.Create(logging => logging.AddProvider(log));
         var server = new PeerServer(
             handler,
             budgets ?? MessageBudgets.Unbounded,
-            new IPEndPoint(IPAddress.Loopback, port),
+            new IPEndPoint(IPAddress.Loopback, port ?? Ports.Next()),
             options ?? new PeeringOptions(),
             loggers)
         {

@@ -7,6 +7,7 @@ using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.Extensions.Time.Testing;
 using Pinyon.Server.Loaders;
+using Pinyon.TestKit.Processes;
 
 namespace Pinyon.Server.Tests.Loaders;
 
@@ -285,10 +286,7 @@ public sealed class HttpLoaderTests : IAsyncLifetime
     [Fact]
     public async Task A_load_fails_when_the_origin_refuses_the_connection()
     {
-        using var unused = new TcpListener(IPAddress.Loopback, 0);
-        unused.Start();
-        int port = ((IPEndPoint)unused.LocalEndpoint).Port;
-        unused.Stop();
+        int port = Ports.Next();
 
         LoadResult result = await LoadAsync("k", $"http://127.0.0.1:{port}");
 

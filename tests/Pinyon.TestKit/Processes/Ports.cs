@@ -4,6 +4,10 @@ using System.Net.Sockets;
 namespace Pinyon.TestKit.Processes;
 
 /// <summary>Finds free ports below the system's ephemeral port range.</summary>
+/// <remarks>
+/// No other test and no outgoing connection gets such a port, even while nothing listens on it. Port 0 is safe only for
+/// a listener that stays open for as long as its port is used.
+/// </remarks>
 internal static class Ports
 {
     private const int First = 20_000;

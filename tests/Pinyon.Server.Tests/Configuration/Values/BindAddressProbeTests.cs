@@ -1,6 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 using Pinyon.Server.Configuration.Values;
+using Pinyon.TestKit.Processes;
 
 namespace Pinyon.Server.Tests.Configuration.Values;
 
@@ -46,7 +47,7 @@ public sealed class BindAddressProbeTests
     [Fact]
     public async Task The_port_of_a_server_that_has_just_stopped_is_available()
     {
-        var listener = new TcpListener(IPAddress.Loopback, 0);
+        var listener = new TcpListener(IPAddress.Loopback, Ports.Next());
         listener.Start();
         var endPoint = (IPEndPoint)listener.LocalEndpoint;
         using (var client = new TcpClient())
