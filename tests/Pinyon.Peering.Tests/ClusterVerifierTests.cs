@@ -112,11 +112,10 @@ public sealed class ClusterVerifierTests : IDisposable
         server.ForeignNodes.Problem.ShouldBeNull();
     }
 
-    private PeeringOptions CreateOptions(string cluster, bool isEncrypted = false) => new()
+    private PeeringOptions CreateOptions(string cluster, bool isEncrypted = false) => TestPeering.Untimed with
     {
         Verifier = new ClusterVerifier(cluster, new ForeignNodeLog(_log, _time)),
         Identity = isEncrypted ? MemberFiles.WithSecret("n3", MemberFiles.Secret) : null,
-        ConnectTimeout = LongTimeout,
         TimeProvider = _time,
     };
 }

@@ -20,7 +20,7 @@ public sealed class DisposedPeerTests : IAsyncLifetime
     private PeerHost _host = null!;
     private IPeer _peer = null!;
 
-    public DisposedPeerTests() => _transport = new PeerTransport(new PeeringOptions
+    public DisposedPeerTests() => _transport = new PeerTransport(TestPeering.Untimed with
     {
         MaxMessageBytes = 4 << 20,
         MaxInFlightBytes = 4 * Quarter,

@@ -16,7 +16,7 @@ public sealed class LargeValueTests : IAsyncDisposable
 
     private static readonly Member A = new("a", "127.0.0.1:1");
 
-    private readonly PeerTransport _transport = new(new PeeringOptions());
+    private readonly PeerTransport _transport = new(TestPeering.Untimed);
     private readonly List<IAsyncDisposable> _started = [];
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;
@@ -111,7 +111,7 @@ public sealed class LargeValueTests : IAsyncDisposable
     {
         const int Slow = 40;   // 32 of them fit into the budget
         using var transport = new PeerTransport(
-            new PeeringOptions { MaxMessageBytes = 32 << 20, MaxInFlightBytes = 32 << 20 });
+            TestPeering.Untimed with { MaxMessageBytes = 32 << 20, MaxInFlightBytes = 32 << 20 });
         (PinyonNode ownerNode, Member owner) = await StartAsync("b");
         PinyonNode node = Start("a", transport, A, owner);
         CacheKey[] keys = [.. Keys().Where(key => node.GetOwner(key).Name == "b").Take(2)];

@@ -22,10 +22,9 @@ public sealed class MemberProbeTests : IPeerHandler
     [InlineData(false)]
     public async Task A_probe_returns_the_name_and_run_ID_of_a_member(bool isEncrypted)
     {
-        var options = new PeeringOptions
+        var options = TestPeering.Untimed with
         {
             Identity = isEncrypted ? MemberFiles.WithSecret("node1", MemberFiles.Secret) : null,
-            ConnectTimeout = TimeSpan.FromSeconds(30),
         };
         await using PeerHost host = await PeerHost.StartAsync(this, options);
         using var transport = new PeerTransport(options);
@@ -39,10 +38,10 @@ public sealed class MemberProbeTests : IPeerHandler
     [Fact]
     public async Task A_probe_returns_null_for_a_member_of_another_cluster()
     {
-        var options = new PeeringOptions { Identity = MemberFiles.WithSecret("node1", MemberFiles.Secret) };
+        var options = TestPeering.Untimed with { Identity = MemberFiles.WithSecret("node1", MemberFiles.Secret) };
         await using PeerHost host = await PeerHost.StartAsync(this, options);
         using var outsider = new PeerTransport(
-            new PeeringOptions { Identity = MemberFiles.WithSecret("node2", new string('7', 64)) });
+            TestPeering.Untimed with { Identity = MemberFiles.WithSecret("node2", new string('7', 64)) });
 
         (await outsider.ProbeAsync(new HostPort("127.0.0.1", host.Address.Port), Token)).ShouldBeNull();
     }
@@ -53,7 +52,7 @@ public sealed class MemberProbeTests : IPeerHandler
         using var frozen = new TcpListener(IPAddress.Loopback, 0);
         frozen.Start();
         var time = new FakeTimeProvider();
-        using var transport = new PeerTransport(new PeeringOptions { TimeProvider = time });
+        using var transport = new PeerTransport(TestPeering.Untimed with { TimeProvider = time });
         var address = new HostPort("127.0.0.1", ((IPEndPoint)frozen.LocalEndpoint).Port);
 
         Task<Member?> asked = transport.ProbeAsync(address, Token).AsTask();

@@ -25,8 +25,8 @@ public sealed class MembershipChurnTests : IAsyncLifetime
 
     private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(60);
 
-    private readonly PeerTransport _transport = new(new PeeringOptions());
-    private readonly PeerTransport _joinersTransport = new(new PeeringOptions());
+    private readonly PeerTransport _transport = new(TestPeering.RealTime);
+    private readonly PeerTransport _joinersTransport = new(TestPeering.RealTime);
     private MutableMembership _list = null!;
     private PeerHost _host = null!;
     private PeerHost _joinersHost = null!;
@@ -41,8 +41,8 @@ public sealed class MembershipChurnTests : IAsyncLifetime
         _list = new MutableMembership([new("a", $"127.0.0.1:{port}"), new("b", $"127.0.0.1:{joinersPort}")]);
         _node = Create("a", _transport);
         _joiner = Create("b", _joinersTransport);
-        _host = await PeerHost.StartAsync(_node.Handler, port: port);
-        _joinersHost = await PeerHost.StartAsync(_joiner.Handler, port: joinersPort);
+        _host = await PeerHost.StartAsync(_node.Handler, TestPeering.RealTime, port: port);
+        _joinersHost = await PeerHost.StartAsync(_joiner.Handler, TestPeering.RealTime, port: joinersPort);
         await _node.JoinAsync(Token);
         await _joiner.JoinAsync(Token);
     }

@@ -18,7 +18,7 @@ public sealed class MessageBudgetsTests : IAsyncLifetime
     private const long Quarter = 2 << 20;
 
     private static readonly TimeSpan LongTimeout = TimeSpan.FromSeconds(30);
-    private static readonly PeeringOptions Options = new()
+    private static readonly PeeringOptions Options = TestPeering.Untimed with
     {
         MaxMessageBytes = 4 << 20,
         MaxInFlightBytes = 4 * Quarter,
@@ -35,7 +35,7 @@ public sealed class MessageBudgetsTests : IAsyncLifetime
     public MessageBudgetsTests()
     {
         // Both clocks are stopped, because a budget aborts a transfer that stalls for a second while others wait.
-        _transport = new PeerTransport(Options with { TimeProvider = new ManualTimeProvider() });
+        _transport = new PeerTransport(Options);
         _ownersTransport = new PeerTransport(Options with { TimeProvider = _ownersTime });
         _owner = new PinyonNode(new PinyonNodeOptions
         {

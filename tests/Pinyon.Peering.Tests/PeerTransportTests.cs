@@ -2,7 +2,6 @@ using System.Net;
 using System.Net.Sockets;
 using Pinyon.Messages;
 using Pinyon.Peering.Tests.Hosting;
-using Pinyon.Testing.InProcess;
 using Pinyon.TestKit.Processes;
 
 namespace Pinyon.Peering.Tests;
@@ -21,7 +20,7 @@ public sealed class PeerTransportTests : IAsyncLifetime
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     public async ValueTask InitializeAsync() => _host = await PeerHost.StartAsync(
-        _handler, new PeeringOptions { MaxMessageBytes = 64 << 20 });
+        _handler, TestPeering.Untimed with { MaxMessageBytes = 64 << 20 });
 
     public async ValueTask DisposeAsync()
     {
@@ -163,7 +162,7 @@ public sealed class PeerTransportTests : IAsyncLifetime
         using var frozen = new TcpListener(IPAddress.Loopback, 0);
         frozen.Start();
         int port = ((IPEndPoint)frozen.LocalEndpoint).Port;
-        using var realTime = new PeerTransport(new PeeringOptions());
+        using var realTime = new PeerTransport(TestPeering.RealTime);
 
         PeerException fault = await FailAsync(Connect(port, realTime), PeerRequests.Get("k"u8));
 
@@ -214,15 +213,14 @@ public sealed class PeerTransportTests : IAsyncLifetime
     [InlineData(2 * 86_400, 1)]
     public void An_option_with_a_limit_out_of_range_is_rejected(int seconds, int bytes) =>
         Should.Throw<ArgumentOutOfRangeException>(
-            () => new PeerTransport(new PeeringOptions
+            () => new PeerTransport(TestPeering.Untimed with
             {
                 ConnectTimeout = TimeSpan.FromSeconds(seconds),
                 MaxMessageBytes = bytes,
             }));
 
-    // The clock is stopped, so that a stalled server thread cannot trip the one-second keep-alive.
     private static PeerTransport CreateTransport(int maxMessageBytes) =>
-        new(new PeeringOptions { MaxMessageBytes = maxMessageBytes, TimeProvider = new ManualTimeProvider() });
+        new(TestPeering.Untimed with { MaxMessageBytes = maxMessageBytes });
 
     private IPeer Connect(int port, PeerTransport? transport = null) =>
         ((IPeerTransport)(transport ?? _transport)).Connect(new Member("node2", $"127.0.0.1:{port}"));

@@ -27,6 +27,13 @@ public static class Tier
         Assert.Skip(message);
     }
 
+    /// <summary>Fails a test of the fast tier, which must not depend on timeouts that run in real time.</summary>
+    public static void RequireRealTime()
+    {
+        IReadOnlyCollection<string>? tiers = TestContext.Current.Test?.Traits.GetValueOrDefault("Tier");
+        if (tiers is null || tiers.Contains("fast")) Assert.Fail("A test with real timeouts needs a Tier trait.");
+    }
+
     /// <summary>Requires a program, given as an absolute path or a name in <c>PATH</c>.</summary>
     /// <returns>The path of the program.</returns>
     public static string RequireProgram(string program)

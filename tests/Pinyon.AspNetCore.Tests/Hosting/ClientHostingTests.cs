@@ -84,7 +84,7 @@ public sealed class ClientHostingTests : IDisposable
     public async Task A_client_beyond_the_limit_is_refused_until_another_disconnects()
     {
         using var server = new Application(
-            pinyon => pinyon.Services.AddSingleton(new PeeringOptions { MaxConnections = 12 }),
+            pinyon => pinyon.Services.AddSingleton(TestPeering.RealTime with { MaxConnections = 12 }),
             $"Pinyon:PeerEndpoint={_address}");
         await server.StartAsync();
         List<Application> clients = [];

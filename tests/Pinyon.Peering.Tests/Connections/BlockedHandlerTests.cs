@@ -25,8 +25,8 @@ public sealed class BlockedHandlerTests : IPeerHandler, IDisposable
     [Fact]
     public async Task A_ping_bypasses_a_blocked_request_while_other_requests_stay_in_order()
     {
-        await using PeerHost host = await PeerHost.StartAsync(this);
-        using var transport = new PeerTransport(new PeeringOptions());
+        await using PeerHost host = await PeerHost.StartAsync(this, TestPeering.RealTime);
+        using var transport = new PeerTransport(TestPeering.RealTime);
         IPeer peer = ((IPeerTransport)transport).Connect(new Member("node1", $"127.0.0.1:{host.Address.Port}"));
         string[] keys = ["block", .. Enumerable.Range(0, 100).Select(number => $"key{number}")];
         for (int round = 0; round < 2; round++)

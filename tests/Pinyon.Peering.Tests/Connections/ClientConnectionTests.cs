@@ -16,9 +16,8 @@ public sealed class ClientConnectionTests : IAsyncLifetime
     private readonly PeerTransport _transport;
     private PeerHost _host = null!;
 
-    // The clock is stopped, so that a stalled server thread cannot trip the one-second keep-alive.
     public ClientConnectionTests() =>
-        _transport = new PeerTransport(new PeeringOptions { MaxMessageBytes = 1 << 20, TimeProvider = _time });
+        _transport = new PeerTransport(TestPeering.Untimed with { MaxMessageBytes = 1 << 20, TimeProvider = _time });
 
     public async ValueTask InitializeAsync() =>
         _host = await PeerHost.StartAsync(_handler);

@@ -98,7 +98,7 @@ public sealed class IdleConnectionTests : IAsyncDisposable
         _listener = new PeerListener(
             new IPEndPoint(IPAddress.Loopback, 0),
             new PeerPortContext(_handler, NullLogger.Instance, TimeProvider.System),
-            new PeeringOptions { Identity = CreateIdentity("node1") },
+            TestPeering.RealTime with { Identity = CreateIdentity("node1") },
             isMember: static _ => true)
         {
             StartThread = _serverThreads.Start,

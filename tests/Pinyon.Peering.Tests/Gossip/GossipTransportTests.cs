@@ -64,7 +64,7 @@ public sealed class GossipTransportTests
     public async Task Gossip_arrives_over_the_regular_peer_connection()
     {
         await using GossipingNode one = await GossipingNode.StartAsync("one", [], []);
-        using var transport = new PeerTransport(new PeeringOptions { TimeProvider = new ManualTimeProvider() });
+        using var transport = new PeerTransport(TestPeering.Untimed);
         using var peer = (Peer)((IPeerTransport)transport).Connect(new Member("one", one.Address.ToString()));
 
         peer.SendGossip(Hello("by peer connection"));
@@ -117,7 +117,7 @@ public sealed class GossipTransportTests
         silent.Listen(2 * GossipClient.MaxConcurrentSends);
         var address = new HostPort("127.0.0.1", ((IPEndPoint)silent.LocalEndPoint!).Port);
         var time = new ManualTimeProvider();
-        var client = new GossipClient(new PeeringOptions { TimeProvider = time }, _ => null);
+        var client = new GossipClient(TestPeering.Untimed with { TimeProvider = time }, _ => null);
 
         List<Task> toUnknownMembers = Send(new GossipPeer(address, "stranger", 1));
         List<Task> toSeeds = Send(new GossipPeer(address));
@@ -141,7 +141,7 @@ public sealed class GossipTransportTests
     /// Creates a client with a stopped clock, because on a busy machine a message may exceed the one-second timeout.
     /// </summary>
     private static GossipClient ClientWithoutTimeLimit(PeerIdentity? identity = null) =>
-        new(new PeeringOptions { Identity = identity, TimeProvider = new ManualTimeProvider() }, _ => null);
+        new(TestPeering.Untimed with { Identity = identity }, _ => null);
 
     /// <summary>Encodes a gossip message with which a new member joins and reports itself as alive.</summary>
     private static byte[] Hello(string name = "new")
@@ -164,7 +164,7 @@ public sealed class GossipTransportTests
         private GossipingNode(
             string name, IReadOnlyList<HostPort> seeds, PeerIdentity? identity, IPAddress address)
         {
-            var options = new PeeringOptions { Identity = identity, InsecurePeers = true };
+            var options = TestPeering.Untimed with { Identity = identity, InsecurePeers = true };
             var loggers = LoggerFactory.Create(logging => logging.AddProvider(Log));
             Address = new HostPort("127.0.0.1", Pinyon.TestKit.Processes.Ports.Next());
             _transport = new PeerTransport(options);

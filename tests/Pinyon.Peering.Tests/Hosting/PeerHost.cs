@@ -34,7 +34,7 @@ internal sealed class PeerHost : IAsyncDisposable
             handler,
             budgets ?? MessageBudgets.Unbounded,
             new IPEndPoint(IPAddress.Loopback, port ?? Ports.Next()),
-            options ?? new PeeringOptions(),
+            options ?? TestPeering.Untimed,
             loggers)
         {
             Members = static () => [new Member("test", "127.0.0.1:1")], // makes the test client a known member

@@ -205,7 +205,7 @@ public sealed class PeerIdentityTests : IAsyncLifetime
     }
 
     private async Task StartAsync(PeerIdentity identity) =>
-        _host = await PeerHost.StartAsync(_handler, new PeeringOptions { Identity = identity });
+        _host = await PeerHost.StartAsync(_handler, TestPeering.Untimed with { Identity = identity });
 
     private PeerIdentity BeginWithSecret(MemberFiles files, string name)
     {
@@ -220,7 +220,7 @@ public sealed class PeerIdentityTests : IAsyncLifetime
     }
 
     private static PeerTransport CreateTransport(PeerIdentity identity) =>
-        new(new() { Identity = identity, ConnectTimeout = LongTimeout, TimeProvider = new ManualTimeProvider() });
+        new(TestPeering.Untimed with { Identity = identity });
 
     private IPeer Connect(PeerTransport transport) =>
         ((IPeerTransport)transport).Connect(new Member("node1", _host!.Address.Authority));

@@ -3,7 +3,6 @@ using System.Net.Sockets;
 using System.Security.Authentication;
 using Pinyon.Messages;
 using Pinyon.Peering.Tests.Hosting;
-using Pinyon.Testing.InProcess;
 
 #pragma warning disable CA5398 // These tests are about specific versions.
 
@@ -110,7 +109,7 @@ public sealed class TlsVersionTests
     }
 
     private static PeerTransport CreateTransport(PeerIdentity identity) =>
-        new(new() { Identity = identity, ConnectTimeout = LongTimeout, TimeProvider = new ManualTimeProvider() });
+        new(TestPeering.Untimed with { Identity = identity });
 
     private static async Task<PeerReply> SendAsync(IPeerTransport transport, PeerHost host)
     {
@@ -120,5 +119,5 @@ public sealed class TlsVersionTests
     }
 
     private async Task<PeerHost> StartAsync(PeerIdentity identity) =>
-        await PeerHost.StartAsync(_handler, new PeeringOptions { Identity = identity });
+        await PeerHost.StartAsync(_handler, TestPeering.Untimed with { Identity = identity });
 }

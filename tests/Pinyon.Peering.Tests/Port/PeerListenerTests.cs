@@ -37,7 +37,7 @@ public sealed class PeerListenerTests
         PeerIdentity? asker = isEncrypted ? MemberFiles.WithSecret("node2", MemberFiles.Secret) : null;
         var time = new ManualTimeProvider(); // the unauthenticated connections never time out
         await using PeerHost host = await PeerHost.StartAsync(
-            new RecordingPeerHandler(), new PeeringOptions { Identity = owner, TimeProvider = time });
+            new RecordingPeerHandler(), TestPeering.Untimed with { Identity = owner, TimeProvider = time });
         List<Socket> unauthenticated = [];
         try
         {
@@ -57,7 +57,7 @@ public sealed class PeerListenerTests
     public async Task A_connection_beyond_the_limit_closes_the_oldest_connection(string said)
     {
         await using PeerHost host = await PeerHost.StartAsync(
-            new RecordingPeerHandler(), new PeeringOptions { MaxConnections = 3 });
+            new RecordingPeerHandler(), TestPeering.Untimed with { MaxConnections = 3 });
         using var first = new RawPeerConnection(await ConnectAsync(host, said));
         // waits until it holds a permit
         if (said.Length > 0) await first.Socket.ReceiveAsync(new byte[1], SocketFlags.Peek, Token);
@@ -78,7 +78,7 @@ public sealed class PeerListenerTests
     {
         var time = new FailingTime();
         await using PeerHost host = await PeerHost.StartAsync(
-            new RecordingPeerHandler(), new PeeringOptions { TimeProvider = time });
+            new RecordingPeerHandler(), TestPeering.Untimed with { TimeProvider = time });
         byte[] hello = new HelloMessage(PeerHello.Unknown).ToBytes();
 
         time.FailsNext = true;
@@ -122,7 +122,7 @@ public sealed class PeerListenerTests
         await using var peerListener = new PeerListener(
             new IPEndPoint(IPAddress.Loopback, 0),
             port,
-            new PeeringOptions(),
+            TestPeering.Untimed,
             isMember: from => ((IPEndPoint)from!).Port == Volatile.Read(ref memberPort))
         {
             StartThread = StartThread,
@@ -165,10 +165,9 @@ public sealed class PeerListenerTests
     {
         // On a busy machine, the port needs more than a second to accept the earlier unauthenticated connections.
         using var transport = new PeerTransport(
-            new PeeringOptions
+            TestPeering.Untimed with
             {
                 Identity = identity,
-                ConnectTimeout = LongTimeout,
                 TimeProvider = new ManualTimeProvider()
             });
         using IPeer peer = ((IPeerTransport)transport).Connect(new Member("node1", host.Address.Authority));

@@ -238,7 +238,7 @@ public sealed class GrpcTunnelTests : IAsyncDisposable
     private PeeringOptions CreateOptions(string name, bool usesGrpc = true, bool usesTls = false)
     {
         if (usesGrpc) _tunnels.Add(new GrpcTunnel(windowBytes: 128 << 10, _time));
-        return new PeeringOptions
+        return TestPeering.Untimed with
         {
             Tunnel = usesGrpc ? _tunnels[^1] : null,
             Identity = usesTls ? PeerIdentity.FromSecret(name, WriteSecret(name, "00"), time: _fileTime) : null,
