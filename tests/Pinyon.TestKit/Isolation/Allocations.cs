@@ -2,7 +2,7 @@ using Xunit.v3;
 
 namespace Pinyon.TestKit.Isolation;
 
-/// <summary>Reads the counters of allocated bytes, and fails a test that is not in <see cref="RunsAlone"/>.</summary>
+/// <summary>Reads the counters of allocated bytes, and fails a test that is not in <c>RunsAlone</c>.</summary>
 /// <remarks>
 /// Other tests change even one thread's count: they empty shared pools and caches, and attach telemetry listeners.
 /// </remarks>
