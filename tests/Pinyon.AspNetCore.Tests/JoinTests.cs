@@ -14,6 +14,7 @@ public sealed class JoinTests
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Fact]
+    [Trait("Tier", "integration")]
     public async Task A_host_joins_the_cluster_on_start_and_leaves_on_stop()
     {
         int[] ports = [Ports.Next(), Ports.Next()];
@@ -31,6 +32,7 @@ public sealed class JoinTests
     }
 
     [Fact]
+    [Trait("Tier", "integration")]
     public async Task A_host_with_a_duplicate_node_name_does_not_start()
     {
         int[] ports = [Ports.Next(), Ports.Next()];
@@ -44,6 +46,7 @@ public sealed class JoinTests
     }
 
     [Fact]
+    [Trait("Tier", "integration")]
     public async Task A_host_whose_startup_fails_after_joining_migrates_its_entries_back()
     {
         int[] ports = [Ports.Next(), Ports.Next()];
@@ -61,6 +64,7 @@ public sealed class JoinTests
     }
 
     [Fact]
+    [Trait("Tier", "integration")]
     public async Task A_second_stop_waits_for_the_leave_that_is_in_progress()
     {
         int[] ports = [Ports.Next(), Ports.Next()];

@@ -72,6 +72,7 @@ public sealed class PeerEndpointTests
     }
 
     [Fact]
+    [Trait("Tier", "integration")]
     public async Task Two_nodes_in_one_process_share_their_entries()
     {
         int[] ports = [Ports.Next(), Ports.Next()];
@@ -115,8 +116,9 @@ public sealed class PeerEndpointTests
     }
 
     [Theory]
+    [Trait("Tier", "integration")]
     [InlineData("127.0.0.1")]
-    [InlineData("::1", Traits = ["Tier", "integration"])]   // not every machine has IPv6
+    [InlineData("::1")]
     public async Task The_peer_port_listens_on_all_addresses_by_default(string address)
     {
         Assert.SkipUnless(

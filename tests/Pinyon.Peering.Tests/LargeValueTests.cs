@@ -1,5 +1,6 @@
 using Pinyon.Budgets;
 using Pinyon.Peering.Tests.Hosting;
+using Pinyon.Testing.InProcess;
 
 namespace Pinyon.Peering.Tests;
 
@@ -111,7 +112,7 @@ public sealed class LargeValueTests : IAsyncDisposable
     {
         const int Slow = 40;   // 32 of them fit into the budget
         using var transport = new PeerTransport(
-            TestPeering.Untimed with { MaxMessageBytes = 32 << 20, MaxInFlightBytes = 32 << 20 });
+            TestPeering.RealTime with { MaxMessageBytes = 32 << 20, MaxInFlightBytes = 32 << 20 });
         (PinyonNode ownerNode, Member owner) = await StartAsync("b");
         PinyonNode node = Start("a", transport, A, owner);
         CacheKey[] keys = [.. Keys().Where(key => node.GetOwner(key).Name == "b").Take(2)];
@@ -187,6 +188,7 @@ public sealed class LargeValueTests : IAsyncDisposable
             Membership = new StaticMembership(members),
             Transport = transport,
             MemoryBytes = 128 << 20,
+            TimeProvider = new ManualTimeProvider(),
             RequestTimeout = TimeSpan.FromSeconds(20),
             Groups =
             [

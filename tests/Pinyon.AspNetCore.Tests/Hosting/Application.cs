@@ -43,6 +43,7 @@ internal sealed class Application : ILogger, ILoggerProvider
     /// </summary>
     public static async Task ShouldFormAClusterAsync(params Application[] all)
     {
+        Tier.RequireRealTime();
         await Task.WhenAll(all.Select(each => Task.Run(each.StartAsync, Token)));
         await Wait.UntilAsync(() => all.All(each => each.Node.Members.Length >= all.Length && each.IsReady));
 

@@ -48,6 +48,7 @@ public sealed class CallerContextTests
         });
 
     [Theory]
+    [Trait("Tier", "integration")]
     [InlineData("dispatcher")]
     [InlineData("scheduler")]
     public Task Every_async_method_completes_on_a_blocked_synchronization_context(string context) =>

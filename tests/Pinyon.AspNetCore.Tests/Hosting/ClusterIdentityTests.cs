@@ -10,6 +10,7 @@ public sealed class ClusterIdentityTests
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Theory]
+    [Trait("Tier", "integration")]
     [InlineData("billing", "belongs to cluster 'billing', not 'shop'")]
     [InlineData("shop", "belongs to another cluster with the same name")]
     public async Task A_listed_address_that_belongs_to_another_cluster_is_bypassed(string otherCluster, string reason)
@@ -31,6 +32,7 @@ public sealed class ClusterIdentityTests
     }
 
     [Fact]
+    [Trait("Tier", "integration")]
     public async Task A_listed_address_that_belongs_to_a_gossip_node_is_bypassed()
     {
         string reused = $"127.0.0.1:{Ports.Next()}";

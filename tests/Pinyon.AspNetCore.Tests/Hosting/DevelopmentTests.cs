@@ -11,6 +11,7 @@ public sealed class DevelopmentTests : IDisposable
     private readonly DirectoryInfo _root = Directory.CreateTempSubdirectory("pinyon-app-");
 
     [Fact]
+    [Trait("Tier", "integration")]
     public async Task Instances_of_one_application_started_at_once_cluster_on_loopback()
     {
         using Application a = Developed(), b = Developed(), c = Developed();
@@ -33,6 +34,7 @@ public sealed class DevelopmentTests : IDisposable
     }
 
     [Fact]
+    [Trait("Tier", "integration")]
     public async Task Applications_with_the_same_local_cluster_name_join_in_any_environment()
     {
         string[] settings = ["Pinyon:JoinLocal=true", $"Pinyon:ClusterName={_root.Name}"];

@@ -46,6 +46,7 @@ public sealed class LifecycleTests
     }
 
     [Fact]
+    [Trait("Tier", "integration")]
     public async Task A_host_that_never_started_migrates_its_entries_when_disposed()
     {
         using Application first = Member(0, "gossip");
@@ -61,6 +62,7 @@ public sealed class LifecycleTests
     }
 
     [Fact]
+    [Trait("Tier", "integration")]
     public async Task A_node_that_was_resolved_but_not_started_joins_on_its_first_request()
     {
         using Application first = Member(0, "gossip");
@@ -165,6 +167,7 @@ public sealed class LifecycleTests
     }
 
     [Fact]
+    [Trait("Tier", "integration")]
     public async Task Closing_a_value_stream_early_logs_no_exception_at_the_owner()
     {
         using Application owner = Member(0, "static", settings: "Pinyon:MemoryBytes=128MB");

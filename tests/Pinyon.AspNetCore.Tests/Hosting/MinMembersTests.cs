@@ -9,6 +9,7 @@ namespace Pinyon.AspNetCore.Tests.Hosting;
 public sealed class MinMembersTests
 {
     [Fact]
+    [Trait("Tier", "integration")]
     public async Task A_node_reports_a_problem_until_enough_members_have_joined()
     {
         string seed = $"127.0.0.1:{Ports.Next()}";
@@ -23,6 +24,7 @@ public sealed class MinMembersTests
     }
 
     [Fact]
+    [Trait("Tier", "integration")]
     public async Task A_listed_member_that_is_down_does_not_count_toward_the_minimum()
     {
         string members = $"Pinyon:Members=a=127.0.0.1:{Ports.Next()},b=127.0.0.1:{Ports.Next()}";

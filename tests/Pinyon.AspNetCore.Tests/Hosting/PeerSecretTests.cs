@@ -14,6 +14,7 @@ public sealed class PeerSecretTests
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Theory]
+    [Trait("Tier", "integration")]
     [InlineData(Old, Old, true)]
     [InlineData($"{Old},{New}", $"{New}, {Old}", true)]
     [InlineData(Old, New, false)]

@@ -9,6 +9,7 @@ public sealed class PinyonHostTests
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Fact]
+    [Trait("Tier", "integration")]
     public async Task Disposing_a_host_migrates_its_entries_to_the_remaining_member()
     {
         string[] members = [$"a=127.0.0.1:{Ports.Next()}", $"b=127.0.0.1:{Ports.Next()}"];

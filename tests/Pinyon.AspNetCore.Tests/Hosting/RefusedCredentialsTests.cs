@@ -6,6 +6,7 @@ using Pinyon.TestKit.Processes;
 namespace Pinyon.AspNetCore.Tests.Hosting;
 
 /// <summary>Tests a node that starts with other peer credentials than the running members.</summary>
+[Trait("Tier", "integration")]
 public sealed class RefusedCredentialsTests : IDisposable
 {
     private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("pinyon");
@@ -36,7 +37,6 @@ public sealed class RefusedCredentialsTests : IDisposable
     }
 
     [Theory]
-    [Trait("Tier", "integration")]
     [InlineData("Seeds")]
     [InlineData("Dns")]
     public async Task A_node_joins_without_a_restart_once_its_secret_is_corrected(string option)

@@ -46,6 +46,7 @@ public sealed class TestClockTests
     }
 
     [Fact]
+    [Trait("Tier", "integration")]
     public async Task A_cluster_on_a_manual_clock_forms_and_expires_idle_near_cache_entries()
     {
         var time = new TimerlessClock();

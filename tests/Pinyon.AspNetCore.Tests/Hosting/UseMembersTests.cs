@@ -14,6 +14,7 @@ public sealed class UseMembersTests
     private readonly string[] _at = [$"127.0.0.1:{Ports.Next()}", $"127.0.0.1:{Ports.Next()}"];
 
     [Fact]
+    [Trait("Tier", "integration")]
     public async Task Two_members_that_call_UseStatic_form_a_cluster()
     {
         string[] list = [$"a={_at[0]}", $"b={_at[1]}"];
@@ -24,6 +25,7 @@ public sealed class UseMembersTests
     }
 
     [Fact]
+    [Trait("Tier", "integration")]
     public async Task UseGossip_and_the_Seeds_setting_form_one_cluster()
     {
         using Application a = At(0, pinyon => pinyon.UseGossip(_at));
@@ -33,6 +35,7 @@ public sealed class UseMembersTests
     }
 
     [Fact]
+    [Trait("Tier", "integration")]
     public async Task UseDns_and_the_Dns_setting_form_one_cluster()
     {
         using Application a = At(0, pinyon => pinyon.UseDns(_at[1]));

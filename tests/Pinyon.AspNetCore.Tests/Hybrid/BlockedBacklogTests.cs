@@ -34,7 +34,6 @@ public sealed class BlockedBacklogTests
         await using WebApplication writingApp = Build(0, ports);
         await using WebApplication readingApp = Build(1, ports);
         await Task.WhenAll(writingApp.StartAsync(Token), readingApp.StartAsync(Token));
-        await WaitForAllMembersAsync(writingApp, readingApp);
         var writer = writingApp.Services.GetRequiredService<HybridCache>();
         var reader = readingApp.Services.GetRequiredService<PinyonHybridCache>();
         string[] keys = [.. Instances.KeysOf(writingApp, Owner).Take(2)];

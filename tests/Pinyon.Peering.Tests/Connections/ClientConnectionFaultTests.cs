@@ -4,6 +4,7 @@ using Pinyon.Messages;
 using Pinyon.Peering.Connections;
 using Pinyon.Peering.Connections.Sockets;
 using Pinyon.Peering.Tests.Hosting;
+using Pinyon.Testing.InProcess;
 using Pinyon.TestKit.Processes;
 
 namespace Pinyon.Peering.Tests.Connections;
@@ -23,7 +24,7 @@ public sealed class ClientConnectionFaultTests : IDisposable
     public ClientConnectionFaultTests()
     {
         _owner.Start();
-        _connection = Connect(new PeerConnectionOptions { KeepAliveTimeout = Timeout.InfiniteTimeSpan });
+        _connection = Connect(new PeerConnectionOptions { Time = new ManualTimeProvider() });
     }
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;
@@ -136,6 +137,7 @@ public sealed class ClientConnectionFaultTests : IDisposable
     }
 
     [Fact]
+    [Trait("Tier", "integration")]
     public async Task A_request_fails_unsent_if_the_member_never_sends_its_hello()
     {
         _connection.Dispose();
@@ -291,7 +293,7 @@ public sealed class ClientConnectionFaultTests : IDisposable
     {
         Task<PeerReply> first = SendAsync();
         using RawPeerConnection owner = await RawPeerConnection.AcceptAsync(_owner);
-        using Peer connection = Connect(new PeerConnectionOptions { KeepAliveTimeout = Timeout.InfiniteTimeSpan });
+        using Peer connection = Connect(new PeerConnectionOptions { Time = new ManualTimeProvider() });
         PeerRequest large = PeerRequests.Set("k"u8, new byte[60 << 10]);
 
         var asked = new List<Task<PeerReply>>();

@@ -3,6 +3,7 @@ using Pinyon.Messages;
 using Pinyon.Peering.Connections;
 using Pinyon.Peering.Connections.Serving;
 using Pinyon.Peering.Tests.Hosting;
+using Pinyon.TestKit;
 
 namespace Pinyon.Peering.Tests.Connections;
 
@@ -68,7 +69,7 @@ public sealed class PeerRequestLimiterTests : IAsyncLifetime
 
         await _client.SendAsync(RawPeerConnection.Frame(7, FrameType.Cancel));
 
-        await EventuallyAsync(() => _handler.Waiting == PeerRequestLimiter.MaxLoads - 1);
+        await Wait.UntilAsync(() => _handler.Waiting == PeerRequestLimiter.MaxLoads - 1);
         uint call = 100_000;
         do
         {
@@ -91,7 +92,7 @@ public sealed class PeerRequestLimiterTests : IAsyncLifetime
 
         _client.Dispose();
 
-        await EventuallyAsync(() => _handler.Waiting == 0);
+        await Wait.UntilAsync(() => _handler.Waiting == 0);
     }
 
     [Fact]
@@ -107,7 +108,7 @@ public sealed class PeerRequestLimiterTests : IAsyncLifetime
         using RawPeerConnection other = await ConnectAsync();
         await other.SendAsync(RawPeerConnection.Frame(1, Revoke));
         await other.ReadAsync();
-        await EventuallyAsync(() => _host.Port.BufferedBytes > RequestServer.MaxUnreadBytes / 2);
+        await Wait.UntilAsync(() => _host.Port.BufferedBytes > RequestServer.MaxUnreadBytes / 2);
 
         for (int replies = 0; replies <= Count;)
         {
@@ -123,16 +124,19 @@ public sealed class PeerRequestLimiterTests : IAsyncLifetime
     [Trait("Tier", "integration")]
     public async Task A_client_that_never_reads_is_closed_at_the_write_timeout_or_buffer_limit()
     {
+        await using PeerHost host = await PeerHost.StartAsync(new RecordingPeerHandler(), TestPeering.RealTime);
+        using RawPeerConnection client =
+            await RawPeerConnection.ConnectAsync(host.Address, new HelloMessage(PeerHello.Unknown));
         byte[] pings = [.. Numbers(10_000).SelectMany(call => RawPeerConnection.Frame(call, FrameType.Ping))];
 
         async Task FloodAsync()
         {
-            while (true) await _client.SendAsync(pings);
+            while (true) await client.SendAsync(pings);
         }
 
         await Should.ThrowAsync<SocketException>(FloodAsync().WaitAsync(TimeSpan.FromMinutes(1), Token));
 
-        _host.Warnings.ShouldContain(line => line.Contains("does not read") || line.Contains("total buffer limit"));
+        host.Warnings.ShouldContain(line => line.Contains("does not read") || line.Contains("total buffer limit"));
     }
 
     [Fact]
@@ -156,7 +160,7 @@ public sealed class PeerRequestLimiterTests : IAsyncLifetime
                 }
             }
 
-            await EventuallyAsync(() => _host.Warnings.Any(line => line.Contains("total buffer limit")));
+            await Wait.UntilAsync(() => _host.Warnings.Any(line => line.Contains("total buffer limit")));
             await _client.SendAsync(RawPeerConnection.Frame(1, Revoke));
             await _client.ReadReplyAsync(1);
         }
@@ -167,15 +171,6 @@ public sealed class PeerRequestLimiterTests : IAsyncLifetime
     }
 
     private static IEnumerable<uint> Numbers(int count) => Enumerable.Range(0, count).Select(static i => (uint)i);
-
-    private static async Task EventuallyAsync(Func<bool> holds)
-    {
-        while (!holds())
-        {
-            Token.ThrowIfCancellationRequested();
-            await Task.Yield();
-        }
-    }
 
     private async Task<RawPeerConnection> ConnectAsync()
     {

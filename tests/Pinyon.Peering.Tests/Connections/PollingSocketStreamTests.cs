@@ -10,6 +10,7 @@ using Pinyon.Peering.Connections.Serving;
 using Pinyon.Peering.Connections.Sockets;
 using Pinyon.Peering.Identity;
 using Pinyon.Peering.Tests.Hosting;
+using Pinyon.Testing.InProcess;
 
 namespace Pinyon.Peering.Tests.Connections;
 
@@ -26,9 +27,9 @@ public sealed class PollingSocketStreamTests
         (Socket one, Socket other) = await ConnectAsync();
         using X509Certificate2 certificate = MakeCertificate();
         var port =
-            new PeerPortContext(new RecordingPeerHandler(), NullLogger.Instance, TimeProvider.System);
+            new PeerPortContext(new RecordingPeerHandler(), NullLogger.Instance, new ManualTimeProvider());
         var member = new Member("node1", "127.0.0.1:1");
-        var options = new PeerConnectionOptions { KeepAliveTimeout = Timeout.InfiniteTimeSpan };
+        var options = new PeerConnectionOptions { Time = new ManualTimeProvider() };
         var client = new ClientConnection(member, options, observer: null);
         ConnectionThread.Start(() => Serve(port, other, certificate), static _ => { });
         ConnectionThread.Start(() => Carry(client, one, certificate), client.Close);

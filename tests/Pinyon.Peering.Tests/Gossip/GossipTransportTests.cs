@@ -24,9 +24,10 @@ public sealed class GossipTransportTests
     public async Task All_members_discover_each_other_after_joining_through_one_seed(bool isProven)
     {
         string[] secrets = isProven ? [MemberFiles.Secret] : [];
-        await using GossipingNode one = await GossipingNode.StartAsync("one", [], secrets);
-        await using GossipingNode two = await GossipingNode.StartAsync("two", [one.Address], secrets);
-        await using GossipingNode three = await GossipingNode.StartAsync("three", [two.Address], secrets);
+        PeeringOptions options = TestPeering.RealTime;
+        await using GossipingNode one = await GossipingNode.StartAsync("one", [], secrets, options);
+        await using GossipingNode two = await GossipingNode.StartAsync("two", [one.Address], secrets, options);
+        await using GossipingNode three = await GossipingNode.StartAsync("three", [two.Address], secrets, options);
 
         foreach (GossipingNode node in new[] { one, two, three }) await node.SeesAsync("one", "three", "two");
     }
@@ -97,7 +98,7 @@ public sealed class GossipTransportTests
     {
         Assert.SkipWhen(OperatingSystem.IsMacOS(), "macOS has only one loopback address.");
         const int count = 100;
-        await using GossipingNode one = await GossipingNode.StartAsync("one", [], [], IPAddress.Any);
+        await using GossipingNode one = await GossipingNode.StartAsync("one", [], [], address: IPAddress.Any);
         GossipClient client = ClientWithoutTimeLimit();
 
         for (int i = 1; i <= count; i++)
@@ -137,9 +138,6 @@ public sealed class GossipTransportTests
         ];
     }
 
-    /// <summary>
-    /// Creates a client with a stopped clock, because on a busy machine a message may exceed the one-second timeout.
-    /// </summary>
     private static GossipClient ClientWithoutTimeLimit(PeerIdentity? identity = null) =>
         new(TestPeering.Untimed with { Identity = identity }, _ => null);
 
@@ -160,13 +158,14 @@ public sealed class GossipTransportTests
     {
         private readonly PeerTransport _transport;
         private readonly PeerServer _server;
+        private readonly ManualTimeProvider? _time;
 
         private GossipingNode(
-            string name, IReadOnlyList<HostPort> seeds, PeerIdentity? identity, IPAddress address)
+            string name, IReadOnlyList<HostPort> seeds, PeeringOptions options, IPAddress address)
         {
-            var options = TestPeering.Untimed with { Identity = identity, InsecurePeers = true };
             var loggers = LoggerFactory.Create(logging => logging.AddProvider(Log));
             Address = new HostPort("127.0.0.1", Pinyon.TestKit.Processes.Ports.Next());
+            _time = options.TimeProvider as ManualTimeProvider;
             _transport = new PeerTransport(options);
             Membership = _transport.Join(
                 new GossipOptions { Self = new Member(name, Address.ToString()), Seeds = seeds }, loggers);
@@ -188,15 +187,13 @@ public sealed class GossipTransportTests
         public long Connections => _server.Statistics.PeerConnections;
 
         public static async Task<GossipingNode> StartAsync(
-            string name, IReadOnlyList<HostPort> seeds, string[] secrets, IPAddress? address = null)
+            string name, HostPort[] seeds, string[] secrets, PeeringOptions? options = null, IPAddress? address = null)
         {
-            var node = new GossipingNode(
-                name,
-                seeds,
-                secrets.Length > 0 ? MemberFiles.WithSecret(name, secrets) : null,
-                address ?? IPAddress.Loopback);
+            PeerIdentity? identity = secrets.Length > 0 ? MemberFiles.WithSecret(name, secrets) : null;
+            options = (options ?? TestPeering.Untimed) with { Identity = identity, InsecurePeers = true };
+            var node = new GossipingNode(name, seeds, options, address ?? IPAddress.Loopback);
             await node._server.StartAsync(Token);
-            await node.Membership.JoinAsync(Token);
+            await node.AdvanceUntilAsync(node.Membership.JoinAsync(Token));
             return node;
         }
 
@@ -210,9 +207,19 @@ public sealed class GossipTransportTests
 
         public async ValueTask DisposeAsync()
         {
-            await Membership.DisposeAsync();
+            await AdvanceUntilAsync(Membership.DisposeAsync().AsTask());
             await _server.DisposeAsync();
             _transport.Dispose();
+        }
+
+        private async Task AdvanceUntilAsync(Task task)
+        {
+            await TestKit.Wait.UntilAsync(() =>
+            {
+                if (!task.IsCompleted) _time?.Advance(TimeSpan.FromMilliseconds(250));
+                return task.IsCompleted;
+            });
+            await task;
         }
     }
 }

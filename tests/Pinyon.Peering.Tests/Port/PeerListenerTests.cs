@@ -117,7 +117,7 @@ public sealed class PeerListenerTests
                 });
         }
 
-        var port = new PeerPortContext(new RecordingPeerHandler(), NullLogger.Instance, TimeProvider.System);
+        var port = new PeerPortContext(new RecordingPeerHandler(), NullLogger.Instance, new ManualTimeProvider());
         int memberPort = 0;
         await using var peerListener = new PeerListener(
             new IPEndPoint(IPAddress.Loopback, 0),
@@ -163,13 +163,7 @@ public sealed class PeerListenerTests
 
     private static async Task SendAsync(PeerHost host, PeerIdentity? identity, int length)
     {
-        // On a busy machine, the port needs more than a second to accept the earlier unauthenticated connections.
-        using var transport = new PeerTransport(
-            TestPeering.Untimed with
-            {
-                Identity = identity,
-                TimeProvider = new ManualTimeProvider()
-            });
+        using var transport = new PeerTransport(TestPeering.Untimed with { Identity = identity });
         using IPeer peer = ((IPeerTransport)transport).Connect(new Member("node1", host.Address.Authority));
         PeerReply reply = await peer.SendAsync(PeerRequests.Set("k"u8, new byte[length]), LongTimeout, Token)
             .AsTask().WaitAsync(LongTimeout, Token);

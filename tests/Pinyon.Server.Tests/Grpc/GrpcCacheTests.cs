@@ -85,6 +85,7 @@ public sealed class GrpcCacheTests(GrpcServer server) : IClassFixture<GrpcServer
     }
 
     [Fact]
+    [Trait("Tier", "integration")]
     public async Task A_Get_that_waits_for_a_lease_ends_at_its_deadline_and_frees_its_resources()
     {
         var request = new GetRequest { Key = Bytes("deadline"), Lease = Seconds(50) };

@@ -55,6 +55,7 @@ public sealed class RestClusterTests : IAsyncDisposable
     }
 
     [Fact]
+    [Trait("Tier", "integration")]
     public async Task The_member_list_shows_a_stopped_member_as_unreachable_with_an_error()
     {
         RestClient a = await StartAsync("a");
@@ -82,6 +83,7 @@ public sealed class RestClusterTests : IAsyncDisposable
     }
 
     [Fact]
+    [Trait("Tier", "integration")]
     public async Task Group_statistics_require_admin_permission_on_the_group()
     {
         (string token, string line) = TokenList.Generate("mixed", "admin:carts");
@@ -128,6 +130,7 @@ public sealed class RestClusterTests : IAsyncDisposable
     }
 
     [Fact]
+    [Trait("Tier", "integration")]
     public async Task Unread_reports_are_limited_while_the_plain_group_list_stays_available()
     {
         RestClient a = await StartAsync("a");
@@ -149,6 +152,7 @@ public sealed class RestClusterTests : IAsyncDisposable
     }
 
     [Fact]
+    [Trait("Tier", "integration")]
     public async Task Analysis_and_metrics_count_reads_once_and_label_only_configured_patterns()
     {
         (RestClient a, RestClient b) = await StartBothAsync("--key-patterns=price:*");
@@ -180,6 +184,7 @@ public sealed class RestClusterTests : IAsyncDisposable
     }
 
     [Fact]
+    [Trait("Tier", "integration")]
     public async Task Leave_with_wait_responds_after_the_migration_and_then_stops_the_node()
     {
         (RestClient a, RestClient b) = await StartBothAsync("--allow-leave");
@@ -212,6 +217,7 @@ public sealed class RestClusterTests : IAsyncDisposable
     }
 
     [Theory]
+    [Trait("Tier", "integration")]
     [InlineData("off", "", 403)]
     [InlineData("on", "?name=b", 412)]
     [InlineData("on", "?wait=soon", 400)]
