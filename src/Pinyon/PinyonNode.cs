@@ -178,7 +178,7 @@ public sealed class PinyonNode : IAsyncDisposable, IDisposable
             {
                 Groups = groups,
                 Databases = databases,
-                Health = new NodeHealth(_statistics, membershipMonitor, LocalGroups, Views, Context),
+                Health = new NodeHealth(_statistics, membershipMonitor, LocalGroups, _slots, Views, Context),
                 Channels = channels,
                 KeyEvents = _keyEvents,
                 Reports = reports,
@@ -426,7 +426,7 @@ public sealed class PinyonNode : IAsyncDisposable, IDisposable
     {
         Context.RequestLog.Refresh();
         LocalGroups.Maintain();
-        Api.Health.Check(_slots.HasStarted);
+        Api.Health.Check();
         Reporter.ClientLoads.Tick();
         _keyEvents.Notifier.RepeatSetting();
     }

@@ -3,12 +3,9 @@ using System.Net;
 namespace Pinyon.Cluster.Tests;
 
 /// <summary>Tests slot migrations during which a node is killed or the migration times out.</summary>
-[Collection(Alone)]
-[CollectionDefinition(Alone, DisableParallelization = true)]
+[Collection(typeof(RunsAlone))]
 public sealed class InterruptedMigrationTests(ITestOutputHelper output)
 {
-    private const string Alone = "interrupted migration";
-
     private const int Entries = 40_000;
 
     private const int EntriesPerRequest = 1_000;
@@ -48,6 +45,7 @@ public sealed class InterruptedMigrationTests(ITestOutputHelper output)
         await FillAsync(cluster);
 
         ServerNode target = cluster.Nodes[2];
+        target.WaitsUntilReady = false;
         await target.StartAsync(FlagsOf(cluster));
         await Task.WhenAll(sources.Select(
             source => source.Process.LineAsync($"slots to {target.Name}", Cancellation)));

@@ -1,16 +1,14 @@
 using Pinyon.Peering.Tests.Hosting;
 using Pinyon.Primitives;
+using Pinyon.Testing.InProcess;
 
 namespace Pinyon.Peering.Tests;
 
 /// <summary>Tests large values that are streamed from another member over real connections.</summary>
 /// <remarks>The tests measure the allocations of the process, so they run alone.</remarks>
-[Collection(Alone)]
-[CollectionDefinition(Alone, DisableParallelization = true)]
+[Collection(typeof(RunsAlone))]
 public sealed class LargeValueTests : IAsyncDisposable
 {
-    private const string Alone = "large values";
-
     /// <summary>A value size that exceeds the flow-control windows and buffers of a connection.</summary>
     private const int LargeLength = 12 << 20;
 
@@ -19,7 +17,7 @@ public sealed class LargeValueTests : IAsyncDisposable
 
     private static readonly Member A = new("a", "127.0.0.1:1");
 
-    private readonly PeerTransport _transport = new(new PeeringOptions());
+    private readonly PeerTransport _transport = new(TestPeering.Untimed);
     private readonly List<IAsyncDisposable> _started = [];
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;
@@ -96,9 +94,9 @@ public sealed class LargeValueTests : IAsyncDisposable
         long least = long.MaxValue;
         for (int i = 0; i < Times; i++)
         {
-            long before = GC.GetTotalAllocatedBytes(precise: true);
+            long before = Allocations.InThisProcess();
             await node.GetGroup(Replicated).SetAsync(key, new CacheValue(value), Token);
-            least = Math.Min(least, GC.GetTotalAllocatedBytes(precise: true) - before);
+            least = Math.Min(least, Allocations.InThisProcess() - before);
         }
 
         least.ShouldBeLessThan(LargeLength);
@@ -114,7 +112,7 @@ public sealed class LargeValueTests : IAsyncDisposable
     {
         const int Slow = 40;   // 32 of them fit into the budget
         using var transport = new PeerTransport(
-            new PeeringOptions { MaxMessageBytes = 32 << 20, MaxInFlightBytes = 32 << 20 });
+            TestPeering.RealTime with { MaxMessageBytes = 32 << 20, MaxInFlightBytes = 32 << 20 });
         (PinyonNode ownerNode, Member owner) = await StartAsync("b");
         PinyonNode node = Start("a", transport, A, owner);
         CacheKey[] keys = [.. Keys().Where(key => node.GetOwner(key).Name == "b").Take(2)];
@@ -190,6 +188,7 @@ public sealed class LargeValueTests : IAsyncDisposable
             Membership = new StaticMembership(members),
             Transport = transport,
             MemoryBytes = 128 << 20,
+            TimeProvider = new ManualTimeProvider(),
             RequestTimeout = TimeSpan.FromSeconds(20),
             Groups =
             [

@@ -8,12 +8,9 @@ namespace Pinyon.Peering.Tests;
 
 /// <summary>Checks that a member that repeatedly joins and leaves over real connections leaks nothing.</summary>
 /// <remarks>Runs alone, because it measures the whole process and forces garbage collections.</remarks>
-[Collection(Alone)]
-[CollectionDefinition(Alone, DisableParallelization = true)]
+[Collection(typeof(RunsAlone))]
 public sealed class MembershipChurnTests : IAsyncLifetime
 {
-    private const string Alone = "members come and go";
-
     /// <summary>
     /// The number of joins, each with a peer connection and its thread. <c>ViewPublisherTests</c>
     /// runs a thousand in virtual time.
@@ -29,8 +26,8 @@ public sealed class MembershipChurnTests : IAsyncLifetime
 
     private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(60);
 
-    private readonly PeerTransport _transport = new(new PeeringOptions());
-    private readonly PeerTransport _joinersTransport = new(new PeeringOptions());
+    private readonly PeerTransport _transport = new(TestPeering.RealTime);
+    private readonly PeerTransport _joinersTransport = new(TestPeering.RealTime);
     private MutableMembership _list = null!;
     private PeerHost _host = null!;
     private PeerHost _joinersHost = null!;
@@ -45,8 +42,8 @@ public sealed class MembershipChurnTests : IAsyncLifetime
         _list = new MutableMembership([new("a", $"127.0.0.1:{port}"), new("b", $"127.0.0.1:{joinersPort}")]);
         _node = Create("a", _transport);
         _joiner = Create("b", _joinersTransport);
-        _host = await PeerHost.StartAsync(_node.Handler, port: port);
-        _joinersHost = await PeerHost.StartAsync(_joiner.Handler, port: joinersPort);
+        _host = await PeerHost.StartAsync(_node.Handler, TestPeering.RealTime, port: port);
+        _joinersHost = await PeerHost.StartAsync(_joiner.Handler, TestPeering.RealTime, port: joinersPort);
         await _node.JoinAsync(Token);
         await _joiner.JoinAsync(Token);
     }

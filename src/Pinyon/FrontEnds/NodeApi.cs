@@ -77,18 +77,6 @@ internal sealed class NodeApi(MemberReporter reporter, ViewPublisher views, Node
         set => node.OnHashImported = value;
     }
 
-    /// <summary>Runs <paramref name="action"/> when this node has joined its cluster, or now if it has.</summary>
-    public void WhenJoined(Action action)
-    {
-        node.Tasks.Observe(RunAsync());
-
-        async Task RunAsync()
-        {
-            await node.StartGate.Opened;
-            action();
-        }
-    }
-
     /// <inheritdoc cref="MemberReporter.AddSource"/>
     public void AddReportSource(IReportSource source) => reporter.AddSource(source);
 

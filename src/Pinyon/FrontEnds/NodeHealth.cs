@@ -8,8 +8,15 @@ namespace Pinyon.FrontEnds;
 
 /// <summary>Combines the findings of a node's monitors for readiness probes, health checks and the log.</summary>
 internal sealed class NodeHealth(
-    NodeStatisticsSource source, MembershipMonitor members, GroupRegistry groups, ViewPublisher views, NodeContext node)
+    NodeStatisticsSource source,
+    MembershipMonitor members,
+    GroupRegistry groups,
+    SlotCoordinator slots,
+    ViewPublisher views,
+    NodeContext node)
 {
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(100);
+
     private readonly NodeHealthLogger _log = new(node.Logger, source, node.DescribeOption);
     private volatile bool _hasImportedSlots;
 
@@ -34,8 +41,22 @@ internal sealed class NodeHealth(
     /// </summary>
     public bool HasImportedInitialSlots()
     {
-        if (!_hasImportedSlots && views.Current.States.Importing.IsEmpty) _hasImportedSlots = true;
+        if (_hasImportedSlots) return true;
+        if (!slots.MayShareSlots() && views.Current.States.Importing.IsEmpty) _hasImportedSlots = true;
         return _hasImportedSlots;
+    }
+
+    /// <summary>Runs <paramref name="action"/> when this node has joined and imported its slots.</summary>
+    public void WhenReady(Action action)
+    {
+        node.Tasks.Observe(RunAsync());
+
+        async Task RunAsync()
+        {
+            await node.StartGate.Opened;
+            while (!HasImportedInitialSlots()) await Task.Delay(PollInterval, node.TimeProvider, node.Tasks.Stopping);
+            if (!IsLeaving) action();
+        }
     }
 
     /// <summary>Returns all degraded states that an operator should investigate, most specific first.</summary>
@@ -82,14 +103,14 @@ internal sealed class NodeHealth(
     }
 
     /// <summary>Updates the monitors, and logs their changes. The node calls this method once per second.</summary>
-    public void Check(bool hasStartedToJoin)
+    public void Check()
     {
         NodeStatistics now = source.Statistics;
         _log.Check(now, views.Current.RingChecksum, views.Current.TakeRingMismatch(), node.Time.Now);
         members.Check();
         source.ReplicaMonitor.Check();
-        if (node.StartGate.IsOpen && now.Migration.SlotsImporting == 0) _hasImportedSlots = true;
-        if (hasStartedToJoin && !IsLeaving) _log.LogImportProgress(now.Migration.SlotsImporting);
+        if (node.StartGate.IsOpen) HasImportedInitialSlots(); // Records the import even if no probe asks.
+        if (slots.HasStarted && !IsLeaving) _log.LogImportProgress(now.Migration.SlotsImporting);
     }
 
     private IEnumerable<string> Find(Func<LocalGroup, string?> problem) => groups.All.Select(problem).OfType<string>();

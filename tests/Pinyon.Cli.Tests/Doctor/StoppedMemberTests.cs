@@ -5,8 +5,7 @@ namespace Pinyon.Cli.Tests.Doctor;
 
 /// <summary>Runs alone, because other tests would delay the healthy members and the timer that thaws node3.</summary>
 [Trait("Tier", "integration")]
-[Collection(typeof(StoppedMemberTests))]
-[CollectionDefinition(DisableParallelization = true)]
+[Collection(typeof(RunsAlone))]
 public sealed class StoppedMemberTests
 {
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
@@ -16,7 +15,6 @@ public sealed class StoppedMemberTests
     {
         Assert.SkipWhen(OperatingSystem.IsWindows(), "Windows has no SIGSTOP.");
         await using LocalCluster cluster = await LocalCluster.StartAsync("--memory", "64MB");
-        await cluster.ConnectedAsync();
         TestCli[] clis = [.. cluster.Nodes.Select(node => new TestCli($"127.0.0.1:{node.HttpPort}") { Width = 200 })];
 
         // Compile the code for reports first, which would otherwise take twenty times as long.

@@ -5,7 +5,7 @@ using Microsoft.Extensions.Hosting;
 namespace Pinyon.Cluster.Tests.Applications;
 
 /// <summary>Tests applications that are clients of real servers.</summary>
-[Collection(SamplesTests.Alone)]
+[Collection(typeof(RunsAlone))]
 public sealed class ClientTests : IAsyncLifetime
 {
     private readonly LocalCluster _cluster = LocalCluster.WithFreePorts(2);
@@ -21,7 +21,6 @@ public sealed class ClientTests : IAsyncLifetime
         ];
         foreach (ServerNode node in _cluster.Nodes) await node.StartAsync(flags);
         foreach (ServerNode node in _cluster.Nodes) await _cluster.SeesAsync(node, 2);
-        await _cluster.SettledAsync();
     }
 
     public ValueTask DisposeAsync() => _cluster.DisposeAsync();

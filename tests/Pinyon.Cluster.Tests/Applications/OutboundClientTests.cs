@@ -5,7 +5,7 @@ using Pinyon.TestKit.Hosts;
 namespace Pinyon.Cluster.Tests.Applications;
 
 /// <summary>Runs two instances of the Prices sample as clients, on a host that drops inbound connections.</summary>
-[Collection(SamplesTests.Alone)]
+[Collection(typeof(RunsAlone))]
 [Trait("Tier", "full")]
 public sealed class OutboundClientTests : IDisposable
 {
@@ -72,7 +72,6 @@ public sealed class OutboundClientTests : IDisposable
         {
             string seeds = string.Join(',', servers.Select(each => each.Peer));
             await server.StartAsync("--join", seeds, "--memory", "64MB", "--peer-secret-file", SecretFile);
-            await cluster.SettledAsync([server]);
         }
 
         // No request may fail. Just after a key has changed its owner, L1 may lag by one read lease.

@@ -4,7 +4,7 @@ namespace Pinyon.Cluster.Tests.RedisClients;
 
 /// <summary>Symfony and Laravel invalidate tags in a replicated database while a node is restarted.</summary>
 /// <remarks>The test runs alone, because a replica that is delayed by a second misses writes.</remarks>
-[Collection(nameof(MembershipChangeTests))]
+[Collection(typeof(RunsAlone))]
 [Trait("Tier", "full")]
 public sealed class TagInvalidationTests(ITestOutputHelper output)
 {
@@ -25,7 +25,6 @@ public sealed class TagInvalidationTests(ITestOutputHelper output)
         await cluster.StartNodeAsync(0);
         await Task.WhenAll(cluster.StartNodeAsync(1), cluster.StartNodeAsync(2));
         await cluster.SettleAsync(0, 1, 2);
-        await cluster.Processes.ConnectedAsync();
         var stored = new Queue<string>(Enumerable.Range(0, StoredTags).Select(i => $"tag{i}"));
         List<string> invalidated = [];
         await RunAsync("store", 1, [.. stored]);

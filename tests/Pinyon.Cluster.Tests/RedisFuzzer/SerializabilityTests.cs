@@ -4,8 +4,7 @@ using Pinyon.TestKit;
 namespace Pinyon.Cluster.Tests.RedisFuzzer;
 
 /// <summary>Runs the <see cref="SerializabilityChecker"/> against real servers.</summary>
-[Collection(nameof(SerializabilityTests))]
-[CollectionDefinition(nameof(SerializabilityTests), DisableParallelization = true)]
+[Collection(typeof(RunsAlone))]
 public sealed class SerializabilityTests
 {
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
@@ -38,7 +37,6 @@ public sealed class SerializabilityTests
         await using var cluster = LocalCluster.WithFreePorts(nodes);
         int[] ports = [.. cluster.Nodes.Select(_ => Ports.Next())];
         await Task.WhenAll(Enumerable.Range(0, nodes).Select(StartAsync));
-        await cluster.SettledAsync(cluster.Nodes);
 
         await CheckAsync(ports, async () =>
         {
@@ -48,7 +46,6 @@ public sealed class SerializabilityTests
                 Signals.SendTerminate(process.Id);
                 await process.ExitAsync(Cancellation);
                 await StartAsync(index);
-                await cluster.SettledAsync(cluster.Nodes);
             }
         });
 

@@ -2,7 +2,6 @@ using System.Text;
 using Pinyon.Messages;
 using Pinyon.Peering.Tests.Hosting;
 using Pinyon.Testing.InProcess;
-using Pinyon.TestKit.Processes;
 
 namespace Pinyon.Peering.Tests.Connections;
 
@@ -17,12 +16,11 @@ public sealed class OutboundConnectionTests : IAsyncLifetime
     private readonly PeerTransport _transport;
     private PeerHost _host = null!;
 
-    // The clock is stopped, so that a stalled server thread cannot trip the one-second keep-alive.
     public OutboundConnectionTests() =>
-        _transport = new PeerTransport(new PeeringOptions { MaxMessageBytes = 1 << 20, TimeProvider = _time });
+        _transport = new PeerTransport(TestPeering.Untimed with { MaxMessageBytes = 1 << 20, TimeProvider = _time });
 
     public async ValueTask InitializeAsync() =>
-        _host = await PeerHost.StartAsync(_handler, port: Ports.Next());
+        _host = await PeerHost.StartAsync(_handler);
 
     public async ValueTask DisposeAsync()
     {

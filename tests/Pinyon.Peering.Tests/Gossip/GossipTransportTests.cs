@@ -23,9 +23,10 @@ public sealed class GossipTransportTests
     public async Task All_members_discover_each_other_after_joining_through_one_seed(bool isProven)
     {
         string[] secrets = isProven ? [MemberFiles.Secret] : [];
-        await using GossipingNode one = await GossipingNode.StartAsync("one", [], secrets);
-        await using GossipingNode two = await GossipingNode.StartAsync("two", [one.Address], secrets);
-        await using GossipingNode three = await GossipingNode.StartAsync("three", [two.Address], secrets);
+        PeeringOptions options = TestPeering.RealTime;
+        await using GossipingNode one = await GossipingNode.StartAsync("one", [], secrets, options);
+        await using GossipingNode two = await GossipingNode.StartAsync("two", [one.Address], secrets, options);
+        await using GossipingNode three = await GossipingNode.StartAsync("three", [two.Address], secrets, options);
 
         foreach (GossipingNode node in new[] { one, two, three }) await node.SeesAsync("one", "three", "two");
     }
@@ -63,7 +64,7 @@ public sealed class GossipTransportTests
     public async Task Gossip_arrives_over_the_regular_peer_connection()
     {
         await using GossipingNode one = await GossipingNode.StartAsync("one", [], []);
-        using var transport = new PeerTransport(new PeeringOptions { TimeProvider = new ManualTimeProvider() });
+        using var transport = new PeerTransport(TestPeering.Untimed);
         using var peer = (Peer)((IPeerTransport)transport).Connect(new Member("one", one.Address.ToString()));
 
         peer.SendGossip(Hello("by peer connection"));
@@ -96,7 +97,7 @@ public sealed class GossipTransportTests
     {
         Assert.SkipWhen(OperatingSystem.IsMacOS(), "macOS has only one loopback address.");
         const int count = 100;
-        await using GossipingNode one = await GossipingNode.StartAsync("one", [], [], IPAddress.Any);
+        await using GossipingNode one = await GossipingNode.StartAsync("one", [], [], address: IPAddress.Any);
         GossipTransport client = ClientWithoutTimeLimit();
 
         for (int i = 1; i <= count; i++)
@@ -116,7 +117,7 @@ public sealed class GossipTransportTests
         silent.Listen(2 * GossipTransport.MaxConcurrentSends);
         var address = new HostPort("127.0.0.1", ((IPEndPoint)silent.LocalEndPoint!).Port);
         var time = new ManualTimeProvider();
-        var client = new GossipTransport(new PeeringOptions { TimeProvider = time }, _ => null);
+        var client = new GossipTransport(TestPeering.Untimed with { TimeProvider = time }, _ => null);
 
         List<Task> toUnknownMembers = Send(new GossipPeer(address, "stranger", 1));
         List<Task> toSeeds = Send(new GossipPeer(address));
@@ -136,11 +137,8 @@ public sealed class GossipTransportTests
         ];
     }
 
-    /// <summary>
-    /// Creates a client with a stopped clock, because on a busy machine a message may exceed the one-second timeout.
-    /// </summary>
     private static GossipTransport ClientWithoutTimeLimit(PeerIdentity? identity = null) =>
-        new(new PeeringOptions { Identity = identity, TimeProvider = new ManualTimeProvider() }, _ => null);
+        new(TestPeering.Untimed with { Identity = identity }, _ => null);
 
     /// <summary>Encodes a gossip message with which a new member joins and reports itself as alive.</summary>
     private static byte[] Hello(string name = "new")
@@ -159,13 +157,14 @@ public sealed class GossipTransportTests
     {
         private readonly PeerTransport _transport;
         private readonly PeerServer _server;
+        private readonly ManualTimeProvider? _time;
 
         private GossipingNode(
-            string name, IReadOnlyList<HostPort> seeds, PeerIdentity? identity, IPAddress address)
+            string name, IReadOnlyList<HostPort> seeds, PeeringOptions options, IPAddress address)
         {
-            var options = new PeeringOptions { Identity = identity, InsecurePeers = true };
             var loggers = LoggerFactory.Create(logging => logging.AddProvider(Log));
             Address = new HostPort("127.0.0.1", Pinyon.TestKit.Processes.Ports.Next());
+            _time = options.TimeProvider as ManualTimeProvider;
             _transport = new PeerTransport(options);
             Membership = _transport.Join(
                 new GossipOptions { Self = new Member(name, Address.ToString()), Seeds = seeds }, loggers);
@@ -187,15 +186,13 @@ public sealed class GossipTransportTests
         public long Connections => _server.Statistics.PeerConnections;
 
         public static async Task<GossipingNode> StartAsync(
-            string name, IReadOnlyList<HostPort> seeds, string[] secrets, IPAddress? address = null)
+            string name, HostPort[] seeds, string[] secrets, PeeringOptions? options = null, IPAddress? address = null)
         {
-            var node = new GossipingNode(
-                name,
-                seeds,
-                secrets.Length > 0 ? MemberFiles.WithSecret(name, secrets) : null,
-                address ?? IPAddress.Loopback);
+            PeerIdentity? identity = secrets.Length > 0 ? MemberFiles.WithSecret(name, secrets) : null;
+            options = (options ?? TestPeering.Untimed) with { Identity = identity, InsecurePeers = true };
+            var node = new GossipingNode(name, seeds, options, address ?? IPAddress.Loopback);
             await node._server.StartAsync(Token);
-            await node.Membership.JoinAsync(Token);
+            await node.AdvanceUntilAsync(node.Membership.JoinAsync(Token));
             return node;
         }
 
@@ -209,9 +206,19 @@ public sealed class GossipTransportTests
 
         public async ValueTask DisposeAsync()
         {
-            await Membership.DisposeAsync();
+            await AdvanceUntilAsync(Membership.DisposeAsync().AsTask());
             await _server.DisposeAsync();
             _transport.Dispose();
+        }
+
+        private async Task AdvanceUntilAsync(Task task)
+        {
+            await TestKit.Wait.UntilAsync(() =>
+            {
+                if (!task.IsCompleted) _time?.Advance(TimeSpan.FromMilliseconds(250));
+                return task.IsCompleted;
+            });
+            await task;
         }
     }
 }

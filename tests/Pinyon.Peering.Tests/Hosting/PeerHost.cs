@@ -1,6 +1,7 @@
 using System.Net;
 using Microsoft.Extensions.Logging;
 using Pinyon.Messages;
+using Pinyon.TestKit.Processes;
 
 namespace Pinyon.Peering.Tests.Hosting;
 
@@ -24,15 +25,15 @@ internal sealed class PeerHost : IAsyncDisposable
 
     /// <summary>Starts a peer port.</summary>
     public static async Task<PeerHost> StartAsync(
-        IPeerHandler handler, PeeringOptions? options = null, MessageBudgets? budgets = null, int port = 0)
+        IPeerHandler handler, PeeringOptions? options = null, MessageBudgets? budgets = null, int? port = null)
     {
         var log = new LogRecorder();
         var loggers = LoggerFactory.Create(logging => logging.AddProvider(log));
         var server = new PeerServer(
             handler,
             budgets ?? MessageBudgets.Unbounded,
-            new IPEndPoint(IPAddress.Loopback, port),
-            options ?? new PeeringOptions(),
+            new IPEndPoint(IPAddress.Loopback, port ?? Ports.Next()),
+            options ?? TestPeering.Untimed,
             loggers)
         {
             Members = static () => [new Member("test", "127.0.0.1:1")], // makes the test client a known member

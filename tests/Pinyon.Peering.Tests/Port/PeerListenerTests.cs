@@ -37,7 +37,7 @@ public sealed class PeerListenerTests
         PeerIdentity? asker = isEncrypted ? MemberFiles.WithSecret("node2", MemberFiles.Secret) : null;
         var time = new ManualTimeProvider(); // the unauthenticated connections never time out
         await using PeerHost host = await PeerHost.StartAsync(
-            new RecordingPeerHandler(), new PeeringOptions { Identity = owner, TimeProvider = time });
+            new RecordingPeerHandler(), TestPeering.Untimed with { Identity = owner, TimeProvider = time });
         List<Socket> unauthenticated = [];
         try
         {
@@ -57,7 +57,7 @@ public sealed class PeerListenerTests
     public async Task A_connection_beyond_the_limit_closes_the_oldest_connection(string said)
     {
         await using PeerHost host = await PeerHost.StartAsync(
-            new RecordingPeerHandler(), new PeeringOptions { MaxConnections = 3 });
+            new RecordingPeerHandler(), TestPeering.Untimed with { MaxConnections = 3 });
         using var first = new RawPeerConnection(await ConnectAsync(host, said));
         // waits until it holds a permit
         if (said.Length > 0) await first.Socket.ReceiveAsync(new byte[1], SocketFlags.Peek, Token);
@@ -78,7 +78,7 @@ public sealed class PeerListenerTests
     {
         var time = new FailingTime();
         await using PeerHost host = await PeerHost.StartAsync(
-            new RecordingPeerHandler(), new PeeringOptions { TimeProvider = time });
+            new RecordingPeerHandler(), TestPeering.Untimed with { TimeProvider = time });
         byte[] hello = new HelloMessage(PeerHello.Unknown).ToBytes();
 
         time.FailsNext = true;
@@ -117,12 +117,12 @@ public sealed class PeerListenerTests
                 });
         }
 
-        var port = new PeerPortContext(new RecordingPeerHandler(), NullLogger.Instance, TimeProvider.System);
+        var port = new PeerPortContext(new RecordingPeerHandler(), NullLogger.Instance, new ManualTimeProvider());
         int memberPort = 0;
         await using var peerListener = new PeerListener(
             new IPEndPoint(IPAddress.Loopback, 0),
             port,
-            new PeeringOptions(),
+            TestPeering.Untimed,
             isMember: from => ((IPEndPoint)from!).Port == Volatile.Read(ref memberPort))
         {
             StartThread = StartThread,
@@ -163,14 +163,7 @@ public sealed class PeerListenerTests
 
     private static async Task SendAsync(PeerHost host, PeerIdentity? identity, int length)
     {
-        // On a busy machine, the port needs more than a second to accept the earlier unauthenticated connections.
-        using var transport = new PeerTransport(
-            new PeeringOptions
-            {
-                Identity = identity,
-                ConnectTimeout = LongTimeout,
-                TimeProvider = new ManualTimeProvider()
-            });
+        using var transport = new PeerTransport(TestPeering.Untimed with { Identity = identity });
         using IPeer peer = ((IPeerTransport)transport).Connect(new Member("node1", host.Address.Authority));
         PeerReply reply = await peer.SendAsync(PeerRequests.Set("k"u8, new byte[length]), LongTimeout, Token)
             .AsTask().WaitAsync(LongTimeout, Token);
