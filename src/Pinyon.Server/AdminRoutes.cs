@@ -10,14 +10,14 @@ namespace Pinyon.Server;
 
 /// <summary>The administrative HTTP routes: health, statistics, leaving, metrics and the dashboard.</summary>
 /// <param name="node">The node that the routes report on.</param>
-/// <param name="keyspaces">The node's cache groups.</param>
+/// <param name="groups">The node's cache groups.</param>
 /// <param name="connections">The limiter that tracks client connections, for the statistics.</param>
 /// <param name="bodies">The reader that tracks the memory of request bodies, for the statistics.</param>
 /// <param name="access">Determines the permissions of each request.</param>
 /// <param name="services">The server's services.</param>
 internal sealed class AdminRoutes(
     PinyonNode node,
-    KeyspaceDirectory keyspaces,
+    ServedGroupDirectory groups,
     ClientConnectionLimiter connections,
     RequestBodyReader bodies,
     TokenAuthenticator access,
@@ -48,7 +48,7 @@ internal sealed class AdminRoutes(
 
     private StatisticsReport CreateStatisticsReport() => new(
         node.Statistics,
-        keyspaces.GetVisible(ClientGrant.Unlimited)
+        groups.GetVisible(ClientGrant.Unlimited)
             .ToDictionary(group => group.Key, group => group.Value.Statistics, StringComparer.Ordinal),
         new ClientStatistics(connections.Count, connections.Evicted, connections.Rejected, bodies.ReservedBytes))
     {

@@ -26,7 +26,7 @@ internal sealed class HttpRouteTable
 
     public HttpRouteTable(
         CompatibilityApiOptions options,
-        KeyspaceDirectory keyspaces,
+        ServedGroupDirectory groups,
         MemberList members,
         RestApi rest,
         AdminRoutes adminRoutes,
@@ -35,14 +35,14 @@ internal sealed class HttpRouteTable
         StreamingResponse streaming)
     {
         // These two groups are opened once, not per request. Each route that uses one must name it in HttpRoute.Group.
-        IReadOnlyDictionary<string, Keyspace> allKeyspaces = keyspaces.GetVisible(ClientGrant.Unlimited);
-        Keyspace defaultKeyspace = allKeyspaces[PinyonNodeOptions.DefaultGroup];
-        Keyspace apiKeyspace = allKeyspaces[options.ApiGroup];
-        var sdcs = new SdcsApi(defaultKeyspace, bodies, batches, streaming);
-        var gee = new GeecacheApi(apiKeyspace, keyspaces, streaming);
-        var python = new PythonCacheApi(keyspaces, streaming);
-        var documents = new DocumentsApi(defaultKeyspace, bodies, streaming);
-        var spring = new SpringcacheApi(apiKeyspace, members, bodies, streaming);
+        IReadOnlyDictionary<string, ServedGroup> allServedGroups = groups.GetVisible(ClientGrant.Unlimited);
+        ServedGroup defaultServedGroup = allServedGroups[PinyonNodeOptions.DefaultGroup];
+        ServedGroup apiGroup = allServedGroups[options.ApiGroup];
+        var sdcs = new SdcsApi(defaultServedGroup, bodies, batches, streaming);
+        var gee = new GeecacheApi(apiGroup, groups, streaming);
+        var python = new PythonCacheApi(groups, streaming);
+        var documents = new DocumentsApi(defaultServedGroup, bodies, streaming);
+        var spring = new SpringcacheApi(apiGroup, members, bodies, streaming);
         HttpRoute sdcsRoot = new("", (context, path, _) => sdcs.HandleAsync(context, path))
         {
             Group = PinyonNodeOptions.DefaultGroup,

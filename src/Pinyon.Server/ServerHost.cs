@@ -132,7 +132,7 @@ internal static class ServerHost
     {
         services.AddSingleton<ShutdownSignal>();
         services.AddHostedService(provider => provider.GetRequiredService<ShutdownSignal>());
-        services.AddSingleton(provider => new KeyspaceDirectory(
+        services.AddSingleton(provider => new ServedGroupDirectory(
             provider.GetRequiredService<PinyonNode>(), provider.GetRequiredService<ShutdownSignal>().Token));
         services.AddSingleton(options.CompatibilityApis);
         services.AddSingleton(provider => provider.GetRequiredService<PinyonNode>().Api.RequestMemory);
@@ -151,7 +151,7 @@ internal static class ServerHost
         services.AddSingleton<OpenApiEndpoints>();
         services.AddSingleton(provider => new RestApi(
             [.. provider.GetServices<IRestEndpoints>(), provider.GetRequiredService<OpenApiEndpoints>()],
-            provider.GetRequiredService<KeyspaceDirectory>()));
+            provider.GetRequiredService<ServedGroupDirectory>()));
         services.AddSingleton<AdminRoutes>();
         services.AddSingleton<HttpRouteTable>();
         if (options.Grpc is { } grpc) services.AddGrpcPort(grpc.ToEndPoint(), options.Node.MemoryPlan.GrpcCalls);

@@ -1,8 +1,8 @@
 using Pinyon.FrontEnds;
 using Pinyon.Resp.Connections;
-using Pinyon.Resp.Keyspaces;
 using Pinyon.Resp.PubSub;
 using Pinyon.Resp.Tracking;
+using Pinyon.Resp.Transactions;
 
 namespace Pinyon.Resp.Commands;
 

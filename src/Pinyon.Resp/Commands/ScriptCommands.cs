@@ -5,6 +5,7 @@ using Pinyon.Resp.Keyspaces;
 using Pinyon.Resp.Scripting;
 using Pinyon.Resp.Scripting.Lua;
 using Pinyon.Resp.Tracking;
+using Pinyon.Resp.Transactions;
 using static Pinyon.Resp.Connections.CommandFlags;
 
 namespace Pinyon.Resp.Commands;

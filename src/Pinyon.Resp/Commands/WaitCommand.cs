@@ -1,7 +1,7 @@
 using Pinyon.Primitives;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
-using Pinyon.Resp.Keyspaces;
+using Pinyon.Resp.Transactions;
 
 namespace Pinyon.Resp.Commands;
 

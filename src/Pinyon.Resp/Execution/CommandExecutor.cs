@@ -5,6 +5,7 @@ using Pinyon.Resp.Connections;
 using Pinyon.Resp.Keyspaces;
 using Pinyon.Resp.PubSub;
 using Pinyon.Resp.Tracking;
+using Pinyon.Resp.Transactions;
 using Pinyon.Store;
 
 namespace Pinyon.Resp.Execution;

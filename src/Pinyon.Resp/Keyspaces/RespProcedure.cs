@@ -3,6 +3,7 @@ using Pinyon.FrontEnds;
 using Pinyon.Primitives;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
+using Pinyon.Resp.Transactions;
 
 namespace Pinyon.Resp.Keyspaces;
 

@@ -1,6 +1,7 @@
 using Pinyon.FrontEnds;
 using Pinyon.Primitives;
 using Pinyon.Resp.Connections;
+using Pinyon.Resp.Transactions;
 using Pinyon.Store;
 
 namespace Pinyon.Resp.Keyspaces;

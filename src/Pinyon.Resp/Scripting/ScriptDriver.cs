@@ -7,6 +7,7 @@ using Pinyon.Resp.Keyspaces;
 using Pinyon.Resp.PubSub;
 using Pinyon.Resp.Scripting.Lua;
 using Pinyon.Resp.Tracking;
+using Pinyon.Resp.Transactions;
 
 namespace Pinyon.Resp.Scripting;
 

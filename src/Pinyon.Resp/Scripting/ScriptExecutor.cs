@@ -5,6 +5,7 @@ using Pinyon.Resp.Execution;
 using Pinyon.Resp.Keyspaces;
 using Pinyon.Resp.Scripting.Lua;
 using Pinyon.Resp.Tracking;
+using Pinyon.Resp.Transactions;
 
 namespace Pinyon.Resp.Scripting;
 

@@ -2,6 +2,7 @@ using Pinyon.FrontEnds;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Keyspaces;
+using Pinyon.Resp.Transactions;
 
 namespace Pinyon.Resp.Tracking;
 

@@ -10,13 +10,13 @@ namespace Pinyon.Server.Compatibility;
 /// An HTTP API for clients of LRUcache, another cache server. <c>POST /</c> stores a JSON object under the value of its
 /// <c>key</c> field and echoes the object. <c>GET /?key={key}</c> returns the stored object.
 /// </summary>
-internal sealed class DocumentsApi(Keyspace keyspace, RequestBodyReader bodies, StreamingResponse streaming)
+internal sealed class DocumentsApi(ServedGroup group, RequestBodyReader bodies, StreamingResponse streaming)
 {
     private readonly ValueResponder _document = new(streaming, "text/json", suffix: [.. "\n"u8]);
 
     public Task HandleAsync(HttpContext context) => context.Request.Method switch
     {
-        "GET" or "HEAD" => _document.GetAsync(context, keyspace),
+        "GET" or "HEAD" => _document.GetAsync(context, group),
         "POST" => PostAsync(context),
         _ => HttpResponses.WriteMethodNotAllowedAsync(context, "GET, HEAD, POST"),
     };
@@ -31,7 +31,7 @@ internal sealed class DocumentsApi(Keyspace keyspace, RequestBodyReader bodies, 
         }
 
         ReadOnlyMemory<byte> document = body.Bytes[Ascii.Trim(body.Bytes.Span)];
-        await keyspace.SetAsync(key, new CacheValue(document, Keyspace.JsonFlag), context.RequestAborted);
+        await group.SetAsync(key, new CacheValue(document, ServedGroup.JsonFlag), context.RequestAborted);
         await _document.SendAsync(context, new CacheEntry { Bytes = document });
     }
 

@@ -8,20 +8,20 @@ namespace Pinyon.Server.Compatibility;
 /// An HTTP API for clients of another cache server, which this project calls "the Python cache". The API is read-only,
 /// and returns values as plain text.
 /// </summary>
-/// <param name="keyspaces">The node's cache groups.</param>
+/// <param name="groups">The node's cache groups.</param>
 /// <param name="streaming">Streams large values to the client.</param>
-internal sealed class PythonCacheApi(KeyspaceDirectory keyspaces, StreamingResponse streaming)
+internal sealed class PythonCacheApi(ServedGroupDirectory groups, StreamingResponse streaming)
 {
     private static readonly RequestError GroupNotFound = RequestError.NotFound("group isn't exist");
 
-    private readonly GroupKeyPathParser _paths = new(keyspaces);
+    private readonly GroupKeyPathParser _paths = new(groups);
     private readonly ValueResponder _value = new(streaming, "text/plain; charset=utf-8");
 
     /// <summary>Handles <c>GET /cache/{group}/{key}</c>, which responds with the key's value as plain text.</summary>
     public Task GetAsync(HttpContext context, ReadOnlySpan<char> path, ClientGrant grant) =>
-        _paths.Decode(path, grant, out Keyspace keyspace, out CacheKey key) switch
+        _paths.Decode(path, grant, out ServedGroup group, out CacheKey key) switch
         {
-            null => _value.GetAsync(context, keyspace, key),
+            null => _value.GetAsync(context, group, key),
             { Status: StatusCodes.Status404NotFound } => HttpResponses.WriteErrorAsync(context, GroupNotFound),
             { } error => HttpResponses.WriteErrorAsync(context, error),
         };

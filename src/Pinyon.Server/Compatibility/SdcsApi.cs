@@ -10,7 +10,7 @@ namespace Pinyon.Server.Compatibility;
 /// returns the number of entries removed.
 /// </summary>
 internal sealed class SdcsApi(
-    Keyspace keyspace, RequestBodyReader bodies, BatchLimiter batches, StreamingResponse streaming)
+    ServedGroup group, RequestBodyReader bodies, BatchLimiter batches, StreamingResponse streaming)
 {
     private const string JsonContentType = "application/json; charset=utf-8";
 
@@ -64,7 +64,7 @@ internal sealed class SdcsApi(
             return;
         }
 
-        IReadOnlyList<BatchSetResult> results = await keyspace.SetAllAsync(pairs, context.RequestAborted);
+        IReadOnlyList<BatchSetResult> results = await group.SetAllAsync(pairs, context.RequestAborted);
         if (results.All(result => result.IsStored)) return;
 
         BatchSetResult[] failed = [.. results.Where(result => !result.IsStored).DistinctBy(result => result.Key)];
@@ -73,7 +73,7 @@ internal sealed class SdcsApi(
 
     private async Task GetAsync(HttpContext context, CacheKey key)
     {
-        if (await keyspace.GetAsync(key, context.RequestAborted) is { } entry)
+        if (await group.GetAsync(key, context.RequestAborted) is { } entry)
         {
             await using Stream? stream = entry.Stream;
             await WriteFieldAsync(context, key, entry);
@@ -86,14 +86,14 @@ internal sealed class SdcsApi(
 
     private async Task DeleteAsync(HttpContext context, CacheKey key)
     {
-        bool removed = await keyspace.DeleteAsync(key, context.RequestAborted);
+        bool removed = await group.DeleteAsync(key, context.RequestAborted);
         await context.Response.WriteAsync(removed ? "1" : "0", context.RequestAborted);
     }
 
     private Task WriteFieldAsync(HttpContext context, CacheKey key, in CacheEntry entry)
     {
         byte[] name = [.. "{"u8, .. JsonStringEncoder.Quote(key.Bytes.Span), .. ": "u8];
-        bool isText = entry.Flags != Keyspace.JsonFlag;
+        bool isText = entry.Flags != ServedGroup.JsonFlag;
         context.Response.ContentType = JsonContentType;
         if (entry.Length <= StreamingResponse.ChunkSize)
         {

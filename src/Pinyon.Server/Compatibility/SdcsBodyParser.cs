@@ -6,7 +6,7 @@ namespace Pinyon.Server.Compatibility;
 /// <summary>Parses the JSON object in the body of an SDCS <c>POST</c> request into cache keys and values.</summary>
 /// <remarks>
 /// A JSON string is stored as its unescaped text, which is what clients of the other HTTP APIs expect to read. Any
-/// other JSON value is stored as JSON text and marked with <see cref="Keyspace.JsonFlag"/>.
+/// other JSON value is stored as JSON text and marked with <see cref="ServedGroup.JsonFlag"/>.
 /// </remarks>
 internal static class SdcsBodyParser
 {
@@ -68,6 +68,6 @@ internal static class SdcsBodyParser
 
         var start = (int)reader.TokenStartIndex;
         reader.Skip();
-        return new CacheValue(json[start..(int)reader.BytesConsumed], Keyspace.JsonFlag);
+        return new CacheValue(json[start..(int)reader.BytesConsumed], ServedGroup.JsonFlag);
     }
 }

@@ -11,7 +11,7 @@ namespace Pinyon.Server.Compatibility;
 /// parameters from the form body or the query string.
 /// </summary>
 internal sealed class SpringcacheApi(
-    Keyspace keyspace, MemberList members, RequestBodyReader bodies, StreamingResponse streaming)
+    ServedGroup group, MemberList members, RequestBodyReader bodies, StreamingResponse streaming)
 {
     private const int MaxExpireMinutes = 3 * 24 * 60;
 
@@ -27,7 +27,7 @@ internal sealed class SpringcacheApi(
     /// <summary>
     /// Handles <c>/api/get?key={key}</c>, which responds with <c>value=</c> followed by the key's value.
     /// </summary>
-    public Task GetAsync(HttpContext context) => _value.GetAsync(context, keyspace);
+    public Task GetAsync(HttpContext context) => _value.GetAsync(context, group);
 
     /// <summary>
     /// Handles <c>/api/set</c>, which stores a value. The parameters are <c>key</c>, <c>value</c>, <c>expire</c> (the
@@ -44,8 +44,8 @@ internal sealed class SpringcacheApi(
 
         // If the time to live is zero, delete the key instead of storing the value. The new value would expire
         // immediately, but the old value must still disappear.
-        if (value.TimeToLive == TimeSpan.Zero) await keyspace.DeleteAsync(key, context.RequestAborted);
-        else await keyspace.SetAsync(key, value, context.RequestAborted);
+        if (value.TimeToLive == TimeSpan.Zero) await group.DeleteAsync(key, context.RequestAborted);
+        else await group.SetAsync(key, value, context.RequestAborted);
         await HttpResponses.WriteLineAsync(context, "done");
     }
 

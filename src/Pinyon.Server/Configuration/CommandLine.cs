@@ -1,6 +1,4 @@
-using Pinyon.AspNetCore.Configuration;
 using Pinyon.Primitives;
-using Pinyon.Text;
 
 namespace Pinyon.Server.Configuration;
 

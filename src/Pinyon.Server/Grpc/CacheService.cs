@@ -12,11 +12,11 @@ using static Pinyon.Server.Grpc.ResponseMapper;
 namespace Pinyon.Server.Grpc;
 
 /// <summary>
-/// Maps the methods of <c>pinyon.v1.Cache</c> onto the operations of <see cref="Keyspace"/>.
+/// Maps the methods of <c>pinyon.v1.Cache</c> onto the operations of <see cref="ServedGroup"/>.
 /// proto/pinyon/v1/cache.proto documents the methods, and <see cref="GrpcMethods"/> lists their permissions.
 /// </summary>
 internal sealed class CacheService(
-    KeyspaceDirectory keyspaces,
+    ServedGroupDirectory groups,
     PinyonNode node,
     RequestBodyReader bodies,
     BatchLimiter batches,
@@ -37,13 +37,13 @@ internal sealed class CacheService(
     public override async Task<GetResponse> Get(GetRequest request, ServerCallContext context)
     {
         TimeSpan? lease = ToTimeSpan("lease", request.Lease);
-        Keyspace keyspace = Open(request.Group, context, lease is null ? default : ClientPermissions.Write);
+        ServedGroup served = Open(request.Group, context, lease is null ? default : ClientPermissions.Write);
         CacheKey key = ToKey(request.Key);
         bool load = !request.SkipLoad;
         if (request.MetadataOnly)
         {
             if (lease is not null) throw ApiException.Invalid("metadata_only cannot be combined with a lease.");
-            await using CacheEntryStream? metadata = await keyspace.OpenAsync(key, ^0, load, context.CancellationToken);
+            await using CacheEntryStream? metadata = await served.OpenAsync(key, ^0, load, context.CancellationToken);
             return new GetResponse { Entry = metadata is null ? null : ToEntry(metadata) };
         }
 
@@ -53,13 +53,13 @@ internal sealed class CacheService(
         if (lease is { } duration)
         {
             call.BeginWaiting();
-            GetOrLeaseResult result = await keyspace.GetOrLeaseAsync(key, duration, load, context.CancellationToken);
+            GetOrLeaseResult result = await served.GetOrLeaseAsync(key, duration, load, context.CancellationToken);
             found = result.Entry;
             leaseToken = result.Lease?.ToString() ?? "";
         }
         else
         {
-            found = await keyspace.GetAsync(key, load, context.CancellationToken);
+            found = await served.GetAsync(key, load, context.CancellationToken);
         }
 
         // A streamed value that had to wait for memory has been closed, and is read again.
@@ -67,7 +67,7 @@ internal sealed class CacheService(
         while (found is { } large && large.Length > reservedBytes && !await ReserveValueAsync(large, context))
         {
             reservedBytes = large.Length;
-            found = await keyspace.GetAsync(key, load, context.CancellationToken);
+            found = await served.GetAsync(key, load, context.CancellationToken);
             if (found is null && lease is not null) throw new ApiException(ApiError.Busy);
         }
 
@@ -83,13 +83,13 @@ internal sealed class CacheService(
 
     public override async Task<DeleteResponse> Delete(DeleteRequest request, ServerCallContext context)
     {
-        Keyspace keyspace = Open(request.Group, context);
+        ServedGroup served = Open(request.Group, context);
         CacheKey key = ToKey(request.Key);
         if (request is { HasIfVersion: true, IfVersion: 0 }) throw ApiException.Invalid("No entry has version 0.");
 
         bool isDeleted = request.HasIfVersion
-            ? await keyspace.DeleteAsync(key, request.IfVersion, context.CancellationToken)
-            : await keyspace.DeleteAsync(key, context.CancellationToken);
+            ? await served.DeleteAsync(key, request.IfVersion, context.CancellationToken)
+            : await served.DeleteAsync(key, context.CancellationToken);
         return new DeleteResponse { Deleted = isDeleted };
     }
 
@@ -125,10 +125,10 @@ internal sealed class CacheService(
     public override async Task Download(
         DownloadRequest request, IServerStreamWriter<DownloadResponse> responseStream, ServerCallContext context)
     {
-        Keyspace keyspace = Open(request.Group, context);
+        ServedGroup served = Open(request.Group, context);
         if (request.Limit < 0) throw ApiException.Invalid("limit must not be negative.");
 
-        await using CacheEntryStream value = await keyspace.OpenAsync(
+        await using CacheEntryStream value = await served.OpenAsync(
             ToKey(request.Key), ToIndex(request.Offset), !request.SkipLoad, context.CancellationToken)
             ?? throw new ApiException(ApiError.KeyNotFound);
         if (request.Offset > value.Length)
@@ -158,7 +158,7 @@ internal sealed class CacheService(
         await requestStream.MoveNext(context.CancellationToken);
         UploadHeader header =
             requestStream.Current.Header ?? throw ApiException.Invalid("The first message must have a header.");
-        Keyspace keyspace = Open(header.Group, context);
+        ServedGroup served = Open(header.Group, context);
 
         // All messages have already arrived in the call's body. Join their data at the start of that buffer, which
         // overwrites only messages that have been parsed.
@@ -178,7 +178,7 @@ internal sealed class CacheService(
         }
 
         CacheValue value = ToValue(buffer[..length], header.Options);
-        return await StoreAsync(keyspace, ToKey(header.Key), value, ToCondition(header.Condition), context);
+        return await StoreAsync(served, ToKey(header.Key), value, ToCondition(header.Condition), context);
     }
 
     public override async Task<BatchGetResponse> BatchGet(BatchGetRequest request, ServerCallContext context)
@@ -212,12 +212,12 @@ internal sealed class CacheService(
 
     public override async Task<BatchSetResponse> BatchSet(BatchSetRequest request, ServerCallContext context)
     {
-        Keyspace keyspace = Open(request.Group, context);
+        ServedGroup served = Open(request.Group, context);
         BatchWrite[] writes = ApiArguments.Items("items", request.Items, ToWrite);
         foreach (BatchWrite write in writes) ValidateLength(write.Value);
 
         var response = new BatchSetResponse();
-        foreach (BatchSetResult result in await keyspace.SetManyAsync(writes, context.CancellationToken))
+        foreach (BatchSetResult result in await served.SetManyAsync(writes, context.CancellationToken))
         {
             response.Results.Add(new BatchSetResponse.Types.Result
             {
@@ -293,7 +293,7 @@ internal sealed class CacheService(
         ClientGrant grant = GrpcCall.Of(context).Grant;
         ClusterReport? cluster = null;
         var response = new ListGroupsResponse();
-        foreach (Keyspace group in keyspaces.GetVisible(grant).Values.OrderBy(g => g.Name, StringComparer.Ordinal))
+        foreach (ServedGroup group in groups.GetVisible(grant).Values.OrderBy(g => g.Name, StringComparer.Ordinal))
         {
             GroupSummary? summary = null;
             if (!request.SkipStatistics && grant.AllowsGroup(group.Name, ClientPermissions.Admin))
@@ -316,13 +316,13 @@ internal sealed class CacheService(
     }
 
     /// <summary>Returns the group of a request, if the client has the permissions of the called method.</summary>
-    private Keyspace Open(string group, ServerCallContext context, ClientPermissions extraPermissions = default)
+    private ServedGroup Open(string group, ServerCallContext context, ClientPermissions extraPermissions = default)
     {
         var call = GrpcCall.Of(context);
         string name = group is "" ? PinyonNodeOptions.DefaultGroup : group;
         GrpcErrorMapper.ThrowIfDenied(
-            keyspaces.Open(call.Grant, name, call.RequiredPermissions | extraPermissions, out Keyspace? keyspace));
-        return keyspace ?? throw new ApiException(ApiError.GroupNotFound, DescribeMissingGroup(name));
+            groups.Open(call.Grant, name, call.RequiredPermissions | extraPermissions, out ServedGroup? served));
+        return served ?? throw new ApiException(ApiError.GroupNotFound, DescribeMissingGroup(name));
     }
 
     // The message is sent in a header, whose size clients limit.
@@ -338,10 +338,10 @@ internal sealed class CacheService(
     }
 
     private async Task<SetResponse> StoreAsync(
-        Keyspace keyspace, CacheKey key, CacheValue value, WriteCondition condition, ServerCallContext context)
+        ServedGroup served, CacheKey key, CacheValue value, WriteCondition condition, ServerCallContext context)
     {
         ValidateLength(value);
-        return ToResponse(await keyspace.SetAsync(key, value, condition, context.CancellationToken));
+        return ToResponse(await served.SetAsync(key, value, condition, context.CancellationToken));
     }
 
     private void ValidateLength(in CacheValue value)

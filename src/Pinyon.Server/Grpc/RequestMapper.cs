@@ -6,7 +6,7 @@ using Pinyon.V1;
 namespace Pinyon.Server.Grpc;
 
 /// <summary>
-/// Converts the fields of gRPC requests to the arguments of <see cref="Keyspace"/>. Every method throws an
+/// Converts the fields of gRPC requests to the arguments of <see cref="ServedGroup"/>. Every method throws an
 /// <see cref="ApiException"/> for an invalid field.
 /// </summary>
 internal static class RequestMapper

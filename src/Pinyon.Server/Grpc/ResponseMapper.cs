@@ -102,7 +102,7 @@ internal static class ResponseMapper
 
     /// <summary>Returns the stored content type. The compatibility APIs mark JSON with a flag instead.</summary>
     private static string ToContentType(string? stored, uint flags) =>
-        stored is null && flags != Keyspace.JsonFlag ? "" : Keyspace.GetContentType(stored, flags);
+        stored is null && flags != ServedGroup.JsonFlag ? "" : ServedGroup.GetContentType(stored, flags);
 
     private static ClusterMember.Types.Report ToReport(MemberReport report)
     {

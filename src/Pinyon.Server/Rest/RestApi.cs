@@ -13,8 +13,8 @@ namespace Pinyon.Server.Rest;
 /// the row implies, and calls its handler.
 /// </summary>
 /// <param name="endpoints">The parts of the table of operations.</param>
-/// <param name="keyspaces">The node's cache groups.</param>
-internal sealed class RestApi(IEnumerable<IRestEndpoints> endpoints, KeyspaceDirectory keyspaces)
+/// <param name="groups">The node's cache groups.</param>
+internal sealed class RestApi(IEnumerable<IRestEndpoints> endpoints, ServedGroupDirectory groups)
 {
     /// <summary>The headers that make a write conditional. Ignoring one could overwrite data.</summary>
     private static readonly string[] ConditionHeaders =
@@ -52,13 +52,13 @@ internal sealed class RestApi(IEnumerable<IRestEndpoints> endpoints, KeyspaceDir
 
         // 1. Check the permission first, so that a client without it learns nothing, not even whether a group exists.
         if (group.Contains('%')) group = PercentDecoder.GetString(group, "The group");
-        if (Authorize(operation, grant, group, out Keyspace? keyspace) is { } denial)
+        if (Authorize(operation, grant, group, out ServedGroup? served) is { } denial)
         {
             return HttpResponses.WriteErrorAsync(context, RequestError.Denied(denial));
         }
 
-        if (operation.ServesUndeclaredGroups) keyspace ??= keyspaces.FindUndeclared(group.ToString());
-        if (operation.Template.HasGroup && keyspace is null)
+        if (operation.ServesUndeclaredGroups) served ??= groups.FindUndeclared(group.ToString());
+        if (operation.Template.HasGroup && served is null)
         {
             throw new ApiException(ApiError.GroupNotFound, $"The node has no group '{group}'. /v1/groups lists them.");
         }
@@ -70,15 +70,15 @@ internal sealed class RestApi(IEnumerable<IRestEndpoints> endpoints, KeyspaceDir
 
         // 3. Decode the key, and call the handler.
         CacheKey cacheKey = operation.Template.HasKey ? RestKey.Decode(key, query) : default;
-        return operation.Handler(new RestRequest(context, grant, keyspace!, cacheKey, query));
+        return operation.Handler(new RestRequest(context, grant, served!, cacheKey, query));
     }
 
     private AccessDenial? Authorize(
-        RestOperation operation, ClientGrant grant, ReadOnlySpan<char> group, out Keyspace? keyspace)
+        RestOperation operation, ClientGrant grant, ReadOnlySpan<char> group, out ServedGroup? served)
     {
-        if (operation.Template.HasGroup) return keyspaces.Open(grant, group, operation.Permission, out keyspace);
+        if (operation.Template.HasGroup) return groups.Open(grant, group, operation.Permission, out served);
 
-        keyspace = null;
+        served = null;
         if (operation.IsAnonymous) return null;
         return operation.IsPerGroup ? grant.CheckAnyGroup(operation.Permission) : grant.CheckNode(operation.Permission);
     }

@@ -7,11 +7,11 @@ namespace Pinyon.Server.Rest;
 /// <summary>A REST request that has passed the permission check, with its decoded path and query.</summary>
 /// <param name="Context">The HTTP request and response.</param>
 /// <param name="Grant">The permissions of the request's token.</param>
-/// <param name="Keyspace">The group that the path names. Null if the operation's path has no group.</param>
+/// <param name="ServedGroup">The group that the path names. Null if the operation's path has no group.</param>
 /// <param name="Key">The key that the path names, if the operation's path has a key.</param>
 /// <param name="Query">The query parameters.</param>
 internal readonly record struct RestRequest(
-    HttpContext Context, ClientGrant Grant, Keyspace Keyspace, CacheKey Key, RestQuery Query)
+    HttpContext Context, ClientGrant Grant, ServedGroup ServedGroup, CacheKey Key, RestQuery Query)
 {
     /// <summary>Cancelled when the client has disconnected.</summary>
     public CancellationToken Aborted => Context.RequestAborted;

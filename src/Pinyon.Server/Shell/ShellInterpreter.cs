@@ -7,7 +7,7 @@ namespace Pinyon.Server.Shell;
 /// <param name="directory">The node's cache groups. The shell needs no token for them.</param>
 /// <param name="members">The members of the cluster.</param>
 /// <param name="time">The clock that measures the round-trip time of pings.</param>
-internal sealed class ShellInterpreter(KeyspaceDirectory directory, MemberList members, TimeProvider time)
+internal sealed class ShellInterpreter(ServedGroupDirectory directory, MemberList members, TimeProvider time)
 {
     private static readonly (string Usage, string Meaning)[] Help =
     [
@@ -28,9 +28,9 @@ internal sealed class ShellInterpreter(KeyspaceDirectory directory, MemberList m
 
     public bool ShowsHeartbeats { get; private set; }
 
-    private IReadOnlyDictionary<string, Keyspace> Keyspaces => directory.GetVisible(ClientGrant.Unlimited);
+    private IReadOnlyDictionary<string, ServedGroup> ServedGroups => directory.GetVisible(ClientGrant.Unlimited);
 
-    private Keyspace Keyspace => Keyspaces[_group];
+    private ServedGroup ServedGroup => ServedGroups[_group];
 
     /// <summary>Executes one command line.</summary>
     /// <returns>The text to print, or null if the command is <c>quit</c> or <c>exit</c>.</returns>
@@ -50,8 +50,8 @@ internal sealed class ShellInterpreter(KeyspaceDirectory directory, MemberList m
                 ("", "", "") => "",
                 ("get", not "", "") => await GetAsync(word, cancellationToken),
                 ("set", not "", not "") => await SetAsync(word, rest, cancellationToken),
-                ("delete", not "", "") => await Keyspace.DeleteAsync(word, cancellationToken) ? "deleted" : "(none)",
-                ("owner", not "", "") => Describe(await Keyspace.ExplainAsync(word, cancellationToken)),
+                ("delete", not "", "") => await ServedGroup.DeleteAsync(word, cancellationToken) ? "deleted" : "(none)",
+                ("owner", not "", "") => Describe(await ServedGroup.ExplainAsync(word, cancellationToken)),
                 ("use", not "", "") => SelectGroup(word),
                 ("nodes", "", "") => await ListMembersAsync(cancellationToken),
                 ("heartbeats", "on" or "off", "") => ShowHeartbeats(word is "on"),
@@ -87,20 +87,20 @@ internal sealed class ShellInterpreter(KeyspaceDirectory directory, MemberList m
 
     private async Task<string> GetAsync(CacheKey key, CancellationToken cancellationToken)
     {
-        if (await Keyspace.GetAsync(key, cancellationToken) is not { } entry) return "(none)";
+        if (await ServedGroup.GetAsync(key, cancellationToken) is not { } entry) return "(none)";
         return entry.Length == 0 ? "(empty)" : await ShellText.FormatValueAsync(entry, cancellationToken);
     }
 
     private async Task<string> SetAsync(CacheKey key, string text, CancellationToken cancellationToken)
     {
         string value = ShellText.SplitFirstWord(text) is (var word, "") ? word : text;
-        await Keyspace.SetAsync(key, new CacheValue(Encoding.UTF8.GetBytes(value)), cancellationToken);
+        await ServedGroup.SetAsync(key, new CacheValue(Encoding.UTF8.GetBytes(value)), cancellationToken);
         return "stored";
     }
 
     private string SelectGroup(string group)
     {
-        if (!Keyspaces.ContainsKey(group)) return $"The groups are {string.Join(", ", Keyspaces.Keys.Order())}.";
+        if (!ServedGroups.ContainsKey(group)) return $"The groups are {string.Join(", ", ServedGroups.Keys.Order())}.";
         _group = group;
         return "";
     }

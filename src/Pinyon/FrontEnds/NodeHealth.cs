@@ -1,6 +1,7 @@
 using Pinyon.Cluster;
 using Pinyon.Diagnostics;
 using Pinyon.Groups;
+using Pinyon.Migration;
 using Pinyon.Operations;
 using Pinyon.Reports;
 

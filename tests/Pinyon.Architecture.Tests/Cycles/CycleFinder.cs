@@ -11,13 +11,14 @@ namespace Pinyon.Architecture.Tests.Cycles;
 internal sealed class CycleFinder
 {
     /// <summary>
-    /// Folders of the core whose types are separate nodes too, because they belong to several layers. A feature's
+    /// Folders whose types are separate nodes too, because they belong to several layers. A feature's
     /// folder has the caller's side, which uses the router, and the owner's side, which the executor uses.
     /// </summary>
     private static readonly string[] LayeredFolders =
     [
         "Advanced", "Batching", "Monitoring", "FrontEnds", "Requests", "Operations",
         "Analysis", "Invalidation", "Loading", "Replication", "Scans", "Transactions",
+        "Resp.Keyspaces", "Resp.Transactions",
     ];
 
     private readonly Dictionary<string, Dictionary<string, Usage>> _dependencies = new(StringComparer.Ordinal);

@@ -42,17 +42,17 @@ public sealed class FolderDependencyTests
             [Groups, Peers, Ring, "Pinyon.Loading.*", "Pinyon.Store.*"]),
         new("Pinyon.Messages", [Ring, "Pinyon.Loading.*"], "Pinyon.Placement.SlotSet", "Pinyon.Placement.ReplicaSlots"),
 
-        // The server: a front end uses the keyspace, but no other front end and nothing behind the keyspace.
-        new("Pinyon.Server.Http", ["Pinyon.Server.Resp.*", "Pinyon.Server.Admin.*", .. BehindKeyspace]),
-        new("Pinyon.Server.Compatibility", ["Pinyon.Server.Resp.*", "Pinyon.Server.Admin.*", .. BehindKeyspace]),
-        new("Pinyon.Server.Rest.Cluster", ["Pinyon.Server.Rest.Data.*", "Pinyon.Server.Admin.*", .. BehindKeyspace]),
-        new("Pinyon.Server.Rest.Data", ["Pinyon.Server.Compatibility.*", "Pinyon.Server.Admin.*", .. BehindKeyspace]),
-        new("Pinyon.Server.Shell", ["Pinyon.Server.Http.*", "Pinyon.Server.Admin.*", .. BehindKeyspace]),
+        // The server: a front end uses the served group, but no other front end and nothing behind the served group.
+        new("Pinyon.Server.Http", ["Pinyon.Server.Resp.*", "Pinyon.Server.Admin.*", .. BehindGroup]),
+        new("Pinyon.Server.Compatibility", ["Pinyon.Server.Resp.*", "Pinyon.Server.Admin.*", .. BehindGroup]),
+        new("Pinyon.Server.Rest.Cluster", ["Pinyon.Server.Rest.Data.*", "Pinyon.Server.Admin.*", .. BehindGroup]),
+        new("Pinyon.Server.Rest.Data", ["Pinyon.Server.Compatibility.*", "Pinyon.Server.Admin.*", .. BehindGroup]),
+        new("Pinyon.Server.Shell", ["Pinyon.Server.Http.*", "Pinyon.Server.Admin.*", .. BehindGroup]),
         new("Pinyon.Server.Resp",
-            ["Pinyon.Server.Http.*", "Pinyon.Server.Admin.*", .. BehindKeyspace],
+            ["Pinyon.Server.Http.*", "Pinyon.Server.Admin.*", .. BehindGroup],
             "Pinyon.PinyonNode", "Pinyon.Server.Http.Limits.ClientConnectionLimiter"),
         new("Pinyon.Server.Admin",
-            ["Pinyon.Server.Http.*", "Pinyon.Server.Resp.*", .. BehindKeyspace],
+            ["Pinyon.Server.Http.*", "Pinyon.Server.Resp.*", .. BehindGroup],
             [.. SharedHttpTypes]),
         new("Pinyon.Server.Loaders",
             ["Pinyon.Server.Configuration.*", "Pinyon.Server.Http.*", "Pinyon.Server.Admin.*"]),
@@ -67,7 +67,7 @@ public sealed class FolderDependencyTests
         "Pinyon.Server.Http.Requests.RequestError",
     ];
 
-    private static string[] BehindKeyspace =>
+    private static string[] BehindGroup =>
         ["Pinyon.CacheGroup", "Pinyon.PinyonNode", Ring, Peers, "Pinyon.Loading.*"];
 
     [Fact]
@@ -106,7 +106,7 @@ public sealed class FolderDependencyTests
     [InlineData("Pinyon.Placement", "string M() => \"Pinyon.Messages.PeerLink\"; // Pinyon.Messages.PeerLink")]
     [InlineData("Pinyon.Messages", "Membership.IMembership? _field;")]
     [InlineData("Pinyon.Store.Shards", "Entries.EntryLayout? _field;")]
-    [InlineData("Pinyon.Server.Http", "Keyspace? _field;")]
+    [InlineData("Pinyon.Server.Http", "ServedGroup? _field;")]
     public void An_allowed_dependency_is_not_reported(string folder, string member) =>
         FindViolations(Usages(folder, member)).ShouldBeNone();
 
@@ -123,7 +123,7 @@ public sealed class FolderDependencyTests
             namespace Pinyon.Store { class EntryStore; }
             namespace Pinyon.Store.Shards { class Shard; }
             namespace Pinyon.Store.Entries { class EntryLayout; }
-            namespace Pinyon.Server { class Keyspace; }
+            namespace Pinyon.Server { class ServedGroup; }
             namespace Pinyon.Server.Http { class Endpoint { public class Inner; } }
             """);
         SourceFile offender = new("Offender.cs", $"namespace {folder};\nclass Offender {{ {member} }}");

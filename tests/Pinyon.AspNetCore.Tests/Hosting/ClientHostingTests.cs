@@ -3,7 +3,6 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Options;
 using Pinyon.FrontEnds;
-using Pinyon.Peering;
 using Pinyon.TestKit;
 using Pinyon.TestKit.Processes;
 

@@ -1,5 +1,5 @@
 using Pinyon.Resp.Connections;
-using Pinyon.Resp.Keyspaces;
+using Pinyon.Resp.Transactions;
 
 namespace Pinyon.Resp.Tests.Commands;
 

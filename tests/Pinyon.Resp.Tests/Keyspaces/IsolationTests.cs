@@ -1,3 +1,4 @@
+using Pinyon.FrontEnds;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Scripting;
 using Pinyon.Testing;

@@ -1,5 +1,6 @@
 using Pinyon.Cluster;
 using Pinyon.Cluster.Slots;
+using Pinyon.NearCaching.Leases;
 using Pinyon.Placement;
 using Pinyon.Testing.InProcess;
 using Pinyon.Tests.Diagnostics;

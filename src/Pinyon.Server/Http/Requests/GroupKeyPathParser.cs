@@ -3,8 +3,8 @@ using Pinyon.Server.Access;
 namespace Pinyon.Server.Http.Requests;
 
 /// <summary>Parses the <c>{group}/{key}</c> suffix of the path of a read request.</summary>
-/// <param name="keyspaces">The node's cache groups.</param>
-internal sealed class GroupKeyPathParser(KeyspaceDirectory keyspaces)
+/// <param name="groups">The node's cache groups.</param>
+internal sealed class GroupKeyPathParser(ServedGroupDirectory groups)
 {
     /// <summary>Decodes a <c>{group}/{key}</c> path, and opens the group with the client's grant.</summary>
     /// <returns>
@@ -14,11 +14,11 @@ internal sealed class GroupKeyPathParser(KeyspaceDirectory keyspaces)
     public RequestError? Decode(
         ReadOnlySpan<char> path,
         ClientGrant grant,
-        out Keyspace keyspace,
+        out ServedGroup served,
         out CacheKey key,
         bool plusIsSpace = false)
     {
-        keyspace = null!;
+        served = null!;
         key = default;
         int slash = path.IndexOf('/');
         bool hasBothParts = slash > 0 && slash < path.Length - 1;
@@ -27,13 +27,13 @@ internal sealed class GroupKeyPathParser(KeyspaceDirectory keyspaces)
             return RequestError.BadRequest("bad request: the path must end with {group}/{key}");
         }
 
-        if (keyspaces.Open(grant, group.ToString(), ClientPermissions.Read, out Keyspace? opened) is { } denial)
+        if (groups.Open(grant, group.ToString(), ClientPermissions.Read, out ServedGroup? opened) is { } denial)
         {
             return RequestError.Denied(denial);
         }
 
         if (opened is null) return RequestError.NotFound($"no such group: {group}");
-        keyspace = opened;
+        served = opened;
         return KeyPathParser.Decode(path[(slash + 1)..], out key, plusIsSpace);
     }
 }

@@ -19,18 +19,18 @@ internal sealed class ValueResponder(
     /// <summary>
     /// Responds with the value of the key that the <c>key</c> query parameter names, as in <c>?key=pine</c>.
     /// </summary>
-    public Task GetAsync(HttpContext context, Keyspace keyspace) =>
+    public Task GetAsync(HttpContext context, ServedGroup group) =>
         FormParser.ReadKey(context.Request, out CacheKey key) is { } error
             ? HttpResponses.WriteErrorAsync(context, error)
-            : GetAsync(context, keyspace, key);
+            : GetAsync(context, group, key);
 
     /// <summary>
     /// Responds with the value of <paramref name="key"/>. If the key is not found, responds with 404 and the error
     /// message that GeeCache and its derivatives use.
     /// </summary>
-    public async Task GetAsync(HttpContext context, Keyspace keyspace, CacheKey key)
+    public async Task GetAsync(HttpContext context, ServedGroup group, CacheKey key)
     {
-        if (await keyspace.GetAsync(key, context.RequestAborted) is not { } entry)
+        if (await group.GetAsync(key, context.RequestAborted) is not { } entry)
         {
             context.Response.Headers.CacheControl = "no-store";
             await HttpResponses.WriteErrorAsync(context, RequestError.NotFound($"{key} not exist"));

@@ -10,7 +10,7 @@ namespace Pinyon.Server.Rest.Cluster;
 
 /// <summary>The REST operations on groups, members and this node. docs/reference/rest.md describes them.</summary>
 internal sealed class ClusterEndpoints(
-    IReportCollector reports, KeyspaceDirectory keyspaces, ReportResponseLimiter limiter, NodeLeaver leaver)
+    IReportCollector reports, ServedGroupDirectory servedGroups, ReportResponseLimiter limiter, NodeLeaver leaver)
     : IRestEndpoints
 {
     private const ClientPermissions Admin = ClientPermissions.Admin;
@@ -82,7 +82,7 @@ internal sealed class ClusterEndpoints(
 
     private async Task ListGroupsAsync(RestRequest request)
     {
-        GroupInfo[] groups = [.. keyspaces.GetVisible(request.Grant).Values
+        GroupInfo[] groups = [.. servedGroups.GetVisible(request.Grant).Values
             .Select(group => ReportMapper.ToInfo(group.Options))
             .OrderBy(group => group.Name, StringComparer.Ordinal)];
         ClusterReport? cluster = await CollectStatisticsAsync(request, groups);
@@ -94,7 +94,7 @@ internal sealed class ClusterEndpoints(
 
     private async Task GetGroupAsync(RestRequest request)
     {
-        GroupInfo group = ReportMapper.ToInfo(request.Keyspace.Options);
+        GroupInfo group = ReportMapper.ToInfo(request.ServedGroup.Options);
         ClusterReport? cluster = await CollectStatisticsAsync(request, [group]);
         await WriteAsync(request, ClusterJsonContext.Default.GroupInfo, hasReports: cluster is not null, () =>
             AddStatisticsIfAllowed(request, group, cluster));
@@ -104,8 +104,8 @@ internal sealed class ClusterEndpoints(
     {
         ClientGrant grant = request.Grant;
         string? group = request.Query.GetString(Group);
-        Keyspace? declared = null;
-        if (group is not null && keyspaces.Open(grant, group, Admin, out declared) is { } denial)
+        ServedGroup? declared = null;
+        if (group is not null && servedGroups.Open(grant, group, Admin, out declared) is { } denial)
         {
             await HttpResponses.WriteErrorAsync(request.Context, RequestError.Denied(denial));
             return;

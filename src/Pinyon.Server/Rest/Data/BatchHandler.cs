@@ -34,7 +34,7 @@ internal sealed partial class BatchHandler(
         BatchGetRequest batch = BatchBodyParser.Parse(body.Bytes.Span, Json.BatchGetRequest, KeysExample);
 
         IReadOnlyList<BatchGetResult> results =
-            await request.Keyspace.GetManyAsync(ToKeys(batch.Keys, batch.KeysBase64), memory, request.Aborted);
+            await request.ServedGroup.GetManyAsync(ToKeys(batch.Keys, batch.KeysBase64), memory, request.Aborted);
 
         var outcomes = new BatchGetOutcome[results.Count];
         long bytes = ReleaseBody(body);
@@ -48,7 +48,7 @@ internal sealed partial class BatchHandler(
                 KeyBase64 = batch.KeysBase64?[i],
                 Found = entry is not null,
                 Value = entry?.Bytes,
-                ContentType = entry is { } found ? Keyspace.GetContentType(found.ContentType, found.Flags) : null,
+                ContentType = entry is { } found ? ServedGroup.GetContentType(found.ContentType, found.Flags) : null,
                 Version = JsonFields.Version(entry?.Version ?? 0),
                 TtlMs = JsonFields.Milliseconds(entry?.TimeToLive),
                 Error = ToItemError(results[i].Error, ApiError.FromBatchRead),
@@ -68,7 +68,7 @@ internal sealed partial class BatchHandler(
             BatchBodyParser.Parse(body.Bytes.Span, Json.BatchSetRequest, EntriesExample).Entries;
 
         IReadOnlyList<BatchSetResult> results =
-            await request.Keyspace.SetManyAsync(ApiArguments.Items("entries", entries, ToItem), request.Aborted);
+            await request.ServedGroup.SetManyAsync(ApiArguments.Items("entries", entries, ToItem), request.Aborted);
 
         var response = new BatchSetResponse
         {
@@ -91,7 +91,7 @@ internal sealed partial class BatchHandler(
         BatchDeleteRequest batch = BatchBodyParser.Parse(body.Bytes.Span, Json.BatchDeleteRequest, KeysExample);
 
         IReadOnlyList<BatchRemoveResult> results =
-            await request.Keyspace.DeleteManyAsync(ToKeys(batch.Keys, batch.KeysBase64), request.Aborted);
+            await request.ServedGroup.DeleteManyAsync(ToKeys(batch.Keys, batch.KeysBase64), request.Aborted);
 
         var response = new BatchDeleteResponse
         {

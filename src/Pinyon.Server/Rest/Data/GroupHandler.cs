@@ -14,7 +14,7 @@ internal sealed class GroupHandler(BatchLimiter batches, StreamingResponse strea
     {
         ScanRequest scan = ReadScan(request.Query);
         using BatchReservation memory = await batches.ReservePageAsync(request.Aborted);
-        ScanPage page = await request.Keyspace.ScanAsync(scan, request.Aborted);
+        ScanPage page = await request.ServedGroup.ScanAsync(scan, request.Aborted);
         var response = new ScanKeysResponse
         {
             Keys = [.. page.Keys.Select(ToScannedKey)],
@@ -29,8 +29,8 @@ internal sealed class GroupHandler(BatchLimiter batches, StreamingResponse strea
         ScanRequest scan = ReadScan(request.Query);
         using BatchReservation memory = await batches.ReservePageAsync(request.Aborted);
         EntryScanPage page = request.Query.GetBoolean(DataParameters.Collections) is true
-            ? await request.Keyspace.ScanAllTypesAsync(scan, request.Aborted)
-            : await request.Keyspace.ScanEntriesAsync(scan, request.Aborted);
+            ? await request.ServedGroup.ScanAllTypesAsync(scan, request.Aborted)
+            : await request.ServedGroup.ScanEntriesAsync(scan, request.Aborted);
         var response = new ScanEntriesResponse
         {
             Entries = [.. page.Entries.Select(CollectionConverter.Export).Select(ToScannedEntry)],
@@ -50,13 +50,13 @@ internal sealed class GroupHandler(BatchLimiter batches, StreamingResponse strea
     {
         string? tag = request.Query.GetString(DataParameters.Tag);
         string? prefix = request.Query.GetString(DataParameters.Prefix);
-        await request.Keyspace.InvalidateAsync(tag, prefix, request.Aborted);
+        await request.ServedGroup.InvalidateAsync(tag, prefix, request.Aborted);
         request.Context.Response.StatusCode = StatusCodes.Status204NoContent;
     }
 
     public static async Task ClearAsync(RestRequest request)
     {
-        await request.Keyspace.ClearAsync(request.Aborted);
+        await request.ServedGroup.ClearAsync(request.Aborted);
         request.Context.Response.StatusCode = StatusCodes.Status204NoContent;
     }
 

@@ -35,7 +35,7 @@ internal sealed class KeyReadHandler(CollectionConverter collections, StreamingR
     {
         if (!IsPlainGet(request)) return GetWithOptionsAsync(request);
 
-        ValueTask<CacheEntry?> read = request.Keyspace.GetAsync(request.Key, request.Aborted);
+        ValueTask<CacheEntry?> read = request.ServedGroup.GetAsync(request.Key, request.Aborted);
         return read.IsCompletedSuccessfully
             ? SendAsync(request.Context, read.Result)
             : WaitAndSendAsync(request.Context, read);
@@ -43,7 +43,7 @@ internal sealed class KeyReadHandler(CollectionConverter collections, StreamingR
 
     public static async Task ExplainAsync(RestRequest request)
     {
-        KeyExplanation key = await request.Keyspace.ExplainAsync(request.Key, request.Aborted);
+        KeyExplanation key = await request.ServedGroup.ExplainAsync(request.Key, request.Aborted);
         var report = new KeyReport
         {
             Slot = key.Slot,
@@ -107,7 +107,7 @@ internal sealed class KeyReadHandler(CollectionConverter collections, StreamingR
         RangeRequest? range = isHead ? null : RangeRequest.Parse(context.Request.Headers);
         if (leaseDuration is not null && isHead) throw ApiException.Invalid("Only GET can request a lease.");
         if (leaseDuration is not null
-            && request.Grant.CheckGroup(request.Keyspace.Name, ClientPermissions.Write) is { } denial)
+            && request.Grant.CheckGroup(request.ServedGroup.Name, ClientPermissions.Write) is { } denial)
         {
             await HttpResponses.WriteErrorAsync(context, RequestError.Denied(denial));
             return;
@@ -116,7 +116,8 @@ internal sealed class KeyReadHandler(CollectionConverter collections, StreamingR
         if (request.Query.GetBoolean(DataParameters.Collections) is true)
         {
             if (leaseDuration is not null) throw ApiException.Invalid("collections cannot be combined with lease.");
-            await using CacheEntryStream? any = await request.Keyspace.OpenAnyTypeAsync(request.Key, request.Aborted);
+            await using CacheEntryStream? any =
+                await request.ServedGroup.OpenAnyTypeAsync(request.Key, request.Aborted);
             await SendAsync(context, any, conditions, range: null);
             return;
         }
@@ -125,7 +126,7 @@ internal sealed class KeyReadHandler(CollectionConverter collections, StreamingR
         Index start = isHead ? ^0 : range?.Start ?? Index.Start;
         await using CacheEntryStream? value = leaseDuration is { } duration
             ? await OpenOrLeaseAsync(request, start, duration, load)
-            : await request.Keyspace.OpenAsync(request.Key, start, load, request.Aborted);
+            : await request.ServedGroup.OpenAsync(request.Key, start, load, request.Aborted);
         if (value is null || range is null || range.AppliesTo(value.Version))
         {
             await SendAsync(context, value, conditions, range);
@@ -135,7 +136,7 @@ internal sealed class KeyReadHandler(CollectionConverter collections, StreamingR
         // 3. If-Range has failed, so the client needs the whole value instead.
         await value.DisposeAsync();
         await using CacheEntryStream? whole =
-            await request.Keyspace.OpenAsync(request.Key, Index.Start, load, request.Aborted);
+            await request.ServedGroup.OpenAsync(request.Key, Index.Start, load, request.Aborted);
         await SendAsync(context, whole, conditions, range: null);
     }
 
@@ -154,7 +155,7 @@ internal sealed class KeyReadHandler(CollectionConverter collections, StreamingR
 
         // The value exists, but the client wants a later part of it.
         if (entry.Stream is { } stream) await stream.DisposeAsync();
-        return await request.Keyspace.OpenAsync(request.Key, start, load, request.Aborted);
+        return await request.ServedGroup.OpenAsync(request.Key, start, load, request.Aborted);
     }
 
     private async ValueTask<GetOrLeaseResult> WaitForValueOrLeaseAsync(
@@ -167,7 +168,7 @@ internal sealed class KeyReadHandler(CollectionConverter collections, StreamingR
             inputEnded.Register(() => abandoned.CancelAfter(HalfCloseTimeout));
         try
         {
-            return await request.Keyspace.GetOrLeaseAsync(request.Key, duration, load, linked.Token);
+            return await request.ServedGroup.GetOrLeaseAsync(request.Key, duration, load, linked.Token);
         }
         catch (OperationCanceledException) when (abandoned.IsCancellationRequested)
         {
@@ -224,7 +225,7 @@ internal sealed class KeyReadHandler(CollectionConverter collections, StreamingR
 
     private static void WriteContentHeaders(HttpContext context, string? storedContentType, uint flags)
     {
-        StoredContentPolicy.SetContentType(context, Keyspace.GetContentType(storedContentType, flags));
+        StoredContentPolicy.SetContentType(context, ServedGroup.GetContentType(storedContentType, flags));
         context.Response.Headers.AcceptRanges = "bytes";
     }
 }

@@ -43,7 +43,7 @@ internal sealed class KeyWriteHandler(RequestBodyReader bodies, CollectionConver
             : await conditions.ToWriteConditionAsync(request);
         SetResult result = condition is null
             ? default
-            : await request.Keyspace.SetAsync(request.Key, value, condition.Value, request.Aborted);
+            : await request.ServedGroup.SetAsync(request.Key, value, condition.Value, request.Aborted);
         await RespondAsync(request.Context, result, lease is null ? ConditionFailed : LeaseRefused);
     }
 
@@ -64,7 +64,7 @@ internal sealed class KeyWriteHandler(RequestBodyReader bodies, CollectionConver
         };
         var conditions = Preconditions.Parse(request.Context.Request.Headers);
         SetResult result = await conditions.ToWriteConditionAsync(request) is { } condition
-            ? await request.Keyspace.ChangeExpirationAsync(request.Key, change, condition, request.Aborted)
+            ? await request.ServedGroup.ChangeExpirationAsync(request.Key, change, condition, request.Aborted)
             : default;
         await RespondAsync(request.Context, result, conditions.IsEmpty ? NotFound : ConditionFailed);
     }
@@ -72,7 +72,7 @@ internal sealed class KeyWriteHandler(RequestBodyReader bodies, CollectionConver
     public static async Task ReleaseLeaseAsync(RestRequest request)
     {
         LoadLeaseToken lease = ApiArguments.Lease(request.Context.Request.Headers[RestHeaders.Lease]);
-        bool isReleased = await request.Keyspace.ReleaseLeaseAsync(request.Key, lease, request.Aborted);
+        bool isReleased = await request.ServedGroup.ReleaseLeaseAsync(request.Key, lease, request.Aborted);
         await RespondAsync(request.Context, isReleased, LeaseRefused);
     }
 
@@ -80,7 +80,7 @@ internal sealed class KeyWriteHandler(RequestBodyReader bodies, CollectionConver
     {
         long amount = request.Query.GetInt64(DataParameters.Amount) ?? 1;
         CacheValue initialValue = ReadMetadata(request.Query, contentType: null);
-        long sum = await request.Keyspace.IncrementAsync(request.Key, amount, initialValue, request.Aborted);
+        long sum = await request.ServedGroup.IncrementAsync(request.Key, amount, initialValue, request.Aborted);
         await request.WriteJsonAsync(new IncrementResponse { Value = sum }, RestJsonContext.Strict.IncrementResponse);
     }
 
@@ -107,8 +107,8 @@ internal sealed class KeyWriteHandler(RequestBodyReader bodies, CollectionConver
     {
         if (condition == WriteCondition.IfAbsent) return new(false);
         return condition.ExpectedVersion == 0
-            ? request.Keyspace.DeleteAsync(request.Key, request.Aborted)
-            : request.Keyspace.DeleteAsync(request.Key, condition.ExpectedVersion, request.Aborted);
+            ? request.ServedGroup.DeleteAsync(request.Key, request.Aborted)
+            : request.ServedGroup.DeleteAsync(request.Key, condition.ExpectedVersion, request.Aborted);
     }
 
     private static Task RespondAsync(HttpContext context, SetResult result, ProblemResponse failure)

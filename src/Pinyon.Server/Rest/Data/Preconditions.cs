@@ -44,7 +44,7 @@ internal readonly struct Preconditions(IList<EntityTagHeaderValue>? ifMatch, ILi
         }
 
         await using CacheEntryStream? entry =
-            await request.Keyspace.OpenAsync(request.Key, start: ^0, load: false, request.Aborted);
+            await request.ServedGroup.OpenAsync(request.Key, start: ^0, load: false, request.Aborted);
         if (entry is null) return ifMatch is null ? WriteCondition.IfAbsent : null;
 
         bool holds = IfMatchHolds(entry.Version) && IfNoneMatchHolds(entry.Version);

@@ -9,13 +9,14 @@ namespace Pinyon.Server.Access;
 /// </summary>
 /// <param name="node">The node that has the groups.</param>
 /// <param name="shutdown">Cancelled when the server closes its client connections.</param>
-internal sealed class KeyspaceDirectory(PinyonNode node, CancellationToken shutdown)
+internal sealed class ServedGroupDirectory(PinyonNode node, CancellationToken shutdown)
 {
     /// <summary>The declared groups, except for the databases db1 to db15, which are looked up on each use.</summary>
-    private readonly FrozenDictionary<string, Keyspace>.AlternateLookup<ReadOnlySpan<char>> _keyspaces =
+    private readonly FrozenDictionary<string, ServedGroup>.AlternateLookup<ReadOnlySpan<char>> _groups =
         node.Api.Groups.Names
             .Where(name => !DatabaseNames.IsNumbered(name))
-            .ToFrozenDictionary(name => name, name => new Keyspace(node.GetGroup(name), shutdown), StringComparer.Ordinal)
+            .ToFrozenDictionary(
+                name => name, name => new ServedGroup(node.GetGroup(name), shutdown), StringComparer.Ordinal)
             .GetAlternateLookup<ReadOnlySpan<char>>();
 
     /// <summary>
@@ -25,32 +26,32 @@ internal sealed class KeyspaceDirectory(PinyonNode node, CancellationToken shutd
     /// <param name="grant">The client's permissions.</param>
     /// <param name="group">The name of the group.</param>
     /// <param name="required">The permissions that the request needs.</param>
-    /// <param name="keyspace">The group, or null if the request is refused or the group does not exist.</param>
+    /// <param name="served">The group, or null if the request is refused or the group does not exist.</param>
     /// <returns>The reason for refusing the request, or null if the request is allowed.</returns>
     public AccessDenial? Open(
-        ClientGrant grant, ReadOnlySpan<char> group, ClientPermissions required, out Keyspace? keyspace)
+        ClientGrant grant, ReadOnlySpan<char> group, ClientPermissions required, out ServedGroup? served)
     {
-        keyspace = null;
+        served = null;
         if (grant.CheckGroup(group, required) is { } denial) return denial;
-        keyspace = Find(group);
+        served = Find(group);
         return null;
     }
 
     /// <summary>Returns the declared groups and the databases in use for which a client has any permission.</summary>
-    public IReadOnlyDictionary<string, Keyspace> GetVisible(ClientGrant grant) =>
+    public IReadOnlyDictionary<string, ServedGroup> GetVisible(ClientGrant grant) =>
         node.Api.Groups.Names
             .Where(name => grant.AllowsGroup(name, ClientPermissions.None))
             .ToDictionary(name => name, name => Find(name)!, StringComparer.Ordinal);
 
     /// <summary>Returns a group that only others declare, or null. <see cref="Open"/> must have allowed it.</summary>
-    public Keyspace? FindUndeclared(string group) =>
-        node.Api.Groups.OpenUndeclared(group) is { } found ? new Keyspace(found, shutdown) : null;
+    public ServedGroup? FindUndeclared(string group) =>
+        node.Api.Groups.OpenUndeclared(group) is { } found ? new ServedGroup(found, shutdown) : null;
 
-    private Keyspace? Find(ReadOnlySpan<char> group)
+    private ServedGroup? Find(ReadOnlySpan<char> group)
     {
-        if (_keyspaces.TryGetValue(group, out Keyspace? declared)) return declared;
+        if (_groups.TryGetValue(group, out ServedGroup? declared)) return declared;
         return DatabaseNames.FindNumber(group) is { } number
-            ? new Keyspace(node.GetGroup(DatabaseNames.All[number]), shutdown)
+            ? new ServedGroup(node.GetGroup(DatabaseNames.All[number]), shutdown)
             : null;
     }
 }

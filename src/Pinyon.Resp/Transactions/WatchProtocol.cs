@@ -1,7 +1,8 @@
 using System.Buffers.Binary;
 using Pinyon.Resp.Codec;
+using Pinyon.Resp.Keyspaces;
 
-namespace Pinyon.Resp.Keyspaces;
+namespace Pinyon.Resp.Transactions;
 
 /// <summary>
 /// The two steps of <c>WATCH</c> that run at a key's owner. They travel like commands, but no client can send them.

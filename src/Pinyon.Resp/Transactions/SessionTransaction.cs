@@ -2,7 +2,7 @@ using Pinyon.FrontEnds;
 using Pinyon.Primitives;
 using Pinyon.Resp.Connections;
 
-namespace Pinyon.Resp.Keyspaces;
+namespace Pinyon.Resp.Transactions;
 
 /// <summary>
 /// The distributed transaction in which a session runs an <c>EXEC</c>, a script, or a command whose keys have several

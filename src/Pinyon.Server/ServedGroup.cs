@@ -15,7 +15,7 @@ namespace Pinyon.Server;
 /// </remarks>
 /// <param name="group">The cache group.</param>
 /// <param name="shutdown">Cancelled when the server closes its client connections.</param>
-internal sealed class Keyspace(CacheGroup group, CancellationToken shutdown = default)
+internal sealed class ServedGroup(CacheGroup group, CancellationToken shutdown = default)
 {
     /// <summary>The flags of an entry whose value is JSON text. The SDCS API quotes all other values.</summary>
     public const uint JsonFlag = CompatibilityJson.Flags;

@@ -1,7 +1,7 @@
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
 
-namespace Pinyon.Resp.Keyspaces;
+namespace Pinyon.Resp.Transactions;
 
 /// <summary>
 /// A session's watched keys, and the commands that it has queued since <c>MULTI</c>. Unless they are small, their
