@@ -78,6 +78,17 @@ public sealed class L1CacheTests
         await trio.ShouldAllHaveAsync(null);
     });
 
+    [Fact]
+    public void Removing_any_tag_invalidates_an_object_with_more_than_368_tags() => Trio.Run(async trio =>
+    {
+        await trio.A.SetAsync(Key, "old", tags: Enumerable.Range(0, 369).Select(i => $"product:{i}"));
+        await trio.ShouldAllHaveAsync("old");
+
+        await trio.A.RemoveByTagAsync("other");
+
+        await trio.ShouldAllHaveAsync(null);
+    });
+
     [Theory]
     [InlineData(true)]
     [InlineData(false)]

@@ -163,6 +163,25 @@ public sealed class EntriesInUseTests
             (await cache.GetAsync("session", None)).ShouldBe([1]);
         });
 
+    [Fact]
+    public void Migration_preserves_the_time_to_live() => VirtualCluster.Run(nodes: 3, _ => { }, async cluster =>
+    {
+        CacheGroup group = cluster.Nodes[0].GetGroup();
+        string[] keys = CreateKeys(30);
+        Task nearlyExpired = cluster.AdvanceAsync(29 * Second);
+        var value = new CacheValue(new byte[1], timeToLive: 30 * Second);
+        foreach (string key in keys) await group.SetAsync(key, value, None);
+        await cluster.AdvanceAsync(5 * Second);
+
+        await cluster.StopAsync(cluster.Nodes[2]);
+        await cluster.AddAsync();
+
+        await nearlyExpired;
+        foreach (string key in keys) (await group.GetAsync(key, None)).ShouldNotBeNull(key);
+        await cluster.AdvanceAsync(2 * Second);
+        foreach (string key in keys) (await group.GetAsync(key, None)).ShouldBeNull(key);
+    });
+
     [Theory]
     [InlineData(Small, 0)]
     [InlineData(Small, 1)]

@@ -35,6 +35,7 @@ public sealed class GrpcInputTests(GrpcServer server) : IClassFixture<GrpcServer
             ("ttl", new SetRequest { Key = Key, Options = new() { Ttl = Seconds(long.MaxValue) } }),
             ("idle", new SetRequest { Key = Key, Options = new() { Idle = new Duration { Seconds = 1, Nanos = -1 } } }),
             ("tag", new SetRequest { Key = Key, Options = new() { Tags = { "" } } }),
+            ("16 tags", new SetRequest { Key = Key, Options = new() { Tags = { Enumerable.Repeat("t", 17) } } }),
             ("content type", new SetRequest { Key = Key, Options = new() { ContentType = "a\r\nb" } }),
             ("condition is empty", new SetRequest { Key = Key, Condition = new() { Absent = false } }),
             ("version 0", new SetRequest { Key = Key, Condition = new() { Version = 0 } }),

@@ -34,6 +34,20 @@ public sealed class RestKeyTests(RestServer server) : IClassFixture<RestServer>
     }
 
     [Fact]
+    public async Task An_entry_can_have_16_tags_but_not_17()
+    {
+        string tags = string.Join('&', Enumerable.Range(1, 16).Select(i => $"tag={_name}-{i}"));
+
+        (await _client.SendAsync($"PUT {Key}?{tags}", "16")).ShouldHaveStatus(204);
+        RestReply refused = await _client.SendAsync($"PUT {Key}?{tags}&tag=more", "17");
+
+        refused.ShouldHaveStatus(400).Text.ShouldContain("at most 16 tags");
+        (await _client.SendAsync($"GET {Key}")).Text.ShouldBe("16");
+        await _client.SendAsync($"POST {RestServer.Group}/invalidate?tag={_name}-16");
+        (await _client.SendAsync($"GET {Key}")).ShouldHaveStatus(404);
+    }
+
+    [Fact]
     public async Task DELETE_removes_the_entry_and_a_second_DELETE_gets_status_404()
     {
         await _client.SendAsync($"PUT {Key}", "");
