@@ -1,6 +1,5 @@
 using Pinyon.Budgets;
 using Pinyon.Peering.Tests.Hosting;
-using Pinyon.Testing.InProcess;
 
 namespace Pinyon.Peering.Tests;
 
@@ -17,15 +16,17 @@ public sealed class LargeValueTests : IAsyncDisposable
 
     private static readonly Member A = new("a", "127.0.0.1:1");
 
-    private readonly PeerTransport _transport = new(TestPeering.Untimed);
     private readonly List<IAsyncDisposable> _started = [];
+    private PeeringOptions _options = TestPeering.Untimed;
+
+    private PeerTransport Transport => field ??= new(_options);
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     public async ValueTask DisposeAsync()
     {
         foreach (IAsyncDisposable started in Enumerable.Reverse(_started)) await started.DisposeAsync();
-        _transport.Dispose();
+        Transport.Dispose();
     }
 
     [Fact]
@@ -111,8 +112,9 @@ public sealed class LargeValueTests : IAsyncDisposable
     public async Task A_read_reclaims_the_memory_budget_held_by_stalled_readers(int read)
     {
         const int Slow = 40;   // 32 of them fit into the budget
+        _options = TestPeering.RealTime;
         using var transport = new PeerTransport(
-            TestPeering.RealTime with { MaxMessageBytes = 32 << 20, MaxInFlightBytes = 32 << 20 });
+            _options with { MaxMessageBytes = 32 << 20, MaxInFlightBytes = 32 << 20 });
         (PinyonNode ownerNode, Member owner) = await StartAsync("b");
         PinyonNode node = Start("a", transport, A, owner);
         CacheKey[] keys = [.. Keys().Where(key => node.GetOwner(key).Name == "b").Take(2)];
@@ -173,12 +175,12 @@ public sealed class LargeValueTests : IAsyncDisposable
     private async Task<(PinyonNode Node, Member Member)> StartAsync(string name, params Member[] others)
     {
         PinyonNode node = Start(name, [new Member(name, "127.0.0.1:1"), .. others]);
-        PeerHost host = await PeerHost.StartAsync(node.Handler);
+        PeerHost host = await PeerHost.StartAsync(node.Handler, _options);
         _started.Add(host);
         return (node, new Member(name, $"127.0.0.1:{host.Address.Port}"));
     }
 
-    private PinyonNode Start(string name, params Member[] members) => Start(name, _transport, members);
+    private PinyonNode Start(string name, params Member[] members) => Start(name, Transport, members);
 
     private PinyonNode Start(string name, PeerTransport transport, params Member[] members)
     {
@@ -188,7 +190,7 @@ public sealed class LargeValueTests : IAsyncDisposable
             Membership = new StaticMembership(members),
             Transport = transport,
             MemoryBytes = 128 << 20,
-            TimeProvider = new ManualTimeProvider(),
+            TimeProvider = _options.TimeProvider,
             RequestTimeout = TimeSpan.FromSeconds(20),
             Groups =
             [
