@@ -9,7 +9,7 @@ readonly output=$root/src/Pinyon.Cli/bin/Release/net10.0
 readonly stamp=$output/.built
 
 has_changed() {
-    [[ -n $(find "$root"/Directory.*.props "$root"/src/{Pinyon.Cli,Pinyon.Server/Rest/Contracts,Pinyon/Text} \
+    [[ -n $(find "$root"/Directory.*.props "$root"/src/{Pinyon.Cli,Pinyon.Server/Rest/Contracts,Pinyon} \
         \( -name bin -o -name obj \) -prune -o -type f -newer "$stamp" -print) ]]
 }
 

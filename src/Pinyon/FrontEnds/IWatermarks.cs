@@ -18,7 +18,7 @@ internal interface IWatermarks
 
     ulong Expired { get; }
 
-    bool IsCleared(ulong version, ReadOnlySpan<byte> key, ReadOnlySpan<byte> tags);
+    bool IsCleared(ulong version, ReadOnlySpan<byte> key, ReadOnlySpan<byte> tags = default);
 
     bool IsSuperseded(ulong version, in CacheKey key, ReadOnlySpan<byte> tags);
 }

@@ -11,10 +11,10 @@ public sealed partial class TimeoutTableTests
     /// <summary>The namespaces, with their children, whose durations the table must list.</summary>
     private static readonly string[] Namespaces =
     [
-        "Pinyon.Budgets",
-        "Pinyon.Cluster", "Pinyon.Groups", "Pinyon.KeyEvents", "Pinyon.Loading.Leases", "Pinyon.Membership",
-        "Pinyon.Messages", "Pinyon.Migration", "Pinyon.NearCaching", "Pinyon.Operations.Inbound", "Pinyon.Peering",
-        "Pinyon.PubSub", "Pinyon.Replication", "Pinyon.Reports", "Pinyon.Requests",
+        "Pinyon.Cluster", "Pinyon.FrontEnds", "Pinyon.Groups", "Pinyon.Invalidation", "Pinyon.KeyEvents",
+        "Pinyon.Loading", "Pinyon.Membership", "Pinyon.Messages", "Pinyon.Migration", "Pinyon.NearCaching",
+        "Pinyon.Operations", "Pinyon.Peering", "Pinyon.Primitives", "Pinyon.PubSub", "Pinyon.Replication",
+        "Pinyon.Reports", "Pinyon.Requests", "Pinyon.Scans", "Pinyon.Transactions",
     ];
 
     /// <summary>The types and durations in those namespaces that the table omits.</summary>

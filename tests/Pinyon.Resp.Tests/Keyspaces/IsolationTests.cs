@@ -1,4 +1,3 @@
-using Pinyon.FrontEnds;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Scripting;
 using Pinyon.Testing;

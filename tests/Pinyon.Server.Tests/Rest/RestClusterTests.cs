@@ -5,7 +5,6 @@ using Microsoft.AspNetCore.Builder;
 using Microsoft.Extensions.DependencyInjection;
 using Pinyon.AspNetCore.Hosting;
 using Pinyon.FrontEnds;
-using Pinyon.Reports;
 using Pinyon.Server.Access;
 using Pinyon.Server.Tests.Configuration;
 using Pinyon.TestKit;
@@ -124,7 +123,7 @@ public sealed class RestClusterTests : IAsyncDisposable
         string flags = "--peer-cert peer.pem --peer-key peer.key --peer-ca ca.pem "
             + "--http-cert https.pem --http-key https.key";
         MemberReport report =
-            Build("a", flags.Split(' ')).App.Services.GetRequiredService<ReportCollector>().CreateLocalReport();
+            Build("a", flags.Split(' ')).App.Services.GetRequiredService<IReportCollector>().CreateLocalReport();
 
         report.PeerCertificateExpiry.ShouldBe(new DateTimeOffset(peer.NotAfter));
         report.HttpsCertificateExpiry.ShouldBe(new DateTimeOffset(https.NotAfter));

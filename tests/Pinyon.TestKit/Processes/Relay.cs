@@ -15,6 +15,7 @@ internal sealed class Relay(TimeSpan roundTrip) : IDisposable
     private readonly Process _process = Process.Start(
         new ProcessStartInfo(Tier.RequireProgram("python3"), [Path.Combine(AppContext.BaseDirectory, "relay.py")])
         {
+            UseShellExecute = false,
             RedirectStandardInput = true,
             RedirectStandardOutput = true,
         })!;

@@ -40,7 +40,7 @@ public sealed class TelemetryTests
                 "group=default operation=set result=condition_failed",
                 "group=default operation=get_many result=done",
                 "group=default operation=set_many result=done",
-                "group=default operation=delete result=found",
+                "group=default operation=delete result=removed",
                 "group=default operation=clear result=done",
             ]);
     }

@@ -50,7 +50,7 @@ public sealed class ManyItemsTests : IAsyncDisposable
         PeerReply reply = AtOnce(Send(PeerOperation.Update, [item], Token));
         long allocated = Allocations.OnThisThread() - before;
 
-        reply.Results[0].Status.ShouldBe(PeerStatus.Found);
+        reply.Results[0].Status.ShouldBe(PeerStatus.Updated);
         allocated.ShouldBeLessThan(Large / 2);
     }
 
