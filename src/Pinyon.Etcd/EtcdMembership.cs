@@ -4,6 +4,7 @@ using Google.Protobuf;
 using Grpc.Core;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
+using Pinyon.FrontEnds;
 using Pinyon.Primitives;
 
 namespace Pinyon.Etcd;

@@ -2,6 +2,7 @@ using System.Net;
 using System.Net.Sockets;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
+using Pinyon.FrontEnds;
 using Pinyon.Membership.Gossip;
 using Pinyon.Messages;
 using Pinyon.Peering.Connections.Serving;

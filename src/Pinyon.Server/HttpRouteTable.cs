@@ -35,13 +35,13 @@ internal sealed class HttpRouteTable
         StreamingResponse streaming)
     {
         // These two groups are opened once, not per request. Each route that uses one must name it in HttpRoute.Group.
-        IReadOnlyDictionary<string, ServedGroup> allServedGroups = groups.GetVisible(ClientGrant.Unlimited);
-        ServedGroup defaultServedGroup = allServedGroups[PinyonNodeOptions.DefaultGroup];
-        ServedGroup apiGroup = allServedGroups[options.ApiGroup];
-        var sdcs = new SdcsApi(defaultServedGroup, bodies, batches, streaming);
+        IReadOnlyDictionary<string, ServedGroup> allGroups = groups.GetVisible(ClientGrant.Unlimited);
+        ServedGroup defaultGroup = allGroups[PinyonNodeOptions.DefaultGroup];
+        ServedGroup apiGroup = allGroups[options.ApiGroup];
+        var sdcs = new SdcsApi(defaultGroup, bodies, batches, streaming);
         var gee = new GeecacheApi(apiGroup, groups, streaming);
         var python = new PythonCacheApi(groups, streaming);
-        var documents = new DocumentsApi(defaultServedGroup, bodies, streaming);
+        var documents = new DocumentsApi(defaultGroup, bodies, streaming);
         var spring = new SpringcacheApi(apiGroup, members, bodies, streaming);
         HttpRoute sdcsRoot = new("", (context, path, _) => sdcs.HandleAsync(context, path))
         {

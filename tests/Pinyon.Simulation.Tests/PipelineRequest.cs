@@ -99,7 +99,7 @@ internal sealed class PipelineRequest(
         ItemOutcome outcome = default;
         bool hasRun = command.PeerOperation is PeerOperation.Set
             && Group.Api.Local.TrySet(item.Key.Bytes.Span, item.Value.Span, timeToLive: 0, out outcome);
-        if (item.Procedure is not null && TryRunTransaction(command, out PeerResult result))
+        if (item.Procedure is not null && TryRunProcedure(command, out PeerResult result))
         {
             hasRun = true;
             outcome = FailureMapper.ResolveStatus(new ItemOutcome(result));
@@ -109,7 +109,7 @@ internal sealed class PipelineRequest(
         return hasRun;
     }
 
-    private bool TryRunTransaction(Command command, out PeerResult result)
+    private bool TryRunProcedure(Command command, out PeerResult result)
     {
         using IProcedureContext transaction = Group.Api.CreateProcedureContext(GetProcedureKind(command.Operation));
         foreach (string key in command.Keys) transaction.Declare(Encoding.ASCII.GetBytes(key).AsSpan());

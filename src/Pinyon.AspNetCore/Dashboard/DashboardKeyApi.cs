@@ -72,7 +72,7 @@ internal sealed class DashboardKeyApi(PinyonNode node)
     private CacheGroup? FindGroup(string routeValue)
     {
         // ASP.NET Core decodes everything in a route value except a slash.
-        return node.Api.Groups.Find(routeValue) ?? node.Api.Groups.Find(
-            routeValue.Replace("%2F", "/", StringComparison.Ordinal));
+        return node.Api.Groups.Find(routeValue)
+            ?? node.Api.Groups.Find(routeValue.Replace("%2F", "/", StringComparison.Ordinal));
     }
 }

@@ -1,5 +1,6 @@
 using System.Net.Sockets;
 using Microsoft.Extensions.Hosting;
+using Pinyon.FrontEnds;
 using Pinyon.Peering;
 using Pinyon.Peering.Identity;
 using Pinyon.Primitives;

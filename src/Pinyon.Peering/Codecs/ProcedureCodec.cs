@@ -8,7 +8,7 @@ namespace Pinyon.Peering.Codecs;
 /// | number of further keys u32 | for each further key: length u16 | key. A ticket is: ID u64 | timestamp u64 |
 /// mode u8 | may wait for older u8 | keeps locks u8 | publishes writes u8.
 /// </summary>
-/// <remarks>The transaction's first key is the key of the item, and <see cref="ItemCodec"/> fills it in.</remarks>
+/// <remarks>The procedure's first key is the key of the item, and <see cref="ItemCodec"/> fills it in.</remarks>
 internal sealed class ProcedureCodec : DetailCodec<PeerProcedure>
 {
     public override PeerProcedure? Read(ref MessageReader message)

@@ -5,8 +5,8 @@ using Pinyon.Peering.Identity;
 namespace Pinyon.Peering.Connections;
 
 /// <summary>
-/// Performs the client's part of the handshake on a connection that has no <see cref="OutboundConnection"/>: a probe or
-/// a temporary gossip connection.
+/// Performs the connecting node's part of the handshake on a connection that has no <see cref="OutboundConnection"/>: a
+/// probe or a temporary gossip connection.
 /// </summary>
 internal static class HelloExchange
 {

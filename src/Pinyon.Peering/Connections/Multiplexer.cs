@@ -8,7 +8,8 @@ namespace Pinyon.Peering.Connections;
 
 /// <summary>
 /// The part of the peer protocol that is the same on both sides of a connection: passes each received frame to the
-/// request or transfer that it belongs to. Either side can have a <see cref="Client"/>, a <see cref="Server"/> or both.
+/// request or transfer that it belongs to. Either side can have a <see cref="Requester"/>, a <see cref="Responder"/> or
+/// both.
 /// </summary>
 /// <param name="writer">Sends the connection's frames.</param>
 /// <param name="windowBytes">The connection's window: the early credit that the other side may use at one time.</param>
@@ -33,10 +34,10 @@ internal sealed class Multiplexer(FrameWriter writer, int windowBytes, TimeProvi
     public TimeProvider Time => time;
 
     /// <summary>Sends this side's requests, or null if it sends none.</summary>
-    public Requester? Client { get; set; }
+    public Requester? Requester { get; set; }
 
     /// <summary>Answers the other side's requests, or null to reject them.</summary>
-    public IRequestServer? Server { get; set; }
+    public IResponder? Responder { get; set; }
 
     /// <summary>Whether a large message is being received.</summary>
     public bool IsReceiving => _transfers.Count > 0;
@@ -57,11 +58,11 @@ internal sealed class Multiplexer(FrameWriter writer, int windowBytes, TimeProvi
         uint id = frame.RequestId;
         switch (frame.Type)
         {
-            case FrameType.Request when Server is not null:
-                Server.OnRequest(id, message);
+            case FrameType.Request when Responder is not null:
+                Responder.OnRequest(id, message);
                 return true;
             case FrameType.Cancel:
-                Server?.OnCancel(id);
+                Responder?.OnCancel(id);
                 return true;
             case FrameType.LargeRequest or FrameType.LargeReply:
                 return TryStartTransfer(frame, message.Span);
@@ -79,7 +80,7 @@ internal sealed class Multiplexer(FrameWriter writer, int windowBytes, TimeProvi
                 if (id == BarrierPingId && TakePongWaiters() is { } waiters) complete(waiters);
                 return true;
             case > FrameType.Pong:
-                Client?.OnResponse(frame, message, complete);
+                Requester?.OnResponse(frame, message, complete);
                 return true;
             default:
                 RejectUnsupported(frame);
@@ -125,7 +126,7 @@ internal sealed class Multiplexer(FrameWriter writer, int windowBytes, TimeProvi
         }
 
         writer.Close();
-        Client?.Close(reason);
+        Requester?.Close(reason);
         foreach (IncomingTransfer transfer in transfers.Where(static each => !each.IsComplete)) transfer.Abort(reason);
         TakePongWaiters()?.ForEach(static waiter => waiter.SetCanceled());
     }
@@ -184,13 +185,13 @@ internal sealed class Multiplexer(FrameWriter writer, int windowBytes, TimeProvi
             transfer = _transfers[frame.RequestId] = new IncomingTransfer(this, frame.RequestId, start);
         }
 
-        if (frame.Type is FrameType.LargeRequest && Server is not null)
+        if (frame.Type is FrameType.LargeRequest && Responder is not null)
         {
-            Server.OnLargeRequest(transfer);
+            Responder.OnLargeRequest(transfer);
         }
-        else if (frame.Type is FrameType.LargeReply && Client is not null)
+        else if (frame.Type is FrameType.LargeReply && Requester is not null)
         {
-            Client.OnLargeReply(transfer);
+            Requester.OnLargeReply(transfer);
         }
         else
         {
@@ -221,7 +222,7 @@ internal sealed class Multiplexer(FrameWriter writer, int windowBytes, TimeProvi
 }
 
 /// <summary>Answers the requests that arrive on one peer connection. Only its reading thread calls it.</summary>
-internal interface IRequestServer
+internal interface IResponder
 {
     /// <summary>Starts a request. The memory of <paramref name="message"/> is valid only during the call.</summary>
     void OnRequest(uint requestId, ReadOnlyMemory<byte> message);

@@ -26,7 +26,7 @@ internal sealed class OutboundConnection
     private readonly PeerConnectionOptions _options;
     private readonly IPeerObserver? _observer;
     private readonly IGroupExchange? _groups;
-    private readonly Requester _client;
+    private readonly Requester _requester;
     private readonly FrameReader _reader = new();
     private readonly KeepAliveMonitor _keepAlive;
     private Stream? _stream;
@@ -50,11 +50,11 @@ internal sealed class OutboundConnection
             TryQueueFlush = options.CoalescesRequests ? FrameWriter.TryQueueBehindPendingWork : null,
         };
         Multiplexer = new Multiplexer(Writer, options.Limits.WindowBytes, options.Time);
-        Multiplexer.Client = _client = new Requester(Multiplexer, member, options, observer, hasAccepted: false);
+        Multiplexer.Requester = _requester = new Requester(Multiplexer, member, options, observer, hasAccepted: false);
         if (observer?.ClientHandler is { } handler)
         {
             var context = new PeerPortContext(handler, NullLogger.Instance, options.Time) { Limits = options.Limits };
-            Multiplexer.Server = new Responder(Multiplexer, context, CancellationToken.None);
+            Multiplexer.Responder = new Responder(Multiplexer, context, CancellationToken.None);
         }
 
         _keepAlive = new KeepAliveMonitor(this, options);
@@ -69,7 +69,7 @@ internal sealed class OutboundConnection
     public TimeSpan? TimeUntilUnresponsive => _keepAlive.TimeUntilUnresponsive;
 
     /// <summary>Whether any request is waiting for its reply, or for the rest of a large reply.</summary>
-    public bool HasPendingRequests => _client.HasPendingRequests || Multiplexer.IsReceiving;
+    public bool HasPendingRequests => _requester.HasPendingRequests || Multiplexer.IsReceiving;
 
     public Multiplexer Multiplexer { get; }
 
@@ -86,7 +86,7 @@ internal sealed class OutboundConnection
     {
         AnnounceGroups();
         if (request.NeedsWatermarks) Writer.Add(_observer?.Watermarks ?? []);
-        ValueTask<PeerReply> reply = _client.SendAsync(request, timeout, cancellationToken);
+        ValueTask<PeerReply> reply = _requester.SendAsync(request, timeout, cancellationToken);
         _keepAlive.OnRequestAdded();
         return reply;
     }

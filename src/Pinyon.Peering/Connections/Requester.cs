@@ -29,7 +29,7 @@ internal sealed class Requester
     private readonly PendingRequests _pending;
     private volatile PeerException? _closeException;
 
-    /// <summary>Creates the client for one side of a connection.</summary>
+    /// <summary>Creates the requester for one side of a connection.</summary>
     /// <param name="connection">The connection.</param>
     /// <param name="member">The member at the other side.</param>
     /// <param name="options">The limits of messages.</param>

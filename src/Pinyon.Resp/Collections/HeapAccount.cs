@@ -5,7 +5,7 @@ namespace Pinyon.Resp.Collections;
 /// <summary>Counts the heap memory of one open collection against the node's budget for collections.</summary>
 /// <remarks>
 /// A command finds out how much memory it needs only while it runs with its keys locked, and a command after a write in
-/// the same transaction cannot be repeated. Commands therefore do not reserve this memory in advance. Instead, one
+/// the same procedure cannot be repeated. Commands therefore do not reserve this memory in advance. Instead, one
 /// thread at a time may use the whole budget, and the others block when they exceed <see cref="UncountedBytes"/>. The
 /// thread that has the budget awaits nothing and locks no further keys, so the wait always ends.
 /// </remarks>

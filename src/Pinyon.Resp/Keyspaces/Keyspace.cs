@@ -19,7 +19,7 @@ internal readonly struct Keyspace(
 {
     private readonly long _unixOffset = clock.GetOffset(view.Now);
 
-    /// <summary>The current Unix time in milliseconds. It is the same for all commands of a transaction.</summary>
+    /// <summary>The current Unix time in milliseconds. It is the same for all commands of a procedure.</summary>
     public long Now => view.Now + _unixOffset;
 
     /// <inheritdoc cref="IProcedureView.MaxValueLength"/>
@@ -33,7 +33,7 @@ internal readonly struct Keyspace(
 
     public MemoryBudget CollectionBudget => budget;
 
-    /// <summary>Returns the Unix time by which the fields of a key's hash expire during this transaction.</summary>
+    /// <summary>Returns the Unix time by which the fields of a key's hash expire during this procedure.</summary>
     public long GetFieldTime(ReadOnlySpan<byte> key) => view.GetLockTime(key) + _unixOffset;
 
     public bool Contains(ReadOnlySpan<byte> key) => view.TryPeek(key, out _);
@@ -84,7 +84,7 @@ internal readonly struct Keyspace(
 
     /// <summary>Checks that stored bytes may be added to a reply. Call this before the command changes a key.</summary>
     /// <exception cref="CacheException">The reply would become too large.</exception>
-    /// <exception cref="ReplyMemoryException">The transaction must be repeated with more memory.</exception>
+    /// <exception cref="ReplyMemoryException">The procedure must be repeated with more memory.</exception>
     public void CheckReplyLength(RespWriter reply, long addedBytes)
     {
         const int GrowthFactor = 4;

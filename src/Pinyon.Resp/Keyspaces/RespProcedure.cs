@@ -101,8 +101,8 @@ internal sealed class RespProcedure(CommandTable commands, UnixClock clock, Memo
         RunHandler(new SnapshotView(group, keys: [], clock.EntryTime, maxCopiedBytes: 0), command, arguments, reply);
 
     /// <summary>
-    /// Returns the replies to a routed procedure call. If the procedure call needs memory, reserves it and sends the
-    /// procedure call again. If it could not run at one owner, runs it on a snapshot.
+    /// Returns the replies to a routed procedure call. If the call needs memory, reserves the memory and sends the
+    /// call again. If it could not run at one owner, runs it on a snapshot.
     /// </summary>
     /// <exception cref="CacheException">The procedure call failed.</exception>
     public async ValueTask<ReadOnlyMemory<byte>> GetRepliesAsync(
@@ -112,7 +112,7 @@ internal sealed class RespProcedure(CommandTable commands, UnixClock clock, Memo
         return outcome.CannotRunAtOwner ? await RunHereAsync(session, group, call) : outcome.GetProcedureResult();
     }
 
-    /// <summary>Reserves memory and sends a transaction again, for as long as its outcome asks for memory.</summary>
+    /// <summary>Reserves memory and sends a call again, for as long as its outcome asks for memory.</summary>
     public static async ValueTask<ItemOutcome> RepeatWithMemoryAsync(
         RespSession session, CacheGroup group, ProcedureCall call, ItemOutcome outcome)
     {
@@ -127,8 +127,8 @@ internal sealed class RespProcedure(CommandTable commands, UnixClock clock, Memo
         return outcome;
     }
 
-    /// <summary>Sends a transaction to the owner of its keys, and returns the replies.</summary>
-    /// <exception cref="CacheException">The transaction failed.</exception>
+    /// <summary>Sends a call to the owner of its keys, and returns the replies.</summary>
+    /// <exception cref="CacheException">The call failed.</exception>
     public async ValueTask<ReadOnlyMemory<byte>> SendAsync(RespSession session, CacheGroup group, ProcedureCall call)
     {
         if (!group.Api.Local.HasOneOwner(call.Keys)) return await RunHereAsync(session, group, call);
@@ -198,10 +198,10 @@ internal sealed class RespProcedure(CommandTable commands, UnixClock clock, Memo
     private async Task<ReadOnlyMemory<byte>> RunOnSnapshotAsync(
         RespSession session, CacheGroup group, ProcedureCall call, ITransaction? writer)
     {
-        var client = new SnapshotTransfer(group, session);
+        var transfer = new SnapshotTransfer(group, session);
         while (true)
         {
-            KeySnapshot[] snapshots = await client.ReadAsync(call.Keys, GetAccessedKeys(call.Argument.Span));
+            KeySnapshot[] snapshots = await transfer.ReadAsync(call.Keys, GetAccessedKeys(call.Argument.Span));
             long maxCopiedBytes = session.Memory.ValueBytes / SnapshotTransfer.CopiesPerValue;
             var view = new SnapshotView(group, snapshots, clock.EntryTime, maxCopiedBytes);
             ReadOnlyMemory<byte> replies = Run(view, call.Argument.Span, GetProtocol(call), observer: view);
@@ -213,7 +213,7 @@ internal sealed class RespProcedure(CommandTable commands, UnixClock clock, Memo
             }
 
             if (writer is null) return replies;
-            await client.WriteAsync(snapshots);
+            await transfer.WriteAsync(snapshots);
             await NotifyAfterCommitAsync(writer, group, view.Events);
             return replies;
         }
@@ -331,7 +331,7 @@ internal sealed class RespProcedure(CommandTable commands, UnixClock clock, Memo
         return keys;
     }
 
-    // Removes commands from the start of a transaction's argument, up to and including the next valid data command.
+    // Removes commands from the start of a call's argument, up to and including the next valid data command.
     private bool TryTake(
         scoped ref ReadOnlySpan<byte> rest,
         [NotNullWhen(true)] out DataCommand? command,
@@ -361,6 +361,6 @@ internal sealed class RespProcedure(CommandTable commands, UnixClock clock, Memo
         ParseStatus status = parser.Parse(encodedCommands, out CommandArguments arguments, out consumed);
         return status is ParseStatus.Complete && arguments.Count > 0
             ? arguments
-            : throw new InvalidDataException("The transaction contains a malformed command.");
+            : throw new InvalidDataException("The call contains a malformed command.");
     }
 }

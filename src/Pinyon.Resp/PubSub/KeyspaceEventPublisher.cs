@@ -3,7 +3,7 @@ using Pinyon.Resp.Keyspaces;
 
 namespace Pinyon.Resp.PubSub;
 
-/// <summary>Publishes the events of commands that run as transactions. The core reports all other changes.</summary>
+/// <summary>Publishes the events of commands that run as procedures. The core reports all other changes.</summary>
 internal sealed class KeyspaceEventPublisher(IKeyspaceNotifier notifier) : IKeyspaceObserver
 {
     public bool Wants(KeyspaceEvent keyspaceEvent) => notifier.Classes.Has(keyspaceEvent.Class);

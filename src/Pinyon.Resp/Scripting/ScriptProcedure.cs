@@ -76,7 +76,7 @@ internal sealed class ScriptProcedure(ScriptEngine engine, ScriptCache cache)
     public static bool IsTooLarge(ScriptCall call, CommandArguments arguments) =>
         arguments.Encoded.Length + call.Script.Source.Length > MaxCallBytes;
 
-    /// <summary>Returns the transaction that makes the attempt at the owner of the script's keys.</summary>
+    /// <summary>Returns the procedure call that makes the attempt at the owner of the script's keys.</summary>
     public static ProcedureCall Encode(ScriptCall call, StoredCommand command)
     {
         byte[] argument =
@@ -88,7 +88,7 @@ internal sealed class ScriptProcedure(ScriptEngine engine, ScriptCache cache)
         return new ProcedureCall(Name, call.Kind, [.. call.Keys], argument);
     }
 
-    /// <summary>Interprets the outcome of a transaction from <see cref="Encode"/>.</summary>
+    /// <summary>Interprets the outcome of a procedure call from <see cref="Encode"/>.</summary>
     /// <exception cref="CacheException">The owner could not be reached, or its reply was lost.</exception>
     public static (ScriptOutcome Outcome, ReadOnlyMemory<byte> Reply) Decode(in ItemOutcome outcome)
     {

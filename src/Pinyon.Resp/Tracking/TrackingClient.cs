@@ -88,7 +88,7 @@ internal sealed class TrackingClient(RespSession session, ClientTracker tracker)
         return command.CountKeys(arguments) == 1 && arguments.Encoded.Length <= MaxHiddenWriteBytes;
     }
 
-    /// <summary>Runs a write as a transaction, which carries its origin to the owner, and returns the reply.</summary>
+    /// <summary>Runs a write as a procedure, which carries its origin to the owner, and returns the reply.</summary>
     public async ValueTask<ReadOnlyMemory<byte>> WriteWithOriginAsync(DataCommand command, StoredCommand call)
     {
         CacheGroup group = session.Server.Node.GetGroup(session.GroupName);

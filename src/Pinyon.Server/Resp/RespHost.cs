@@ -1,6 +1,6 @@
 using System.Diagnostics.Metrics;
 using System.Security.Cryptography;
-using Pinyon.Primitives;
+using Pinyon.FrontEnds;
 using Pinyon.Resp;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Transport;

@@ -30,7 +30,7 @@ internal sealed class LoaderAuditor
     public static void Register(ProcedureTable procedures) => procedures.Register(DigestProcedure, Digest);
 
     /// <summary>Starts to compare a key's entry with the result of the loader, if an audit is due.</summary>
-    public void Offer(ReadOnlySpan<byte> key, long weight)
+    private void Offer(ReadOnlySpan<byte> key, long weight)
     {
         if (_router.LocalGroup.HasLoader && Auditor.Selects(weight)) Start(new CacheKey(key.ToArray()));
     }

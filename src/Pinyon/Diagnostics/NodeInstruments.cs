@@ -1,4 +1,5 @@
 using System.Diagnostics.Metrics;
+using Pinyon.FrontEnds;
 
 namespace Pinyon.Diagnostics;
 

@@ -20,7 +20,8 @@ internal sealed class RequestLog(ILogger logger)
         PeerOperation operation, string group, ReadOnlySpan<byte> key, int slot, Member member, bool isFallback = false)
     {
         // A read-through get is called Load between members, but only some of them load.
-        string name = $"{(operation is PeerOperation.Load ? PeerOperation.Get : operation)}";
+        if (operation is PeerOperation.Load) operation = PeerOperation.Get;
+        string name = operation.IsProcedure() ? "Procedure" : $"{operation}";
         string text = KeyText.Format(key);
         if (isFallback) NodeLog.FailedOver(logger, name, text, group, slot, member.Name);
         else NodeLog.OwnerChosen(logger, name, text, group, slot, member.Name);

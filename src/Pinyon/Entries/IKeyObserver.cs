@@ -6,12 +6,12 @@ namespace Pinyon.Entries;
 /// </summary>
 internal interface IKeyObserver
 {
-    /// <summary>Called when a key changes outside a transaction, or is created.</summary>
+    /// <summary>Called when a key changes outside a procedure, or is created.</summary>
     void OnChanged(ReadOnlySpan<byte> key, KeyChange change);
 
-    /// <summary>Called when a transaction has written or removed keys.</summary>
+    /// <summary>Called when a procedure has written or removed keys.</summary>
     /// <param name="keys">The keys, which are valid only during the call.</param>
-    /// <param name="origin">The number by which the transaction's sender has identified itself, or 0.</param>
+    /// <param name="origin">The number by which the procedure's sender has identified itself, or 0.</param>
     void OnCommitted(ReadOnlySpan<CacheKey> keys, ulong origin)
     {
     }

@@ -15,7 +15,7 @@ internal sealed class KeyLockTable(MonotonicTime time)
     //
     // Readers take no lock. Each stripe has a sequence number, which is odd while a procedure holds the stripe:
     //
-    //   procedure      lock, 7 ── write a ── write b ── 8, unlock
+    //   procedure    lock, 7 ── write a ── write b ── 8, unlock
     //   reader       6 ── read a ── 7: changed, so read again under the lock ── read a
     //
     // A write of one key leaves the number unchanged, because the store already makes that write atomic.

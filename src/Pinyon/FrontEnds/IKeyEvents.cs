@@ -73,7 +73,7 @@ internal interface IWatchListener
     /// <summary>Reports keys that were written, removed, expired or evicted. They are no longer watched.</summary>
     /// <param name="group">The keys' group.</param>
     /// <param name="keys">The keys, which are valid only during the call.</param>
-    /// <param name="origin">The number by which the writer of a transaction has identified itself, or 0.</param>
+    /// <param name="origin">The number by which the caller of a procedure has identified itself, or 0.</param>
     void OnKeysChanged(string group, ReadOnlySpan<CacheKey> keys, ulong origin);
 
     /// <summary>Reports a clear, or a removal by tag or prefix. No key of the group is watched any longer.</summary>

@@ -12,7 +12,7 @@ namespace Pinyon.FrontEnds;
 /// </summary>
 /// <remarks>
 /// A class that exists only for front ends is in this folder. A feature's own class stays in the feature's folder, and
-/// implements an interface from this folder, so that no call is forwarded.
+/// implements an interface from this folder.
 /// </remarks>
 internal sealed class NodeApi(MemberReporter reporter, ViewPublisher views, NodeContext node)
 {

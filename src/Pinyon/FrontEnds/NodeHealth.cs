@@ -37,8 +37,9 @@ internal sealed class NodeHealth(
     public bool IsSeparated => views.Membership is IDiscoveryHealth { IsSeparated: true };
 
     /// <summary>
-    /// Returns whether this node has received the slots that were assigned to it when it joined. Once true, the result
-    /// stays true during the imports that later membership changes cause.
+    /// Returns whether this node has received the slots that were assigned to it when it joined, and has finished
+    /// waiting for silent members. Once true, the result stays true during the imports that later membership changes
+    /// cause.
     /// </summary>
     public bool HasImportedInitialSlots()
     {
@@ -56,7 +57,7 @@ internal sealed class NodeHealth(
         {
             await node.StartGate.Opened;
             while (!HasImportedInitialSlots()) await Task.Delay(PollInterval, node.TimeProvider, node.Tasks.Stopping);
-            if (!IsLeaving) action();
+            if (!IsLeaving && !IsSeparated) action();
         }
     }
 

@@ -86,7 +86,7 @@ internal sealed class OrderedBatch(RequestRouter router, int capacity)
     /// <summary>Appends a delete, and returns its index.</summary>
     public int AddDelete(in CacheKey key) => Add(PeerOperation.Delete, new PeerItem(key));
 
-    /// <summary>Appends a procedure, and returns its index.</summary>
+    /// <summary>Appends a procedure call, and returns its index.</summary>
     /// <param name="call">The procedure and its keys.</param>
     /// <param name="returnsValues">Whether the result can be large although the procedure writes.</param>
     /// <param name="isHeld">Whether the keys stay blocked in any case, so that the caller can use them again.</param>
@@ -97,7 +97,7 @@ internal sealed class OrderedBatch(RequestRouter router, int capacity)
         return index;
     }
 
-    /// <summary>Appends a get, a load, a set, a delete or a procedure, and returns its index.</summary>
+    /// <summary>Appends a get, a load, a set, a delete or a procedure call, and returns its index.</summary>
     public int Add(PeerOperation operation, in PeerItem item, bool returnsValues = false)
     {
         int index = _entries.Count;

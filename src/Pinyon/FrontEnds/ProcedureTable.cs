@@ -19,7 +19,7 @@ internal sealed class ProcedureTable
 }
 
 /// <summary>
-/// Code that reads and writes keys atomically at their one owner. It runs while the keys are locked, so
+/// Code that reads and writes keys atomically at the node that owns them all. It runs while the keys are locked, so
 /// it must not block, and must use the cache only through <paramref name="view"/>.
 /// </summary>
 /// <param name="view">The procedure's keys. The view is valid only until the procedure returns.</param>

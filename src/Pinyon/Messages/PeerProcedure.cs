@@ -6,10 +6,10 @@ namespace Pinyon.Messages;
 /// Describes a call of a procedure that the owner of its keys runs. The item's value is the argument.
 /// </summary>
 /// <param name="Name">The name under which the owner has registered the code to run.</param>
-/// <param name="Keys">The keys that the procedure may use. The transaction is routed by the first key.</param>
+/// <param name="Keys">The keys that the procedure may use. The call is routed by the first key.</param>
 internal sealed record PeerProcedure(string Name, CacheKey[] Keys) : PeerDetail
 {
-    /// <summary>The maximum number of keys in one transaction.</summary>
+    /// <summary>The maximum number of keys in one call.</summary>
     public const int MaxKeys = 50_000;
 
     /// <summary>The maximum length of a procedure's name, in characters.</summary>
@@ -22,7 +22,7 @@ internal sealed record PeerProcedure(string Name, CacheKey[] Keys) : PeerDetail
     public int MaxCopiedBytes { get; init; } = int.MaxValue;
 
     /// <summary>
-    /// A number by which the sender recognizes the transaction's writes in a <see cref="ChangeReport"/>, or zero.
+    /// A number by which the sender recognizes the call's writes in a <see cref="ChangeReport"/>, or zero.
     /// </summary>
     public ulong Origin { get; init; }
 
@@ -42,8 +42,8 @@ internal sealed record PeerProcedure(string Name, CacheKey[] Keys) : PeerDetail
         }
     }
 
-    /// <summary>Returns the request item that runs this transaction with an argument.</summary>
-    /// <exception cref="CacheException">The transaction has more than <see cref="MaxKeys"/> keys.</exception>
+    /// <summary>Returns the request item that runs this call with an argument.</summary>
+    /// <exception cref="CacheException">The call has more than <see cref="MaxKeys"/> keys.</exception>
     public PeerItem ToItem(ReadOnlyMemory<byte> argument) => Keys.Length <= MaxKeys
         ? new PeerItem(Keys[0], argument) { Procedure = this }
         : throw new CacheException(

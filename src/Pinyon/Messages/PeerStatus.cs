@@ -147,7 +147,7 @@ internal enum PeerStatus : byte
     /// <summary>An update has changed an existing entry.</summary>
     Updated,
 
-    /// <summary>A request that neither reads nor writes a key's entry has succeeded.</summary>
+    /// <summary>A request without a more specific status has succeeded.</summary>
     Ok,
 
     /// <summary>The sender's load has exceeded its timeout, but may still store its value.</summary>

@@ -130,7 +130,8 @@ internal sealed class SlotCoordinator(
         lock (_lock)
         {
             if (node.Time.Now >= _agreementDeadline) return false;
-            return !_machine!.HasAllWrites || _machine.Peers.Any(IsSilent);
+            bool isViewOutdated = _hasChanged || _publishLock.CurrentCount == 0;
+            return isViewOutdated || !_machine!.HasAllWrites || _machine.Peers.Any(IsSilent);
         }
 
         bool IsSilent(PeerState peer) =>

@@ -72,7 +72,7 @@ internal sealed class SlotStateMachine
     private OrderedDictionary<string, PeerState> _peers = new(StringComparer.Ordinal);
     private SlotTable _table;
     private (int Min, int Max) _replicaCounts;
-    private OwnerSelector? _placement;
+    private OwnerSelector? _ownerSelector;
     private long _lastId;
 
     /// <summary>
@@ -171,7 +171,7 @@ internal sealed class SlotStateMachine
     /// <summary>The slots that neither this node nor a reachable member claims.</summary>
     private SlotSet Ownerless => _slots - Claimed - Union(UpPeers, peer => peer.Owned);
 
-    private SlotSet Wanted => _placement!.GetPreferred(_name);
+    private SlotSet Wanted => _ownerSelector!.GetPreferred(_name);
 
     public PeerState? FindPeer(string name) => _peers.GetValueOrDefault(name);
 
@@ -191,7 +191,7 @@ internal sealed class SlotStateMachine
         Owned = Wanted;
         foreach (PeerState peer in Peers)
         {
-            SlotSet owned = _placement!.GetPreferred(peer.Name);
+            SlotSet owned = _ownerSelector!.GetPreferred(peer.Name);
             ReplicaSlots replicated = GetCopies(_name, owned);
             peer.Presence = Presence.Up;
             peer.Generation = 0;
@@ -448,7 +448,7 @@ internal sealed class SlotStateMachine
     {
         // Find each slot's heir.
         Lost &= ownerless;
-        _heirs = _placement!.SelectFirstCopies(ownerless, GetComplete);
+        _heirs = _ownerSelector!.SelectFirstCopies(ownerless, GetComplete);
         SlotSet uncopied = ownerless - Union(_heirs.Values, slots => slots);
         foreach (PeerState peer in UpPeers) AddHeir(peer.Name, uncopied);
         AddHeir(_name, uncopied);
@@ -474,7 +474,7 @@ internal sealed class SlotStateMachine
         Lost -= taken;
 
         void AddHeir(string name, SlotSet slots) =>
-            _heirs[name] = _heirs.GetValueOrDefault(name, SlotSet.Empty) | (_placement.GetPreferred(name) & slots);
+            _heirs[name] = _heirs.GetValueOrDefault(name, SlotSet.Empty) | (_ownerSelector.GetPreferred(name) & slots);
     }
 
     // Returns the slots that no member would take over otherwise: all members are leaving, or the preferred member has
@@ -482,19 +482,19 @@ internal sealed class SlotStateMachine
     private SlotSet GetUnwantedSlots()
     {
         if (!IsListed(_name)) return SlotSet.Empty;
-        if (!_placement!.HasPreferredOwners) return _slots;
+        if (!_ownerSelector!.HasPreferredOwners) return _slots;
         IEnumerable<PeerState> disagreeing = UpPeers.Where(peer =>
             !HasSameMembers(peer) && string.CompareOrdinal(_name, peer.Name) < 0);
         return IsLeaving
             ? SlotSet.Empty
-            : Union(disagreeing, peer => _placement.GetPreferred(peer.Name) - peer.Status!.Wanted);
+            : Union(disagreeing, peer => _ownerSelector.GetPreferred(peer.Name) - peer.Status!.Wanted);
     }
 
     private void HandOver(PeerState peer)
     {
         // Unless this node is leaving, the member must agree. Otherwise two members with different member lists could
         // pass a slot back and forth.
-        SlotSet due = peer.IsUp ? _placement!.GetPreferred(peer.Name) : SlotSet.Empty;
+        SlotSet due = peer.IsUp ? _ownerSelector!.GetPreferred(peer.Name) : SlotSet.Empty;
         if (!IsLeaving && peer.IsUp) due &= peer.Status!.Wanted;
 
         // Owner → Draining. The member's claim must be current: it may have passed the slot on, and even to this node.
@@ -553,10 +553,10 @@ internal sealed class SlotStateMachine
         ReplicaSlots copies = GetCopies(peer.Name, claimed);
         if (GetCapacity(peer) is not { IsLimited: true } capacity) return copies;
         int limitedCount = Math.Min(capacity.ReplicaCount, _replicaCounts.Max);
-        if (_placement!.CountCopies(peer.Name, limitedCount) <= capacity.MaxSlots) return copies;
+        if (_ownerSelector!.CountCopies(peer.Name, limitedCount) <= capacity.MaxSlots) return copies;
 
         // A complete copy proves only that the member has the slot in the groups with the most replicas.
-        SlotSet allowed = _placement.GetPreferred(peer.Name) | peer.Replicated[limitedCount];
+        SlotSet allowed = _ownerSelector.GetPreferred(peer.Name) | peer.Replicated[limitedCount];
         if (limitedCount == _replicaCounts.Max) allowed |= peer.Status!.Complete;
         return Create(count => count <= limitedCount ? copies[count] & allowed : copies[count]);
     }
@@ -686,9 +686,9 @@ internal sealed class SlotStateMachine
     private void UpdatePlacement()
     {
         Presence[] presences = [.. _table.Members.Members.Select(member => GetPresence(member.Name))];
-        if (_placement?.Matches(_table, presences) is not true)
+        if (_ownerSelector?.Matches(_table, presences) is not true)
         {
-            _placement = new OwnerSelector(_slots, _table, presences);
+            _ownerSelector = new OwnerSelector(_slots, _table, presences);
         }
 
         Presence GetPresence(string name)
@@ -734,7 +734,7 @@ internal sealed class SlotStateMachine
     }
 
     private ReplicaSlots GetCopies(string name, SlotSet slots) =>
-        Create(count => _placement!.GetCopies(name, slots, count));
+        Create(count => _ownerSelector!.GetCopies(name, slots, count));
 
     // Creates the sets for the replica counts that groups have. The sets of lower counts are empty.
     private ReplicaSlots Create(Func<int, SlotSet> getSlots) =>

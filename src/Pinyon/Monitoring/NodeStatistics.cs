@@ -1,7 +1,6 @@
 using System.Runtime.InteropServices;
 using System.Text.Json.Serialization;
-using Pinyon.Membership.Gossip;
-using Pinyon.Messages;
+using Pinyon.FrontEnds;
 
 namespace Pinyon.Monitoring;
 

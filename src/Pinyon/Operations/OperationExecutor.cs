@@ -238,8 +238,9 @@ internal sealed class OperationExecutor(
         if (item.Procedure is not null) return group.Procedures.Run(request, item, sequence: null);
         if (views.Current.ShouldRedirect(item.Key.Slot, request.Header, out PeerResult moved)) return moved;
         if (group.TransactionLocks.BlocksRead(item.Key.Hash)) return new PeerResult(PeerStatus.Locked);
-        return request.Operation is PeerOperation.Touch ? group.KeyReader.Touch(item.Key) : group.Inspector.Explain(
-            item.Key);
+        return request.Operation is PeerOperation.Touch
+            ? group.KeyReader.Touch(item.Key)
+            : group.Inspector.Explain(item.Key);
     }
 
     // Returns which items are refused, or null if none is.

@@ -1,6 +1,5 @@
 using System.Collections.Immutable;
 using System.Numerics;
-using Pinyon.Primitives;
 
 namespace Pinyon.Placement;
 
@@ -58,7 +57,7 @@ internal sealed class CappedRing
     {
         _members = members.Members;
         _capPercent = capPercent;
-        _ring = new HashRing(members, virtualNodes, StableHash.PointOf);
+        _ring = new HashRing(members, virtualNodes, HashRing.PointOf);
         int position = _ring.PositionOf(0);
         for (int slot = 0; slot < KeySlot.Count; slot++)
         {

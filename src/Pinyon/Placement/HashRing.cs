@@ -1,4 +1,7 @@
+using System.Buffers.Binary;
 using System.Collections.Immutable;
+using System.Text;
+using Pinyon.Primitives;
 
 namespace Pinyon.Placement;
 
@@ -67,4 +70,16 @@ internal sealed class HashRing
 
     /// <summary>Returns the index of the member that owns a point on the ring.</summary>
     public int OwnerOf(uint point) => MemberAt(PositionOf(point));
+
+    /// <summary>
+    /// Returns the position of a member's virtual node on the ring: the upper 32 bits of the hash of the member's name
+    /// in UTF-8, followed by <paramref name="point"/> as 4 little-endian bytes.
+    /// </summary>
+    public static uint PointOf(string member, int point)
+    {
+        Span<byte> buffer = stackalloc byte[Encoding.UTF8.GetMaxByteCount(member.Length) + sizeof(int)];
+        int length = Encoding.UTF8.GetBytes(member, buffer);
+        BinaryPrimitives.WriteInt32LittleEndian(buffer[length..], point);
+        return (uint)(StableHash.Of(buffer[..(length + sizeof(int))]) >> 32);
+    }
 }

@@ -1,4 +1,3 @@
-using System.Buffers.Binary;
 using System.Text;
 
 namespace Pinyon.Primitives;
@@ -25,9 +24,6 @@ internal static class StableHash
      * finalizer spreads each input bit over all 64 output bits. Hashing one byte at a time is fast enough, because the
      * inputs are short or rarely hashed.
      *
-     * The point of a member's virtual node i is the upper 32 bits of the hash of the member's name in UTF-8 followed by
-     * i as 4 little-endian bytes.
-     *
      * [1] IETF draft-eastlake-fnv, "The FNV Non-Cryptographic Hash Algorithm".
      * [2] G. Steele, D. Lea, C. Flood, "Fast Splittable Pseudorandom Number Generators", OOPSLA 2014; mixer 13 of
      *     D. Stafford's "Better Bit Mixing".
@@ -47,12 +43,4 @@ internal static class StableHash
     }
 
     public static ulong OfName(string member) => Of(Encoding.UTF8.GetBytes(member));
-
-    public static uint PointOf(string member, int point)
-    {
-        Span<byte> buffer = stackalloc byte[Encoding.UTF8.GetMaxByteCount(member.Length) + sizeof(int)];
-        int length = Encoding.UTF8.GetBytes(member, buffer);
-        BinaryPrimitives.WriteInt32LittleEndian(buffer[length..], point);
-        return (uint)(Of(buffer[..(length + sizeof(int))]) >> 32);
-    }
 }

@@ -30,7 +30,8 @@ internal interface IProcedureHost
     GroupAnalyzer Analyzer { get; }
 
     /// <summary>
-    /// Locks a procedure's keys and opens it, or returns false if it cannot complete on this node without waiting.
+    /// Locks a procedure's keys and opens its context, or returns false if it cannot complete on this node without
+    /// waiting.
     /// </summary>
     bool TryBegin(ProcedureContext context);
 

@@ -13,7 +13,7 @@ using Pinyon.Transactions;
 namespace Pinyon.Procedures;
 
 /// <summary>
-/// Locks the keys of a group's procedures and runs them. For a procedure that writes, this is step 3 of
+/// Runs a group's procedures while their keys are locked. For a procedure that writes, this is step 3 of
 /// its <see cref="WriteSequence"/>.
 /// </summary>
 internal sealed class ProcedureRunner(
@@ -161,18 +161,21 @@ internal sealed class ProcedureRunner(
             return false;
         }
 
-        if (node.RequestLog.IsEnabled && keys is [{ Key: var first }, ..])
-        {
-            PeerOperation operation = context.IsReadOnly ? PeerOperation.ReadProcedure : PeerOperation.UpdateProcedure;
-            node.RequestLog.LogTarget(operation, GroupName, first.Bytes.Span, first.Slot, views.Current.Self);
-        }
-
         context.HostState = sequence;
         LockKeys(context);
-        if (!IsBlocked(context)) return true;
+        if (IsBlocked(context))
+        {
+            End(context);
+            return false;
+        }
 
-        End(context);
-        return false;
+        if (node.RequestLog.IsEnabled && keys is [{ Key: var key }, ..])
+        {
+            PeerOperation operation = context.IsReadOnly ? PeerOperation.ReadProcedure : PeerOperation.UpdateProcedure;
+            node.RequestLog.LogTarget(operation, GroupName, key.Bytes.Span, key.Slot, views.Current.Self);
+        }
+
+        return true;
     }
 
     /// <inheritdoc/>

@@ -15,8 +15,8 @@ namespace Pinyon.Replication;
 /// the writes of one client.
 /// </remarks>
 internal sealed class ReplicaConfirmer(
-    GroupRegistry groups, ViewPublisher views, SlotCoordinator slots, NodeContext node) : IViewObserver
-   , IReplicaConfirmer
+    GroupRegistry groups, ViewPublisher views, SlotCoordinator slots, NodeContext node)
+    : IViewObserver, IReplicaConfirmer
 {
     private static readonly TimeSpan StreamTimeout = TimeSpan.FromMilliseconds(500);
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(1);

@@ -474,7 +474,8 @@ internal sealed class RequestRouter(
 
     private void LogTarget(RoutedRequest call, Batch batch)
     {
-        // The items of these operations have no key of a caller.
+        // The items of these operations have no key of a caller, or repeat it periodically.
+        if (call.Operation is PeerOperation.RenewLoadLease) return;
         if (call.Operation is PeerOperation.Scan or PeerOperation.ControlTransaction) return;
         Member member = batch.Target.Link?.Member ?? batch.Target.UnknownMember ?? call.View.Self;
         foreach (int index in batch.Indexes)

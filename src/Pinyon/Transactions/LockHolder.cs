@@ -9,7 +9,7 @@ internal sealed class LockHolder(ulong timestamp, ulong? transactionId)
 {
     private readonly (ulong Timestamp, ulong Id) _age = (timestamp, transactionId ?? 0);
 
-    public bool IsProcedure { get; } = transactionId is not null;
+    public bool IsTransaction { get; } = transactionId is not null;
 
     /// <summary>The hashes of the locked keys. Only the table uses them.</summary>
     public HashSet<ulong> Keys { get; } = [];
@@ -36,7 +36,7 @@ internal sealed class LockHolder(ulong timestamp, ulong? transactionId)
     = long.MaxValue;
 
     /// <summary>Whether this is a single operation on one key. It goes first, and anybody may wait for it.</summary>
-    public bool IsBrief => !IsProcedure && _age.Timestamp == 0;
+    public bool IsBrief => !IsTransaction && _age.Timestamp == 0;
 
     public static LockHolder CreateBrief() => new(timestamp: 0, transactionId: null);
 

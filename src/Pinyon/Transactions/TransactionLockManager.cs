@@ -38,7 +38,7 @@ internal sealed class TransactionLockManager
     /// Returns whether a distributed transaction has locked a key. Call this method under the key's lock in the
     /// <c>KeyLockTable</c>, so that no transaction reads the key before the write is applied.
     /// </summary>
-    public bool BlocksWrite(ulong keyHash) => _table.FindHolder(keyHash) is { IsProcedure: true };
+    public bool BlocksWrite(ulong keyHash) => _table.FindHolder(keyHash) is { IsTransaction: true };
 
     /// <summary>Returns whether a transaction has locked a key, and began before the key's entry expired.</summary>
     public bool Retains(ulong keyHash, long expirationTime) => _table.FindHolder(keyHash)?.EntryTime < expirationTime;

@@ -39,7 +39,7 @@ public sealed class FrontEndBoundaryTests
     [Theory]
     [InlineData("Pinyon.Peering", "Pinyon.Messages.PeerItem")]
     [InlineData("Pinyon.AspNetCore", "Pinyon.Membership.Gossip.GossipMembership")]
-    public void Code_that_builds_a_node_must_use_the_core_directly(string project, string type) =>
+    public void The_check_detects_internal_types(string project, string type) =>
         FindForbiddenUsages(project).ShouldContain(usage => usage.Type == type);
 
     // Even the code that constructs a node has no reason to know the view of the cluster.

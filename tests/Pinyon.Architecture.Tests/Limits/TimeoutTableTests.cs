@@ -24,13 +24,16 @@ public sealed partial class TimeoutTableTests
         "ConnectionThread", "FileReloader`1", "GossipParameters.IdleTickInterval", "GossipParameters.TickInterval",
         "HotKeyTracker", "MemoryBudget.CheckInterval", "PeerListener.IdlePollInterval", "PeerListener.OverloadPause",
         "PeerListener.PollInterval", "PeerSynchronizer.LogInterval", "PendingRequests", "ReadLoopWatchdog",
-        "UnstoredCopyCounter", "ViewPublisher", "BatchScheduler",
+        "UnstoredCopyCounter", "ViewPublisher", "BatchScheduler", "BlockingCall", "ByteRateLimiter", "FullGroupMonitor",
+        "LoaderTaskScheduler", "LoadLimiter", "NodeHealth", "OriginHealth", "OversizedSlotDetector", "Ticker",
+        "UnixClock", "WatermarkPruner",
 
         // Timers of Redis's cluster mode, which the page of limits lists.
         "RedisClusterDirectory", "ClusterPortLookup",
 
         // The ranges of timers and numbers.
-        "ItemMapper.MaxMilliseconds", "MemoryBudget.MaxTimeout",
+        "ItemMapper.MaxMilliseconds", "MemoryBudget.MaxTimeout", "ReadHandler.MaxLoadWait",
+        "SnapshotCodec.MaxTransitTime",
 
         // Copies of a listed constant in another unit.
         "GossipMembership.JoinTimeout", "LoadLeaseRequester.MaxDuration", "ReplicationSender.TombstoneLifetime",

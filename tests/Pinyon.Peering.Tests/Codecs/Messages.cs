@@ -128,7 +128,7 @@ internal static class Messages
             PeerOperation.Update => item with { Update = AnyUpdate(random) },
             PeerOperation.Scan => item with { Scan = AnyScan(random) },
             PeerOperation.Replicate => item with { State = AnyState(random) },
-            _ when operation.IsProcedure() => item with { Procedure = AnyTransaction(random, item.Key) },
+            _ when operation.IsProcedure() => item with { Procedure = AnyProcedure(random, item.Key) },
             _ => item with { Detail = AnyItemDetail(random, operation) },
         };
     }
@@ -275,7 +275,7 @@ internal static class Messages
         return new PeerUpdate(kind, (long)AnyNumber(random));
     }
 
-    private static PeerProcedure AnyTransaction(Random random, CacheKey first)
+    private static PeerProcedure AnyProcedure(Random random, CacheKey first)
     {
         CacheKey[] keys = [first, .. AnyByteStrings(random, random.Next(5)).Select(bytes => new CacheKey(bytes))];
         return new PeerProcedure(AnyText(random, 1, PeerProcedure.MaxProcedureLength), keys)

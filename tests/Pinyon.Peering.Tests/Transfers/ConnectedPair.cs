@@ -34,8 +34,8 @@ internal sealed class ConnectedPair : IPeerHandler
         (ClientsEnd, ServersEnd) = InMemoryConnection.Make(time, TimeSpan.FromMilliseconds(1), bytesPerSecond);
         Client = new OutboundConnection(member, options, observer: null);
         Server = new InboundConnection(port, ServersEnd);
-        Client.Multiplexer.Server = new Responder(Client.Multiplexer, port, CancellationToken.None);
-        Server.Multiplexer.Client = _acceptorsClient =
+        Client.Multiplexer.Responder = new Responder(Client.Multiplexer, port, CancellationToken.None);
+        Server.Multiplexer.Requester = _acceptorsClient =
             new Requester(Server.Multiplexer, member, options, observer: null, hasAccepted: true);
         _reading = Task.WhenAll(
             InMemoryConnectionDriver.RunClientAsync(Client, ClientsEnd),

@@ -44,7 +44,7 @@ public sealed class TransferTests
     [InlineData(2 << 20)]
     public void A_request_to_a_side_without_a_request_handler_is_rejected(int length) => Run(async pair =>
     {
-        pair.Client.Multiplexer.Server = null;
+        pair.Client.Multiplexer.Responder = null;
 
         Task sent = pair.SendAsync(PeerRequests.Set("k"u8, new byte[length]), fromAcceptor: true);
 

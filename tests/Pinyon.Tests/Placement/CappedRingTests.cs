@@ -50,7 +50,7 @@ public sealed class CappedRingTests
     // below its cap.
     private static ushort[] SlotBySlot(MembershipSnapshot members, int cap, int[] without)
     {
-        var ring = new HashRing(members, VirtualNodes, StableHash.PointOf);
+        var ring = new HashRing(members, VirtualNodes, HashRing.PointOf);
         long total = members.Members.Where((_, i) => !without.Contains(i)).Sum(member => (long)member.Weight);
         long[] freeSlots = [.. members.Members.Select((member, i) =>
         {

@@ -62,7 +62,7 @@ public sealed class HashRingTests
     public void The_weight_of_a_member_multiplies_its_virtual_nodes()
     {
         MembershipSnapshot members = new([new Member("light", "h:1"), new Member("heavy", "h:2", weight: 4)]);
-        var ring = new HashRing(members, virtualNodes: 10, StableHash.PointOf);
+        var ring = new HashRing(members, virtualNodes: 10, HashRing.PointOf);
 
         Enumerable.Range(0, ring.Count).Count(i => ring.MemberAt(i) == members.IndexOf("light")).ShouldBe(10);
         Enumerable.Range(0, ring.Count).Count(i => ring.MemberAt(i) == members.IndexOf("heavy")).ShouldBe(40);

@@ -28,13 +28,13 @@ public sealed class StableHashTests
     [InlineData("node2", 0, 0xBAB0BCE4)]
     [InlineData("松鸦", 511, 0xAC61BD82)]
     public void The_ring_points_of_a_member_never_change(string member, int point, uint expected) =>
-        StableHash.PointOf(member, point).ShouldBe(expected);
+        HashRing.PointOf(member, point).ShouldBe(expected);
 
     [Fact]
     public void The_longest_member_name_still_gets_distinct_ring_points()
     {
         string name = new('松', 255);
 
-        StableHash.PointOf(name, 1).ShouldNotBe(StableHash.PointOf(name, 2));
+        HashRing.PointOf(name, 1).ShouldNotBe(HashRing.PointOf(name, 2));
     }
 }

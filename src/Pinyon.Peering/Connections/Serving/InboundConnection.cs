@@ -10,7 +10,9 @@ namespace Pinyon.Peering.Connections.Serving;
 /// </summary>
 internal sealed class InboundConnection : IPeer
 {
-    /// <summary>How long the server waits for the client's hello message before it closes the connection.</summary>
+    /// <summary>
+    /// How long the server waits for the connecting node's hello message before it closes the connection.
+    /// </summary>
     public static readonly TimeSpan HandshakeTimeout = TimeSpan.FromSeconds(5);
 
     private readonly PeerPortContext _context;
@@ -19,7 +21,7 @@ internal sealed class InboundConnection : IPeer
     private readonly FrameReader _reader = new();
     private readonly FrameWriter _writer;
     private readonly WriteCoalescer _coalescer = new();
-    private readonly Responder _server;
+    private readonly Responder _responder;
     private readonly Action<ICompletion> _complete;
     private readonly CancellationTokenSource _closing = new();
     private IClientNodeSession? _session;
@@ -37,7 +39,7 @@ internal sealed class InboundConnection : IPeer
         _stream = stream;
         _writer = new FrameWriter(OnWriteFailed, context.Time) { OnSent = ReportMemoryUsage };
         Multiplexer = new Multiplexer(_writer, context.Limits.WindowBytes, context.Time);
-        Multiplexer.Server = _server = new Responder(Multiplexer, context, _closing.Token)
+        Multiplexer.Responder = _responder = new Responder(Multiplexer, context, _closing.Token)
         {
             OnBuffered = ReportMemoryUsage,
             OnViolation = Close,
@@ -54,12 +56,14 @@ internal sealed class InboundConnection : IPeer
 
     public Multiplexer Multiplexer { get; }
 
-    public InlineRequestRunner Runner => _server.Runner;
+    public InlineRequestRunner Runner => _responder.Runner;
 
-    /// <summary>The negotiated protocol version, or zero until the client's hello has arrived.</summary>
+    /// <summary>The negotiated protocol version, or zero until the connecting node's hello has arrived.</summary>
     public int Version { get; private set; }
 
-    /// <summary>Whether the client's hello addressed this node by its name, as the hello of a member does.</summary>
+    /// <summary>
+    /// Whether the connecting node's hello addressed this node by its name, as the hello of a member does.
+    /// </summary>
     public bool IsAddressedByName { get; private set; }
 
     /// <inheritdoc cref="HelloMessage.HasClientRole"/>
@@ -104,7 +108,7 @@ internal sealed class InboundConnection : IPeer
     public ValueTask<PeerReply> SendAsync(PeerRequest request, TimeSpan timeout, CancellationToken cancellationToken)
     {
         ReportMemoryUsage();
-        return Multiplexer.Client!.SendAsync(request, timeout, cancellationToken);
+        return Multiplexer.Requester!.SendAsync(request, timeout, cancellationToken);
     }
 
     /// <summary>Completes when the large replies that are being sent have arrived or failed. Never fails.</summary>
@@ -190,11 +194,11 @@ internal sealed class InboundConnection : IPeer
         }
 
         var options = new PeerConnectionOptions { Limits = _context.Limits, Time = _context.Time };
-        Multiplexer.Client = new(Multiplexer, Member.ForClient(name), options, observer: null, hasAccepted: true);
+        Multiplexer.Requester = new(Multiplexer, Member.ForClient(name), options, observer: null, hasAccepted: true);
         IClientNodeSession session = _context.Handler.AcceptClient(name, this);
         Runner.Handler = session;
         _loadTracking = _context.ClientLoads?.Track(
-            "dotnet", () => name, () => new(_server.DataRequests, _bytesReceived, _writer.BytesSent));
+            "dotnet", () => name, () => new(_responder.DataRequests, _bytesReceived, _writer.BytesSent));
         Interlocked.Exchange(ref _session, session);
         if (Volatile.Read(ref _isClosed) != 0) EndSession();
         return true;
@@ -307,7 +311,7 @@ internal sealed class InboundConnection : IPeer
     /// </summary>
     private void ReportMemoryUsage()
     {
-        long bytes = _reader.BufferSize + _server.BufferedBytes;
+        long bytes = _reader.BufferSize + _responder.BufferedBytes;
         if (Math.Abs(bytes - Volatile.Read(ref _reportedBytes)) < ConnectionMemoryLimiter.MinReportedChange) return;
         Volatile.Write(ref _reportedBytes, bytes);
         InboundConnection? largest = _context.Memory.Report(this, bytes);

@@ -15,7 +15,7 @@ namespace Pinyon.Peering.Connections.Serving;
 /// <param name="context">The services that all connections share.</param>
 /// <param name="closing">Cancelled when the connection closes.</param>
 internal sealed class Responder(Multiplexer connection, PeerPortContext context, CancellationToken closing)
-    : IRequestServer
+    : IResponder
 {
     /// <summary>
     /// The size of the unsent replies above which the other side counts as a slow reader. Its requests for values then

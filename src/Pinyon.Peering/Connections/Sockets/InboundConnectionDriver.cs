@@ -4,7 +4,7 @@ using Pinyon.Peering.Connections.Serving;
 namespace Pinyon.Peering.Connections.Sockets;
 
 /// <summary>
-/// Drives a <see cref="InboundConnection"/> over a socket: a dedicated thread reads the requests and executes most of
+/// Drives an <see cref="InboundConnection"/> over a socket: a dedicated thread reads the requests and executes most of
 /// them inline. The connection has no thread while it is idle (see <see cref="ConnectionReader"/>).
 /// </summary>
 internal sealed class InboundConnectionDriver : IDisposable

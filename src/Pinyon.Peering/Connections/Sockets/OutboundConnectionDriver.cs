@@ -3,7 +3,7 @@ using Pinyon.Primitives;
 namespace Pinyon.Peering.Connections.Sockets;
 
 /// <summary>
-/// Drives a <see cref="OutboundConnection"/> over a socket: a dedicated thread connects, reads replies and completes
+/// Drives an <see cref="OutboundConnection"/> over a socket: a dedicated thread connects, reads replies and completes
 /// the pending requests. The connection has no thread while it is idle (see <see cref="ConnectionReader"/>).
 /// </summary>
 /// <param name="connection">The connection's protocol state.</param>

@@ -1,6 +1,7 @@
 using System.Net.Sockets;
 using Microsoft.Extensions.Logging;
 using Pinyon.Diagnostics;
+using Pinyon.FrontEnds;
 using Pinyon.Membership.Gossip.Messages;
 using Pinyon.Primitives;
 

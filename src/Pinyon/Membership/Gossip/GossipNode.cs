@@ -1,3 +1,4 @@
+using Pinyon.FrontEnds;
 using Pinyon.Membership.Gossip.Messages;
 
 namespace Pinyon.Membership.Gossip;

@@ -8,7 +8,7 @@ using Pinyon.TestKit;
 namespace Pinyon.Resp.Tests.Keyspaces;
 
 /// <summary>Tests that no key expires in the middle of a command, transaction or script.</summary>
-public sealed class TransactionTimeTests
+public sealed class ProcedureTimeTests
 {
     /// <summary>The node's clock, which can advance whenever it is read.</summary>
     private readonly FakeTimeProvider _time = new();

@@ -1,6 +1,6 @@
 using System.Runtime.InteropServices;
 
-namespace Pinyon.Membership.Gossip;
+namespace Pinyon.FrontEnds;
 
 /// <summary>
 /// A node's gossip counters since it started. All values are zero if the node uses another membership provider.

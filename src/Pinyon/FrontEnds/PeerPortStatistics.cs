@@ -1,6 +1,6 @@
 using System.Runtime.InteropServices;
 
-namespace Pinyon.Monitoring;
+namespace Pinyon.FrontEnds;
 
 /// <summary>
 /// The statistics of the peer port, on which a node accepts connections from other members: current usage, and

@@ -11,7 +11,7 @@ namespace Pinyon.Peering.Tests.Connections;
 
 /// <summary>Tests the client end of a peer connection with owners that reply incorrectly, late or never.</summary>
 /// <remarks>Keep-alive pings are tested in <see cref="PeerConnectionVirtualTimeTests"/>.</remarks>
-public sealed class ClientConnectionFaultTests : IDisposable
+public sealed class OutboundConnectionFaultTests : IDisposable
 {
     private static readonly TimeSpan LongTimeout = TimeSpan.FromSeconds(30);
     private static readonly PeerReply Reply = new(1, 2, [new PeerResult(PeerStatus.Found, "v"u8.ToArray())]);
@@ -21,7 +21,7 @@ public sealed class ClientConnectionFaultTests : IDisposable
     private Peer _connection;
     private volatile bool _hasThreads = true;
 
-    public ClientConnectionFaultTests()
+    public OutboundConnectionFaultTests()
     {
         _owner.Start();
         _connection = Connect(new PeerConnectionOptions { Time = new ManualTimeProvider() });

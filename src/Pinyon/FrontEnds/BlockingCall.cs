@@ -1,4 +1,6 @@
-namespace Pinyon.Primitives;
+using Pinyon.Primitives;
+
+namespace Pinyon.FrontEnds;
 
 /// <summary>
 /// Runs an asynchronous cache request for a synchronous caller, on the caller's thread and without depending on the

@@ -4,7 +4,7 @@ using Pinyon.Server.Configuration;
 
 namespace Pinyon.Server.Tests.Configuration.Groups;
 
-public sealed class GroupListTests
+public sealed class GroupListParserTests
 {
     [Fact]
     public void A_list_with_every_kind_of_group_is_parsed_with_all_options()
