@@ -1,6 +1,5 @@
 using Microsoft.Extensions.DependencyInjection;
 using Pinyon.AspNetCore.Hosting;
-using Pinyon.Primitives;
 
 namespace Pinyon.Advanced;
 

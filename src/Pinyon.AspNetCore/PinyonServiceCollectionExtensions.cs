@@ -6,7 +6,6 @@ using Microsoft.Extensions.Options;
 using Pinyon.AspNetCore.Configuration;
 using Pinyon.AspNetCore.Hosting;
 using Pinyon.Peering;
-using Pinyon.Primitives;
 
 namespace Pinyon;
 

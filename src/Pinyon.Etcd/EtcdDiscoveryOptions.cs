@@ -1,7 +1,6 @@
 using Microsoft.Extensions.Logging;
 using Pinyon.AspNetCore.Configuration;
 using Pinyon.AspNetCore.Discovery;
-using Pinyon.Primitives;
 using static Pinyon.AspNetCore.Configuration.ValueParsers;
 
 namespace Pinyon.Etcd;

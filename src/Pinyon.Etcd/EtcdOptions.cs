@@ -1,5 +1,4 @@
 using Pinyon.AspNetCore.Configuration;
-using Pinyon.Primitives;
 
 namespace Pinyon.Etcd;
 

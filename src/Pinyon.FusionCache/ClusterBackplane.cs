@@ -1,5 +1,4 @@
 using Pinyon.FrontEnds;
-using Pinyon.Primitives;
 using ZiggyCreatures.Caching.Fusion;
 using ZiggyCreatures.Caching.Fusion.Backplane;
 

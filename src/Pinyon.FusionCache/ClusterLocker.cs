@@ -1,7 +1,6 @@
 using Microsoft.Extensions.Logging;
 using Pinyon.AspNetCore.Serialization;
 using Pinyon.FrontEnds;
-using Pinyon.Primitives;
 using ZiggyCreatures.Caching.Fusion.Locking.Distributed;
 
 namespace Pinyon.FusionCache;

@@ -8,7 +8,6 @@ using Pinyon.Messages;
 using Pinyon.Peering.Connections.Serving;
 using Pinyon.Peering.Identity;
 using Pinyon.Peering.Port;
-using Pinyon.Primitives;
 
 namespace Pinyon.Peering;
 

@@ -8,7 +8,6 @@ using Pinyon.Messages;
 using Pinyon.Peering.Connections;
 using Pinyon.Peering.Connections.Sockets;
 using Pinyon.Peering.Gossip;
-using Pinyon.Primitives;
 
 namespace Pinyon.Peering;
 

@@ -1,6 +1,5 @@
 using Microsoft.Extensions.Logging;
 using Pinyon.FrontEnds;
-using Pinyon.Primitives;
 using Pinyon.Resp.Cluster;
 using Pinyon.Resp.Collections;
 using Pinyon.Resp.Commands;

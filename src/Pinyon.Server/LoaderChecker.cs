@@ -1,5 +1,4 @@
 using Pinyon.FrontEnds;
-using Pinyon.Primitives;
 using Pinyon.Server.Configuration;
 
 namespace Pinyon.Server;

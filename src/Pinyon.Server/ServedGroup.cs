@@ -1,5 +1,4 @@
 using Pinyon.FrontEnds;
-using Pinyon.Primitives;
 using Pinyon.Server.Api;
 using Pinyon.Server.Http.Limits;
 

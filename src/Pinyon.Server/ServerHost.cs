@@ -3,7 +3,6 @@ using Microsoft.Extensions.Logging.Console;
 using Microsoft.Extensions.Options;
 using Pinyon.AspNetCore.Hosting;
 using Pinyon.Operations;
-using Pinyon.Primitives;
 using Pinyon.Resp.Keyspaces;
 using Pinyon.Server.Access;
 using Pinyon.Server.Api;

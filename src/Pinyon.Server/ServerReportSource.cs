@@ -1,5 +1,4 @@
 using Pinyon.FrontEnds;
-using Pinyon.Primitives;
 using Pinyon.Server.Access;
 using Pinyon.Server.Configuration;
 

@@ -673,16 +673,10 @@ internal sealed class EntryStore : IDisposable
         Array.ForEach(shards, shard => shard.Dispose());
     }
 
-    /// <summary>
-    /// Verifies that the internal data structures of every shard are consistent. Intended for tests: each shard is
-    /// locked while it is checked.
-    /// </summary>
-    /// <returns>One message for each inconsistency.</returns>
-    internal IReadOnlyList<string> CheckConsistency()
+    /// <summary>Passes the data structures of each shard to a test, while that shard is locked.</summary>
+    internal void InspectShards(Action<EntryRegistry> inspect)
     {
-        List<string> errors = [];
-        foreach (Shard shard in ExistingShards) shard.CheckConsistency(errors);
-        return errors;
+        foreach (Shard shard in ExistingShards) shard.Inspect(inspect);
     }
 
     private static StoreOptions EnsureMemoryAvailable(StoreOptions options)

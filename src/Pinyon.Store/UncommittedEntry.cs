@@ -37,9 +37,6 @@ internal sealed class UncommittedEntry : IDisposable
     /// <summary>The number of value bytes that have been written so far.</summary>
     public long BytesWritten { get; private set; }
 
-    /// <summary>The key under which the value will be stored.</summary>
-    public ReadOnlySpan<byte> Key => _key;
-
     internal EntryKey HashedKey => new(_key, _hash);
 
     internal IValueOwner Owner => _owner ?? throw new ObjectDisposedException(nameof(UncommittedEntry));

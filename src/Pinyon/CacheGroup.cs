@@ -6,7 +6,6 @@ using Pinyon.Invalidation;
 using Pinyon.Loading;
 using Pinyon.Messages;
 using Pinyon.Placement;
-using Pinyon.Primitives;
 using Pinyon.Requests;
 using Pinyon.Scans;
 

@@ -15,7 +15,6 @@ using Pinyon.Migration;
 using Pinyon.NearCaching;
 using Pinyon.Operations;
 using Pinyon.Placement;
-using Pinyon.Primitives;
 using Pinyon.PubSub;
 using Pinyon.Replication;
 using Pinyon.Reports;

@@ -5,7 +5,6 @@ using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Time.Testing;
 using Pinyon.AspNetCore.Hosting;
 using Pinyon.Peering;
-using Pinyon.Primitives;
 using Pinyon.TestKit;
 using Pinyon.TestKit.Processes;
 

@@ -1,6 +1,5 @@
 using Pinyon.Messages;
 using Pinyon.Peering.Tests.Hosting;
-using Pinyon.Primitives;
 using Pinyon.Testing.InProcess;
 using Pinyon.TestKit;
 

@@ -1,5 +1,4 @@
 using Pinyon.Peering.Tests.Hosting;
-using Pinyon.Primitives;
 
 namespace Pinyon.Peering.Tests;
 

@@ -52,7 +52,7 @@ public sealed class ReplicasTests(ITestOutputHelper output)
         foreach (CacheKey key in keys.Select(key => new CacheKey(key)))
         {
             SimulatedNode node = world.AnyNode();
-            Member replica = node.Node.Members[node.Node.View.Slots.FallbackOf(key.Slot)];
+            Member replica = node.Node.Members[node.Node.View.Slots.MemberAt(key.Slot, rank: 1)];
             PeerResult owned = await ReadAsync(world.NodeOf(node.Node.GetOwner(key)), key, rank: 0);
             PeerResult replicated = await ReadAsync(world.NodeOf(replica), key, rank: 1);
 

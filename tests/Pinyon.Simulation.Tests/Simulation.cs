@@ -1,4 +1,3 @@
-using Pinyon.Primitives;
 using Pinyon.Testing.InProcess;
 using Pinyon.TestKit.Histories;
 

@@ -1,5 +1,6 @@
 using Pinyon.Store.Shards;
 using Pinyon.Store.Tests.Kit;
+using Pinyon.TestKit;
 
 namespace Pinyon.Store.Tests;
 

@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using Pinyon.Store.Tests.Kit;
+using Pinyon.TestKit;
 
 namespace Pinyon.Store.Tests;
 

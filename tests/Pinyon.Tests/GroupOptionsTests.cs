@@ -1,5 +1,4 @@
 using Microsoft.Extensions.Time.Testing;
-using Pinyon.Primitives;
 using Pinyon.Testing.InProcess;
 using Pinyon.TestKit;
 using Pinyon.Tests.Operations;

@@ -1,5 +1,4 @@
 using Pinyon.Messages;
-using Pinyon.Primitives;
 using Pinyon.Store;
 using Pinyon.Testing.InProcess;
 using Pinyon.Tests.Operations;

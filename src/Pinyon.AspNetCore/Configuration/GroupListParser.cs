@@ -1,6 +1,5 @@
 using System.Text.Json;
 using System.Text.RegularExpressions;
-using Pinyon.Primitives;
 using static Pinyon.AspNetCore.Configuration.ValueParsers;
 
 namespace Pinyon.AspNetCore.Configuration;

@@ -1,6 +1,5 @@
 using System.Net;
 using System.Net.Sockets;
-using Pinyon.Primitives;
 
 namespace Pinyon.AspNetCore.Configuration;
 

@@ -1,6 +1,5 @@
 using Microsoft.Extensions.Configuration;
 using Pinyon.Groups;
-using Pinyon.Primitives;
 using static Pinyon.AspNetCore.Configuration.ValueParsers;
 
 namespace Pinyon.AspNetCore.Configuration;

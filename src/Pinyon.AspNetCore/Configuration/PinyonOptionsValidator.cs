@@ -3,7 +3,6 @@ using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Options;
 using Pinyon.FrontEnds;
 using Pinyon.Peering;
-using Pinyon.Primitives;
 using static Pinyon.Primitives.Quantity;
 
 namespace Pinyon.AspNetCore.Configuration;

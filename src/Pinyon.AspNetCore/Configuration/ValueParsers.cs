@@ -1,7 +1,6 @@
 using System.Collections.Immutable;
 using System.Globalization;
 using System.Net;
-using Pinyon.Primitives;
 using Pinyon.Store.Eviction;
 
 namespace Pinyon.AspNetCore.Configuration;

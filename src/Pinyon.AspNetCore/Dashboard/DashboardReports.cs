@@ -3,7 +3,6 @@ using System.Text.Json;
 using System.Text.Json.Nodes;
 using System.Text.Unicode;
 using Pinyon.FrontEnds;
-using Pinyon.Primitives;
 
 namespace Pinyon.AspNetCore.Dashboard;
 

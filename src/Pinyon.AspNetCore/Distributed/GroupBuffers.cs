@@ -1,6 +1,5 @@
 using System.Buffers;
 using System.Runtime.InteropServices;
-using Pinyon.Primitives;
 
 namespace Pinyon.AspNetCore.Distributed;
 

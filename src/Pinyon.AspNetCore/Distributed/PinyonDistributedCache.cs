@@ -2,7 +2,6 @@ using System.Buffers;
 using Microsoft.Extensions.Caching.Distributed;
 using Pinyon.AspNetCore.Serialization;
 using Pinyon.FrontEnds;
-using Pinyon.Primitives;
 
 namespace Pinyon.AspNetCore.Distributed;
 

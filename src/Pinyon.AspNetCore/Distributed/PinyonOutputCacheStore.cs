@@ -2,7 +2,6 @@ using System.Buffers;
 using System.IO.Pipelines;
 using Microsoft.AspNetCore.OutputCaching;
 using Pinyon.AspNetCore.Serialization;
-using Pinyon.Primitives;
 
 namespace Pinyon.AspNetCore.Distributed;
 

@@ -3,7 +3,6 @@ using Microsoft.Extensions.Hosting;
 using Pinyon.FrontEnds;
 using Pinyon.Peering;
 using Pinyon.Peering.Identity;
-using Pinyon.Primitives;
 
 namespace Pinyon.AspNetCore.Hosting;
 

@@ -1,5 +1,4 @@
 using Microsoft.Extensions.DependencyInjection;
-using Pinyon.Primitives;
 
 namespace Pinyon.AspNetCore.Hosting;
 

@@ -2,7 +2,6 @@ using System.Runtime.InteropServices;
 using System.Security.Cryptography;
 using System.Text;
 using Pinyon.FrontEnds;
-using Pinyon.Primitives;
 
 namespace Pinyon.AspNetCore.Serialization;
 

@@ -1,7 +1,6 @@
 using System.Collections.Immutable;
 using System.Collections.ObjectModel;
 using System.Text;
-using Pinyon.Primitives;
 
 namespace Pinyon.AspNetCore.Serialization;
 

@@ -1,5 +1,4 @@
 using Pinyon.AspNetCore.Serialization;
-using Pinyon.Primitives;
 
 namespace Pinyon.AspNetCore.Typed;
 

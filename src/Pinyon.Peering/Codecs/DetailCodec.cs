@@ -14,3 +14,13 @@ internal abstract class DetailCodec(Type detailType)
     /// <remarks>The caller checks <see cref="MessageReader.IsMalformed"/> for a truncated message.</remarks>
     public abstract PeerDetail? Read(ref MessageReader message);
 }
+
+/// <inheritdoc/>
+internal abstract class DetailCodec<T>() : DetailCodec(typeof(T))
+    where T : PeerDetail
+{
+    public sealed override void WriteDetail(PeerDetail detail, ref MessageWriter message) =>
+        Write((T)detail, ref message);
+
+    protected abstract void Write(T detail, ref MessageWriter message);
+}

@@ -2,7 +2,6 @@ using System.Text;
 using Microsoft.Extensions.Logging.Abstractions;
 using Pinyon.Diagnostics;
 using Pinyon.Messages;
-using Pinyon.Primitives;
 
 namespace Pinyon.Peering.Connections;
 

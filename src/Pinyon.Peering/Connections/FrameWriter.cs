@@ -3,7 +3,6 @@ using System.Runtime.CompilerServices;
 using Pinyon.Messages;
 using Pinyon.Peering.Codecs;
 using Pinyon.Peering.Transfers;
-using Pinyon.Primitives;
 
 namespace Pinyon.Peering.Connections;
 

@@ -1,7 +1,6 @@
 using Pinyon.FrontEnds;
 using Pinyon.Messages;
 using Pinyon.Peering.Transfers;
-using Pinyon.Primitives;
 
 namespace Pinyon.Peering.Connections;
 

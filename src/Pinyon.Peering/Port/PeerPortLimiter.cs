@@ -30,15 +30,6 @@ internal sealed class PeerPortLimiter<T>(int maxConnections, Func<T, bool> isMem
     private readonly Lock _lock = new();
     private readonly List<T> _connections = [];
 
-    /// <summary>The number of admitted connections.</summary>
-    public int Count
-    {
-        get
-        {
-            lock (_lock) return _connections.Count;
-        }
-    }
-
     /// <summary>Admits a new connection, and evicts one if a limit would be exceeded.</summary>
     /// <returns>
     /// The evicted connection, which may be the new one and which the caller must close; or null if there was capacity.

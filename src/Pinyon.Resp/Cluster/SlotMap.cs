@@ -1,6 +1,5 @@
 using System.Text;
 using Pinyon.FrontEnds;
-using Pinyon.Primitives;
 
 namespace Pinyon.Resp.Cluster;
 

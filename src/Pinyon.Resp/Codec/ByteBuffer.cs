@@ -1,6 +1,5 @@
 using System.Buffers;
 using System.Numerics;
-using Pinyon.Primitives;
 
 namespace Pinyon.Resp.Codec;
 

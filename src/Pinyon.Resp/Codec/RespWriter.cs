@@ -1,6 +1,5 @@
 using System.Globalization;
 using System.Text;
-using Pinyon.Primitives;
 
 namespace Pinyon.Resp.Codec;
 

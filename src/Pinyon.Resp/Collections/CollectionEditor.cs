@@ -2,7 +2,6 @@ using System.IO.Hashing;
 using System.Runtime.InteropServices;
 using System.Security.Cryptography;
 using Pinyon.FrontEnds;
-using Pinyon.Primitives;
 using Pinyon.Resp.Keyspaces;
 using Pinyon.Store;
 

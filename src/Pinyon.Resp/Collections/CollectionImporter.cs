@@ -1,6 +1,5 @@
 using System.Buffers.Binary;
 using Pinyon.FrontEnds;
-using Pinyon.Primitives;
 
 namespace Pinyon.Resp.Collections;
 

@@ -1,5 +1,4 @@
 using Pinyon.FrontEnds;
-using Pinyon.Primitives;
 using Pinyon.Resp.Keyspaces;
 
 namespace Pinyon.Resp.Collections;

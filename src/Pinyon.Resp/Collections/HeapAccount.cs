@@ -1,5 +1,3 @@
-using Pinyon.Primitives;
-
 namespace Pinyon.Resp.Collections;
 
 /// <summary>Counts the heap memory of one open collection against the node's budget for collections.</summary>

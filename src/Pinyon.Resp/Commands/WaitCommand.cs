@@ -1,4 +1,3 @@
-using Pinyon.Primitives;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Transactions;

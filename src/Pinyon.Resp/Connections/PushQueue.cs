@@ -1,4 +1,3 @@
-using Pinyon.Primitives;
 using Pinyon.Resp.Codec;
 
 namespace Pinyon.Resp.Connections;

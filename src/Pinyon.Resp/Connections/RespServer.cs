@@ -1,6 +1,5 @@
 using System.Collections.Concurrent;
 using Microsoft.Extensions.Logging;
-using Pinyon.Primitives;
 
 namespace Pinyon.Resp.Connections;
 

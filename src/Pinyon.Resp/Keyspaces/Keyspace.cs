@@ -1,5 +1,4 @@
 using Pinyon.FrontEnds;
-using Pinyon.Primitives;
 using Pinyon.Resp.Codec;
 using Pinyon.Store;
 
@@ -104,7 +103,7 @@ internal readonly struct Keyspace(
     /// <summary>Returns the Unix time at which an entry's time to live ends, or null if it has none.</summary>
     public long? GetExpiresAt(in ProcedureEntry entry) => entry.Attributes.ExpiresAt == 0
         ? null
-        : Milliseconds.SaturatingAdd(entry.Attributes.ExpiresAt, _unixOffset);
+        : TimeMath.SaturatingAdd(entry.Attributes.ExpiresAt, _unixOffset);
 
     /// <summary>Returns the attributes of a new string.</summary>
     /// <param name="expiresAt">A future Unix time, or null for the group's default time to live.</param>

@@ -1,6 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
 using Pinyon.FrontEnds;
-using Pinyon.Primitives;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Transactions;

@@ -1,5 +1,4 @@
 using Pinyon.FrontEnds;
-using Pinyon.Primitives;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Transactions;
 using Pinyon.Store;

@@ -1,5 +1,4 @@
 using Microsoft.Extensions.Logging;
-using Pinyon.Primitives;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Keyspaces;
 using Pinyon.Resp.Scripting.Lua;

@@ -1,7 +1,6 @@
 using System.Collections.Concurrent;
 using System.ComponentModel;
 using System.Runtime.InteropServices;
-using Pinyon.Primitives;
 using Pinyon.Resp.Connections;
 
 namespace Pinyon.Resp.Transport;

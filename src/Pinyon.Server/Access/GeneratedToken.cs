@@ -1,5 +1,4 @@
 using Pinyon.AspNetCore.Configuration;
-using Pinyon.Primitives;
 using Pinyon.Server.Configuration.Values;
 
 namespace Pinyon.Server.Access;

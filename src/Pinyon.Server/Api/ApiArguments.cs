@@ -1,6 +1,5 @@
 using System.Globalization;
 using Pinyon.FrontEnds;
-using Pinyon.Primitives;
 
 namespace Pinyon.Server.Api;
 

@@ -1,5 +1,3 @@
-using Pinyon.Primitives;
-
 namespace Pinyon.Server.Configuration;
 
 /// <summary>Splits the command line into flags and their unparsed values.</summary>

@@ -1,6 +1,5 @@
 using System.Net;
 using Pinyon.AspNetCore.Configuration;
-using Pinyon.Primitives;
 using Pinyon.Server.Configuration.Values;
 using Pinyon.Server.Loaders;
 using static Pinyon.AspNetCore.Configuration.ValueParsers;

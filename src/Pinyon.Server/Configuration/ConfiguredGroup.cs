@@ -1,6 +1,5 @@
 using System.Text.RegularExpressions;
 using Pinyon.AspNetCore.Configuration;
-using Pinyon.Primitives;
 using Pinyon.Server.Configuration.Values;
 using Pinyon.Server.Loaders;
 using Pinyon.Server.Loaders.Sql;

@@ -4,7 +4,6 @@ using Microsoft.Extensions.Logging.Abstractions;
 using Pinyon.AspNetCore.Configuration;
 using Pinyon.Etcd;
 using Pinyon.FrontEnds;
-using Pinyon.Primitives;
 using Pinyon.Server.Access;
 using Pinyon.Server.Configuration.Values;
 using Pinyon.Server.Loaders;

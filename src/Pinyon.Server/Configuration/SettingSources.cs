@@ -1,6 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
 using Pinyon.AspNetCore.Configuration;
-using Pinyon.Primitives;
 using Pinyon.Server.Configuration.Values;
 
 namespace Pinyon.Server.Configuration;

@@ -1,6 +1,5 @@
 using Grpc.Core;
 using Pinyon.FrontEnds;
-using Pinyon.Primitives;
 using Pinyon.Server.Access;
 using Pinyon.Server.Api;
 using Pinyon.Server.Grpc.Calls;

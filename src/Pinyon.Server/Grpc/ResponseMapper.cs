@@ -1,7 +1,6 @@
 using Google.Protobuf;
 using Google.Protobuf.WellKnownTypes;
 using Pinyon.FrontEnds;
-using Pinyon.Primitives;
 using Pinyon.Server.Api;
 using Pinyon.V1;
 

@@ -27,7 +27,6 @@ internal sealed unsafe class EntryRegistry : IDisposable
 
     private readonly SequenceLock _sequence;
     private readonly SharedShardState _shared;
-    private readonly ChargeCalculator _charge;
     private readonly long _initialPolicyBytes;
     private ShardCounters _counters;
 
@@ -38,13 +37,13 @@ internal sealed unsafe class EntryRegistry : IDisposable
         var classes = new SizeClasses(limits.PageBytes, limits.PageCount);
         Memory = new EntryMemory(source.Region.Memory, classes);
         CountsEntries = limits.MaxEntries > 0;
-        _charge = new ChargeCalculator(Memory, CountsEntries);
+        Charges = new ChargeCalculator(Memory, CountsEntries);
         long capacity = CountsEntries ? limits.MaxEntries : limits.BudgetBytes - limits.FixedBytes;
-        var accessor = new PolicyEntryAccessor(Memory.Origin, _charge);
+        var accessor = new PolicyEntryAccessor(Memory.Origin, Charges);
         Policy = EvictionPolicies.Create(limits.Eviction, accessor, capacity, limits.ExpectedEntries, shared.Midpoint);
         if (shared.EvictionScope is not EvictionScope.All)
         {
-            Scoped = new ScopedPolicy(Policy, shared, Memory, _charge, CountsEntries);
+            Scoped = new ScopedPolicy(Policy, shared, Memory, Charges, CountsEntries);
             Policy = Scoped;
         }
 
@@ -64,11 +63,13 @@ internal sealed unsafe class EntryRegistry : IDisposable
         ReadLog = new ReadLog(limits.ShardBits);
         Watermarks = shared.Watermarks;
         Tombstones = new TombstoneQueue(Memory, Watermarks, limits.MaxTombstoneBytes);
-        Held = new HeldEntryTracker(Blocks, _charge, shared, plannedBytes / 2);
+        Held = new HeldEntryTracker(Blocks, Charges, shared, plannedBytes / 2);
         _counters.Bytes = OverheadBytes;
     }
 
     public EntryMemory Memory { get; }
+
+    public ChargeCalculator Charges { get; }
 
     public SlabAllocator Allocator { get; }
 
@@ -244,8 +245,8 @@ internal sealed unsafe class EntryRegistry : IDisposable
     /// </summary>
     public void Replace(uint entry, uint replacement, ulong hash, long now)
     {
-        int charge = ((IEntryPropertySource)_charge).GetCharge(entry);
-        _counters.Bytes += _charge.GetBytes(replacement) - _charge.GetBytes(entry);
+        int charge = ((IEntryPropertySource)Charges).GetCharge(entry);
+        _counters.Bytes += Charges.GetBytes(replacement) - Charges.GetBytes(entry);
         UnscheduleExpiration(entry);
         Memory.CopyPolicyState(entry, replacement);
         _sequence.BeginWrite();
@@ -254,7 +255,7 @@ internal sealed unsafe class EntryRegistry : IDisposable
         _sequence.EndWrite();
         ScheduleExpiration(replacement);
         Policy.Move(entry, replacement);
-        if (((IEntryPropertySource)_charge).GetCharge(replacement) != charge)
+        if (((IEntryPropertySource)Charges).GetCharge(replacement) != charge)
         {
             Policy.Resize(replacement, charge, hash, now);
         }
@@ -296,11 +297,11 @@ internal sealed unsafe class EntryRegistry : IDisposable
     /// <returns>False if there is no entry to evict.</returns>
     public bool TryEvict(long now)
     {
-        _charge.BeginEviction();
+        Charges.BeginEviction();
         uint victim = Policy.Evict(now);
         if (victim == 0) return false;
         bool isExpired = Memory.GetExpirationOrNever(victim) <= now;
-        Drop(victim, _charge.GetVictimHash(victim), isExpired);
+        Drop(victim, Charges.GetVictimHash(victim), isExpired);
         CountRemoval(isExpired ? RemovalReason.Expired : RemovalReason.Evicted);
         return true;
     }
@@ -431,25 +432,19 @@ internal sealed unsafe class EntryRegistry : IDisposable
         Index.DirectoryMemory.DecommitAll();
     }
 
-    /// <summary>
-    /// Verifies that all of the shard's data structures agree, and adds a message to <paramref name="errors"/> for each
-    /// inconsistency. Intended for tests.
-    /// </summary>
-    public void CheckConsistency(ICollection<string> errors) => new ShardConsistencyChecker(this, errors).Run(_charge);
-
     private void Insert(uint entry, ulong hash)
     {
         _sequence.BeginWrite();
         Index.Add(entry, hash);
         _sequence.EndWrite();
         ScheduleExpiration(entry);
-        _counters.Bytes += _charge.GetBytes(entry);
+        _counters.Bytes += Charges.GetBytes(entry);
     }
 
     private void UnlinkAndFree(uint entry, ulong hash)
     {
         UnscheduleExpiration(entry);
-        _counters.Bytes -= _charge.GetBytes(entry);
+        _counters.Bytes -= Charges.GetBytes(entry);
         _sequence.BeginWrite();
         Index.Remove(entry, hash);
         Held.Free(entry);

@@ -253,13 +253,10 @@ internal sealed class Shard : IDisposable
         }
     }
 
-    /// <summary>
-    /// Takes the shard's lock, verifies that its data structures agree, and adds a message to <paramref name="errors"/>
-    /// for each inconsistency.
-    /// </summary>
-    public void CheckConsistency(ICollection<string> errors)
+    /// <summary>Passes the shard's data structures to a test, under the shard's lock.</summary>
+    public void Inspect(Action<EntryRegistry> inspect)
     {
-        lock (_lock) _registry.CheckConsistency(errors);
+        lock (_lock) inspect(_registry);
     }
 
     /// <summary>Closes the shard, so that later reads and writes throw <see cref="ObjectDisposedException"/>.</summary>

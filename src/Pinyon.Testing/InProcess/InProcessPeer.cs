@@ -4,7 +4,6 @@ using Pinyon.FrontEnds;
 using Pinyon.Messages;
 using Pinyon.Peering;
 using Pinyon.Peering.Codecs;
-using Pinyon.Primitives;
 
 namespace Pinyon.Testing.InProcess;
 

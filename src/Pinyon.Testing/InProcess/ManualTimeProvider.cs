@@ -1,5 +1,3 @@
-using Pinyon.Primitives;
-
 namespace Pinyon.Testing.InProcess;
 
 /// <summary>A virtual clock that advances only when a test tells it to.</summary>

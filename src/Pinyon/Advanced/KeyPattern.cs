@@ -1,5 +1,3 @@
-using Pinyon.Primitives;
-
 namespace Pinyon.Advanced;
 
 /// <summary>A glob pattern that filters the keys of a scan. The <c>default</c> value matches every key.</summary>

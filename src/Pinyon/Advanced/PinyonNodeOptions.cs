@@ -4,7 +4,6 @@ using Microsoft.Extensions.Logging.Abstractions;
 using Pinyon.Analysis;
 using Pinyon.FrontEnds;
 using Pinyon.Messages;
-using Pinyon.Primitives;
 using Pinyon.Store;
 
 namespace Pinyon.Advanced;

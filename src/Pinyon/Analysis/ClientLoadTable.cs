@@ -1,6 +1,5 @@
 using System.Runtime.InteropServices;
 using Pinyon.FrontEnds;
-using Pinyon.Primitives;
 
 namespace Pinyon.Analysis;
 

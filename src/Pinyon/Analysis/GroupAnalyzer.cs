@@ -1,7 +1,6 @@
 using System.Runtime.CompilerServices;
 using System.Text.Unicode;
 using Pinyon.FrontEnds;
-using Pinyon.Primitives;
 using Pinyon.Store;
 
 namespace Pinyon.Analysis;
@@ -116,7 +115,7 @@ internal sealed class GroupAnalyzer(string group, KeyHistory history, Configured
             if (!isStale) return;
 
             AddLocked(row, Tally.StaleAudits, 1);
-            row.StaleKey = KeyText.Format(key);
+            row.StaleKey = KeyFormatter.Format(key);
         }
     }
 
@@ -238,7 +237,7 @@ internal sealed class GroupAnalyzer(string group, KeyHistory history, Configured
             }
 
             // 3. Count the miss. The totals for metrics have each read once, as they cannot take the owner's hit back.
-            if (cause is MissCause.NoRecord) row.NewKey ??= KeyText.Format(key.Bytes);
+            if (cause is MissCause.NoRecord) row.NewKey ??= KeyFormatter.Format(key.Bytes);
             if (wasCountedAsHit) row[(Tally)cause] += weight;
             AddLocked(row, wasCountedAsHit ? Tally.UnusableHits : (Tally)cause, weight);
         }

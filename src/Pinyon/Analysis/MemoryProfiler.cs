@@ -1,5 +1,4 @@
 using Pinyon.FrontEnds;
-using Pinyon.Primitives;
 using Pinyon.Store;
 
 namespace Pinyon.Analysis;
@@ -154,7 +153,7 @@ internal sealed class MemoryProfiler(
             }
 
             if (bytes <= _smallestListedBytes) return;
-            _largest.Enqueue(new LargeKey { Key = KeyText.Format(entry.Key), Bytes = bytes }, bytes);
+            _largest.Enqueue(new LargeKey { Key = KeyFormatter.Format(entry.Key), Bytes = bytes }, bytes);
             if (_largest.Count > GroupSnapshot.MaxKeys) _largest.Dequeue();
             if (_largest.Count == GroupSnapshot.MaxKeys) _smallestListedBytes = _largest.Peek().Bytes;
         }

@@ -1,5 +1,4 @@
 using Pinyon.FrontEnds;
-using Pinyon.Primitives;
 using Pinyon.Store;
 
 namespace Pinyon.Analysis;
@@ -19,7 +18,7 @@ internal sealed class MissedKeySketch
     public IEnumerable<MissedKey> GetKeys(Func<ReadOnlySpan<byte>, bool> isMissing) =>
         _candidates.Where(each => each.Samples > 1).Select(each => new MissedKey
         {
-            Key = KeyText.Format(each.Key.AsSpan(0, each.KeyLength)),
+            Key = KeyFormatter.Format(each.Key.AsSpan(0, each.KeyLength)),
             Misses = each.Misses,
             Cause = SnakeCase<MissCause>.Of(each.Removal.Cause),
             AbsentSeconds = isMissing(each.Key.AsSpan(0, each.KeyLength)) ? each.LastMissAt - each.AbsentSince : 0,
@@ -60,7 +59,7 @@ internal sealed class MissedKeySketch
     private sealed class Candidate
     {
         // The additional byte shows that a key was shortened.
-        public readonly byte[] Key = new byte[KeyText.MaxLength + 1];
+        public readonly byte[] Key = new byte[KeyFormatter.MaxLength + 1];
         public int KeyLength;
         public ulong Hash;
         public long Rank;

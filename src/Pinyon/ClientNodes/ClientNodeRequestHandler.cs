@@ -2,7 +2,6 @@ using Pinyon.Cluster;
 using Pinyon.Groups;
 using Pinyon.Messages;
 using Pinyon.Operations;
-using Pinyon.Primitives;
 using Pinyon.PubSub;
 using Pinyon.Reports;
 

@@ -1,6 +1,5 @@
 using Pinyon.Messages;
 using Pinyon.NearCaching.Leases;
-using Pinyon.Primitives;
 
 namespace Pinyon.Cluster;
 

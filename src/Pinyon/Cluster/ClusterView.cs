@@ -158,11 +158,6 @@ internal sealed class ClusterView
         .Where(link => link is { State: LinkState.Down, IsLeaving: false })
         .Aggregate(SlotSet.Empty, (slots, link) => slots | (GetSlotsAssignedTo(link) & ServedSlots));
 
-    /// <summary>The slots whose assigned owners are unreachable.</summary>
-    public SlotSet SlotsWithOwnerDown => Links
-        .Where(link => link.State is LinkState.Down)
-        .Aggregate(SlotSet.Empty, (lost, link) => lost | GetSlotsAssignedTo(link));
-
     /// <summary>
     /// Returns the member that currently serves the slot, as far as this node knows. During a migration it differs from
     /// the assigned owner.

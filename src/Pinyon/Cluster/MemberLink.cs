@@ -1,7 +1,6 @@
 using Pinyon.Diagnostics;
 using Pinyon.Messages;
 using Pinyon.NearCaching.Leases;
-using Pinyon.Primitives;
 
 namespace Pinyon.Cluster;
 

@@ -5,7 +5,6 @@ using Pinyon.Diagnostics;
 using Pinyon.FrontEnds;
 using Pinyon.Invalidation;
 using Pinyon.Messages;
-using Pinyon.Primitives;
 using Pinyon.Transactions;
 
 namespace Pinyon.Cluster;

@@ -1,6 +1,5 @@
 using Microsoft.Extensions.Logging;
 using Pinyon.Messages;
-using Pinyon.Primitives;
 
 namespace Pinyon.Diagnostics;
 
@@ -22,20 +21,20 @@ internal sealed class RequestLog(ILogger logger)
         // A read-through get is called Load between members, but only some of them load.
         if (operation is PeerOperation.Load) operation = PeerOperation.Get;
         string name = operation.IsProcedure() ? "Procedure" : $"{operation}";
-        string text = KeyText.Format(key);
+        string text = KeyFormatter.Format(key);
         if (isFallback) NodeLog.FailedOver(logger, name, text, group, slot, member.Name);
         else NodeLog.OwnerChosen(logger, name, text, group, slot, member.Name);
     }
 
     public void LogNearCacheHit(string group, ReadOnlySpan<byte> key)
     {
-        string text = KeyText.Format(key);
+        string text = KeyFormatter.Format(key);
         NodeLog.NearCacheHit(logger, text, group);
     }
 
     public void LogLoad(string group, ReadOnlySpan<byte> key)
     {
-        string text = KeyText.Format(key);
+        string text = KeyFormatter.Format(key);
         NodeLog.LoadStarted(logger, text, group);
     }
 }

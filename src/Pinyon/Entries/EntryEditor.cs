@@ -2,7 +2,6 @@ using System.Buffers;
 using Pinyon.Entries.LargeValues;
 using Pinyon.FrontEnds;
 using Pinyon.Messages;
-using Pinyon.Primitives;
 using Pinyon.Store;
 
 namespace Pinyon.Entries;
@@ -48,7 +47,7 @@ internal sealed class EntryEditor(
     /// <summary>Returns the attributes of a new entry. A duration of 0 selects the group's default.</summary>
     public EntryAttributes CreateAttributes(long now, long timeToLive = 0, long timeToIdle = 0) => new()
     {
-        ExpiresAt = Milliseconds.ToAbsolute(times.GetTimeToLive(timeToLive), now),
+        ExpiresAt = TimeMath.ToAbsolute(times.GetTimeToLive(timeToLive), now),
         TimeToIdle = times.GetTimeToIdle(timeToIdle),
     };
 
@@ -151,7 +150,7 @@ internal sealed class EntryEditor(
             ExpiresAt = expiresAt,
         };
         long removeAt = keepsRefresh && expiresAt != 0
-            ? Milliseconds.SaturatingAdd(expiresAt, staleIfError)
+            ? TimeMath.SaturatingAdd(expiresAt, staleIfError)
             : expiresAt;
         return writer.Expire(key, options with { ExpiresAt = removeAt }, prefix.Encode([])).Status;
     }

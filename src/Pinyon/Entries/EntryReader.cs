@@ -2,7 +2,6 @@ using System.Runtime.CompilerServices;
 using Pinyon.FrontEnds;
 using Pinyon.Loading;
 using Pinyon.Placement;
-using Pinyon.Primitives;
 using Pinyon.Store;
 
 namespace Pinyon.Entries;
@@ -364,7 +363,7 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
             ? new EntryLookupResult(EntryState.Absent, Version: info.Version)
             : new EntryLookupResult(EntryState.Found, Value: default, info.Flags, info.Version)
             {
-                TimeToLive = Milliseconds.ToRemaining(info.ExpiresAt, now),
+                TimeToLive = TimeMath.ToRemaining(info.ExpiresAt, now),
                 IsExpired = info.Version <= watermarks.Expired,
                 NearCacheLifetime = GetNearCacheLifetime(info.TimeToIdle, info.ExpiresAt, now),
             };
@@ -385,7 +384,7 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
             return new EntryLookupResult(
                 EntryState.NegativeHit,
                 Version: info.Version,
-                TimeToLive: Milliseconds.ToRemaining(info.ExpiresAt, now));
+                TimeToLive: TimeMath.ToRemaining(info.ExpiresAt, now));
         }
 
         bool isRefreshDue = prefix.RefreshAt != 0 && now >= prefix.RefreshAt;
@@ -396,7 +395,7 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
             Value: default,
             info.Flags,
             info.Version,
-            Milliseconds.ToRemaining(expiresAt, now),
+            TimeMath.ToRemaining(expiresAt, now),
             isRefreshDue && !isStale)
         {
             Type = prefix.Type,
@@ -439,7 +438,7 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
     {
         long lifetime = expiresAt == 0
             ? ExpirationPolicy.MaxNearCacheLifetime
-            : Math.Min(ExpirationPolicy.MaxNearCacheLifetime, Milliseconds.ToRemaining(expiresAt, now));
+            : Math.Min(ExpirationPolicy.MaxNearCacheLifetime, TimeMath.ToRemaining(expiresAt, now));
         return timeToIdle == 0 ? lifetime : Math.Min(lifetime, Math.Max(1, timeToIdle / 3));
     }
 

@@ -1,5 +1,3 @@
-using Pinyon.Primitives;
-
 namespace Pinyon.Entries;
 
 /// <summary>
@@ -24,18 +22,18 @@ internal sealed class ExpirationPolicy(GroupOptions options, ulong seed)
     public const long RevalidationPeriod = 600_000;
 
     private readonly Jitter _jitter = new(options.JitterRatio, seed);
-    private readonly long _refreshAfter = Milliseconds.From(options.RefreshAfter);
-    private readonly long _notFoundTimeToLive = Milliseconds.From(options.NotFoundTimeToLive);
-    private long _timeToLive = Milliseconds.From(options.TimeToLive);
-    private long _timeToIdle = Milliseconds.From(options.TimeToIdle);
+    private readonly long _refreshAfter = TimeMath.ToMilliseconds(options.RefreshAfter);
+    private readonly long _notFoundTimeToLive = TimeMath.ToMilliseconds(options.NotFoundTimeToLive);
+    private long _timeToLive = TimeMath.ToMilliseconds(options.TimeToLive);
+    private long _timeToIdle = TimeMath.ToMilliseconds(options.TimeToIdle);
 
-    public long StaleIfError { get; } = Milliseconds.From(options.StaleIfError);
+    public long StaleIfError { get; } = TimeMath.ToMilliseconds(options.StaleIfError);
 
     /// <summary>Adopts a new default time to live and time to idle, for the entries that are written next.</summary>
     public void SetDefaults(GroupOptions changed)
     {
-        Volatile.Write(ref _timeToLive, Milliseconds.From(changed.TimeToLive));
-        Volatile.Write(ref _timeToIdle, Milliseconds.From(changed.TimeToIdle));
+        Volatile.Write(ref _timeToLive, TimeMath.ToMilliseconds(changed.TimeToLive));
+        Volatile.Write(ref _timeToIdle, TimeMath.ToMilliseconds(changed.TimeToIdle));
     }
 
     public long GetTimeToLive(long requested) => requested != 0 ? requested : _jitter.Shorten(_timeToLive);

@@ -1,7 +1,6 @@
 using System.Collections.Concurrent;
 using Pinyon.FrontEnds;
 using Pinyon.Placement;
-using Pinyon.Primitives;
 
 namespace Pinyon.Entries;
 

@@ -1,5 +1,4 @@
 using System.Numerics;
-using Pinyon.Primitives;
 
 namespace Pinyon.Entries;
 

@@ -2,7 +2,6 @@ using System.Collections.Frozen;
 using System.Runtime.CompilerServices;
 using Pinyon.Groups;
 using Pinyon.Operations;
-using Pinyon.Primitives;
 
 namespace Pinyon.FrontEnds;
 

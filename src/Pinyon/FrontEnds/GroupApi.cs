@@ -2,7 +2,6 @@ using Pinyon.Cluster;
 using Pinyon.Loading;
 using Pinyon.Messages;
 using Pinyon.Placement;
-using Pinyon.Primitives;
 using Pinyon.Procedures;
 using Pinyon.Requests;
 using Pinyon.Scans;

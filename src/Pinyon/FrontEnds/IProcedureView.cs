@@ -1,3 +1,4 @@
+using System.Runtime.InteropServices;
 using Pinyon.Store;
 
 namespace Pinyon.FrontEnds;
@@ -125,3 +126,10 @@ internal interface IProcedureView
     /// </remarks>
     ulong GetChangeStamp(ReadOnlySpan<byte> key);
 }
+
+/// <summary>The metadata of an entry that a procedure has read.</summary>
+/// <param name="Length">The length of the value in bytes.</param>
+/// <param name="Version">The version of the entry's last write.</param>
+/// <param name="Attributes">The entry's expiration, type and tags.</param>
+[StructLayout(LayoutKind.Auto)]
+internal readonly record struct ProcedureEntry(long Length, ulong Version, EntryAttributes Attributes);

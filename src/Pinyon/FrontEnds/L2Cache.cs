@@ -3,7 +3,6 @@ using Pinyon.Cluster;
 using Pinyon.Messages;
 using Pinyon.NearCaching;
 using Pinyon.NearCaching.Leases;
-using Pinyon.Primitives;
 using Pinyon.Requests;
 
 namespace Pinyon.FrontEnds;

@@ -1,5 +1,3 @@
-using Pinyon.Primitives;
-
 using System.Runtime.InteropServices;
 
 namespace Pinyon.FrontEnds;

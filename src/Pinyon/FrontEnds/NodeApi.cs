@@ -1,7 +1,6 @@
 using Pinyon.Cluster;
 using Pinyon.Diagnostics;
 using Pinyon.Placement;
-using Pinyon.Primitives;
 using Pinyon.Reports;
 
 namespace Pinyon.FrontEnds;

@@ -1,6 +1,5 @@
 using System.Runtime.InteropServices;
 using Pinyon.Messages;
-using Pinyon.Primitives;
 using Pinyon.Requests;
 using Pinyon.Store;
 

@@ -1,7 +1,6 @@
 using System.Runtime.CompilerServices;
 using Pinyon.Cluster;
 using Pinyon.Placement;
-using Pinyon.Primitives;
 using Pinyon.Reports;
 
 namespace Pinyon.FrontEnds;

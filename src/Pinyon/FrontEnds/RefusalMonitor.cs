@@ -1,5 +1,4 @@
 using System.Collections.Concurrent;
-using Pinyon.Primitives;
 
 namespace Pinyon.FrontEnds;
 

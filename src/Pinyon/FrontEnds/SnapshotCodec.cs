@@ -3,7 +3,6 @@ using System.Buffers.Binary;
 using System.Diagnostics.CodeAnalysis;
 using System.Text;
 using Pinyon.Messages;
-using Pinyon.Primitives;
 
 namespace Pinyon.FrontEnds;
 
@@ -48,8 +47,8 @@ internal static class SnapshotCodec
 
             WriteNumber(output, entry.Length);
             WriteNumber(output, (long)entry.Version);
-            WriteNumber(output, Milliseconds.ToRemaining(attributes.ExpiresAt, now));
-            WriteNumber(output, Milliseconds.SaturatingAdd(attributes.ExpiresAt, clock.GetOffset(now)));
+            WriteNumber(output, TimeMath.ToRemaining(attributes.ExpiresAt, now));
+            WriteNumber(output, TimeMath.SaturatingAdd(attributes.ExpiresAt, clock.GetOffset(now)));
             WriteNumber(output, attributes.TimeToIdle);
             WriteNumber(output, attributes.Flags, sizeof(uint));
             WriteNumber(output, (byte)attributes.Type, sizeof(byte));
@@ -117,7 +116,7 @@ internal static class SnapshotCodec
     {
         if (timeToLive == 0) return 0;
         long now = clock.EntryTime;
-        long byDuration = Milliseconds.ToAbsolute(timeToLive, now);
+        long byDuration = TimeMath.ToAbsolute(timeToLive, now);
         long byDate = date - clock.GetOffset(now);
         return byDate > now && byDuration - byDate is >= -MaxRoundingError and <= MaxTransitTime ? byDate : byDuration;
     }

@@ -1,4 +1,3 @@
-using Pinyon.Primitives;
 using Pinyon.Store;
 
 namespace Pinyon.FrontEnds;

@@ -4,7 +4,6 @@ using System.Collections.Immutable;
 using System.Runtime.InteropServices;
 using System.Text;
 using Pinyon.Entries;
-using Pinyon.Primitives;
 
 namespace Pinyon.FrontEnds;
 

@@ -1,6 +1,5 @@
 using System.Collections.Immutable;
 using Pinyon.Messages;
-using Pinyon.Primitives;
 using Pinyon.Store.Eviction;
 using static System.Globalization.CultureInfo;
 

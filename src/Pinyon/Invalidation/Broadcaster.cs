@@ -4,7 +4,6 @@ using Pinyon.Diagnostics;
 using Pinyon.FrontEnds;
 using Pinyon.Messages;
 using Pinyon.Operations;
-using Pinyon.Primitives;
 using Pinyon.Requests;
 
 namespace Pinyon.Invalidation;

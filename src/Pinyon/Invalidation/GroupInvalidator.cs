@@ -5,7 +5,6 @@ using Pinyon.Messages;
 using Pinyon.NearCaching;
 using Pinyon.Operations;
 using Pinyon.Placement;
-using Pinyon.Primitives;
 
 namespace Pinyon.Invalidation;
 

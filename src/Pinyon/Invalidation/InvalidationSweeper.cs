@@ -1,6 +1,5 @@
 using Pinyon.Analysis;
 using Pinyon.Entries;
-using Pinyon.Primitives;
 using Pinyon.Store;
 
 namespace Pinyon.Invalidation;

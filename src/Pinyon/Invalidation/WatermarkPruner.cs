@@ -3,7 +3,6 @@ using Pinyon.Entries;
 using Pinyon.FrontEnds;
 using Pinyon.Messages;
 using Pinyon.NearCaching;
-using Pinyon.Primitives;
 using Pinyon.Replication;
 
 namespace Pinyon.Invalidation;

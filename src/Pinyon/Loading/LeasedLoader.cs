@@ -3,7 +3,6 @@ using Pinyon.Entries;
 using Pinyon.FrontEnds;
 using Pinyon.Messages;
 using Pinyon.Operations;
-using Pinyon.Primitives;
 using Pinyon.Requests;
 
 namespace Pinyon.Loading;
@@ -100,7 +99,7 @@ internal sealed class LeasedLoader(
 
         bool isFound = result.Status is LoadStatus.Found;
         CacheValue entry = CreateEntry(result);
-        long timeToLive = Milliseconds.From(entry.TimeToLive);
+        long timeToLive = TimeMath.ToMilliseconds(entry.TimeToLive);
         bool isFresh = isFound ? result.TimeToLive != TimeSpan.Zero : timeToLive != 0;
         if (result.IsStorable && isFresh) await leases.CompleteAsync(lease, entry, isNegative: !isFound);
         else await leases.AbandonAsync(lease, releasesAllWaiters: true);
@@ -118,8 +117,8 @@ internal sealed class LeasedLoader(
     private CacheValue CreateEntry(LoadResult result)
     {
         ExpirationPolicy expiration = Group.Expiration;
-        long timeToLive = Milliseconds.From(result.TimeToLive);
-        long timeToIdle = Milliseconds.From(result.TimeToIdle);
+        long timeToLive = TimeMath.ToMilliseconds(result.TimeToLive);
+        long timeToIdle = TimeMath.ToMilliseconds(result.TimeToIdle);
         var entry = new CacheValue(result.Bytes, result.Flags) { ContentType = result.ContentType, Tags = result.Tags };
         return result.Status is LoadStatus.Found
             ? entry with

@@ -1,6 +1,5 @@
 using Microsoft.Extensions.Logging;
 using Pinyon.Diagnostics;
-using Pinyon.Primitives;
 
 namespace Pinyon.Loading;
 

@@ -1,6 +1,5 @@
 using Pinyon.FrontEnds;
 using Pinyon.Messages;
-using Pinyon.Primitives;
 using Pinyon.Requests;
 using Pinyon.Store;
 
@@ -235,7 +234,7 @@ internal sealed class LoadLeaseRequester(RequestRouter router, LeaseWaiterLimite
                 ReplacesAnyVersion = lease.ReplacedVersion is null,
                 AcceptsNegativeEntry = lease.ReadThrough is not null,
                 DoesNotWait = lease.FixedDuration is not null || isFirstAttemptOfBatch,
-                FixedDuration = Milliseconds.From(lease.FixedDuration),
+                FixedDuration = TimeMath.ToMilliseconds(lease.FixedDuration),
             },
         };
         if (lease.ReadThrough is null) return SendAsync(lease, PeerOperation.AcquireLoadLease, item);

@@ -3,7 +3,6 @@ using Pinyon.Cluster;
 using Pinyon.Entries;
 using Pinyon.FrontEnds;
 using Pinyon.Messages;
-using Pinyon.Primitives;
 
 namespace Pinyon.Loading;
 
@@ -50,7 +49,7 @@ internal sealed class LoadLeaseTable(
     /// <summary>
     /// The load timeout in milliseconds. After it, a second caller may be granted a lease for the same key.
     /// </summary>
-    public long LoadTimeoutMilliseconds { get; } = Milliseconds.From(loadTimeout);
+    public long LoadTimeoutMilliseconds { get; } = TimeMath.ToMilliseconds(loadTimeout);
 
     /// <summary>Returns the load lease for <paramref name="key"/>, or null if the key has none.</summary>
     public LoadLease? Find(in CacheKey key) => _memory.UsedBytes == 0 ? null : _leases.GetValueOrDefault(key);

@@ -1,7 +1,6 @@
 using System.Text;
 using Pinyon.Entries;
 using Pinyon.FrontEnds;
-using Pinyon.Primitives;
 using Pinyon.Store;
 
 namespace Pinyon.Loading;
@@ -97,11 +96,11 @@ internal sealed class LoadResultStore(
     {
         // Callers are told that an expired value has one millisecond left, because zero would mean "never expires".
         bool isExpired = result.TimeToLive == TimeSpan.Zero;
-        long timeToLive = isExpired ? 1 : times.GetTimeToLive(Milliseconds.From(result.TimeToLive));
+        long timeToLive = isExpired ? 1 : times.GetTimeToLive(TimeMath.ToMilliseconds(result.TimeToLive));
         if (shouldStore && result.IsStorable)
         {
             long now = time.Now;
-            long expiresAt = isExpired ? now : Milliseconds.ToAbsolute(timeToLive, now);
+            long expiresAt = isExpired ? now : TimeMath.ToAbsolute(timeToLive, now);
             long retention = GetRetention(result);
             var prefix = new EntryPrefix
             {
@@ -115,8 +114,8 @@ internal sealed class LoadResultStore(
             WriteIfNewer(key, prefix, result.Bytes.Span, new WriteOptions(
                 version,
                 result.Flags,
-                expiresAt == 0 ? 0 : Milliseconds.SaturatingAdd(expiresAt, retention),
-                times.GetTimeToIdle(Milliseconds.From(result.TimeToIdle))));
+                expiresAt == 0 ? 0 : TimeMath.SaturatingAdd(expiresAt, retention),
+                times.GetTimeToIdle(TimeMath.ToMilliseconds(result.TimeToIdle))));
         }
         else if (shouldStore)
         {
@@ -131,7 +130,7 @@ internal sealed class LoadResultStore(
 
     private void StoreNotFound(in CacheKey key, ulong version, LoadResult result, bool shouldStore)
     {
-        long timeToLive = times.GetNotFoundTimeToLive(Milliseconds.From(result.TimeToLive));
+        long timeToLive = times.GetNotFoundTimeToLive(TimeMath.ToMilliseconds(result.TimeToLive));
         if (shouldStore && result.IsStorable && timeToLive != 0)
         {
             var prefix = new EntryPrefix
@@ -144,7 +143,7 @@ internal sealed class LoadResultStore(
                 key,
                 prefix,
                 default,
-                new WriteOptions(version, ExpiresAt: Milliseconds.ToAbsolute(timeToLive, time.Now)));
+                new WriteOptions(version, ExpiresAt: TimeMath.ToAbsolute(timeToLive, time.Now)));
         }
         else if (shouldStore)
         {
@@ -175,7 +174,7 @@ internal sealed class LoadResultStore(
     // expiration, otherwise at expiration if the entry is retained beyond that, otherwise 0 (never).
     private long GetRefreshTime(long now, long expiresAt, long retention)
     {
-        long refreshAt = Milliseconds.ToAbsolute(times.GetRefreshAfter(), now);
+        long refreshAt = TimeMath.ToAbsolute(times.GetRefreshAfter(), now);
         bool isBeforeExpiration = refreshAt != 0 && (expiresAt == 0 || refreshAt < expiresAt);
         if (isBeforeExpiration) return refreshAt;
         return retention == 0 ? 0 : expiresAt;
@@ -184,7 +183,7 @@ internal sealed class LoadResultStore(
     // Returns how long a value stays in the store after it has expired, in milliseconds.
     private long GetRetention(LoadResult result)
     {
-        long staleIfError = result.StaleIfError is { } own ? Milliseconds.From(own) : times.StaleIfError;
+        long staleIfError = result.StaleIfError is { } own ? TimeMath.ToMilliseconds(own) : times.StaleIfError;
         return staleIfError + (result.Validator is null ? 0 : ExpirationPolicy.RevalidationPeriod);
     }
 }

@@ -1,6 +1,5 @@
 using Pinyon.Diagnostics;
 using Pinyon.FrontEnds;
-using Pinyon.Primitives;
 
 namespace Pinyon.Loading;
 

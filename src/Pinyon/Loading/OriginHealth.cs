@@ -1,5 +1,4 @@
 using System.Runtime.InteropServices;
-using Pinyon.Primitives;
 
 namespace Pinyon.Loading;
 

@@ -1,7 +1,6 @@
 using System.Collections.Concurrent;
 using Pinyon.Diagnostics;
 using Pinyon.FrontEnds;
-using Pinyon.Primitives;
 
 namespace Pinyon.Loading;
 

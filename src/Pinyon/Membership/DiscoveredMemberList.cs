@@ -1,5 +1,4 @@
 using Microsoft.Extensions.Logging;
-using Pinyon.Primitives;
 
 namespace Pinyon.Membership;
 

@@ -1,6 +1,4 @@
-using System.Runtime.InteropServices;
 using Pinyon.FrontEnds;
-using Pinyon.Primitives;
 
 namespace Pinyon.Messages;
 

@@ -1,5 +1,3 @@
-using Pinyon.Primitives;
-
 namespace Pinyon.Messages;
 
 /// <summary>The results of a request, one for each item, and the message budget that they occupy.</summary>

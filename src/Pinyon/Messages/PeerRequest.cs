@@ -1,5 +1,3 @@
-using Pinyon.Primitives;
-
 namespace Pinyon.Messages;
 
 /// <summary>A request to one member to run one operation on any number of keys of one group.</summary>

@@ -1,6 +1,5 @@
 using Pinyon.Cluster;
 using Pinyon.Messages;
-using Pinyon.Primitives;
 
 namespace Pinyon.Migration;
 

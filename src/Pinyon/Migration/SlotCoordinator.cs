@@ -5,7 +5,6 @@ using Pinyon.Diagnostics;
 using Pinyon.Entries;
 using Pinyon.Messages;
 using Pinyon.Placement;
-using Pinyon.Primitives;
 using Pinyon.Replication;
 
 namespace Pinyon.Migration;

@@ -3,7 +3,6 @@ using Pinyon.Entries;
 using Pinyon.FrontEnds;
 using Pinyon.Messages;
 using Pinyon.NearCaching.Leases;
-using Pinyon.Primitives;
 using Pinyon.Store;
 
 namespace Pinyon.NearCaching;
@@ -133,7 +132,7 @@ internal sealed class NearCache : IDisposable
         }
 
         lease.MarkUsed(now);
-        entry = new LocalEntry(info.Version, info.Flags, Milliseconds.ToRemaining(header.ExpiresAt, entryTime));
+        entry = new LocalEntry(info.Version, info.Flags, TimeMath.ToRemaining(header.ExpiresAt, entryTime));
         int valueOffset = NearCacheHeader.Length;
         if (hasPrefix)
         {

@@ -5,7 +5,6 @@ using Pinyon.Entries;
 using Pinyon.FrontEnds;
 using Pinyon.Messages;
 using Pinyon.NearCaching.Leases;
-using Pinyon.Primitives;
 using Pinyon.Store;
 
 namespace Pinyon.NearCaching;
@@ -267,7 +266,7 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
         long cacheUntil = sent.SentAt + lifetime;
         if (cacheUntil <= now) return;
 
-        long expiresAt = Milliseconds.ToAbsolute(result.TimeToLive, sent.EntryTime);
+        long expiresAt = TimeMath.ToAbsolute(result.TimeToLive, sent.EntryTime);
         var header = new NearCacheHeader(lease.Id, sent.LastInvalidation, expiresAt, sent.EntryTime + lifetime);
         Cache.Add(key.StoreKey, result, header, cacheUntil, now);
     }

@@ -1,7 +1,6 @@
 using Pinyon.Entries;
 using Pinyon.FrontEnds;
 using Pinyon.Messages;
-using Pinyon.Primitives;
 
 namespace Pinyon.NearCaching;
 

@@ -1,7 +1,6 @@
 using Pinyon.Entries;
 using Pinyon.FrontEnds;
 using Pinyon.Messages;
-using Pinyon.Primitives;
 using Pinyon.Store;
 
 namespace Pinyon.Operations;
@@ -113,7 +112,7 @@ internal sealed class AtomicUpdater(EntryEditor entries, HybridClock clock, Mono
     private WriteOptions WithExpiration(in PeerItem item, in EntryMetadata metadata, in WriteOptions options)
     {
         PeerUpdateKind kind = item.Update!.Kind;
-        long expiresAt = Milliseconds.ToAbsolute(item.TimeToLive, time.Now);
+        long expiresAt = TimeMath.ToAbsolute(item.TimeToLive, time.Now);
         return options with
         {
             ExpiresAt = kind is PeerUpdateKind.Idle ? metadata.ExpiresAt : expiresAt,

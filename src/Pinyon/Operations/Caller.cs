@@ -1,5 +1,4 @@
 using Pinyon.NearCaching.Leases;
-using Pinyon.Primitives;
 
 namespace Pinyon.Operations;
 

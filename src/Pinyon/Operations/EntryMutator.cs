@@ -2,7 +2,6 @@ using Pinyon.Entries;
 using Pinyon.Entries.LargeValues;
 using Pinyon.FrontEnds;
 using Pinyon.Messages;
-using Pinyon.Primitives;
 using Pinyon.Store;
 
 namespace Pinyon.Operations;
@@ -129,7 +128,7 @@ internal sealed class EntryMutator(
         WriteOptions completeOptions = options with
         {
             Flags = item.Flags,
-            ExpiresAt = timeToLive == 0 ? 0 : Milliseconds.ToAbsolute(timeToLive, time.Now),
+            ExpiresAt = timeToLive == 0 ? 0 : TimeMath.ToAbsolute(timeToLive, time.Now),
             TimeToIdle = times.GetTimeToIdle(item.TimeToIdle),
         };
         return writer.Write(item.Key, CreatePrefix(item), write.Value, completeOptions, write.Received);

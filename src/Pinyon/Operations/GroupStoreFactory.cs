@@ -1,6 +1,5 @@
 using System.Text;
 using Pinyon.Placement;
-using Pinyon.Primitives;
 using Pinyon.Store;
 
 namespace Pinyon.Operations;

@@ -4,7 +4,6 @@ using Pinyon.Entries.LargeValues;
 using Pinyon.FrontEnds;
 using Pinyon.Loading;
 using Pinyon.Messages;
-using Pinyon.Primitives;
 using Pinyon.Store;
 
 namespace Pinyon.Operations;

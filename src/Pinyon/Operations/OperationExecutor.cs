@@ -3,7 +3,6 @@ using Pinyon.Cluster;
 using Pinyon.FrontEnds;
 using Pinyon.Loading;
 using Pinyon.Messages;
-using Pinyon.Primitives;
 using Pinyon.Replication;
 
 namespace Pinyon.Operations;

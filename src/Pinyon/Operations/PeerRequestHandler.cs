@@ -7,7 +7,6 @@ using Pinyon.KeyEvents;
 using Pinyon.Messages;
 using Pinyon.Migration;
 using Pinyon.NearCaching.Leases;
-using Pinyon.Primitives;
 using Pinyon.PubSub;
 using Pinyon.Replication;
 using Pinyon.Reports;

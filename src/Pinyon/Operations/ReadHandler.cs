@@ -2,7 +2,6 @@ using Pinyon.Cluster;
 using Pinyon.Entries;
 using Pinyon.Loading;
 using Pinyon.Messages;
-using Pinyon.Primitives;
 
 namespace Pinyon.Operations;
 

@@ -4,7 +4,6 @@ using System.Runtime.InteropServices;
 using Pinyon.Cluster;
 using Pinyon.Messages;
 using Pinyon.NearCaching;
-using Pinyon.Primitives;
 using Pinyon.Replication;
 
 namespace Pinyon.Operations;

@@ -3,7 +3,6 @@ using System.Collections.Concurrent;
 using System.Collections.Immutable;
 using System.Runtime.InteropServices;
 using System.Text;
-using Pinyon.Primitives;
 
 namespace Pinyon.Placement;
 
@@ -130,12 +129,6 @@ internal sealed class SlotTable
         LiveTables[checksum] = new WeakReference<SlotTable>(table);
         return table;
     }
-
-    /// <summary>
-    /// Returns the index of the member that serves a slot while its owner is unreachable, or <see cref="None"/> if
-    /// there is no other member.
-    /// </summary>
-    public int FallbackOf(int slot) => MemberAt(slot, rank: 1);
 
     /// <summary>
     /// Returns the indexes of the first <paramref name="count"/> members after the owner in a slot's preference list,

@@ -1,7 +1,6 @@
 using Pinyon.Analysis;
 using Pinyon.Entries;
 using Pinyon.FrontEnds;
-using Pinyon.Primitives;
 using Pinyon.Store;
 
 namespace Pinyon.Procedures;

@@ -5,7 +5,6 @@ using Pinyon.FrontEnds;
 using Pinyon.Messages;
 using Pinyon.NearCaching;
 using Pinyon.Operations;
-using Pinyon.Primitives;
 using Pinyon.Replication;
 using Pinyon.Store;
 using Pinyon.Transactions;

@@ -1,7 +1,6 @@
 using Pinyon.Cluster;
 using Pinyon.FrontEnds;
 using Pinyon.Messages;
-using Pinyon.Primitives;
 
 namespace Pinyon.PubSub;
 

@@ -5,7 +5,6 @@ using Pinyon.Cluster.Slots;
 using Pinyon.Loading;
 using Pinyon.Messages;
 using Pinyon.Placement;
-using Pinyon.Primitives;
 
 namespace Pinyon.Replication;
 

@@ -1,6 +1,5 @@
 using Pinyon.Cluster;
 using Pinyon.Entries;
-using Pinyon.Primitives;
 
 namespace Pinyon.Replication;
 

@@ -5,7 +5,6 @@ using Pinyon.Groups;
 using Pinyon.Messages;
 using Pinyon.Migration;
 using Pinyon.Placement;
-using Pinyon.Primitives;
 
 namespace Pinyon.Replication;
 

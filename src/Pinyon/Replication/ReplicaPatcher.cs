@@ -3,7 +3,6 @@ using Pinyon.Cluster;
 using Pinyon.Entries;
 using Pinyon.FrontEnds;
 using Pinyon.Messages;
-using Pinyon.Primitives;
 using Pinyon.Store;
 
 namespace Pinyon.Replication;
@@ -76,7 +75,7 @@ internal sealed class ReplicaPatcher(
         if (memberVersion is not null && memberVersion != oldestBase) return null;
         if (Reader.GetChecksum(key, version) is not { } checksum) return null;
 
-        long timeToLive = Milliseconds.ToRemaining(entry.ExpiresAt, node.EntryTime.Now);
+        long timeToLive = TimeMath.ToRemaining(entry.ExpiresAt, node.EntryTime.Now);
         return new PeerItem(key, Flags: lookup.Flags, TimeToLive: timeToLive)
         {
             TimeToIdle = entry.TimeToIdle,
@@ -119,7 +118,7 @@ internal sealed class ReplicaPatcher(
         EntryAttributes attributes = EntryAttributes.Of(lookup, entry) with
         {
             Flags = item.Flags,
-            ExpiresAt = Milliseconds.ToAbsolute(item.TimeToLive, node.EntryTime.Now),
+            ExpiresAt = TimeMath.ToAbsolute(item.TimeToLive, node.EntryTime.Now),
             TimeToIdle = item.TimeToIdle,
         };
         WriteOptions options =

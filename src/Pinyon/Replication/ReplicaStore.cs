@@ -3,7 +3,6 @@ using Pinyon.Entries;
 using Pinyon.Entries.LargeValues;
 using Pinyon.FrontEnds;
 using Pinyon.Messages;
-using Pinyon.Primitives;
 using Pinyon.Store;
 
 namespace Pinyon.Replication;
@@ -295,7 +294,7 @@ internal sealed class ReplicaStore(
         long now = info.IsMarked || info.ExpiresAt != 0 ? time.Now : 0;
         long expiresAt = prefix.RefreshAt == 0 ? info.ExpiresAt : prefix.ExpiresAt;
         ReadOnlyMemory<byte> value = stored.AsMemory(info.IsMarked ? prefix.Length : 0);
-        return new PeerItem(write.Key, value, info.Flags, Milliseconds.ToRemaining(expiresAt, now))
+        return new PeerItem(write.Key, value, info.Flags, TimeMath.ToRemaining(expiresAt, now))
         {
             TimeToIdle = info.TimeToIdle,
             Type = prefix.Type,
@@ -309,10 +308,10 @@ internal sealed class ReplicaStore(
                 IsProvisional = prefix.IsProvisional,
                 Frequency = usage.Frequency,
                 IdleRemaining = usage.IdleRemaining,
-                RefreshIn = Milliseconds.ToRemaining(prefix.RefreshAt, now),
+                RefreshIn = TimeMath.ToRemaining(prefix.RefreshAt, now),
                 Validator = prefix.Validator.IsEmpty ? null : Encoding.ASCII.GetString(prefix.Validator),
                 StaleIfError =
-                    Milliseconds.ToRemaining(info.ExpiresAt, now) - Milliseconds.ToRemaining(expiresAt, now),
+                    TimeMath.ToRemaining(info.ExpiresAt, now) - TimeMath.ToRemaining(expiresAt, now),
             },
         };
     }
@@ -325,8 +324,8 @@ internal sealed class ReplicaStore(
         Type = item.Type,
         IsNegative = item.State!.IsNegative,
         IsProvisional = item.State.IsProvisional,
-        RefreshAt = item.State.RefreshIn == 0 ? 0 : Milliseconds.ToAbsolute(item.State.RefreshIn, time.Now),
-        ExpiresAt = item.TimeToLive == 0 ? 0 : Milliseconds.ToAbsolute(item.TimeToLive, time.Now),
+        RefreshAt = item.State.RefreshIn == 0 ? 0 : TimeMath.ToAbsolute(item.State.RefreshIn, time.Now),
+        ExpiresAt = item.TimeToLive == 0 ? 0 : TimeMath.ToAbsolute(item.TimeToLive, time.Now),
         Validator = item.State.Validator is { } validator ? Encoding.ASCII.GetBytes(validator) : [],
         ContentType = ContentTypeCodec.Encode(item.ContentType),
         Tags = item.Tags.IsDefaultOrEmpty ? default : TagList.Encode(item.Tags),
@@ -346,7 +345,7 @@ internal sealed class ReplicaStore(
         var options = new WriteOptions(
             state.Version,
             item.Flags,
-            expiresAt == 0 ? 0 : Milliseconds.SaturatingAdd(expiresAt, state.StaleIfError),
+            expiresAt == 0 ? 0 : TimeMath.SaturatingAdd(expiresAt, state.StaleIfError),
             item.TimeToIdle,
             Condition.IfNewer,
             state.KnownUntil)
@@ -376,7 +375,7 @@ internal sealed class ReplicaStore(
         item.Key,
         new WriteOptions(
             state.Version,
-            ExpiresAt: Milliseconds.ToAbsolute(
+            ExpiresAt: TimeMath.ToAbsolute(
                 Math.Min(item.TimeToLive, ExpirationPolicy.TombstoneLifetime), time.Now),
             When: Condition.IfNewer));
 

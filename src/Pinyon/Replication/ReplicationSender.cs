@@ -7,7 +7,6 @@ using Pinyon.Cluster.Slots;
 using Pinyon.Entries;
 using Pinyon.Messages;
 using Pinyon.Placement;
-using Pinyon.Primitives;
 
 namespace Pinyon.Replication;
 

@@ -1,7 +1,6 @@
 using Pinyon.Cluster;
 using Pinyon.FrontEnds;
 using Pinyon.Placement;
-using Pinyon.Primitives;
 
 namespace Pinyon.Replication;
 

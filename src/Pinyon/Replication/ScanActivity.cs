@@ -1,5 +1,3 @@
-using Pinyon.Primitives;
-
 namespace Pinyon.Replication;
 
 /// <summary>The combined state of all slot scans of a node. This class is thread-safe.</summary>

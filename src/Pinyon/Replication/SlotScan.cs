@@ -1,6 +1,5 @@
 using Pinyon.Diagnostics;
 using Pinyon.Placement;
-using Pinyon.Primitives;
 
 namespace Pinyon.Replication;
 

@@ -6,7 +6,6 @@ using Pinyon.Groups;
 using Pinyon.Messages;
 using Pinyon.Migration;
 using Pinyon.Operations;
-using Pinyon.Primitives;
 using Pinyon.Replication;
 
 namespace Pinyon.Reports;

@@ -1,7 +1,6 @@
 using System.Numerics;
 using Pinyon.Cluster;
 using Pinyon.Diagnostics;
-using Pinyon.Primitives;
 
 namespace Pinyon.Reports;
 

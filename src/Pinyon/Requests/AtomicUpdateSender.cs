@@ -1,6 +1,5 @@
 using System.Buffers.Text;
 using Pinyon.Messages;
-using Pinyon.Primitives;
 
 namespace Pinyon.Requests;
 
@@ -70,8 +69,8 @@ internal sealed class AtomicUpdateSender(RequestRouter router)
 
         return ItemMapper.ToItem(key) with
         {
-            TimeToLive = Milliseconds.From(timeToLive),
-            TimeToIdle = Milliseconds.From(timeToIdle),
+            TimeToLive = TimeMath.ToMilliseconds(timeToLive),
+            TimeToIdle = TimeMath.ToMilliseconds(timeToIdle),
             Update = new(kind),
         };
     }

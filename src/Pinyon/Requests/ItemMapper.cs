@@ -1,7 +1,6 @@
 using System.Text;
 using Pinyon.FrontEnds;
 using Pinyon.Messages;
-using Pinyon.Primitives;
 
 namespace Pinyon.Requests;
 
@@ -50,8 +49,8 @@ internal static class ItemMapper
             ContentType = value.ContentType,
             IsHot = value.IsHot,
             Type = value.Type,
-            TimeToLive = Milliseconds.From(value.TimeToLive),
-            TimeToIdle = Milliseconds.From(value.TimeToIdle),
+            TimeToLive = TimeMath.ToMilliseconds(value.TimeToLive),
+            TimeToIdle = TimeMath.ToMilliseconds(value.TimeToIdle),
             Tags = tags.Count == 0
                 ? default
                 : [.. tags.Select(tag => (ReadOnlyMemory<byte>)StrictUtf8.GetBytes(tag))],

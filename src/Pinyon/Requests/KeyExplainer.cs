@@ -2,7 +2,6 @@ using System.Text;
 using Pinyon.Cluster;
 using Pinyon.FrontEnds;
 using Pinyon.Messages;
-using Pinyon.Primitives;
 
 namespace Pinyon.Requests;
 

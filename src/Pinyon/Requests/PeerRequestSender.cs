@@ -2,7 +2,6 @@ using Pinyon.Cluster;
 using Pinyon.FrontEnds;
 using Pinyon.Messages;
 using Pinyon.NearCaching;
-using Pinyon.Primitives;
 using Pinyon.Store;
 
 namespace Pinyon.Requests;

@@ -7,7 +7,6 @@ using Pinyon.FrontEnds;
 using Pinyon.Messages;
 using Pinyon.NearCaching;
 using Pinyon.Operations;
-using Pinyon.Primitives;
 
 namespace Pinyon.Requests;
 

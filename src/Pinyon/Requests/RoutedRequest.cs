@@ -3,7 +3,6 @@ using Pinyon.Cluster;
 using Pinyon.FrontEnds;
 using Pinyon.Messages;
 using Pinyon.NearCaching.Leases;
-using Pinyon.Primitives;
 
 namespace Pinyon.Requests;
 

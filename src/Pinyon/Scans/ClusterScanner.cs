@@ -3,7 +3,6 @@ using Pinyon.Cluster;
 using Pinyon.FrontEnds;
 using Pinyon.Messages;
 using Pinyon.Placement;
-using Pinyon.Primitives;
 using Pinyon.Requests;
 
 namespace Pinyon.Scans;

@@ -2,7 +2,6 @@ using Pinyon.Entries;
 using Pinyon.FrontEnds;
 using Pinyon.Messages;
 using Pinyon.Placement;
-using Pinyon.Primitives;
 using Pinyon.Store;
 
 namespace Pinyon.Scans;

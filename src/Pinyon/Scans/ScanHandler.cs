@@ -4,7 +4,6 @@ using Pinyon.FrontEnds;
 using Pinyon.Messages;
 using Pinyon.Operations;
 using Pinyon.Placement;
-using Pinyon.Primitives;
 
 namespace Pinyon.Scans;
 

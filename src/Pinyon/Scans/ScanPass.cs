@@ -1,6 +1,5 @@
 using Pinyon.Messages;
 using Pinyon.Placement;
-using Pinyon.Primitives;
 
 namespace Pinyon.Scans;
 

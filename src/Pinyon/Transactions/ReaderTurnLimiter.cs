@@ -1,5 +1,3 @@
-using Pinyon.Primitives;
-
 namespace Pinyon.Transactions;
 
 /// <summary>

@@ -3,7 +3,6 @@ using System.Text;
 using Pinyon.Cluster;
 using Pinyon.FrontEnds;
 using Pinyon.Messages;
-using Pinyon.Primitives;
 using Pinyon.Requests;
 
 namespace Pinyon.Transactions;

@@ -1,5 +1,4 @@
 using Pinyon.Messages;
-using Pinyon.Primitives;
 
 namespace Pinyon.Transactions;
 

@@ -2,7 +2,6 @@ using Pinyon.Cluster;
 using Pinyon.FrontEnds;
 using Pinyon.Messages;
 using Pinyon.Operations;
-using Pinyon.Primitives;
 using Pinyon.Procedures;
 using Pinyon.Store;
 

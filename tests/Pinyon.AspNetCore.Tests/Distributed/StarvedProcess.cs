@@ -3,7 +3,6 @@ using Microsoft.AspNetCore.Builder;
 using Microsoft.Extensions.Caching.Distributed;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
-using Pinyon.Primitives;
 using Pinyon.TestKit.Processes;
 
 namespace Pinyon.AspNetCore.Tests.Distributed;

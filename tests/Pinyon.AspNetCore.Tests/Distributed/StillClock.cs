@@ -1,6 +1,5 @@
 using Microsoft.Extensions.Internal;
 using Microsoft.Extensions.Time.Testing;
-using Pinyon.Primitives;
 
 namespace Pinyon.AspNetCore.Tests.Distributed;
 

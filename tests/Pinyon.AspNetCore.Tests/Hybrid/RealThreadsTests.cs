@@ -1,7 +1,6 @@
 using Microsoft.Extensions.DependencyInjection;
 using Pinyon.AspNetCore.Hybrid.Calls;
 using Pinyon.AspNetCore.Tests.Distributed;
-using Pinyon.Primitives;
 
 namespace Pinyon.AspNetCore.Tests.Hybrid;
 

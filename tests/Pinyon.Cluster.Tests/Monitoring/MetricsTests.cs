@@ -7,7 +7,6 @@ using Microsoft.AspNetCore.Routing;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Time.Testing;
 using OpenTelemetry.Metrics;
-using Pinyon.Primitives;
 
 namespace Pinyon.Cluster.Tests.Monitoring;
 

@@ -4,7 +4,6 @@ using System.Net;
 using System.Net.Sockets;
 using Pinyon.Peering.Connections;
 using Pinyon.Peering.Connections.Sockets;
-using Pinyon.Primitives;
 using Pinyon.Testing.InProcess;
 
 namespace Pinyon.Peering.Tests.Connections;

@@ -1,7 +1,6 @@
 using System.Net;
 using Microsoft.Extensions.Logging.Abstractions;
 using Pinyon.Peering.Port;
-using Pinyon.Primitives;
 
 namespace Pinyon.Peering.Tests.Port;
 

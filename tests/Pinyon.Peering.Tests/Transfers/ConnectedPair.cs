@@ -5,7 +5,6 @@ using Pinyon.Peering.Connections;
 using Pinyon.Peering.Connections.Serving;
 using Pinyon.Peering.Tests.Hosting;
 using Pinyon.Peering.Transfers;
-using Pinyon.Primitives;
 using Pinyon.Testing.InProcess;
 using Pinyon.TestKit.Network;
 
@@ -157,8 +156,8 @@ internal sealed class ConnectedPair : IPeerHandler
         {
             side.IsReceiving.ShouldBeFalse();
             side.Writer.GetTransfers().ShouldBeEmpty();
-            side.Client!.HasPendingRequests.ShouldBeFalse();
-            (side.Server is Responder server ? server.BufferedBytes : side.BufferedBytes).ShouldBe(0);
+            side.Requester!.HasPendingRequests.ShouldBeFalse();
+            (side.Responder is Responder server ? server.BufferedBytes : side.BufferedBytes).ShouldBe(0);
         }
     }
 }

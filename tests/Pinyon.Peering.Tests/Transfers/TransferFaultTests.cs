@@ -3,7 +3,6 @@ using Pinyon.Messages;
 using Pinyon.Peering.Connections;
 using Pinyon.Peering.Tests.Hosting;
 using Pinyon.Peering.Transfers;
-using Pinyon.Primitives;
 using static Pinyon.Peering.Tests.Transfers.ConnectedPair;
 
 namespace Pinyon.Peering.Tests.Transfers;

@@ -1,5 +1,4 @@
 using System.Text;
-using Pinyon.Primitives;
 using Pinyon.Resp.Codec;
 
 namespace Pinyon.Resp.Tests.Codec;

@@ -1,6 +1,5 @@
 using System.Text;
 using Pinyon.FrontEnds;
-using Pinyon.Primitives;
 using Pinyon.Resp.Collections;
 using Pinyon.Resp.Keyspaces;
 

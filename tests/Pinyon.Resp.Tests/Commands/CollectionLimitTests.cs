@@ -1,5 +1,4 @@
 using Pinyon.FrontEnds;
-using Pinyon.Primitives;
 using Pinyon.Resp.Collections;
 using Pinyon.Resp.Commands;
 

@@ -1,5 +1,4 @@
 using Pinyon.FrontEnds;
-using Pinyon.Primitives;
 using Pinyon.Resp.Collections;
 
 namespace Pinyon.Resp.Tests.Commands;

@@ -1,5 +1,4 @@
 using System.Text;
-using Pinyon.Primitives;
 using Pinyon.Resp.Scripting.Lua;
 
 namespace Pinyon.Resp.Tests.Scripting;

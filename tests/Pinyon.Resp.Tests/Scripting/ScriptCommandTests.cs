@@ -1,4 +1,3 @@
-using Pinyon.Primitives;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Scripting;
 

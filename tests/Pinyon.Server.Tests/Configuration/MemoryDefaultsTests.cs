@@ -1,7 +1,6 @@
 using Microsoft.AspNetCore.Builder;
 using Microsoft.Extensions.DependencyInjection;
 using Pinyon.FrontEnds;
-using Pinyon.Primitives;
 using Pinyon.Server.Configuration;
 using Pinyon.Server.Http.Limits;
 using Pinyon.Server.Resp;

@@ -1,4 +1,5 @@
 using Pinyon.Store.Tests.Kit;
+using Pinyon.TestKit;
 
 namespace Pinyon.Store.Tests.Eviction;
 

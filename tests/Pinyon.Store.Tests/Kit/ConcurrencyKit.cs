@@ -1,3 +1,5 @@
+using Pinyon.TestKit;
+
 namespace Pinyon.Store.Tests.Kit;
 
 public abstract class ConcurrencyKit(StoreSetup setup) : StoreKit(setup)

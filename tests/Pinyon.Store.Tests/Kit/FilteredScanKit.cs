@@ -1,5 +1,6 @@
 using System.Runtime.InteropServices;
 using System.Text;
+using Pinyon.TestKit;
 
 namespace Pinyon.Store.Tests.Kit;
 

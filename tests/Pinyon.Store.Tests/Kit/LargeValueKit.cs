@@ -1,3 +1,5 @@
+using Pinyon.TestKit;
+
 namespace Pinyon.Store.Tests.Kit;
 
 /// <summary>Tests large values, which are written and read in segments.</summary>

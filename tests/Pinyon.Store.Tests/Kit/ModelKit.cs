@@ -1,3 +1,5 @@
+using Pinyon.TestKit;
+
 namespace Pinyon.Store.Tests.Kit;
 
 /// <summary>Random operations on a virtual clock. A failure prints its seed.</summary>

@@ -1,3 +1,5 @@
+using Pinyon.TestKit;
+
 namespace Pinyon.Store.Tests.Kit;
 
 /// <summary>Tests the tombstones that removals leave, and the watermark that rises when there are too many.</summary>

@@ -1,5 +1,6 @@
 using Pinyon.Store.Tests.Kit;
 using Pinyon.Store.Tracking;
+using Pinyon.TestKit;
 
 namespace Pinyon.Store.Tests.Tracking;
 

@@ -1,6 +1,5 @@
 using System.Text;
 using Pinyon.Analysis;
-using Pinyon.Primitives;
 
 namespace Pinyon.Tests.Analysis;
 
@@ -80,8 +79,8 @@ public sealed class PatternTableTests
     [Fact]
     public void KeysAreShownEscapedAndShortened()
     {
-        KeyText.Format([.. "é\u001b"u8, 0xff]).ShouldBe(@"é\x1b\xff");
-        KeyText.Format(Encoding.ASCII.GetBytes(new string('k', 500))).ShouldBe($"{new string('k', 128)}…");
+        KeyFormatter.Format([.. "é\u001b"u8, 0xff]).ShouldBe(@"é\x1b\xff");
+        KeyFormatter.Format(Encoding.ASCII.GetBytes(new string('k', 500))).ShouldBe($"{new string('k', 128)}…");
     }
 
     private string CreateWord() => _random.GetString("abcdefghijklmnopqrstuvwxyz", 8);

@@ -1,5 +1,4 @@
 using Pinyon.NearCaching.Leases;
-using Pinyon.Primitives;
 using Pinyon.Testing.InProcess;
 
 namespace Pinyon.Tests.Cluster;

@@ -1,6 +1,5 @@
 using System.Text;
 using Pinyon.Messages;
-using Pinyon.Primitives;
 using Pinyon.Testing.InProcess;
 using Pinyon.TestKit;
 using Pinyon.Tests.Operations;

@@ -2,7 +2,6 @@ using System.Diagnostics.Metrics;
 using System.Reflection;
 using Microsoft.Extensions.Logging;
 using Pinyon.Diagnostics;
-using Pinyon.Primitives;
 
 namespace Pinyon.Tests.Diagnostics;
 

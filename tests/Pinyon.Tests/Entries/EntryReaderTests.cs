@@ -1,7 +1,6 @@
 using Microsoft.Extensions.Time.Testing;
 using Pinyon.Entries;
 using Pinyon.FrontEnds;
-using Pinyon.Primitives;
 using Pinyon.Store;
 
 namespace Pinyon.Tests.Entries;

@@ -1,7 +1,6 @@
 using Pinyon.Entries;
 using Pinyon.FrontEnds;
 using Pinyon.Placement;
-using Pinyon.Primitives;
 
 namespace Pinyon.Tests.Entries;
 

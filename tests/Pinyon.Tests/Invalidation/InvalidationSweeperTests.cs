@@ -3,7 +3,6 @@ using Pinyon.Entries;
 using Pinyon.FrontEnds;
 using Pinyon.Invalidation;
 using Pinyon.Placement;
-using Pinyon.Primitives;
 using Pinyon.Store;
 using Pinyon.TestKit;
 

@@ -1,6 +1,5 @@
 using Pinyon.FrontEnds;
 using Pinyon.Loading;
-using Pinyon.Primitives;
 using Pinyon.Testing;
 using Pinyon.Testing.InProcess;
 using Pinyon.TestKit;

@@ -1,5 +1,4 @@
 using Pinyon.Messages;
-using Pinyon.Primitives;
 using Pinyon.Testing.InProcess;
 
 namespace Pinyon.Tests.NearCaching;

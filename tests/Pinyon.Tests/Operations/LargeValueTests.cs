@@ -1,7 +1,6 @@
 using Pinyon.FrontEnds;
 using Pinyon.Messages;
 using Pinyon.Operations;
-using Pinyon.Primitives;
 
 namespace Pinyon.Tests.Operations;
 

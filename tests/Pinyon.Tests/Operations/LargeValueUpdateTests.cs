@@ -2,7 +2,6 @@ using Microsoft.Extensions.Time.Testing;
 using Pinyon.Entries;
 using Pinyon.FrontEnds;
 using Pinyon.Messages;
-using Pinyon.Primitives;
 using Pinyon.Store;
 
 namespace Pinyon.Tests.Operations;

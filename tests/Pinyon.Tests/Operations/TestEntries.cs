@@ -4,7 +4,6 @@ using Pinyon.Entries.LargeValues;
 using Pinyon.FrontEnds;
 using Pinyon.Messages;
 using Pinyon.Operations;
-using Pinyon.Primitives;
 using Pinyon.Store;
 
 namespace Pinyon.Tests.Operations;

@@ -1,6 +1,5 @@
 using Microsoft.Extensions.Time.Testing;
 using Pinyon.Messages;
-using Pinyon.Primitives;
 using Pinyon.Store;
 
 namespace Pinyon.Tests.Operations;

@@ -1,5 +1,3 @@
-using Pinyon.Primitives;
-
 namespace Pinyon.Tests.Operations;
 
 /// <summary>A clock that raises a callback whenever it is read.</summary>

@@ -1,5 +1,4 @@
 using Pinyon.Placement;
-using Pinyon.Primitives;
 
 namespace Pinyon.Tests.Placement;
 

@@ -1,5 +1,4 @@
 using Pinyon.Placement;
-using Pinyon.Primitives;
 
 namespace Pinyon.Tests.Placement;
 
@@ -24,7 +23,7 @@ public sealed class SlotTableGoldenTests
 
         table.RingChecksum.ShouldBe(fingerprint);
         HashOf(table.OwnerOf).ShouldBe(owners);
-        HashOf(table.FallbackOf).ShouldBe(fallbacks);
+        HashOf(slot => table.MemberAt(slot, rank: 1)).ShouldBe(fallbacks);
     }
 
     // The hash of one byte for each slot, the member's index in the order of names.

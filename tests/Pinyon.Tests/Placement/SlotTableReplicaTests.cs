@@ -10,7 +10,7 @@ public sealed class SlotTableReplicaTests
     {
         var table = new SlotTable(Clusters.Equal(1));
 
-        table.FallbackOf(0).ShouldBe(SlotTable.None);
+        table.MemberAt(0, rank: 1).ShouldBe(SlotTable.None);
         table.Replicas(0, 3).ShouldBeEmpty();
     }
 
@@ -29,7 +29,7 @@ public sealed class SlotTableReplicaTests
         for (int slot = 0; slot < KeySlot.Count; slot++)
         {
             string owner = SlotMovement.NameOfOwner(table, slot);
-            string fallback = table.Members.Members[table.FallbackOf(slot)].Name;
+            string fallback = table.Members.Members[table.MemberAt(slot, rank: 1)].Name;
 
             fallback.ShouldNotBe(owner);
             fallback.ShouldBe(SlotMovement.NameOfOwner(without[owner], slot));
@@ -58,7 +58,7 @@ public sealed class SlotTableReplicaTests
         all.Length.ShouldBe(3);
         table.Replicas(77, 0).ShouldBeEmpty();
         table.Replicas(77, 2).ShouldBe(all[..2]);
-        table.FallbackOf(77).ShouldBe(all[0]);
+        table.MemberAt(77, rank: 1).ShouldBe(all[0]);
     }
 
     [Fact]

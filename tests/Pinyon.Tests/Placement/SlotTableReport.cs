@@ -49,7 +49,7 @@ public sealed class SlotTableReport(ITestOutputHelper output)
             best = Math.Min(best, time.GetElapsedTime(start).TotalMilliseconds);
 
             start = time.GetTimestamp();
-            table.FallbackOf(0).ShouldNotBe(table.OwnerOf(0));
+            table.MemberAt(0, rank: 1).ShouldNotBe(table.OwnerOf(0));
             bestFallback = Math.Min(bestFallback, time.GetElapsedTime(start).TotalMilliseconds);
         }
 

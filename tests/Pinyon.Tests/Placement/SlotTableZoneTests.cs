@@ -50,7 +50,10 @@ public sealed class SlotTableZoneTests
         foreach (int slot in Slots)
         {
             Assert.Equal(withoutZones.OwnerOf(slot), table.OwnerOf(slot));
-            if (MemberAt(table, slot, 0).Zone is "c") Assert.Equal(withoutC.OwnerOf(slot), table.FallbackOf(slot));
+            if (MemberAt(table, slot, 0).Zone is "c")
+            {
+                Assert.Equal(withoutC.OwnerOf(slot), table.MemberAt(slot, rank: 1));
+            }
         }
     }
 
@@ -60,8 +63,8 @@ public sealed class SlotTableZoneTests
         SlotTable before = TableOf("aabbcc");
         SlotTable after = TableOf("aabbcca");
 
-        int needless = Slots.Count(slot => new[] { after.OwnerOf(slot), after.FallbackOf(slot) }
-            .Except([before.OwnerOf(slot), before.FallbackOf(slot), 6]).Any());
+        int needless = Slots.Count(slot => new[] { after.OwnerOf(slot), after.MemberAt(slot, rank: 1) }
+            .Except([before.OwnerOf(slot), before.MemberAt(slot, rank: 1), 6]).Any());
 
         needless.ShouldBeLessThan(KeySlot.Count / 100);
     }

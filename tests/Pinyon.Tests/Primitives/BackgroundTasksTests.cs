@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using Pinyon.Primitives;
 using Pinyon.Tests.Diagnostics;
 
 namespace Pinyon.Tests.Primitives;

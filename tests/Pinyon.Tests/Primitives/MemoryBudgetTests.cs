@@ -1,5 +1,4 @@
 using Microsoft.Extensions.Time.Testing;
-using Pinyon.Primitives;
 
 namespace Pinyon.Tests.Primitives;
 

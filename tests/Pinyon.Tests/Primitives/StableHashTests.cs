@@ -1,5 +1,5 @@
 using System.Text;
-using Pinyon.Primitives;
+using Pinyon.Placement;
 
 namespace Pinyon.Tests.Primitives;
 

@@ -1,5 +1,4 @@
 using System.Text;
-using Pinyon.Primitives;
 
 namespace Pinyon.Tests.Primitives;
 

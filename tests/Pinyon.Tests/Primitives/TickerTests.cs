@@ -1,5 +1,3 @@
-using Pinyon.Primitives;
-
 namespace Pinyon.Tests.Primitives;
 
 public sealed class TickerTests

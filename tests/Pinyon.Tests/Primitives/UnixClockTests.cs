@@ -1,4 +1,3 @@
-using Pinyon.Primitives;
 using Pinyon.Testing.InProcess;
 
 namespace Pinyon.Tests.Primitives;

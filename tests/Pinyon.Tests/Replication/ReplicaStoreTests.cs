@@ -3,7 +3,6 @@ using Microsoft.Extensions.Time.Testing;
 using Pinyon.Entries;
 using Pinyon.Entries.LargeValues;
 using Pinyon.Messages;
-using Pinyon.Primitives;
 using Pinyon.Replication;
 using Pinyon.Store;
 

@@ -1,6 +1,5 @@
 using Pinyon.Entries;
 using Pinyon.Messages;
-using Pinyon.Primitives;
 using Pinyon.Scans;
 using Pinyon.Store;
 using Pinyon.Testing.InProcess;

@@ -6,7 +6,6 @@ using Microsoft.Extensions.Logging;
 using Pinyon.AspNetCore.Hybrid.Tiers;
 using Pinyon.AspNetCore.Serialization;
 using Pinyon.FrontEnds;
-using Pinyon.Primitives;
 
 namespace Pinyon.AspNetCore.Hybrid.Calls;
 

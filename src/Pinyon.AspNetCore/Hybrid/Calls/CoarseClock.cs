@@ -1,5 +1,4 @@
 using System.Diagnostics.CodeAnalysis;
-using Pinyon.Primitives;
 
 namespace Pinyon.AspNetCore.Hybrid.Calls;
 

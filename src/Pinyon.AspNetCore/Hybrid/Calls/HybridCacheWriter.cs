@@ -1,7 +1,6 @@
 using Pinyon.AspNetCore.Hybrid.Tiers;
 using Pinyon.AspNetCore.Serialization;
 using Pinyon.FrontEnds;
-using Pinyon.Primitives;
 
 namespace Pinyon.AspNetCore.Hybrid.Calls;
 
@@ -116,7 +115,7 @@ internal sealed class HybridCacheWriter(HybridCacheComponents components)
         {
             if (await _group.GetIfPresentAsync(call.Key, cancellationToken) is not { } found) return false;
             if (!PayloadHeader.TryRead(found.Bytes, out PayloadHeader header, out _)) return false;
-            long timeToLive = Milliseconds.From(found.TimeToLive);
+            long timeToLive = TimeMath.ToMilliseconds(found.TimeToLive);
             long remaining = Math.Min(header.ReloadInfo?.FailSafePeriod ?? 0, timeToLive);
             if (remaining <= 0) return false;
 

@@ -1,6 +1,5 @@
 using Microsoft.Extensions.Caching.Hybrid;
 using Pinyon.AspNetCore.Hybrid.Tiers;
-using Pinyon.Primitives;
 
 namespace Pinyon.AspNetCore.Hybrid.Calls;
 

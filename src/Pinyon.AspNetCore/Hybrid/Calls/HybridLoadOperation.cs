@@ -2,7 +2,6 @@ using System.Runtime.ExceptionServices;
 using Microsoft.Extensions.Caching.Hybrid;
 using Pinyon.AspNetCore.Hybrid.Tiers;
 using Pinyon.FrontEnds;
-using Pinyon.Primitives;
 
 namespace Pinyon.AspNetCore.Hybrid.Calls;
 

@@ -1,7 +1,6 @@
 using System.Security.Cryptography;
 using Pinyon.AspNetCore.Serialization;
 using Pinyon.FrontEnds;
-using Pinyon.Primitives;
 
 namespace Pinyon.AspNetCore.Hybrid.Tiers;
 
@@ -77,5 +76,5 @@ internal readonly record struct EntryLifetime(long TimeToLive, string[] Tags, En
     }
 
     public static long ToMilliseconds(TimeSpan? time, long defaultValue) =>
-        time is null ? defaultValue : Math.Clamp(Milliseconds.From(time), 0, MaxMilliseconds);
+        time is null ? defaultValue : Math.Clamp(TimeMath.ToMilliseconds(time), 0, MaxMilliseconds);
 }

@@ -4,7 +4,6 @@ using System.Runtime.InteropServices;
 using System.Text;
 using Microsoft.Extensions.Caching.Hybrid;
 using Pinyon.AspNetCore.Serialization;
-using Pinyon.Primitives;
 
 namespace Pinyon.AspNetCore.Hybrid.Tiers;
 
@@ -46,7 +45,7 @@ internal sealed class PayloadSerializer(
 
             if (isReadable && IsSameFormat(header, codec))
             {
-                long timeToLive = Milliseconds.From(found.TimeToLive);
+                long timeToLive = TimeMath.ToMilliseconds(found.TimeToLive);
                 var entry = new TypedL1Entry<T>(call, header.ReloadInfo, size, sentAt, timeToLive)
                 {
                     Version = found.Version,

@@ -1,6 +1,5 @@
 using Pinyon.Messages;
 using Pinyon.Peering.Codecs;
-using Pinyon.Primitives;
 
 namespace Pinyon.Peering.Connections.Serving;
 

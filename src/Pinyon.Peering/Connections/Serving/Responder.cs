@@ -2,7 +2,6 @@ using System.Collections.Concurrent;
 using Pinyon.Messages;
 using Pinyon.Peering.Codecs;
 using Pinyon.Peering.Transfers;
-using Pinyon.Primitives;
 
 namespace Pinyon.Peering.Connections.Serving;
 

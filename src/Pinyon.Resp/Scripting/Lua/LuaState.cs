@@ -2,7 +2,6 @@ using System.Numerics;
 using System.Runtime.InteropServices;
 using System.Security.Cryptography;
 using System.Text;
-using Pinyon.Primitives;
 using static Pinyon.Resp.Scripting.Lua.LuaApi;
 
 namespace Pinyon.Resp.Scripting.Lua;

@@ -2,7 +2,6 @@ using System.Security;
 using System.Text;
 using Microsoft.Win32.SafeHandles;
 using Pinyon.AspNetCore.Configuration;
-using Pinyon.Primitives;
 using Pinyon.Server.Loaders;
 
 namespace Pinyon.Server.Configuration.Values;

@@ -1,5 +1,3 @@
-using Pinyon.Primitives;
-
 namespace Pinyon.Server.Http.Limits;
 
 /// <summary>The memory that one batch request or scan has reserved. Disposing the reservation releases it.</summary>

@@ -1,5 +1,4 @@
 using System.Buffers;
-using Pinyon.Primitives;
 
 namespace Pinyon.Server.Http.Limits;
 

@@ -2,7 +2,6 @@ using System.Buffers;
 using System.IO.Pipelines;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.Extensions.Primitives;
-using Pinyon.Primitives;
 
 namespace Pinyon.Server.Http.Limits;
 

@@ -1,7 +1,6 @@
 using System.Buffers;
 using System.Text;
 using Pinyon.FrontEnds;
-using Pinyon.Primitives;
 using Pinyon.Resp.Collections;
 using Pinyon.Resp.Commands;
 using Pinyon.Server.Api;

@@ -1,6 +1,5 @@
 using System.Globalization;
 using Pinyon.FrontEnds;
-using Pinyon.Primitives;
 using Pinyon.Server.Access;
 using Pinyon.Server.Api;
 using Pinyon.Server.Http;

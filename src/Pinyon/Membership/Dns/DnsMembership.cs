@@ -2,7 +2,6 @@ using System.Net;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 using Pinyon.FrontEnds;
-using Pinyon.Primitives;
 
 namespace Pinyon.Membership.Dns;
 

@@ -3,7 +3,6 @@ using Microsoft.Extensions.Logging;
 using Pinyon.Diagnostics;
 using Pinyon.FrontEnds;
 using Pinyon.Membership.Gossip.Messages;
-using Pinyon.Primitives;
 
 namespace Pinyon.Membership.Gossip;
 

@@ -1,7 +1,6 @@
 using System.Net;
 using System.Text;
 using Pinyon.Membership.Gossip.Messages;
-using Pinyon.Primitives;
 
 namespace Pinyon.Membership.Gossip;
 

@@ -1,5 +1,3 @@
-using Pinyon.Primitives;
-
 namespace Pinyon.NearCaching.Leases;
 
 /// <summary>Issues unique IDs for the read leases that this node holds, and counts the leases that were lost.</summary>

@@ -1,5 +1,4 @@
 using Pinyon.AspNetCore.Configuration;
-using Pinyon.Primitives;
 using Pinyon.Server.Configuration;
 
 namespace Pinyon.Server.Tests.Configuration.Groups;

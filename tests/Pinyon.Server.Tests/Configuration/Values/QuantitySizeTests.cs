@@ -1,5 +1,3 @@
-using Pinyon.Primitives;
-
 namespace Pinyon.Server.Tests.Configuration.Values;
 
 public sealed class QuantitySizeTests

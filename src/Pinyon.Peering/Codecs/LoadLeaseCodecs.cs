@@ -1,0 +1,83 @@
+using Pinyon.Messages;
+
+namespace Pinyon.Peering.Codecs;
+
+/// <summary>
+/// Wire format: replaced version u64 | replaces any version u8 | accepts negative entry u8 | does not wait u8 | only
+/// waits u8 | fixed duration ms i64.
+/// </summary>
+internal sealed class LoadLeaseRequestCodec : DetailCodec<LoadLeaseRequest>
+{
+    public override LoadLeaseRequest? Read(ref MessageReader message)
+    {
+        var request = new LoadLeaseRequest
+        {
+            ReplacedVersion = message.ReadUInt64(),
+            ReplacesAnyVersion = message.ReadBoolean(),
+            AcceptsNegativeEntry = message.ReadBoolean(),
+            DoesNotWait = message.ReadBoolean(),
+            OnlyWaits = message.ReadBoolean(),
+            FixedDuration = message.ReadInt64(),
+        };
+        return request.FixedDuration < 0 ? null : request;
+    }
+
+    protected override void Write(LoadLeaseRequest detail, ref MessageWriter message)
+    {
+        message.Write(detail.ReplacedVersion);
+        message.Write(detail.ReplacesAnyVersion);
+        message.Write(detail.AcceptsNegativeEntry);
+        message.Write(detail.DoesNotWait);
+        message.Write(detail.OnlyWaits);
+        message.Write(detail.FixedDuration);
+    }
+}
+
+/// <summary>Wire format: token u64 | has entry u8 | has previous load failed u8.</summary>
+internal sealed class LoadLeaseGrantCodec : DetailCodec<LoadLeaseGrant>
+{
+    public override LoadLeaseGrant? Read(ref MessageReader message) =>
+        new(message.ReadUInt64(), HasEntry: message.ReadBoolean(), HasPreviousLoadFailed: message.ReadBoolean());
+
+    protected override void Write(LoadLeaseGrant detail, ref MessageWriter message)
+    {
+        message.Write(detail.Token);
+        message.Write(detail.HasEntry);
+        message.Write(detail.HasPreviousLoadFailed);
+    }
+}
+
+/// <summary>Wire format: token u64.</summary>
+internal sealed class LoadLeaseRenewalCodec : DetailCodec<LoadLeaseRenewal>
+{
+    public override LoadLeaseRenewal? Read(ref MessageReader message) => new(message.ReadUInt64());
+
+    protected override void Write(LoadLeaseRenewal detail, ref MessageWriter message) => message.Write(detail.Token);
+}
+
+/// <summary>Wire format: token u64 | has failed u8 | releases all waiters u8.</summary>
+internal sealed class LoadLeaseReleaseCodec : DetailCodec<LoadLeaseRelease>
+{
+    public override LoadLeaseRelease? Read(ref MessageReader message) =>
+        new(message.ReadUInt64(), HasFailed: message.ReadBoolean(), ReleasesAllWaiters: message.ReadBoolean());
+
+    protected override void Write(LoadLeaseRelease detail, ref MessageWriter message)
+    {
+        message.Write(detail.Token);
+        message.Write(detail.HasFailed);
+        message.Write(detail.ReleasesAllWaiters);
+    }
+}
+
+/// <summary>Wire format: token u64 | is negative u8.</summary>
+internal sealed class LoadLeaseWriteCodec : DetailCodec<LoadLeaseWrite>
+{
+    public override LoadLeaseWrite? Read(ref MessageReader message) =>
+        new(message.ReadUInt64(), IsNegative: message.ReadBoolean());
+
+    protected override void Write(LoadLeaseWrite detail, ref MessageWriter message)
+    {
+        message.Write(detail.Token);
+        message.Write(detail.IsNegative);
+    }
+}

@@ -1,0 +1,49 @@
+using Pinyon.Placement;
+
+namespace Pinyon.Messages;
+
+/// <summary>The parameters of one round of a broadcast clear, tag removal or prefix removal.</summary>
+/// <param name="Watermark">
+/// In the second round, the version up to which all members invalidate entries. Zero in the first round, in which each
+/// member uses its own clock.
+/// </param>
+/// <param name="Relay">When the receiver repeats the request to the other members.</param>
+internal sealed record InvalidationRound(ulong Watermark = 0, RelayMode Relay = RelayMode.IfRingDiffers) : PeerDetail
+{
+    /// <summary>The members to which the removal was announced, or null if it was not announced.</summary>
+    public RemovalAnnouncement? Announcement { get; init; }
+
+    public override long Bytes => sizeof(ulong) * (Announcement?.Members.Length ?? 0);
+
+    /// <summary>Returns the round of a request's item. An item without a detail belongs to the first round.</summary>
+    public static InvalidationRound Of(in PeerItem item) => item.Detail as InvalidationRound ?? new();
+}
+
+/// <summary>
+/// When the receiver of an <see cref="InvalidationRound"/> repeats the request to the other members. The numeric values
+/// are part of the wire format.
+/// </summary>
+internal enum RelayMode : byte
+{
+    /// <summary>In the second round, if the sender has another member list and so may not know all members.</summary>
+    IfRingDiffers,
+
+    /// <summary>Always, because the sender cannot reach all members. The result then covers all members.</summary>
+    Always,
+
+    /// <summary>Never, for example because the request has already been relayed.</summary>
+    Never,
+}
+
+/// <summary>The detail of <see cref="PeerOperation.AnnounceRemoval"/>.</summary>
+/// <param name="Id">Identifies the removal in the requests that carry it out.</param>
+/// <param name="IsPrefix">Whether the item's key is a key prefix. Otherwise it is a tag.</param>
+internal sealed record UpcomingRemoval(ulong Id, bool IsPrefix) : PeerDetail;
+
+/// <summary>
+/// The request of <see cref="PeerOperation.DropEntries"/>: the receiver may have missed removals, and the sender no
+/// longer knows which keys they removed.
+/// </summary>
+/// <param name="Slots">The slots of the removed keys.</param>
+/// <param name="Version">The highest version among the removals.</param>
+internal sealed record ForgottenRemovals(SlotSet Slots, ulong Version) : PeerDetail;

@@ -1,0 +1,37 @@
+using Pinyon.FrontEnds;
+
+namespace Pinyon.Messages;
+
+/// <summary>The detail of <see cref="PeerOperation.ControlTransaction"/>.</summary>
+/// <param name="Id">The transaction's <see cref="TransactionTicket.Id"/>.</param>
+/// <param name="Action">What to do.</param>
+/// <param name="CallCount">
+/// The number of calls that the receiver has answered with <see cref="PeerStatus.Executed"/>. A receiver that knows of
+/// fewer has lost the transaction's earlier locks.
+/// </param>
+internal sealed record TransactionControl(ulong Id, TransactionAction Action, int CallCount) : PeerDetail;
+
+/// <summary>What an owner does with its part of a distributed transaction. The numbers are sent to members.</summary>
+internal enum TransactionAction : byte
+{
+    /// <summary>Extends the lease of the locks.</summary>
+    Renew,
+
+    /// <summary>Applies the buffered writes, and releases the locks.</summary>
+    Commit,
+
+    /// <summary>Discards the buffered writes, and releases the locks.</summary>
+    Abort,
+}
+
+/// <summary>Makes a <see cref="PeerProcedure"/> a call within a distributed transaction.</summary>
+/// <param name="Id">Identifies one attempt of the transaction in the cluster.</param>
+/// <param name="Timestamp">The start of the first attempt. In a conflict, the lower timestamp wins.</param>
+/// <param name="Mode">How the transaction is isolated.</param>
+/// <param name="MayWaitForOlder">
+/// Whether waiting for an older transaction cannot deadlock, for example because this one holds no locks yet.
+/// </param>
+/// <param name="KeepsLocks">Whether the keys of this call stay locked even if the writes are published.</param>
+/// <param name="PublishesWrites">Whether an irrevocable transaction lets others read its writes before its end.</param>
+internal sealed record TransactionTicket(
+    ulong Id, ulong Timestamp, TransactionMode Mode, bool MayWaitForOlder, bool KeepsLocks, bool PublishesWrites);

@@ -1,0 +1,37 @@
+using System.Buffers;
+using System.Globalization;
+using System.Text;
+
+namespace Pinyon.Primitives;
+
+/// <summary>Formats keys for people.</summary>
+internal static class KeyFormatter
+{
+    /// <summary>The number of a key's bytes that a report shows.</summary>
+    public const int MaxLength = 128;
+
+    /// <summary>Writes invalid or invisible characters as <c>\xNN</c>, and ends a shortened key with "…".</summary>
+    public static string Format(ReadOnlySpan<byte> key)
+    {
+        var text = new StringBuilder();
+        for (ReadOnlySpan<byte> rest = key[..Math.Min(key.Length, MaxLength)]; !rest.IsEmpty;)
+        {
+            bool isValid = Rune.DecodeFromUtf8(rest, out Rune rune, out int length) is OperationStatus.Done;
+            if (isValid && !IsInvisible(rune))
+            {
+                text.Append(rune.ToString());
+            }
+            else
+            {
+                foreach (byte each in rest[..length]) text.Append(CultureInfo.InvariantCulture, $@"\x{each:x2}");
+            }
+
+            rest = rest[length..];
+        }
+
+        return key.Length > MaxLength ? $"{text}…" : $"{text}";
+    }
+
+    private static bool IsInvisible(Rune rune) => Rune.GetUnicodeCategory(rune) is UnicodeCategory.Control
+        or UnicodeCategory.Format or UnicodeCategory.LineSeparator or UnicodeCategory.ParagraphSeparator;
+}
