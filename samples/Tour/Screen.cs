@@ -92,7 +92,9 @@ internal sealed class Screen(CancellationToken stop)
         if (!_isTerminal || Console.IsInputRedirected) return;
         Console.WriteLine("The nodes still run, so you can paste the curl commands into another terminal.");
         Console.WriteLine("Without node1, some results will differ. Press Enter to stop the nodes.");
-        await Task.Run(Console.ReadLine, stop).WaitAsync(stop);
+
+        // The tour has passed, so Ctrl-C is as good as Enter.
+        await Task.WhenAny(Task.Run(Console.ReadLine, stop).WaitAsync(stop));
     }
 
     private Task PauseAsync() => _isTerminal ? Task.Delay(ReadingTime, TimeProvider.System, stop) : Task.CompletedTask;

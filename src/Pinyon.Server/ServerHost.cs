@@ -273,6 +273,9 @@ internal static class ServerHost
 
     private static void AddConsole(ILoggingBuilder logging, bool isJson)
     {
+        // By default, a full queue blocks the thread that logs, so a stalled log reader would stall requests.
+        logging.Services.Configure<ConsoleLoggerOptions>(
+            console => console.QueueFullMode = ConsoleLoggerQueueFullMode.DropWrite);
         if (isJson)
         {
             logging.AddJsonConsole(console =>

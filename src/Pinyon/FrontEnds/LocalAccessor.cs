@@ -91,7 +91,7 @@ internal sealed class LocalAccessor(LocalGroup group, ViewPublisher views, NodeC
         if (!isOwner) group.Counters.Gets.Add(1);
         if (!node.RequestLog.IsEnabled || status is LocalReadStatus.TooLarge) return status;
 
-        if (isOwner) node.RequestLog.LogTarget(PeerOperation.Get, group.Name, key.Bytes, slot, view.Self);
+        if (isOwner) node.RequestLog.LogTarget(PeerOperation.Get, group.Name, key.Bytes, slot, view, view.Self);
         else node.RequestLog.LogNearCacheHit(group.Name, key.Bytes);
         return status;
     }

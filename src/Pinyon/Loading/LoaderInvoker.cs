@@ -1,4 +1,4 @@
-using Pinyon.Diagnostics;
+using Pinyon.Cluster;
 using Pinyon.FrontEnds;
 
 namespace Pinyon.Loading;

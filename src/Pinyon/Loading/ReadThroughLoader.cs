@@ -1,5 +1,5 @@
 using System.Collections.Concurrent;
-using Pinyon.Diagnostics;
+using Pinyon.Cluster;
 using Pinyon.FrontEnds;
 
 namespace Pinyon.Loading;

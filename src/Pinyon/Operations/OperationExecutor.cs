@@ -66,7 +66,8 @@ internal sealed class OperationExecutor(
             if (applied.Status is PeerStatus.Locked) return false;
             if (node.RequestLog.IsEnabled)
             {
-                node.RequestLog.LogTarget(write.Operation, group.Name, key.Bytes.Span, key.Slot, views.Current.Self);
+                node.RequestLog.LogTarget(
+                    write.Operation, group.Name, key.Bytes.Span, key.Slot, views.Current, node.Self!);
             }
 
             result = awaitsReplicas ? sequence.ReplicateAndEndAsync(applied) : new(applied);

@@ -72,13 +72,13 @@ internal sealed class HashRing
 
     /// <summary>
     /// Returns the position of a member's virtual node on the ring: the upper 32 bits of the hash of the member's name
-    /// in UTF-8, followed by <paramref name="point"/> as 4 little-endian bytes.
+    /// in UTF-8, followed by <paramref name="number"/> as 4 little-endian bytes.
     /// </summary>
-    public static uint PointOf(string member, int point)
+    public static uint PointOf(string member, int number)
     {
         Span<byte> buffer = stackalloc byte[Encoding.UTF8.GetMaxByteCount(member.Length) + sizeof(int)];
         int length = Encoding.UTF8.GetBytes(member, buffer);
-        BinaryPrimitives.WriteInt32LittleEndian(buffer[length..], point);
+        BinaryPrimitives.WriteInt32LittleEndian(buffer[length..], number);
         return (uint)(StableHash.Of(buffer[..(length + sizeof(int))]) >> 32);
     }
 }

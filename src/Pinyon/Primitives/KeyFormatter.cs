@@ -11,13 +11,16 @@ internal static class KeyFormatter
     public const int MaxLength = 128;
 
     /// <summary>Writes invalid or invisible characters as <c>\xNN</c>, and ends a shortened key with "…".</summary>
-    public static string Format(ReadOnlySpan<byte> key)
+    /// <param name="key">The key.</param>
+    /// <param name="isQuoted">Whether the text goes between single quotes, which it must not be able to close.</param>
+    public static string Format(ReadOnlySpan<byte> key, bool isQuoted = false)
     {
         var text = new StringBuilder();
         for (ReadOnlySpan<byte> rest = key[..Math.Min(key.Length, MaxLength)]; !rest.IsEmpty;)
         {
             bool isValid = Rune.DecodeFromUtf8(rest, out Rune rune, out int length) is OperationStatus.Done;
-            if (isValid && !IsInvisible(rune))
+            bool isDelimiter = isQuoted && rune.Value is '\'' or '\\';
+            if (isValid && !isDelimiter && !IsInvisible(rune))
             {
                 text.Append(rune.ToString());
             }

@@ -171,7 +171,7 @@ internal sealed class ProcedureRunner(
         if (node.RequestLog.IsEnabled && keys is [{ Key: var key }, ..])
         {
             PeerOperation operation = context.IsReadOnly ? PeerOperation.ReadProcedure : PeerOperation.UpdateProcedure;
-            node.RequestLog.LogTarget(operation, GroupName, key.Bytes.Span, key.Slot, views.Current.Self);
+            node.RequestLog.LogTarget(operation, GroupName, key.Bytes.Span, key.Slot, views.Current, node.Self!);
         }
 
         return true;

@@ -480,8 +480,7 @@ internal sealed class RequestRouter(
         foreach (int index in batch.Indexes)
         {
             CacheKey key = call.Items[index].Key;
-            node.RequestLog.LogTarget(
-                call.Operation, LocalGroup.Name, key.Bytes.Span, key.Slot, member, isFallback: batch.Target.Rank > 0);
+            node.RequestLog.LogTarget(call.Operation, LocalGroup.Name, key.Bytes.Span, key.Slot, call.View, member);
         }
     }
 }

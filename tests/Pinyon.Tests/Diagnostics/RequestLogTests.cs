@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Logging;
 using Pinyon.Testing.InProcess;
+using Pinyon.TestKit;
 using Pinyon.Tests.Operations;
 
 namespace Pinyon.Tests.Diagnostics;
@@ -52,17 +53,25 @@ public sealed class RequestLogTests : IAsyncDisposable
         _cluster.Transport.SetLink(TestCluster.MemberNamed("b"), InProcessLinkState.Refused);
 
         await Group.GetIfPresentAsync(key, Cancellation);
+        string first = Lines.Last();
+        await Wait.UntilAsync(() =>
+        {
+            _cluster.Time.Advance(TimeSpan.FromSeconds(1));
+            return _cluster["a"].View.IsServing(key.Slot);
+        });
+        await Group.GetIfPresentAsync(key, Cancellation);
 
-        Lines.Last().ShouldEndWith("failing over to a, because the owner is down.");
+        first.ShouldEndWith("failing over to a, because the owner is down.");
+        Lines.Last().ShouldBe(first, "also after this node has taken over the slot");
     }
 
     [Fact]
     public async Task A_key_cannot_forge_a_line_or_control_the_terminal()
     {
-        await Group.SetAsync("a\n\e[2J\u2028" + new string('x', 60_000), new CacheValue(Value), Cancellation);
+        await Group.SetAsync("'\\\n\e[2J\u2028" + new string('x', 60_000), new CacheValue(Value), Cancellation);
 
         string line = Lines.ShouldHaveSingleItem();
-        line.ShouldStartWith(@"Set 'a\x0a\x1b[2J\xe2\x80\xa8xxx");
+        line.ShouldStartWith(@"Set '\x27\x5c\x0a\x1b[2J\xe2\x80\xa8xxx");
         line.Length.ShouldBeLessThan(250);
     }
 
