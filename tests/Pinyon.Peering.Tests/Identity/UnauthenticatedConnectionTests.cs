@@ -41,7 +41,8 @@ public sealed class UnauthenticatedConnectionTests : IAsyncLifetime
         _files.WriteAuthorities(_authority);
         _files.WriteCertificate(_authority.Issue("node1"));
         _host = await PeerHost.StartAsync(
-            _handler, TestPeering.Untimed with { Identity = PeerIdentity.FromCertificate("node1", _files.Certificate) });
+            _handler,
+            TestPeering.Untimed with { Identity = PeerIdentity.FromCertificate("node1", _files.Certificate) });
     }
 
     public async ValueTask DisposeAsync()

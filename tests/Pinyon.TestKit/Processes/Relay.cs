@@ -17,6 +17,7 @@ internal sealed class Relay(TimeSpan roundTrip) : IDisposable
         {
             RedirectStandardInput = true,
             RedirectStandardOutput = true,
+            UseShellExecute = false,
         })!;
 
     /// <summary>Adds a link, and returns the port to connect to instead of <paramref name="targetPort"/>.</summary>
