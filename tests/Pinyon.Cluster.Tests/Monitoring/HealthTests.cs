@@ -18,9 +18,11 @@ public sealed class HealthTests
         await first.StartAsync(cluster.Nodes, "--migration-rate", "1KB", "--migration-timeout", "10m");   // takes hours
         for (int i = 0; i < 400; i++) await cluster.PostAsync(first, $"{{\"key{i}\": \"{new string('x', 50_000)}\"}}");
 
+        second.WaitsUntilReady = false;
         await second.StartAsync(cluster.Nodes);
         (await ProbesAsync(second)).ShouldBe("200 live, 503 joining");
         (await StatusAsync(second, "healthz")).ShouldBe("200 joining");
+        second.Process.Output.ShouldNotContain("is ready");
         (await ProbesAsync(first)).ShouldBe("200 live, 200 ready");
 
         Signals.SendTerminate(first.Process.Id);
@@ -29,6 +31,7 @@ public sealed class HealthTests
 
         Signals.SendKill(first.Process.Id); // the slots will never arrive, and the node must still become ready
         await Tool.UntilAsync(() => ProbesAsync(second), "200 live, 200 ready");
+        await second.Process.LineAsync("is ready", Cancellation);
 
         async Task<string> ProbesAsync(ServerNode node) =>
             $"{await StatusAsync(node, "healthz/live")}, {await StatusAsync(node, "healthz/ready")}";

@@ -31,7 +31,7 @@ public sealed class HostileScriptTests
         await using var node = ServerNode.WithFreePorts("node1");
         await node.StartAsync([node], "--resp", $"{port}");
 
-        Task<string[]> hostile = Task.WhenAll(Scripts.Select(script => CallAsync(port, "EVAL", script, "0")));
+        Task<string[]> hostile = Task.WhenAll(Scripts.Select(RunAsync));
         while (!hostile.IsCompleted)
         {
             (await CallAsync(port, "EVAL", "return redis.call('get', KEYS[1])", "1", "k")).ShouldBe("(nil)");
@@ -39,6 +39,16 @@ public sealed class HostileScriptTests
         }
 
         (await hostile).ShouldAllBe(reply => reply.StartsWith("-ERR", StringComparison.Ordinal));
+
+        // On few cores the scripts take turns, so each of the others can make a script wait in vain once.
+        async Task<string> RunAsync(string script)
+        {
+            for (int attempt = 1; ; attempt++)
+            {
+                string reply = await CallAsync(port, "EVAL", script, "0");
+                if (attempt == Scripts.Length || !reply.StartsWith("-TRYAGAIN", StringComparison.Ordinal)) return reply;
+            }
+        }
     }
 
     [Fact]
