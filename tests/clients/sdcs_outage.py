@@ -4,7 +4,7 @@
 usage: sdcs_outage.py --kill COMMAND --start COMMAND URL URL [URL ...]
 
 No request is repeated, and the first wrong answer ends the run. As behind a load balancer, a node gets requests from
-the moment when /healthz answers; the last node gets none from just before its death.
+the moment when /healthz/ready succeeds; the last node gets none from just before its death.
 """
 import argparse
 import http.client
@@ -21,7 +21,7 @@ PATIENCE = 60
 
 def is_ready(cluster, node):
     try:
-        return cluster.ask("GET", "/healthz", node=node)[0] == 200
+        return cluster.ask("GET", "/healthz/ready", node=node)[0] == 200
     except (OSError, http.client.HTTPException):
         node.close()
         return False
