@@ -132,6 +132,8 @@
       href: internals/migration.md
     - name: Updates, procedures and scans
       href: internals/updates.md
+    - name: Scheduling
+      href: internals/scheduling.md
     - name: Distributed transactions
       href: internals/transactions.md
     - name: The store

@@ -18,6 +18,7 @@ import environment
 import eviction
 import failover
 import idle
+import isolation
 import join
 import memory
 import page
@@ -43,6 +44,7 @@ SECTIONS = {
     "proxy": (proxy.measure, ["redis-server", "redis-benchmark", "nutcracker", "taskset"]),
     "collections": (resp_collections.measure, ["redis-server", "taskset", "ss"]),
     "scripts": (scripts.measure, ["redis-server", "redis-benchmark", "taskset"]),
+    "isolation": (isolation.measure, []),
     "redis": (speed.measure_redis, ["redis-server"]),
     "memory": (memory.measure, ["redis-server"]),
     "idle": (idle.measure, []),

@@ -8,7 +8,7 @@ from builds import CURRENT
 from processes import TIMEOUT_SECONDS, Processes, cpu_seconds, free_ports, read_statistics, wait_until_ready
 from rounds import progress
 
-CONNECTION_THREAD = "pinyon peer"
+CONNECTION_THREAD = "pinyon peer io"
 SAMPLES_PER_ROUND = 10
 
 

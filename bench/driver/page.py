@@ -11,6 +11,7 @@ import charts
 import clients
 import command
 import failover
+import isolation
 import join
 import page_update
 import proxy
@@ -324,6 +325,21 @@ def render_memory(page, data):
     page.comparisons("Memory", [compare(label, data["servers"], field, size) for field, label in labels.items()])
 
 
+def render_isolation(page, data):
+    page.prose(f"""
+        A Python client sends {isolation.REQUESTS_PER_SECOND:,} requests per second on schedule to {isolation.NODES}
+        nodes, half `GET` and half `SET`. Another client repeats a slow command on other keys. That command takes a core
+        from this machine, so the ratio compares the p99 latency with that beside a busy process.""")
+    reference = per_round(data["latency"][isolation.BUSY_PROCESS], "p99")
+    page.table(["Beside", "p99", "Ratio", "Slowest", "Errors"], [
+        [name, figure(samples, "p99"),
+         spread([ours / theirs for ours, theirs in zip(per_round(samples, "p99"), reference)], number),
+         figure(samples, "max"), whole(sum(sample["errors"] for sample in samples))]
+        for name, samples in data["latency"].items()])
+    (few, many), (few_threads, many_threads) = isolation.CLIENT_COUNTS, data["threads"]
+    page.prose(f"A server has {few_threads} threads with {few} active .NET clients, and {many_threads} with {many}.")
+
+
 def render_idle(page, data):
     samples = data["samples"]
     page.prose(f"""
@@ -456,6 +472,7 @@ SECTIONS = {
     "proxy": ("Three nodes and Redis behind a proxy", render_proxy),
     "collections": ("Collections and scripts", render_collections),
     "scripts": ("Scripts that compete", render_scripts),
+    "isolation": ("Beside slow commands", render_isolation),
     "redis": ("IDistributedCache and Redis", render_redis),
     "memory": ("Memory", render_memory),
     "idle": ("An idle cluster", render_idle),

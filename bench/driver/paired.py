@@ -2,12 +2,16 @@
 
 import json
 import statistics
+from contextlib import ExitStack
 
 import environment
+import resp_collections
 import speed
 from builds import CURRENT
 from markup import duration, table
 from processes import Processes
+from resp import CONNECTIONS
+from resp_servers import start_pinyon
 from rounds import interleave, median, progress
 
 # Two processes of the same program differ by several percent, because the JIT compiler and the memory layout vary.
@@ -59,6 +63,16 @@ def measure(plan, builds):
         for case, workload in (("HybridCache hit", "hybrid-string"), ("local get", "local-get")):
             subjects = {name: caller.in_process(workload) for name, (caller, _) in pairs.items()}
             yield run(case, subjects, warmup=4, seconds=0.6, turns=20)
+
+    name, prepare, commands = next(case for case in resp_collections.pipelined_cases() if case[0] == "HSET")
+    for case, count in ((f"pipelined {name}", 1), (f"pipelined {name}, three nodes", 3)):
+        with Processes() as processes, ExitStack() as stack:
+            subjects = {}
+            for build_name, build in builds.items():
+                server = start_pinyon(processes, count, build=build)
+                sockets = [stack.enter_context(server.connect()) for _ in range(CONNECTIONS)]
+                subjects[build_name] = resp_collections.repeat(server, sockets, prepare, commands)
+            yield run(case, subjects, warmup=6 * count, seconds=1)
 
     for case, workload in (("store get", "store-get"), ("store insert with eviction", "store-insert")):
         with Processes() as processes:

@@ -49,6 +49,7 @@ internal sealed class PeerServer : IAsyncDisposable
         _context.OnClientRefused =
             () => node.Api.Health.Refusals.OnDotnetClientRefused(_options.MaxClients, dependsOnOpenFiles);
         _context.ClientLoads = node.Reporter.ClientLoads;
+        node.Api.Health.Threads.Watch(_options.Threads());
         node.Context.ForeignNodes = _options.Verifier.ForeignNodes;
     }
 

@@ -8,7 +8,7 @@ namespace Pinyon.Peering;
 /// </summary>
 /// <remarks>
 /// Gossip and probes use this class. The long-lived connections for requests do not: each of them connects
-/// synchronously on its own thread.
+/// synchronously on a temporary thread.
 /// </remarks>
 internal static class PeerSocket
 {

@@ -25,9 +25,6 @@ internal sealed class PeerTransport : IPeerTransport, IMemberProbe, IMemberIntro
 
     private readonly PeeringOptions _options;
     private readonly PeerConnectionOptions _connectionOptions;
-    // Give the watchdog the system clock, even if the options have another clock. The watchdog measures how long real
-    // threads are blocked, which requires real time.
-    private readonly ReadLoopWatchdog _watchdog = new(TimeProvider.System);
     private readonly ConcurrentDictionary<Peer, bool> _peers = [];
     private readonly GossipTransport _gossip;
 
@@ -45,8 +42,7 @@ internal sealed class PeerTransport : IPeerTransport, IMemberProbe, IMemberIntro
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(options.MaxInFlightBytes, nameof(options));
 
         var memory = new MemoryBudget(options.MemoryPlan.RequestBytes);
-        Budgets = new MessageBudgets(
-            options.MaxInFlightBytes, options.TimeProvider, memory, _watchdog.Schedule, _watchdog.ScheduleHandler);
+        Budgets = new MessageBudgets(options.MaxInFlightBytes, options.TimeProvider, memory);
         _options = options;
         _gossip = new GossipTransport(options, FindPeer);
         _connectionOptions = new PeerConnectionOptions
@@ -58,6 +54,7 @@ internal sealed class PeerTransport : IPeerTransport, IMemberProbe, IMemberIntro
             Tunnel = options.Tunnel,
             Verifier = options.Verifier,
             CoalescesRequests = options.CoalescesRequests,
+            Threads = options.Threads,
             Time = options.TimeProvider,
         };
     }
@@ -97,7 +94,6 @@ internal sealed class PeerTransport : IPeerTransport, IMemberProbe, IMemberIntro
     public void Dispose()
     {
         foreach (Peer peer in _peers.Keys) peer.Dispose();
-        _watchdog.Dispose();
     }
 
     /// <inheritdoc/>
@@ -118,7 +114,7 @@ internal sealed class PeerTransport : IPeerTransport, IMemberProbe, IMemberIntro
     IPeer IPeerTransport.Connect(Member member, IPeerObserver? observer)
     {
         Action<OutboundConnection> startConnection = connection =>
-            new OutboundConnectionDriver(connection, member, _connectionOptions, _watchdog).Start();
+            new OutboundConnectionDriver(connection, member, _connectionOptions).Start();
         var peer = new Peer(
             member,
             _connectionOptions,

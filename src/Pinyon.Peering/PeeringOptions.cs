@@ -78,6 +78,9 @@ internal sealed record PeeringOptions
     /// </summary>
     public bool CoalescesRequests { get; init; }
 
+    /// <summary>Returns the threads that serve the connections. They start when they are first needed.</summary>
+    public Func<IoThreadGroup> Threads { get; init; } = static () => IoThreadGroup.Peers;
+
     /// <summary>The clock for request deadlines and timeouts. Defaults to the system clock.</summary>
     public TimeProvider TimeProvider { get; init; } = TimeProvider.System;
 

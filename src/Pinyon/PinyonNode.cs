@@ -109,6 +109,7 @@ public sealed class PinyonNode : IAsyncDisposable, IDisposable
                 HasLocalCache = options.HasLocalCache,
                 DescribeOption = options.DescribeOption,
             };
+            _components.Add(Context.Workers);
             var unixClock = new UnixClock(Context.EntryTime!, options.TimeProvider);
             SnapshotProcedures.Register(Context.Procedures, unixClock);
             LoaderAuditor.Register(Context.Procedures);

@@ -14,7 +14,7 @@ internal static class ProductCode
     private const string Usings = """
         global using System; global using System.Collections.Generic; global using System.IO; global using System.Linq;
         global using System.Net.Http; global using System.Threading; global using System.Threading.Tasks;
-        global using Pinyon.Advanced; global using Pinyon.Batching;
+        global using Pinyon.Advanced; global using Pinyon.Batching; global using Pinyon.Scheduling;
         global using Pinyon.Membership; global using Pinyon.Monitoring; global using Pinyon.Primitives;
         """;
 
@@ -28,7 +28,7 @@ internal static class ProductCode
 
     /// <summary>Lets the global usings resolve in projects that do not reference the core library.</summary>
     private const string Namespaces = """
-        namespace Pinyon.Advanced { } namespace Pinyon.Batching { }
+        namespace Pinyon.Advanced { } namespace Pinyon.Batching { } namespace Pinyon.Scheduling { }
         namespace Pinyon.Membership { } namespace Pinyon.Monitoring { } namespace Pinyon.Primitives { }
         """;
 

@@ -39,8 +39,8 @@ internal sealed class FrameWriter(Action<Exception> onError, TimeProvider time) 
     /// <summary>The length of a data frame. It shares one socket write with the small frames before it.</summary>
     public const int MaxDataBytes = MaxWriteBytes - FrameBuffer.FirstBlockSize;
 
-    /// <summary>The number of writes after which a caller leaves the transfers to <see cref="StartThread"/>.</summary>
-    private const int MaxWritesPerCaller = 32;
+    /// <summary>The number of writes after which a caller leaves the transfers to <see cref="IoThread"/>.</summary>
+    private const int MaxWritesPerCaller = 8;
 
     /// <summary>
     /// The maximum number of frames that the writer delays in order to combine them into one socket write. Larger
@@ -56,7 +56,6 @@ internal sealed class FrameWriter(Action<Exception> onError, TimeProvider time) 
     private FrameBuffer _queued = new();
     private FrameBuffer _sending = new();
     private Stream? _stream;
-    private int _coalescingThreadId;
     private int _coalescedFrames;
     private bool _isFlushQueued;
 
@@ -70,10 +69,8 @@ internal sealed class FrameWriter(Action<Exception> onError, TimeProvider time) 
     /// </summary>
     public Func<IThreadPoolWorkItem, bool>? TryQueueFlush { get; init; }
 
-    /// <summary>
-    /// Runs its first argument on another thread, and its second if that throws. Null if there are no threads.
-    /// </summary>
-    public Action<Action, Action<Exception>>? StartThread { get; set; }
+    /// <summary>The connection's thread, or null in virtual time.</summary>
+    public IoThread? IoThread { get; set; }
 
     /// <summary>Called when <see cref="BufferedBytes"/> has decreased.</summary>
     public Action? OnSent { get; init; }
@@ -224,33 +221,11 @@ internal sealed class FrameWriter(Action<Exception> onError, TimeProvider time) 
     {
         lock (_lock)
         {
-            _coalescingThreadId = 0;
             if (_isSending) return;
             _isSending = true;
         }
 
         _ = SendAsync();
-    }
-
-    /// <summary>
-    /// Delays the frames that the current thread adds from now on, so that they are sent in one socket write. The write
-    /// happens in a task that this method queues on <paramref name="scheduler"/>.
-    /// </summary>
-    /// <param name="scheduler">
-    /// The current thread's scheduler. If this thread blocks, another of the scheduler's threads sends the frames.
-    /// </param>
-    public void CoalesceUntilNextTask(TaskScheduler scheduler)
-    {
-        lock (_lock)
-        {
-            if (_isSending || _coalescingThreadId != 0) return;
-            _coalescingThreadId = Environment.CurrentManagedThreadId;
-        }
-
-        // Queue the flush on the scheduler. HideScheduler keeps the continuations of the socket write from being queued
-        // on that scheduler too.
-        new Task(static writer => ((FrameWriter)writer!).Flush(), this, TaskCreationOptions.HideScheduler)
-            .Start(scheduler);
     }
 
     /// <summary>Sends the requests that were delayed because of <see cref="TryQueueFlush"/>.</summary>
@@ -274,7 +249,6 @@ internal sealed class FrameWriter(Action<Exception> onError, TimeProvider time) 
     {
         if (++_coalescedFrames >= MaxCoalescedFrames) return false;
         if (WriteCoalescer.TryDeferFlush(this)) return true;
-        if (Environment.CurrentManagedThreadId == _coalescingThreadId) return true;
         if (type is not FrameType.Request || TryQueueFlush is null) return false;
 
         _isFlushQueued = _isFlushQueued || TryQueueFlush(this);
@@ -303,8 +277,8 @@ internal sealed class FrameWriter(Action<Exception> onError, TimeProvider time) 
 
                 // Credit can keep arriving for seconds, and the caller has work of its own.
                 bool isLongTransfer = ++writes >= MaxWritesPerCaller && _flow.CanSend;
-                if (!isLongTransfer || StartThread is null) continue;
-                StartThread(() => _ = SendAsync(), onError);
+                if (!isLongTransfer || IoThread is null) continue;
+                IoThread.Post(static writer => _ = ((FrameWriter)writer!).SendAsync(), this);
                 return;
             }
         }

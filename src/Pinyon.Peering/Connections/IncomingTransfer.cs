@@ -5,7 +5,7 @@ using Pinyon.Peering.Transfers;
 namespace Pinyon.Peering.Connections;
 
 /// <summary>
-/// A large message that is being received, as a stream over its body. The connection's reading thread adds bytes, and
+/// A large message that is being received, as a stream over its body. The connection's I/O thread adds bytes, and
 /// one consumer reads them. Reading grants the sender more credit.
 /// </summary>
 internal sealed class IncomingTransfer : ValueStream
@@ -68,12 +68,6 @@ internal sealed class IncomingTransfer : ValueStream
 
     public TransferStart Start { get; }
 
-    /// <inheritdoc cref="ICompletion.IsBlocking"/>
-    public bool IsBlocking { get; set; }
-
-    /// <summary>Whether the consumer is a request handler, which needs a <see cref="CompletionGate"/>.</summary>
-    public bool IsReadByHandler { get; set; }
-
     /// <summary>Called once if the transfer ends before its whole body has arrived.</summary>
     public Action? OnAborted { get; set; }
 
@@ -126,7 +120,7 @@ internal sealed class IncomingTransfer : ValueStream
     }
 
     /// <summary>Adds the bytes of a data frame. Returns false if they exceed the sender's credit.</summary>
-    public bool TryAppend(ReadOnlySpan<byte> data, Action<ICompletion> complete)
+    public bool TryAppend(ReadOnlySpan<byte> data)
     {
         Waiter? waiter;
         lock (_lock)
@@ -139,7 +133,7 @@ internal sealed class IncomingTransfer : ValueStream
             _waiter = null;
         }
 
-        if (waiter.Gate?.TryHold(waiter) is not true) complete(waiter);
+        waiter.TrySetResult();
         return true;
     }
 
@@ -161,7 +155,7 @@ internal sealed class IncomingTransfer : ValueStream
         ReturnEarlyCredit();
         if (!IsComplete) OnAborted?.Invoke();
         _ended.Cancel();
-        waiter?.Complete();
+        waiter?.TrySetResult();
     }
 
     protected override async ValueTask<int> ReadNextAsync(Memory<byte> destination, CancellationToken cancellationToken)
@@ -251,7 +245,7 @@ internal sealed class IncomingTransfer : ValueStream
         {
             if (_failure is not null) throw _failure;
             if (_flow.BufferedBytes >= bytes) return;
-            _waiter = waiter = new Waiter(bytes, IsBlocking, IsReadByHandler ? CompletionGate.Current : null);
+            _waiter = waiter = new Waiter(bytes);
         }
 
         int expectedBytes = 0;
@@ -278,18 +272,8 @@ internal sealed class IncomingTransfer : ValueStream
 
     private void ReturnEarlyCredit() => _connection.ReturnEarlyCredit(Interlocked.Exchange(ref _earlyBytes, 0));
 
-    private sealed class Waiter(int bytes, bool isBlocking, CompletionGate? gate) : TaskCompletionSource, ICompletion
+    private sealed class Waiter(int bytes) : TaskCompletionSource
     {
         public int Bytes => bytes;
-
-        public bool IsBlocking => isBlocking;
-
-        public CompletionGate? Gate => gate;
-
-        public void Complete()
-        {
-            if (gate is null) TrySetResult();
-            else CompletionGate.RunHandler(() => TrySetResult());
-        }
     }
 }

@@ -26,7 +26,7 @@ internal sealed class Multiplexer(FrameWriter writer, int windowBytes, TimeProvi
     private readonly ReceiveFlowControl _window = new(long.MaxValue, earlyBytes: 0);
     private bool _isWindowOpen;
     private long _lastDataPongAt;
-    private volatile PongWaiters? _pongWaiters;
+    private volatile List<TaskCompletionSource>? _pongWaiters;
     private PeerException? _closeException;
 
     public FrameWriter Writer => writer;
@@ -48,12 +48,11 @@ internal sealed class Multiplexer(FrameWriter writer, int windowBytes, TimeProvi
     /// <summary>The bytes of unsent frames, and of transfers that wait for the message budget.</summary>
     public long BufferedBytes => writer.BufferedBytes + _window.BufferedBytes;
 
-    /// <summary>Handles one frame on the connection's reading thread.</summary>
+    /// <summary>Handles one frame on the connection's I/O thread.</summary>
     /// <param name="frame">The frame's header.</param>
     /// <param name="message">The frame's content, which is valid only during the call.</param>
-    /// <param name="complete">Runs or queues the code that has waited for the frame.</param>
     /// <returns>False if the frame violates flow control, so that the connection must be closed.</returns>
-    public bool Dispatch(FrameHeader frame, ReadOnlyMemory<byte> message, Action<ICompletion> complete)
+    public bool Dispatch(FrameHeader frame, ReadOnlyMemory<byte> message)
     {
         uint id = frame.RequestId;
         switch (frame.Type)
@@ -68,7 +67,7 @@ internal sealed class Multiplexer(FrameWriter writer, int windowBytes, TimeProvi
                 return TryStartTransfer(frame, message.Span);
             case FrameType.Data:
                 SendPongIfDue();
-                return FindTransfer(id)?.TryAppend(message.Span, complete) ?? true;
+                return FindTransfer(id)?.TryAppend(message.Span) ?? true;
             case FrameType.Credit:
                 if (!BinaryPrimitives.TryReadUInt32LittleEndian(message.Span, out uint credit)) return false;
                 writer.AddCredit(id, credit);
@@ -77,10 +76,10 @@ internal sealed class Multiplexer(FrameWriter writer, int windowBytes, TimeProvi
                 writer.Add(id, FrameType.Pong);
                 return true;
             case FrameType.Pong:
-                if (id == BarrierPingId && TakePongWaiters() is { } waiters) complete(waiters);
+                if (id == BarrierPingId) TakePongWaiters()?.ForEach(static waiter => waiter.SetResult());
                 return true;
             case > FrameType.Pong:
-                Requester?.OnResponse(frame, message, complete);
+                Requester?.OnResponse(frame, message);
                 return true;
             default:
                 RejectUnsupported(frame);
@@ -205,23 +204,18 @@ internal sealed class Multiplexer(FrameWriter writer, int windowBytes, TimeProvi
     private void RejectUnsupported(FrameHeader frame) => Reject(
         frame.RequestId, RejectionCode.Unsupported, $"A frame of type {(byte)frame.Type} is unsupported or malformed.");
 
-    private PongWaiters? TakePongWaiters()
+    private List<TaskCompletionSource>? TakePongWaiters()
     {
         lock (_lock)
         {
-            PongWaiters? waiters = _pongWaiters;
+            List<TaskCompletionSource>? waiters = _pongWaiters;
             _pongWaiters = null;
             return waiters;
         }
     }
-
-    private sealed class PongWaiters : List<TaskCompletionSource>, ICompletion
-    {
-        public void Complete() => ForEach(static waiter => waiter.SetResult());
-    }
 }
 
-/// <summary>Answers the requests that arrive on one peer connection. Only its reading thread calls it.</summary>
+/// <summary>Answers the requests that arrive on one peer connection. Only its I/O thread calls it.</summary>
 internal interface IResponder
 {
     /// <summary>Starts a request. The memory of <paramref name="message"/> is valid only during the call.</summary>

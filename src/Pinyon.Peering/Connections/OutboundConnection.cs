@@ -13,9 +13,8 @@ namespace Pinyon.Peering.Connections;
 /// </summary>
 /// <remarks>
 /// This class writes to a stream but never reads from it. A driver receives bytes into <see cref="ReceiveBuffer"/> and
-/// calls <see cref="Receive"/>. The driver is a dedicated thread
-/// (<see cref="Peering.Connections.Sockets.OutboundConnectionDriver"/>) in production, and a loop in virtual time in
-/// tests.
+/// calls <see cref="Receive"/>. The driver is <see cref="Peering.Connections.Sockets.OutboundConnectionDriver"/> in
+/// production, and a loop in virtual time in tests.
 /// </remarks>
 internal sealed class OutboundConnection
 {
@@ -119,44 +118,12 @@ internal sealed class OutboundConnection
     /// Processes the bytes that have just been read from the socket into <see cref="ReceiveBuffer"/>.
     /// </summary>
     /// <param name="count">The number of bytes. Zero means that the member has closed the connection.</param>
-    /// <param name="complete">Runs or queues the code of each caller whose reply has arrived.</param>
-    public void Receive(int count, Action<ICompletion> complete)
+    /// <returns>False if the connection has closed.</returns>
+    public bool Receive(int count)
     {
-        if (count == 0)
-        {
-            Close(PeerFailure.Unreachable, "it has closed the connection");
-            return;
-        }
-
-        _keepAlive.OnDataReceived();
-        _reader.Advance(count);
-        if (Version == 0 && !TryCompleteHandshake()) return;
-
-        FrameReadStatus read;
-        while ((read = _reader.Read(out FrameHeader frame, out ReadOnlyMemory<byte> message))
-            is FrameReadStatus.Complete)
-        {
-            if (frame.Type is FrameType.Watermarks)
-            {
-                ReceiveWatermarks(message);
-            }
-            else if (frame.Type is FrameType.Groups)
-            {
-                ReceiveGroups(message);
-            }
-            else if (!Multiplexer.Dispatch(frame, message, complete))
-            {
-                Close(PeerFailure.InvalidMessage, "it has violated flow control");
-                return;
-            }
-        }
-
-        // Requests stop at half of this size, so the rest are answers to the member's own frames.
-        if (Writer.QueuedBytes > 2 * Requester.MaxQueuedBytes) Close(PeerFailure.Unreachable, "it does not read");
-        if (read is FrameReadStatus.Invalid)
-        {
-            Close(PeerFailure.InvalidMessage, "it sent a frame that exceeds the maximum size");
-        }
+        if (count == 0) Close(PeerFailure.Unreachable, "it has closed the connection");
+        else ProcessReceived(count);
+        return !IsClosed;
     }
 
     /// <summary>
@@ -177,6 +144,39 @@ internal sealed class OutboundConnection
             Volatile.Read(ref _stream)?.Dispose();
             if (Version > 0) _observer?.OnDisconnected();
             Multiplexer.Close(exception);
+        }
+    }
+
+    private void ProcessReceived(int count)
+    {
+        _keepAlive.OnDataReceived();
+        _reader.Advance(count);
+        if (Version == 0 && !TryCompleteHandshake()) return;
+
+        FrameReadStatus read;
+        while ((read = _reader.Read(out FrameHeader frame, out ReadOnlyMemory<byte> message))
+            is FrameReadStatus.Complete)
+        {
+            if (frame.Type is FrameType.Watermarks)
+            {
+                ReceiveWatermarks(message);
+            }
+            else if (frame.Type is FrameType.Groups)
+            {
+                ReceiveGroups(message);
+            }
+            else if (!Multiplexer.Dispatch(frame, message))
+            {
+                Close(PeerFailure.InvalidMessage, "it has violated flow control");
+                return;
+            }
+        }
+
+        // Requests stop at half of this size, so the rest are answers to the member's own frames.
+        if (Writer.QueuedBytes > 2 * Requester.MaxQueuedBytes) Close(PeerFailure.Unreachable, "it does not read");
+        if (read is FrameReadStatus.Invalid)
+        {
+            Close(PeerFailure.InvalidMessage, "it sent a frame that exceeds the maximum size");
         }
     }
 

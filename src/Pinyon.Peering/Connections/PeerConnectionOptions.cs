@@ -29,6 +29,9 @@ internal sealed record PeerConnectionOptions
     /// <inheritdoc cref="PeeringOptions.CoalescesRequests"/>
     public bool CoalescesRequests { get; init; }
 
+    /// <inheritdoc cref="PeeringOptions.Threads"/>
+    public Func<IoThreadGroup> Threads { get; init; } = static () => IoThreadGroup.Peers;
+
     /// <summary>The clock for request deadlines and keep-alive timers.</summary>
     public TimeProvider Time { get; init; } = TimeProvider.System;
 }

@@ -7,12 +7,14 @@ namespace Pinyon.Peering.Connections;
 /// The awaitable state of a request that is waiting for its reply on a peer connection. Instances are pooled, and are
 /// reused after the caller has retrieved the result.
 /// </summary>
-internal sealed class PendingRequest(PendingRequests owner) : IValueTaskSource<PeerReply>, ICompletion
+/// <remarks>
+/// The caller never resumes on the stack of the thread that has read the reply. It resumes on its own synchronization
+/// context, such as an <see cref="IoThread"/>, or else on the thread pool.
+/// </remarks>
+internal sealed class PendingRequest(PendingRequests owner) : IValueTaskSource<PeerReply>
 {
-    private ManualResetValueTaskSourceCore<PeerReply> _core;
+    private ManualResetValueTaskSourceCore<PeerReply> _core = new() { RunContinuationsAsynchronously = true };
     private CancellationTokenRegistration _cancellationRegistration;
-    private PeerReply? _reply;
-    private Exception? _exception;
 
     /// <summary>The request ID, which the reply repeats so that it can be matched to this request.</summary>
     public uint Id { get; set; }
@@ -25,48 +27,32 @@ internal sealed class PendingRequest(PendingRequests owner) : IValueTaskSource<P
 
     public ValueTask<PeerReply> ReplyTask => new(this, _core.Version);
 
-    /// <inheritdoc/>
-    public bool IsBlocking { get; set; }
-
-    /// <summary>The gate that the reply must pass, if the handler of another request has sent this one.</summary>
-    public CompletionGate? Gate { get; set; }
-
     /// <summary>Cancels the request when <paramref name="cancellationToken"/> is cancelled.</summary>
     public void RegisterCancellation(CancellationToken cancellationToken) =>
         _cancellationRegistration = cancellationToken.UnsafeRegister(
             static (request, token) => ((PendingRequest)request!).OnCancelled(token), this);
 
-    /// <summary>
-    /// Stores the reply or the exception without resuming the caller. <see cref="Complete"/> delivers it later.
-    /// </summary>
-    public void SetOutcome(PeerReply? reply, Exception? exception)
+    /// <summary>Completes the request with the member's response.</summary>
+    /// <param name="reply">The reply, which is ignored if there is an exception.</param>
+    /// <param name="exception">The rejection, or the reason why the reply is invalid.</param>
+    public void Complete(PeerReply? reply, Exception? exception)
     {
-        _reply = reply;
-        _exception = exception;
-    }
-
-    /// <summary>
-    /// Completes the request with the stored outcome, and runs the caller's continuation on the current thread.
-    /// </summary>
-    public void Complete()
-    {
-        if (_exception is null)
+        if (exception is null)
         {
-            owner.Observer?.OnReply(_reply!);
-            _core.SetResult(_reply!);
+            owner.Observer?.OnReply(reply!);
+            _core.SetResult(reply!);
         }
         else
         {
-            Fail(_exception);
+            Fail(exception);
         }
     }
 
-    /// <summary>Fails the request with an exception, and queues the caller's continuation to the thread pool.</summary>
-    public void FailOnThreadPool(Exception exception)
+    /// <summary>Fails a request that has got no response.</summary>
+    public void Abandon(Exception exception)
     {
-        bool isCancelledLoad = exception is OperationCanceledException && Request!.Operation.WaitsForLoads();
-        owner.OnAbandoned?.Invoke(Id, isCancelledLoad);
-        _core.RunContinuationsAsynchronously = true;
+        bool isCancelled = exception is OperationCanceledException && Request!.Operation.IsCancellable();
+        owner.OnAbandoned?.Invoke(Id, isCancelled);
         Fail(exception);
     }
 
@@ -82,11 +68,8 @@ internal sealed class PendingRequest(PendingRequests owner) : IValueTaskSource<P
             // running cancellation callback, which could otherwise cancel the next request that reuses this instance.
             _cancellationRegistration.Dispose();
             _cancellationRegistration = default;
-            _reply = null;
-            _exception = null;
             Request = null;
             _core.Reset();
-            _core.RunContinuationsAsynchronously = false;
             owner.ReturnToPool(this);
         }
     }

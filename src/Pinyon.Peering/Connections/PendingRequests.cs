@@ -42,7 +42,7 @@ internal sealed class PendingRequests(
 
     /// <summary>
     /// Called when a request fails without a response. The arguments are the request's ID, and whether its caller has
-    /// cancelled it while it waited for a load.
+    /// cancelled it, and the member can stop its work.
     /// </summary>
     public Action<uint, bool>? OnAbandoned { get; init; }
 
@@ -91,13 +91,13 @@ internal sealed class PendingRequests(
     }
 
     /// <summary>Describes the pending request with the given ID, or returns null if it has completed.</summary>
-    public (PeerRequest Request, TimeSpan Remaining, bool IsBlocking)? Find(uint id)
+    public (PeerRequest Request, TimeSpan Remaining)? Find(uint id)
     {
         lock (_lock)
         {
             if (!_pending.TryGetValue(id, out PendingRequest? pending)) return null;
             TimeSpan remaining = time.GetElapsedTime(time.GetTimestamp(), pending.DueTimestamp);
-            return (pending.Request!, remaining > TimeSpan.Zero ? remaining : TimeSpan.Zero, pending.IsBlocking);
+            return (pending.Request!, remaining > TimeSpan.Zero ? remaining : TimeSpan.Zero);
         }
     }
 
@@ -114,7 +114,7 @@ internal sealed class PendingRequests(
     }
 
     /// <summary>Removes and fails the request with the given ID, unless it has already completed.</summary>
-    public void TryFail(uint id, Exception exception) => Remove(id)?.FailOnThreadPool(exception);
+    public void TryFail(uint id, Exception exception) => Remove(id)?.Abandon(exception);
 
     /// <summary>Fails all pending requests with the given exception, and rejects further requests.</summary>
     public void Close(Exception exception)
@@ -130,7 +130,7 @@ internal sealed class PendingRequests(
 
         foreach (PendingRequest pending in remaining)
         {
-            pending.FailOnThreadPool(exception);
+            pending.Abandon(exception);
         }
     }
 
@@ -190,6 +190,6 @@ internal sealed class PendingRequests(
                 next == long.MaxValue ? next : Math.Max(next, now + ToTimestampTicks(SweepInterval)), now);
         }
 
-        overdue.ForEach(pending => pending.FailOnThreadPool(createTimeoutException()));
+        overdue.ForEach(pending => pending.Abandon(createTimeoutException()));
     }
 }

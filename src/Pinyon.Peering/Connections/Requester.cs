@@ -63,8 +63,6 @@ internal sealed class Requester
                 $"{PendingRequests.MaxCount} requests, or {MaxQueuedBytes >> 20} MB, are already queued"));
         }
 
-        bool isBlocking = pending.IsBlocking = SynchronizationContext.Current is BlockingCall;
-        pending.Gate = request.Operation.IsUrgent() && !isBlocking ? CompletionGate.Current : null;
         pending.RegisterCancellation(cancellationToken);
         bool isSmall = MayFitInFrame(request)
             && _writer.TryAdd(pending.Id, FrameType.Request, request, RequestCodec.Write, FrameHeader.MaxSmallLength);
@@ -73,41 +71,39 @@ internal sealed class Requester
         // If the caller is synchronous, send the queued frames now. The writer may have delayed them to batch them with
         // this thread's later frames, but this thread is about to block until the reply arrives. Also send pings and
         // lease renewals now, because a delay could make a healthy member appear to be down.
+        bool isBlocking = SynchronizationContext.Current is BlockingCall;
         if (isBlocking || request.Operation is PeerOperation.RenewReadLease) _writer.Flush();
         return reply;
     }
 
-    /// <summary>Handles a reply or a rejection. <paramref name="complete"/> resumes the request's caller.</summary>
-    public void OnResponse(FrameHeader frame, ReadOnlyMemory<byte> message, Action<ICompletion> complete)
+    /// <summary>Completes a request with its reply or its rejection.</summary>
+    public void OnResponse(FrameHeader frame, ReadOnlyMemory<byte> message)
     {
         PendingRequest? pending = _pending.Remove(frame.RequestId);
         if (frame.Type is not FrameType.Reply)
         {
             PeerException rejection = CreateRejectionException(frame, message.Span);
             _connection.FindTransfer(frame.RequestId)?.Abort(rejection);
-            pending?.SetOutcome(null, rejection);
+            pending?.Complete(reply: null, rejection);
         }
         else if (pending is not null)
         {
             // Copy the message, because the decoded results are slices of it and the receive buffer is reused.
             ProtocolError error = ReplyCodec.Read(message.ToArray(), out PeerReply? reply);
-            pending.SetOutcome(reply, Validate(pending.Request!, reply, error));
+            pending.Complete(reply, Validate(pending.Request!, reply, error));
         }
-
-        if (pending is not null && pending.Gate?.TryHold(pending) is not true) complete(pending);
     }
 
     /// <summary>Starts receiving a large reply, and takes ownership of its transfer.</summary>
     public void OnLargeReply(IncomingTransfer transfer)
     {
         transfer.OnAborted = () => _writer.Add(transfer.Id, FrameType.Cancel);
-        if (_pending.Find(transfer.Id) is not var (request, remaining, isBlocking))
+        if (_pending.Find(transfer.Id) is not var (request, remaining))
         {
             transfer.Dispose();
             return;
         }
 
-        transfer.IsBlocking = isBlocking;
         _ = DownloadAsync(transfer, request, Deadline.GetQueueTimeout(remaining));
     }
 
@@ -182,8 +178,7 @@ internal sealed class Requester
             PeerException? invalid = Validate(request, reply, error);
             PendingRequest? pending = _pending.Remove(transfer.Id);
             if (pending is null || invalid is not null) await transfer.DisposeAsync();
-            pending?.SetOutcome(reply, invalid);
-            pending?.Complete();
+            pending?.Complete(reply, invalid);
         }
         catch (Exception error)
         {
@@ -219,10 +214,10 @@ internal sealed class Requester
     }
 
     // Frees the memory of a request that was cancelled or has timed out, on both sides.
-    private void OnAbandoned(uint requestId, bool isCancelledLoad)
+    private void OnAbandoned(uint requestId, bool isCancelled)
     {
         _connection.FindTransfer(requestId)?.Dispose();
-        if (isCancelledLoad) _writer.Add(requestId, FrameType.Cancel);
+        if (isCancelled) _writer.Add(requestId, FrameType.Cancel);
     }
 
     private PeerException? Validate(PeerRequest request, PeerReply? reply, ProtocolError error)

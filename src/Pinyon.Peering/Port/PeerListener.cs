@@ -6,14 +6,14 @@ using Pinyon.Peering.Identity;
 
 namespace Pinyon.Peering.Port;
 
-/// <summary>Accepts connections on the peer port, authenticates them and starts their reading threads.</summary>
+/// <summary>Accepts connections on the peer port, authenticates them and passes them to I/O threads.</summary>
 /// <remarks>
 /// <para>
 /// One dedicated thread accepts connections and drives their handshakes, including TLS, until the protocol is known.
 /// The thread never blocks on a single connection, so silent clients do not delay others.
 /// </para>
 /// <para>
-/// Any failure on a connection, even running out of threads or file descriptors, closes only that connection.
+/// Any failure on a connection, even running out of file descriptors, closes only that connection.
 /// </para>
 /// </remarks>
 internal sealed class PeerListener : IAsyncDisposable
@@ -24,20 +24,10 @@ internal sealed class PeerListener : IAsyncDisposable
     /// </summary>
     private const int MaxAcceptBatch = 100;
 
-    /// <summary>
-    /// The maximum number of attempts to start the reading thread of a member's connection. Before each retry, the
-    /// listener closes a non-member's connection to free a thread. Several attempts may be needed, because other code
-    /// can take the freed thread first.
-    /// </summary>
-    private const int MaxThreadStartAttempts = 5;
-
     /// <summary>How often the timeouts of unfinished handshakes are checked.</summary>
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(100);
 
-    /// <summary>
-    /// The longest wait for a connection while no handshake is unfinished, and the interval between checks for blocked
-    /// reading threads. Two checks must fit well within the timeout of a ping.
-    /// </summary>
+    /// <summary>The longest wait for a connection while no handshake is unfinished.</summary>
     private static readonly TimeSpan IdlePollInterval = TimeSpan.FromMilliseconds(250);
 
     /// <summary>
@@ -55,7 +45,6 @@ internal sealed class PeerListener : IAsyncDisposable
     // handshake. Above the limit, the oldest connection is closed. Members finish their handshake in milliseconds, so
     // the oldest unfinished handshake is unlikely to be a member's.
     private readonly int _maxConnections;
-    private readonly Func<EndPoint?, bool> _isMember;
     private readonly PeerPortContext _context;
     private readonly PeeringOptions _options;
     private readonly Socket _listenSocket;
@@ -63,7 +52,6 @@ internal sealed class PeerListener : IAsyncDisposable
     private readonly PeerPortLimiter<InboundConnectionDriver> _peerConnections;
     private readonly TaskCompletionSource _closed = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly ManualResetEventSlim _closing = new();
-    private long _threadsCheckedAt;
 
     /// <summary>Starts listening and starts the thread that accepts connections.</summary>
     /// <param name="endpoint">The address to listen on.</param>
@@ -80,7 +68,6 @@ internal sealed class PeerListener : IAsyncDisposable
         _context = context;
         _options = options;
         _maxConnections = options.MaxConnections;
-        _isMember = isMember;
         _peerConnections = new PeerPortLimiter<InboundConnectionDriver>(
             _maxConnections,
             connection => connection.HasClientRole || isMember(connection.RemoteEndPoint),
@@ -95,12 +82,6 @@ internal sealed class PeerListener : IAsyncDisposable
 
     /// <summary>The number of accepted connections whose handshake has not finished.</summary>
     public int PendingConnectionCount => _pending.Count;
-
-    /// <summary>
-    /// The function that starts a peer connection's reading thread. It throws if the system cannot create another
-    /// thread.
-    /// </summary>
-    public Action<Action, Action<Exception>> StartThread { get; init; } = ConnectionThread.Start;
 
     /// <summary>Opens a listening socket. The IPv6 wildcard address accepts IPv4 connections too.</summary>
     /// <exception cref="SocketException">The address is in use, or not available to this process.</exception>
@@ -150,7 +131,6 @@ internal sealed class PeerListener : IAsyncDisposable
             try
             {
                 PollSockets();
-                ReplaceBlockedThreads();
                 if (_pending.Count > MaxAcceptBatch) _closing.Wait(OverloadPause);
             }
             catch (Exception exception)
@@ -167,13 +147,6 @@ internal sealed class PeerListener : IAsyncDisposable
 
         foreach (PendingConnection pending in _pending.Values) pending.Dispose();
         _closed.TrySetResult();
-    }
-
-    private void ReplaceBlockedThreads()
-    {
-        if (_context.Time.GetElapsedTime(_threadsCheckedAt) < PollInterval) return;
-        _threadsCheckedAt = _context.Time.GetTimestamp();
-        foreach (InboundConnectionDriver connection in _peerConnections.ToArray()) connection.ReplaceThreadIfBlocked();
     }
 
     private void PollSockets()
@@ -234,7 +207,6 @@ internal sealed class PeerListener : IAsyncDisposable
         var connection = new InboundConnectionDriver(_context, pending.CreateReader(protocol), pending.InitialBytes)
         {
             RemoteEndPoint = pending.RemoteEndPoint,
-            StartThread = StartThread,
         };
         if (_peerConnections.Admit(connection) is { } evicted) Close(evicted);
         _context.Tasks.Observe(connection.Completion.ContinueWith(
@@ -242,36 +214,15 @@ internal sealed class PeerListener : IAsyncDisposable
             CancellationToken.None,
             TaskContinuationOptions.ExecuteSynchronously,
             TaskScheduler.Default));
-        Start(connection);
-    }
-
-    /// <summary>
-    /// Starts the thread that reads a connection. If the process cannot create a thread and the connection is a
-    /// member's, closes a non-member's connection to free its thread, and tries again.
-    /// </summary>
-    private void Start(InboundConnectionDriver connection)
-    {
-        for (int attempt = 1; ; attempt++)
+        try
         {
-            try
-            {
-                connection.Start();
-                return;
-            }
-            catch
-            {
-                bool mayEvict = attempt < MaxThreadStartAttempts && _isMember(connection.RemoteEndPoint);
-                if (mayEvict && _peerConnections.EvictUnauthenticated() is { } unauthenticated)
-                {
-                    Close(unauthenticated);
-                    _closing.Wait(OverloadPause); // Give the closed connection's thread time to exit.
-                    continue;
-                }
-
-                _peerConnections.Release(connection);
-                connection.Dispose();
-                throw;
-            }
+            connection.Start(_options.Threads().Next());
+        }
+        catch
+        {
+            _peerConnections.Release(connection);
+            connection.Dispose();
+            throw;
         }
     }
 

@@ -50,19 +50,6 @@ internal sealed class PeerPortLimiter<T>(int maxConnections, Func<T, bool> isMem
         }
     }
 
-    /// <summary>
-    /// Removes and returns the least valuable connection that is not from a member's address, or null if there is none.
-    /// </summary>
-    public T? EvictUnauthenticated()
-    {
-        lock (_lock)
-        {
-            T? evicted = FindLeastValuableLocked(includesMembers: false);
-            if (evicted is not null) _connections.Remove(evicted);
-            return evicted;
-        }
-    }
-
     /// <summary>Removes a closed connection, so that it no longer counts against the connection limit.</summary>
     public void Release(T connection)
     {

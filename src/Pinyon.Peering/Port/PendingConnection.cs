@@ -28,7 +28,7 @@ internal sealed class PendingConnection : IDisposable
 
     private readonly PeerIdentity? _identity;
     private readonly IPeerTunnel? _tunnel;
-    private readonly PollingSocketStream _stream;
+    private readonly PeerSocketStream _stream;
     private Task<SslStream>? _handshake;
     private byte[] _hello = [];
     private int _length;
@@ -44,7 +44,7 @@ internal sealed class PendingConnection : IDisposable
         AcceptedAt = acceptedAt;
         _identity = options.Identity;
         _tunnel = options.Tunnel;
-        _stream = new PollingSocketStream(socket) { UsesExternalSignal = true };
+        _stream = new PeerSocketStream(socket);
     }
 
     public Socket Socket { get; }
@@ -77,16 +77,16 @@ internal sealed class PendingConnection : IDisposable
     /// <summary>Creates the reader for a connection whose protocol has been detected.</summary>
     public ConnectionReader CreateReader(DetectedProtocol protocol)
     {
-        if (protocol is DetectedProtocol.PeerConnection) return new ConnectionReader(_stream, Stream);
-        _stream.UsesExternalSignal = false;
-        return new ConnectionReader(_tunnel!.Accept(Stream));
+        if (protocol is DetectedProtocol.PeerConnection) return new ConnectionReader(Stream, _stream);
+        _stream.IsForTunnel = true;
+        return new ConnectionReader(_tunnel!.Accept(Stream), socket: null);
     }
 
     /// <summary>Closes the connection and aborts its handshake.</summary>
     public void Dispose()
     {
         _stream.Dispose();
-        _stream.Signal(); // Wake a pending TLS read, so that the handshake fails.
+        _stream.OnReady(SocketEvents.Readable); // Wake a pending TLS read, so that the handshake fails.
     }
 
     private DetectedProtocol ContinuePlaintextHandshake()
@@ -138,7 +138,7 @@ internal sealed class PendingConnection : IDisposable
         }
         else
         {
-            _stream.Signal();
+            _stream.OnReady(SocketEvents.Readable);
         }
 
         if (!_handshake.IsCompleted) return DetectedProtocol.Unknown;

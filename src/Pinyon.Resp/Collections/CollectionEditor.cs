@@ -44,11 +44,15 @@ internal sealed class CollectionEditor : IDisposable
     /// <summary>A rewrite holds a collection twice, and leaves half of the budget for other work.</summary>
     private const int CompactionDivisor = 4;
 
+    /// <summary>The work of opening a collection or loading a node, in the units of <see cref="WorkMeter"/>.</summary>
+    private const int LoadCost = 1024;
+
     [ThreadStatic]
     private static CollectionEditor? _unused;
 
     private readonly ExtentAllocator _extents;
     private readonly ValuePatch _patch = new();
+    private readonly WorkMeter _unlimitedMeter = WorkMeter.CreateUnlimited();
     private readonly List<TreeNode> _changed = [];
     private CollectionHeader _header;
     private Keyspace _keyspace;
@@ -79,6 +83,9 @@ internal sealed class CollectionEditor : IDisposable
 
     /// <summary>Counts the memory of the loaded nodes, and any other memory that grows with the collection.</summary>
     public HeapAccount Heap { get; } = new();
+
+    /// <inheritdoc cref="HeapAccount.Meter"/>
+    public WorkMeter Meter => Heap.Meter;
 
     public ref CollectionHeader Header => ref _header;
 
@@ -112,6 +119,7 @@ internal sealed class CollectionEditor : IDisposable
         CollectionEditor editor = _unused ?? new CollectionEditor();
         _unused = null;
         editor.Heap.Budget = budget;
+        editor.Heap.Meter = editor._unlimitedMeter;
         editor._type = type;
         editor.Items.Reset(type switch
         {
@@ -128,6 +136,7 @@ internal sealed class CollectionEditor : IDisposable
     public static CollectionEditor Open(Keyspace keyspace, ReadOnlySpan<byte> key, EntryType type, OpenMode mode)
     {
         CollectionEditor editor = Create(type, keyspace.CollectionBudget);
+        editor.Heap.Meter = keyspace.View.Meter;
         editor._keyspace = keyspace;
         editor._mode = mode;
         if (key.Length > editor._key.Length) editor._key = new byte[2 * key.Length];
@@ -135,6 +144,7 @@ internal sealed class CollectionEditor : IDisposable
         editor._keyLength = key.Length;
         try
         {
+            editor.Meter.Add(LoadCost);
             if (mode is OpenMode.Replace) editor.InheritSeed();
             else editor.LoadRoots();
             editor.FieldTime = editor.HasExpiringFields ? keyspace.GetFieldTime(key) : 0;
@@ -176,6 +186,7 @@ internal sealed class CollectionEditor : IDisposable
     public TreeNode Load(NodeReference reference, int level)
     {
         CheckExtent(reference.Offset, reference.Length);
+        Meter.Add(LoadCost);
         var node = new TreeNode(level, Heap);
         Copy(reference.Offset, node.Reset(reference.Length));
         if (!node.IsLeaf)
@@ -328,6 +339,7 @@ internal sealed class CollectionEditor : IDisposable
             Copy(start.Length, items[(start.Length - 1)..]);
             Items.Root.Count = (int)Items.Root.CountItems();
             ItemTree.CheckSize(Items.Root);
+            Meter.Add((long)ItemTree.SkipCost * Items.Count);
             if (hasExpiringFields) new ExpirationIndex(Index).AddAll(Items);
             return;
         }

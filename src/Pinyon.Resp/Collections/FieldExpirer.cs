@@ -144,7 +144,7 @@ internal sealed class FieldExpirer(PinyonNode node, MemoryBudget budget, IKeyspa
 
     private async Task ScanAsync()
     {
-        await Task.Yield();
+        await IoThread.LeaveAsync();
         foreach (CacheGroup group in node.Api.Groups.Names.Select(node.Api.Groups.Find).OfType<CacheGroup>())
         {
             foreach (IReadOnlyList<ReadOnlyMemory<byte>> keys in group.Api.Local.ListKeys(EntryType.Hash, KeysPerBatch))
@@ -159,8 +159,15 @@ internal sealed class FieldExpirer(PinyonNode node, MemoryBudget budget, IKeyspa
     {
         using IProcedureContext context = group.Api.CreateProcedureContext(ProcedureKind.ReadOnly);
         context.Declare(key);
-        if (context.TryBegin()) Schedule(context, key);
-        else _schedule.Add(group.Name, key, Now);
+        try
+        {
+            if (context.TryBegin()) Schedule(context, key);
+            else _schedule.Add(group.Name, key, Now);
+        }
+        catch (WorkInterruptedException)
+        {
+            _schedule.Add(group.Name, key, Now);
+        }
     }
 
     private void Schedule(IProcedureView view, ReadOnlySpan<byte> key)

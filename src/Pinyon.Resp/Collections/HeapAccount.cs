@@ -2,19 +2,24 @@ namespace Pinyon.Resp.Collections;
 
 /// <summary>Counts the heap memory of one open collection against the node's budget for collections.</summary>
 /// <remarks>
-/// A command finds out how much memory it needs only while it runs with its keys locked, and a command after a write in
-/// the same procedure cannot be repeated. Commands therefore do not reserve this memory in advance. Instead, one
-/// thread at a time may use the whole budget, and the others block when they exceed <see cref="UncountedBytes"/>. The
-/// thread that has the budget awaits nothing and locks no further keys, so the wait always ends.
+/// A command finds out how much memory it needs only while it runs, so it cannot reserve this memory in advance.
+/// Instead, one worker at a time may use the whole budget, and the others wait when they exceed
+/// <see cref="UncountedBytes"/>. A command on a shared thread never waits: it moves to a worker.
 /// </remarks>
 internal sealed class HeapAccount
 {
     /// <summary>The number of open collections whose uncounted memory together is as large as the budget.</summary>
     private const int UncountedDivisor = 64;
 
+    /// <summary>How often a command that waits for the budget checks its deadline.</summary>
+    private const int CheckIntervalMilliseconds = 5;
+
     private long _bytes;
 
     public MemoryBudget Budget { get; set; } = null!;
+
+    /// <summary>The meter of the command that has opened the collection.</summary>
+    public WorkMeter Meter { get; set; } = null!;
 
     /// <summary>The heap memory that a command may use for one collection without entering the budget.</summary>
     public long UncountedBytes => Budget.MaxBytes / UncountedDivisor;
@@ -35,9 +40,7 @@ internal sealed class HeapAccount
         }
         else if (_bytes > UncountedBytes)
         {
-            Monitor.Enter(Budget);
-            HasEntered = true;
-            Count(_bytes);
+            Enter();
         }
     }
 
@@ -55,11 +58,35 @@ internal sealed class HeapAccount
         Budget = null!;
     }
 
+    private void Enter()
+    {
+        if (Meter.IsInline) Meter.EndSlice();
+        while (!Monitor.TryEnter(Budget, Meter.MayBlock ? CheckIntervalMilliseconds : 0))
+        {
+            // A command that has already written holds a lock, for which the budget's holder may be waiting.
+            if (!Meter.MayBlock)
+            {
+                ThrowIfAboveBudget(_bytes);
+                return;
+            }
+
+            Meter.EndSlice();
+        }
+
+        HasEntered = true;
+        Count(_bytes);
+    }
+
     private void Count(long bytes)
     {
         if (bytes < 0) Budget.Release(-bytes);
         else Budget.Reserve(bytes);
-        if (Budget.UsedBytes <= Budget.MaxBytes) return;
+        ThrowIfAboveBudget(Budget.UsedBytes);
+    }
+
+    private void ThrowIfAboveBudget(long bytes)
+    {
+        if (bytes <= Budget.MaxBytes) return;
         throw new CacheException(
             CacheFailure.TooLarge,
             $"A command can use at most {Budget.MaxBytes} bytes of memory for the parts of collections that it works "

@@ -9,6 +9,9 @@ namespace Pinyon.Resp.Collections;
 /// <param name="isReversed">Whether the ranks descend from <paramref name="start"/>.</param>
 internal ref struct ItemRange(ItemTree tree, int start, int count, bool isReversed = false)
 {
+    /// <summary>The work that a loop does for an item apart from its bytes, in the units of a meter.</summary>
+    private const int ItemCost = 32;
+
     private TreeNode? _leaf;
     private int _offset;
     private int _returned;
@@ -44,6 +47,8 @@ internal ref struct ItemRange(ItemTree tree, int start, int count, bool isRevers
         }
 
         Current = Item.Read(_leaf.Bytes, ref _offset);
+        tree.Meter.Add(ItemCost + Current.Name.Length);
+        tree.Meter.AddCopy(Current.Value.Length);
         _returned++;
         return true;
     }

@@ -16,6 +16,12 @@ internal sealed class ItemTree(CollectionEditor editor)
     // Branches and changed leaves stay loaded until the command ends. Unchanged leaves are dropped when a lookup finds
     // too many of them, except for large ones: loading those again for each lookup could take hours.
 
+    /// <summary>The work of passing an item in a leaf, in the units of <see cref="WorkMeter"/>.</summary>
+    public const int SkipCost = 4;
+
+    /// <summary>The work of finding a leaf.</summary>
+    private const int LookupCost = 128;
+
     private const int MaxRootLeafLength = 2 * ExtentAllocator.PageLength;
 
     /// <summary>The number of items up to which a root may grow to <see cref="MaxLargeRootLength"/>.</summary>
@@ -40,6 +46,9 @@ internal sealed class ItemTree(CollectionEditor editor)
     public TreeNode Root { get; set; } = new(level: 0, editor.Heap);
 
     public int Count => Root.Count;
+
+    /// <inheritdoc cref="HeapAccount.Meter"/>
+    public WorkMeter Meter => editor.Meter;
 
     /// <summary>Drops the working copy of an unchanged leaf, so that a long loop needs little memory.</summary>
     public static void Unload(TreeNode leaf)
@@ -94,6 +103,7 @@ internal sealed class ItemTree(CollectionEditor editor)
         }
 
         if (rank == node.Count) return new ItemPosition(node, node.Length);
+        Meter.Add((long)SkipCost * rank);
         int offset = 0;
         for (; rank > 0; rank--) Item.Read(node.Bytes, ref offset);
         return new ItemPosition(node, offset);
@@ -120,6 +130,7 @@ internal sealed class ItemTree(CollectionEditor editor)
             node = GetChild(node, low);
         }
 
+        Meter.Add((long)SkipCost * node.Count);
         rank = CountItemsBefore(node);
         int offset = 0;
         for (int next = 0; next < node.Length && bound.IsAfter(Item.Read(node.Bytes, ref next)); rank++) offset = next;
@@ -132,6 +143,7 @@ internal sealed class ItemTree(CollectionEditor editor)
     public bool TryFind(ReadOnlySpan<byte> name, out ItemPosition position)
     {
         TreeNode leaf = Root.IsLeaf ? Root : FindLeaf(editor.GetHash(name));
+        Meter.Add(((long)SkipCost * leaf.Count) + name.Length);
         ReadOnlySpan<byte> items = leaf.Bytes;
         int offset = 0;
         for (int next = 0; next < items.Length && !Item.Read(items, ref next).Name.SequenceEqual(name);) offset = next;
@@ -171,6 +183,8 @@ internal sealed class ItemTree(CollectionEditor editor)
     public void Insert(ItemPosition position, scoped Item item, bool hasHighestKey = false)
     {
         (TreeNode leaf, int offset) = position;
+        Meter.Add(LookupCost);
+        Meter.AddCopy(leaf.Length + item.EncodedLength);
         bool isAppended = offset == leaf.Length && (Order is not ItemOrder.Hash || hasHighestKey);
         item.WriteTo(leaf.Splice(offset, 0, item.EncodedLength));
         AddToCounts(leaf, 1);
@@ -264,6 +278,7 @@ internal sealed class ItemTree(CollectionEditor editor)
     // Drops the unchanged leaves if there are too many, and returns the root.
     private TreeNode StartLookup()
     {
+        Meter.Add(LookupCost);
         if (_loadedLeafBytes <= editor.Heap.UncountedBytes / LoadedLeavesDivisor) return Root;
         _loadedLeaves.ForEach(Unload);
         _loadedLeaves.Clear();

@@ -18,6 +18,11 @@ internal sealed class ConnectionSignal : IValueTaskSource
         Waiting,
     }
 
+    /// <summary>
+    /// Called by the transport when the client has stopped sending, even if the connection is busy and does not read.
+    /// </summary>
+    public Action? OnInputEnded { get; init; }
+
     /// <summary>Waits until the signal is set. Completes at once if it was set since the last wait.</summary>
     public ValueTask WaitAsync()
     {
@@ -46,8 +51,12 @@ internal sealed class ConnectionSignal : IValueTaskSource
     ValueTaskSourceStatus IValueTaskSource.GetStatus(short token) => _source.GetStatus(token);
 
     void IValueTaskSource.OnCompleted(
-        Action<object?> continuation, object? state, short token, ValueTaskSourceOnCompletedFlags flags) =>
+        Action<object?> continuation, object? state, short token, ValueTaskSourceOnCompletedFlags flags)
+    {
+        // The I/O thread resumes the waiter itself, which is cheaper than posting to it.
+        if (SynchronizationContext.Current is IoThread) flags &= ~ValueTaskSourceOnCompletedFlags.UseSchedulingContext;
         _source.OnCompleted(continuation, state, token, flags);
+    }
 
     private void Set(bool runsInline)
     {

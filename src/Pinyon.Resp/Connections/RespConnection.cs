@@ -38,7 +38,8 @@ internal sealed class RespConnection : IDisposable
 
     private readonly RespServer _server;
     private readonly CommandDispatcher _dispatcher;
-    private readonly ConnectionSignal _signal = new();
+    private readonly ConnectionSignal _signal;
+    private readonly DisconnectMonitor _disconnect;
     private readonly CancellationTokenSource _closed = new();
     private volatile string? _finalError;
     private volatile bool _isClosing;
@@ -52,6 +53,8 @@ internal sealed class RespConnection : IDisposable
     public RespConnection(RespServer server, IConnectionTransport transport, long id, bool isClusterMode)
     {
         _server = server;
+        _disconnect = new DisconnectMonitor(server.Time);
+        _signal = new ConnectionSignal { OnInputEnded = _disconnect.OnInputEnded };
         Transport = transport;
         Input = new ByteBuffer(server.Buffers);
         Output = new RespWriter(RespProtocol.Resp2, server.Buffers);
@@ -79,6 +82,9 @@ internal sealed class RespConnection : IDisposable
     public CommandMemory Memory { get; }
 
     public CancellationToken Closed { get; }
+
+    /// <inheritdoc cref="RespSession.Disconnected"/>
+    public CancellationToken Disconnected => _disconnect.Token;
 
     public long BytesReceived { get; private set; }
 
@@ -147,6 +153,7 @@ internal sealed class RespConnection : IDisposable
                 }
 
                 // 2. Send their replies together.
+                _disconnect.OnProgress();
                 Input.Trim();
                 if (Output.Length > 0 && Transport.TryDeferSend()) await _signal.WaitAsync();
                 Send();
@@ -269,6 +276,7 @@ internal sealed class RespConnection : IDisposable
         await Task.Yield();
 #pragma warning disable CA1849, MA0042 // CancelAsync would use the thread pool, which virtual time does not allow.
         _closed.Cancel();
+        _disconnect.OnClosed();
 #pragma warning restore CA1849, MA0042
         _closed.Dispose();
     }
@@ -296,15 +304,23 @@ internal sealed class RespConnection : IDisposable
         if (Input.Length > 0) Session.NextCommandStartsAt = _server.Time.GetTimestamp();
         int maxOutput = Output.Length < FlushBytes ? FlushBytes : Output.Length + FlushBytes;
         int minInput = Input.Length - MaxRoundBytes;
+        long sliceEndsAt = Session.NextCommandStartsAt + TimeSlice.GetTicks(_server.Time);
         do
         {
             if (Pushes.Length > 0 && !_dispatcher.HasPending) MovePushesTo(Output);
             DispatchResult result = _dispatcher.DispatchNext(Input);
             if (result is not DispatchResult.Dispatched) return result is DispatchResult.NeedsInput;
         }
-        while (IsOpen && Output.Length < maxOutput && Input.Length > minInput);
+        while (HasRoundLeft());
 
+        if (Session.NextCommandStartsAt > sliceEndsAt) _rounds = MaxConsecutiveRounds;
         return Input.Length == 0;
+
+        bool HasRoundLeft()
+        {
+            bool isRoundFull = Output.Length >= maxOutput || Input.Length <= minInput;
+            return IsOpen && !isRoundFull && Session.NextCommandStartsAt <= sliceEndsAt;
+        }
     }
 
     /// <summary>Returns whether more replies may be produced before the client has read the earlier ones.</summary>
@@ -323,6 +339,7 @@ internal sealed class RespConnection : IDisposable
             if (sent == IConnectionTransport.Ended) Close();
             if (sent <= 0) return;
             BytesSent += sent;
+            _disconnect.OnProgress();
             EndStall();
             Output.Buffer.Consume(sent);
         }

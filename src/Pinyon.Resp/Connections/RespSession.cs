@@ -109,6 +109,9 @@ internal sealed class RespSession
     /// <summary>A token that is cancelled when the connection is closed.</summary>
     public CancellationToken Closed => _connection.Closed;
 
+    /// <summary>Cancelled when the connection closes, or shortly after the client has stopped sending.</summary>
+    public CancellationToken Disconnected => _connection.Disconnected;
+
     /// <summary>Whether a distributed transaction is open. <see cref="FlushAsync"/> then does nothing.</summary>
     public bool HoldsLocks { get; set; }
 

@@ -51,9 +51,9 @@ internal static class LocalCommands
         {
             if (TryWriteValues(context, arguments, output)) return true;
         }
-        catch (BufferLimitException)
+        catch (Exception exception) when (exception is BufferLimitException or WorkInterruptedException)
         {
-            // Stream the values instead, which needs no large buffer.
+            // Stream the values instead, which needs neither a large buffer nor the locks of all keys.
         }
 
         output.Truncate(start);

@@ -108,7 +108,7 @@ internal sealed class Pipeline(RespSession session, CacheGroup group, RespProced
     public void Add(DataCommand command, CommandArguments arguments, long startedAt, bool isMissing)
     {
         StoredCommand stored = IsLargeSet(command, arguments) ? session.Borrow(arguments) : session.Store(arguments);
-        ForwardedCommand forwarded = command.Route switch
+        ForwardedCommand forwarded = GetRoute(command, arguments) switch
         {
             DataRoute.Get => new ForwardedGet(command, stored, isMissing),
             DataRoute.Set when SetOptions.TryParsePlain(command, arguments, out int valueIndex, out long timeToLive) =>
@@ -211,6 +211,14 @@ internal sealed class Pipeline(RespSession session, CacheGroup group, RespProced
         && command.Route is DataRoute.Set
         && SetOptions.TryParsePlain(command, arguments, out _, out _);
 
+    // On a single node, a command such as MSET stays atomic when it is too long to run at once.
+    private DataRoute GetRoute(DataCommand command, CommandArguments arguments)
+    {
+        if (command.Route is not (DataRoute.MultiSet or DataRoute.Delete or DataRoute.Count)) return command.Route;
+        bool fitsOneCall = command.CountKeys(arguments) <= session.Server.Options.MaxTransactionKeys;
+        return group.Api.Local.IsOnlyMember && fitsOneCall ? DataRoute.Procedure : command.Route;
+    }
+
     private bool HasRoom(int keys, long bytes)
     {
         if (_commandBytes + bytes > MaxCommandBytes) return false;
@@ -223,7 +231,10 @@ internal sealed class Pipeline(RespSession session, CacheGroup group, RespProced
         long maxValueBytes = LocalAccessor.MaxCopiedLength;
         int earlyBytes = 2 * (_earlyReplies?.Length ?? 0); // A buffer grows by doubling.
         if (_keyCount > 1) maxValueBytes = TryGrowToFullSize() ? MaxValueBytes - earlyBytes : MaxUnreservedValueBytes;
-        return group.Api.CreateBatch(Math.Min(_keyCount, MaxKeys), maxValueBytes, holdsMisses: WaitsForMissingKeys);
+        OrderedBatch batch =
+            group.Api.CreateBatch(Math.Min(_keyCount, MaxKeys), maxValueBytes, holdsMisses: WaitsForMissingKeys);
+        batch.Disconnected = session.Disconnected;
+        return batch;
     }
 
     // Reserves memory for a command with so many keys that it is alone in the pipeline, or writes its error.

@@ -38,6 +38,9 @@ internal sealed class RespProcedure(CommandTable commands, UnixClock clock, Memo
     /// <summary>The estimated length of a procedure call's replies apart from the stored values in them.</summary>
     private const int FramingBytes = 192 << 10;
 
+    /// <summary>The length of a stored value above which even a fast command on it may need a worker.</summary>
+    private const int MaxBriefValueBytes = 16 << 10;
+
     [ThreadStatic]
     private static CommandParser? _parser;
 
@@ -61,10 +64,15 @@ internal sealed class RespProcedure(CommandTable commands, UnixClock clock, Memo
     /// <summary>Lets a node run the procedure calls that <c>CreateCall</c> creates.</summary>
     public void Register(ProcedureTable procedures)
     {
-        procedures.Register(Resp2Name, (view, argument) => Run(view, argument.Span, RespProtocol.Resp2, Observer));
-        procedures.Register(Resp3Name, (view, argument) => Run(view, argument.Span, RespProtocol.Resp3, Observer));
-        procedures.Register(Resp2Name + AtomicSuffix, (view, input) => RunAtomic(view, input, RespProtocol.Resp2));
-        procedures.Register(Resp3Name + AtomicSuffix, (view, input) => RunAtomic(view, input, RespProtocol.Resp3));
+        Register(Resp2Name, RespProtocol.Resp2);
+        Register(Resp3Name, RespProtocol.Resp3);
+
+        void Register(string name, RespProtocol protocol)
+        {
+            procedures.Register(name, (view, input) => RunAtOwner(view, input.Span, protocol, isAtomic: false));
+            procedures.Register(
+                name + AtomicSuffix, (view, input) => RunAtOwner(view, input.Span, protocol, isAtomic: true));
+        }
     }
 
     /// <summary>Runs a command at once, if this node owns its keys and nothing has to be awaited.</summary>
@@ -88,7 +96,7 @@ internal sealed class RespProcedure(CommandTable commands, UnixClock clock, Memo
             RunHandler(context, command, arguments, reply);
             return true;
         }
-        catch (ReplyMemoryException)
+        catch (Exception exception) when (exception is ReplyMemoryException or WorkInterruptedException)
         {
             reply.Truncate(start);
             return false;
@@ -202,8 +210,12 @@ internal sealed class RespProcedure(CommandTable commands, UnixClock clock, Memo
         {
             KeySnapshot[] snapshots = await transfer.ReadAsync(call.Keys, GetAccessedKeys(call.Argument.Span));
             long maxCopiedBytes = session.Memory.ValueBytes / SnapshotTransfer.CopiesPerValue;
-            var view = new SnapshotView(group, snapshots, clock.EntryTime, maxCopiedBytes);
-            ReadOnlyMemory<byte> replies = Run(view, call.Argument.Span, GetProtocol(call), observer: view);
+            (SnapshotView view, ReadOnlyMemory<byte> replies) = await ComputeAsync(session, group, call, meter =>
+            {
+                IEnumerable<KeySnapshot> copies = snapshots.Select(static snapshot => snapshot.Clone());
+                var attempt = new SnapshotView(group, copies, clock.EntryTime, maxCopiedBytes) { Meter = meter };
+                return (attempt, Run(attempt, call.Argument.Span, GetProtocol(call), observer: attempt));
+            });
             if (view.RefusedBytes > 0)
             {
                 await SessionTransaction.ReserveValuesAsync(
@@ -212,34 +224,65 @@ internal sealed class RespProcedure(CommandTable commands, UnixClock clock, Memo
             }
 
             if (writer is null) return replies;
-            await transfer.WriteAsync(snapshots);
+            await transfer.WriteAsync([.. view.Snapshots]);
             await NotifyAfterCommitAsync(writer, group, view.Events);
             return replies;
         }
     }
 
-    private ReadOnlyMemory<byte> RunAtomic(IProcedureView view, ReadOnlyMemory<byte> input, RespProtocol protocol)
+    // Runs a call's commands on this node's copies of their keys, on a worker if they take long.
+    private static async ValueTask<T> ComputeAsync<T>(
+        RespSession session, CacheGroup group, ProcedureCall call, Func<WorkMeter, T> work)
     {
-        if (view is not IProcedureContext { CanRunOutOfMemory: true } store)
+        CancellationToken token = call.Kind is ProcedureKind.ReadOnly ? session.Disconnected : default;
+        try
         {
-            return Run(view, input.Span, protocol, Observer);
+            return await session.Server.Node.Api.Workers.RunInlineFirstAsync(work, group.Api.CreateDeadline(), token);
+        }
+        catch (TimeoutException)
+        {
+            throw ItemOutcome.CreateTookTooLongError();
+        }
+        catch (OperationCanceledException)
+        {
+            throw ItemOutcome.CreateGoneError();
+        }
+    }
+
+    // Commands that write to the store can no longer be interrupted, so a call buffers its writes if long work may
+    // follow them.
+    private ReadOnlyMemory<byte> RunAtOwner(
+        IProcedureView view, ReadOnlySpan<byte> input, RespProtocol protocol, bool isAtomic)
+    {
+        (bool copiesValues, bool followsWrite) = Inspect(input);
+        bool mayBeRefused = isAtomic && view is IProcedureContext { CanRunOutOfMemory: true };
+        bool needsBuffer = mayBeRefused || (followsWrite && MayRunLong(view, input));
+        using (IWriteBuffer? buffer = needsBuffer ? view.CreateBuffer() : null)
+        {
+            if (buffer is not null)
+            {
+                ReadOnlyMemory<byte> replies = Run(buffer, input, protocol, Observer, copiesValues);
+                if (buffer.TryCommitAtOnce()) return replies;
+                if (isAtomic) throw new WriteBufferFullException();
+            }
         }
 
-        IWriteBuffer buffer = store.CreateBuffer();
-        buffer.Attach(store);
-        ReadOnlyMemory<byte> replies = Run(buffer, input.Span, protocol, Observer);
-        buffer.CommitAtOnce(store);
-        return replies;
+        // If the store has refused the buffer, each command gets its own answer. The commands are known to end in time.
+        return Run(view, input, protocol, Observer, copiesValues);
     }
+
+    private ReadOnlyMemory<byte> Run(
+        IProcedureView view, ReadOnlySpan<byte> rest, RespProtocol protocol, IKeyspaceObserver? observer) =>
+        Run(view, rest, protocol, observer, Inspect(rest).CopiesValues);
 
     /// <exception cref="InvalidDataException">A command is malformed.</exception>
     private ReadOnlyMemory<byte> Run(
-        IProcedureView view, ReadOnlySpan<byte> rest, RespProtocol protocol, IKeyspaceObserver? observer)
+        IProcedureView view, ReadOnlySpan<byte> rest, RespProtocol protocol, IKeyspaceObserver? observer, bool copies)
     {
-        long copiedBytes = CopiesValues(rest) ? EstimateCopiedBytes(view, rest) : 0;
+        long copiedBytes = copies ? EstimateCopiedBytes(view, rest) : 0;
         try
         {
-            return view.MayCopy(copiedBytes) ? Run(view, rest, protocol, observer, copiedBytes) : default;
+            return view.MayCopy(copiedBytes) ? RunAll(view, rest, protocol, observer, copiedBytes) : default;
         }
         catch (ReplyMemoryException)
         {
@@ -247,7 +290,7 @@ internal sealed class RespProcedure(CommandTable commands, UnixClock clock, Memo
         }
     }
 
-    private ReadOnlyMemory<byte> Run(
+    private ReadOnlyMemory<byte> RunAll(
         IProcedureView view,
         ReadOnlySpan<byte> rest,
         RespProtocol protocol,
@@ -297,11 +340,34 @@ internal sealed class RespProcedure(CommandTable commands, UnixClock clock, Memo
         }
     }
 
-    private bool CopiesValues(ReadOnlySpan<byte> rest)
+    // Returns whether any command copies stored values, and whether any follows a command that writes.
+    private (bool CopiesValues, bool FollowsWrite) Inspect(ReadOnlySpan<byte> rest)
     {
+        bool copiesValues = false;
+        bool followsWrite = false;
         while (TryTake(ref rest, out DataCommand? command, out CommandArguments arguments))
         {
-            if (command.CopiesValues(arguments)) return true;
+            copiesValues |= command.CopiesValues(arguments);
+            followsWrite |= command.Has(CommandFlags.Write) && !rest.IsEmpty;
+        }
+
+        return (copiesValues, followsWrite);
+    }
+
+    // Returns false if the work after the first write is bounded by the length of the commands themselves.
+    private bool MayRunLong(IProcedureView view, ReadOnlySpan<byte> rest)
+    {
+        if (!view.Meter.IsInline) return true;
+        bool hasWritten = false;
+        while (TryTake(ref rest, out DataCommand? command, out CommandArguments arguments))
+        {
+            if (hasWritten && !command.Has(CommandFlags.Fast) && command.Route is DataRoute.Procedure) return true;
+            hasWritten |= command.Has(CommandFlags.Write);
+            for (int i = command.CountKeys(arguments) - 1; i >= 0; i--)
+            {
+                view.TryPeek(command.GetKey(arguments, i), out ProcedureEntry entry);
+                if (entry.Length > MaxBriefValueBytes) return true;
+            }
         }
 
         return false;

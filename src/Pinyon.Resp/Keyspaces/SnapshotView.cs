@@ -32,11 +32,16 @@ internal sealed class SnapshotView : IProcedureView, IKeyspaceObserver
 
     public string GroupName { get; }
 
+    /// <summary>Unlimited unless it is set. The view of an interrupted attempt must be discarded.</summary>
+    public WorkMeter Meter { get; init; } = WorkMeter.CreateUnlimited();
+
     public long Now { get; }
 
     public int MaxValueLength { get; }
 
     public int MaxResultLength { get; }
+
+    public IEnumerable<KeySnapshot> Snapshots => _keys.Values;
 
     public List<(KeyspaceEvent Event, byte[] Key)> Events { get; } = [];
 
@@ -49,6 +54,8 @@ internal sealed class SnapshotView : IProcedureView, IKeyspaceObserver
         RefusedBytes = neededBytes > _maxCopiedBytes ? neededBytes : 0;
         return RefusedBytes == 0;
     }
+
+    public IWriteBuffer? CreateBuffer() => null;
 
     public bool TryPeek(ReadOnlySpan<byte> key, out ProcedureEntry entry)
     {
@@ -67,6 +74,7 @@ internal sealed class SnapshotView : IProcedureView, IKeyspaceObserver
         int maxLength = int.MaxValue)
     {
         _lastRead = GetRange(key, offset, maxLength);
+        Meter.AddCopy(_lastRead.Length);
         value = _lastRead.Span;
         return TryPeek(key, out entry);
     }
@@ -79,6 +87,7 @@ internal sealed class SnapshotView : IProcedureView, IKeyspaceObserver
             throw new CacheException(CacheFailure.InvalidReply, "The key's owner sent an incomplete value.");
         }
 
+        Meter.AddCopy(range.Length);
         range.CopyTo(destination);
         return true;
     }
@@ -148,6 +157,7 @@ internal sealed class SnapshotView : IProcedureView, IKeyspaceObserver
     private WriteStatus Store(KeySnapshot snapshot, ReadOnlyMemory<byte> value, in EntryAttributes attributes)
     {
         if (value.Length > MaxValueLength) return WriteStatus.TooLarge;
+        Meter.AddCopy(value.Length);
         snapshot.Entry = new ProcedureEntry(value.Length, Version: 0, attributes);
         snapshot.Value = value;
         snapshot.Change = SnapshotChange.Set;

@@ -55,7 +55,7 @@ internal sealed partial class ScriptEngine(RespServer server) : IDisposable
     /// </summary>
     public async ValueTask<T> RunInTurnAsync<T>(Func<T> work)
     {
-        await Task.Yield();
+        await IoThread.LeaveAsync();
         await _turns.WaitAsync(CancellationToken.None);
         try
         {

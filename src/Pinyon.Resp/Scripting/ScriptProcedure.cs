@@ -121,10 +121,12 @@ internal sealed class ScriptProcedure(ScriptEngine engine, ScriptCache cache)
 
             // The sender of a pipeline may have less memory for the reply. It is then told the length, and tries again.
             if (step is not LuaStep.Ended || !store.MayCopy(run.Result.Length)) return (ScriptOutcome.NeedsLocks, null);
-            run.Writes!.CommitAtOnce(store);
+            if (!run.Writes!.TryCommitAtOnce()) return (ScriptOutcome.NeedsLocks, default);
             return (ScriptOutcome.Completed, run.Result);
         }
-        catch (Exception error) when (error is ScriptException or BufferLimitException or WriteBufferFullException)
+        catch (Exception error)
+            when (error is ScriptException or BufferLimitException or WriteBufferFullException
+                or WorkInterruptedException)
         {
             return (ScriptOutcome.NeedsLocks, default);
         }

@@ -42,7 +42,7 @@ internal sealed class ScriptRun : IDisposable
         _engine = engine;
         _call = call;
         _store = store;
-        if (store is not null) Writes = buffers.Writes ??= store.CreateBuffer();
+        if (store is not null) Writes = buffers.Writes ??= store.CreateReusableBuffer();
         Writes?.Attach(store!);
         _command = buffers.Command;
         _parser = buffers.Parser;

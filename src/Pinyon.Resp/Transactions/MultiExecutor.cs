@@ -199,7 +199,7 @@ internal sealed class MultiExecutor(RespSession session, MultiState state, RespW
 
         var part = new TransactionPart(_queue, indexes, _watches, session.Protocol);
         return group.Api.Local.HasOneOwner(part.Call.Keys)
-            && await TryCompleteAsync(part, await group.Api.CallAsync(part.StandaloneCall));
+            && await TryCompleteAsync(part, await group.Api.CallAsync(part.StandaloneCall, session.Disconnected));
     }
 
     private async ValueTask<bool> TryCompleteAsync(TransactionPart part, ItemOutcome outcome)

@@ -61,7 +61,7 @@ internal sealed class SessionTransaction(ITransaction coordinator)
     public static ValueTask<ItemOutcome[]> CallAsync(RespSession session, CacheGroup group, ProcedureCall[] calls) =>
         session.Features.Get<SessionTransaction>() is { } open
             ? group.Api.CallAsync(open.Coordinator, calls)
-            : group.Api.CallAsync(calls);
+            : group.Api.CallAsync(calls, session.Disconnected);
 
     /// <summary>Waits like <see cref="CommandMemory.ReserveValuesAsync"/>, but never while holding locks.</summary>
     public static ValueTask ReserveValuesAsync(RespSession session, long bytes) =>

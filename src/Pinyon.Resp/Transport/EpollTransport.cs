@@ -5,13 +5,14 @@ using Pinyon.Resp.Connections;
 
 namespace Pinyon.Resp.Transport;
 
-/// <summary>A non-blocking Linux socket whose readiness an <see cref="EpollLoop"/> reports.</summary>
-internal sealed class EpollTransport : IConnectionTransport
+/// <summary>A non-blocking Linux socket on an <see cref="IoThread"/> that uses epoll.</summary>
+internal sealed partial class EpollTransport : IConnectionTransport, ISocketListener
 {
-    private const uint EndEvents = Libc.EpollReadHangUp | Libc.EpollHangUp | Libc.EpollError;
+    private const int WouldBlock = 11; // EAGAIN
+    private const int NoSignal = 0x4000; // MSG_NOSIGNAL
 
     private readonly Socket _socket;
-    private readonly EpollLoop _loop;
+    private readonly IoThread _thread;
     private readonly int _descriptor;
     private ConnectionSignal? _signal;
     private volatile bool _isReadable;
@@ -19,10 +20,10 @@ internal sealed class EpollTransport : IConnectionTransport
     /// <summary>Whether the input may end after the bytes that have arrived. No further event announces that.</summary>
     private volatile bool _mayHaveEnded;
 
-    public EpollTransport(Socket socket, EpollLoop loop)
+    public EpollTransport(Socket socket, IoThread thread)
     {
         _socket = socket;
-        _loop = loop;
+        _thread = thread;
         _descriptor = (int)socket.SafeHandle.DangerousGetHandle();
         socket.Blocking = false;
         RemoteEndPoint = socket.RemoteEndPoint;
@@ -38,14 +39,19 @@ internal sealed class EpollTransport : IConnectionTransport
     public void Start(ConnectionSignal signal)
     {
         _signal = signal;
-        _loop.Add(_descriptor, this);
+        _thread.Poller.Add(_socket, this);
     }
 
-    /// <summary>Runs the connection on the loop's thread, unless it is already running elsewhere.</summary>
-    public void OnReady(uint events)
+    /// <summary>Runs the connection on the I/O thread, unless it is already running elsewhere.</summary>
+    public void OnReady(SocketEvents events)
     {
-        if ((events & EndEvents) != 0) _mayHaveEnded = true;
-        if ((events & (Libc.EpollIn | EndEvents)) != 0) _isReadable = true;
+        if (events.HasFlag(SocketEvents.Ended))
+        {
+            _mayHaveEnded = true;
+            _signal!.OnInputEnded?.Invoke();
+        }
+
+        if (events.HasFlag(SocketEvents.Readable)) _isReadable = true;
         _signal!.SetAndRun();
     }
 
@@ -54,7 +60,7 @@ internal sealed class EpollTransport : IConnectionTransport
         // Clear the flag before reading, so that an event during the read is not lost. A read that does not fill the
         // buffer has emptied the socket, which saves a second read that would only report that.
         _isReadable = false;
-        int received = (int)Libc.Receive(_descriptor, buffer, buffer.Length, flags: 0);
+        int received = (int)ReceiveBytes(_descriptor, buffer, buffer.Length, flags: 0);
         if (received == 0) return IConnectionTransport.Ended;
         if (received < 0) return GetFailureResult();
         if (received == buffer.Length || _mayHaveEnded) _isReadable = true;
@@ -63,11 +69,17 @@ internal sealed class EpollTransport : IConnectionTransport
 
     public int Send(ReadOnlySpan<byte> bytes)
     {
-        int sent = (int)Libc.Send(_descriptor, bytes, bytes.Length, Libc.NoSignal);
+        int sent = (int)SendBytes(_descriptor, bytes, bytes.Length, NoSignal);
         return sent < 0 ? GetFailureResult() : sent;
     }
 
-    public bool TryDeferSend() => _loop.TryDefer(_signal!);
+    // Replies that are sent in a burst cost less than scattered ones, because their receiver is woken less often.
+    public bool TryDeferSend()
+    {
+        if (!_thread.IsRunningSeveral) return false;
+        _thread.Post(static signal => ((ConnectionSignal)signal!).SetAndRun(), _signal);
+        return true;
+    }
 
     public void EndSending()
     {
@@ -83,11 +95,17 @@ internal sealed class EpollTransport : IConnectionTransport
 
     public void Dispose()
     {
-        _loop.Remove(_descriptor);
+        _thread.Poller.Remove(_socket);
         _socket.Dispose();
     }
 
     // A call on a non-blocking socket never sleeps, so it is never interrupted.
     private static int GetFailureResult() =>
-        Marshal.GetLastPInvokeError() == Libc.WouldBlock ? 0 : IConnectionTransport.Ended;
+        Marshal.GetLastPInvokeError() == WouldBlock ? 0 : IConnectionTransport.Ended;
+
+    [LibraryImport("libc", EntryPoint = "recv", SetLastError = true)]
+    private static partial nint ReceiveBytes(int socket, Span<byte> buffer, nint length, int flags);
+
+    [LibraryImport("libc", EntryPoint = "send", SetLastError = true)]
+    private static partial nint SendBytes(int socket, ReadOnlySpan<byte> bytes, nint length, int flags);
 }

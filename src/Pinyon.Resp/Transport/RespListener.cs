@@ -8,8 +8,6 @@ namespace Pinyon.Resp.Transport;
 /// <summary>Accepts the connections of one port, and passes each to a server with the transport that fits.</summary>
 internal sealed class RespListener : IAsyncDisposable
 {
-    private const int MaxLoops = 16;
-
     /// <summary>The silence after which the kernel checks whether a client's machine is still there.</summary>
     private const int KeepAliveSeconds = 300;
 
@@ -19,10 +17,11 @@ internal sealed class RespListener : IAsyncDisposable
     private readonly RespServer _server;
     private readonly RespEndpoint _endpoint;
     private readonly Socket _socket;
-    private readonly EpollLoop[] _loops;
+
+    /// <summary>The threads of the connections, or null if they use .NET's sockets and the thread pool.</summary>
+    private readonly IoThreadGroup? _threads;
     private readonly Task _accepting;
     private volatile bool _isStopped;
-    private int _nextLoop;
 
     private RespListener(RespServer server, RespEndpoint endpoint, Socket socket)
     {
@@ -30,11 +29,12 @@ internal sealed class RespListener : IAsyncDisposable
         _endpoint = endpoint;
         _socket = socket;
         LocalEndPoint = (IPEndPoint)socket.LocalEndPoint!;
+        if (EpollPoller.IsSupported && endpoint is { Tls: null, IsPortable: false })
+        {
+            _threads = IoThreadGroup.Clients;
+            server.Node.Api.Health.Threads.Watch(_threads);
+        }
 
-        // Leave half of the cores to the thread pool, which serves the other members and the other ports.
-        bool usesEpoll = EpollLoop.IsSupported && endpoint is { Tls: null, IsPortable: false };
-        int loopCount = usesEpoll ? Math.Min((Environment.ProcessorCount + 1) / 2, MaxLoops) : 0;
-        _loops = [.. Enumerable.Range(0, loopCount).Select(_ => new EpollLoop())];
         _accepting = Task.Run(AcceptAllAsync);
     }
 
@@ -59,7 +59,7 @@ internal sealed class RespListener : IAsyncDisposable
         }
     }
 
-    /// <summary>Closes the port. Its open connections are served until the listener is disposed.</summary>
+    /// <summary>Closes the port. Its open connections are still served.</summary>
     public Task StopAsync()
     {
         _isStopped = true;
@@ -67,11 +67,7 @@ internal sealed class RespListener : IAsyncDisposable
         return _accepting;
     }
 
-    public async ValueTask DisposeAsync()
-    {
-        await StopAsync();
-        foreach (EpollLoop loop in _loops) loop.Dispose();
-    }
+    public ValueTask DisposeAsync() => new(StopAsync());
 
     private async Task AcceptAllAsync()
     {
@@ -111,16 +107,9 @@ internal sealed class RespListener : IAsyncDisposable
         _server.Accept(transport, _endpoint.IsClusterMode);
     }
 
-    private IConnectionTransport CreateTransport(Socket client)
-    {
-        if (_loops.Length == 0)
-        {
-            return new StreamTransport(client, _endpoint.Tls?.Invoke(), _server.Time, _server.Logger);
-        }
-
-        _nextLoop = (_nextLoop + 1) % _loops.Length;
-        return new EpollTransport(client, _loops[_nextLoop]);
-    }
+    private IConnectionTransport CreateTransport(Socket client) => _threads is null
+        ? new StreamTransport(client, _endpoint.Tls?.Invoke(), _server.Time, _server.Logger)
+        : new EpollTransport(client, _threads.Next());
 }
 
 /// <summary>The settings of one port for Redis clients.</summary>

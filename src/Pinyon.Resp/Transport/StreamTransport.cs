@@ -130,6 +130,7 @@ internal sealed class StreamTransport : IConnectionTransport
         }
 
         _readResult = received > 0 ? received : IConnectionTransport.Ended;
+        if (received <= 0) _signal!.OnInputEnded?.Invoke();
         _signal!.SetAndRun();
     }
 

@@ -121,7 +121,7 @@ internal sealed class ClusterConnector(
     private async Task RunRefreshAsync()
     {
         Activity.Current = null;
-        await Task.Yield(); // Leave the caller's lock.
+        await IoThread.LeaveAsync(); // Leave the caller's lock.
 
         // 1. Ask the known members.
         for (int round = 0; round < MaxRounds; round++)
@@ -221,7 +221,7 @@ internal sealed class ClusterConnector(
         async Task UpdateAsync(Task previous)
         {
             await Task.WhenAny(previous);
-            await Task.Yield(); // Leave the caller's lock.
+            await IoThread.LeaveAsync(); // Leave the caller's lock.
             if (views.IsDisposed || (ChooseTopology() ?? discovered) is not { } topology) return;
 
             IEnumerable<PeerSlots> owners =

@@ -75,7 +75,7 @@ internal sealed class LinkProber(MemberLink link, TimeProvider time)
     private async Task<bool> PingAsync()
     {
         // Yield, so that the ping does not run synchronously in the caller, which may be a connection that is closing.
-        await Task.Yield();
+        await IoThread.LeaveAsync();
         return !link.IsClosed && await link.PingAsync(PingTimeout);
     }
 }

@@ -68,6 +68,9 @@ internal sealed record NodeContext(TimeProvider TimeProvider, NodeMeter Meter, I
     /// <summary>Owns the tasks that no caller awaits. It is stopped when the node's disposal begins.</summary>
     public BackgroundTasks Tasks { get; init; } = new(Logger);
 
+    /// <summary>Runs the procedures that are too long for a shared thread.</summary>
+    public WorkerPool Workers { get; } = new(TimeProvider);
+
     /// <summary>The procedures that front ends have registered.</summary>
     public ProcedureTable Procedures { get; } = new();
 

@@ -30,6 +30,7 @@ internal sealed class NodeHealthLogger(
     private long _lastMismatchCount;
     private long _checksWithMismatch;
     private int _checksWhileImporting;
+    private bool _hasStuckThread;
 
     /// <summary>
     /// Whether other members have reported a different member list than this node's for more than 10 seconds.
@@ -75,6 +76,13 @@ internal sealed class NodeHealthLogger(
         {
             NodeLog.ImportProgress(logger, importingSlots, CountEntries());
         }
+    }
+
+    /// <summary>Logs a stuck thread once, when it is first found.</summary>
+    public void LogStuckThread(string? problem)
+    {
+        if (problem is not null && !_hasStuckThread) NodeLog.StuckThread(logger, problem);
+        _hasStuckThread = problem is not null;
     }
 
     private long CountEntries() => statistics.Groups.Sum(group => group.Value.Store.Entries);

@@ -174,6 +174,9 @@ internal static partial class NodeLog
     [LoggerMessage(71, LogLevel.Information, "No reachable member is slow any more.")]
     public static partial void NoSlowMember(ILogger logger);
 
+    [LoggerMessage(90, LogLevel.Error, "{Problem} Take a dump of the process for a bug report, and restart it.")]
+    public static partial void StuckThread(ILogger logger, string problem);
+
     [LoggerMessage(17, LogLevel.Warning,
         "The membership provider did not stop within {Limit} of being cancelled. This node continues to shut down "
         + "without waiting for the provider.")]

@@ -227,6 +227,13 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
     /// <inheritdoc cref="EntryStore.GetUsage"/>
     public EntryUsage? GetUsage(in CacheKey key) => store.GetUsage(key.StoreKey, KeyLocks.GetTime(key.Hash));
 
+    /// <summary>Keeps a locked key's entry for a procedure whose time is in the past.</summary>
+    /// <remarks>
+    /// Another thread may be about to remove an entry that was alive at that time. Reading the entry's usage takes the
+    /// store's lock, after which the entry is either gone or retained.
+    /// </remarks>
+    public void Retain(in CacheKey key) => _ = GetUsage(key);
+
     // Reads the store only once, so that the value and the metadata belong to the same version.
     private EntryLookupResult Read(in CacheKey key, int maxLength, bool isAccess, out EntryMetadata metadata)
     {

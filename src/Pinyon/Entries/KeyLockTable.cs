@@ -22,6 +22,9 @@ internal sealed class KeyLockTable(MonotonicTime time)
     // Time stands still in a procedure. Each stripe records when its procedure began, and that thread reads and
     // writes the stripe's keys at that time. Other threads see such a key expire, but leave its entry in the store.
     //
+    // Shared threads wait for stripes, so only brief work may hold one. A long procedure runs on a worker under the
+    // locks of its own keys, and takes a stripe only to write (see WorkerKeyScope).
+    //
     // Lock order: key locks, then the lock of a load lease or of the invalidation watermarks, then the store's locks.
 
     /// <summary>The mask that covers every key.</summary>
@@ -32,8 +35,15 @@ internal sealed class KeyLockTable(MonotonicTime time)
     /// <summary>The distance between the states of two stripes, in array elements, which is one cache line.</summary>
     private const int Stride = 4;
 
+    /// <summary>The time of this thread's procedure if that runs on a worker, and otherwise 0.</summary>
+    [ThreadStatic]
+    private static long _workerTime;
+
     private readonly Lock[] _locks = [.. Enumerable.Range(0, StripeCount).Select(_ => new Lock())];
     private readonly (int Sequence, long StartTime)[] _states = new (int, long)[StripeCount * Stride];
+
+    /// <summary>The number of procedures on workers. It saves other reads the lookup of a thread-static field.</summary>
+    private int _workerCount;
 
     /// <summary>The lock of each stripe. The low bits of a key's hash are the index of its stripe.</summary>
     public IReadOnlyList<Lock> Stripes => _locks;
@@ -109,9 +119,25 @@ internal sealed class KeyLockTable(MonotonicTime time)
     public bool IsReadValid(ulong keyHash, int sequence) =>
         Volatile.Read(ref _states[GetStripe(keyHash) * Stride].Sequence) == sequence;
 
+    /// <summary>Stops the time for this thread until <see cref="EndOnWorker"/>, without taking a stripe.</summary>
+    public void BeginOnWorker(long now)
+    {
+        _workerTime = now;
+        Interlocked.Increment(ref _workerCount);
+    }
+
+    public void EndOnWorker()
+    {
+        Interlocked.Decrement(ref _workerCount);
+        _workerTime = 0;
+    }
+
     /// <summary>Returns the time of this thread's procedure on a key, or the current time if there is none.</summary>
-    public long GetTime(ulong keyHash) =>
-        IsInTransaction(keyHash) && GetLock(keyHash).IsHeldByCurrentThread ? GetStartTime(keyHash) : time.Now;
+    public long GetTime(ulong keyHash)
+    {
+        if (_workerCount > 0 && _workerTime != 0) return _workerTime;
+        return IsInTransaction(keyHash) && GetLock(keyHash).IsHeldByCurrentThread ? GetStartTime(keyHash) : time.Now;
+    }
 
     /// <summary>Returns whether a procedure holds a key's stripe, and began before the key's entry expired.</summary>
     public bool IsLiveInProcedure(ulong keyHash, long expirationTime) =>

@@ -41,7 +41,7 @@ internal sealed class BatchStep<TRequest, TResult>(
     // Never throws: the submissions receive any exception.
     private async Task RunAsync(List<Submission> submissions)
     {
-        await Task.Yield(); // Leave the scheduler's lock.
+        await IoThread.LeaveAsync(); // Leave the scheduler's lock.
         TResult[] results = [];
         Exception? error = null;
         try

@@ -141,15 +141,22 @@ internal sealed class GroupApi(
         ProcedureContext.Create(router.LocalGroup.Procedures, isReadOnly: kind is ProcedureKind.ReadOnly);
 
     /// <summary>Runs procedures of one kind that write different keys, with one request to each owner.</summary>
-    /// <remarks>The calls cannot be cancelled, which would leave it unknown which of them have run.</remarks>
+    /// <param name="calls">The procedures.</param>
+    /// <param name="disconnected">Ends read-only calls with an error. Calls that write always get their outcome.</param>
     /// <returns>The outcome of each call, in the order of <paramref name="calls"/>.</returns>
-    public ValueTask<ItemOutcome[]> CallAsync(ProcedureCall[] calls) => calls.Length == 0
-        ? new([])
-        : router.ExecuteAsync(
-            calls[0].Kind.ToOperation(), Array.ConvertAll(calls, static call => call.ToItem()), CancellationToken.None);
+    public ValueTask<ItemOutcome[]> CallAsync(ProcedureCall[] calls, CancellationToken disconnected = default)
+    {
+        if (calls.Length == 0) return new([]);
+        PeerItem[] items = Array.ConvertAll(calls, static call => call.ToItem());
+        return router.ExecuteWhileConnectedAsync(router.CreateRequest(calls[0].Kind.ToOperation(), items), disconnected);
+    }
 
     /// <summary>Runs a registered procedure at the owner of its keys.</summary>
-    public async ValueTask<ItemOutcome> CallAsync(ProcedureCall call) => (await CallAsync([call]))[0];
+    public async ValueTask<ItemOutcome> CallAsync(ProcedureCall call, CancellationToken disconnected = default) =>
+        (await CallAsync([call], disconnected))[0];
+
+    /// <summary>Returns the deadline of a request that starts now.</summary>
+    public Deadline CreateDeadline() => router.CreateDeadline();
 
     /// <inheritdoc cref="TransactionCoordinator.CallAsync"/>
     public ValueTask<ItemOutcome[]> CallAsync(ITransaction transaction, ProcedureCall[] calls) =>

@@ -22,12 +22,13 @@ internal interface IProcedureContext : IProcedureView, IDisposable
     /// <summary>Prefetches the entries of the declared keys into the CPU cache.</summary>
     void Prefetch();
 
-    /// <summary>Creates a write buffer, which can be attached to this context and to later ones.</summary>
-    IWriteBuffer CreateBuffer();
+    /// <summary>Creates a small write buffer, which can be attached to this context and to later ones.</summary>
+    IWriteBuffer CreateReusableBuffer();
 
     /// <summary>Locks the declared keys, if the procedure can complete on this node without waiting.</summary>
     /// <returns>
-    /// False if another member owns a key, or a replica or a near cache must be awaited. Route the procedure instead.
+    /// False if another member owns a key, or a replica or a near cache must be awaited. Route the procedure instead,
+    /// and do the same if it throws a <see cref="WorkInterruptedException"/>.
     /// </returns>
     bool TryBegin();
 
@@ -38,7 +39,7 @@ internal interface IProcedureContext : IProcedureView, IDisposable
 
 /// <summary>A view that holds writes back, so that either all of them are applied or none.</summary>
 /// <remarks>Implemented by <see cref="BufferedView"/>.</remarks>
-internal interface IWriteBuffer : IProcedureView
+internal interface IWriteBuffer : IProcedureView, IDisposable
 {
     /// <summary>Sets the view of the store for the next procedure.</summary>
     void Attach(IProcedureView store);
@@ -49,10 +50,10 @@ internal interface IWriteBuffer : IProcedureView
     /// <summary>Runs an action, such as a notification about a key, after the commit.</summary>
     void Defer(ReadOnlySpan<byte> key, Action<byte[]> action);
 
-    /// <summary>Reserves the store's memory, and then commits.</summary>
-    /// <exception cref="WriteBufferFullException">The store lacks memory. Nothing has been written.</exception>
+    /// <summary>Applies the writes to the attached view.</summary>
+    /// <returns>False if the store lacks the memory for them. Nothing has then been written.</returns>
     /// <exception cref="CacheException">The store has refused a write despite the reservation.</exception>
-    void CommitAtOnce(IProcedureContext context);
+    bool TryCommitAtOnce();
 }
 
 /// <summary>Ends a procedure whose <see cref="BufferedView"/> has exhausted its memory.</summary>

@@ -16,6 +16,12 @@ internal interface IProcedureView
     /// <summary>The name of the group that the keys belong to.</summary>
     string GroupName { get; }
 
+    /// <summary>
+    /// Counts the procedure's work. The view counts the bytes that it copies, and the procedure must count its own
+    /// loops. Until its first write, a procedure can thus be interrupted, and is then repeated on a worker.
+    /// </summary>
+    WorkMeter Meter { get; }
+
     /// <summary>When the procedure began, in milliseconds on the clock by which entries expire.</summary>
     long Now { get; }
 
@@ -37,6 +43,12 @@ internal interface IProcedureView
     /// repeats the procedure. A procedure that has changed the store cannot be repeated, and always gets true.
     /// </summary>
     bool MayCopy(long bytes);
+
+    /// <summary>
+    /// Creates a buffer in front of this view, with which a procedure stays interruptible after its first write. Returns
+    /// null if the view's own writes are discarded after an interruption.
+    /// </summary>
+    IWriteBuffer? CreateBuffer();
 
     /// <summary>Returns the time until which others could read a key: <see cref="Now"/> or later.</summary>
     long GetLockTime(ReadOnlySpan<byte> key) => Now;

@@ -100,6 +100,16 @@ internal readonly record struct ItemOutcome(PeerResult Result, CacheException? E
 
     public static ItemOutcome FromError(CacheException error) => new(default, error);
 
+    /// <summary>Returns the error for a procedure that has reached its deadline.</summary>
+    public static CacheException CreateTookTooLongError() => new(
+        CacheFailure.TimedOut,
+        "It did not finish within the request timeout, and changed nothing. Use fewer keys or smaller collections, or "
+            + "raise the request timeout.");
+
+    /// <summary>Returns the error for a read that was cancelled because its client had disconnected.</summary>
+    public static CacheException CreateGoneError() => new(
+        CacheFailure.TimedOut, "The client closed its side of the connection. Keep it open until the reply arrives.");
+
     /// <summary>Returns the result of a procedure.</summary>
     /// <exception cref="CacheException">The procedure did not run, or its result was lost.</exception>
     public ReadOnlyMemory<byte> GetProcedureResult() => Result.Status switch

@@ -15,6 +15,9 @@ internal sealed class KeySnapshot(CacheKey key)
     public ReadOnlyMemory<byte> Value { get; set; }
 
     public SnapshotChange Change { get; set; }
+
+    /// <summary>Returns a snapshot that can be changed independently. It shares the value, which is immutable.</summary>
+    public KeySnapshot Clone() => (KeySnapshot)MemberwiseClone();
 }
 
 /// <summary>The change that was made to a <see cref="KeySnapshot"/>. The numbers are sent between members.</summary>

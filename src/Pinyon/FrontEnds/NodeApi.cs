@@ -61,6 +61,9 @@ internal sealed class NodeApi(MemberReporter reporter, ViewPublisher views, Node
 
     public BackgroundTasks Tasks => node.Tasks;
 
+    /// <inheritdoc cref="NodeContext.Workers"/>
+    public WorkerPool Workers => node.Workers;
+
     public TimeProvider Time => node.TimeProvider;
 
     /// <summary>The maintenance of front ends. It runs ten times a second, and must not block.</summary>

@@ -24,6 +24,8 @@ internal sealed class NodeHealth(
     /// <summary>Receives the refusals of the front ends' connection limits.</summary>
     public RefusalMonitor Refusals { get; } = new(node.Time);
 
+    public StuckThreadMonitor Threads { get; } = new(node.Workers);
+
     /// <inheritdoc cref="PinyonNode.HasRingMismatch"/>
     public bool HasRingMismatch => _log.HasRingMismatch;
 
@@ -64,6 +66,7 @@ internal sealed class NodeHealth(
     /// <summary>Returns all degraded states that an operator should investigate, most specific first.</summary>
     public IEnumerable<HealthProblem> FindProblems()
     {
+        if (Threads.Problem is { } stuck) yield return new(HealthProblem.StuckThread, stuck);
         if (node.ForeignNodes?.Problem is { } foreignNode)
         {
             yield return new(
@@ -109,6 +112,7 @@ internal sealed class NodeHealth(
     {
         NodeStatistics now = source.Statistics;
         _log.Check(now, views.Current.RingChecksum, views.Current.TakeRingMismatch(), node.Time.Now);
+        _log.LogStuckThread(Threads.Problem);
         members.Check();
         source.ReplicaMonitor.Check();
         if (node.StartGate.IsOpen) HasImportedInitialSlots(); // Records the import even if no probe asks.

@@ -67,6 +67,9 @@ internal sealed class OrderedBatch(RequestRouter router, int capacity)
     /// <summary>Whether a read that misses is held, so that the caller can wait for a value and read again.</summary>
     public bool HoldsMisses { get; init; }
 
+    /// <summary>Ends the read-only procedures with an error, when the caller's client has disconnected.</summary>
+    public CancellationToken Disconnected { get; set; }
+
     private Span<Entry> Entries => CollectionsMarshal.AsSpan(_entries);
 
     /// <summary>Returns the outcome of an operation that has run.</summary>
@@ -335,10 +338,13 @@ internal sealed class OrderedBatch(RequestRouter router, int capacity)
         return SendAsync(call, cancellationToken);
     }
 
-    private ValueTask<ItemOutcome[]> SendAsync(RoutedRequest call, CancellationToken cancellationToken) =>
-        call.Operation.IsNearCacheable()
-            ? router.ReadManyAsync(call, cancellationToken)
+    private ValueTask<ItemOutcome[]> SendAsync(RoutedRequest call, CancellationToken cancellationToken)
+    {
+        if (call.Operation.IsNearCacheable()) return router.ReadManyAsync(call, cancellationToken);
+        return Disconnected.CanBeCanceled
+            ? router.ExecuteWhileConnectedAsync(call, Disconnected)
             : router.ExecuteBatchAsync(call, cancellationToken);
+    }
 
     private void Record(Lane lane, ItemOutcome[] outcomes)
     {

@@ -94,7 +94,7 @@ internal sealed class RedisClusterDirectory(ViewPublisher views, ReportCollector
 
     private async Task RunRefreshAsync()
     {
-        await Task.Yield(); // Let the caller release the lock.
+        await IoThread.LeaveAsync(); // Let the caller release the lock.
         List<Task> requests = [];
         foreach (MemberLink link in views.Current.Links.Where(link => link.CanAcceptSlots))
         {

@@ -109,7 +109,7 @@ internal sealed class KeyspaceNotifier : IViewObserver, IKeyspaceNotifier
         if (_setting.Version == 0 || link.State is LinkState.Down) return;
 
         // Leave the stack of the link's notification. A member that misses the setting gets it from RepeatSetting.
-        await Task.Yield();
+        await IoThread.LeaveAsync();
         await _channels.SendAsync(link, SettingChannel, _setting.Encode(), CancellationToken.None);
     }
 

@@ -265,7 +265,9 @@ internal sealed class LoadLeaseRequester(RequestRouter router, LeaseWaiterLimite
         {
             var item = new PeerItem(key) { Detail = new LoadLeaseRequest { OnlyWaits = true } };
             PeerResult result = await router.ExecuteAsync(PeerOperation.AcquireLoadLease, item, cancellationToken);
-            await Task.Yield(); // Leave the thread that ended the lease, which may be in the middle of a write.
+
+            // Leave the thread that ended the lease, which may be in the middle of a write.
+            await IoThread.LeaveAsync();
             return result.Status is PeerStatus.Found;
         }
         catch (CacheException exception) when (exception.Failure is not CacheFailure.Busy)

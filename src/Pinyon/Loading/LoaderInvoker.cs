@@ -14,8 +14,9 @@ internal sealed class LoaderInvoker(
     private readonly LoadContext _refreshContext = new(options.Name, isRefresh: true);
 
     /// <summary>The scheduler on which the loader, its continuations and its cancellation callbacks run.</summary>
+    /// <remarks>Each load can need two threads: one for the loader, and one for its cancellation.</remarks>
     public TaskScheduler Scheduler { get; } =
-        options.LoadScheduler ?? new LoaderTaskScheduler(options.MaxConcurrentLoads);
+        options.LoadScheduler ?? new DedicatedThreadScheduler("Pinyon loads", 2 * options.MaxConcurrentLoads);
 
     /// <summary>Whether the group has a batch loader, which can load several keys in one call.</summary>
     public bool SupportsBatches => options.BatchLoader is not null;

@@ -133,7 +133,7 @@ internal sealed class ReadThroughLoader(
         var flight = new Flight(key, version: 0);
         LoaderInvocation invocation = StartInvocation([flight], clock.PreciseNow + timeout, OnCompleted);
         if (!await completion.Task.CompletesWithinAsync(timeout, time, default)) invocation.Abandon();
-        await Task.Yield(); // Leave the loader's thread, which has completed the call.
+        await IoThread.LeaveAsync(); // Leave the loader's thread, which has completed the call.
         return await completion.Task;
 
         void OnCompleted(LoaderInvocation completed, LoadResult[] results)
@@ -152,7 +152,7 @@ internal sealed class ReadThroughLoader(
         foreach (LoaderInvocation invocation in _invocations.Keys) invocation.Abort();
         if (_invocations.IsEmpty) _drained.TrySetResult();
         await _drained.Task;
-        (Scheduler as LoaderTaskScheduler)?.ReleaseIdleThreads();
+        (Scheduler as DedicatedThreadScheduler)?.ReleaseIdleThreads();
     }
 
     // Gives each waiter its outcome.

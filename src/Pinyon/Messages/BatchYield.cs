@@ -1,18 +1,27 @@
 namespace Pinyon.Messages;
 
-/// <summary>Lets a loop over the items of a large request yield its thread after every 256 items.</summary>
+/// <summary>
+/// Lets a loop over the items of a large request yield its thread after every 256 items, and a loop over procedures also
+/// after each <see cref="TimeSlice"/>.
+/// </summary>
 /// <remarks>
-/// One request can have 100,000 items, and the loop may run on the thread that reads the peer connection. Yielding lets
-/// that thread read again and notice that the caller has cancelled or disconnected. The loop can then stop early.
+/// One request can have 100,000 items, and the loop may run on an <see cref="IoThread"/>. Yielding lets that thread serve
+/// other connections, and notice that the caller has cancelled or disconnected. The loop can then stop early.
 /// </remarks>
-internal static class BatchYield
+internal struct BatchYield
 {
     public const int ItemsPerYield = 256;
 
-    /// <summary>
-    /// Returns whether the loop should yield after processing the item at index <paramref name="index"/>.
-    /// </summary>
-    public static bool IsDueAfter(int index) => index % ItemsPerYield == ItemsPerYield - 1;
+    /// <summary>The clock, or null if all items are so brief that counting them is enough.</summary>
+    private readonly TimeProvider? _time;
+    private long _sliceStartedAt;
+
+    public BatchYield(PeerRequest request, TimeProvider time)
+    {
+        if (request.Items is not [{ Procedure: not null }, _, ..]) return;
+        _time = time;
+        _sliceStartedAt = time.GetTimestamp();
+    }
 
     /// <summary>Yields the thread to other queued work.</summary>
     /// <returns>True if the request has been cancelled.</returns>
@@ -20,5 +29,16 @@ internal static class BatchYield
     {
         await Task.Yield();
         return cancellationToken.IsCancellationRequested;
+    }
+
+    /// <summary>Returns whether the loop should yield after the item at <paramref name="index"/>.</summary>
+    public bool IsDueAfter(int index)
+    {
+        const int ItemsPerClockRead = 4;
+        if (index % ItemsPerYield == ItemsPerYield - 1) return true;
+        if (_time is null || index % ItemsPerClockRead != ItemsPerClockRead - 1) return false;
+        if (_time.GetTimestamp() - _sliceStartedAt < TimeSlice.GetTicks(_time)) return false;
+        _sliceStartedAt = _time.GetTimestamp();
+        return true;
     }
 }

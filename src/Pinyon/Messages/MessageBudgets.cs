@@ -33,23 +33,16 @@ internal sealed class MessageBudgets
     /// </param>
     /// <param name="time">The clock for timeouts.</param>
     /// <param name="parent">The budget of which these budgets are parts, or null.</param>
-    /// <param name="scheduler">See <see cref="MemoryBudget.Scheduler"/>.</param>
-    /// <param name="handlerScheduler">The scheduler for the requests of other members.</param>
-    public MessageBudgets(
-        long bytes,
-        TimeProvider time,
-        MemoryBudget? parent = null,
-        Action<Action>? scheduler = null,
-        Action<Action>? handlerScheduler = null)
+    public MessageBudgets(long bytes, TimeProvider time, MemoryBudget? parent = null)
     {
         Parent = parent;
-        UrgentRequests = CreateStage(handlerScheduler);
-        RequestsReceived = CreateStage(handlerScheduler);
-        RepliesSent = CreateStage(scheduler);
-        RepliesReceived = CreateStage(scheduler);
-        Reassembly = CreateStage(scheduler);
+        UrgentRequests = CreateStage();
+        RequestsReceived = CreateStage();
+        RepliesSent = CreateStage();
+        RepliesReceived = CreateStage();
+        Reassembly = CreateStage();
 
-        MemoryBudget CreateStage(Action<Action>? resume) => new(bytes / Count, time, parent) { Scheduler = resume };
+        MemoryBudget CreateStage() => new(bytes / Count, time, parent);
     }
 
     /// <summary>

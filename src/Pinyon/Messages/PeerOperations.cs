@@ -17,7 +17,10 @@ internal static class PeerOperations
     private static readonly PeerStatus[] NoSpace = [TooLarge, OutOfMemory, Busy];
 
     private static readonly PeerStatus[] ProcedureStatuses =
-        [Executed, SeveralOwners, NoSuchProcedure, ResultTooLarge, ProcedureFailed, NeedsMemory, NotSent, Busy];
+    [
+        Executed, SeveralOwners, NoSuchProcedure, ResultTooLarge, ProcedureFailed, NeedsMemory, NotSent, Busy,
+        TookTooLong,
+    ];
 
     /// <summary>One row for each operation, in the order of their numbers.</summary>
     private static readonly OperationDefinition[] Table =
@@ -187,6 +190,10 @@ internal static class PeerOperations
 
     /// <inheritdoc cref="LargeReplies"/>
     public static bool HasLargeReplies(this PeerOperation operation) => operation.Has(LargeReplies);
+
+    /// <summary>Returns whether the receiver can work for seconds, and stops if the sender cancels.</summary>
+    public static bool IsCancellable(this PeerOperation operation) =>
+        operation.WaitsForLoads() || operation is PeerOperation.ReadProcedure;
 
     /// <inheritdoc cref="Urgent"/>
     public static bool IsUrgent(this PeerOperation operation) => operation.Has(Urgent);

@@ -29,13 +29,6 @@ internal sealed record PeerReply(
     public BudgetReservation Reservation { get; init; } = BudgetReservation.None;
 
     /// <summary>
-    /// The task scheduler on which this reply's values were loaded, or null if nothing was loaded. Set only on the node
-    /// that sends the reply. The transport uses the scheduler to delay the socket write until the already queued loads
-    /// have run, so that their replies are sent in the same write.
-    /// </summary>
-    public TaskScheduler? LoadScheduler { get; init; }
-
-    /// <summary>
     /// Whether the replying member has joined the cluster, which means that it has requested its slots from the other
     /// members. Until then, the member cannot serve any slot, and replies with a ring checksum of zero.
     /// </summary>

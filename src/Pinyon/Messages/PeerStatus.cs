@@ -152,4 +152,7 @@ internal enum PeerStatus : byte
 
     /// <summary>The sender's load has exceeded its timeout, but may still store its value.</summary>
     LoadOverdue,
+
+    /// <summary>The procedure did not finish in the time that it was given, and has written nothing.</summary>
+    TookTooLong,
 }

@@ -104,7 +104,8 @@ internal sealed class OperationExecutor(
 
         // 3. Apply each item, unless its deadline has passed or its slot has moved meanwhile. If a distributed
         //    transaction has locked a key, wait for that transaction first.
-        Deadline? lockDeadline = null;
+        var turn = new BatchYield(request, node.TimeProvider);
+        Deadline? deadline = null;
         long replyBytes = 0;
         bool isCancelled = false;
         for (int i = 0; i < results.Length && !isCancelled; i++)
@@ -112,14 +113,15 @@ internal sealed class OperationExecutor(
             group.Prefetcher.Advance(request.Items, i);
             if (isRefused?[i] is true) continue;
             results[i] = replyBytes < maxReplyBytes ? Apply(request, i, sequence, received) : new(PeerStatus.NotSent);
-            if (results[i].Status is PeerStatus.Locked)
+            if (results[i].Status is PeerStatus.Locked or PeerStatus.TookTooLong)
             {
-                lockDeadline ??= group.TransactionLocks.CreateDeadline(request.Header);
-                results[i] = await RetryInTurnAsync(request, i, lockDeadline.Value, sequence, received);
+                deadline ??= group.TransactionLocks.CreateDeadline(request.Header);
+                var retry = new Retry(request, i, deadline.Value, sequence, received);
+                results[i] = await RetryAsync(retry, results[i], CancellationToken.None);
             }
 
             replyBytes += results[i].Value.Length;
-            if (BatchYield.IsDueAfter(i)) isCancelled = await BatchYield.YieldAsync(cancellationToken);
+            if (turn.IsDueAfter(i)) isCancelled = await BatchYield.YieldAsync(cancellationToken);
         }
 
         // 4. Replicate. First release the store memory that was reserved for receiving a large value. Otherwise two
@@ -198,39 +200,48 @@ internal sealed class OperationExecutor(
     {
         var results = new PeerResult[request.Items.Length];
         long replyBytes = 0;
-        Deadline? lockDeadline = null;
+        var turn = new BatchYield(request, node.TimeProvider);
+        Deadline? deadline = null;
         for (int i = 0; i < results.Length; i++)
         {
             results[i] = replyBytes < maxReplyBytes ? Inspect(request, request.Items[i]) : new(PeerStatus.NotSent);
-            if (results[i].Status is PeerStatus.Locked)
+            if (results[i].Status is PeerStatus.Locked or PeerStatus.TookTooLong)
             {
-                lockDeadline ??= group.TransactionLocks.CreateDeadline(request.Header);
-                results[i] = await RetryInTurnAsync(request, i, lockDeadline.Value, sequence: null, received: null);
+                deadline ??= group.TransactionLocks.CreateDeadline(request.Header);
+                results[i] = await RetryAsync(new Retry(request, i, deadline.Value), results[i], token);
             }
 
             Count(results[i].Status);
             replyBytes += CountBytes(results[i]);
-            if (BatchYield.IsDueAfter(i) && await BatchYield.YieldAsync(token)) token.ThrowIfCancellationRequested();
+            if (turn.IsDueAfter(i) && await BatchYield.YieldAsync(token)) token.ThrowIfCancellationRequested();
         }
 
         return results;
     }
 
-    // A waiting write delays the migration of all keys of its request, for which the lock's holder may be waiting too.
-    // The write is then redirected to this node, so that it comes back in a new request.
-    private async ValueTask<PeerResult> RetryInTurnAsync(
-        PeerRequest request, int index, Deadline deadline, WriteSequence? sequence, ReceivedValue? received)
+    // Repeats an item whose first attempt has found a key locked, or was too long for a shared thread.
+    private async ValueTask<PeerResult> RetryAsync(Retry retry, PeerResult result, CancellationToken token)
     {
-        PeerResult result = DelaysMigration()
-            ? new(PeerStatus.Locked)
-            : await group.TransactionLocks.RunInTurnAsync(request.Items[index], deadline, Run, DelaysMigration);
+        (PeerRequest request, int index, Deadline deadline, WriteSequence? sequence, ReceivedValue? received) = retry;
+        PeerItem item = request.Items[index];
+        if (result.Status is PeerStatus.Locked && !DelaysMigration())
+        {
+            result = await group.TransactionLocks.RunInTurnAsync(item, deadline, Run, DelaysMigration);
+        }
+
+        if (result.Status is PeerStatus.TookTooLong)
+        {
+            result = await group.Procedures.RunOnWorkerAsync(request, item, sequence, deadline, token);
+        }
+
+        // A waiting write delays the migration of all keys of its request, for which the lock's holder may be waiting
+        // too. The write is then redirected to this node, so that it comes back in a new request.
         bool mustReturn = result.Status is PeerStatus.Locked && DelaysMigration();
         return mustReturn ? new(PeerStatus.Moved, Owner: views.Current.Self) : result;
 
         bool DelaysMigration() => sequence?.HasLostSlot is true;
 
-        PeerResult Run() =>
-            sequence is null ? Inspect(request, request.Items[index]) : Apply(request, index, sequence, received);
+        PeerResult Run() => sequence is null ? Inspect(request, item) : Apply(request, index, sequence, received);
     }
 
     private PeerResult Inspect(PeerRequest request, in PeerItem item)
@@ -309,4 +320,12 @@ internal sealed class OperationExecutor(
         if (status is PeerStatus.DeadlineExceeded) node.Counters.WritesPastDeadline.Add(1);
         if (status is PeerStatus.Moved) node.Counters.Redirects.Add(1);
     }
+
+    /// <summary>An item that must run again. Only a write has a sequence.</summary>
+    private sealed record Retry(
+        PeerRequest Request,
+        int Index,
+        Deadline Deadline,
+        WriteSequence? Sequence = null,
+        ReceivedValue? Received = null);
 }

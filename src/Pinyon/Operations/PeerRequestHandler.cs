@@ -106,7 +106,6 @@ internal sealed class PeerRequestHandler(
         return new PeerReply(ring, node.Clock.Now, results, lease.Number, lease.Milliseconds)
         {
             Reservation = share,
-            LoadScheduler = request.Operation is PeerOperation.Load ? group?.Loader?.Scheduler : null,
         };
     }
 

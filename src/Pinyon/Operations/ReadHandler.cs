@@ -42,6 +42,7 @@ internal sealed class ReadHandler(LocalGroup group, ViewPublisher views, NodeCon
             long maxReplyBytes = caller.IsLocal ? long.MaxValue : MemoryBudget.MaxUncountedBytes;
             int maxValueBytes = caller.StreamsLargeValue ? PeerResult.MaxInlineValueLength : int.MaxValue;
             bool mayReserveBudget = request.Items.Length > 1;
+            var turn = new BatchYield(request, node.TimeProvider);
             while (reply.NextIndex < reply.Results.Length)
             {
                 group.Prefetcher.Advance(request.Items, reply.NextIndex);
@@ -70,7 +71,7 @@ internal sealed class ReadHandler(LocalGroup group, ViewPublisher views, NodeCon
                 }
 
                 reply.Add(result);
-                if (BatchYield.IsDueAfter(reply.NextIndex) && await BatchYield.YieldAsync(cancellationToken))
+                if (turn.IsDueAfter(reply.NextIndex) && await BatchYield.YieldAsync(cancellationToken))
                 {
                     throw new OperationCanceledException(cancellationToken);
                 }

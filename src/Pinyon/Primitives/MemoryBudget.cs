@@ -99,9 +99,6 @@ internal sealed class MemoryBudget
     /// </summary>
     public MemoryBudget? Spare { get; init; }
 
-    /// <summary>Runs the action that resumes a waiting caller on another thread. Null uses the thread pool.</summary>
-    public Action<Action>? Scheduler { get; init; }
-
     public BudgetStatistics Statistics
     {
         get
@@ -188,7 +185,7 @@ internal sealed class MemoryBudget
     /// <exception cref="OperationCanceledException">The wait was cancelled. Nothing is reserved.</exception>
     public async ValueTask<bool> WaitAsync(long bytes, TimeSpan timeout, CancellationToken cancellationToken)
     {
-        var waiter = new LinkedListNode<Waiter>(new Waiter(bytes, Scheduler));
+        var waiter = new LinkedListNode<Waiter>(new Waiter(bytes));
         await using ITimer? timer = Enqueue(waiter, timeout);
         await using CancellationTokenRegistration registration =
             cancellationToken.Register(() => GiveUp(waiter, Outcome.Cancelled));
@@ -327,8 +324,7 @@ internal sealed class MemoryBudget
     }
 
     /// <summary>A waiting caller. Its code never runs on the releasing thread, which may hold locks.</summary>
-    private sealed class Waiter(long bytes, Action<Action>? scheduler) : TaskCompletionSource(
-        scheduler is null ? TaskCreationOptions.RunContinuationsAsynchronously : TaskCreationOptions.None)
+    private sealed class Waiter(long bytes) : TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously)
     {
         public long Bytes => bytes;
 
@@ -337,8 +333,7 @@ internal sealed class MemoryBudget
         public void Resume(Outcome outcome)
         {
             Outcome = outcome;
-            if (scheduler is null) SetResult();
-            else scheduler(SetResult);
+            SetResult();
         }
     }
 }

@@ -24,9 +24,20 @@ internal sealed class BufferedView(int maxBytes, Func<long, bool>? tryReserve = 
     private bool _hasWrittenSinceAttach;
     private long _bytes;
 
+    /// <summary>The budget of a buffer from <see cref="CreateFor"/>, and its reservation there.</summary>
+    private (MemoryBudget? Budget, long Bytes) _reserved;
+
+    /// <summary>
+    /// Whether the buffer is discarded if its procedure is interrupted. Otherwise it outlives the procedure, so that a
+    /// write seals the <see cref="Meter"/>.
+    /// </summary>
+    public bool IsDiscardable { get; init; }
+
     public IReadOnlyCollection<BufferedWrite> Writes => _writes.Values;
 
     public string GroupName => _store.GroupName;
+
+    public WorkMeter Meter => _store.Meter;
 
     public long Now => _store.Now;
 
@@ -37,6 +48,20 @@ internal sealed class BufferedView(int maxBytes, Func<long, bool>? tryReserve = 
     public int MaxResultLength => _store.MaxResultLength;
 
     public int MaxRewrittenLength => Math.Min(maxBytes / 4, MaxResultLength);
+
+    /// <summary>Creates a buffer for one attempt of a procedure. Only on a worker can it grow large.</summary>
+    /// <param name="view">The view to which the writes are committed.</param>
+    /// <param name="budget">The budget of a buffer that exceeds <see cref="MaxUncountedBytes"/>.</param>
+    public static BufferedView CreateFor(IProcedureView view, MemoryBudget budget)
+    {
+        var buffer = new BufferedView(int.MaxValue) { IsDiscardable = true, _reserved = (budget, 0) };
+        buffer.Attach(view);
+        return buffer;
+    }
+
+    /// <inheritdoc/>
+    public IWriteBuffer? CreateBuffer() =>
+        IsDiscardable ? null : CreateFor(this, ((ProcedureContext)_store).BufferBudget);
 
     /// <inheritdoc/>
     public void Attach(IProcedureView store)
@@ -66,38 +91,47 @@ internal sealed class BufferedView(int maxBytes, Func<long, bool>? tryReserve = 
     }
 
     /// <inheritdoc/>
-    public void CommitAtOnce(IProcedureContext context)
+    public bool TryCommitAtOnce()
     {
-        var store = (ProcedureContext)context;
-        var reservation = new StoreReservation(store.Store);
-        bool fits = true;
-        foreach (BufferedWrite write in _writes.Values) fits = fits && reservation.Add(write) is WriteStatus.Stored;
-        reservation.Release();
-        if (!fits) throw new WriteBufferFullException();
-        if (TryCommit(store)) return;
+        if (_store is ProcedureContext context && !FitsIn(context.Store)) return false;
+        if (TryCommit(_store)) return true;
 
         throw new CacheException(
             CacheFailure.OutcomeUnknown, "The node ran out of memory, so only some keys may have been written.");
     }
 
-    /// <summary>Applies the writes, whose reservation has just been released, and runs the deferred actions.</summary>
+    /// <summary>
+    /// Applies the writes, whose reservation has just been released, to the store or to another buffer. Then passes on
+    /// the deferred actions.
+    /// </summary>
     /// <returns>False if the store has refused a write nevertheless.</returns>
-    public bool TryCommit(ProcedureContext store)
+    public bool TryCommit(IProcedureView target)
     {
+        // Only the first write can be interrupted, so count the work of all writes before it.
+        target.Meter.AddCopy(_bytes);
+        foreach (BufferedWrite write in _writes.Values) write.AddCommitCost(target.Meter);
+        (target as ProcedureContext)?.HasReservedMemory = true;
+
         // Remove keys last, so that a renamed key keeps its value if the new entry is refused.
-        store.HasReservedMemory = true;
         foreach (BufferedWrite write in _writes.Values)
         {
-            if (write.Entry is not null && write.ApplyTo(store) is not WriteStatus.Stored) return false;
+            if (write.Entry is not null && write.ApplyTo(target) is not WriteStatus.Stored) return false;
         }
 
         foreach (BufferedWrite write in _writes.Values)
         {
-            if (write.Entry is null) store.Remove(write.Key.Bytes.Span);
+            if (write.Entry is null) target.Remove(write.Key.Bytes.Span);
         }
 
-        _deferred?.ForEach(static action => action());
+        if (target is BufferedView outer) _deferred?.ForEach(action => outer.Defer(key: [], _ => action()));
+        else _deferred?.ForEach(static action => action());
         return true;
+    }
+
+    public void Dispose()
+    {
+        if (_reserved.Bytes > 0) _reserved.Budget!.Release(_reserved.Bytes);
+        _reserved = default;
     }
 
     public bool MayCopy(long bytes) => _hasWrittenSinceAttach || _store.MayCopy(bytes);
@@ -136,6 +170,7 @@ internal sealed class BufferedView(int maxBytes, Func<long, bool>? tryReserve = 
         {
             long length = Math.Clamp(entry.Length - offset, 0, maxLength);
             if (length > limit) throw new WriteBufferFullException();
+            Meter.AddCopy(length);
             byte[] range = new byte[length];
             if (!TryCopy(key, entry.Version, offset, range)) continue;
             value = range;
@@ -145,12 +180,17 @@ internal sealed class BufferedView(int maxBytes, Func<long, bool>? tryReserve = 
         return false;
     }
 
-    public bool TryCopy(ReadOnlySpan<byte> key, ulong version, long offset, Span<byte> destination) =>
-        Find(key)?.TryCopy(_store, offset, destination) ?? _store.TryCopy(key, version, offset, destination);
+    public bool TryCopy(ReadOnlySpan<byte> key, ulong version, long offset, Span<byte> destination)
+    {
+        if (Find(key) is not { } write) return _store.TryCopy(key, version, offset, destination);
+        Meter.AddCopy(destination.Length);
+        return write.TryCopy(_store, offset, destination);
+    }
 
     public WriteStatus Set(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in EntryAttributes attributes)
     {
         if (value.Length > MaxValueLength) return WriteStatus.TooLarge;
+        Meter.AddCopy(value.Length);
 
         // The tags may be a part of the message that carried the call.
         GetOrAdd(key).Replace(value, attributes with { Tags = attributes.Tags.ToArray() });
@@ -160,6 +200,7 @@ internal sealed class BufferedView(int maxBytes, Func<long, bool>? tryReserve = 
     public WriteStatus WriteRange(ReadOnlySpan<byte> key, long offset, ReadOnlySpan<byte> bytes)
     {
         if (offset + bytes.Length > MaxValueLength) return WriteStatus.TooLarge;
+        Meter.AddCopy(bytes.Length);
         BufferedWrite write = GetOrAdd(key);
         while (true)
         {
@@ -205,6 +246,7 @@ internal sealed class BufferedView(int maxBytes, Func<long, bool>? tryReserve = 
     private BufferedWrite GetOrAdd(ReadOnlySpan<byte> key)
     {
         _hasWrittenSinceAttach = true;
+        if (!IsDiscardable) Meter.Seal();
         if (Find(key) is { } existing) return existing;
 
         Reserve(BytesPerObject + key.Length);
@@ -214,9 +256,24 @@ internal sealed class BufferedView(int maxBytes, Func<long, bool>? tryReserve = 
         return write;
     }
 
+    private bool FitsIn(EntryStore store)
+    {
+        var reservation = new StoreReservation(store);
+        bool fits = true;
+        foreach (BufferedWrite write in _writes.Values) fits = fits && reservation.Add(write) is WriteStatus.Stored;
+        reservation.Release();
+        return fits;
+    }
+
     private void Reserve(long bytes)
     {
         _bytes += bytes;
         if (_bytes > maxBytes || tryReserve?.Invoke(bytes) is false) throw new WriteBufferFullException();
+        if (_reserved.Budget is not { } budget || _bytes <= MaxUncountedBytes) return;
+
+        // The buffer lasts only for one procedure, which cannot wait, so it may overdraw the budget.
+        Meter.EndSlice();
+        if (!budget.TryReserveUpTo(bytes, 2 * budget.MaxBytes)) throw new WriteBufferFullException();
+        _reserved.Bytes += bytes;
     }
 }

@@ -92,6 +92,14 @@ internal sealed class BufferedWrite(CacheKey key, ProcedureEntry? stored, Action
         return true;
     }
 
+    /// <summary>Counts the work of <see cref="ApplyTo"/>, which copies a value that grows.</summary>
+    public void AddCommitCost(WorkMeter meter)
+    {
+        const int StoreWriteCost = 512;
+        meter.Add(StoreWriteCost);
+        if (Current.Length > Stored?.Length) meter.AddCopy(Current.Length);
+    }
+
     /// <summary>Writes the new entry to the store. An eviction since the first read counts as a later delete.</summary>
     /// <returns><see cref="WriteStatus.Stored"/>, or the reason why the value does not fit.</returns>
     public WriteStatus ApplyTo(IProcedureView store)

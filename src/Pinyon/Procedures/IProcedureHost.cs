@@ -21,6 +21,9 @@ internal interface IProcedureHost
     /// <summary>The store, in which buffered writes reserve their memory.</summary>
     EntryStore Store { get; }
 
+    /// <summary>The memory for large write buffers.</summary>
+    MemoryBudget BufferBudget { get; }
+
     /// <summary>The clock that issues entry versions.</summary>
     HybridClock Clock { get; }
 

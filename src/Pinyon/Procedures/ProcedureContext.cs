@@ -20,7 +20,7 @@ internal sealed class ProcedureContext : IProcedureContext
 {
     // Writes go straight to the store. The key locks (see KeyLockTable) exclude other writers, and hide the
     // intermediate states from readers. A write still checks the stored version, because eviction can remove an entry
-    // without the lock.
+    // without the lock. A procedure on a worker has a WorkerKeyScope instead of those locks.
     //
     // All writes get the version that was issued when the procedure began, or the next higher one that the key
     // allows. A process that freezes in the middle of a procedure therefore cannot overwrite the writes that a
@@ -39,9 +39,10 @@ internal sealed class ProcedureContext : IProcedureContext
 
     private readonly DeclaredKeySet _keys = new();
     private readonly byte[] _startBuffer = new byte[StartLength];
+    private readonly WorkMeter _inlineMeter = new();
+    private WorkMeter? _workerMeter;
     private IProcedureHost? _host;
     private byte[] _readBuffer = [];
-    private ulong _version;
     private bool _isOpen;
 
     private ProcedureContext()
@@ -53,8 +54,20 @@ internal sealed class ProcedureContext : IProcedureContext
     /// <summary>Whether <see cref="TryBegin"/> has begun the procedure, which then cannot await replicas.</summary>
     public bool IsSynchronous { get; private set; }
 
+    /// <inheritdoc/>
+    public WorkMeter Meter => _workerMeter ?? _inlineMeter;
+
+    /// <summary>Replaces the locks of the keys' stripes if the procedure runs on a worker. Otherwise null.</summary>
+    public WorkerKeyScope? WorkerScope { get; private set; }
+
+    /// <inheritdoc cref="IProcedureHost.BufferBudget"/>
+    public MemoryBudget BufferBudget => Host.BufferBudget;
+
     /// <summary>The state that the host needs to extend and to end the procedure.</summary>
     public object? HostState { get; set; }
+
+    /// <summary>The version of the procedure's writes, or 0 if it is read-only.</summary>
+    public ulong Version { get; private set; }
 
     /// <summary>The write deadline, as a clock value.</summary>
     public ulong NotAfter { get; set; }
@@ -108,6 +121,7 @@ internal sealed class ProcedureContext : IProcedureContext
         context.HostState = null;
         context.NotAfter = ulong.MaxValue;
         context.HasReservedMemory = false;
+        context._inlineMeter.Reset();
         return context;
     }
 
@@ -134,7 +148,18 @@ internal sealed class ProcedureContext : IProcedureContext
     }
 
     /// <inheritdoc/>
-    public IWriteBuffer CreateBuffer() => new BufferedView(BufferedView.MaxUncountedBytes);
+    public IWriteBuffer CreateBuffer() => BufferedView.CreateFor(this, BufferBudget);
+
+    /// <inheritdoc/>
+    public IWriteBuffer CreateReusableBuffer() =>
+        new BufferedView(BufferedView.MaxUncountedBytes) { IsDiscardable = true };
+
+    /// <summary>Prepares the context for a procedure that runs on a worker.</summary>
+    public void MoveToWorker(WorkMeter meter, WorkerKeyScope scope)
+    {
+        _workerMeter = meter;
+        WorkerScope = scope;
+    }
 
     /// <inheritdoc/>
     public bool TryBegin()
@@ -147,7 +172,7 @@ internal sealed class ProcedureContext : IProcedureContext
     public bool TryUse(ReadOnlySpan<byte> key)
     {
         if (_keys.Contains(key)) return true;
-        if (Keys.Length >= MaxExtendedKeys) return false;
+        if (Keys.Length >= MaxExtendedKeys || WorkerScope is not null) return false;
 
         // Replication can outlast the procedure, and with it the buffer of the key set.
         CacheKey copy = IsSynchronous ? _keys.Copy(key) : new CacheKey(key.ToArray());
@@ -163,7 +188,7 @@ internal sealed class ProcedureContext : IProcedureContext
     public void Open(long now, ulong version)
     {
         Now = now;
-        _version = version;
+        Version = version;
         _isOpen = true;
     }
 
@@ -214,6 +239,7 @@ internal sealed class ProcedureContext : IProcedureContext
                 return true;
             }
 
+            Meter.AddCopy(length);
             Span<byte> range = GetReadBuffer(length);
             if (!reader.TryReadRange(declared.Key, entry.Version, found.PrefixLength + offset, range)) continue;
             value = range;
@@ -230,6 +256,7 @@ internal sealed class ProcedureContext : IProcedureContext
         if (destination.IsEmpty) return true;
         ref DeclaredKey declared = ref GetKey(key);
         if (version == 0) return false;
+        Meter.AddCopy(destination.Length);
         if (declared.Located.Version != version)
         {
             if (Entries.Reader.Peek(declared.Key, out EntryMetadata metadata).VisibleVersion != version) return false;
@@ -254,7 +281,7 @@ internal sealed class ProcedureContext : IProcedureContext
     /// <inheritdoc/>
     public WriteStatus Set(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in EntryAttributes attributes)
     {
-        ref DeclaredKey declared = ref GetWritableKey(key);
+        ref DeclaredKey declared = ref BeginWrite(key, value.Length);
         ulong conflictingVersion = 0;
         while (true)
         {
@@ -279,7 +306,7 @@ internal sealed class ProcedureContext : IProcedureContext
                 : WriteStatus.NotFound;
         }
 
-        ref DeclaredKey declared = ref GetWritableKey(target);
+        ref DeclaredKey declared = ref BeginWrite(target, entry.Length);
         ulong conflictingVersion = 0;
         while (true)
         {
@@ -294,7 +321,7 @@ internal sealed class ProcedureContext : IProcedureContext
     public WriteStatus WriteRange(ReadOnlySpan<byte> key, long offset, ReadOnlySpan<byte> bytes)
     {
         ArgumentOutOfRangeException.ThrowIfNegative(offset);
-        ref DeclaredKey declared = ref GetWritableKey(key);
+        ref DeclaredKey declared = ref BeginWrite(key, GetCopiedBytes(key, offset + bytes.Length) + bytes.Length);
         while (true)
         {
             WriteOptions options = PrepareChange(declared, out EntryLookupResult lookup, out EntryMetadata metadata);
@@ -309,7 +336,7 @@ internal sealed class ProcedureContext : IProcedureContext
     /// <inheritdoc/>
     public WriteStatus Patch(ReadOnlySpan<byte> key, ulong version, ValuePatch patch)
     {
-        ref DeclaredKey declared = ref GetWritableKey(key);
+        ref DeclaredKey declared = ref BeginWrite(key, GetCopiedBytes(key, patch.Length) + patch.Ranges.EncodedLength);
         WriteOptions options = PrepareChange(declared, out EntryLookupResult lookup, out EntryMetadata metadata);
         if (version == 0 || lookup.VisibleVersion != version) return WriteStatus.NotFound;
         var attributes = EntryAttributes.Of(lookup, metadata);
@@ -321,7 +348,7 @@ internal sealed class ProcedureContext : IProcedureContext
     /// <inheritdoc/>
     public WriteStatus SetExpiration(ReadOnlySpan<byte> key, long expiresAt, long timeToIdle)
     {
-        ref DeclaredKey declared = ref GetWritableKey(key);
+        ref DeclaredKey declared = ref BeginWrite(key, copiedBytes: 0);
         while (true)
         {
             WriteOptions options = PrepareChange(declared, out EntryLookupResult lookup, out EntryMetadata metadata);
@@ -335,7 +362,7 @@ internal sealed class ProcedureContext : IProcedureContext
     /// <inheritdoc/>
     public bool Remove(ReadOnlySpan<byte> key)
     {
-        ref DeclaredKey declared = ref GetWritableKey(key);
+        ref DeclaredKey declared = ref BeginWrite(key, copiedBytes: 0);
         while (true)
         {
             WriteOptions options = PrepareChange(declared, out EntryLookupResult lookup, out _);
@@ -364,6 +391,8 @@ internal sealed class ProcedureContext : IProcedureContext
             host.End(this);
         }
 
+        _workerMeter = null;
+        WorkerScope = null;
         _keys.Clear();
         if (_readBuffer.Length > MaxRetainedBufferLength) _readBuffer = [];
         _unused = this;
@@ -401,11 +430,21 @@ internal sealed class ProcedureContext : IProcedureContext
         return ref _keys.Get(key);
     }
 
-    private ref DeclaredKey GetWritableKey(scoped ReadOnlySpan<byte> key)
+    // The first write is the last point at which the procedure can be interrupted.
+    private ref DeclaredKey BeginWrite(scoped ReadOnlySpan<byte> key, long copiedBytes)
     {
         if (IsReadOnly) throw new InvalidOperationException("A read-only procedure cannot write.");
-        return ref GetKey(key);
+        ref DeclaredKey declared = ref GetKey(key);
+        Meter.AddCopy(copiedBytes);
+        if (!Meter.IsSealed) WorkerScope?.ThrowIfChanged();
+        Meter.Seal();
+        WorkerScope?.LockForWrite(declared.Key);
+        return ref declared;
     }
+
+    // A value is copied if a change makes it longer. Only for a large value is it worth finding that out.
+    private long GetCopiedBytes(ReadOnlySpan<byte> key, long newLength) =>
+        newLength > WorkMeter.SliceCost && newLength > Entries.Reader.GetLength(GetKey(key).Key) ? newLength : 0;
 
     private Span<byte> GetReadBuffer(int length)
     {
@@ -431,7 +470,7 @@ internal sealed class ProcedureContext : IProcedureContext
     private ulong NextVersion(in DeclaredKey key, ulong storedVersion)
     {
         ulong previous = Math.Max(key.Version, storedVersion);
-        if (previous < _version) return _version;
+        if (previous < Version) return Version;
 
         Host.Clock.Next(above: previous); // Later writes and clears must get a higher version than this write.
         return previous + 1;

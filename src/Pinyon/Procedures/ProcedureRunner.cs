@@ -15,6 +15,10 @@ namespace Pinyon.Procedures;
 /// Runs a group's procedures while their keys are locked. For a procedure that writes, this is step 3 of
 /// its <see cref="WriteSequence"/>.
 /// </summary>
+/// <remarks>
+/// A procedure first runs inline, under the locks of its keys' stripes. If it exceeds a slice of its
+/// <see cref="WorkMeter"/>, it runs again on a worker, and then blocks only its own keys.
+/// </remarks>
 internal sealed class ProcedureRunner(
     EntryEditor entries,
     KeyWriter keyWriter,
@@ -23,6 +27,14 @@ internal sealed class ProcedureRunner(
     ViewPublisher views,
     NodeContext node) : IProcedureHost
 {
+    /// <summary>The work of locking and looking up one key, in the units of <see cref="WorkMeter"/>.</summary>
+    private const int KeyCost = 128;
+
+    /// <summary>The work for each byte of a procedure's argument, most of which it may do after a write.</summary>
+    private const int ArgumentByteCost = 4;
+
+    private const long MaxInlineKeys = WorkMeter.SliceCost / KeyCost;
+
     /// <inheritdoc/>
     public required string GroupName { get; init; }
 
@@ -37,6 +49,9 @@ internal sealed class ProcedureRunner(
 
     /// <inheritdoc/>
     public required EntryStore Store { get; init; }
+
+    /// <inheritdoc/>
+    public MemoryBudget BufferBudget => node.TransactionMemory;
 
     /// <inheritdoc/>
     public HybridClock Clock => node.Clock;
@@ -55,47 +70,77 @@ internal sealed class ProcedureRunner(
     /// <summary>Starts the sequence of a write to this group.</summary>
     public WriteSequence BeginWrite() => WriteSequence.Begin(nearCache, replicas, views);
 
-    /// <summary>Runs one procedure of a request, or redirects it if this node does not serve all its keys.</summary>
+    /// <summary>Runs one procedure of a request inline, or redirects it if this node does not serve its keys.</summary>
     /// <param name="request">The request.</param>
     /// <param name="item">The procedure.</param>
     /// <param name="sequence">The sequence that has admitted the keys, or null for a read-only procedure.</param>
-    public PeerResult Run(PeerRequest request, in PeerItem item, WriteSequence? sequence)
+    /// <returns><see cref="PeerStatus.TookTooLong"/> if the procedure needs <see cref="RunOnWorkerAsync"/>.</returns>
+    public PeerResult Run(PeerRequest request, in PeerItem item, WriteSequence? sequence) =>
+        FindRefusal(request, item, sequence) ?? RunInline(item, request.Header.NotAfter, sequence);
+
+    /// <summary>Locks the keys of a procedure that is too long for <see cref="Run"/>, and runs it on a worker.</summary>
+    /// <param name="request">The request.</param>
+    /// <param name="item">The procedure.</param>
+    /// <param name="sequence">The sequence that has admitted the keys, or null for a read-only procedure.</param>
+    /// <param name="deadline">The time at which a procedure that has not written yet ends.</param>
+    /// <param name="token">Ends a procedure that has not written yet.</param>
+    public async ValueTask<PeerResult> RunOnWorkerAsync(
+        PeerRequest request, PeerItem item, WriteSequence? sequence, Deadline deadline, CancellationToken token)
     {
-        ClusterView view = views.Current;
-        if (sequence is null && view.ShouldRedirect(item.Key.Slot, request.Header, out PeerResult moved)) return moved;
-        if (sequence is not null && FallbackWritePolicy.FindRefusal(view, request, item) is { } refusal) return refusal;
-        return AreColocated(view, item.Procedure!.Keys)
-            ? RunLocked(item, request.Header.NotAfter, sequence)
-            : new PeerResult(PeerStatus.SeveralOwners);
+        PeerProcedure call = item.Procedure!;
+        PeerResult result = await LockAndRunOnWorkerAsync(
+            new Step(call.Keys, sequence, RunStep) { Origin = call.Origin }, deadline, token);
+
+        // A read does not delay a migration, which may have removed its entries meanwhile.
+        return sequence is null ? FindRefusal(request, item, sequence) ?? result : result;
+
+        PeerResult RunStep(ProcedureContext context) =>
+            FindRefusal(request, item, sequence) ?? InvokeAlone(item, context, request.Header.NotAfter);
     }
 
     /// <summary>
     /// Runs a read-only procedure on the empty store of a node that has not joined its cluster, so that it
     /// returns its result for missing keys.
     /// </summary>
-    public PeerResult ReadBeforeJoin(in PeerItem item) => RunLocked(item, notAfter: 0, sequence: null);
+    public PeerResult ReadBeforeJoin(in PeerItem item) => RunInline(item, notAfter: 0, sequence: null);
 
-    /// <summary>Opens keys for one step of a distributed transaction, at the time when that began.</summary>
-    /// <param name="time">The time by which entries expire.</param>
-    /// <param name="keys">The keys, which the distributed transaction has locked if it writes them.</param>
+    /// <summary>
+    /// Opens keys for one step of a distributed transaction, at the time when that began. The step runs inline, and
+    /// again on a worker if it is interrupted.
+    /// </summary>
+    /// <param name="holder">The transaction, which has locked the keys unless it is optimistic.</param>
+    /// <param name="keys">The keys.</param>
     /// <param name="sequence">The sequence that replicates the writes, or null for a step that only reads.</param>
-    /// <param name="step">Uses the keys.</param>
+    /// <param name="step">Uses the keys. It must be repeatable until its first write.</param>
+    /// <param name="deadline">The time at which a step that has not written yet ends, or null for a commit.</param>
+    /// <param name="cancellationToken">Ends a step that has not written yet.</param>
+    public ValueTask<PeerResult> RunAtAsync(
+        LockHolder holder,
+        CacheKey[] keys,
+        WriteSequence? sequence,
+        Func<ProcedureContext, PeerResult> step,
+        Deadline? deadline,
+        CancellationToken cancellationToken)
+    {
+        var work = new Step(keys, sequence, step) { Time = holder.EntryTime };
+        if (keys.Length <= MaxInlineKeys && TryRunInline(work) is { } result) return new(result);
+        return holder.Keys.Count > 0
+            ? RunLockedOnWorkerAsync(work, deadline, cancellationToken)
+            : LockAndRunOnWorkerAsync(work, deadline ?? TransactionLocks.CreateDeadline(default), cancellationToken);
+    }
+
+    /// <summary>Runs a step of a distributed transaction inline, without a limit.</summary>
     public T RunAt<T>(long time, CacheKey[] keys, WriteSequence? sequence, Func<ProcedureContext, T> step)
     {
-        using var context = ProcedureContext.Create(this, isReadOnly: sequence is null);
-        foreach (CacheKey key in keys) context.Declare(key);
-        LockKeys(context, time);
-        try
+        T result = default!;
+        TryRunInline(new Step(keys, sequence, context =>
         {
-            // The time is in the past, so another thread may be about to remove an entry that was alive then. Reading
-            // an entry's usage takes the store's lock, after which the entry is either gone or retained.
-            foreach (CacheKey key in keys) _ = entries.Reader.GetUsage(key);
-            return step(context);
-        }
-        finally
-        {
-            UnlockKeys(context, sequence, origin: 0);
-        }
+            context.Meter.Seal();
+            result = step(context);
+            return default;
+        })
+        { Time = time });
+        return result;
     }
 
     /// <summary>Runs an item's procedure in an open context, or on a view that buffers its writes.</summary>
@@ -104,6 +149,7 @@ internal sealed class ProcedureRunner(
         PeerProcedure call = item.Procedure!;
         if (node.Procedures.Find(call.Name) is not { } procedure) return new(PeerStatus.NoSuchProcedure);
         context.MaxCopiedBytes = call.MaxCopiedBytes;
+        context.Meter.Add((long)ArgumentByteCost * item.Value.Length);
         try
         {
             ReadOnlyMemory<byte> result = procedure(view, item.Value);
@@ -114,7 +160,7 @@ internal sealed class ProcedureRunner(
 
             return result.Length <= MaxResultLength ? new(PeerStatus.Executed, result) : new(PeerStatus.ResultTooLarge);
         }
-        catch (Exception exception) when (exception is not WriteBufferFullException)
+        catch (Exception exception) when (exception is not (WriteBufferFullException or WorkInterruptedException))
         {
             return new PeerResult(PeerStatus.ProcedureFailed) { Detail = new PeerError(exception.Message) };
         }
@@ -150,7 +196,7 @@ internal sealed class ProcedureRunner(
     {
         Span<DeclaredKey> keys = context.Keys;
         if (!node.StartGate.IsOpen || IsGroupDisabled()) return false;
-        if (keys.Length > PeerProcedure.MaxKeys) return false;
+        if (keys.Length > MaxInlineKeys) return false;
         if (!IsServingAll(keys)) return false;
 
         WriteSequence? sequence = context.IsReadOnly ? null : BeginWrite();
@@ -188,9 +234,8 @@ internal sealed class ProcedureRunner(
         context.AddLocked(key);
 
         // 2. The key may have been written since the procedure began, so the writes need a newer version.
-        ulong version = context.IsReadOnly ? 0 : node.Clock.Next();
-        context.Open(context.Now, version);
-        if (version > context.NotAfter || IsBlocked(context)) return false;
+        Open(context, context.Now);
+        if (context.Version > context.NotAfter || IsBlocked(context)) return false;
 
         // 3. The procedure must not revive an entry that a reader has seen expire.
         long now = node.EntryTime.Now;
@@ -204,7 +249,7 @@ internal sealed class ProcedureRunner(
     public void End(ProcedureContext context)
     {
         using var sequence = (WriteSequence?)context.HostState;
-        UnlockKeys(context, sequence, origin: 0);
+        UnlockKeys(context, origin: 0);
     }
 
     // Takes steps 1 and 2, unless any step would have to wait.
@@ -243,26 +288,126 @@ internal sealed class ProcedureRunner(
         return true;
     }
 
-    private PeerResult RunLocked(in PeerItem item, ulong notAfter, WriteSequence? sequence)
+    private PeerResult? FindRefusal(PeerRequest request, in PeerItem item, WriteSequence? sequence)
     {
-        using var context = ProcedureContext.Create(this, isReadOnly: sequence is null);
-        foreach (CacheKey key in item.Procedure!.Keys) context.Declare(key);
+        ClusterView view = views.Current;
+        if (sequence is null && view.ShouldRedirect(item.Key.Slot, request.Header, out PeerResult moved)) return moved;
+        if (sequence is not null && FallbackWritePolicy.FindRefusal(view, request, item) is { } refusal) return refusal;
+        return AreColocated(view, item.Procedure!.Keys) ? null : new PeerResult(PeerStatus.SeveralOwners);
+    }
+
+    private ProcedureContext CreateContext(CacheKey[] keys, WriteSequence? sequence)
+    {
+        var context = ProcedureContext.Create(this, isReadOnly: sequence is null);
+        foreach (CacheKey key in keys) context.Declare(key);
         context.HostState = sequence;
-        context.NotAfter = notAfter;
-        ulong version = LockKeys(context);
+        return context;
+    }
+
+    private PeerResult RunInline(in PeerItem item, ulong notAfter, WriteSequence? sequence)
+    {
+        PeerProcedure call = item.Procedure!;
+        if (call.Keys.Length > MaxInlineKeys) return new PeerResult(PeerStatus.TookTooLong);
+        using ProcedureContext context = CreateContext(call.Keys, sequence);
+        LockKeys(context);
         try
         {
-            if (version > notAfter) return WriteRules.DeadlineExceeded(version);
-            return IsBlocked(context) ? new PeerResult(PeerStatus.Locked) : Invoke(item, context, context);
+            return IsBlocked(context) ? new PeerResult(PeerStatus.Locked) : InvokeAlone(item, context, notAfter);
         }
-        catch (WriteBufferFullException)
+        catch (WorkInterruptedException)
         {
-            // Nothing is written. The caller continues with a distributed transaction, which has a larger buffer.
-            return new PeerResult(PeerStatus.SeveralOwners);
+            return new PeerResult(PeerStatus.TookTooLong);
         }
         finally
         {
-            UnlockKeys(context, sequence, item.Procedure.Origin);
+            UnlockKeys(context, call.Origin);
+        }
+    }
+
+    private PeerResult? TryRunInline(Step step)
+    {
+        using ProcedureContext context = CreateContext(step.Keys, step.Sequence);
+        LockKeys(context, step.Time);
+        try
+        {
+            foreach (CacheKey key in step.Keys) entries.Reader.Retain(key);
+            return step.Run(context);
+        }
+        catch (WorkInterruptedException)
+        {
+            return null;
+        }
+        finally
+        {
+            UnlockKeys(context, step.Origin);
+        }
+    }
+
+    // Runs a procedure that is not a part of a distributed transaction.
+    private PeerResult InvokeAlone(in PeerItem item, ProcedureContext context, ulong notAfter)
+    {
+        context.NotAfter = notAfter;
+        if (context.Version > notAfter) return WriteRules.DeadlineExceeded(context.Version);
+        try
+        {
+            return Invoke(item, context, context);
+        }
+        catch (WriteBufferFullException)
+        {
+            // Nothing is written. The caller continues with a distributed transaction, which can wait for memory.
+            return new PeerResult(PeerStatus.SeveralOwners);
+        }
+    }
+
+    // The step takes its locks like a transaction, so that other operations on its keys wait without a thread.
+    private async ValueTask<PeerResult> LockAndRunOnWorkerAsync(Step step, Deadline deadline, CancellationToken token)
+    {
+        ulong timestamp = node.Clock.Next();
+        var holder = new LockHolder(timestamp, transactionId: timestamp) { BlocksReads = step.Sequence is not null };
+        Func<bool> mustStop = () => token.IsCancellationRequested || step.Sequence?.HasLostSlot is true;
+        try
+        {
+            bool isLocked = await TransactionLocks.TryLockAsync(holder, step.Keys, deadline, mustStop);
+            token.ThrowIfCancellationRequested();
+            if (!isLocked) return new PeerResult(PeerStatus.Locked);
+
+            holder.EntryTime = step.Time ?? node.EntryTime.Now;
+            return await RunLockedOnWorkerAsync(step with { Time = holder.EntryTime }, deadline, token);
+        }
+        finally
+        {
+            TransactionLocks.Release(holder);
+        }
+    }
+
+    private async ValueTask<PeerResult> RunLockedOnWorkerAsync(Step step, Deadline? deadline, CancellationToken token)
+    {
+        try
+        {
+            return await node.Workers.RunAsync(meter => RunAttemptOnWorker(step, meter), deadline, token);
+        }
+        catch (TimeoutException)
+        {
+            return new PeerResult(PeerStatus.TookTooLong);
+        }
+    }
+
+    private PeerResult RunAttemptOnWorker(Step step, WorkMeter meter)
+    {
+        using ProcedureContext context = CreateContext(step.Keys, step.Sequence);
+        CacheKey[] keys = Array.ConvertAll(context.Keys.ToArray(), static declared => declared.Key);
+        using var scope = new WorkerKeyScope(entries.Reader, keys, step.Time!.Value);
+        context.MoveToWorker(meter, scope);
+        Open(context, step.Time.Value);
+        try
+        {
+            PeerResult result = step.Run(context);
+            if (!meter.IsSealed) scope.ThrowIfChanged();
+            return result;
+        }
+        finally
+        {
+            ReportWrites(context, step.Origin);
         }
     }
 
@@ -282,34 +427,49 @@ internal sealed class ProcedureRunner(
         return false;
     }
 
-    /// <summary>Locks a procedure's keys, and opens its context.</summary>
-    /// <returns>The version of the procedure's writes, or 0 if it is read-only.</returns>
-    private ulong LockKeys(ProcedureContext context, long? heldTime = null)
-    {
-        long now = entries.Reader.KeyLocks.Enter(GetLockMask(context), heldTime);
-        ulong version = context.IsReadOnly ? 0 : node.Clock.Next();
-        context.Open(now, version);
-        return version;
-    }
+    private void LockKeys(ProcedureContext context, long? heldTime = null) =>
+        Open(context, entries.Reader.KeyLocks.Enter(GetLockMask(context), heldTime));
 
-    private void UnlockKeys(ProcedureContext context, WriteSequence? sequence, ulong origin)
+    private void Open(ProcedureContext context, long now) =>
+        context.Open(now, version: context.IsReadOnly ? 0 : node.Clock.Next());
+
+    private void UnlockKeys(ProcedureContext context, ulong origin)
     {
         try
         {
-            List<CacheKey>? written = null;
-            foreach (ref readonly DeclaredKey key in context.Keys)
-            {
-                if (key.Version == 0) continue;
-                sequence!.Record(new ReplicaWrite(key.Key, key.Version, key.IsRemoved));
-                keyWriter.OnWritten(key.Key);
-                if (key.HasChanged && keyWriter.Observer is not null) (written ??= []).Add(key.Key);
-            }
-
-            if (written is not null) keyWriter.Observer?.OnCommitted([.. written], origin);
+            ReportWrites(context, origin);
         }
         finally
         {
             entries.Reader.KeyLocks.Exit(GetLockMask(context));
         }
+    }
+
+    private void ReportWrites(ProcedureContext context, ulong origin)
+    {
+        List<CacheKey>? written = null;
+        foreach (ref readonly DeclaredKey key in context.Keys)
+        {
+            if (key.Version == 0) continue;
+            context.WorkerScope?.LockForWrite(key.Key);
+            ((WriteSequence)context.HostState!).Record(new ReplicaWrite(key.Key, key.Version, key.IsRemoved));
+            keyWriter.OnWritten(key.Key);
+            if (key.HasChanged && keyWriter.Observer is not null) (written ??= []).Add(key.Key);
+        }
+
+        if (written is not null) keyWriter.Observer?.OnCommitted([.. written], origin);
+    }
+
+    /// <summary>Code that uses keys, and that can be repeated until its first write.</summary>
+    /// <param name="Keys">The keys.</param>
+    /// <param name="Sequence">The sequence that replicates the writes, or null if the code only reads.</param>
+    /// <param name="Run">The code.</param>
+    private readonly record struct Step(CacheKey[] Keys, WriteSequence? Sequence, Func<ProcedureContext, PeerResult> Run)
+    {
+        /// <summary>The time by which entries expire, or null for the time at which the keys are locked.</summary>
+        public long? Time { get; init; }
+
+        /// <inheritdoc cref="PeerProcedure.Origin"/>
+        public ulong Origin { get; init; }
     }
 }

@@ -206,7 +206,7 @@ internal sealed class PubSubService(ViewPublisher views, TimeSpan timeout, NodeC
 
             // Switch threads before calling the subscribers. A subscriber may block, which would stall the loop that
             // reads the sending member's connection.
-            await Task.Yield();
+            await IoThread.LeaveAsync();
             await NotifySubscribersAsync(item);
             return new PeerResult(PeerStatus.Ok);
         }

@@ -32,7 +32,7 @@ internal sealed class SubscriptionCollector(
         PeerResult[][] replies = await AskAsync(PeerOperation.ListSubscriptions, kind, [filter], cancellationToken);
 
         // Leave the thread that serves other connections, because the filter is compared with every name.
-        await Task.Yield();
+        await IoThread.LeaveAsync();
         IEnumerable<NameList> lists = replies.Select(static results => results[0].Detail).OfType<NameList>();
         return [.. table.List(kind, filter), .. lists.SelectMany(static list => list.Decode())];
     }
@@ -49,7 +49,7 @@ internal sealed class SubscriptionCollector(
         PeerRequest request, MemoryBudget budget, CancellationToken cancellationToken)
     {
         // Leave the thread that reads the member's connection, because the filter is compared with every name.
-        await Task.Yield();
+        await IoThread.LeaveAsync();
         PeerItem item = request.Items[0];
         if (item.Key.Bytes.Length > KeyPattern.MaxLength)
         {

@@ -113,7 +113,8 @@ internal sealed class SendWindow(ReplicationSender sender, SlotScan scan, ScanAc
         activity.AddBytesInFlight(bytes);
         try
         {
-            await Task.Yield(); // Yield so that this batch is read and sent while the scan collects the next keys.
+            // Yield so that this batch is read and sent while the scan collects the next keys.
+            await IoThread.LeaveAsync();
             IReadOnlyList<ReplicaWrite> refused = await sender.SendAsync(scan.Member, batch);
             for (int refusals = 1; refused.Count > 0; refusals++)
             {

@@ -83,7 +83,7 @@ internal sealed class SlotScanner(
             do
             {
                 // Do not scan on a peer connection's thread, where that would delay replies to clients.
-                await Task.Yield();
+                await IoThread.LeaveAsync();
                 scan.CancellationToken.ThrowIfCancellationRequested();
                 if (sender.IsDisposed) return;
                 position = store.Scan(position, KeysPerStep, node.EntryTime.Now, ref collector, ref collector);

@@ -35,7 +35,7 @@ internal sealed class ClusterPortLookup(MemberLink link, ReportCollector reports
 
     private async Task AskAsync()
     {
-        await Task.Yield(); // Let the caller release the lock.
+        await IoThread.LeaveAsync(); // Let the caller release the lock.
         ulong runId = link.RunId;
         MemberReport? report = await reports.RequestAsync(link.Member);
         (HostPort? address, TimeSpan validFor) = Interpret(report);

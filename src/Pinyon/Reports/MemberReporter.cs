@@ -136,7 +136,7 @@ internal sealed class MemberReporter(
             if (Interlocked.Increment(ref _activeRequests) > MaxConcurrentRequests) return Refuse(PeerStatus.Busy);
 
             // Leave the thread that reads the member's connection, because a report locks every shard of every group.
-            await Task.Yield();
+            await IoThread.LeaveAsync();
             ReportKind kind = ((ReportRequest)request.Items[0].Detail!).Kind;
             NodeSnapshot? analysis = await AnalyzeAsync(kind);
             MemberReport report =

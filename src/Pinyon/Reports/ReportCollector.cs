@@ -69,7 +69,7 @@ internal sealed class ReportCollector(MemberReporter reporter, ViewPublisher vie
 
     private async Task<ClusterReport> RunCollectionAsync(ReportKind kind)
     {
-        await Task.Yield(); // Let the caller register this collection and release the lock.
+        await IoThread.LeaveAsync(); // Let the caller register this collection and release the lock.
         try
         {
             // 1. Ask all other members concurrently. In a diagnosis, this node pings them meanwhile.

@@ -85,8 +85,9 @@ internal static class FailureMapper
                     + "it more memory or concurrent loads."),
             PeerStatus.Locked => outcome with
             {
-                Error = new(CacheFailure.Busy, "A long transaction or script has locked the key. Nothing was changed."),
+                Error = new(CacheFailure.Busy, "A long command or transaction has locked the key. Nothing was changed."),
             },
+            PeerStatus.TookTooLong => outcome with { Error = ItemOutcome.CreateTookTooLongError() },
             PeerStatus.TimedOut or PeerStatus.NotShared => Fail(
                 CacheFailure.TimedOut, "The key was not loaded within the request timeout or the load timeout."),
             PeerStatus.RejectedByFallback => Fail(CacheFailure.OwnerUnreachable, FallbackRefusedMessage),

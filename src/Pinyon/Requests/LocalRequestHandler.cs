@@ -12,7 +12,7 @@ internal sealed class LocalRequestHandler(LocalGroup localGroup, NodeContext nod
         RoutedRequest call, Batch batch, CancellationToken cancellationToken)
     {
         // Yield before each page, so that a long scan of local keys does not monopolize the thread.
-        if (call.Operation is PeerOperation.Scan) await Task.Yield();
+        if (call.Operation is PeerOperation.Scan) await IoThread.LeaveAsync();
 
         var request = new PeerRequest(
             call.Operation, localGroup.Name, CreateHeader(call, batch.Target), call.GetItems(batch.Indexes));
@@ -27,7 +27,7 @@ internal sealed class LocalRequestHandler(LocalGroup localGroup, NodeContext nod
         finally
         {
             // Leave the loader's thread, which a caller that blocks after its await would otherwise occupy.
-            if (waitsForLoader) await Task.Yield();
+            if (waitsForLoader) await IoThread.LeaveAsync();
         }
 
         for (int i = 0; i < results.Length; i++)
@@ -38,12 +38,8 @@ internal sealed class LocalRequestHandler(LocalGroup localGroup, NodeContext nod
 
     private PeerHeader CreateHeader(RoutedRequest call, RequestTarget target)
     {
-        TimeSpan wait = call.Operation switch
-        {
-            PeerOperation.Load when localGroup.HasLoader => call.Deadline.Remaining,
-            PeerOperation.AcquireLoadLease => call.Deadline.WaitTimeout,
-            _ => default,
-        };
+        bool waitsForLoader = call.Operation is PeerOperation.Load && localGroup.HasLoader;
+        TimeSpan wait = waitsForLoader ? call.Deadline.Remaining : call.Deadline.WaitTimeout;
         return new PeerHeader(call.View.RingChecksum, node.Clock.Now, target.IsRedirected, NotAfter: ulong.MaxValue)
         {
             FallbackRank = target.Rank,

@@ -219,6 +219,28 @@ internal sealed class RequestRouter(
             ? watch.CompleteAsync(RouteBatchAsync(call, cancellationToken), ResultTags.ForBatch)
             : RouteBatchAsync(call, cancellationToken);
 
+    /// <summary>
+    /// Executes a batch whose caller may go away. Read-only procedures then end with an error each, and all other
+    /// operations continue, because a client may disconnect right after its writes.
+    /// </summary>
+    public ValueTask<ItemOutcome[]> ExecuteWhileConnectedAsync(RoutedRequest call, CancellationToken disconnected)
+    {
+        if (call.Operation is not PeerOperation.ReadProcedure) return ExecuteBatchAsync(call, CancellationToken.None);
+        return ReadAsync();
+
+        async ValueTask<ItemOutcome[]> ReadAsync()
+        {
+            try
+            {
+                return await ExecuteBatchAsync(call, disconnected);
+            }
+            catch (OperationCanceledException) when (disconnected.IsCancellationRequested)
+            {
+                return Array.ConvertAll(call.Items, static _ => ItemOutcome.FromError(ItemOutcome.CreateGoneError()));
+            }
+        }
+    }
+
     /// <summary>Sends an item to a given member, without redirects or failover.</summary>
     public async Task<ItemOutcome> SendToAsync(RequestTarget target, PeerOperation operation, PeerItem item)
     {

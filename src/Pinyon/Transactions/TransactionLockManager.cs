@@ -81,14 +81,7 @@ internal sealed class TransactionLockManager
     {
         CacheKey[] keys = item.Procedure?.Keys ?? [item.Key];
         LockHolder holder = keys.Length == 1 ? LockHolder.CreateBrief() : new(_clock.Next(), transactionId: null);
-        var request = new LockRequest(holder, keys.Select(static key => key.Hash), mayWaitForOlder: true);
-        Task<LockState> decision = AcquireAsync(request, deadline.Remaining).AsTask();
-        while (!await decision.CompletesWithinAsync(StopCheckInterval, _time, CancellationToken.None))
-        {
-            if (mustStop?.Invoke() is true) Cancel(request);
-        }
-
-        if (await decision is not LockState.Granted) return new(PeerStatus.Locked);
+        if (!await TryLockAsync(holder, keys, deadline, mustStop)) return new(PeerStatus.Locked);
         try
         {
             return run();
@@ -97,6 +90,21 @@ internal sealed class TransactionLockManager
         {
             Release(holder);
         }
+    }
+
+    /// <summary>Locks keys for a holder that has no other locks, and may therefore wait for anybody.</summary>
+    /// <returns>False after the deadline, or once <paramref name="mustStop"/> has returned true.</returns>
+    public async ValueTask<bool> TryLockAsync(
+        LockHolder holder, CacheKey[] keys, Deadline deadline, Func<bool>? mustStop)
+    {
+        var request = new LockRequest(holder, keys.Select(static key => key.Hash), mayWaitForOlder: true);
+        Task<LockState> decision = AcquireAsync(request, deadline.Remaining).AsTask();
+        while (!await decision.CompletesWithinAsync(StopCheckInterval, _time, CancellationToken.None))
+        {
+            if (mustStop?.Invoke() is true) Cancel(request);
+        }
+
+        return await decision is LockState.Granted;
     }
 
     /// <inheritdoc cref="TransactionLockTable.Release(LockHolder)"/>

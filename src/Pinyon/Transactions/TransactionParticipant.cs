@@ -289,10 +289,10 @@ internal sealed class TransactionParticipant
         CacheKey[] keys = item.Procedure!.Keys;
         if (_mode is TransactionMode.Irrevocable)
         {
-            return _runner.RunAt(_holder.EntryTime, keys, sequence, store => _runner.Invoke(item, store, view: store));
+            return RunAt(keys, sequence, store => _runner.Invoke(item, store, view: store));
         }
 
-        PeerResult result = _runner.RunAt(_holder.EntryTime, keys, sequence: null, store =>
+        PeerResult result = RunAt(keys, sequence: null, store =>
         {
             _buffer.Attach(store);
             if (_mode is TransactionMode.Locking) FreezeExpirations(store, keys);
@@ -347,8 +347,7 @@ internal sealed class TransactionParticipant
     private PeerStatus ValidateLocked()
     {
         CacheKey[] keys = _mode is TransactionMode.Optimistic ? [.. _stamps.Keys] : [];
-        bool isUnchanged = _runner.RunAt(
-            _holder.EntryTime, keys, sequence: null, store => AreUnchanged(store, keys));
+        bool isUnchanged = RunAt(keys, sequence: null, store => AreUnchanged(store, keys));
         return isUnchanged && !HasLostSlot() ? PeerStatus.Executed : PeerStatus.Conflict;
     }
 
@@ -356,7 +355,7 @@ internal sealed class TransactionParticipant
     {
         if (_buffer.Writes.Count == 0) return PeerStatus.Executed;
         CacheKey[] keys = [.. _buffer.Writes.Select(static write => write.Key)];
-        return _runner.RunAt(_holder.EntryTime, keys, sequences[0], store =>
+        return RunAt(keys, sequences[0], store =>
         {
             // An eviction or a clear since the call counts as a later delete, so that no invalidated data returns.
             foreach (BufferedWrite write in _buffer.Writes)
@@ -368,6 +367,9 @@ internal sealed class TransactionParticipant
             return _buffer.TryCommit(store) ? PeerStatus.Executed : PeerStatus.OutOfMemory;
         });
     }
+
+    private T RunAt<T>(CacheKey[] keys, WriteSequence? sequence, Func<ProcedureContext, T> step) =>
+        _runner.RunAt(_holder.EntryTime, keys, sequence, step);
 
     private bool TryReserveHeap(long bytes)
     {

@@ -38,6 +38,7 @@ public sealed class FolderDependencyTests
             [Groups, Peers, "Pinyon.Loading.*", "Pinyon.Membership.*", "Pinyon.Store.*"],
             "Pinyon.Membership.Member", "Pinyon.Membership.MembershipSnapshot", "Pinyon.Membership.HostPort"),
         new("Pinyon.Primitives", ["Pinyon.*"]),
+        new("Pinyon.Scheduling", ["Pinyon.*"], "Pinyon.Primitives.Deadline", "Pinyon.Primitives.MemoryBudget"),
         new("Pinyon.Membership",
             [Groups, Peers, Ring, "Pinyon.Loading.*", "Pinyon.Store.*"]),
         new("Pinyon.Messages", [Ring, "Pinyon.Loading.*"], "Pinyon.Placement.SlotSet", "Pinyon.Placement.ReplicaSlots"),

@@ -14,7 +14,7 @@ public sealed class FrontEndBoundaryTests
     [
         "Pinyon.FrontEnds",
         "Pinyon.Store.EntryKey", "Pinyon.Store.StoreStatistics", "Pinyon.Store.ValuePatch", "Pinyon.Store.WriteStatus",
-        "Pinyon.Primitives",
+        "Pinyon.Primitives", "Pinyon.Scheduling",
     ];
 
     /// <summary>The folders and types that configure or construct a node, and so choose its parts.</summary>

@@ -21,12 +21,12 @@ public sealed partial class TimeoutTableTests
     private static readonly string[] Omitted =
     [
         // Timers within one node.
-        "ConnectionThread", "FileReloader`1", "GossipParameters.IdleTickInterval", "GossipParameters.TickInterval",
+        "FileReloader`1", "GossipParameters.IdleTickInterval", "GossipParameters.TickInterval",
         "HotKeyTracker", "MemoryBudget.CheckInterval", "PeerListener.IdlePollInterval", "PeerListener.OverloadPause",
-        "PeerListener.PollInterval", "PeerSynchronizer.LogInterval", "PendingRequests", "ReadLoopWatchdog",
+        "PeerListener.PollInterval", "PeerSynchronizer.LogInterval", "PendingRequests",
         "UnstoredCopyCounter", "ViewPublisher", "BatchScheduler", "BlockingCall", "ByteRateLimiter", "FullGroupMonitor",
-        "LoaderTaskScheduler", "LoadLimiter", "NodeHealth", "OriginHealth", "OversizedSlotDetector", "Ticker",
-        "UnixClock", "WatermarkPruner",
+        "LoadLimiter", "NodeHealth", "OriginHealth", "OversizedSlotDetector", "UnixClock", "WatermarkPruner",
+        "StuckThreadMonitor",
 
         // Timers of Redis's cluster mode, which the page of limits lists.
         "RedisClusterDirectory", "ClusterPortLookup",

@@ -47,10 +47,9 @@ public sealed class BlockedOwnerTests : IAsyncLifetime
     }
 
     [Theory]
-    [InlineData(LargeValueBytes, false)]
-    [InlineData(LargeValueBytes, true)]
-    [InlineData(3_000_000, false)]
-    public async Task An_owner_with_a_blocked_thread_pool_serves_large_values(int length, bool isParked)
+    [InlineData(LargeValueBytes)]
+    [InlineData(3_000_000)]
+    public async Task An_owner_with_a_blocked_thread_pool_serves_large_values(int length)
     {
         string key = Instances.KeysOf(_app, 1).First();
         byte[] oldValue = Segments.Bytes(length);
@@ -59,7 +58,6 @@ public sealed class BlockedOwnerTests : IAsyncLifetime
 
         await File.WriteAllTextAsync(_signalFile, "", Token);
         await _owner.LineAsync("blocked", Token);
-        if (isParked) await Wait.UntilAsync(() => !RunningProcess.HasConnectionThread(_owner.Id));
 
         (await Cache.GetAsync(key, Token)).AsSpan().SequenceEqual(oldValue).ShouldBeTrue();
         await Cache.SetAsync(key, newValue, Token);

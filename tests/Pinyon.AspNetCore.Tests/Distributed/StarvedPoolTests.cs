@@ -12,7 +12,6 @@ public sealed class StarvedPoolTests
     [Theory]
     [InlineData(nameof(StarvedProcess.SmallValuesAndAKilledOwner))]
     [InlineData(nameof(StarvedProcess.LongValuesWithoutAPool))]
-    [InlineData(nameof(StarvedProcess.ParkedConnection))]
     public Task Calls_complete_when_the_starved_thread_pool_cannot_grow(string scenario) => RunAsync(scenario);
 
     [Theory]

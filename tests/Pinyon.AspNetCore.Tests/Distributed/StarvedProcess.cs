@@ -69,14 +69,6 @@ internal sealed class StarvedProcess(WebApplication app, int owner)
         });
     }
 
-    public void ParkedConnection() => WithoutPool(() =>
-    {
-        Call(_keys[0], [1]);
-        SpinWait.SpinUntil(() => !RunningProcess.HasConnectionThread(Environment.ProcessId));
-        Call(_keys[0], [2]);
-        app.Services.GetRequiredService<PinyonNode>().Statistics.PeerErrors.ShouldBe(0, "the owner has answered");
-    });
-
     public void LongValuesWithoutAPool() => WithoutPool(() =>
     {
         Call(_keys[0], Segments.Bytes(100_000));

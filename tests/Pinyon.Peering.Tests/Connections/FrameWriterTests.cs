@@ -17,7 +17,7 @@ public sealed class FrameWriterTests : IAsyncLifetime
     private readonly ManualTimeProvider _time = new();
     private readonly WriteCoalescer _coalescer = new();
     private readonly FrameWriter _writer;
-    private PollingSocketStream _socket = null!;
+    private PeerSocketStream _socket = null!;
     private Socket _other = null!;
 
     public FrameWriterTests() => _writer = new FrameWriter(_errors.Add, _time);
@@ -30,7 +30,8 @@ public sealed class FrameWriterTests : IAsyncLifetime
         var socket = new Socket(SocketType.Stream, ProtocolType.Tcp);
         await socket.ConnectAsync(_listener.LocalEndpoint, Token);
         _other = await _listener.AcceptSocketAsync(Token);
-        _socket = new PollingSocketStream(socket);
+        _socket = new PeerSocketStream(socket);
+        _socket.Attach(IoThreadGroup.Peers.Next());
     }
 
     public ValueTask DisposeAsync()
@@ -149,37 +150,6 @@ public sealed class FrameWriterTests : IAsyncLifetime
     }
 
     [Fact]
-    public void CoalesceUntilNextTask_delays_frames_until_the_next_scheduled_task()
-    {
-        var threads = new ManualScheduler();
-        _writer.Open(_socket, hello: default, watermarks: []);
-        _writer.CoalesceUntilNextTask(threads);
-        _writer.CoalesceUntilNextTask(threads);
-
-        Add(1);
-        Add(2);
-        _writer.QueuedBytes.ShouldBe(2 * FrameLength);
-
-        threads.RunAll().ShouldBe(1);
-        _writer.QueuedBytes.ShouldBe(0);
-        Add(3);
-        _writer.QueuedBytes.ShouldBe(0);
-    }
-
-    [Fact]
-    public async Task CoalesceUntilNextTask_does_not_delay_frames_from_another_thread()
-    {
-        _writer.Open(_socket, hello: default, watermarks: []);
-        _writer.CoalesceUntilNextTask(new ManualScheduler());
-        Add(1);
-
-        await Task.Factory.StartNew(
-            () => Add(2), Token, TaskCreationOptions.LongRunning, TaskScheduler.Default);
-
-        (await ReadAsync(2 * FrameLength)).Where((_, at) => at % FrameLength == FrameLength - 1).ShouldBe([1, 2]);
-    }
-
-    [Fact]
     public void A_large_hello_message_is_written_in_chunks()
     {
         using var stream = new WatchedStream();
@@ -258,24 +228,5 @@ public sealed class FrameWriterTests : IAsyncLifetime
             LongestWrite = Math.Max(LongestWrite, buffer.Length);
             return base.WriteAsync(buffer, cancellationToken);
         }
-    }
-
-    /// <summary>A scheduler that runs its tasks only when the test requests it.</summary>
-    private sealed class ManualScheduler : TaskScheduler
-    {
-        private readonly Queue<Task> _tasks = [];
-
-        public int RunAll()
-        {
-            int count = 0;
-            for (; _tasks.TryDequeue(out Task? task); count++) TryExecuteTask(task);
-            return count;
-        }
-
-        protected override void QueueTask(Task task) => _tasks.Enqueue(task);
-
-        protected override bool TryExecuteTaskInline(Task task, bool taskWasPreviouslyQueued) => false;
-
-        protected override IEnumerable<Task> GetScheduledTasks() => _tasks;
     }
 }

@@ -17,7 +17,6 @@ public sealed class OutboundConnectionFaultTests : IDisposable
     private static readonly PeerReply Reply = new(1, 2, [new PeerResult(PeerStatus.Found, "v"u8.ToArray())]);
 
     private readonly TcpListener _owner = new(IPAddress.Loopback, Ports.Next());
-    private readonly ReadLoopWatchdog _watchdog = new(TimeProvider.System);
     private Peer _connection;
     private volatile bool _hasThreads = true;
 
@@ -32,7 +31,6 @@ public sealed class OutboundConnectionFaultTests : IDisposable
     public void Dispose()
     {
         _connection.Dispose();
-        _watchdog.Dispose();
         _owner.Dispose();
     }
 
@@ -318,14 +316,14 @@ public sealed class OutboundConnectionFaultTests : IDisposable
     {
         var member = new Member("node1", $"127.0.0.1:{((IPEndPoint)_owner.LocalEndpoint).Port}");
         Action<OutboundConnection> carry = connection =>
-            new OutboundConnectionDriver(connection, member, options, _watchdog) { StartThread = StartThread }.Start();
+            new OutboundConnectionDriver(connection, member, options) { StartThread = StartThread }.Start();
         return new Peer(member, options, carry, observer: null, onDisposed: static _ => { });
     }
 
-    private void StartThread(Action run, Action<Exception> onFault)
+    private void StartThread(ThreadStart run)
     {
         if (!_hasThreads) throw new IOException("There is no other thread.");
-        ConnectionThread.Start(run, onFault);
+        new Thread(run).Start();
     }
 
     private async Task SendOnNextConnectionAsync()

@@ -154,7 +154,6 @@ public sealed class PendingRequestsTests
     private void Complete(uint number)
     {
         PendingRequest call = _calls.Remove(number).ShouldNotBeNull();
-        call.SetOutcome(Reply, null);
-        call.Complete();
+        call.Complete(Reply, exception: null);
     }
 }

@@ -51,6 +51,10 @@ public sealed class ReplicatedWriteAllocationTests
         connection.DeliverRequests();
         connection.DeliverReplies();
 
+        // As on an I/O thread, the writes resume through a synchronization context.
+        var context = new ManualContext();
+        SynchronizationContext? outer = SynchronizationContext.Current;
+        SynchronizationContext.SetSynchronizationContext(context);
         List<int?> sending = [];
         List<int?> receiving = [];
         var writes = new ValueTask[writesInFlight];
@@ -63,9 +67,11 @@ public sealed class ReplicatedWriteAllocationTests
             }
 
             connection.DeliverRequests();
-            receiving.Add(ObjectCounter.Count(connection.DeliverReplies));
+            receiving.Add(ObjectCounter.Count((Action)connection.DeliverReplies + context.RunPosted));
             writes.ShouldAllBe(write => write.IsCompletedSuccessfully);
         }
+
+        SynchronizationContext.SetSynchronizationContext(outer);
 
         // Skip the first half, in which buffers and pools grow. Take the average, because a single round can
         // allocate a few more objects while other tests run in the process.
@@ -85,6 +91,18 @@ public sealed class ReplicatedWriteAllocationTests
         TimeProvider = _time,
         Groups = [new GroupOptions { Name = PinyonNodeOptions.DefaultGroup, ReplicaCount = 1 }],
     });
+
+    private sealed class ManualContext : PinyonContext
+    {
+        private readonly Queue<(SendOrPostCallback Callback, object? State)> _posted = [];
+
+        public override void Post(SendOrPostCallback d, object? state) => _posted.Enqueue((d, state));
+
+        public void RunPosted()
+        {
+            while (_posted.TryDequeue(out var next)) next.Callback(next.State);
+        }
+    }
 
     /// <summary>A real peer connection whose bytes move only when the test says so, on the test's thread.</summary>
     private sealed class ManualConnection : IPeerTransport, IPeer
@@ -116,8 +134,7 @@ public sealed class ReplicatedWriteAllocationTests
 
         public void DeliverRequests() => _server.Receive(Move(_requests, _server.ReceiveBuffer));
 
-        public void DeliverReplies() =>
-            _client!.Receive(Move(_replies, _client.ReceiveBuffer), static call => call.Complete());
+        public void DeliverReplies() => _client!.Receive(Move(_replies, _client.ReceiveBuffer));
 
         public void Dispose()
         {

@@ -92,54 +92,6 @@ public sealed class PeerListenerTests
         host.Warnings.Single().ShouldContain("There is no memory for a timer");
     }
 
-    [Fact]
-    public async Task A_member_takes_over_the_thread_of_an_unauthenticated_connection()
-    {
-        const int Threads = 3;
-        var threads = new SemaphoreSlim(Threads);   // not disposed: the threads end after the test
-        bool wasRefused = false;
-        void StartThread(Action run, Action<Exception> fail)
-        {
-            // The second attempt waits: on a busy machine, an evicted connection's thread may exit later than the
-            // listener expects.
-            wasRefused = !threads.Wait(wasRefused ? LongTimeout : TimeSpan.Zero);
-            if (wasRefused) throw new IOException("There is no other thread.");
-            ConnectionThread.Start(
-                () =>
-                {
-                    run();
-                    threads.Release();
-                },
-                fault =>
-                {
-                    fail(fault);
-                    threads.Release();
-                });
-        }
-
-        var port = new PeerPortContext(new RecordingPeerHandler(), NullLogger.Instance, new ManualTimeProvider());
-        int memberPort = 0;
-        await using var peerListener = new PeerListener(
-            new IPEndPoint(IPAddress.Loopback, 0),
-            port,
-            TestPeering.Untimed,
-            isMember: from => ((IPEndPoint)from!).Port == Volatile.Read(ref memberPort))
-        {
-            StartThread = StartThread,
-        };
-        var address = new Uri($"http://{peerListener.EndPoint}");
-        List<RawPeerConnection> unauthenticated = [];
-        for (int i = 0; i < Threads; i++) unauthenticated.Add(await RawPeerConnection.ConnectAsync(address, Hello));
-        foreach (RawPeerConnection outsider in unauthenticated) await outsider.ReadHelloAsync();
-
-        using RawPeerConnection member = await RawPeerConnection.ConnectAsync(address);
-        Volatile.Write(ref memberPort, ((IPEndPoint)member.Socket.LocalEndPoint!).Port);
-        await member.SendAsync(Hello.ToBytes());
-
-        (await member.ReadHelloAsync()).RejectionReason.ShouldBeEmpty();
-        unauthenticated.ForEach(static outsider => outsider.Dispose());
-    }
-
     private static async Task<Socket> ConnectAsync(PeerHost host, string said)
     {
         var socket = new Socket(SocketType.Stream, ProtocolType.Tcp);

@@ -84,6 +84,7 @@ internal sealed class MemoryTransport : IConnectionTransport
     {
         _hasClientEnded = true;
         _isClientGone = isGone;
+        _signal?.OnInputEnded?.Invoke();
         _signal?.Set();
     }
 }

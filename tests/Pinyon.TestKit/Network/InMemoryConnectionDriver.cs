@@ -22,7 +22,7 @@ internal static class InMemoryConnectionDriver
         {
             int count = await stream.ReadAsync(connection.ReceiveBuffer);
             if (whenRunning is not null) await whenRunning();
-            connection.Receive(count, static call => call.Complete());
+            connection.Receive(count);
         }
     }
 

@@ -77,20 +77,6 @@ internal sealed class RunningProcess : IAsyncDisposable
         return _process.ExitCode;
     }
 
-    /// <summary>Returns whether any peer connection of a process has a thread.</summary>
-    public static bool HasConnectionThread(int processId) =>
-        Directory.GetDirectories($"/proc/{processId}/task").Any(thread =>
-        {
-            try
-            {
-                return File.ReadAllText($"{thread}/comm") == "pinyon peer\n";
-            }
-            catch (IOException)
-            {
-                return false; // The thread has just exited.
-            }
-        });
-
     /// <summary>Private memory in bytes: RssAnon and RssShmem.</summary>
     public long PrivateMemory() => File.ReadLines($"/proc/{Id}/status")
         .Select(line => line.Split((char[]?)null, StringSplitOptions.RemoveEmptyEntries))

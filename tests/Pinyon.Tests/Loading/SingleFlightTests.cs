@@ -210,7 +210,7 @@ public sealed class SingleFlightTests : IAsyncDisposable
 
         (SynchronizationContext? context, TaskScheduler scheduler) = await seen.Task;
         context.ShouldBeNull();
-        scheduler.ShouldBeOfType<LoaderTaskScheduler>();
+        scheduler.ShouldBeOfType<DedicatedThreadScheduler>();
     }
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;

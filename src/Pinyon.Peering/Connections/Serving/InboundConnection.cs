@@ -21,7 +21,6 @@ internal sealed class InboundConnection : IPeer
     private readonly FrameWriter _writer;
     private readonly WriteCoalescer _coalescer = new();
     private readonly Responder _responder;
-    private readonly Action<ICompletion> _complete;
     private readonly CancellationTokenSource _closing = new();
     private IClientNodeSession? _session;
     private IDisposable? _loadTracking;
@@ -43,7 +42,6 @@ internal sealed class InboundConnection : IPeer
             OnBuffered = ReportMemoryUsage,
             OnViolation = Close,
         };
-        _complete = Complete;
         _handshakeTimer = context.Time.CreateTimer(
             static connection =>
                 ((InboundConnection)connection!)
@@ -54,8 +52,6 @@ internal sealed class InboundConnection : IPeer
     }
 
     public Multiplexer Multiplexer { get; }
-
-    public InlineRequestRunner Runner => _responder.Runner;
 
     /// <summary>The negotiated protocol version, or zero until the connecting node's hello has arrived.</summary>
     public int Version { get; private set; }
@@ -78,24 +74,18 @@ internal sealed class InboundConnection : IPeer
     /// Processes the <paramref name="count"/> bytes that have just been read from the socket into
     /// <see cref="ReceiveBuffer"/>, and handles each complete request.
     /// </summary>
-    /// <returns>False if the connection has closed, or another thread has taken over the reading.</returns>
+    /// <returns>False if the connection has closed.</returns>
     public bool Receive(int count)
     {
         _reader.Advance(count);
         _bytesReceived += count;
-        if (count > 0) return ProcessReceived();
-        Dispose();
-        return false;
-    }
-
-    /// <summary>Handles the complete frames that have been received but not yet handled.</summary>
-    /// <inheritdoc cref="Receive" path="/returns"/>
-    public bool ProcessReceived()
-    {
-        if (Version > 0 || TryCompleteHandshake())
+        if (count == 0)
+        {
+            Dispose();
+        }
+        else if (Version > 0 || TryCompleteHandshake())
         {
             FrameReadStatus read = ProcessFrames();
-            if (Volatile.Read(ref _isClosed) != 0 || Runner.IsThreadReplaced) return false;
             if (read is FrameReadStatus.Invalid) Close("The client sent a frame that exceeds the maximum size.");
             ReportMemoryUsage();
         }
@@ -148,7 +138,7 @@ internal sealed class InboundConnection : IPeer
     }
 
     /// <summary>
-    /// Releases the receive buffer. Only the reading thread may call this method, after its last read.
+    /// Releases the receive buffer. Only the driver may call this method, after its last read.
     /// </summary>
     public void ReleaseBuffer() => _reader.Release();
 
@@ -195,7 +185,7 @@ internal sealed class InboundConnection : IPeer
         var options = new PeerConnectionOptions { Limits = _context.Limits, Time = _context.Time };
         Multiplexer.Requester = new(Multiplexer, Member.ForClient(name), options, observer: null, hasAccepted: true);
         IClientNodeSession session = _context.Handler.AcceptClient(name, this);
-        Runner.Handler = session;
+        _responder.Handler = session;
         _loadTracking = _context.ClientLoads?.Track(
             "dotnet", () => name, () => new(_responder.DataRequests, _bytesReceived, _writer.BytesSent));
         Interlocked.Exchange(ref _session, session);
@@ -211,18 +201,8 @@ internal sealed class InboundConnection : IPeer
         _context.ClientPermits.Release(1);
     }
 
-    // The sender of a request may be the application, whose code must not hold up the client's requests.
-    private void Complete(ICompletion completion)
-    {
-        Action<Action>? schedule = _context.Limits.Budgets.UrgentRequests.Scheduler;
-        if (completion is not PendingRequest) Runner.Complete(completion);
-        else if (completion.IsBlocking || schedule is null) completion.Complete();
-        else schedule(completion.Complete);
-    }
-
     private FrameReadStatus ProcessFrames()
     {
-        Runner.BeginBatch();
         _coalescer.Begin();
         try
         {
@@ -230,15 +210,11 @@ internal sealed class InboundConnection : IPeer
             {
                 FrameReadStatus read = _reader.Read(out FrameHeader frame, out ReadOnlyMemory<byte> message);
                 if (read is not FrameReadStatus.Complete || Volatile.Read(ref _isClosed) != 0) return read;
-                CompletionGate.EnterHandler();
                 ProcessFrame(frame, message);
-                CompletionGate.ExitHandler();
-                if (Runner.IsThreadReplaced) return read;
             }
         }
         finally
         {
-            CompletionGate.ExitHandler();
             _coalescer.Flush();
         }
     }
@@ -259,7 +235,7 @@ internal sealed class InboundConnection : IPeer
                 _context.Gossip?.Invoke(message);
                 break;
             default:
-                if (!Multiplexer.Dispatch(frame, message, _complete)) Close("The client has violated flow control.");
+                if (!Multiplexer.Dispatch(frame, message)) Close("The client has violated flow control.");
                 break;
         }
     }

@@ -9,7 +9,7 @@ namespace Pinyon.Peering.Connections.Serving;
 /// </summary>
 /// <remarks>
 /// A request that completes synchronously is not counted. <see cref="HasPermit"/> and <see cref="Acquire"/> need no
-/// lock between them, because only the connection's reading thread calls them.
+/// lock between them, because only the connection's I/O thread calls them.
 /// </remarks>
 /// <param name="maxBytes">The total message size at which a category accepts no more requests.</param>
 internal sealed class PeerRequestLimiter(long maxBytes)
@@ -38,12 +38,6 @@ internal sealed class PeerRequestLimiter(long maxBytes)
         return Volatile.Read(ref _inProgress[category]) < Limits[category]
             && Volatile.Read(ref _bytesInProgress[category]) < maxBytes;
     }
-
-    /// <summary>
-    /// Returns whether more than one request in the category of <paramref name="operation"/> is in progress.
-    /// </summary>
-    public bool HasMultipleInProgress(PeerOperation operation) =>
-        Volatile.Read(ref _inProgress[CategoryOf(operation)]) > 1;
 
     public void Acquire(PeerOperation operation, int messageBytes) => Add(CategoryOf(operation), 1, messageBytes);
 

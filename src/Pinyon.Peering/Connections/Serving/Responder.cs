@@ -7,7 +7,7 @@ namespace Pinyon.Peering.Connections.Serving;
 
 /// <summary>Decodes the requests of any size on one peer connection, executes them, and sends their replies.</summary>
 /// <remarks>
-/// Most requests complete synchronously on the reading thread. The others are answered when they complete, without
+/// Most requests complete synchronously on the I/O thread. The others are answered when they complete, without
 /// delaying later requests. A request that exceeds a limit is rejected instead of waiting.
 /// </remarks>
 /// <param name="connection">The connection.</param>
@@ -34,7 +34,8 @@ internal sealed class Responder(Multiplexer connection, PeerPortContext context,
     private CancellationTokenSource? _spareCancellation;
     private long _transferBytes;
 
-    public InlineRequestRunner Runner { get; } = new(context.Handler);
+    /// <summary>Executes the requests. The handshake of a client replaces it with the session.</summary>
+    public IPeerHandler Handler { get; set; } = context.Handler;
 
     /// <summary>The number of admitted requests for keys, groups and channels, which excludes heartbeats.</summary>
     public long DataRequests { get; private set; }
@@ -74,10 +75,10 @@ internal sealed class Responder(Multiplexer connection, PeerPortContext context,
         // 3. Run the handler. Most requests complete synchronously and are answered here.
         Count(operation);
         request.BudgetTimeout = GetBudgetTimeout(request.Header);
-        CancellationTokenSource? cancellation = operation.WaitsForLoads() ? RentCancellationSource() : null;
+        CancellationTokenSource? cancellation = operation.IsCancellable() ? RentCancellationSource() : null;
         CancellationToken token = cancellation?.Token ?? closing;
         bool mustWait = operation.HasLargeReplies() && (IsReaderSlow || connection.IsAwaitingReader);
-        ValueTask<PeerReply> reply = mustWait ? HandleWhenReadAsync(request, token) : Runner.RunAsync(request, token);
+        ValueTask<PeerReply> reply = mustWait ? HandleWhenReadAsync(request, token) : HandleAsync(request, token);
         if (reply.IsCompletedSuccessfully)
         {
             SendReply(requestId, reply.Result, message.Length);
@@ -108,7 +109,6 @@ internal sealed class Responder(Multiplexer connection, PeerPortContext context,
         // The message budget does not cover the head, nor a short body.
         int bytes = transfer.Start.Head.Length + (transfer.MayStream ? 0 : 2 * transfer.Start.BodyLength);
         CancellationTokenSource cancellation = RentCancellationSource();
-        transfer.IsReadByHandler = true;
         Count(operation);
         ValueTask<PeerReply> reply = HandleLargeAsync(transfer, operation, header, bytes, cancellation.Token);
         _ = ReplyWhenCompletedAsync(transfer.Id, operation, bytes, reply, cancellation);
@@ -120,7 +120,7 @@ internal sealed class Responder(Multiplexer connection, PeerPortContext context,
         connection.FindTransfer(requestId)?.Dispose();
         if (!_cancellable.TryRemove(requestId, out CancellationTokenSource? cancellation)) return;
 
-        // Leave the reading thread, because cancellation callbacks may block.
+        // Leave the I/O thread, because cancellation callbacks may block.
         context.Tasks.Defer(() =>
         {
             using (cancellation) cancellation.Cancel();
@@ -131,6 +131,19 @@ internal sealed class Responder(Multiplexer connection, PeerPortContext context,
         ? Deadline.GetQueueTimeout(TimeSpan.FromMilliseconds(Math.Min(header.WaitMilliseconds, int.MaxValue)))
         : DefaultBudgetTimeout;
 
+    // A synchronous exception becomes a failed task, so that it fails only this request and not the connection.
+    private ValueTask<PeerReply> HandleAsync(PeerRequest request, CancellationToken cancellationToken)
+    {
+        try
+        {
+            return Handler.HandleAsync(request, cancellationToken);
+        }
+        catch (Exception error)
+        {
+            return ValueTask.FromException<PeerReply>(error);
+        }
+    }
+
     private async ValueTask<PeerReply> HandleWhenReadAsync(PeerRequest request, CancellationToken cancellationToken)
     {
         do
@@ -140,7 +153,7 @@ internal sealed class Responder(Multiplexer connection, PeerPortContext context,
         }
         while (IsReaderSlow);
 
-        return await Runner.Handler.HandleAsync(request, cancellationToken);
+        return await Handler.HandleAsync(request, cancellationToken);
     }
 
     // A single value is passed to the handler as a stream, and any other message is read into memory first.
@@ -172,7 +185,7 @@ internal sealed class Responder(Multiplexer connection, PeerPortContext context,
             }
 
             request.BudgetTimeout = deadline.Remaining;
-            return await Runner.Handler.HandleAsync(request, token);
+            return await Handler.HandleAsync(request, token);
         }
         finally
         {
@@ -197,13 +210,7 @@ internal sealed class Responder(Multiplexer connection, PeerPortContext context,
 
         try
         {
-            PeerReply reply = await replyTask;
-            if (reply.LoadScheduler is { } scheduler && _limiter.HasMultipleInProgress(operation))
-            {
-                _writer.CoalesceUntilNextTask(scheduler);
-            }
-
-            SendReply(requestId, reply, requestBytes);
+            SendReply(requestId, await replyTask, requestBytes);
         }
         catch (PeerException notReceived) when (cancellation is not null)
         {

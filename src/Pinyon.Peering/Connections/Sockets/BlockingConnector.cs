@@ -4,7 +4,7 @@ using Pinyon.Peering.Identity;
 
 namespace Pinyon.Peering.Connections.Sockets;
 
-/// <summary>Opens the socket of a peer connection with blocking calls, on the connection's dedicated thread.</summary>
+/// <summary>Opens the socket of a peer connection with blocking calls, on a temporary thread.</summary>
 internal static class BlockingConnector
 {
     /// <summary>The number of intervals in the connect timeout. A freeze of this process uses up only one.</summary>
@@ -24,14 +24,14 @@ internal static class BlockingConnector
         if (options.Identity is not null) return Connect(member, options, socket => Encrypt(socket, member, options));
         if (options.Tunnel is { } tunnel && Connect(member, options, AskForTunnel))
         {
-            return Connect(member, options, socket => new ConnectionReader(tunnel.Connect(socket)));
+            return Connect(member, options, socket => Tunnel(tunnel, socket, socket));
         }
 
         return Connect(member, options, static socket => new ConnectionReader(socket, socket));
     }
 
     /// <summary>Opens a socket and runs <paramref name="handshake"/> on it, both within the connect timeout.</summary>
-    private static T Connect<T>(Member member, PeerConnectionOptions options, Func<PollingSocketStream, T> handshake)
+    private static T Connect<T>(Member member, PeerConnectionOptions options, Func<PeerSocketStream, T> handshake)
     {
         var socket = new Socket(SocketType.Stream, ProtocolType.Tcp);
         bool timedOut = false;
@@ -42,7 +42,7 @@ internal static class BlockingConnector
             using (options.Time.CreateTimer(_ => OnStep(), null, step, step))
             {
                 socket.Connect(member.Address.Host, member.Address.Port);
-                return handshake(new PollingSocketStream(socket));
+                return handshake(new PeerSocketStream(socket));
             }
         }
         catch (Exception exception)
@@ -61,7 +61,7 @@ internal static class BlockingConnector
         }
     }
 
-    private static bool AskForTunnel(PollingSocketStream socket)
+    private static bool AskForTunnel(PeerSocketStream socket)
     {
         using (socket)
         {
@@ -72,14 +72,20 @@ internal static class BlockingConnector
         }
     }
 
-    private static ConnectionReader Encrypt(PollingSocketStream socket, Member member, PeerConnectionOptions options)
+    private static ConnectionReader Encrypt(PeerSocketStream socket, Member member, PeerConnectionOptions options)
     {
         var encrypted = new SslStream(socket);
         string? name = member.IsAnonymous ? null : member.Name;
         encrypted.AuthenticateAsClient(
             options.Identity!.CreateClientOptions(socket.Socket, name, options.Tunnel is not null));
         return encrypted.NegotiatedApplicationProtocol == SslApplicationProtocol.Http2
-            ? new ConnectionReader(options.Tunnel!.Connect(encrypted))
-            : new ConnectionReader(socket, encrypted);
+            ? Tunnel(options.Tunnel!, encrypted, socket)
+            : new ConnectionReader(encrypted, socket);
+    }
+
+    private static ConnectionReader Tunnel(IPeerTunnel tunnel, Stream stream, PeerSocketStream socket)
+    {
+        socket.IsForTunnel = true;
+        return new ConnectionReader(tunnel.Connect(stream), socket: null);
     }
 }

@@ -4,8 +4,8 @@ using Pinyon.Peering.Connections.Serving;
 namespace Pinyon.Peering.Connections.Sockets;
 
 /// <summary>
-/// Drives an <see cref="InboundConnection"/> over a socket: a dedicated thread reads the requests and executes most of
-/// them inline. The connection has no thread while it is idle (see <see cref="ConnectionReader"/>).
+/// Drives an <see cref="InboundConnection"/> over a socket: an <see cref="IoThread"/> reads the requests, and executes
+/// the brief ones inline.
 /// </summary>
 internal sealed class InboundConnectionDriver : IDisposable
 {
@@ -23,16 +23,10 @@ internal sealed class InboundConnectionDriver : IDisposable
         _reader = reader;
         _initialBytes = initialBytes;
         _connection = new InboundConnection(context, reader.Stream);
-        _connection.Multiplexer.Writer.StartThread = ConnectionThread.Start;
     }
 
     /// <summary>The client's address.</summary>
     public EndPoint? RemoteEndPoint { get; init; }
-
-    /// <summary>
-    /// The function that runs its first argument on a new thread, and calls its second argument if the first throws.
-    /// </summary>
-    public Action<Action, Action<Exception>> StartThread { get; init; } = ConnectionThread.Start;
 
     /// <inheritdoc cref="ConnectionReader.IsTunneled"/>
     public bool IsTunneled => _reader.IsTunneled;
@@ -48,66 +42,30 @@ internal sealed class InboundConnectionDriver : IDisposable
     /// </summary>
     public Task Completion => _completion.Task;
 
-    /// <summary>Starts the thread that reads and handles requests. Throws if no thread can be created.</summary>
-    public void Start() => StartThread(Serve, _ => EndReading());
+    /// <summary>Starts to read and handle requests.</summary>
+    public void Start(IoThread thread)
+    {
+        _connection.Multiplexer.Writer.IoThread = thread;
+        _reader.Start(thread, DriveAsync);
+    }
 
     /// <inheritdoc cref="InboundConnection.DrainAsync"/>
     public Task DrainAsync() => _connection.DrainAsync();
 
-    /// <summary>Closes the connection. The reading thread exits shortly afterwards.</summary>
+    /// <summary>Closes the connection. <see cref="Completion"/> follows shortly afterwards.</summary>
     public void Dispose() => _connection.Dispose();
 
-    /// <summary>Starts a new reading thread if requests have occupied the current one since the last call.</summary>
-    public void ReplaceThreadIfBlocked()
-    {
-        if (_connection.Runner.TryReplaceThread()) ContinueOnNewThread(TakeOver);
-    }
-
-    private void TakeOver()
-    {
-        if (_connection.ProcessReceived()) RunReadLoop();
-        else EndReading();
-    }
-
-    private void Serve()
-    {
-        _initialBytes.CopyTo(_connection.ReceiveBuffer);
-        bool isOpen = _initialBytes.IsEmpty || _connection.Receive(_initialBytes.Length);
-        if (isOpen) RunReadLoop();
-        else EndReading();
-    }
-
-    private void RunReadLoop()
-    {
-        Action resume = () => ContinueOnNewThread(RunReadLoop);
-        while (_reader.TryRead(_connection.ReceiveBuffer, resume, out int count))
-        {
-            if (_connection.Receive(count)) continue;
-            EndReading();
-            return;
-        }
-    }
-
-    private void ContinueOnNewThread(Action read)
+    private async Task DriveAsync()
     {
         try
         {
-            StartThread(read, _ => EndReading());
+            _initialBytes.CopyTo(_connection.ReceiveBuffer);
+            bool isOpen = _initialBytes.IsEmpty || _connection.Receive(_initialBytes.Length);
+            if (isOpen) await _reader.ReadAllAsync(() => _connection.ReceiveBuffer, _connection.Receive);
         }
-        catch (Exception exception)
+        catch (Exception)
         {
-            // A member connects again, and the listener then frees a thread for it.
-            _connection.Close($"No thread could be started for the connection: {exception.Message}");
-            EndReading();
-        }
-    }
-
-    private void EndReading()
-    {
-        if (_connection.Runner.IsThreadReplaced)
-        {
-            _connection.Runner.RunQueued();
-            return;
+            // A reset, a TLS error and a disposed stream all end the connection. A member connects again.
         }
 
         _connection.Dispose();

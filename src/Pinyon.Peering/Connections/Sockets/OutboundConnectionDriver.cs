@@ -1,32 +1,28 @@
 namespace Pinyon.Peering.Connections.Sockets;
 
 /// <summary>
-/// Drives an <see cref="OutboundConnection"/> over a socket: a dedicated thread connects, reads replies and completes
-/// the pending requests. The connection has no thread while it is idle (see <see cref="ConnectionReader"/>).
+/// Drives an <see cref="OutboundConnection"/> over a socket: a temporary thread connects, and an
+/// <see cref="IoThread"/> then reads the replies.
 /// </summary>
 /// <param name="connection">The connection's protocol state.</param>
 /// <param name="member">The member to connect to.</param>
-/// <param name="options">The connect timeout, credentials and clock.</param>
-/// <param name="watchdog">Detects continuations that block the reading thread.</param>
+/// <param name="options">The connect timeout, credentials, threads and clock.</param>
 internal sealed class OutboundConnectionDriver(
-    OutboundConnection connection, Member member, PeerConnectionOptions options, ReadLoopWatchdog watchdog)
+    OutboundConnection connection, Member member, PeerConnectionOptions options)
 {
-    private ConnectionReader? _reader;
+    /// <summary>Starts the thread that connects. Tests replace it to simulate a failure to create threads.</summary>
+    public Action<ThreadStart> StartThread { get; init; } =
+        static run => new Thread(run) { Name = "pinyon connect", IsBackground = true }.UnsafeStart();
 
-    /// <summary>
-    /// The function that starts a reading thread. Tests replace it to simulate a failure to create threads.
-    /// </summary>
-    public Action<Action, Action<Exception>> StartThread { get; init; } = ConnectionThread.Start;
+    // A name lookup can only block, and the thread pool may be blocked, so each attempt needs a thread of its own.
+    public void Start() => CloseOnError(() => StartThread(() => CloseOnError(Connect)));
 
-    public void Start() => RunOnNewThread(Connect);
-
-    // Runs the action on a new thread. If the process cannot create another thread, closes this connection instead of
-    // throwing. The next request then tries to open a new connection.
-    private void RunOnNewThread(Action run)
+    // The next request then tries to open a new connection.
+    private void CloseOnError(Action run)
     {
         try
         {
-            StartThread(run, connection.Close);
+            run();
         }
         catch (Exception exception)
         {
@@ -36,45 +32,30 @@ internal sealed class OutboundConnectionDriver(
 
     private void Connect()
     {
-        _reader = BlockingConnector.Connect(member, options);
-        connection.Writer.StartThread = StartThread;
-        connection.Open(_reader.Stream);
-        RunReadLoop();
-    }
-
-    private void RunReadLoop()
-    {
-        var coalescer = new WriteCoalescer();
-
-        // Give the read loop the system clock, even if the options have another clock. The loop measures how long a
-        // real thread is blocked, which requires real time.
-        var loop = new ReadLoop(watchdog, () => ReplaceBlockedReader(coalescer), TimeProvider.System);
-        watchdog.Add(loop);
+        ConnectionReader reader = BlockingConnector.Connect(member, options);
         try
         {
-            Action<ICompletion> onReply = loop.Add;
-            Action resume = () => RunOnNewThread(RunReadLoop);
-            bool isCurrentReader = true;
-            while (isCurrentReader && !connection.IsClosed)
-            {
-                coalescer.Flush();
-                if (!_reader!.TryRead(connection.ReceiveBuffer, resume, out int count)) return;
-                coalescer.Begin();
-                connection.Receive(count, onReply);
-                isCurrentReader = loop.CompleteBatch();
-            }
+            IoThread thread = options.Threads().Next();
+            connection.Writer.IoThread = thread;
+            reader.Start(thread, () => DriveAsync(reader));
         }
-        finally
+        catch
         {
-            coalescer.Flush();
-            watchdog.Remove(loop);
-            loop.Stop();
+            reader.Stream.Dispose();
+            throw;
         }
     }
 
-    private void ReplaceBlockedReader(WriteCoalescer blockedCoalescer)
+    private async Task DriveAsync(ConnectionReader reader)
     {
-        RunOnNewThread(RunReadLoop);
-        blockedCoalescer.Flush();
+        try
+        {
+            connection.Open(reader.Stream);
+            await reader.ReadAllAsync(() => connection.ReceiveBuffer, connection.Receive);
+        }
+        catch (Exception exception)
+        {
+            connection.Close(exception);
+        }
     }
 }

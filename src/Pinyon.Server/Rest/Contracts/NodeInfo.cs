@@ -130,7 +130,8 @@ internal sealed record NodeGroupInfo
 internal sealed record NodeProblem
 {
     [Description("One of foreign_node, membership, ring_mismatch, unreachable_members, lost_members, "
-        + "missing_replicas, groups, origin, unstored_copies, full_group, slow_member and connection_limit. "
+        + "missing_replicas, groups, origin, unstored_copies, full_group, slow_member, connection_limit and "
+        + "stuck_thread. "
         + "Later versions can add codes.")]
     public required string Code { get; init; }
 

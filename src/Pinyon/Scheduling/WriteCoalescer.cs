@@ -1,4 +1,4 @@
-namespace Pinyon.Primitives;
+namespace Pinyon.Scheduling;
 
 /// <summary>
 /// Delays the frames that one thread writes to any peer connection, so that each connection sends them in a single
@@ -14,9 +14,7 @@ internal sealed class WriteCoalescer
     [ThreadStatic]
     private static WriteCoalescer? _current;
 
-    private readonly Lock _lock = new();
-    private readonly Queue<IFlushable> _pendingWriters = [];
-    private bool _isCoalescing;
+    private readonly List<IFlushable> _pendingWriters = [];
 
     /// <summary>
     /// If the current thread is coalescing writes, registers <paramref name="writer"/> to be flushed later and returns
@@ -24,54 +22,37 @@ internal sealed class WriteCoalescer
     /// </summary>
     public static bool TryDeferFlush(IFlushable writer)
     {
-        if (_current is not { } coalescer) return false;
-        lock (coalescer._lock)
-        {
-            if (coalescer._isCoalescing && !coalescer._pendingWriters.Contains(writer))
-            {
-                coalescer._pendingWriters.Enqueue(writer);
-            }
+        if (_current?._pendingWriters is not { } writers) return false;
 
-            return coalescer._isCoalescing;
+        // A repeated entry would only cause a needless flush, so only the most recent ones are searched.
+        const int MaxSearched = 16;
+        for (int i = writers.Count - 1; i >= Math.Max(0, writers.Count - MaxSearched); i--)
+        {
+            if (writers[i] == writer) return true;
         }
+
+        writers.Add(writer);
+        return true;
     }
 
     /// <summary>
     /// Starts a new coalescer, which the caller must flush. Returns null if the current thread already has one.
     /// </summary>
-    public static WriteCoalescer? BeginUnlessCoalescing()
-    {
-        if (_current is { _isCoalescing: true }) return null;
-        var coalescer = new WriteCoalescer();
-        coalescer.Begin();
-        return coalescer;
-    }
+    public static WriteCoalescer? BeginUnlessCoalescing() => _current is null ? _current = new() : null;
 
     /// <summary>
-    /// Starts coalescing the frames that the current thread writes, until <see cref="Flush"/> is called.
+    /// Starts coalescing the frames that the current thread writes, until that thread calls <see cref="Flush"/>. Does
+    /// nothing within the time of another coalescer.
     /// </summary>
-    public void Begin()
-    {
-        _current = this;
-        lock (_lock) _isCoalescing = true;
-    }
+    public void Begin() => _current ??= this;
 
-    /// <summary>
-    /// Stops coalescing and sends the delayed frames. Another thread may call this method if the coalescing thread is
-    /// blocked.
-    /// </summary>
+    /// <summary>Stops coalescing and sends the delayed frames.</summary>
     public void Flush()
     {
-        while (DequeueWriter() is { } writer) writer.Flush();
-    }
-
-    private IFlushable? DequeueWriter()
-    {
-        lock (_lock)
-        {
-            _isCoalescing = false;
-            return _pendingWriters.TryDequeue(out IFlushable? writer) ? writer : null;
-        }
+        if (_current != this) return;
+        _current = null;
+        for (int i = 0; i < _pendingWriters.Count; i++) _pendingWriters[i].Flush();
+        _pendingWriters.Clear();
     }
 }
 

@@ -1,4 +1,4 @@
-namespace Pinyon.Primitives;
+namespace Pinyon.Scheduling;
 
 /// <summary>
 /// Keeps Pinyon's continuations off the synchronization context and task scheduler of the application, which may block

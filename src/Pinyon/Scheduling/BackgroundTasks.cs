@@ -1,7 +1,7 @@
 using System.Diagnostics;
 using Microsoft.Extensions.Logging;
 
-namespace Pinyon.Primitives;
+namespace Pinyon.Scheduling;
 
 /// <summary>Owns the tasks that no caller awaits: logs their failures, and tells them when to stop.</summary>
 /// <remarks>
@@ -51,7 +51,7 @@ internal sealed partial class BackgroundTasks(ILogger logger) : IDisposable
         Activity.Current = null;
 
         // Unlike Task.Run, this keeps the synchronization context, on which virtual time depends.
-        await Task.Yield();
+        await IoThread.LeaveAsync();
         await work();
     }
 

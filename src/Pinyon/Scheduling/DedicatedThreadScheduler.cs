@@ -1,21 +1,22 @@
 using System.Diagnostics.CodeAnalysis;
 
-namespace Pinyon.Loading;
+namespace Pinyon.Scheduling;
 
 /// <summary>
-/// A task scheduler that runs a group's loader on dedicated threads, so that a blocking loader delays only other loads.
+/// A task scheduler with its own bounded set of threads, so that a task that blocks or computes for long delays only
+/// the other tasks of the same scheduler. It runs a group's loader, and the jobs of the <see cref="WorkerPool"/>.
 /// </summary>
 /// <remarks>
 /// Loaders may block, for example in a synchronous database driver or on a slow disk. A few dozen blocked loaders on
-/// the thread pool would delay requests, peer connections and timers for many seconds.
+/// the thread pool would delay requests and timers for many seconds.
 /// </remarks>
-/// <param name="maxConcurrentLoads">The maximum number of concurrent loader invocations.</param>
-internal sealed class LoaderTaskScheduler(int maxConcurrentLoads) : TaskScheduler
+/// <param name="threadName">The name of each thread.</param>
+/// <param name="maxThreads">The maximum number of threads.</param>
+internal sealed class DedicatedThreadScheduler(string threadName, int maxThreads) : TaskScheduler
 {
     // The scheduler receives two kinds of tasks:
     //
-    //   loader starts (LongRunning)   wait for a free thread. An invocation holds its LoadLimiter permit until its
-    //                                 start has returned, so their number is bounded by the concurrency limit.
+    //   starts (LongRunning)          wait for a free thread. Their callers bound their number.
     //   continuations, cancellations  may block too, but a blocked thread may be waiting for exactly this task, as in
     //                                 LoadAsync().Result. If all threads are busy, they run on the thread pool.
     //
@@ -55,8 +56,6 @@ internal sealed class LoaderTaskScheduler(int maxConcurrentLoads) : TaskSchedule
 
     private readonly object _lock = new();
     private readonly Queue<Task> _tasks = [];
-    // Allow two threads per load: one for the loader, and one for its cancellation or continuation.
-    private readonly int _maxThreads = 2 * maxConcurrentLoads;
     private ITimer? _checkTimer;
 
     // The thread that dequeued the most recent task and is expected to return for the next one.
@@ -70,10 +69,10 @@ internal sealed class LoaderTaskScheduler(int maxConcurrentLoads) : TaskSchedule
     private bool _isCheckScheduled;
     private bool _keepsIdleThreads = true;
 
-    public override int MaximumConcurrencyLevel => _maxThreads;
+    public override int MaximumConcurrencyLevel => maxThreads;
 
     /// <summary>
-    /// Makes every thread exit as soon as it is idle, because the group is being disposed. Later tasks still run.
+    /// Makes every thread exit as soon as it is idle, because the owner is being disposed. Later tasks still run.
     /// </summary>
     public void ReleaseIdleThreads()
     {
@@ -89,9 +88,9 @@ internal sealed class LoaderTaskScheduler(int maxConcurrentLoads) : TaskSchedule
         bool needsNewThread;
         lock (_lock)
         {
-            bool isLoaderStart = task.CreationOptions.HasFlag(TaskCreationOptions.LongRunning);
-            int free = _maxThreads - (_threadCount - _idleCount);
-            if (isLoaderStart || _tasks.Count < free) _tasks.Enqueue(task);
+            bool isStart = task.CreationOptions.HasFlag(TaskCreationOptions.LongRunning);
+            int free = maxThreads - (_threadCount - _idleCount);
+            if (isStart || _tasks.Count < free) _tasks.Enqueue(task);
             else RunOnPool(task);
             needsNewThread = WakeThreadLocked();
         }
@@ -111,7 +110,7 @@ internal sealed class LoaderTaskScheduler(int maxConcurrentLoads) : TaskSchedule
     /// <returns>True if no thread is idle and the caller must start a new thread.</returns>
     private bool WakeThreadLocked()
     {
-        if (_isWakePending || _tasks.Count == 0 || (_idleCount == 0 && _threadCount == _maxThreads)) return false;
+        if (_isWakePending || _tasks.Count == 0 || (_idleCount == 0 && _threadCount == maxThreads)) return false;
         if (_lastWorker is not null
             && _quickStreak == QuickStreakLength
             && TimeProvider.System.GetTimestamp() - _lastDequeuedAt < MaxQuickTaskTicks)
@@ -137,7 +136,7 @@ internal sealed class LoaderTaskScheduler(int maxConcurrentLoads) : TaskSchedule
         _isCheckScheduled = true;
         TimeSpan never = Timeout.InfiniteTimeSpan;
         _checkTimer ??= TimeProvider.System.CreateTimer(
-            static scheduler => ((LoaderTaskScheduler)scheduler!).Check(), this, never, never);
+            static scheduler => ((DedicatedThreadScheduler)scheduler!).Check(), this, never, never);
         _checkTimer.Change(CheckInterval, never);
     }
 
@@ -157,7 +156,7 @@ internal sealed class LoaderTaskScheduler(int maxConcurrentLoads) : TaskSchedule
     {
         try
         {
-            new Thread(RunWorker) { IsBackground = true, Name = "Pinyon loads" }.UnsafeStart();
+            new Thread(RunWorker) { IsBackground = true, Name = threadName }.UnsafeStart();
         }
         catch (Exception exception) when (exception is OutOfMemoryException or ThreadStartException)
         {
@@ -172,7 +171,7 @@ internal sealed class LoaderTaskScheduler(int maxConcurrentLoads) : TaskSchedule
         {
             _threadCount--;
             _isWakePending = false;
-            // Move all queued tasks to the thread pool, because there may be no loader thread left to run them.
+            // Move all queued tasks to the thread pool, because there may be no thread left to run them.
             while (_tasks.TryDequeue(out Task? task)) RunOnPool(task);
         }
     }

@@ -1,4 +1,4 @@
-namespace Pinyon.Primitives;
+namespace Pinyon.Scheduling;
 
 /// <summary>
 /// A timer that invokes its callback on a dedicated thread. With a clock other than the system clock, as in tests, one

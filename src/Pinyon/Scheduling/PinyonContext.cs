@@ -1,4 +1,4 @@
-namespace Pinyon.Primitives;
+namespace Pinyon.Scheduling;
 
 /// <summary>
 /// A synchronization context on which Pinyon's code may continue. Unless a derived class overrides

@@ -1,4 +1,4 @@
-namespace Pinyon.Primitives;
+namespace Pinyon.Scheduling;
 
 /// <summary>
 /// Raises the thread pool's minimum thread count by one until disposed, to compensate for a blocked pool thread. The

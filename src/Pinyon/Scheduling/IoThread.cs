@@ -1,0 +1,99 @@
+using System.Collections.Concurrent;
+using System.Runtime.CompilerServices;
+
+namespace Pinyon.Scheduling;
+
+/// <summary>
+/// A thread that waits for the sockets of many connections, and runs each ready connection itself. A request therefore
+/// costs one read and one write, and no switch between threads. See docs/internals/scheduling.md.
+/// </summary>
+/// <remarks>
+/// The thread is also a synchronization context, which decides where code continues after an <c>await</c>. Code that
+/// started here resumes here, so it does not need the thread pool, which an application may have blocked. Code that
+/// started elsewhere, such as an application's, is never resumed here, because .NET does not run it inline on another
+/// context. All code on this thread must be brief, and must call <see cref="LeaveAsync"/> before any other work.
+/// </remarks>
+internal sealed class IoThread : PinyonContext
+{
+    private const long NotRunning = 0;
+
+    private readonly ConcurrentQueue<(SendOrPostCallback Callback, object? State)> _posted = new();
+    private readonly WriteCoalescer _coalescer = new();
+    private long _turnStartedAt = NotRunning;
+    private int _readyCount;
+    private bool _isSleeping;
+
+    /// <summary>Starts the thread, which runs until the process ends.</summary>
+    public IoThread(string name, ISocketPoller poller)
+    {
+        Poller = poller;
+        new Thread(Run) { IsBackground = true, Name = name }.UnsafeStart();
+    }
+
+    /// <summary>The sockets that this thread serves.</summary>
+    public ISocketPoller Poller { get; }
+
+    /// <summary>Whether the caller is one of several ready connections that this thread is running.</summary>
+    public bool IsRunningSeveral => _readyCount > 1 && Current == this;
+
+    /// <summary>How long the thread has not looked at its sockets, or zero while it waits for them.</summary>
+    public TimeSpan TurnDuration => Volatile.Read(ref _turnStartedAt) is not NotRunning and var startedAt
+        ? TimeProvider.System.GetElapsedTime(startedAt)
+        : TimeSpan.Zero;
+
+    /// <summary>
+    /// Yields like <see cref="Task.Yield"/>, but never continues on an I/O thread. The rest of the calling method runs
+    /// on the thread pool instead, and its caller still resumes where it started.
+    /// </summary>
+    public static YieldAwaitable LeaveAsync()
+    {
+        // The runtime restores the thread's context when the calling method suspends.
+        if (Current is IoThread) SetSynchronizationContext(null);
+        return Task.Yield();
+    }
+
+    /// <summary>Runs a callback on this thread, after the sockets that are ready now. It must not throw.</summary>
+    public override void Post(SendOrPostCallback d, object? state)
+    {
+        _posted.Enqueue((d, state));
+        if (Current != this && Interlocked.Exchange(ref _isSleeping, false)) Poller.Wake();
+    }
+
+    public override SynchronizationContext CreateCopy() => this;
+
+    private void Run()
+    {
+        while (true)
+        {
+            // 1. Wait for sockets. Either Post sees the flag, or this thread sees the posted callback.
+            Volatile.Write(ref _turnStartedAt, NotRunning);
+            Interlocked.Exchange(ref _isSleeping, true);
+            _readyCount = Poller.Wait(blocks: _posted.IsEmpty);
+            Volatile.Write(ref _isSleeping, false);
+            Volatile.Write(ref _turnStartedAt, TimeProvider.System.GetTimestamp());
+
+            // 2. Run the ready connections, and then the code that waited for them or for other threads.
+            _coalescer.Begin();
+            SetSynchronizationContext(this);
+            Poller.NotifyReady();
+            _readyCount = 0;
+            RunPosted();
+
+            // 3. Send the frames that they wrote to each member in one socket write.
+            _coalescer.Flush();
+        }
+    }
+
+    // Callbacks post further callbacks, so the sockets get their turn after a time slice.
+    private void RunPosted()
+    {
+        if (_posted.IsEmpty) return;
+        long endsAt = TimeProvider.System.GetTimestamp() + TimeSlice.GetTicks(TimeProvider.System);
+        while (_posted.TryDequeue(out var next))
+        {
+            SetSynchronizationContext(this);
+            next.Callback(next.State);
+            if (!_posted.IsEmpty && TimeProvider.System.GetTimestamp() > endsAt) return;
+        }
+    }
+}
