@@ -107,9 +107,7 @@ internal sealed class BufferedView(int maxBytes, Func<long, bool>? tryReserve = 
     /// <returns>False if the store has refused a write nevertheless.</returns>
     public bool TryCommit(IProcedureView target)
     {
-        // Only the first write can be interrupted, so count the work of all writes before it.
-        target.Meter.AddCopy(_bytes);
-        foreach (BufferedWrite write in _writes.Values) write.AddCommitCost(target.Meter);
+        AddCommitCost(target.Meter);
         (target as ProcedureContext)?.HasReservedMemory = true;
 
         // Remove keys last, so that a renamed key keeps its value if the new entry is refused.
@@ -126,6 +124,13 @@ internal sealed class BufferedView(int maxBytes, Func<long, bool>? tryReserve = 
         if (target is BufferedView outer) _deferred?.ForEach(action => outer.Defer(key: [], _ => action()));
         else _deferred?.ForEach(static action => action());
         return true;
+    }
+
+    /// <summary>Counts the work of all writes in advance, because only the first write can be interrupted.</summary>
+    public void AddCommitCost(WorkMeter meter)
+    {
+        meter.AddCopy(_bytes);
+        foreach (BufferedWrite write in _writes.Values) write.AddCommitCost(meter);
     }
 
     public void Dispose()

@@ -129,20 +129,6 @@ internal sealed class ProcedureRunner(
             : LockAndRunOnWorkerAsync(work, deadline ?? TransactionLocks.CreateDeadline(default), cancellationToken);
     }
 
-    /// <summary>Runs a step of a distributed transaction inline, without a limit.</summary>
-    public T RunAt<T>(long time, CacheKey[] keys, WriteSequence? sequence, Func<ProcedureContext, T> step)
-    {
-        T result = default!;
-        TryRunInline(new Step(keys, sequence, context =>
-        {
-            context.Meter.Seal();
-            result = step(context);
-            return default;
-        })
-        { Time = time });
-        return result;
-    }
-
     /// <summary>Runs an item's procedure in an open context, or on a view that buffers its writes.</summary>
     public PeerResult Invoke(in PeerItem item, ProcedureContext context, IProcedureView view)
     {

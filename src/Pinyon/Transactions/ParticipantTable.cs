@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using Pinyon.Cluster;
+using Pinyon.FrontEnds;
 using Pinyon.Messages;
 using Pinyon.Operations;
 using Pinyon.Procedures;
@@ -17,8 +18,8 @@ internal sealed class ParticipantTable(ProcedureRunner runner, ViewPublisher vie
         if (request.Header.FallbackRank > 0) await FallbackWritePolicy.ProbePredecessorsAsync(views.Current, request);
 
         // The redirects for a migrating slot would not end while this transaction delays the migration.
-        bool mustAbort = _participants.GetValueOrDefault(ticket.Id)?.HasLostSlot() is true;
-        if (mustAbort) return Array.ConvertAll(request.Items, static _ => new PeerResult(PeerStatus.Conflict));
+        bool mustAbort = _participants.GetValueOrDefault(ticket.Id)?.DetectLostSlot() is true;
+        if (mustAbort) return ParticipantCall.AnswerAll(request, PeerStatus.Conflict);
 
         var results = new PeerResult[request.Items.Length];
         List<int> accepted = [];
@@ -30,7 +31,7 @@ internal sealed class ParticipantTable(ProcedureRunner runner, ViewPublisher vie
 
         if (accepted.Count == 0) return results;
         TransactionParticipant participant =
-            _participants.GetOrAdd(ticket.Id, _ => new TransactionParticipant(ticket, runner, views, node));
+            _participants.GetOrAdd(ticket.Id, _ => new TransactionParticipant(CreateWorkspace(ticket), node));
         PeerRequest calls = request with { Items = [.. accepted.Select(index => request.Items[index])] };
         PeerResult[] answers = await participant.CallAsync(calls, ticket, maxReplyBytes);
         for (int i = 0; i < answers.Length; i++) results[accepted[i]] = answers[i];
@@ -50,7 +51,7 @@ internal sealed class ParticipantTable(ProcedureRunner runner, ViewPublisher vie
         else if (_participants.TryRemove(control.Id, out TransactionParticipant? participant))
         {
             if (control.Action is TransactionAction.Commit) status = await participant.CommitAsync(control.CallCount);
-            else participant.End();
+            else participant.Abort();
         }
 
         return new(new PeerResult(status));
@@ -62,14 +63,21 @@ internal sealed class ParticipantTable(ProcedureRunner runner, ViewPublisher vie
         if (_participants.IsEmpty) return;
         foreach ((ulong id, TransactionParticipant participant) in _participants)
         {
-            if (participant.EndIfExpired()) _participants.TryRemove(id, out _);
+            if (participant.Tick()) _participants.TryRemove(id, out _);
         }
     }
 
     public void Dispose()
     {
-        foreach (TransactionParticipant participant in _participants.Values) participant.End();
+        foreach (TransactionParticipant participant in _participants.Values) participant.Abort();
     }
+
+    private TransactionWorkspace CreateWorkspace(TransactionTicket ticket) => ticket.Mode switch
+    {
+        TransactionMode.Optimistic => new OptimisticWorkspace(ticket, runner, views, node),
+        TransactionMode.Irrevocable => new IrrevocableWorkspace(ticket, runner, views, node),
+        _ => new LockingWorkspace(ticket, runner, views, node),
+    };
 
     private PeerResult? FindRefusal(PeerRequest request, in PeerItem item)
     {

@@ -63,7 +63,7 @@ internal sealed class TransactionAttempt : IAsyncDisposable
     public async ValueTask CommitAsync(bool hasWritten)
     {
         // Confirm the leases unless they are fresh, so that none is lost or expires while other owners commit.
-        long freshSince = _node.Time.Now - (long)(TransactionParticipant.LeaseDuration / 4).TotalMilliseconds;
+        long freshSince = _node.Time.Now - (long)(ParticipantStateMachine.LeaseDuration / 4).TotalMilliseconds;
         if (GetParticipants().Any(each => each.FirstCalledAt < freshSince)) await RenewAsync();
 
         Participant[] participants;

@@ -1,384 +1,134 @@
+using System.Diagnostics.CodeAnalysis;
 using Pinyon.Cluster;
-using Pinyon.FrontEnds;
 using Pinyon.Messages;
-using Pinyon.Operations;
-using Pinyon.Procedures;
-using Pinyon.Store;
 
 namespace Pinyon.Transactions;
 
 /// <summary>
-/// One owner's part of a distributed transaction: its locks, its buffered writes, and their lease. See
-/// docs/internals/transactions.md.
+/// One owner's part of a distributed transaction. It passes the coordinator's messages to a
+/// <see cref="ParticipantStateMachine"/>, which decides when the <see cref="TransactionWorkspace"/> is used and
+/// released. No method waits for another one's procedures. See docs/internals/transactions.md.
 /// </summary>
-internal sealed class TransactionParticipant
+[SuppressMessage("Design", "CA1001", Justification = "The fields have no timers or wait handles to dispose.")]
+internal sealed class TransactionParticipant(TransactionWorkspace workspace, NodeContext node)
 {
-    // A call takes steps 1 and 2 of a WriteSequence for its keys, and the commit takes steps 3 to 5. In between, the
-    // keys can neither migrate nor enter a near cache, and the store has reserved their memory. The commit therefore
-    // waits for nothing but replicas, and is refused only if the lease has expired.
-
-    /// <summary>The time after the coordinator's last message at which the locks end.</summary>
-    public static readonly TimeSpan LeaseDuration = TimeSpan.FromSeconds(1.8);
-
-    /// <summary>How long one call waits for locks. The coordinator repeats it, which shows that it is alive.</summary>
-    private static readonly TimeSpan LockTimeout = TimeSpan.FromMilliseconds(500);
-
-    /// <summary>The memory of a locked key's objects, apart from the key's bytes.</summary>
-    private const int BytesPerKey = 384;
-
     private readonly Lock _lock = new();
-    private readonly TransactionMode _mode;
-    private readonly ProcedureRunner _runner;
-    private readonly ViewPublisher _views;
-    private readonly NodeContext _node;
-    private readonly LockHolder _holder;
-    private readonly BufferedView _buffer;
-    private readonly Dictionary<ulong, long> _lockTimes = [];
-
-    /// <summary>The keys in use, each with the change stamp that the first call on it has seen.</summary>
-    private readonly Dictionary<CacheKey, ulong?> _stamps = [];
-
-    /// <summary>The keys that an irrevocable transaction unlocks once it publishes its writes.</summary>
-    private readonly HashSet<CacheKey> _releasableKeys = [];
-
-    private List<WriteSequence> _sequences = [];
-    private StoreReservation _reservation;
-    private ClusterView? _checkedView;
-    private long _expiresAt;
-    private long _heapBytes;
-    private int _callCount;
-    private bool _isHeapBusy;
-    private bool _pausesHandOver;
-    private bool _hasEnded;
-
-    public TransactionParticipant(
-        TransactionTicket ticket, ProcedureRunner runner, ViewPublisher views, NodeContext node)
-    {
-        _mode = ticket.Mode;
-        _runner = runner;
-        _reservation = new StoreReservation(runner.Store);
-        _views = views;
-        _node = node;
-        _holder = new LockHolder(ticket.Timestamp, ticket.Id);
-        _buffer = new BufferedView(int.MaxValue, TryReserveHeap);
-        ExtendLease();
-    }
+    private readonly ParticipantStateMachine _machine = new(node.Time.Now);
+    private readonly CancellationTokenSource _abort = new();
+    private readonly SemaphoreSlim _turn = new(initialCount: 1);
 
     /// <summary>Runs calls whose keys this node has just been found to own.</summary>
     public async ValueTask<PeerResult[]> CallAsync(PeerRequest request, TransactionTicket ticket, long maxReplyBytes)
     {
-        if (!TryRenew(callCount: 0)) return Fail(request, PeerStatus.Conflict);
-        CacheKey[] keys = [.. request.Items.SelectMany(static item => item.Procedure!.Keys).Distinct()];
-
-        // 1. Lock the keys.
-        var locking = new LockRequest(_holder, keys.Select(static key => key.Hash), ticket.MayWaitForOlder);
-        if (_mode is not TransactionMode.Optimistic
-            && await _runner.TransactionLocks.AcquireAsync(locking, LockTimeout) is not LockState.Granted)
-        {
-            return DescribeFailure(request, locking);
-        }
-
-        // 2. Keep the keys from migrating, and remove them from near caches.
-        WriteSequence sequence = _runner.BeginWrite();
-        bool isRetained = false;
+        // A member gets several requests at once if a round of calls is too large for one message, or if the member is
+        // the owner of one key and the fallback node of another.
+        Deadline deadline = workspace.CreateDeadline(request);
+        await _turn.WaitAsync(CancellationToken.None);
         try
         {
-            CacheKey[] added;
-            lock (_lock) added = [.. keys.Where(key => !_stamps.ContainsKey(key)).Select(static key => key.Copy())];
-            if (!TryPauseHandOver(ticket, keys)) return RefuseMovedKeys(request, added);
-            CacheKey[] admitted = _mode is TransactionMode.Locking ? added : keys;
-            if (!sequence.TryAdmit(admitted, dependsOnEntry: true, out _)) return RefuseMovedKeys(request, added);
-            if (_mode is not TransactionMode.Optimistic) await sequence.InvalidateAsync(request);
-
-            // 3. Run the procedures.
-            PeerResult[] results;
-            lock (_lock)
-            {
-                if (EndIfExpired()) return Fail(request, PeerStatus.Conflict);
-                if (!TryAddKeysLocked(added)) return Fail(request, PeerStatus.TooLarge);
-                isRetained = _mode is TransactionMode.Locking && added.Length > 0;
-                if (isRetained) _sequences.Add(sequence);
-                if (_mode is TransactionMode.Irrevocable) _holder.BlocksReads = !ticket.PublishesWrites;
-                results = RunAllLocked(request, sequence, maxReplyBytes);
-                if (ticket.KeepsLocks) _releasableKeys.ExceptWith(keys);
-                else _releasableKeys.UnionWith(added);
-                if (ticket.PublishesWrites && !_hasEnded) ReleaseKeysLocked();
-            }
-
-            // 4. An irrevocable transaction has written the store, so complete its write now.
-            if (_mode is TransactionMode.Irrevocable) await sequence.ReplicateAsync(results);
-            return results;
-        }
-        catch (WriteBufferFullException)
-        {
-            return Fail(request, PeerStatus.TooLarge);
+            PeerResult[]? results =
+                Handle(_machine.OnCall) ? await RunCallAsync(request, ticket, deadline, maxReplyBytes) : null;
+            return results ?? ParticipantCall.AnswerAll(request, PeerStatus.Conflict);
         }
         finally
         {
-            if (!isRetained) sequence.Dispose();
+            _turn.Release();
         }
     }
 
-    /// <summary>Returns whether this node has stopped serving one of the transaction's keys.</summary>
-    public bool HasLostSlot()
-    {
-        lock (_lock)
-        {
-            ClusterView view = _views.Current;
-            if (view != _checkedView && !_stamps.Keys.All(key => view.IsServing(key.Slot))) return true;
-            _checkedView = view;
-            return false;
-        }
-    }
-
-    /// <summary>
-    /// Extends the lease, unless it has expired or a migration waits. In the latter case the locks stay, because the
-    /// coordinator may have begun to commit.
-    /// </summary>
-    public bool TryRenew(int callCount)
-    {
-        lock (_lock)
-        {
-            if (EndIfExpired() || _callCount < callCount || HasLostSlot()) return false;
-            ExtendLease();
-            return true;
-        }
-    }
+    /// <inheritdoc cref="ParticipantStateMachine.OnRenew" path="/summary"/>
+    public bool TryRenew(int callCount) => !DetectLostSlot() && Handle(now => _machine.OnRenew(now, callCount));
 
     /// <summary>Applies and replicates the buffered writes, and ends the transaction.</summary>
     public async ValueTask<PeerStatus> CommitAsync(int callCount)
     {
-        List<WriteSequence> sequences = [];
+        if (!Handle(now => _machine.OnCommit(now, callCount))) return PeerStatus.Conflict;
         try
         {
-            PeerStatus status;
-            lock (_lock)
-            {
-                if (EndIfExpired() || _callCount < callCount) return PeerStatus.Conflict;
-                sequences = _sequences;
-                _sequences = [];
-                status = _mode is TransactionMode.Locking ? ApplyLocked(sequences) : ValidateLocked();
-                End();
-            }
-
-            if (sequences is [var first, ..]) await first.ReplicateAsync([default]);
-            return status;
+            return await workspace.CommitAsync();
         }
         finally
         {
-            End();
-            sequences.ForEach(static sequence => sequence.Dispose());
+            Handle(_ => _machine.OnCommitFinished());
         }
     }
 
-    /// <summary>Ends the transaction if its lease has expired, and returns whether it has ended.</summary>
-    public bool EndIfExpired()
+    /// <summary>Discards the writes and releases the locks, as soon as no call is in progress.</summary>
+    public void Abort() => Handle(_ => _machine.OnAbort());
+
+    /// <summary>Checks the slots and the lease, and returns whether the transaction has ended.</summary>
+    public bool Tick()
     {
-        lock (_lock)
+        DetectLostSlot();
+        return Handle(_machine.OnTick) is ParticipantState.Ended;
+    }
+
+    /// <summary>Returns true, and stops further calls, if this node no longer serves one of the keys.</summary>
+    public bool DetectLostSlot()
+    {
+        if (!workspace.HasLostSlot()) return false;
+        Handle(_ => _machine.OnSlotLost());
+        return true;
+    }
+
+    // Returns null if the transaction is aborted meanwhile.
+    private async ValueTask<PeerResult[]?> RunCallAsync(
+        PeerRequest request, TransactionTicket ticket, Deadline deadline, long maxReplyBytes)
+    {
+        PeerResult[]? results = null;
+        try
         {
-            if (_hasEnded || _node.Time.Now >= _expiresAt) End();
-            return _hasEnded;
+            // 1. Lock the keys.
+            using ParticipantCall call = workspace.CreateCall(request, ticket, deadline, maxReplyBytes);
+            results = await workspace.PrepareAsync(call, _abort.Token);
+
+            // 2. Run the procedures, which can take seconds on a worker thread.
+            bool mayRun = results is null && Handle(_machine.OnLocksGranted);
+            if (mayRun) results = await workspace.RunAsync(call, _abort.Token);
         }
-    }
-
-    /// <summary>Discards the writes and releases everything. It may be called repeatedly.</summary>
-    public void End()
-    {
-        lock (_lock)
+        catch (OperationCanceledException) when (_abort.IsCancellationRequested)
         {
-            _hasEnded = true;
-            if (_pausesHandOver) _views.Current.Coordinator!.ResumeHandOver();
-            _pausesHandOver = false;
-            _runner.TransactionLocks.Release(_holder);
-            _sequences.ForEach(static sequence => sequence.Dispose());
-            _sequences.Clear();
-            _node.TransactionMemory.Release(_heapBytes);
-            _heapBytes = 0;
-            _reservation.Release();
+            // The call has no results.
         }
-    }
-
-    private static long GetHeapBytes(CacheKey[] keys) => keys.Sum(static key => (long)BytesPerKey + key.Bytes.Length);
-
-    private void ExtendLease() => _expiresAt = _node.Time.Now + (long)LeaseDuration.TotalMilliseconds;
-
-    private void Unlock(CacheKey[] keys) =>
-        _runner.TransactionLocks.Release(_holder, [.. keys.Select(static key => key.Hash)]);
-
-    // Ending at once is safe, because the coordinator cannot be committing while it waits for a call.
-    private PeerResult[] Fail(PeerRequest request, PeerStatus status)
-    {
-        End();
-        var result = new PeerResult(_isHeapBusy ? PeerStatus.Conflict : status);
-        return Array.ConvertAll(request.Items, _ => result);
-    }
-
-    // Marks the call with the conflicting key, for which the coordinator's next attempt waits first.
-    private PeerResult[] DescribeFailure(PeerRequest request, LockRequest locking)
-    {
-        bool isRefused = locking.State is LockState.Refused;
-        if (isRefused) End();
-        return Array.ConvertAll(request.Items, item =>
+        finally
         {
-            bool hasConflict = isRefused && item.Procedure!.Keys.Any(key => key.Hash == locking.ConflictingKey);
-            return new PeerResult(hasConflict ? PeerStatus.Conflict : PeerStatus.Locked);
-        });
-    }
-
-    // A slot has migrated while the calls waited for its locks. The coordinator repeats them, and is then redirected.
-    private PeerResult[] RefuseMovedKeys(PeerRequest request, CacheKey[] added)
-    {
-        if (!EndIfExpired()) Unlock(added);
-        return Array.ConvertAll(request.Items, static _ => new PeerResult(PeerStatus.Locked));
-    }
-
-    // Only an irrevocable transaction needs a pause. Returns false if the migration goes first, or has sealed a key.
-    private bool TryPauseHandOver(TransactionTicket ticket, CacheKey[] keys)
-    {
-        if (_mode is not TransactionMode.Irrevocable) return true;
-        ISlotCoordinator slots = _views.Current.Coordinator!;
-        lock (_lock)
-        {
-            if (_hasEnded) return false;
-            if (!_pausesHandOver && !slots.TryPauseHandOver(ticket.Id)) return false;
-            _pausesHandOver = true;
-        }
-
-        return keys.All(key => slots.Owns(key.Slot));
-    }
-
-    private bool TryAddKeysLocked(CacheKey[] keys)
-    {
-        foreach (CacheKey key in keys) _stamps.TryAdd(key, null);
-        if (_checkedView?.IsServingAll(keys) is false) _checkedView = null;
-        return TryReserveHeap(GetHeapBytes(keys));
-    }
-
-    private void ReleaseKeysLocked()
-    {
-        CacheKey[] keys = [.. _releasableKeys];
-        _releasableKeys.Clear();
-        foreach (CacheKey key in keys) _stamps.Remove(key);
-        _node.TransactionMemory.Release(GetHeapBytes(keys));
-        _heapBytes -= GetHeapBytes(keys);
-        Unlock(keys);
-    }
-
-    private PeerResult[] RunAllLocked(PeerRequest request, WriteSequence sequence, long maxReplyBytes)
-    {
-        _holder.EntryTime = Math.Min(_holder.EntryTime, _node.EntryTime.Now);
-        var results = new PeerResult[request.Items.Length];
-        long replyBytes = 0;
-        for (int i = 0; i < results.Length; i++)
-        {
-            results[i] = replyBytes < maxReplyBytes ? RunLocked(request.Items[i], sequence) : new(PeerStatus.NotSent);
-            replyBytes += results[i].Value.Length;
-            PeerStatus status = results[i].Status;
-            if (status is PeerStatus.Executed) _callCount++;
-            if (status is PeerStatus.Conflict or PeerStatus.TooLarge or PeerStatus.OutOfMemory)
-            {
-                return Fail(request, status);
-            }
+            // 3. End the call, and also the transaction if the call has failed.
+            results = FinishCall(results);
         }
 
         return results;
     }
 
-    private PeerResult RunLocked(PeerItem item, WriteSequence sequence)
+    // Returns null instead of results that an abort has made void.
+    private PeerResult[]? FinishCall(PeerResult[]? results)
     {
-        CacheKey[] keys = item.Procedure!.Keys;
-        if (_mode is TransactionMode.Irrevocable)
-        {
-            return RunAt(keys, sequence, store => _runner.Invoke(item, store, view: store));
-        }
-
-        PeerResult result = RunAt(keys, sequence: null, store =>
-        {
-            _buffer.Attach(store);
-            if (_mode is TransactionMode.Locking) FreezeExpirations(store, keys);
-            if (!AreUnchanged(store, keys)) return new PeerResult(PeerStatus.Conflict);
-            return _runner.Invoke(item, store, _mode is TransactionMode.Locking ? _buffer : store);
-        });
-        _holder.BlocksReads |= _buffer.Writes.Count > 0;
-        foreach (CacheKey key in keys)
-        {
-            if (_buffer.Find(key.Bytes.Span) is not { } write) continue;
-            if (_reservation.Add(write) is not WriteStatus.Stored and var refusal) return WriteRules.Refused(refusal);
-        }
-
-        return result;
+        bool hasFailed = results is null || results.Any(static each => ParticipantCall.EndsTransaction(each.Status));
+        if (hasFailed) Abort();
+        int executedCalls = results?.Count(static result => result.Status is PeerStatus.Executed) ?? 0;
+        bool continues = Handle(now => _machine.OnCallFinished(now, executedCalls));
+        return continues || hasFailed ? results : null;
     }
 
-    // The transaction must not revive an entry, or a field of a hash, that a reader has seen expire.
-    private void FreezeExpirations(ProcedureContext store, CacheKey[] keys)
+    private ParticipantState Handle(Action<long> raiseEvent) => Handle(now =>
     {
-        foreach (CacheKey key in keys.Where(key => _stamps.GetValueOrDefault(key) is null))
+        raiseEvent(now);
+        return _machine.State;
+    });
+
+    // Raises an event at the current time. If the state changes, acts on the new state outside the lock.
+    private T Handle<T>(Func<long, T> raiseEvent)
+    {
+        T answer;
+        ParticipantState? entered;
+        lock (_lock)
         {
-            store.TryPeek(key.Bytes.Span, out ProcedureEntry entry);
-            if (entry.Attributes is { ExpiresAt: 0, TimeToIdle: 0, Type: not EntryType.Hash }) continue;
-            _holder.BlocksReads = true;
-            _lockTimes[key.Hash] = _node.EntryTime.Now;
-            long expiresAt = entry.Attributes.ExpiresAt;
-            if (expiresAt != 0 && expiresAt <= _lockTimes[key.Hash]) _buffer.Remove(key.Bytes.Span);
+            ParticipantState previous = _machine.State;
+            answer = raiseEvent(node.Time.Now);
+            entered = _machine.State == previous ? null : _machine.State;
         }
 
-        foreach (CacheKey key in keys)
-        {
-            if (_lockTimes.TryGetValue(key.Hash, out long time)) store.SetLockTime(key.Bytes.Span, time);
-        }
-    }
-
-    // Evictions, clears and loads do not wait for locks, and an optimistic transaction has none.
-    private bool AreUnchanged(ProcedureContext store, CacheKey[] keys)
-    {
-        bool isOptimistic = _mode is TransactionMode.Optimistic;
-        foreach (CacheKey key in keys)
-        {
-            if (isOptimistic && _runner.TransactionLocks.BlocksRead(key.Hash)) return false;
-            store.TryPeek(key.Bytes.Span, out ProcedureEntry entry);
-            ulong stamp = isOptimistic ? store.GetChangeStamp(key.Bytes.Span) : entry.Version;
-            if (!_stamps.TryGetValue(key, out ulong? first) || (first ?? stamp) != stamp) return false;
-            _stamps[key] = stamp;
-        }
-
-        return true;
-    }
-
-    private PeerStatus ValidateLocked()
-    {
-        CacheKey[] keys = _mode is TransactionMode.Optimistic ? [.. _stamps.Keys] : [];
-        bool isUnchanged = RunAt(keys, sequence: null, store => AreUnchanged(store, keys));
-        return isUnchanged && !HasLostSlot() ? PeerStatus.Executed : PeerStatus.Conflict;
-    }
-
-    private PeerStatus ApplyLocked(List<WriteSequence> sequences)
-    {
-        if (_buffer.Writes.Count == 0) return PeerStatus.Executed;
-        CacheKey[] keys = [.. _buffer.Writes.Select(static write => write.Key)];
-        return RunAt(keys, sequences[0], store =>
-        {
-            // An eviction or a clear since the call counts as a later delete, so that no invalidated data returns.
-            foreach (BufferedWrite write in _buffer.Writes)
-            {
-                if (write.Stored is not null && !store.TryPeek(write.Key.Bytes.Span, out _)) write.Entry = null;
-            }
-
-            _reservation.Release();
-            return _buffer.TryCommit(store) ? PeerStatus.Executed : PeerStatus.OutOfMemory;
-        });
-    }
-
-    private T RunAt<T>(CacheKey[] keys, WriteSequence? sequence, Func<ProcedureContext, T> step) =>
-        _runner.RunAt(_holder.EntryTime, keys, sequence, step);
-
-    private bool TryReserveHeap(long bytes)
-    {
-        MemoryBudget budget = _node.TransactionMemory;
-        bool isReserved = _mode is TransactionMode.Irrevocable
-            ? budget.TryReserveUpTo(bytes, 2 * budget.MaxBytes)
-            : budget.TryReserve(bytes) || budget.TryReserveAlone(bytes, _heapBytes);
-        if (isReserved) _heapBytes += bytes;
-        else _isHeapBusy = _heapBytes + bytes <= budget.MaxBytes;
-        return isReserved;
+        if (entered is ParticipantState.Aborting) _abort.Cancel();
+        if (entered is ParticipantState.Ended) workspace.Release();
+        return answer;
     }
 }
