@@ -20,12 +20,19 @@ internal interface ITransaction
     /// <summary>Called before a restart that will wait for a lock, so that the caller can release resources.</summary>
     Action? OnConflict { get; set; }
 
+    /// <summary>
+    /// Aborts an optimistic transaction, and stops its running calls. The other modes ignore it. Set it before
+    /// <see cref="RunAsync"/>.
+    /// </summary>
+    CancellationToken CancellationToken { get; set; }
+
     bool IsIrrevocable { get; }
 
     /// <summary>Runs <paramref name="body"/> until an attempt commits, or the body returns false to abort.</summary>
     /// <exception cref="CacheException">
     /// The transaction failed. It has written nothing, unless the failure is <see cref="CacheFailure.OutcomeUnknown"/>.
     /// </exception>
+    /// <exception cref="OperationCanceledException"><see cref="CancellationToken"/> has aborted it.</exception>
     ValueTask RunAsync(Func<ValueTask<bool>> body);
 
     /// <summary>
@@ -76,4 +83,7 @@ internal sealed class TransactionAbortedException(CacheException? failure = null
     : Exception("The transaction has lost its locks.", failure)
 {
     public CacheException? Failure => InnerException as CacheException;
+
+    /// <summary>Whether another attempt would fail in the same way.</summary>
+    public bool IsFinal { get; init; }
 }

@@ -483,14 +483,10 @@ internal sealed class RequestRouter(
     private ValueTask SendBatchAsync(RoutedRequest call, Batch batch, CancellationToken cancellationToken)
     {
         if (node.RequestLog.IsEnabled) LogTarget(call, batch);
-        if (call.Targets is { } targets)
-        {
-            foreach (int index in batch.Indexes) targets[index] = batch.Target;
-        }
-
-        return batch.Target.IsLocal
+        ValueTask sending = batch.Target.IsLocal
             ? _localHandler.HandleAsync(call, batch, cancellationToken)
             : _sender.SendBatchAsync(call, batch, attempts: 0, cancellationToken);
+        return call.TrackBatchAsync is { } trackAsync ? trackAsync(batch, sending) : sending;
     }
 
     private void LogTarget(RoutedRequest call, Batch batch)

@@ -73,8 +73,8 @@ internal sealed record RoutedRequest(
     /// </summary>
     public HeldLease?[]? ReadLeases { get; set; }
 
-    /// <summary>Receives the member to which each item of a batch was last sent, unless it is null.</summary>
-    public RequestTarget[]? Targets { get; set; }
+    /// <summary>Awaits each batch in the router's place, to learn when a member is called and has answered.</summary>
+    public Func<Batch, ValueTask, ValueTask>? TrackBatchAsync { get; set; }
 
     /// <summary>The number of redirects after which an item fails with an ownership conflict.</summary>
     public int MaxRedirects { get; set; } = int.MaxValue;

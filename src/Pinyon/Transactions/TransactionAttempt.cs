@@ -16,6 +16,10 @@ internal sealed class TransactionAttempt : IAsyncDisposable
 
     private readonly Lock _lock = new();
     private readonly Dictionary<(RequestRouter Group, string? Member), Participant> _participants = [];
+
+    /// <summary>The members that have not answered a request yet, once for each request.</summary>
+    private readonly List<Participant> _awaited = [];
+
     private readonly NodeContext _node;
     private readonly ITimer _timer;
     private volatile bool _hasEnded;
@@ -39,21 +43,27 @@ internal sealed class TransactionAttempt : IAsyncDisposable
         if (_hasEnded) throw new TransactionAbortedException();
     }
 
-    /// <summary>Records which members have answered a request that was sent at the given time.</summary>
-    public void Record(RequestRouter group, RoutedRequest request, long sentAt)
+    /// <summary>
+    /// Tracks the members to which a request is about to be sent. Each member's lease is renewed from then on, however
+    /// long it or another member takes to answer.
+    /// </summary>
+    public void Track(RequestRouter group, RoutedRequest request)
     {
-        lock (_lock)
+        long sentAt = _node.Time.Now;
+        request.TrackBatchAsync = async (batch, sending) =>
         {
-            foreach ((RequestTarget target, ItemOutcome outcome) in request.Targets!.Zip(request.Outcomes))
+            var called = new Participant(group, batch.Target, CallCount: 0, sentAt);
+            lock (_lock) _awaited.Add(called);
+            try
             {
-                if (outcome.CannotRunAtOwner) continue;
-                HoldsLocks |= !outcome.IsPostponed;
-                (RequestRouter, string?) key = (group, (target.Link?.Member ?? target.UnknownMember)?.Name);
-                Participant? known = _participants.GetValueOrDefault(key);
-                int callCount = (known?.CallCount ?? 0) + (outcome.IsExecuted ? 1 : 0);
-                _participants[key] = new Participant(group, target, callCount, known?.FirstCalledAt ?? sentAt);
+                await sending;
+                foreach (int index in batch.Indexes) Record(called, request.Outcomes[index]);
             }
-        }
+            finally
+            {
+                lock (_lock) _awaited.Remove(called);
+            }
+        };
     }
 
     /// <summary>Commits at all owners.</summary>
@@ -85,7 +95,7 @@ internal sealed class TransactionAttempt : IAsyncDisposable
                 + (failed.Error?.Message ?? "Its locks had expired."));
     }
 
-    /// <summary>Releases the locks at all owners that have not been told to commit.</summary>
+    /// <summary>Stops the calls and releases the locks at all owners that have not been told to commit.</summary>
     public Task AbortAsync() => SendAsync(TakeParticipants(), TransactionAction.Abort);
 
     public async ValueTask DisposeAsync()
@@ -94,9 +104,22 @@ internal sealed class TransactionAttempt : IAsyncDisposable
         await AbortAsync();
     }
 
+    private void Record(Participant called, in ItemOutcome outcome)
+    {
+        // The member has not accepted the call, so it holds nothing for it.
+        if (outcome.CannotRunAtOwner || outcome.NeedsFailover || outcome.Result.Status is PeerStatus.Moved) return;
+        lock (_lock)
+        {
+            HoldsLocks |= !outcome.IsLocked;
+            Participant known = _participants.GetValueOrDefault(called.Key, called);
+            int callCount = known.CallCount + (outcome.IsExecuted ? 1 : 0);
+            _participants[called.Key] = known with { Target = called.Target, CallCount = callCount };
+        }
+    }
+
     private Participant[] GetParticipants()
     {
-        lock (_lock) return [.. _participants.Values];
+        lock (_lock) return [.. _participants.Values.UnionBy(_awaited, static each => each.Key)];
     }
 
     private Participant[] TakeParticipants()
@@ -112,8 +135,9 @@ internal sealed class TransactionAttempt : IAsyncDisposable
 
     private async Task RenewAsync()
     {
-        ItemOutcome[] outcomes = await SendAsync(GetParticipants(), TransactionAction.Renew);
-        if (!outcomes.All(static outcome => outcome.IsExecuted)) await AbortAsync();
+        // An abort is repeated while a call is awaited, because it may have overtaken that call.
+        ItemOutcome[] outcomes = _hasEnded ? [] : await SendAsync(GetParticipants(), TransactionAction.Renew);
+        if (_hasEnded || !outcomes.All(static outcome => outcome.IsExecuted)) await AbortAsync();
     }
 
     // Returns the answers of the owners that have executed a call. The transaction does not depend on the others.
@@ -126,5 +150,8 @@ internal sealed class TransactionAttempt : IAsyncDisposable
         return [.. outcomes.Where((_, index) => participants[index].CallCount > 0)];
     }
 
-    private sealed record Participant(RequestRouter Group, RequestTarget Target, int CallCount, long FirstCalledAt);
+    private sealed record Participant(RequestRouter Group, RequestTarget Target, int CallCount, long FirstCalledAt)
+    {
+        public (RequestRouter, string?) Key => (Group, (Target.Link?.Member ?? Target.UnknownMember)?.Name);
+    }
 }

@@ -27,8 +27,8 @@ internal sealed class TransactionCoordinator(RequestRouter home, TransactionMode
     private const int MinRestarts = 3;
 
     /// <summary>
-    /// The number of redirects after which a request returns to the coordinator. Only then are its executed calls
-    /// renewed or aborted, and the migration behind the redirects may be waiting for that.
+    /// The number of redirects after which a request returns to the coordinator, which may have aborted the attempt
+    /// meanwhile.
     /// </summary>
     private const int MaxRedirects = 4;
 
@@ -66,7 +66,12 @@ internal sealed class TransactionCoordinator(RequestRouter home, TransactionMode
     public Action? OnConflict { get; set; }
 
     /// <inheritdoc/>
+    public CancellationToken CancellationToken { get; set; }
+
+    /// <inheritdoc/>
     public bool IsIrrevocable => Mode is TransactionMode.Irrevocable;
+
+    private CancellationToken ReadCancellation => Mode is TransactionMode.Optimistic ? CancellationToken : default;
 
     /// <inheritdoc/>
     public async ValueTask RunAsync(Func<ValueTask<bool>> body)
@@ -80,7 +85,8 @@ internal sealed class TransactionCoordinator(RequestRouter home, TransactionMode
             }
             catch (TransactionAbortedException abort)
             {
-                PrepareRestart(abort.Failure, restarts);
+                ReadCancellation.ThrowIfCancellationRequested();
+                PrepareRestart(abort, restarts);
             }
             catch (CacheException failure) when (IsIrrevocable && HasWritten)
             {
@@ -179,6 +185,8 @@ internal sealed class TransactionCoordinator(RequestRouter home, TransactionMode
     {
         ulong id = node.Clock.Next() ^ StableHash.Of(Encoding.UTF8.GetBytes(node.Self!.Name));
         await using TransactionAttempt attempt = _attempt = new TransactionAttempt(id, node);
+        using CancellationTokenRegistration abortOnCancellation =
+            ReadCancellation.Register(() => node.Tasks.Observe(attempt.AbortAsync()));
         bool isStarving = Mode is TransactionMode.Optimistic && restarts >= MinRestarts;
         using IDisposable? turn = isStarving ? node.ReaderTurns.TryTake(attempt.AbortAsync) : null;
         _attemptMode = turn is null ? Mode : TransactionMode.Locking;
@@ -198,7 +206,7 @@ internal sealed class TransactionCoordinator(RequestRouter home, TransactionMode
         await Task.WhenAll(_deferred.Select(static effect => effect()));
     }
 
-    private async ValueTask<ItemOutcome[]> SendAsync(RequestRouter group, ProcedureCall[] calls)
+    private ValueTask<ItemOutcome[]> SendAsync(RequestRouter group, ProcedureCall[] calls)
     {
         // Halving its timestamp makes an irrevocable transaction older than all others.
         var ticket = new TransactionTicket(
@@ -210,18 +218,20 @@ internal sealed class TransactionCoordinator(RequestRouter home, TransactionMode
             PublishesWrites);
         PeerItem[] items = Array.ConvertAll(calls, call => call.ToItem(ticket));
         RoutedRequest request = group.CreateRequest(PeerOperation.UpdateProcedure, items);
-        request.Targets = new RequestTarget[items.Length];
         request.MaxRedirects = MaxRedirects;
-        long sentAt = node.Time.Now;
-        await group.ExecuteBatchAsync(request, CancellationToken.None);
-        _attempt.Record(group, request, sentAt);
-        return request.Outcomes;
+        _attempt.Track(group, request);
+        return group.ExecuteBatchAsync(request, CancellationToken.None);
     }
 
     private void ThrowIfFailed(RequestRouter group, ProcedureCall call, in ItemOutcome outcome)
     {
         if (outcome.IsExecuted || outcome.IsPostponed) return;
         if (outcome.NeedsMemory || outcome.CannotRunAtOwner) return;
+        if (outcome.Result.Status is PeerStatus.TookTooLong)
+        {
+            throw new TransactionAbortedException(outcome.Error) { IsFinal = true };
+        }
+
         if (outcome.Result.Status is PeerStatus.Conflict)
         {
             _conflict = (group, call.Keys);
@@ -237,9 +247,11 @@ internal sealed class TransactionCoordinator(RequestRouter home, TransactionMode
     }
 
     // Throws the caller's error instead, if the transaction must not start again.
-    private void PrepareRestart(CacheException? failure, int restarts)
+    private void PrepareRestart(TransactionAbortedException abort, int restarts)
     {
+        CacheException? failure = abort.Failure;
         if (IsIrrevocable && HasWritten) throw CreatePartialWriteError(failure);
+        if (abort.IsFinal) throw failure!;
         switch (failure?.Failure)
         {
             case CacheFailure.TooLarge when MayBecomeIrrevocable && Mode is TransactionMode.Locking:
