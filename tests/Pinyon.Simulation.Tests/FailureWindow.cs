@@ -54,14 +54,13 @@ internal sealed class FailureWindow(Scenario scenario, Moment[] start)
     public Excuse GetFailureExcuse(string group, string key, bool areClocksWrong)
     {
         bool isAffected = IsAffected(group, key);
-        bool hasLiveCopy = Outages + Kills <= GetReplicas(group) && Changes == 0 && !RestartMovesSlots;
 
         // An owner has no record of an entry that was evicted or has expired, so it accepts an older copy.
         bool forgetsWrites = scenario.IsFull || (group is World.DefaultGroup && scenario.Updates is Updates.Expiring);
 
         return new Excuse
         {
-            MayMiss = isAffected && !hasLiveCopy,
+            MayMiss = isAffected && !HasLiveCopy(group),
             MayReorderWrites = areClocksWrong,
             MayLoseWrites = forgetsWrites || MayLoseInKill(group),
             LoadsExpire = group is World.DefaultGroup && scenario.Origin?.MaxTimeToLive is not null,
@@ -78,6 +77,12 @@ internal sealed class FailureWindow(Scenario scenario, Moment[] start)
         bool forgetsDeletes = OutlastsTombstones || (scenario.DropsTombstones && IsDetectable);
         return forgetsDeletes || (MayLoseInKill(group) && IsAffected(group, key));
     }
+
+    /// <summary>Returns whether every acknowledged update survives, because only replicas took over.</summary>
+    public bool KeepsWrites(string group) => Outages == 0 && HasLiveCopy(group);
+
+    private bool HasLiveCopy(string group) =>
+        Outages + Kills <= GetReplicas(group) && Changes == 0 && !RestartMovesSlots;
 
     // A replica can have missed writes during an outage.
     private bool MayLoseInKill(string group) => Kills > GetReplicas(group) || (Kills > 0 && Outages > 0);

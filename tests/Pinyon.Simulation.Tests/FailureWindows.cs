@@ -35,6 +35,9 @@ internal sealed class FailureWindows(World world, KeySet[] keySets, ManualTimePr
     private TimeSpan _outageStart;
     private TimeSpan _outageEnd = TimeSpan.MinValue;
 
+    /// <summary>All windows so far, oldest first.</summary>
+    public List<FailureWindow> All { get; } = [];
+
     /// <summary>Whether the nodes' wall clocks differ, or have differed.</summary>
     public bool AreClocksWrong { get; set; } = world.Scenario.ClockError > TimeSpan.Zero;
 
@@ -135,6 +138,7 @@ internal sealed class FailureWindows(World world, KeySet[] keySets, ManualTimePr
         if (_open is null)
         {
             _open = new FailureWindow(world.Scenario, Now());
+            All.Add(_open);
             _closings.Add(CloseAsync(_open));
         }
 

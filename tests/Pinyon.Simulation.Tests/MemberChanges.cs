@@ -126,8 +126,9 @@ internal sealed class MemberChanges(World world)
         await leave;
         if (node.Gossip is { } gossip) await gossip.LeaveAsync();
 
-        // Drain like a real host, so that applied writes get their replies. Otherwise they would be retried and applied
-        // twice.
+        // Drain like a real host, so that transactions finish their commits, and applied writes get their replies.
+        // Otherwise the writes would be retried and applied twice.
+        while (node.OpenTransactions > 0) await world.PassAsync(DrainStep);
         var open = world.Callers.SelectMany(each => each.Process.Writes).Where(write => write.To == node.Member.Name);
         for (var before = open.ToArray(); open.Any(before.Contains);) await world.PassAsync(DrainStep);
         world.Events.Add($"{node.Member.Name} exits");

@@ -64,6 +64,12 @@ internal sealed record Scenario(string Name)
     /// <summary>Whether clients send only ordered batches and transactions (<see cref="PipelineRequest"/>).</summary>
     public bool HasPipelines { get; init; }
 
+    /// <summary>The number of clients that run distributed transactions (<see cref="Transactions.Bank"/>).</summary>
+    public int Tellers { get; init; }
+
+    /// <summary>Returns the time that a slow procedure takes on a worker.</summary>
+    public Func<World, TimeSpan> NextJobDuration { get; init; } = _ => TimeSpan.Zero;
+
     /// <summary>The longest delay of a message; a later one may overtake it.</summary>
     public TimeSpan MaxMessageDelay { get; init; } = TimeSpan.FromMilliseconds(20);
 

@@ -18,6 +18,9 @@ internal static class ScenarioKinds
 
     private static readonly TimeSpan MaxPartitionDuration = TimeSpan.FromSeconds(20);
 
+    /// <summary>Longer than the lease of a transaction's locks, but within the deadline of a call.</summary>
+    private static readonly TimeSpan LongJobDuration = TimeSpan.FromSeconds(1.9);
+
     /// <summary>Makes every key hot, so that nodes serve each other's keys from their near caches.</summary>
     public static Scenario WithNearCache(Scenario scenario) => Group(scenario, hotReads: 0, replicas: 0) with
     {
@@ -59,6 +62,28 @@ internal static class ScenarioKinds
         Operations = 2 * scenario.Operations / 3,
         Rule = (_, _) => { }, // each round of a batch has its own timeout
     };
+
+    /// <summary>Adds distributed transactions and slow procedures, on other keys than those of the clients.</summary>
+    public static Scenario Banking(Scenario scenario) => scenario with
+    {
+        Tellers = 4,
+        Clients = 3,
+        NextJobDuration = world => world.Random.Next(3) == 0 ? LongJobDuration : world.UpTo(LongJobDuration / 4),
+        MaxMessageDelay = TimeSpan.FromMilliseconds(20),
+        LargeValueShare = 0,
+    };
+
+    /// <summary>Adds transactions to a cluster in which nothing fails. No other request may fail or wait.</summary>
+    public static Scenario BankingUndisturbed(Scenario scenario) => Banking(scenario) with
+    {
+        Faults = [],
+        MayFail = false,
+        Rule = (key, operations) => AnswersWithin(LongJobDuration / 4, key, operations),
+    };
+
+    /// <summary>Adds transactions while members leave, return and restart. No other request may fail.</summary>
+    public static Scenario BankingDuringChanges(Scenario scenario, int replicas) =>
+        Banking(Changing(scenario with { Faults = [] }, changes: 2, replicas, hotReads: 0)) with { MayFail = false };
 
     /// <summary>Adds loaders and the near cache.</summary>
     public static Scenario WithLoaders(Scenario scenario, Origin origin) =>
@@ -315,13 +340,16 @@ internal static class ScenarioKinds
         ],
     };
 
-    private static void AnswersInTime(string key, IReadOnlyList<Operation> operations)
+    private static void AnswersInTime(string key, IReadOnlyList<Operation> operations) =>
+        AnswersWithin(MaxRequestDuration, key, operations);
+
+    private static void AnswersWithin(TimeSpan limit, string key, IReadOnlyList<Operation> operations)
     {
         foreach (Operation operation in operations.Where(each =>
             each.Kind is not (OperationKind.Change or OperationKind.Load)))
         {
             TimeSpan time = operation.End.Time - operation.Start.Time;
-            if (time > MaxRequestDuration)
+            if (time > limit)
             {
                 throw new HistoryException(key, "served in time", [operation]);
             }

@@ -18,6 +18,9 @@ internal sealed record SimulatedNode(
     /// <summary>Whether the node has begun to leave, and may exit at any moment.</summary>
     public bool IsLeaving { get; set; }
 
+    /// <summary>The number of requests of a <see cref="Transactions.Bank"/> that this node is serving.</summary>
+    public int OpenTransactions { get; set; }
+
     public Member Member => Node.Api.IsClient ? new(Node.Self.Name, $"{Node.Self.Name}:1") : Node.Self;
 
     public CacheGroup Group { get; } = Node.GetGroup(PinyonNodeOptions.DefaultGroup);

@@ -113,7 +113,7 @@ internal sealed class SimulatedProcess(IPeerTransport network) : IPeerTransport,
             if (process.IsStopped) throw Ended();
             process.Check(request.Operation, timeout);
             bool isWrite = request.Operation is PeerOperation.Set or PeerOperation.Delete
-                or PeerOperation.WriteProcedure or PeerOperation.UpdateProcedure;
+                or PeerOperation.WriteProcedure or PeerOperation.UpdateProcedure or PeerOperation.ControlTransaction;
             if (isWrite) process.Writes.Add((to.Name, request));
             process.Trace?.Invoke($"{MessageText.Of(to, request)} is sent");
             try

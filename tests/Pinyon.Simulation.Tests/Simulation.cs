@@ -1,3 +1,4 @@
+using Pinyon.Simulation.Tests.Transactions;
 using Pinyon.Testing.InProcess;
 using Pinyon.TestKit.Histories;
 
@@ -46,8 +47,11 @@ internal static class Simulation
             string[] keys = [.. world.Keys.Skip(round * scenario.Keys / 2).Take(scenario.Keys)];
             IEnumerable<Task> clients = Enumerable.Range(1, scenario.Clients)
                 .Select(i => new SimulatedClient($"client {i}", world, history, keys).RunAsync(scenario));
-            await Task.WhenAll([.. clients, .. scenario.Faults.Select(fault => fault(world))]);
+            Bank? bank = scenario.Tellers > 0 ? new Bank(world, round, time) : null;
+            Task banking = bank?.RunAsync() ?? Task.CompletedTask;
+            await Task.WhenAll([banking, .. clients, .. scenario.Faults.Select(fault => fault(world))]);
             await world.Windows.WhenClosedAsync();
+            if (bank is not null) await bank.CheckAsync();
             if (scenario.Faults.Count > 0) await ReadEverywhereAsync(world, history, keys);
             await world.Bystanders.CountMissesAsync();
         }

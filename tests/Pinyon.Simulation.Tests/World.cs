@@ -2,6 +2,7 @@ using Microsoft.Extensions.Logging.Abstractions;
 using Pinyon.FrontEnds;
 using Pinyon.Membership.Gossip;
 using Pinyon.Messages;
+using Pinyon.Simulation.Tests.Transactions;
 using Pinyon.Testing.InProcess;
 using Pinyon.TestKit.Histories;
 using Pinyon.TestKit.Network;
@@ -328,6 +329,8 @@ internal sealed class World : IAsyncDisposable
 
         var node = new PinyonNode(options);
         node.Api.Procedures.Register(SimulatedProcedure.Name, SimulatedProcedure.Run);
+        node.Api.Procedures.Register(AccountProcedure.Name, AccountProcedure.Run);
+        node.Api.Workers.Scheduler = new SimulatedWorkers(time, () => Scenario.NextJobDuration(this));
         process.Handler = node.Handler;
         var started = new SimulatedNode(node, time, source, process);
         if (client is not null) return started;

@@ -94,6 +94,13 @@ internal static class Worlds
         new("pipelines-two-kills", static basis => Pipelining(Killing(basis), Updates.None)),
         new("pipelines-kill-during-join", static basis => Pipelining(KillingDuringJoins(basis), Updates.None)),
         new("pipelines-freeze", static basis => Pipelining(Freezing(basis, replicas: 1), Updates.None)),
+
+        new("bank-changes", static basis => BankingDuringChanges(basis, basis.SecondGroupReplicas ?? 0)),
+        new("bank-upgrade", static basis => Banking(Upgrading(basis))),
+        new("bank-outages", static basis => Banking(Replicas(basis))),
+        new("bank-kill", static basis => Banking(CountingDuringKills(basis))),
+        new("bank-splits", static basis => Banking(Partitioning(basis))),
+        new("bank-gossip", static basis => Banking(Gossiping(basis))),
     ];
 
     /// <summary>The kinds in which members change while others are lost, in every round.</summary>

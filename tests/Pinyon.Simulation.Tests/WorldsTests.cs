@@ -6,7 +6,7 @@ namespace Pinyon.Simulation.Tests;
 /// <summary>Checks all guarantees at once, with many seeds that each simulate several rounds of faults.</summary>
 public sealed class WorldsTests(ITestOutputHelper output)
 {
-    private static readonly int Count = Tier.Size(usual: 150, full: 1500);
+    private static readonly int Count = Tier.Size(usual: 160, full: 1500);
 
     [Fact]
     [Trait("Tier", "integration")]
