@@ -24,6 +24,9 @@ internal static class Guarantees
     /// <summary>The time that a server has to leave.</summary>
     public static readonly TimeSpan MigrationTimeout = TimeSpan.FromSeconds(30);
 
+    /// <summary>The least time that a slow command gets to wait for its keys and to run.</summary>
+    public static readonly TimeSpan CommandTimeout = TimeSpan.FromSeconds(2.5);
+
     /// <summary>The time for which a transaction waits for other transactions before it fails.</summary>
     public static readonly TimeSpan TransactionTimeout = TimeSpan.FromSeconds(10);
 

@@ -67,8 +67,8 @@ internal sealed record Scenario(string Name)
     /// <summary>The number of clients that run distributed transactions (<see cref="Transactions.Bank"/>).</summary>
     public int Tellers { get; init; }
 
-    /// <summary>Returns the time that a slow procedure takes on a worker.</summary>
-    public Func<World, TimeSpan> NextJobDuration { get; init; } = _ => TimeSpan.Zero;
+    /// <summary>Returns the time that a slow procedure takes on a worker. Null if there are no tellers.</summary>
+    public Func<World, TimeSpan>? NextJobDuration { get; init; }
 
     /// <summary>The longest delay of a message; a later one may overtake it.</summary>
     public TimeSpan MaxMessageDelay { get; init; } = TimeSpan.FromMilliseconds(20);

@@ -329,8 +329,11 @@ internal sealed class World : IAsyncDisposable
 
         var node = new PinyonNode(options);
         node.Api.Procedures.Register(SimulatedProcedure.Name, SimulatedProcedure.Run);
-        node.Api.Procedures.Register(AccountProcedure.Name, AccountProcedure.Run);
-        node.Api.Workers.Scheduler = new SimulatedWorkers(time, () => Scenario.NextJobDuration(this));
+        if (Scenario.NextJobDuration is { } nextDuration)
+        {
+            AccountProcedure.Register(node, new SimulatedWorkers(time, () => nextDuration(this)));
+        }
+
         process.Handler = node.Handler;
         var started = new SimulatedNode(node, time, source, process);
         if (client is not null) return started;

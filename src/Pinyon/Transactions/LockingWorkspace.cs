@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using Pinyon.Cluster;
 using Pinyon.FrontEnds;
 using Pinyon.Messages;
@@ -8,6 +9,7 @@ using Pinyon.Store;
 namespace Pinyon.Transactions;
 
 /// <summary>Buffers the writes of a <see cref="TransactionMode.Locking"/> transaction until its commit.</summary>
+[SuppressMessage("Design", "CA1001", Justification = "Release returns the memory that the buffer has reserved.")]
 internal sealed class LockingWorkspace : TransactionWorkspace
 {
     // A call takes steps 1 and 2 of a WriteSequence for its keys, and the commit takes steps 3 to 5. In between, the

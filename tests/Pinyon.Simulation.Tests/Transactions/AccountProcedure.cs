@@ -6,7 +6,13 @@ namespace Pinyon.Simulation.Tests.Transactions;
 /// <summary>The procedure that reads or writes an account, whose value lists the numbers of its transfers.</summary>
 internal static class AccountProcedure
 {
-    public const string Name = "account";
+    private const string Name = "account";
+
+    public static void Register(PinyonNode node, SimulatedWorkers workers)
+    {
+        node.Api.Workers.Scheduler = workers;
+        node.Api.Procedures.Register(Name, (view, argument) => Run(view, argument, workers));
+    }
 
     public static ProcedureCall Read(string account) => CreateCall(ProcedureKind.ReadOnly, "read", account, []);
 
@@ -24,13 +30,14 @@ internal static class AccountProcedure
     public static int[] ParseEntries(ReadOnlyMemory<byte> value) => Array.ConvertAll(
         Encoding.ASCII.GetString(value.Span).Split(' ', StringSplitOptions.RemoveEmptyEntries), int.Parse);
 
-    public static ReadOnlyMemory<byte> Run(IProcedureView view, ReadOnlyMemory<byte> argument)
+    private static byte[] Run(IProcedureView view, ReadOnlyMemory<byte> argument, SimulatedWorkers workers)
     {
+        if (argument.Span.StartsWith("slowly"u8)) workers.Occupy(view.Meter, argument);
+
         string[] parts = Encoding.ASCII.GetString(argument.Span).Split(':');
         string action = parts[0];
         byte[] key = Encoding.ASCII.GetBytes(parts[1]);
         byte[] entries = Encoding.ASCII.GetBytes(parts[2]);
-        if (action.StartsWith("slowly", StringComparison.Ordinal)) view.Meter.Add(WorkMeter.SliceCost + 1);
 
         view.TryRead(key, out _, out ReadOnlySpan<byte> value);
         byte[] before = value.ToArray();

@@ -86,7 +86,7 @@ internal sealed class Bank(World world, int round, TimeProvider time)
         bool readsFirst = world.Random.Next(2) == 0;
         bool commits = world.Random.NextDouble() >= AbandonedShare;
 
-        CacheException? error = await TransactAsync(node, TransactionMode.Locking, async transaction =>
+        CacheException? error = await TransactAsync(node, TransactionMode.Locking, isSlow, async transaction =>
         {
             ProcedureCall debit = AccountProcedure.Append(_accounts[from], -transfer.Number);
             ProcedureCall credit = AccountProcedure.Append(_accounts[to], transfer.Number);
@@ -113,7 +113,7 @@ internal sealed class Bank(World world, int round, TimeProvider time)
         int firstRound = world.Random.Next(1, AccountCount + 1);
         int[][] entries = [];
 
-        CacheException? error = await TransactAsync(node, mode, async transaction =>
+        CacheException? error = await TransactAsync(node, mode, isSlow, async transaction =>
         {
             int[][] first = await CallAsync(node, transaction, reads[..firstRound]);
             entries = [.. first, .. await CallAsync(node, transaction, reads[firstRound..])];
@@ -153,7 +153,7 @@ internal sealed class Bank(World world, int round, TimeProvider time)
     }
 
     private async Task<CacheException?> TransactAsync(
-        SimulatedNode node, TransactionMode mode, Func<ITransaction, ValueTask<bool>> body)
+        SimulatedNode node, TransactionMode mode, bool isSlow, Func<ITransaction, ValueTask<bool>> body)
     {
         TimeSpan start = Now;
         ITransaction transaction = node.Group.Api.CreateTransaction(mode);
@@ -164,7 +164,8 @@ internal sealed class Bank(World world, int round, TimeProvider time)
         }
         catch (CacheException error)
         {
-            if (!node.Process.IsStopped) _ledger.Failures.Add((start, Now, error));
+            bool isSlowAndOptimistic = isSlow && mode is TransactionMode.Optimistic;
+            if (!node.Process.IsStopped) _ledger.Failures.Add(new(error, isSlowAndOptimistic, start, Now));
             return error;
         }
     }

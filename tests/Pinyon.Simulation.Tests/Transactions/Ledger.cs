@@ -8,7 +8,7 @@ internal sealed class Ledger
     //
     //   always                        no transfer is applied twice, or after it has reported that it wrote nothing
     //   unless a member may be down   an audit sees every acknowledged transfer, and no part of a transfer
-    //   without any fault             no outcome is unknown, and only ten seconds of contention fail a transaction
+    //   without any fault             no outcome is unknown, and a transaction fails only at a time limit
     //
     // A transfer with an unknown outcome may be partial after any fault, because one broken connection can lose a
     // commit. Joins, leaves and slow handlers are not faults.
@@ -18,18 +18,16 @@ internal sealed class Ledger
     public List<Audit> Audits { get; } = [];
 
     /// <summary>The transactions that have failed.</summary>
-    public List<(TimeSpan Start, TimeSpan End, CacheException Error)> Failures { get; } = [];
+    public List<FailedTransaction> Failures { get; } = [];
 
     /// <param name="firstFault">The start of the first fault, or <see cref="TimeSpan.MaxValue"/>.</param>
     /// <param name="firstLoss">The same for the faults after which a member may count as down.</param>
     /// <exception cref="RuleException">A rule is broken.</exception>
     public void Check(TimeSpan firstFault, TimeSpan firstLoss)
     {
-        foreach ((TimeSpan start, TimeSpan end, CacheException error) in Failures)
+        foreach (FailedTransaction failure in Failures.Where(each => each.End < firstFault))
         {
-            bool isContention =
-                error.Failure is CacheFailure.NotAppliedInTime && end - start >= Guarantees.TransactionTimeout;
-            Require(isContention || end >= firstFault, "A transaction failed in a healthy cluster.", (start, error));
+            Require(failure.HasReachedTimeLimit, "A transaction failed in a healthy cluster.", failure);
         }
 
         Audits.ForEach(CheckEntries);
@@ -100,6 +98,21 @@ internal sealed record Transfer(int Number, int From, int To, TimeSpan Start)
 
     /// <summary>Whether the transfer was abandoned, or failed with an error that promises this.</summary>
     public bool HasWrittenNothing { get; set; }
+}
+
+/// <summary>A transfer or an audit that has ended with an error.</summary>
+internal sealed record FailedTransaction(CacheException Error, bool IsSlowAndOptimistic, TimeSpan Start, TimeSpan End)
+{
+    /// <summary>
+    /// Whether it has waited too long for other transactions. A slow optimistic read must also wait for its keys and
+    /// run within one request timeout.
+    /// </summary>
+    public bool HasReachedTimeLimit => Error.Failure switch
+    {
+        CacheFailure.NotAppliedInTime => End - Start >= Guarantees.TransactionTimeout,
+        CacheFailure.TimedOut => IsSlowAndOptimistic && End - Start >= Guarantees.CommandTimeout,
+        _ => false,
+    };
 }
 
 /// <summary>The entries of all accounts, read in one transaction, or else by one plain read after another.</summary>

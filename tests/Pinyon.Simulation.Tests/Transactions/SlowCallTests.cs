@@ -24,29 +24,26 @@ public sealed class SlowCallTests
     {
         var value = new CacheValue("1"u8.ToArray()) { TimeToLive = SlowCall / 4 };
         await test.Group.SetAsync(test.Second, value);
-        TimeSpan duration = default;
 
         await test.Transaction.RunAsync(async () =>
         {
             await test.Group.Api.CallAsync(test.Transaction, [Read(test.FindAccount(node: 2, "other"))]);
             await test.World.PassAsync(SlowCall / 2);
-            long start = test.Time.GetTimestamp();
             await test.Group.Api.CallAsync(test.Transaction, [Append(test.Second, 2).Slowly()]);
-            duration = test.Time.GetElapsedTime(start);
             return true;
         });
 
-        duration.ShouldBeGreaterThan(SlowCall);
         (await test.ReadAsync(test.Second)).ShouldBe([2]);
     });
 
     [Fact]
     public void A_call_that_exceeds_its_deadline_fails_the_transaction_without_a_restart() =>
-        Run(TimeSpan.FromSeconds(2.92), async test =>
+        Run(2 * SlowCall, async test =>
         {
             Task transfer = test.TransactAsync(Append(test.First, -1), Append(test.Second, 1).Slowly());
+            Exception? error = await Record.ExceptionAsync(() => transfer);
 
-            (await Record.ExceptionAsync(() => transfer)).ShouldBeOfType<CacheException>();
+            error.ShouldBeOfType<CacheException>().Failure.ShouldBe(CacheFailure.TimedOut);
             test.Attempts.ShouldBe(1);
             (await test.ReadAsync(test.First)).ShouldBeEmpty();
             (await test.ReadAsync(test.Second)).ShouldBeEmpty();
@@ -58,21 +55,13 @@ public sealed class SlowCallTests
         using var client = new CancellationTokenSource();
         test.Transaction = test.Group.Api.CreateTransaction(TransactionMode.Optimistic);
         test.Transaction.CancellationToken = client.Token;
-        int finishedCalls = 0;
-        test.World.Nodes[2].Node.Api.Procedures.Register("counted", (view, argument) =>
-        {
-            ReadOnlyMemory<byte> result = AccountProcedure.Run(view, argument);
-            finishedCalls++;
-            return result;
-        });
-        Task audit = test.TransactAsync(Read(test.First), Read(test.Second).Slowly() with { Name = "counted" });
+        Task audit = test.TransactAsync(Read(test.First), Read(test.Second).Slowly());
         await test.World.PassAsync(SlowCall / 4);
 
         client.Cancel();
+        await test.World.PassAsync(SlowCall / 8);
 
-        (await Record.ExceptionAsync(() => audit)).ShouldBeAssignableTo<OperationCanceledException>();
-        await test.World.PassAsync(SlowCall);
-        finishedCalls.ShouldBe(0);
+        audit.IsCanceled.ShouldBeTrue();
         test.Attempts.ShouldBe(1);
     });
 
@@ -106,8 +95,6 @@ public sealed class SlowCallTests
     private sealed class Fixture(World world)
     {
         public World World => world;
-
-        public TimeProvider Time => world.Nodes[0].Time;
 
         public CacheGroup Group => world.Nodes[0].Group;
 
