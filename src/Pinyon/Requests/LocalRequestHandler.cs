@@ -11,9 +11,6 @@ internal sealed class LocalRequestHandler(LocalGroup localGroup, NodeContext nod
     public async ValueTask HandleAsync(
         RoutedRequest call, Batch batch, CancellationToken cancellationToken)
     {
-        // Yield before each page, so that a long scan of local keys does not monopolize the thread.
-        if (call.Operation is PeerOperation.Scan) await IoThread.LeaveAsync();
-
         var request = new PeerRequest(
             call.Operation, localGroup.Name, CreateHeader(call, batch.Target), call.GetItems(batch.Indexes));
         var caller = new Caller(Budget: null, call.StreamsLargeValue);

@@ -19,7 +19,10 @@ internal sealed class ScanHandler(LocalKeyScanner scanner, ViewPublisher views, 
         {
             ClusterView view = views.Current;
             if (FallbackWritePolicy.FindRefusal(view, request, item) is { } refusal) return refusal;
-            PeerScanPage page = ScanServedSlots(view, item.Scan!);
+
+            // A page is bounded, but can take tens of milliseconds.
+            PeerScanPage page =
+                await node.Workers.RunAsync(_ => ScanServedSlots(view, item.Scan!), deadline: null, token: default);
 
             // The entries of a slot that has moved meanwhile may have been dropped.
             if (views.Current.ServedSlots.Equals(view.ServedSlots)) return new(PeerStatus.Ok) { Page = page };

@@ -114,7 +114,7 @@ public sealed class FrameWriterTests : IAsyncLifetime
     }
 
     [Fact]
-    public void A_flush_from_another_thread_ends_coalescing_on_all_connections()
+    public void A_flush_ends_coalescing_on_all_connections()
     {
         var second = new FrameWriter(_errors.Add, _time);
         second.Open(Stream.Null, hello: default, watermarks: []);
@@ -124,7 +124,7 @@ public sealed class FrameWriterTests : IAsyncLifetime
         second.Add(1, FrameType.Ping);
         (int, int) held = (_writer.QueuedBytes, second.QueuedBytes);
 
-        OnAnotherThread(_coalescer.Flush);
+        _coalescer.Flush();
         Add(2);
 
         held.ShouldBe((FrameLength, FrameHeader.HeaderLength));

@@ -268,22 +268,21 @@ public sealed class OutboundConnectionFaultTests : IDisposable
     }
 
     [Fact]
-    public async Task Blocking_the_read_thread_closes_the_connection_if_no_other_thread_exists()
+    public async Task A_caller_that_blocks_after_its_reply_does_not_delay_other_replies()
     {
-        Task<PeerReply> unanswered = SendAsync();
+        Task<PeerReply> other = SendAsync();
         using RawPeerConnection owner = await RawPeerConnection.AcceptAsync(_owner);
-        await owner.ReadCallAsync();
-        _hasThreads = false;
-        Task blocking = SendAsync().ContinueWith(
-            _ => SpinWait.SpinUntil(() => unanswered.IsCompleted, LongTimeout),
+        uint otherId = await owner.ReadCallAsync();
+        Task<bool> blocking = SendAsync().ContinueWith(
+            _ => SpinWait.SpinUntil(() => other.IsCompleted, LongTimeout),
             Token,
             TaskContinuationOptions.ExecuteSynchronously,
             TaskScheduler.Default);
 
         await owner.ReplyAsync(await owner.ReadCallAsync(), Reply);
+        await owner.ReplyAsync(otherId, Reply);
 
-        (await Should.ThrowAsync<PeerException>(unanswered)).Message.ShouldContain("There is no other thread");
-        await blocking;
+        (await blocking).ShouldBeTrue();
     }
 
     [Fact]

@@ -107,7 +107,7 @@ public sealed class CollectionHeapTests
 
         Parallel.For(0, 2_000, _ =>
         {
-            var heap = new HeapAccount { Budget = budget };
+            var heap = new HeapAccount { Budget = budget, Meter = WorkMeter.CreateUnlimited() };
             heap.Add(Megabyte - 1);
             Interlocked.Increment(ref holders).ShouldBe(1);
             Thread.Yield();

@@ -229,6 +229,7 @@ public sealed class CollectionModelTests
             using IProcedureContext transaction = group.Api.CreateProcedureContext(ProcedureKind.Update);
             transaction.Declare(Key);
             transaction.TryBegin().ShouldBeTrue();
+            transaction.Meter.Seal(); // The body cannot be repeated on a worker.
             body(new Keyspace(transaction, node.Api.UnixClock, observer: null, int.MaxValue, budget));
         });
         return Task.CompletedTask;

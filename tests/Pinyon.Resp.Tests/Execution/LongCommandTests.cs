@@ -25,13 +25,13 @@ public sealed class LongCommandTests
         // These keys cover all stripes of both nodes, and most of their transactions have two owners.
         for (int i = 0; i < 300; i++)
         {
-            (await other.PipelineAsync("MULTI", $"DECR a{i}", $"INCR b{i}", "EXEC"))[^1].ShouldBe("[-1, 1]");
+            (await other.PipelineAsync("MULTI", $"DECR a{i}", $"INCR b{i}", "EXEC"))[^1].ShouldBe("[:-1, :1]");
         }
 
-        (await other.CallAsync("SCARD", _set)).ShouldBe($"{Members}");
+        (await other.CallAsync("SCARD", _set)).ShouldBe($":{Members}");
         _workers.Release();
-        (await reader.ReadAsync()).ShouldBe($"{Members}");
-        (await writer.ReadAsync()).ShouldBe("1");
+        (await reader.ReadAsync()).ShouldBe($":{Members}");
+        (await writer.ReadAsync()).ShouldBe(":1");
     });
 
     [Theory]
@@ -53,7 +53,7 @@ public sealed class LongCommandTests
         _workers.Release();
 
         (await replies)[^1].ShouldContain(TookTooLong);
-        (await client.CallAsync("EXISTS", written[0], written[1])).ShouldBe("0");
+        (await client.CallAsync("EXISTS", written[0], written[1])).ShouldBe(":0");
     });
 
     [Fact]
@@ -70,7 +70,7 @@ public sealed class LongCommandTests
         (await client.IsSilentAsync(TimeSpan.FromMilliseconds(10))).ShouldBeTrue();
         ownWorkers.Release();
 
-        (await client.ReadAsync()).ShouldBe($"{Members}");
+        (await client.ReadAsync()).ShouldBe($":{Members}");
     });
 
     [Theory]
@@ -86,7 +86,7 @@ public sealed class LongCommandTests
         _workers.Release();
 
         (await client.ReadAsync()).ShouldContain("The client closed its side of the connection");
-        (await client.ReadAsync()).ShouldBe("1");
+        (await client.ReadAsync()).ShouldBe(":1");
     });
 
     [Fact]
@@ -102,8 +102,8 @@ public sealed class LongCommandTests
         (await reader.IsSilentAsync(TimeSpan.FromMilliseconds(10))).ShouldBeTrue();
         _workers.Release();
 
-        (await reader.ReadAsync()).ShouldBe("2");
-        (await replies)[^1].ShouldBe($"[OK, {Members}]");
+        (await reader.ReadAsync()).ShouldBe(":2");
+        (await replies)[^1].ShouldBe($"[OK, :{Members}]");
     });
 
     [Fact]
@@ -114,10 +114,10 @@ public sealed class LongCommandTests
         reader.Send("SINTERCARD", 2, _set, _set);
 
         await cluster.Virtual.AdvanceAsync(TimeSpan.FromSeconds(2));
-        (await other.CallAsync("EXISTS", _set)).ShouldBe("0");
+        (await other.CallAsync("EXISTS", _set)).ShouldBe(":0");
         _workers.Release();
 
-        (await reader.ReadAsync()).ShouldBe($"{Members}");
+        (await reader.ReadAsync()).ShouldBe($":{Members}");
     });
 
     [Fact]
@@ -132,7 +132,7 @@ public sealed class LongCommandTests
         await cluster.Virtual.AdvanceAsync(TimeSpan.FromSeconds(1));
         _workers.Release();
 
-        (await reader.ReadAsync()).ShouldBe($"{Members}");
+        (await reader.ReadAsync()).ShouldBe($":{Members}");
         await leave;
     });
 

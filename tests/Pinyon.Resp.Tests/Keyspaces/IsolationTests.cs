@@ -133,7 +133,7 @@ public sealed class IsolationTests
 
             Exception? failure = await Record.ExceptionAsync(() => group.GetAsync(key, Cancellation).AsTask());
             failure.ShouldBeOfType<CacheException>().Failure.ShouldBe(CacheFailure.Busy);
-            await cluster.Connect().ExpectAsync($"SET {key} 1 => -TRYAGAIN A long transaction…");
+            await cluster.Connect().ExpectAsync($"SET {key} 1 => -TRYAGAIN A long command or transaction…");
             (await cluster.Connect().PipelineAsync($"GET {key}", $"GET {cluster.KeyOwnedBy(1, "b")}"))[1]
                 .ShouldBe("(nil)");
             Task rename = cluster.Connect().ExpectAsync($"RENAME {key} {cluster.KeyOwnedBy(0)} => -TRYAGAIN Other…");
