@@ -1,4 +1,5 @@
 using System.Text;
+using System.Text.RegularExpressions;
 
 namespace Pinyon.Tests;
 
@@ -57,6 +58,42 @@ public sealed class KeyPatternTests
         byte[] key = Encoding.UTF8.GetBytes(new string('a', 5000));
 
         pattern.Matches(key).ShouldBeFalse();
+    }
+
+    [Fact]
+    [Trait("Tier", "integration")]
+    public void A_long_pattern_and_a_long_name_take_linear_time()
+    {
+        // A backtracking matcher would take minutes.
+        byte[] name = new byte[32 << 20];
+        Array.Fill(name, (byte)'a');
+
+        KeyPattern.Glob($"*{new string('?', 509)}b*").Matches(name).ShouldBeFalse();
+    }
+
+    [Fact]
+    public void Random_globs_match_like_the_equivalent_regular_expressions()
+    {
+        (string Glob, string Regex)[] elements = [("a", "a"), ("b", "b"), ("?", "."), ("[^a]", "b"), ("*", ".*")];
+        var random = new Random(1);
+        for (int round = 0; round < 500; round++)
+        {
+            // Long patterns need several words of state. Three stars keep the regular expression fast.
+            int length = random.Next(round % 2 == 0 ? 6 : 150);
+            var parts = random.GetItems(elements[..^1], length).ToList();
+            for (int i = random.Next(1, 4); i > 0; i--) parts.Insert(random.Next(parts.Count + 1), elements[^1]);
+            char[] key = [.. parts.SelectMany(part => part.Regex switch
+            {
+                ".*" => random.GetItems<char>("ab", random.Next(4)),
+                "." => random.GetItems<char>("ab", 1),
+                _ => [part.Regex[0]],
+            })];
+            if (key.Length > 0) key[random.Next(key.Length)] = 'a';
+            string regex = $"^{string.Concat(parts.Select(part => part.Regex))}$";
+
+            KeyPattern.Glob(string.Concat(parts.Select(part => part.Glob))).Matches(Encoding.UTF8.GetBytes(key))
+                .ShouldBe(Regex.IsMatch(key, regex, RegexOptions.None, TimeSpan.FromMinutes(1)), regex);
+        }
     }
 
     [Fact]

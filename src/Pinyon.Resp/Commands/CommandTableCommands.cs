@@ -174,7 +174,8 @@ internal static class CommandTableCommands
         if (arguments.Is(3, "MODULE"u8)) return _ => false;
 
         string value = arguments.Quote(4).ToLowerInvariant();
-        if (arguments.Is(3, "PATTERN"u8)) return command => NamePatterns.Matches(value, command.Name);
+        Func<string, bool> isMatch = NamePatterns.Parse(value);
+        if (arguments.Is(3, "PATTERN"u8)) return command => isMatch(command.Name);
         if (!arguments.Is(3, "ACLCAT"u8)) return null;
         return command => Array.Exists(Categories, each => each.Name == value && each.Includes(command));
     }

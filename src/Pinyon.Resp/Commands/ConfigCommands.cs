@@ -39,13 +39,17 @@ internal static class ConfigCommands
             return;
         }
 
-        List<string> patterns = [];
-        for (int i = 2; i < arguments.Count; i++) patterns.Add(arguments.Quote(i).ToLowerInvariant());
+        List<Func<string, bool>> patterns = [];
+        for (int i = 2; i < arguments.Count; i++)
+        {
+            patterns.Add(NamePatterns.Parse(arguments.Quote(i).ToLowerInvariant()));
+        }
+
         ConfigParameter[] matches = [.. ConfigParameters.All.Where(IsRequested)];
         reply.WriteMapHeader(matches.Length);
         foreach (ConfigParameter parameter in matches) reply.WritePair(parameter.Name, parameter.Read(session));
 
-        bool IsRequested(ConfigParameter each) => patterns.Exists(pattern => NamePatterns.Matches(pattern, each.Name));
+        bool IsRequested(ConfigParameter each) => patterns.Exists(isMatch => isMatch(each.Name));
     }
 
     // Sets all parameters or none.

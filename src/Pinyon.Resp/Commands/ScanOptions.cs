@@ -16,6 +16,8 @@ internal sealed record ScanOptions(int Count, ReadOnlyMemory<byte>? Pattern)
 
     public static readonly string PatternTooLong = $"ERR a pattern can have at most {KeyPattern.MaxLength} bytes";
 
+    private KeyPattern? _glob;
+
     public EntryType? Type { get; init; }
 
     /// <summary>Whether the client asked for a type that no entry can have.</summary>
@@ -88,6 +90,6 @@ internal sealed record ScanOptions(int Count, ReadOnlyMemory<byte>? Pattern)
         if (Pattern is not { Span: not [(byte)'*'] } text) return true;
 
         // In Redis, an empty pattern matches only the empty name, and the only other pattern that matches it is "*".
-        return name.IsEmpty == text.IsEmpty && new KeyPattern(text).Matches(name);
+        return name.IsEmpty == text.IsEmpty && (_glob ??= new KeyPattern(text)).Matches(name);
     }
 }
