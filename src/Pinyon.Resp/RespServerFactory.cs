@@ -57,7 +57,9 @@ internal static class RespServerFactory
         var server = new RespServer(node, options, time, logger, Commands, session => new CommandExecutor(session));
         server.Features.Set(RegisterProcedure(node));
         server.Features.Set(new ClientTracker(node));
-        AddScripting(server);
+
+        // If this node has no procedure for scripts, other members run theirs themselves.
+        if (options.RunsScripts) AddScripting(server);
 
         server.Features.Set(new CommandMonitor(Commands, time));
         server.Features.Set(new InfoCounters(server));

@@ -3,6 +3,7 @@ namespace Pinyon.Resp.Codec;
 /// <summary>The error replies that several command families share. Clients match on these texts.</summary>
 internal static class RespErrors
 {
+    public const string ScriptsOff = "ERR Scripts are turned off on this node by its setting --scripts";
     public const string NotJoined =
         "TRYAGAIN This node has not joined its cluster yet. Use another node, or see this node's log.";
 

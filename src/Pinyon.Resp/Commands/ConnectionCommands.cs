@@ -70,7 +70,9 @@ internal static class ConnectionCommands
         string? label = isLabel ? Encoding.ASCII.GetString(user) : null;
         if (token.Length <= MaxTokenLength && session.TryAuthenticate(label, Encoding.UTF8.GetString(token)))
         {
-            return true;
+            if (session.TryTakeConnectionPermit()) return true;
+            reply.WriteError("ERR max number of clients reached for this token");
+            return false;
         }
 
         reply.WriteError("WRONGPASS invalid username-password pair or user is disabled.");

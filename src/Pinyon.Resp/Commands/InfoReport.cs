@@ -110,8 +110,8 @@ internal sealed class InfoReport
             _text.AddSize("used_memory_rss", Report.ProcessBytes);
             _text.AddSize("total_system_memory", Report.MemoryLimitBytes);
             _text.Add("mem_clients_normal", _server.Buffers.UsedBytes);
-            _text.Add("used_memory_lua", _server.Features.GetRequired<ScriptEngine>().Memory.UsedBytes);
-            _text.Add("number_of_cached_scripts", _server.Features.GetRequired<ScriptExchange>().Cache.Count);
+            _text.Add("used_memory_lua", _server.Features.Get<ScriptEngine>()?.Memory.UsedBytes ?? 0);
+            _text.Add("number_of_cached_scripts", _server.Features.Get<ScriptExchange>()?.Cache.Count ?? 0);
         }
 
         _text.AddSize("maxmemory", _server.Node.Statistics.BudgetBytes);

@@ -83,7 +83,7 @@ internal static class ScriptCommands
         {
             if (FindKeyError(command.Arguments, session.Server.Options) is { } error) throw new ScriptException(error);
             Script script = isSha
-                ? await GetExchange(session).FindAsync(command[1])
+                ? await GetExchange(session).FindAsync(command[1], session.TokenId)
                     ?? throw new ScriptException("NOSCRIPT No matching script. Please use EVAL.")
                 : await CompileAsync(session, command[1]);
             ScriptCall call = CreateCall(session, script, command.Arguments, isReadOnly);
@@ -107,6 +107,7 @@ internal static class ScriptCommands
             session.Protocol)
         {
             IsTracked = session.Features.Get<TrackingClient>() is not null,
+            TokenId = session.TokenId,
         };
     }
 
@@ -139,8 +140,9 @@ internal static class ScriptCommands
         ScriptCache cache = GetExchange(session).Cache;
         if (cache.FindBySource(source.Span) is { } known) return known;
         var script = new Script(source.ToArray());
-        string? error = await session.Server.Features.GetRequired<ScriptEngine>().FindSyntaxErrorAsync(script);
-        return error is null ? cache.Add(script) : throw new ScriptException(error);
+        ScriptEngine engine = session.Server.Features.GetRequired<ScriptEngine>();
+        string? error = await engine.FindSyntaxErrorAsync(script, session.TokenId);
+        return error is null ? cache.Add(script, session.TokenId) : throw new ScriptException(error);
     }
 
     private static async ValueTask LoadAsync(RespSession session, StoredCommand command, RespWriter reply)
@@ -148,7 +150,7 @@ internal static class ScriptCommands
         try
         {
             Script script = await CompileAsync(session, command[2]);
-            await GetExchange(session).AddAsync(script);
+            await GetExchange(session).AddAsync(script, session.TokenId);
             reply.WriteBulkString(script.Sha);
         }
         catch (ScriptException exception)
@@ -163,7 +165,7 @@ internal static class ScriptCommands
         for (int i = 2; i < command.Count; i++)
         {
             session.Closed.ThrowIfCancellationRequested();
-            reply.WriteInteger(await GetExchange(session).FindAsync(command[i]) is null ? 0 : 1);
+            reply.WriteInteger(await GetExchange(session).FindAsync(command[i], session.TokenId) is null ? 0 : 1);
         }
     }
 

@@ -49,7 +49,8 @@ internal static class TrackingCommands
         TrackingClient client = existing ?? new TrackingClient(session, tracker);
         if (!tracker.TryEnable(client, options, out Task enabled))
         {
-            return $"ERR The clients of one node can track at most {IKeyWatcher.MaxPrefixes} distinct prefixes.";
+            return $"ERR The clients of one node can track at most {IKeyWatcher.MaxPrefixes} distinct prefixes, and "
+                + "those with one of several tokens half as many.";
         }
 
         client.HasCachingException = false;

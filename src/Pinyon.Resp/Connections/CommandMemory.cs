@@ -8,7 +8,7 @@ namespace Pinyon.Resp.Connections;
 /// A command waits for this memory, so it acquires its resources in a fixed order: its input buffer, memory for keys,
 /// memory for values, and then the budgets for messages between members.
 /// </remarks>
-internal sealed class CommandMemory(RespServer server)
+internal sealed class CommandMemory(RespSession session)
 {
     /// <summary>The memory for keys, and also for values, that a command may use without a reservation.</summary>
     public const int UnreservedBytes = MemoryBudget.MaxUncountedBytes;
@@ -19,63 +19,84 @@ internal sealed class CommandMemory(RespServer server)
     /// <summary>How long a command waits for memory.</summary>
     public static readonly TimeSpan Timeout = TimeSpan.FromSeconds(30);
 
-    private BudgetReservation? _keys;
-    private BudgetReservation? _values;
+    private Reservation _keys;
+    private Reservation _values;
 
-    /// <summary>The total length of the values that the running commands may hold.</summary>
-    public long ValueBytes { get; private set; } = UnreservedBytes;
+    /// <summary>The total length of the values that the running command may copy.</summary>
+    public long ValueBytes => Math.Max(_values.Bytes, UnreservedBytes) - RetainedBytes;
 
-    /// <summary>
-    /// The least memory that is reserved for values. A command that holds values while it needs more must set this to
-    /// its maximum, because it cannot wait twice.
-    /// </summary>
-    public long MinValueBytes { get; set; }
+    /// <summary>The length of the replies that <c>EXEC</c> keeps in the memory for values.</summary>
+    public long RetainedBytes { get; set; }
 
-    public bool HoldsValues => _values is not null;
+    public bool IsHeld => _keys.Bytes + _values.Bytes > 0;
 
-    public bool IsHeld => _keys is not null || HoldsValues;
+    /// <summary>Whether any command waits for memory that this connection can hold.</summary>
+    public bool HasWaiters => KeyShare.HasWaiters || ValueShare.HasWaiters;
+
+    private FairShare KeyShare => _keys.Share ?? session.Server.KeyMemory.GetShare(session.TokenId);
+
+    private FairShare ValueShare => _values.Share ?? session.Server.ValueMemory.GetShare(session.TokenId);
 
     /// <summary>Waits for the memory to process keys, unless an enclosing command has reserved it.</summary>
     /// <exception cref="CacheException">The memory did not become free in time.</exception>
     public async ValueTask ReserveKeysAsync(int count)
     {
         long bytes = (long)count * BytesPerKey;
-        if (bytes > UnreservedBytes && !IsHeld) _keys = await ReserveAsync(server.KeyMemory, bytes);
+        if (bytes > UnreservedBytes && !IsHeld) _keys = await ReserveAsync(KeyShare, bytes);
     }
 
     /// <summary>
-    /// Waits until <see cref="ValueBytes"/> is at least <paramref name="bytes"/>. A smaller reservation is released
-    /// first, so the caller must no longer hold its values.
+    /// Waits until <see cref="ValueBytes"/> is at least <paramref name="bytes"/>. Nothing is reserved during a wait, so
+    /// a caller that has to wait must drop its values and the retained replies.
     /// </summary>
     /// <exception cref="CacheException">The memory did not become free in time.</exception>
     public async ValueTask ReserveValuesAsync(long bytes, bool mayOverdraw = false)
     {
         if (bytes <= ValueBytes) return;
-        ReleaseValues();
-        bytes = Math.Max(bytes, MinValueBytes);
-        if (mayOverdraw) server.ValueMemory.Reserve(bytes);
-        _values = mayOverdraw ? new(server.ValueMemory, bytes) : await ReserveAsync(server.ValueMemory, bytes);
-        ValueBytes = bytes;
+        FairShare share = ValueShare;
+        long total = RetainedBytes + bytes;
+        long added = total - _values.Bytes;
+        if (mayOverdraw) share.Reserve(added);
+        if (mayOverdraw || (!share.HasWaiters && share.TryReserve(added, _values.Bytes)))
+        {
+            _values = new Reservation(share, total);
+            return;
+        }
+
+        // Doubling the retained part keeps a transaction with many replies from waiting and restarting for each one.
+        _values = _values.ShrinkTo(0);
+        _values = await ReserveAsync(share, total + RetainedBytes);
+    }
+
+    /// <summary>Releases the memory for values that a reply of a known length does not need.</summary>
+    public void ShrinkToReply(long length)
+    {
+        // A transaction that restarts would have to wait for the memory again.
+        if (session.HoldsLocks) return;
+        long total = RetainedBytes + length;
+        _values = _values.ShrinkTo(total > UnreservedBytes ? total : 0);
     }
 
     public void Release()
     {
-        MinValueBytes = 0;
-        ReleaseValues();
-        _keys?.Dispose();
-        _keys = null;
+        RetainedBytes = 0;
+        _values = _values.ShrinkTo(0);
+        _keys = _keys.ShrinkTo(0);
     }
 
     // The wait is not cancelled when the connection closes, because a client may disconnect right after its writes.
-    private static async ValueTask<BudgetReservation> ReserveAsync(MemoryBudget budget, long bytes) =>
-        await budget.ReserveAsync(bytes, Timeout, CancellationToken.None) ?? throw new CacheException(
+    private static async ValueTask<Reservation> ReserveAsync(FairShare share, long bytes) =>
+        await share.WaitAsync(bytes, Timeout) ? new Reservation(share, bytes) : throw new CacheException(
             CacheFailure.Busy,
             "Other clients' large commands are using the node's memory. Retry later, or send a smaller command.");
 
-    private void ReleaseValues()
+    private readonly record struct Reservation(FairShare? Share, long Bytes)
     {
-        _values?.Dispose();
-        _values = null;
-        ValueBytes = UnreservedBytes;
+        public Reservation ShrinkTo(long bytes)
+        {
+            if (bytes >= Bytes) return this;
+            Share!.Release(Bytes - bytes);
+            return bytes == 0 ? default : this with { Bytes = bytes };
+        }
     }
 }

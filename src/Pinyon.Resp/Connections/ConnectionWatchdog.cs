@@ -57,7 +57,7 @@ internal sealed class ConnectionWatchdog(RespConnection connection)
         {
             CloseStalled();
         }
-        else if (HasLasted(isSlow, ref _slowTime, ContendedTimeout) && isMemoryContended)
+        else if (HasLasted(isSlow, ref _slowTime, ContendedTimeout) && (isMemoryContended || session.Memory.HasWaiters))
         {
             connection.CloseForLimit("ERR", "it was too slow while other clients needed its buffer memory");
         }

@@ -6,6 +6,9 @@ internal interface IRespAuthenticator
     /// <summary>An object that is replaced whenever the tokens change. Sessions are then authenticated again.</summary>
     object Version { get; }
 
+    /// <summary>Whether several named tokens can read or write, so each gets a <see cref="FairShare"/>.</summary>
+    bool HasSeveralTokens { get; }
+
     /// <summary>Returns the permissions of a token, or null if the token is unknown.</summary>
     IRespGrant? Authenticate(string token);
 }

@@ -56,11 +56,11 @@ internal sealed class RespConnection : IDisposable
         Input = new ByteBuffer(server.Buffers);
         Output = new RespWriter(RespProtocol.Resp2, server.Buffers);
         Pushes = new PushQueue(server.Buffers, server.Options.MaxPushBytes);
-        Memory = new CommandMemory(server);
         LastReceivedAt = server.Time.GetTimestamp();
         Closed = _closed.Token;
         Watchdog = new ConnectionWatchdog(this);
         Session = new RespSession(server, this, id, isClusterMode);
+        Memory = new CommandMemory(Session);
         _dispatcher = new CommandDispatcher(Session, server.CreateExecutor(Session), Output);
     }
 

@@ -55,6 +55,9 @@ internal sealed record RespOptions
     /// <summary>The memory that all running scripts share. Loaded scripts may use a quarter as much.</summary>
     public long MaxScriptBytes => Math.Max(BufferBytes / 2, MinScriptBytes);
 
+    /// <summary>Whether this node runs Lua scripts, for its own clients and for other members.</summary>
+    public bool RunsScripts { get; init; } = true;
+
     /// <summary>The time after which a script is stopped, including its waits. Routed writes extend it.</summary>
     public TimeSpan ScriptTimeout { get; init; } = DefaultScriptTimeout;
 

@@ -61,6 +61,7 @@ internal sealed class RespServer : IAsyncDisposable
         KeyMemory = new MemoryBudget(options.BufferBytes / 4, time, memory);
         ValueMemory = new MemoryBudget(options.BufferBytes / 2, time, memory);
         SubscriptionMemory = new MemoryBudget(options.BufferBytes / 2, time, memory, share: 1.0 / 32);
+        ConnectionPermits = new MemoryBudget(options.MaxConnections);
         _nextSessionId = options.FirstSessionId;
         _startedAt = time.GetTimestamp();
         TimeSpan interval = ConnectionWatchdog.Interval;
@@ -88,6 +89,9 @@ internal sealed class RespServer : IAsyncDisposable
 
     /// <summary>The memory for the subscriptions of all clients.</summary>
     public MemoryBudget SubscriptionMemory { get; }
+
+    /// <summary>Counts the connections that have sent a token.</summary>
+    public MemoryBudget ConnectionPermits { get; }
 
     /// <summary>Whether unsent replies use so much memory that clients that do not read must be closed.</summary>
     public bool IsOverdrawn => ExcessBytes > 0;
@@ -277,8 +281,7 @@ internal sealed class RespServer : IAsyncDisposable
     {
         if (Interlocked.Exchange(ref _isCheckingTimeouts, true)) return;
         long refusals = Buffers.Statistics.Rejected;
-        bool isMemoryContended = refusals != _lastRefusals
-            || KeyMemory.Statistics.Waiting + ValueMemory.Statistics.Waiting > 0;
+        bool isMemoryContended = refusals != _lastRefusals;
         _lastRefusals = refusals;
         foreach (RespConnection connection in Connections) connection.Watchdog.Check(isMemoryContended);
         Volatile.Write(ref _isCheckingTimeouts, false);

@@ -46,6 +46,9 @@ internal sealed class RespSession
     /// <summary>The client's permissions, or null if the client must still authenticate.</summary>
     public IRespGrant? Grant => Server.Options.Authenticator is null ? UnlimitedGrant.Instance : _login?.Grant;
 
+    /// <summary>Selects the client's <see cref="FairShare"/> of each limit that clients share.</summary>
+    public ulong TokenId => _login?.TokenId ?? FairShare.OnlyToken;
+
     public RespProtocol Protocol
     {
         get => _connection.Output.Protocol;
@@ -140,6 +143,17 @@ internal sealed class RespSession
         return true;
     }
 
+    /// <summary>Counts the connection against its token's share. If that is used up, logs the client out.</summary>
+    public bool TryTakeConnectionPermit()
+    {
+        Features.Remove<ConnectionPermit>();
+        FairShare share = Server.ConnectionPermits.GetShare(TokenId);
+        bool isTaken = share.TryReserve(1);
+        if (isTaken) Features.Set(new ConnectionPermit(share));
+        else _login = null;
+        return isTaken;
+    }
+
     /// <summary>Updates the permissions if the tokens have changed. Returns false if the token is revoked.</summary>
     public bool TryRenewGrant()
     {
@@ -189,10 +203,17 @@ internal sealed class RespSession
     private static Login? LogIn(IRespAuthenticator authenticator, string? user, string token)
     {
         object version = authenticator.Version;
-        return authenticator.Authenticate(token) is { } grant ? new Login(user, token, grant, version) : null;
+        if (authenticator.Authenticate(token) is not { } grant) return null;
+        ulong id = authenticator.HasSeveralTokens ? FairShare.GetTokenId(grant.TokenName!) : FairShare.OnlyToken;
+        return new Login(user, token, grant, version, id);
     }
 
-    private sealed record Login(string? User, string Token, IRespGrant Grant, object Version);
+    private sealed record Login(string? User, string Token, IRespGrant Grant, object Version, ulong TokenId);
+
+    private sealed class ConnectionPermit(FairShare share) : IDisposable
+    {
+        public void Dispose() => share.Release(1);
+    }
 }
 
 /// <summary>Says whether a session's replies are sent, as CLIENT REPLY selects.</summary>

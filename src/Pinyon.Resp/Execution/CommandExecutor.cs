@@ -107,10 +107,15 @@ internal sealed class CommandExecutor(RespSession session) : ICommandExecutor
 
     private static AsyncSessionHandler CreateHiddenWrite(TrackingClient tracker, DataCommand command) =>
         async (caller, call, reply) =>
-            await ValueReplies.CopyReplyAsync(caller, await tracker.WriteWithOriginAsync(command, call), reply);
+        {
+            ReadOnlyMemory<byte> result = await tracker.WriteWithOriginAsync(command, call);
+            caller.Memory.ShrinkToReply(result.Length);
+            await ValueReplies.CopyReplyAsync(caller, result, reply);
+        };
 
     private string? FindError(Command command, CommandArguments arguments)
     {
+        if (!session.Server.Options.RunsScripts && command.Family is "scripting") return RespErrors.ScriptsOff;
         if (command is PublishCommand) return PublishCommand.FindError(session, arguments);
         if ((command as DataCommand)?.FindKeyError(arguments, session.Server.Options) is { } error) return error;
         return _redirector?.FindRedirect(command, arguments);

@@ -117,6 +117,8 @@ internal sealed class ForwardedProcedure : ForwardedCommand
             pipeline.Batch.Release(_index);
         }
 
+        pipeline.Session.Memory.ShrinkToReply(_replies.Length);
         await WriteNextReplyAsync(pipeline, output);
+        if (_next is null) pipeline.Session.Memory.ShrinkToReply(length: 0);
     }
 }

@@ -10,7 +10,7 @@ internal sealed class Subscriber(RespSession session) : IChannelSubscriber, IDis
     /// <summary>The memory of a subscription apart from its name: two table entries and two array headers.</summary>
     private const int BytesPerSubscription = 256;
 
-    private readonly MemoryBudget _budget = session.Server.SubscriptionMemory;
+    private readonly FairShare _budget = session.Server.SubscriptionMemory.GetShare(session.TokenId);
     private readonly HashSet<CacheKey> _channels = [];
     private readonly HashSet<CacheKey> _patterns = [];
     private readonly HashSet<CacheKey> _shardChannels = [];
@@ -38,11 +38,11 @@ internal sealed class Subscriber(RespSession session) : IChannelSubscriber, IDis
             return "OOM this node has no memory for more subscriptions. Use more nodes, or give the node more memory";
         }
 
-        if (!Table.TryAdd(kind, key, this))
+        if (!Table.TryAdd(kind, key, this, session.TokenId))
         {
             _budget.Release(BytesPerSubscription + name.Length);
             return $"ERR the patterns on this node must not exceed {ISubscriptionTable.MaxPatternBytes} bytes "
-                + "in total. Subscribe to channels instead";
+                + "in total, or half of that for one of several tokens. Subscribe to channels instead";
         }
 
         GetNames(kind).Add(key);

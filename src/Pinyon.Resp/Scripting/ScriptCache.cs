@@ -5,7 +5,11 @@ using Pinyon.Resp.Scripting.Lua;
 
 namespace Pinyon.Resp.Scripting;
 
-/// <summary>The scripts that this node knows, by their SHA-1. When the cache is full, the oldest are removed.</summary>
+/// <summary>The scripts that this node knows, by their SHA-1.</summary>
+/// <remarks>
+/// A script counts against the <see cref="FairShare"/> of each token that has loaded it. When a share or the cache is
+/// full, the token that uses the most memory loses its oldest scripts.
+/// </remarks>
 internal sealed class ScriptCache(long maxBytes)
 {
     /// <summary>The number of hexadecimal digits in a SHA-1.</summary>
@@ -14,9 +18,10 @@ internal sealed class ScriptCache(long maxBytes)
     private const int BytesPerScript = 256;
 
     private readonly ConcurrentDictionary<string, Script> _scripts = new(StringComparer.Ordinal);
-    private readonly Queue<Script> _order = [];
+    private readonly Dictionary<ulong, Queue<Script>> _scriptsByToken = [];
+    private readonly HashSet<(Script Script, ulong TokenId)> _loads = [];
+    private readonly MemoryBudget _budget = new(maxBytes);
     private readonly Lock _lock = new();
-    private long _bytes;
 
     public int Count => _scripts.Count;
 
@@ -30,38 +35,45 @@ internal sealed class ScriptCache(long maxBytes)
 
     public Script? FindBySource(ReadOnlySpan<byte> source) => _scripts.GetValueOrDefault(Script.ComputeSha(source));
 
-    public Script Add(ReadOnlySpan<byte> source) => FindBySource(source) ?? Add(new Script(source.ToArray()));
+    public Script Add(ReadOnlySpan<byte> source, ulong tokenId) =>
+        Add(FindBySource(source) ?? new Script(source.ToArray()), tokenId);
 
-    public Script Add(Script script)
+    public Script Add(Script script, ulong tokenId)
     {
         lock (_lock)
         {
-            if (!_scripts.TryAdd(script.Sha, script)) return script;
-            _order.Enqueue(script);
-            _bytes += BytesPerScript + script.Source.Length;
-            while (_bytes > maxBytes && _order.TryDequeue(out Script? oldest))
+            script = _scripts.GetOrAdd(script.Sha, script);
+            if (!_loads.Add((script, tokenId))) return script;
+            _scriptsByToken.TryAdd(tokenId, []);
+            while (!_budget.GetShare(tokenId).TryReserve(BytesPerScript + script.Source.Length))
             {
-                _scripts.TryRemove(oldest.Sha, out _);
-                _bytes -= BytesPerScript + oldest.Source.Length;
+                RemoveOldest(_scriptsByToken.Keys.MaxBy(id => _budget.GetShare(id).UsedBytes));
             }
-        }
 
-        return script;
+            _scriptsByToken[tokenId].Enqueue(script);
+            return script;
+        }
     }
 
-    /// <summary>Returns all scripts, oldest first.</summary>
-    public Script[] ToArray()
+    /// <summary>Returns the scripts of each token, oldest first.</summary>
+    public (Script Script, ulong TokenId)[] ToArray()
     {
-        lock (_lock) return [.. _order];
+        lock (_lock) return [.. _scriptsByToken.SelectMany(static each => each.Value.Select(one => (one, each.Key)))];
     }
 
     public void Clear()
     {
         lock (_lock)
         {
-            _scripts.Clear();
-            _order.Clear();
-            _bytes = 0;
+            foreach ((_, ulong tokenId) in ToArray()) RemoveOldest(tokenId);
         }
+    }
+
+    private void RemoveOldest(ulong tokenId)
+    {
+        Script oldest = _scriptsByToken[tokenId].Dequeue();
+        _loads.Remove((oldest, tokenId));
+        _budget.GetShare(tokenId).Release(BytesPerScript + oldest.Source.Length);
+        if (!_scriptsByToken.Keys.Any(id => _loads.Contains((oldest, id)))) _scripts.TryRemove(oldest.Sha, out _);
     }
 }

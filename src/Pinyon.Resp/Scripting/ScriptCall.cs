@@ -1,3 +1,4 @@
+using System.Buffers.Binary;
 using Pinyon.FrontEnds;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
@@ -24,7 +25,18 @@ internal sealed record ScriptCall(
     /// <summary>Whether the client uses tracking, so that its node must learn of each undeclared key.</summary>
     public bool IsTracked { get; init; }
 
+    /// <inheritdoc cref="RespSession.TokenId"/>
+    public ulong TokenId { get; init; }
+
     public ProcedureKind Kind => IsReadOnly ? ProcedureKind.ReadOnly : ProcedureKind.Update;
+
+    /// <summary>Returns a token ID as it is sent to other members.</summary>
+    public static byte[] EncodeTokenId(ulong tokenId)
+    {
+        byte[] bytes = new byte[sizeof(ulong)];
+        BinaryPrimitives.WriteUInt64LittleEndian(bytes, tokenId);
+        return bytes;
+    }
 
     public bool Declares(ReadOnlySpan<byte> key)
     {

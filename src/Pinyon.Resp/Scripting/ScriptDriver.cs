@@ -38,6 +38,7 @@ internal sealed class ScriptDriver(RespSession session, SessionTransaction trans
     private readonly ScriptEngine _engine = session.Server.Features.GetRequired<ScriptEngine>();
     private readonly CacheGroup _group = session.Server.Node.GetGroup(session.GroupName);
     private readonly ITransaction _coordinator = transaction.Coordinator;
+    private readonly TransactionPermits _permits = transaction.Permits;
     private readonly HashSet<ulong> _undeclaredKeys = [];
     private TimeSpan _timeLimit = session.Server.Options.ScriptTimeout;
     private long _startedAt;
@@ -52,8 +53,6 @@ internal sealed class ScriptDriver(RespSession session, SessionTransaction trans
         Killed,
         HasAppliedWrites,
     }
-
-    private bool IsReader => _coordinator.Mode is TransactionMode.Optimistic;
 
     private TimeSpan RemainingTime => _timeLimit - _server.Time.GetElapsedTime(_startedAt);
 
@@ -70,27 +69,54 @@ internal sealed class ScriptDriver(RespSession session, SessionTransaction trans
         {
             // Lock first, so that scripts that wait for one key leave the permits to others. Then the time starts.
             await _group.Api.LockAsync(_coordinator, call.Keys);
-            await transaction.TakePermitAsync(IsReader ? _engine.ReaderPermits : _engine.Permits, _timeLimit);
+            FairShare runPermits = _engine.Permits.GetShare(call.TokenId);
+            await _permits.TakeAsync(runPermits, _timeLimit);
             _startedAt = _server.Time.GetTimestamp();
 
+            _permits.BeginUse();
             using ScriptRun run = await _engine.RunInTurnAsync(
-                () => new ScriptRun(_engine, call, command.Arguments, store: null));
-            Func<LuaStep> runSlice = run.RunSlice;
-            for (int steps = 1; ; steps++)
-            {
-                ThrowIfStopped();
-                LuaStep step = await _engine.RunInTurnAsync(runSlice);
-                if (step is LuaStep.Ended) return run.Result;
-                if (step is LuaStep.Paused) await PauseAsync();
-                else await ExecuteAsync(call, run.Pending.Row, run.Pending.Call, run.Reply);
-                if (steps % StepsPerPause == 0) await SleepAsync();
-            }
+                call.TokenId, () => new ScriptRun(_engine, call, command.Arguments, store: null));
+            Action? onIdle = _coordinator.IsIrrevocable ? null : run.ContinueWithoutPermit;
+            if (!_permits.Holds(runPermits)) onIdle?.Invoke();
+            return await RunStepsAsync(call, run, onIdle);
         }
         finally
         {
             _coordinator.KeepsLocks = true;
             session.Features.Remove<ScriptDriver>();
         }
+    }
+
+    private async ValueTask<ReadOnlyMemory<byte>> RunStepsAsync(ScriptCall call, ScriptRun run, Action? onIdle)
+    {
+        Func<LuaStep> runSlice = () => run.RunSlice(RemainingTime);
+        try
+        {
+            for (int steps = 1; ; steps++)
+            {
+                _permits.BeginUse();
+                ThrowIfStopped();
+                if (run.IsDiscarded) Restart();
+                LuaStep step = await _engine.RunInTurnAsync(call.TokenId, runSlice);
+                if (step is LuaStep.Ended) return run.Result;
+
+                _permits.EndUse(onIdle);
+                if (step is LuaStep.Paused) await PauseAsync(call);
+                else await ExecuteAsync(call, run.Pending.Row, run.Pending.Call, run.Reply);
+                if (steps % StepsPerPause == 0) await SleepAsync();
+            }
+        }
+        finally
+        {
+            _permits.EndUse(onIdle: null);
+        }
+    }
+
+    private void Restart()
+    {
+        _permits.Reset();
+        _permits.ExtendIdleTime();
+        throw new TransactionAbortedException();
     }
 
     private bool TryEnter(Progress next)
@@ -109,14 +135,13 @@ internal sealed class ScriptDriver(RespSession session, SessionTransaction trans
         throw new ScriptException($"ERR Script killed: it has exceeded {_timeLimit.TotalMilliseconds:F0} ms{writes}");
     }
 
-    private async ValueTask PauseAsync()
+    private async ValueTask PauseAsync(ScriptCall call)
     {
         // A script that has published writes must not fail for lack of a permit.
         if (++_usedSlices == MaxSlicesWithoutPermit && _progress is Progress.Running)
         {
             long waitStartedAt = _server.Time.GetTimestamp();
-            MemoryBudget permits = IsReader ? _engine.ReaderComputePermits : _engine.ComputePermits;
-            await transaction.TakePermitAsync(permits, RemainingTime);
+            await _permits.TakeAsync(_engine.GetComputePermits(call.TokenId), RemainingTime);
             _startedAt += _server.Time.GetTimestamp() - waitStartedAt;
         }
 

@@ -18,7 +18,11 @@ internal sealed partial class ScriptEngine(RespServer server) : IDisposable
     private static readonly int Processors = Math.Max(Environment.ProcessorCount / 2, 1);
 
     private readonly Stack<LuaState> _idle = [];
-    private readonly SemaphoreSlim _turns = new(Processors);
+    private readonly MemoryBudget _turns = new(Processors, server.Time);
+    private readonly MemoryBudget _computePermits = new(Processors, server.Time);
+
+    /// <summary>Replaces the compute permits if there are several tokens, so that one permit is not all.</summary>
+    private readonly MemoryBudget _tokenComputePermits = new(2 * Processors, server.Time);
     private readonly Lock _lock = new();
     private readonly ILogger _logger = server.Logger;
     private long? _lastLogAt;
@@ -37,33 +41,33 @@ internal sealed partial class ScriptEngine(RespServer server) : IDisposable
     /// <summary>The permits of the scripts that <see cref="MaxRunning"/> counts.</summary>
     public MemoryBudget Permits { get; } = new(MaxRunning, server.Time);
 
+    /// <summary>The <see cref="LuaState.UnreservedBytes"/> of the scripts that have given back their permit.</summary>
+    public MemoryBudget WaitingMemory { get; } =
+        new(server.Options.MaxScriptBytes / 2, parent: server.Node.Api.RequestMemory, share: 0);
+
     /// <summary>
-    /// The permits of the scripts that compute for a long time. If more of them shared the processors, all could reach
-    /// their time limit together.
+    /// Returns the permits of a token's scripts that compute for a long time. If more of them shared the processors,
+    /// all could reach their time limit together.
     /// </summary>
-    public MemoryBudget ComputePermits { get; } = new(Processors, server.Time);
-
-    /// <summary>Replaces <see cref="Permits"/> for clients that may not write, which must not stall others.</summary>
-    public MemoryBudget ReaderPermits { get; } = new(MaxRunning / 4, server.Time);
-
-    /// <summary>Replaces <see cref="ComputePermits"/> for those clients.</summary>
-    public MemoryBudget ReaderComputePermits { get; } = new(1, server.Time);
+    public FairShare GetComputePermits(ulong tokenId) =>
+        (tokenId == FairShare.OnlyToken ? _computePermits : _tokenComputePermits).GetShare(tokenId);
 
     /// <summary>
     /// Runs work that can take longer than a time slice. The work leaves the caller's thread, and all such work uses at
     /// most half of the processors, so that the thread pool keeps serving other clients and members.
     /// </summary>
-    public async ValueTask<T> RunInTurnAsync<T>(Func<T> work)
+    public async ValueTask<T> RunInTurnAsync<T>(ulong tokenId, Func<T> work)
     {
         await Task.Yield();
-        await _turns.WaitAsync(CancellationToken.None);
+        FairShare turns = _turns.GetShare(tokenId);
+        await turns.WaitAsync(1, TimeSpan.MaxValue);
         try
         {
             return work();
         }
         finally
         {
-            _turns.Release();
+            turns.Release(1);
         }
     }
 
@@ -97,10 +101,10 @@ internal sealed partial class ScriptEngine(RespServer server) : IDisposable
     }
 
     /// <summary>Returns the compiler's error for a script, or null if the script is valid.</summary>
-    public ValueTask<string?> FindSyntaxErrorAsync(Script script) => RunInTurnAsync(() =>
+    public ValueTask<string?> FindSyntaxErrorAsync(Script script, ulong tokenId) => RunInTurnAsync(tokenId, () =>
     {
         LuaState state = Rent();
-        string? error = state.Prepare(script, isBrief: false);
+        string? error = state.Prepare(script, isBrief: false, tokenId);
         Return(state);
         return error;
     });

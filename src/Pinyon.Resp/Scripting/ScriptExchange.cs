@@ -1,3 +1,4 @@
+using System.Buffers.Binary;
 using System.Text;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Scripting.Lua;
@@ -10,6 +11,7 @@ internal sealed class ScriptExchange : IDisposable
 {
     private const int ScriptsPerBatch = 16;
     private const int ShaLength = ScriptCache.ShaLength;
+    private const int IdLength = sizeof(ulong);
 
     private static readonly TimeSpan HandOverTimeout = TimeSpan.FromSeconds(5);
     private static readonly CacheKey Channel = new("pinyon.scripts");
@@ -32,10 +34,10 @@ internal sealed class ScriptExchange : IDisposable
     /// <summary>The first byte of a message.</summary>
     private enum Kind : byte
     {
-        /// <summary>The source of a script follows.</summary>
+        /// <summary>A token ID follows, and the source of a script.</summary>
         Add,
 
-        /// <summary>A SHA-1 follows, and the name of the member that needs the script.</summary>
+        /// <summary>A token ID and a SHA-1 follow, and the name of the member that needs the script.</summary>
         Request,
         Flush,
 
@@ -52,14 +54,16 @@ internal sealed class ScriptExchange : IDisposable
     public ScriptCache Cache { get; }
 
     /// <summary>Adds a script to the caches of all reachable members.</summary>
-    public Task AddAsync(Script script) => BroadcastAsync([(byte)Kind.Add, .. Cache.Add(script).Source]);
+    public Task AddAsync(Script script, ulong tokenId) =>
+        BroadcastAsync([(byte)Kind.Add, .. ScriptCall.EncodeTokenId(tokenId), .. Cache.Add(script, tokenId).Source]);
 
     /// <summary>Returns a script from this node's cache, or else from another member's. Null if none has it.</summary>
-    public async ValueTask<Script?> FindAsync(ReadOnlyMemory<byte> sha)
+    public async ValueTask<Script?> FindAsync(ReadOnlyMemory<byte> sha, ulong tokenId)
     {
         if (Cache.Find(sha.Span) is { } script) return script;
         if (sha.Length != ShaLength) return null;
-        await BroadcastAsync([(byte)Kind.Request, .. sha.Span, .. Encoding.UTF8.GetBytes(_node.Self.Name)]);
+        byte[] member = Encoding.UTF8.GetBytes(_node.Self.Name);
+        await BroadcastAsync([(byte)Kind.Request, .. ScriptCall.EncodeTokenId(tokenId), .. sha.Span, .. member]);
         return Cache.Find(sha.Span);
     }
 
@@ -85,11 +89,11 @@ internal sealed class ScriptExchange : IDisposable
     private async Task HandOverAsync(CancellationToken cancellationToken)
     {
         long startedAt = _server.Time.GetTimestamp();
-        foreach (Script[] batch in Cache.ToArray().Chunk(ScriptsPerBatch))
+        foreach ((Script Script, ulong TokenId)[] batch in Cache.ToArray().Chunk(ScriptsPerBatch))
         {
             if (cancellationToken.IsCancellationRequested) return;
             if (_server.Time.GetElapsedTime(startedAt) >= HandOverTimeout) return;
-            await Task.WhenAll(batch.Select(AddAsync));
+            await Task.WhenAll(batch.Select(each => AddAsync(each.Script, each.TokenId)));
         }
     }
 
@@ -109,12 +113,13 @@ internal sealed class ScriptExchange : IDisposable
     {
         switch (message.Span)
         {
-            case [(byte)Kind.Add, .. var source]:
-                Cache.Add(source);
+            case [(byte)Kind.Add, .. var added] when added.Length >= IdLength:
+                Cache.Add(added[IdLength..], BinaryPrimitives.ReadUInt64LittleEndian(added));
                 break;
-            case [(byte)Kind.Request, .. var request] when request.Length > ShaLength:
-                if (Cache.Find(request[..ShaLength]) is not { } script) break;
-                return AnswerAsync(request[ShaLength..], [(byte)Kind.Add, .. script.Source]);
+            case [(byte)Kind.Request, .. var request] when request.Length > IdLength + ShaLength:
+                if (Cache.Find(request.Slice(IdLength, ShaLength)) is not { } script) break;
+                return AnswerAsync(
+                    request[(IdLength + ShaLength)..], [(byte)Kind.Add, .. request[..IdLength], .. script.Source]);
             case [(byte)Kind.Flush]:
                 Cache.Clear();
                 break;

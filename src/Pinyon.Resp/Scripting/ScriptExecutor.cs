@@ -53,6 +53,7 @@ internal sealed class ScriptExecutor(RespSession session, ScriptCall call, Store
         }
 
         // While a slow client reads the result, either the command's reservation or the output's budget must count it.
+        session.Memory.ShrinkToReply(result.Length);
         bool isStreamed = result.Length <= session.Memory.ValueBytes && !isInExec;
         if (isStreamed) await ValueReplies.CopyReplyAsync(session, result, output);
         else if (output.Buffer.TryEnsureFree(result.Length, result.Length)) WriteResult(result.Span, output);

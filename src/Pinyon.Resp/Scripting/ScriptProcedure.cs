@@ -1,3 +1,4 @@
+using System.Buffers.Binary;
 using System.Text;
 using Pinyon.FrontEnds;
 using Pinyon.Resp.Codec;
@@ -9,8 +10,8 @@ namespace Pinyon.Resp.Scripting;
 
 /// <summary>Runs a script for one time slice at the owner of its keys, and writes only if the script ends.</summary>
 /// <remarks>
-/// The argument is a header (the protocol, the permissions, is read-only, is tracked), the script's SHA-1,
-/// the client's command, and the script's source. The result is a <see cref="ScriptOutcome"/> and the reply.
+/// The argument is a header (the protocol, the permissions, is read-only, is tracked, the token ID), the script's
+/// SHA-1, the client's command, and the script's source. The result is a <see cref="ScriptOutcome"/> and the reply.
 /// </remarks>
 internal sealed class ScriptProcedure(ScriptEngine engine, ScriptCache cache)
 {
@@ -19,7 +20,7 @@ internal sealed class ScriptProcedure(ScriptEngine engine, ScriptCache cache)
     /// <summary>The maximum size of a command and its script for an attempt at the owner.</summary>
     public const int MaxCallBytes = 48 << 10;
 
-    private const int HeaderBytes = 4;
+    private const int HeaderBytes = 4 + sizeof(ulong);
     private const int ShaBytes = ScriptCache.ShaLength;
 
     /// <summary>Makes the attempt on this node. Returns null if this node cannot lock the keys at once.</summary>
@@ -55,11 +56,13 @@ internal sealed class ScriptProcedure(ScriptEngine engine, ScriptCache cache)
         if (status is not ParseStatus.Complete || arguments.Count < ScriptCall.FirstKeyIndex) throw Malformed();
         if (!Enum.IsDefined((RespProtocol)header[0]) || view is not IProcedureContext store) throw Malformed();
 
-        Script script = cache.Find(sha) ?? cache.Add(rest[length..]);
+        ulong tokenId = BinaryPrimitives.ReadUInt64LittleEndian(header[4..]);
+        Script script = cache.Find(sha) ?? cache.Add(rest[length..], tokenId);
         var call = new ScriptCall(
             script, GetKeys(arguments), (RespPermissions)header[1], header[2] != 0, (RespProtocol)header[0])
         {
             IsTracked = header[3] != 0,
+            TokenId = tokenId,
         };
         (ScriptOutcome outcome, ReadOnlyMemory<byte> reply) = Run(store, call, arguments);
         return (byte[])[(byte)outcome, .. reply.Span];
@@ -82,7 +85,7 @@ internal sealed class ScriptProcedure(ScriptEngine engine, ScriptCache cache)
         byte[] argument =
         [
             (byte)call.Protocol, (byte)call.Permissions,
-            Convert.ToByte(call.IsReadOnly), Convert.ToByte(call.IsTracked),
+            Convert.ToByte(call.IsReadOnly), Convert.ToByte(call.IsTracked), .. ScriptCall.EncodeTokenId(call.TokenId),
             .. Encoding.ASCII.GetBytes(call.Script.Sha), .. command.Encoded.Span, .. call.Script.Source,
         ];
         return new ProcedureCall(Name, call.Kind, [.. call.Keys], argument);

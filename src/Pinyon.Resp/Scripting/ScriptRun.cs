@@ -25,6 +25,7 @@ internal sealed class ScriptRun : IDisposable
     private readonly LuaValues _values;
     private readonly RespWriter _command;
     private readonly CommandParser _parser;
+    private FairShare? _waitingMemory;
     private int _pushedValues;
 
     /// <param name="engine">Provides the interpreter.</param>
@@ -48,7 +49,7 @@ internal sealed class ScriptRun : IDisposable
         _parser = buffers.Parser;
         Reply = buffers.Reply;
         _state = engine.Rent();
-        if (_state.Prepare(call.Script, isBrief) is { } error)
+        if (_state.Prepare(call.Script, isBrief, call.TokenId) is { } error)
         {
             engine.Return(_state);
             throw new ScriptException(error);
@@ -75,12 +76,25 @@ internal sealed class ScriptRun : IDisposable
 
     public bool HasInstructionsLeft => _state.HasInstructionsLeft;
 
+    /// <summary>Whether <see cref="ContinueWithoutPermit"/> has freed the interpreter.</summary>
+    public bool IsDiscarded => _state.IsDisposed;
+
+    /// <summary>Reserves the memory that the script's permit has covered, or else frees the interpreter.</summary>
+    public void ContinueWithoutPermit()
+    {
+        if (_waitingMemory is not null) return;
+        FairShare share = _engine.WaitingMemory.GetShare(_call.TokenId);
+        if (share.TryReserve(LuaState.UnreservedBytes)) _waitingMemory = share;
+        else _state.Dispose();
+    }
+
     /// <summary>Runs the script for one time slice, or until it ends or calls a command that needs routing.</summary>
+    /// <param name="remainingTime">The time until the script's time limit, if it has one.</param>
     /// <exception cref="ScriptException">The script has exceeded a limit.</exception>
     /// <exception cref="BufferLimitException">A command or its reply does not fit into the budget.</exception>
-    public LuaStep RunSlice()
+    public LuaStep RunSlice(TimeSpan? remainingTime = null)
     {
-        _state.StartSlice();
+        _state.StartSlice(remainingTime);
         while (true)
         {
             if (Reply.Length > 0)
@@ -106,6 +120,7 @@ internal sealed class ScriptRun : IDisposable
         _parser.Trim();
         Writes?.Clear();
         _engine.Return(_state);
+        _waitingMemory?.Release(LuaState.UnreservedBytes);
     }
 
     private static bool IsAllowed(Command command) => command is DataCommand || command.Name

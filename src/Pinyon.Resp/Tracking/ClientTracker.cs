@@ -28,7 +28,8 @@ internal sealed class ClientTracker : IWatchListener
 
     /// <summary>The clients by session ID. The table refers to IDs, so that it keeps no closed session alive.</summary>
     private readonly Dictionary<long, TrackingClient> _clients = [];
-    private readonly Dictionary<CacheKey, HashSet<TrackingClient>> _prefixes = [];
+    private readonly Dictionary<CacheKey, TrackedPrefix> _prefixes = [];
+    private readonly MemoryBudget _prefixPermits = new(IKeyWatcher.MaxPrefixes);
     private volatile bool _isActive;
     private long _maxKeys = DefaultMaxKeys;
     private long _items;
@@ -67,14 +68,15 @@ internal sealed class ClientTracker : IWatchListener
     /// <param name="client">The tracking state of the client's connection.</param>
     /// <param name="options">The new options.</param>
     /// <param name="watching">A task that completes when the owners watch the prefixes.</param>
-    /// <returns>False if the node would have too many prefixes.</returns>
+    /// <returns>False if the node or the client's token would have too many prefixes.</returns>
     public bool TryEnable(TrackingClient client, TrackingOptions options, out Task watching)
     {
         watching = Task.CompletedTask;
         _node.Api.KeyEvents.EnableWatches();
         lock (_lock)
         {
-            if (_prefixes.Keys.Union(options.Prefixes).Count() > IKeyWatcher.MaxPrefixes) return false;
+            FairShare share = _prefixPermits.GetShare(client.Session.TokenId);
+            if (!share.TryReserve(options.Prefixes.Except(_prefixes.Keys).Count())) return false;
 
             client.Options = options;
             client.IsRedirectBroken = false;
@@ -82,7 +84,8 @@ internal sealed class ClientTracker : IWatchListener
             _isActive = true;
             foreach (CacheKey prefix in options.Prefixes)
             {
-                if (!_prefixes.TryAdd(prefix, [client])) _prefixes[prefix].Add(client);
+                _prefixes.TryAdd(prefix, new TrackedPrefix([], share));
+                _prefixes[prefix].Clients.Add(client);
             }
 
             if (options.IsBroadcast) watching = _node.Api.KeyEvents.Watcher.WatchPrefixesAsync(_prefixes.Keys);
@@ -100,8 +103,10 @@ internal sealed class ClientTracker : IWatchListener
             int prefixCount = _prefixes.Count;
             foreach (CacheKey prefix in client.Options.Prefixes)
             {
-                HashSet<TrackingClient> clients = _prefixes[prefix];
-                if (clients.Remove(client) && clients.Count == 0) _prefixes.Remove(prefix);
+                (HashSet<TrackingClient> clients, FairShare share) = _prefixes[prefix];
+                if (!clients.Remove(client) || clients.Count > 0) continue;
+                _prefixes.Remove(prefix);
+                share.Release(1);
             }
 
             if (_prefixes.Count != prefixCount) _ = _node.Api.KeyEvents.Watcher.WatchPrefixesAsync(_prefixes.Keys);
@@ -224,7 +229,7 @@ internal sealed class ClientTracker : IWatchListener
     // Sends one invalidation for each prefix, as Redis does.
     private void BroadcastLocked(string group, ReadOnlySpan<CacheKey> keys, ulong origin)
     {
-        foreach ((CacheKey prefix, HashSet<TrackingClient> clients) in _prefixes)
+        foreach ((CacheKey prefix, (HashSet<TrackingClient> clients, _)) in _prefixes)
         {
             List<CacheKey>? matches = null;
             foreach (CacheKey key in keys)
@@ -251,6 +256,9 @@ internal sealed class ClientTracker : IWatchListener
     }
 
     private void ForgetLocked(string? group) => _keys.Clear(group, tracked => _items -= tracked.ClientIds.Length);
+
+    /// <summary>The clients that track a prefix, and the share of the token that tracked it first.</summary>
+    private sealed record TrackedPrefix(HashSet<TrackingClient> Clients, FairShare Share);
 
     private sealed class TrackedKey
     {

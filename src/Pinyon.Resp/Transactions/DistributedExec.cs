@@ -27,11 +27,10 @@ internal sealed class DistributedExec(RespSession session, List<QueuedCommand> q
     /// <inheritdoc cref="ITransaction.RunAsync" path="/exception"/>
     public async ValueTask<bool> RunAsync(int[] indexes, KeyValuePair<WatchedKey, ulong>[] watches)
     {
-        // The replies of one call are held while the next one runs.
-        session.Memory.MinValueBytes = (long)SnapshotTransfer.CopiesPerValue * _group.Api.MaxResultLength;
         bool isUnchanged = false;
         await SessionTransaction.RunAsync(session, async transaction =>
         {
+            transaction.DropReplies = () => DropReplies(indexes);
             isUnchanged = await RunAttemptAsync(transaction.Coordinator.Mode, indexes, watches);
             return isUnchanged;
         });
@@ -41,7 +40,7 @@ internal sealed class DistributedExec(RespSession session, List<QueuedCommand> q
     private async ValueTask<bool> RunAttemptAsync(
         TransactionMode mode, int[] indexes, KeyValuePair<WatchedKey, ulong>[] watches)
     {
-        foreach (int index in indexes) replies.Take(index);
+        DropReplies(indexes);
         _groupsBySlot |= mode is TransactionMode.Irrevocable;
 
         // Check a watched key together with the first commands, if it is in their group and they can be undone.
@@ -94,7 +93,6 @@ internal sealed class DistributedExec(RespSession session, List<QueuedCommand> q
     private async ValueTask<bool> RunRoundAsync(
         CacheGroup group, KeyValuePair<WatchedKey, ulong>[] watches, TransactionPart[] parts)
     {
-        await SessionTransaction.ReserveValuesAsync(session, replies.Bytes);
         ProcedureCall[] calls =
             [.. watches.Select(watch => StampReader.CreateQuery(watch.Key.Key)), .. parts.Select(part => part.Call)];
         ItemOutcome[] outcomes = await SessionTransaction.CallAsync(session, group, calls);
@@ -107,7 +105,7 @@ internal sealed class DistributedExec(RespSession session, List<QueuedCommand> q
         for (int i = 0; i < calls.Length; i++)
         {
             ReadOnlyMemory<byte> result = await _procedure.GetRepliesAsync(session, group, calls[i], outcomes[i]);
-            if (i >= watches.Length) replies.Set(parts[i - watches.Length].Indexes, result);
+            if (i >= watches.Length) await RetainAsync(parts[i - watches.Length].Indexes, result);
             else if (WatchProtocol.ReadStamp(result.Span) != watches[i].Value) return false;
         }
 
@@ -122,12 +120,26 @@ internal sealed class DistributedExec(RespSession session, List<QueuedCommand> q
         if (handler is null)
         {
             ProcedureCall procedure = RespProcedure.CreateCall((DataCommand)row, call, session.Protocol);
-            replies.Set([index], await _procedure.SendAsync(session, _group, procedure));
+            await RetainAsync([index], await _procedure.SendAsync(session, _group, procedure));
             return;
         }
 
         using var reply = new RespWriter(session.Protocol, session.Server.Buffers);
         await handler(session, call, reply);
-        replies.Set([index], reply.Detach());
+        await RetainAsync([index], reply.Detach());
+    }
+
+    // Stores replies, and reserves their memory if the calls that returned them needed no reservation.
+    private ValueTask RetainAsync(int[] indexes, ReadOnlyMemory<byte> result)
+    {
+        replies.Set(indexes, result);
+        session.Memory.RetainedBytes = replies.Bytes;
+        return SessionTransaction.ReserveValuesAsync(session, bytes: 0);
+    }
+
+    private void DropReplies(int[] indexes)
+    {
+        foreach (int index in indexes) replies.Take(index);
+        session.Memory.RetainedBytes = replies.Bytes;
     }
 }

@@ -61,6 +61,7 @@ internal sealed class ForwardedExec(Command row, StoredCommand stored, MultiStat
         finally
         {
             pipeline.Batch.Release(_index);
+            pipeline.Session.Memory.Release();
         }
     }
 }

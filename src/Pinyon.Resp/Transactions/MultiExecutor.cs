@@ -55,6 +55,7 @@ internal sealed class MultiExecutor(RespSession session, MultiState state, RespW
         }
 
         Record(whole.Indexes);
+        ShrinkReservation();
         reply.WriteArrayHeader(_queue.Count);
         foreach (int index in whole.Indexes) await WriteAsync(_replies.Take(index));
     }
@@ -133,6 +134,7 @@ internal sealed class MultiExecutor(RespSession session, MultiState state, RespW
             }
 
             // 2. Write their replies, and run the commands between them and the barrier itself.
+            ShrinkReservation();
             if (next == 0) reply.WriteArrayHeader(_queue.Count);
             for (; next <= barrier && next < _queue.Count; next++)
             {
@@ -140,6 +142,8 @@ internal sealed class MultiExecutor(RespSession session, MultiState state, RespW
                 await WriteAsync(_replies.Take(next));
                 if (!hasRun && StartAlone(executor, _queue[next])) await CompleteAloneAsync(executor);
             }
+
+            ShrinkReservation();
         }
         while (next < _queue.Count);
     }
@@ -211,6 +215,12 @@ internal sealed class MultiExecutor(RespSession session, MultiState state, RespW
         _hasWatchedKeyChanged = _watches.Length > 0 && result.IsEmpty;
         if (!_hasWatchedKeyChanged) _replies.Set(part.Indexes, result);
         return true;
+    }
+
+    private void ShrinkReservation()
+    {
+        session.Memory.RetainedBytes = _replies.Bytes;
+        session.Memory.ShrinkToReply(length: 0);
     }
 
     private void Record(int[] indexes)

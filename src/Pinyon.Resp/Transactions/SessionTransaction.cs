@@ -8,12 +8,14 @@ namespace Pinyon.Resp.Transactions;
 /// owners. While it is open, all of the session's procedure calls belong to it.
 /// </summary>
 /// <remarks>The one irrevocable transaction cannot release its locks in order to wait, so it overdraws.</remarks>
-internal sealed class SessionTransaction(ITransaction coordinator)
+internal sealed class SessionTransaction(ITransaction coordinator, TransactionPermits permits)
 {
-    /// <summary>The limiters of which the transaction holds one permit each, until a conflict or its end.</summary>
-    private readonly List<MemoryBudget> _permits = [];
-
     public ITransaction Coordinator => coordinator;
+
+    public TransactionPermits Permits => permits;
+
+    /// <summary>Discards the replies that <see cref="CommandMemory.RetainedBytes"/> counts.</summary>
+    public Action? DropReplies { get; set; }
 
     public static bool IsOpen(RespSession session) => session.Features.Get<SessionTransaction>() is not null;
 
@@ -41,19 +43,19 @@ internal sealed class SessionTransaction(ITransaction coordinator)
 
         // A transaction can span databases, so all irrevocable ones must exclude each other in the same group.
         CacheGroup group = session.Server.Node.GetGroup(session.Server.Node.Api.Databases.GetGroupName(0));
-        SessionTransaction transaction =
-            session.Features.Set(new SessionTransaction(group.Api.CreateTransaction(mode)));
+        ITransaction created = group.Api.CreateTransaction(mode);
+        using var permits = new TransactionPermits(created, session.Server.Time);
+        SessionTransaction transaction = session.Features.Set(new SessionTransaction(created, permits));
         try
         {
             session.HoldsLocks = true;
-            transaction.Coordinator.OnConflict = transaction.ReleasePermits;
+            transaction.Coordinator.OnConflict = permits.Reset;
             await transaction.Coordinator.RunAsync(() => body(transaction));
         }
         finally
         {
             session.HoldsLocks = false;
             session.Features.Remove<SessionTransaction>();
-            transaction.ReleasePermits();
         }
     }
 
@@ -63,36 +65,17 @@ internal sealed class SessionTransaction(ITransaction coordinator)
             ? group.Api.CallAsync(open.Coordinator, calls)
             : group.Api.CallAsync(calls);
 
-    /// <summary>Waits like <see cref="CommandMemory.ReserveValuesAsync"/>, but never while holding locks.</summary>
-    public static ValueTask ReserveValuesAsync(RespSession session, long bytes) =>
-        session.Features.Get<SessionTransaction>() is { Coordinator: var open }
-            ? open.WaitForResourceAsync(session.Memory.ReserveValuesAsync(bytes, mayOverdraw: open.IsIrrevocable))
-            : session.Memory.ReserveValuesAsync(bytes);
-
-    /// <summary>Takes one permit until the transaction ends, and never waits for it while holding locks.</summary>
-    /// <exception cref="CacheException">No permit became free in time.</exception>
-    public ValueTask TakePermitAsync(MemoryBudget limiter, TimeSpan timeout)
+    /// <summary>
+    /// Waits like <see cref="CommandMemory.ReserveValuesAsync"/>, but restarts the transaction instead of holding locks
+    /// or replies during a wait.
+    /// </summary>
+    public static async ValueTask ReserveValuesAsync(RespSession session, long bytes)
     {
-        return _permits.Contains(limiter) ? default : coordinator.WaitForResourceAsync(WaitAsync());
-
-        async ValueTask WaitAsync()
-        {
-            if (coordinator.IsIrrevocable)
-            {
-                limiter.Reserve(1);
-            }
-            else if (!await limiter.WaitAsync(1, timeout, CancellationToken.None))
-            {
-                throw new CacheException(CacheFailure.Busy, "The node is busy with long scripts. Nothing was written.");
-            }
-
-            _permits.Add(limiter);
-        }
-    }
-
-    private void ReleasePermits()
-    {
-        _permits.ForEach(static limiter => limiter.Release(1));
-        _permits.Clear();
+        SessionTransaction? open = session.Features.Get<SessionTransaction>();
+        ValueTask wait = session.Memory.ReserveValuesAsync(bytes, open?.Coordinator.IsIrrevocable is true);
+        bool dropsReplies = !wait.IsCompleted && session.Memory.RetainedBytes > 0 && open?.DropReplies is not null;
+        if (dropsReplies) open!.DropReplies!();
+        await (open?.Coordinator.WaitForResourceAsync(wait) ?? wait);
+        if (dropsReplies) throw new TransactionAbortedException();
     }
 }

@@ -48,7 +48,13 @@ internal sealed class TokenList
                     new ClientGrant(token.Select(line => line.Scope)) { TokenName = token.First().Name })),
         ];
         Groups = [.. lines.SelectMany(line => line.Scope.Groups).Distinct(StringComparer.Ordinal)];
+        DataClientCount = lines.Where(line => line.Scope.Permissions is not ClientPermissions.Admin)
+            .DistinctBy(line => line.Name, StringComparer.Ordinal)
+            .Count();
     }
+
+    /// <summary>The number of distinct names among the tokens that may read or write entries.</summary>
+    public int DataClientCount { get; }
 
     /// <summary>The names of the cache groups to which any token is limited.</summary>
     public IReadOnlyList<string> Groups { get; }

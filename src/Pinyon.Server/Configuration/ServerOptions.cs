@@ -43,6 +43,9 @@ internal sealed class ServerOptions
     /// <summary>Whether the node serves the Redis protocol on any port.</summary>
     public bool HasRespPort => Resp is not null || RespCluster is not null;
 
+    /// <summary>Whether the node runs the Lua scripts of Redis clients.</summary>
+    public bool RunsScripts { get; init; }
+
     /// <summary>The keyspace notifications to turn on, or null to adopt the setting of the other members.</summary>
     public KeyspaceEventClasses? KeyspaceEvents { get; init; }
 

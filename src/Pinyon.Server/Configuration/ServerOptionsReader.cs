@@ -118,6 +118,7 @@ internal sealed class ServerOptionsReader
             Grpc = ReadEndpoint("--grpc"),
             Resp = ReadEndpoint("--resp"),
             KeyspaceEvents = ReadKeyspaceEvents(),
+            RunsScripts = _settings.Read("--scripts", Switch),
             RespCluster = ReadEndpoint("--resp-cluster"),
             RespClusterAdvertise = ReadRespClusterAdvertise(),
             UsesGrpcWithPeers = _settings.Read("--peer-transport", text => OneOf(text, "tcp", "grpc")) is "grpc",

@@ -127,6 +127,10 @@ internal static class Settings
         new("--allow-leave on|off", "Lets clients stop this node, as 'pinyon leave' does, without --tokens.",
             "Every client that can reach the HTTP port, also through a proxy, can then stop the node. SIGTERM stops a "
             + "node in the same way, and needs no flag."),
+        new("--scripts on|off", "Lets Redis clients run Lua scripts. If off, this node refuses EVAL, EVALSHA and "
+            + "SCRIPT, runs no script for another member, and never loads the Lua library.",
+            "Turn scripts off on every node if no client needs them, or if Lua has a vulnerability. Many libraries for "
+            + "locks and rate limits need scripts.") { Default = "on" },
     ];
 
     private static Setting[] Cluster =>

@@ -84,6 +84,7 @@ internal sealed class RespHost : IHostedService, IAsyncDisposable, IDisposable
             MaxConnections = options.MaxConnections,
             BufferBytes = options.Node.MemoryPlan.RespBufferBytes,
             MaxCommandBytes = (int)options.MaxBodyBytes,
+            RunsScripts = options.RunsScripts,
             FirstSessionId = RandomNumberGenerator.GetInt32(1, SessionIdRanges) * SessionIdsPerRange,
             Authenticator = tokens.IsEnabled ? new RespAuthenticator(tokens) : null,
             AcquirePermit = () => connections.TryAcquireActive(),
@@ -109,6 +110,8 @@ internal sealed class RespHost : IHostedService, IAsyncDisposable, IDisposable
 internal sealed class RespAuthenticator(TokenAuthenticator tokens) : IRespAuthenticator
 {
     public object Version => tokens.Tokens!;
+
+    public bool HasSeveralTokens => tokens.Tokens!.DataClientCount > 1;
 
     public IRespGrant? Authenticate(string token)
     {

@@ -61,8 +61,8 @@ internal interface ISubscriptionTable
     const int MaxPatternBytes = 64 << 10;
 
     /// <summary>Adds a subscription that the subscriber does not have yet. The table keeps the name's bytes.</summary>
-    /// <returns>False if a new pattern would exceed <see cref="ISubscriptionTable.MaxPatternBytes"/>.</returns>
-    bool TryAdd(SubscriptionKind kind, CacheKey name, IChannelSubscriber subscriber);
+    /// <returns>False if a new pattern would exceed the token's share of <see cref="MaxPatternBytes"/>.</returns>
+    bool TryAdd(SubscriptionKind kind, CacheKey name, IChannelSubscriber subscriber, ulong tokenId);
 
     void Remove(SubscriptionKind kind, CacheKey name, IChannelSubscriber subscriber);
 

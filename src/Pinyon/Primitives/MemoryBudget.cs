@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Runtime.InteropServices;
 
 namespace Pinyon.Primitives;
@@ -49,6 +50,7 @@ internal sealed class MemoryBudget
     private readonly MemoryBudget? _parent;
     private readonly Lock _lock;
     private readonly TimeProvider _time;
+    private ConcurrentDictionary<ulong, FairShare>? _shares;
     private long _usedBytes;
     private long _peakBytes;
     private long _waited;
@@ -119,6 +121,10 @@ internal sealed class MemoryBudget
             }
         }
     }
+
+    /// <summary>Returns the part of this budget that the clients with one token may use.</summary>
+    public FairShare GetShare(ulong tokenId) => LazyInitializer.EnsureInitialized(ref _shares, static () => new())
+        .GetOrAdd(tokenId, static (id, budget) => new FairShare(budget, id, budget._time), this);
 
     /// <summary>Reserves bytes until <see cref="Release"/> if they fit, ahead of any waiting callers.</summary>
     /// <param name="bytes">The memory to reserve.</param>

@@ -13,16 +13,11 @@ internal sealed class SubscriptionTable : ISubscriptionTable
     private readonly Dictionary<CacheKey, IChannelSubscriber[]> _channels = [];
     private readonly Dictionary<CacheKey, IChannelSubscriber[]> _patterns = [];
     private readonly Dictionary<CacheKey, IChannelSubscriber[]> _shardChannels = [];
-    private int _patternBytes;
-
-    /// <summary>
-    /// Returns whether a channel matches a glob. As in Redis, the empty glob and the empty name match only each other.
-    /// </summary>
-    public static bool Matches(in CacheKey pattern, in CacheKey channel) =>
-        pattern.IsEmpty == channel.IsEmpty && new KeyPattern(pattern.Bytes).Matches(channel.Bytes.Span);
+    private readonly Dictionary<CacheKey, Glob> _globs = [];
+    private readonly MemoryBudget _patternBytes = new(ISubscriptionTable.MaxPatternBytes);
 
     /// <inheritdoc/>
-    public bool TryAdd(SubscriptionKind kind, CacheKey name, IChannelSubscriber subscriber)
+    public bool TryAdd(SubscriptionKind kind, CacheKey name, IChannelSubscriber subscriber, ulong tokenId)
     {
         lock (_lock)
         {
@@ -30,8 +25,9 @@ internal sealed class SubscriptionTable : ISubscriptionTable
             IChannelSubscriber[] others = names.GetValueOrDefault(name) ?? [];
             if (kind is SubscriptionKind.Pattern && others.Length == 0)
             {
-                if (_patternBytes + name.Bytes.Length > ISubscriptionTable.MaxPatternBytes) return false;
-                _patternBytes += name.Bytes.Length;
+                FairShare share = _patternBytes.GetShare(tokenId);
+                if (!share.TryReserve(GetCost(name))) return false;
+                _globs[name] = new Glob(new KeyPattern(name.Bytes), share);
             }
 
             names[name] = [.. others, subscriber];
@@ -54,7 +50,10 @@ internal sealed class SubscriptionTable : ISubscriptionTable
             }
 
             names.Remove(name);
-            if (kind is SubscriptionKind.Pattern) _patternBytes -= name.Bytes.Length;
+            if (kind is SubscriptionKind.Pattern && _globs.Remove(name, out Glob glob))
+            {
+                glob.Share.Release(GetCost(name));
+            }
         }
     }
 
@@ -65,9 +64,9 @@ internal sealed class SubscriptionTable : ISubscriptionTable
         {
             int receivers = Deliver(GetNames(message.Kind).GetValueOrDefault(message.Channel) ?? [], message, null);
             if (message.Kind is not SubscriptionKind.Channel) return receivers;
-            foreach ((CacheKey pattern, IChannelSubscriber[] subscribers) in _patterns)
+            foreach ((CacheKey name, Glob glob) in _globs)
             {
-                if (Matches(pattern, message.Channel)) receivers += Deliver(subscribers, message, pattern);
+                if (Matches(glob.Pattern, message.Channel)) receivers += Deliver(_patterns[name], message, name);
             }
 
             return receivers;
@@ -86,7 +85,7 @@ internal sealed class SubscriptionTable : ISubscriptionTable
         lock (_lock)
         {
             return kind is SubscriptionKind.Pattern
-                ? _patterns.Where(each => Matches(each.Key, channel)).Sum(static each => each.Value.Length)
+                ? _globs.Where(each => Matches(each.Value.Pattern, channel)).Sum(each => _patterns[each.Key].Length)
                 : GetNames(kind).GetValueOrDefault(channel)?.Length ?? 0;
         }
     }
@@ -96,7 +95,20 @@ internal sealed class SubscriptionTable : ISubscriptionTable
     {
         CacheKey[] names;
         lock (_lock) names = [.. GetNames(kind).Keys];
-        return Array.FindAll(names, name => filter.IsEmpty || Matches(filter, name));
+        var pattern = new KeyPattern(filter.Bytes);
+        return Array.FindAll(names, name => filter.IsEmpty || Matches(pattern, name));
+    }
+
+    // As in Redis, the empty glob and the empty name match only each other.
+    private static bool Matches(in KeyPattern pattern, in CacheKey channel) =>
+        pattern.Bytes.IsEmpty == channel.IsEmpty && pattern.Matches(channel.Bytes.Span);
+
+    // A pattern that reads the whole channel name takes a step per byte and word, however short the pattern is.
+    private static int GetCost(CacheKey pattern)
+    {
+        const int Word = KeyPattern.StatesPerWord;
+        int length = pattern.Bytes.Length;
+        return KeyPattern.Searches(pattern.Bytes.Span) ? (length + Word - 1) / Word * Word : length;
     }
 
     private static int Deliver(IChannelSubscriber[] subscribers, in ChannelMessage message, CacheKey? pattern)
@@ -117,4 +129,7 @@ internal sealed class SubscriptionTable : ISubscriptionTable
         SubscriptionKind.ShardChannel => _shardChannels,
         _ => throw new ArgumentOutOfRangeException(nameof(kind), kind, "Clients have no subscriptions of this kind."),
     };
+
+    /// <summary>A subscribed pattern, and the share of the token that subscribed to it first.</summary>
+    private readonly record struct Glob(KeyPattern Pattern, FairShare Share);
 }

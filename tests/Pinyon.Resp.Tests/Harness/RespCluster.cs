@@ -8,12 +8,11 @@ namespace Pinyon.Resp.Tests.Harness;
 internal sealed class RespCluster
 {
     private readonly List<(VirtualNode Node, RespServer Server)> _members = [];
-    private readonly RespOptions _options;
 
     private RespCluster(VirtualCluster cluster, RespOptions options)
     {
         Virtual = cluster;
-        _options = options;
+        Options = options;
         foreach (VirtualNode node in cluster.Nodes) StartServer(node);
     }
 
@@ -25,6 +24,9 @@ internal sealed class RespCluster
 
     /// <summary>The warnings and errors of all servers. A logged exception fails the test.</summary>
     public RecordingLogger Log { get; } = new();
+
+    /// <summary>The options of each server that starts later.</summary>
+    public RespOptions Options { get; set; }
 
     /// <summary>Wraps the clock of each server that starts later.</summary>
     public Func<TimeProvider, TimeProvider> WrapTime { get; set; } = static time => time;
@@ -84,5 +86,5 @@ internal sealed class RespCluster
     }
 
     private void StartServer(VirtualNode node) =>
-        _members.Add((node, RespServerFactory.Create(node.Node, _options, WrapTime(node.Get<TimeProvider>()), Log)));
+        _members.Add((node, RespServerFactory.Create(node.Node, Options, WrapTime(node.Get<TimeProvider>()), Log)));
 }

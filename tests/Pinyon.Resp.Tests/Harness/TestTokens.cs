@@ -9,10 +9,12 @@ internal sealed class TestTokens : IRespAuthenticator
 
     public object Version { get; private set; } = new();
 
+    public bool HasSeveralTokens => _grants.Count > 1;
+
     /// <summary>Adds or replaces a token. Its permissions apply to one group, or else to the whole node.</summary>
     public TestTokens Add(string token, RespPermissions permissions, string? group = null)
     {
-        _grants[token] = new Grant(permissions, group);
+        _grants[token] = new Grant(token, permissions, group);
         Version = new object();
         return this;
     }
@@ -25,7 +27,7 @@ internal sealed class TestTokens : IRespAuthenticator
 
     public IRespGrant? Authenticate(string token) => _grants.GetValueOrDefault(token);
 
-    private sealed record Grant(RespPermissions Permissions, string? Group) : IRespGrant
+    private sealed record Grant(string TokenName, RespPermissions Permissions, string? Group) : IRespGrant
     {
         public bool AllowsNode(RespPermissions required) => Group is null && Permissions.HasFlag(required);
 

@@ -42,6 +42,8 @@ public sealed class SandboxTests
     [InlineData("return bit.tohex(bit.bxor(bit.lshift(1, 31), 255)) .. bit.arshift(-16, 2)", "800000ff-4")]
     [InlineData("""return cjson.encode(cjson.decode(' {"a": [1.5, null, true, "\\u0041/"]} '))""",
         """{"a":[1.5,null,true,"A\/"]}""")]
+    [InlineData("return cjson.decode((' '):rep(2e6) .. '[12,\"' .. ('x'):rep(2e6) .. '\"]')[1]", ":12")]
+    [InlineData("return #cjson.decode('\"' .. ('x'):rep(2e6) .. '\\\\n\"')", ":2000001")]
     [InlineData("return redis.sha1hex('')", "da39a3ee5e6b4b0d3255bfef95601890afd80709")]
     [InlineData("return select(2, pcall(redis.call, 'nope'))", "ERR Unknown Redis command called from script")]
     [InlineData("return unpack(setmetatable({}, {__index = type}), 1, 1)", "(nil)")]
@@ -77,6 +79,7 @@ public sealed class SandboxTests
     [InlineData("local s, t = ('x'):rep(1e6), {} for i = 1, 1e4 do t[i] = s end redis.call(unpack(t))", "memory")]
     [InlineData("local t = {} while true do pcall(function() t = {t, ('x'):rep(99)} end) end", "Script killed")]
     [InlineData("local t = {} for i = 1, 60 do t = {t, t} end return t", "too large")]
+    [InlineData("local t = {} for i = 1, 2^14 do t[i] = t end return t", "too large")]
     [InlineData("\u001bLua", "Error compiling")]
     [InlineData("return loadstring('return 1')", Missing)]
     [InlineData("return io.open('/etc/passwd')", Missing)]

@@ -26,7 +26,9 @@ public sealed class ScriptMessageTests
         byte protocol, int padding, string command) =>
         RespCluster.Run(1, async cluster =>
         {
-            byte[] header = [protocol, (byte)RespPermissions.Read, 0, .. new byte[ScriptCache.ShaLength]];
+            byte[] tokenId = new byte[sizeof(ulong)];
+            byte[] sha = new byte[ScriptCache.ShaLength];
+            byte[] header = [protocol, (byte)RespPermissions.Read, 0, 0, .. tokenId, .. sha];
             byte[] source = [.. "return 1"u8, .. Enumerable.Repeat((byte)' ', padding)];
             byte[] request = [.. header, .. TestClient.Encode(command), .. source];
 

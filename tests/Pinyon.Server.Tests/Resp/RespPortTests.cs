@@ -127,6 +127,26 @@ public sealed class RespPortTests : IDisposable
         (await reader.ReadToEndAsync(_timeout.Token)).ShouldContain("__keyevent@0__:set\r\n$1\r\nk\r\n");
     }
 
+    [Theory]
+    [InlineData("app read", "ops admin", 1)]
+    [InlineData("app read", "app write", 1)]
+    [InlineData("app read", "jobs write,admin", 2)]
+    public void Only_distinct_token_names_with_data_access_divide_the_limits(string first, string second, int count)
+    {
+        string file = $"{first} {new string('a', 64)}\n{second} {new string('b', 64)}";
+
+        TokenList.Parse(Encoding.UTF8.GetBytes(file)).DataClientCount.ShouldBe(count);
+    }
+
+    [Fact]
+    public async Task The_scripts_flag_turns_scripts_off()
+    {
+        await using WebApplication app = await StartAsync("--scripts", "off");
+        await using Stream client = await ConnectAsync();
+
+        (await CallAsync(client, "EVAL return(1) 0")).ShouldStartWith("-ERR Scripts are turned off");
+    }
+
     public void Dispose()
     {
         _machine.Dispose();

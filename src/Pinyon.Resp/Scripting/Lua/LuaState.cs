@@ -39,6 +39,9 @@ internal sealed unsafe class LuaState : IDisposable
     /// <summary>The total length of the strings that instructions can process between two calls of the hook.</summary>
     private const int StringBytesPerHook = 4 << 20;
 
+    /// <summary>The growth of a buffer that is refused after <see cref="HasOverrun"/>.</summary>
+    private const int MinTimedGrowthBytes = 64 << 10;
+
     private const int RunnerIndex = 1;
     private const int ScriptsIndex = 2;
     private const int SliceInstructions = 100_000;
@@ -54,11 +57,13 @@ internal sealed unsafe class LuaState : IDisposable
     private readonly TimeProvider _time;
     private readonly Action<string> _log;
     private readonly nint _main;
+    private FairShare _share;
     private GCHandle _self;
     private Exception? _callbackError;
     private long _usedBytes;
     private long _reservedBytes;
     private bool _isRunningLua;
+    private bool _isResumed;
     private bool _isBrief;
     private bool _isInterrupted;
     private bool _hasRefusedTable;
@@ -66,6 +71,7 @@ internal sealed unsafe class LuaState : IDisposable
     private bool _isSuspended;
     private bool _hasFailed;
     private long _sliceStart;
+    private TimeSpan _maxSliceTime;
     private long _instructions;
     private int _hookInterval;
     private int _longestString;
@@ -74,6 +80,7 @@ internal sealed unsafe class LuaState : IDisposable
     public LuaState(MemoryBudget budget, TimeProvider time, Action<string> log)
     {
         _budget = budget;
+        _share = budget.GetShare(FairShare.OnlyToken);
         _time = time;
         _log = log;
         _self = GCHandle.Alloc(this);
@@ -108,15 +115,17 @@ internal sealed unsafe class LuaState : IDisposable
     /// <summary>Whether the values that the host has pushed exceed the memory limit.</summary>
     public bool IsOverdrawn => _usedBytes > UnreservedBytes + _reservedBytes;
 
+    public bool IsDisposed => !_self.IsAllocated;
+
     /// <summary>Whether the last script has ended or yielded, and has left little memory in use.</summary>
-    public bool IsReusable => !_hasFailed && !_isInterrupted && _reservedBytes == 0 && !IsOverdrawn;
+    public bool IsReusable => !IsDisposed && !_hasFailed && !_isInterrupted && _reservedBytes == 0 && !IsOverdrawn;
 
     public bool HasInstructionsLeft => _instructions < SliceInstructions;
 
     public bool IsSliceOver => !HasInstructionsLeft || _time.GetElapsedTime(_sliceStart) >= SliceTime;
 
     /// <summary>Whether work that cannot pause has extended the slice for so long that the script must fail.</summary>
-    public bool HasOverrun => _time.GetElapsedTime(_sliceStart) >= (_isBrief ? SliceTime : MaxSliceTime);
+    public bool HasOverrun => _time.GetElapsedTime(_sliceStart) >= _maxSliceTime;
 
     /// <summary>Puts the runner and a script on the coroutine's stack, or returns the compiler's error.</summary>
     /// <param name="script">The script.</param>
@@ -124,8 +133,10 @@ internal sealed unsafe class LuaState : IDisposable
     /// Whether the caller holds key locks or the thread of a connection. The script then fails instead of starting
     /// work that cannot pause and could take longer than a slice.
     /// </param>
-    public string? Prepare(Script script, bool isBrief)
+    /// <param name="tokenId">The token whose share of the budget the script uses.</param>
+    public string? Prepare(Script script, bool isBrief, ulong tokenId = FairShare.OnlyToken)
     {
+        _share = _budget.GetShare(tokenId);
         _isBrief = isBrief;
         _longestString = 0;
         if (_isSuspended) ReplaceThread();
@@ -149,8 +160,11 @@ internal sealed unsafe class LuaState : IDisposable
     }
 
     /// <summary>Starts a time slice, which spans all calls of <see cref="Resume"/> until the next one.</summary>
-    public void StartSlice()
+    /// <param name="remainingTime">The time until the script's time limit, if it has one.</param>
+    public void StartSlice(TimeSpan? remainingTime = null)
     {
+        long maxTicks = _isBrief ? 0 : (remainingTime ?? MaxSliceTime).Ticks;
+        _maxSliceTime = new TimeSpan(Math.Clamp(maxTicks, SliceTime.Ticks, MaxSliceTime.Ticks));
         _sliceStart = _time.GetTimestamp();
         _instructions = 0;
         SetHook();
@@ -161,15 +175,15 @@ internal sealed unsafe class LuaState : IDisposable
     public LuaStep Resume(int valueCount)
     {
         if (IsOverdrawn || _isInterrupted) throw ScriptException.OutOfMemory();
-        _isRunningLua = true;
+        _isRunningLua = _isResumed = true;
         int status = lua_resume(Thread, 0, valueCount, out int results);
-        _isRunningLua = false;
+        _isRunningLua = _isResumed = false;
         _isSuspended = status == Yielded;
         _hasFailed = status is not (0 or Yielded);
         ValueCount = results;
         if (_callbackError is not null) throw ScriptException.CallbackFailed(_callbackError);
         if (_hasRefusedTable) throw ScriptException.TableTooLarge();
-        if (_isInterrupted) throw new ScriptException("ERR Script killed: a metamethod ran for too long");
+        if (_isInterrupted) throw ScriptException.Overrun();
         if (_hasFailed) throw ScriptException.OutOfMemory();
         if (!_isSuspended) return LuaStep.Ended;
         return results == 0 ? LuaStep.Paused : LuaStep.Called;
@@ -177,10 +191,10 @@ internal sealed unsafe class LuaState : IDisposable
 
     public void Dispose()
     {
-        if (!_self.IsAllocated) return;
+        if (IsDisposed) return;
         lua_close(_main);
         _self.Free();
-        _budget.Release(_reservedBytes);
+        _share.Release(_reservedBytes);
     }
 
     private static LuaState Of(nint thread)
@@ -243,6 +257,15 @@ internal sealed unsafe class LuaState : IDisposable
         if (block is null && RefusesTable(type: oldSize, newSize)) return null;
         if (newSize > int.MaxValue) return null;
         long growth = (long)newSize - (block is null ? 0 : (long)oldSize);
+
+        // No hook runs during a library call, but a call with a long result keeps enlarging its buffer.
+        bool enlargesBuffer = block is not null && growth >= MinTimedGrowthBytes;
+        if (enlargesBuffer && _isResumed && _isRunningLua && HasOverrun)
+        {
+            Interrupt();
+            return null;
+        }
+
         if (growth > 0 && !TryReserve(growth) && _isRunningLua) return null;
         if (block is null && oldSize == StringType) OnStringAllocated((int)newSize);
         _usedBytes += growth;
@@ -354,7 +377,7 @@ internal sealed unsafe class LuaState : IDisposable
             return false;
         }
 
-        bool isReserved = _budget.TryReserve(missingBytes) || _budget.TryReserveAlone(missingBytes, _reservedBytes);
+        bool isReserved = _share.TryReserve(missingBytes, _reservedBytes);
 
         // Lua answers each refusal with a full collection, which is slow and therefore ends the slice.
         if (isReserved) _reservedBytes += missingBytes;

@@ -13,9 +13,11 @@ internal sealed class LuaValues(LuaState state)
 
     private const int MaxDepth = 100;
     private const int SlotsPerLevel = 8;
+    private const int StepsPerClockReading = 32;
 
     private readonly nint _thread = state.Thread;
-    private int _replyValues;
+    private int _replyValues = 1;
+    private int _steps;
 
     public void PushArguments(CommandArguments arguments, int first, int count)
     {
@@ -36,6 +38,7 @@ internal sealed class LuaValues(LuaState state)
         command.WriteArrayHeader(count);
         for (int index = -count; index < 0; index++)
         {
+            CountStep();
             int type = lua_type(_thread, index);
             if (type == StringType) command.WriteBulkString(GetBytes(_thread, index));
             else if (type == NumberType) command.WriteBulkString(FormatArgument(index));
@@ -67,6 +70,20 @@ internal sealed class LuaValues(LuaState state)
             ? value
             : double.PositiveInfinity * (text[0] == '-' ? -1 : 1);
 
+    // A conversion cannot pause, so it must fail when it takes too long.
+    private void CountStep()
+    {
+        if (++_steps % StepsPerClockReading == 0 && state.HasOverrun) throw ScriptException.Overrun();
+    }
+
+    // Counts an element of the reply when its table is measured, so that no table is traversed without being counted.
+    private void CountReplyValues(int count)
+    {
+        _replyValues += count;
+        if (_replyValues > MaxReplyValues) throw ReplyTooLarge();
+        CountStep();
+    }
+
     private string GetText(int index)
     {
         ReadOnlySpan<byte> bytes = GetBytes(_thread, index);
@@ -94,6 +111,7 @@ internal sealed class LuaValues(LuaState state)
     private void Push(ref ReadOnlySpan<byte> rest)
     {
         if (state.IsOverdrawn || lua_checkstack(_thread, SlotsPerLevel) == 0) throw ScriptException.OutOfMemory();
+        CountStep();
         char type = (char)rest[0];
         ReadOnlySpan<byte> line = rest[1..rest.IndexOf("\r\n"u8)];
         rest = rest[(line.Length + 3)..];
@@ -141,7 +159,8 @@ internal sealed class LuaValues(LuaState state)
     // Writes and pops the value at the top of the stack.
     private void Write(RespWriter reply, int depth)
     {
-        if (++_replyValues > MaxReplyValues || lua_checkstack(_thread, SlotsPerLevel) == 0) throw ReplyTooLarge();
+        if (lua_checkstack(_thread, SlotsPerLevel) == 0) throw ReplyTooLarge();
+        CountStep();
         int top = lua_gettop(_thread);
         switch (lua_type(_thread, top))
         {
@@ -178,7 +197,12 @@ internal sealed class LuaValues(LuaState state)
         else
         {
             int count = 0;
-            for (; lua_rawgeti(_thread, table, count + 1) != 0; count++) lua_settop(_thread, table);
+            for (; lua_rawgeti(_thread, table, count + 1) != 0; count++)
+            {
+                CountReplyValues(1);
+                lua_settop(_thread, table);
+            }
+
             reply.WriteArrayHeader(count);
             for (int i = 1; i <= count; i++)
             {
@@ -204,10 +228,15 @@ internal sealed class LuaValues(LuaState state)
     private void WritePairs(RespWriter reply, bool isMap, int depth)
     {
         // The number of values does not bound the time, because lua_next also scans a table's empty slots.
-        if (state.HasOverrun) throw ReplyTooLarge();
+        if (state.HasOverrun) throw ScriptException.Overrun();
         int table = lua_gettop(_thread);
         int count = 0;
-        for (lua_pushnil(_thread); lua_next(_thread, table) != 0; lua_settop(_thread, table + 1)) count++;
+        for (lua_pushnil(_thread); lua_next(_thread, table) != 0; lua_settop(_thread, table + 1))
+        {
+            CountReplyValues(isMap ? 2 : 1);
+            count++;
+        }
+
         if (isMap) reply.WriteMapHeader(count);
         else reply.WriteSetHeader(count);
         for (lua_pushnil(_thread); lua_next(_thread, table) != 0; lua_settop(_thread, table + 1))

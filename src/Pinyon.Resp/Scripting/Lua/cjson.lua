@@ -7,7 +7,7 @@ local char, find, format, gsub, match, sub = string.char, string.find, string.fo
     string.sub
 local concat = table.concat
 
-local MAX_DEPTH = 1000
+local MAX_DEPTH, MAX_SEARCHED_BYTES = 1000, 1 << 20
 local DEFAULTS = {
     encode_max_depth = MAX_DEPTH, decode_max_depth = MAX_DEPTH,
     encode_invalid_numbers = false, encode_keep_buffer = true,
@@ -64,9 +64,21 @@ local function fail(expected, position)
     error("Expected " .. expected .. " but found invalid token at character " .. position, 0)
 end
 
+-- Returns the position of the next character of a set. The native find cannot be interrupted, so it gets a long text in
+-- parts.
+local function find_next(text, set, position)
+    if #text - position < MAX_SEARCHED_BYTES then return (find(text, set, position)) end
+    local length = 32
+    while position <= #text do
+        local offset = find(sub(text, position, position + length - 1), set)
+        if offset then return position + offset - 1 end
+        position, length = position + length, math.min(2 * length, MAX_SEARCHED_BYTES)
+    end
+end
+
 -- Returns the first character at or after a position that is not white space, and its position.
 local function peek(text, position)
-    position = find(text, "[^ \t\r\n]", position) or #text + 1
+    position = find_next(text, "[^ \t\r\n]", position) or #text + 1
     return sub(text, position, position), position
 end
 
@@ -94,7 +106,7 @@ local function decode_string(text, position)
     local parts = {}
     position = position + 1
     while true do
-        local stop = find(text, '["\\]', position) or fail("the end of a string", #text + 1)
+        local stop = find_next(text, '["\\]', position) or fail("the end of a string", #text + 1)
         parts[#parts + 1] = sub(text, position, stop - 1)
         if sub(text, stop, stop) == '"' then return concat(parts), stop + 1 end
         parts[#parts + 1], position = decode_escape(text, stop)
@@ -107,7 +119,7 @@ local function decode(text, start, depth)
     local first, position = peek(text, start)
     if first == '"' then return decode_string(text, position) end
     if first ~= "[" and first ~= "{" then
-        local word = match(text, "^[-+.%w]*", position)
+        local word = sub(text, position, (find_next(text, "[^-+.%w]", position) or 0) - 1)
         local value = literals[word]
         if value == nil then value = (tonumber(word) or fail("value", position)) + 0.0 end
         return value, position + #word

@@ -117,12 +117,16 @@ function strings.rep(text, count)
     return text == "" and "" or rep(text, truncate(count))
 end
 
+-- The native format refuses longer conversion specifiers.
+local MAX_SPECIFIER_BYTES = 32
+
 function strings.format(template, ...)
     local values, index, position = pack(...), 0, 1
     while true do
-        local _, last, conversion = find(template, "%%[-+ #.%d]*(.?)", position)
-        if not last then return format(template, unpack(values, 1, values.n)) end
-        position = last + 1
+        local first = find(template, "%", position, true)
+        if not first then return format(template, unpack(values, 1, values.n)) end
+        local _, length, conversion = find(sub(template, first, first + MAX_SPECIFIER_BYTES), "^%%[-+ #.%d]*(.?)")
+        position = first + length
         if conversion ~= "%" then index = index + 1 end
         if conversion == "p" then error("invalid option '%p' to 'format'", 2) end
         if conversion == "s" then

@@ -1,0 +1,76 @@
+using Pinyon.Resp.Connections;
+
+namespace Pinyon.Resp.Tests.Execution;
+
+/// <summary>Tests that a large reply reserves as much memory as it uses.</summary>
+public sealed class ReplyReservationTests
+{
+    private const int Length = 500_000;
+
+    [Theory]
+    [InlineData("MULTI|GET @0|GET @1|EXEC", 2)]
+    [InlineData("MULTI|GET @0|EVAL return(1) 0|GET @1|GET @1|EXEC", 3)]
+    [InlineData("MULTI|HSET #1 small 1|HMGET #1 f small a b c|EXEC", 1)]
+    [InlineData("HGET #0 f", 1)]
+    [InlineData("HGETALL #1", 1)]
+    [InlineData("EVAL return(redis.call('hget',KEYS[1],'f')) 1 #1", 1)]
+    public void An_unread_reply_reserves_only_its_size(string commands, int values) => RespCluster.Run(
+        2,
+        async cluster =>
+        {
+            TestClient stalled = cluster.Connect();
+            for (int node = 0; node < 2; node++)
+            {
+                await stalled.CallAsync("SET", cluster.KeyOwnedBy(node), new byte[Length]);
+                await stalled.CallAsync("HSET", cluster.KeyOwnedBy(node, "hash"), "f", new byte[Length]);
+                commands = commands
+                    .Replace($"@{node}", cluster.KeyOwnedBy(node))
+                    .Replace($"#{node}", cluster.KeyOwnedBy(node, "hash"));
+            }
+
+            stalled.IsReading = false;
+            foreach (string command in commands.Split('|')) stalled.Send(command);
+            await cluster.Virtual.AdvanceAsync(TimeSpan.FromMilliseconds(100));
+
+            MemoryBudget budget = cluster.Servers[0].ValueMemory;
+            budget.UsedBytes.ShouldBeInRange(values * Length, (values * Length) + 1000);
+            TestClient other = cluster.Connect();
+            other.Send("HGET", cluster.KeyOwnedBy(1, "hash"), "f");
+            (await other.IsSilentAsync()).ShouldBeFalse();
+            stalled.IsReading = true;
+            await cluster.Virtual.AdvanceAsync(TimeSpan.FromMilliseconds(100));
+            budget.UsedBytes.ShouldBe(0);
+        });
+
+    [Fact]
+    public void Transactions_whose_replies_together_exceed_the_memory_all_run_once() => RespCluster.Run(
+        2,
+        async cluster =>
+        {
+            List<(string Counter, Task<string[]> Replies)> runs = [];
+            for (int i = 0; i < 6; i++)
+            {
+                TestClient client = cluster.Connect();
+                string[] keys = [cluster.KeyOwnedBy(0, $"a{i}-"), cluster.KeyOwnedBy(1, $"b{i}-")];
+                foreach (string key in keys) await client.CallAsync("SET", key, new string('x', 200_000));
+            }
+
+            cluster.Virtual.Delay(cluster.Virtual.Nodes[1], TimeSpan.FromMilliseconds(5));
+            for (int i = 0; i < 6; i++)
+            {
+                string[] reads = [$"GET {cluster.KeyOwnedBy(0, $"a{i}-")}", $"GET {cluster.KeyOwnedBy(1, $"b{i}-")}"];
+                runs.Add(($"n{i}", cluster.Connect().PipelineAsync(["MULTI", $"INCR n{i}", .. reads, "EXEC"])));
+            }
+
+            await cluster.Virtual.AdvanceAsync(TimeSpan.FromMilliseconds(25));
+            cluster.Connect().Session.Memory.HasWaiters.ShouldBeTrue();
+            foreach ((string counter, Task<string[]> replies) in runs)
+            {
+                (await replies)[^1].Count(character => character == 'x').ShouldBe(400_000);
+                await cluster.Connect().ExpectAsync($"GET {counter} => 1");
+            }
+
+            cluster.Servers[0].ValueMemory.UsedBytes.ShouldBe(0);
+        },
+        options: new RespOptions { BufferBytes = 1 << 20 });
+}
