@@ -197,8 +197,12 @@ internal static class ServerHost
         services.AddHostedService<LifetimeLog>();
         AddNode(services, options, time);
         string[] groups = [.. options.Node.Groups.Select(group => group.Name)];
+        services.AddSingleton<WrongTokenReporter>();
         services.AddSingleton(provider => new TokenAuthenticator(
-            options.HttpSecurity.TokensFile, groups, provider.GetRequiredService<ILogger<TokenAuthenticator>>(), time));
+            options.HttpSecurity.TokensFile, groups, provider.GetRequiredService<ILogger<TokenAuthenticator>>(), time)
+        {
+            WrongTokens = provider.GetRequiredService<WrongTokenReporter>(),
+        });
         if (options.HttpSecurity.Certificate is { } certificate)
         {
             services.AddSingleton(provider => new HttpsCertificateProvider(

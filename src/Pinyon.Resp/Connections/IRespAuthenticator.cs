@@ -1,3 +1,5 @@
+using System.Net;
+
 namespace Pinyon.Resp.Connections;
 
 /// <summary>Checks the tokens that clients send as the password of AUTH and HELLO.</summary>
@@ -8,6 +10,11 @@ internal interface IRespAuthenticator
 
     /// <summary>Returns the permissions of a token, or null if the token is unknown.</summary>
     IRespGrant? Authenticate(string token);
+
+    /// <summary>Reports that a client has sent an unknown token.</summary>
+    void OnWrongToken(EndPoint? client)
+    {
+    }
 }
 
 /// <summary>The permissions of an authenticated client.</summary>

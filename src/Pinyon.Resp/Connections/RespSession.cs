@@ -135,7 +135,12 @@ internal sealed class RespSession
     public bool TryAuthenticate(string? user, string token)
     {
         if (Server.Options.Authenticator is not { } authenticator) return true;
-        if (LogIn(authenticator, user, token) is not { } login) return false;
+        if (LogIn(authenticator, user, token) is not { } login)
+        {
+            authenticator.OnWrongToken(RemoteEndPoint);
+            return false;
+        }
+
         _login = login;
         return true;
     }

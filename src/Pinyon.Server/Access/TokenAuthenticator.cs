@@ -36,11 +36,24 @@ internal sealed partial class TokenAuthenticator : IDisposable
     /// <summary>Whether a token file is configured, so that clients must authenticate.</summary>
     public bool IsEnabled => _tokens is not null;
 
+    /// <summary>Counts and logs the unknown tokens of all ports.</summary>
+    public WrongTokenReporter? WrongTokens { get; init; }
+
     /// <summary>The most recently loaded tokens, or null if no token file is configured.</summary>
     public TokenList? Tokens => _tokens?.Current;
 
     /// <summary>A warning about groups that the token file names but the node does not have, or null.</summary>
     public string? UnknownGroupsWarning => _tokens is null ? null : DescribeUnknownGroups(_tokens.Current);
+
+    /// <summary>Returns the permissions of a request, and reports its token if that is unknown.</summary>
+    /// <param name="context">The request.</param>
+    /// <param name="protocol">The name of the request's protocol, for the log.</param>
+    public ClientGrant Authenticate(HttpContext context, string protocol)
+    {
+        ClientGrant grant = Authenticate(context.Request.Headers.Authorization);
+        if (grant == ClientGrant.UnknownToken) WrongTokens?.Report(protocol, context.Connection.RemoteIpAddress);
+        return grant;
+    }
 
     /// <summary>Returns the permissions of a request, which are empty if its token is missing or unknown.</summary>
     /// <param name="authorization">The request's <c>Authorization</c> header.</param>

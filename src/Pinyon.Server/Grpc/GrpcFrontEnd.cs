@@ -82,7 +82,7 @@ internal sealed class GrpcFrontEnd(
         ValidateMetadata(context.Request.Headers);
         if (method.Permissions is { } required)
         {
-            call.Grant = tokens.Authenticate(context.Request.Headers.Authorization);
+            call.Grant = tokens.Authenticate(context, "gRPC");
             call.RequiredPermissions = required;
             GrpcErrorMapper.ThrowIfDenied(call.Grant.CheckAnyGroup(required));
         }

@@ -50,7 +50,7 @@ internal sealed partial class HttpFrontEnd(
         string? client = null;
         try
         {
-            ClientGrant grant = access.Authenticate(context.Request.Headers.Authorization);
+            ClientGrant grant = access.Authenticate(context, "HTTP");
             using CancellationTokenRegistration withdrawal = grant.AbortIfWithdrawn(context);
             await RouteAsync(context, target, grant, ref client);
         }

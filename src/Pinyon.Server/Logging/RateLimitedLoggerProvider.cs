@@ -17,7 +17,7 @@ internal sealed partial class RateLimitedLoggerProvider(ILoggerProvider inner, T
     private static readonly string[] CategoryPrefixes =
     [
         "Microsoft.AspNetCore", "Grpc", "Pinyon.Peering", "Pinyon.Resp",
-        "Pinyon.Server.Http", "Pinyon.Server.Grpc", "Pinyon.Server.Rest",
+        "Pinyon.Server.Http", "Pinyon.Server.Grpc", "Pinyon.Server.Rest", "Pinyon.Server.Access.WrongTokenReporter",
     ];
 
     // The rate-limited loggers that must be disposed with this provider. The list needs no lock, because the logger

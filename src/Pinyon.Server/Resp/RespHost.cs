@@ -1,4 +1,5 @@
 using System.Diagnostics.Metrics;
+using System.Net;
 using System.Security.Cryptography;
 using Pinyon.FrontEnds;
 using Pinyon.Resp;
@@ -115,6 +116,8 @@ internal sealed class RespAuthenticator(TokenAuthenticator tokens) : IRespAuthen
         ClientGrant grant = tokens.Tokens!.GetGrant(token);
         return grant == ClientGrant.UnknownToken ? null : new Grant(grant);
     }
+
+    public void OnWrongToken(EndPoint? client) => tokens.WrongTokens?.Report("RESP", (client as IPEndPoint)?.Address);
 
     // The two enums of permissions have the same values.
     private sealed class Grant(ClientGrant grant) : IRespGrant

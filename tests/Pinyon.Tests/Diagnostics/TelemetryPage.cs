@@ -36,7 +36,7 @@ internal static class TelemetryPage
 
     private const string FrontEnds = """
 
-        ### Metrics of .NET APIs and the Redis port
+        ### Metrics of .NET APIs and client ports
 
         | Metric | Kind | Description |
         |---|---|---|
@@ -51,6 +51,7 @@ internal static class TelemetryPage
         | `pinyon.resp.connections.dropped` | counter | Redis clients that were closed for exceeding a limit. |
         | `pinyon.resp.connections.rejected` | counter | Redis clients that were refused at the connection limit. |
         | `pinyon.resp.errors` | counter | Error replies to Redis clients. |
+        | `pinyon.tokens.rejected` | counter | Unknown tokens that clients have sent to any port of a server. |
 
         """;
 
