@@ -1,4 +1,22 @@
-# The default output of the chart deploy/helm/pinyon, for clusters without Helm. A test checks that the two match.
+# The output of the chart deploy/helm/pinyon with tokensSecretName=pinyon-tokens, for clusters without Helm. A test
+# checks that the two match.
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: pinyon
+  labels: {app.kubernetes.io/name: pinyon, app.kubernetes.io/instance: "pinyon"}
+spec:
+  podSelector:
+    matchLabels: {app.kubernetes.io/name: pinyon, app.kubernetes.io/instance: "pinyon"}
+  policyTypes: [Ingress]
+  ingress:
+    - ports: [{port: 7946}]
+      from:
+        - podSelector:
+            matchLabels: {app.kubernetes.io/name: pinyon, app.kubernetes.io/instance: "pinyon"}
+    - ports: [{port: 8000}, {port: 6379}, {port: 8001}]
+      from: [{"podSelector":{}}]
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -79,6 +97,7 @@ spec:
             - {name: PINYON__SEEDS, value: "pinyon-members:7946"}
             - {name: PINYON__CLUSTER_NAME, value: "pinyon"}
             - {name: PINYON__PEER_SECRET_FILE, value: /etc/pinyon/cluster/secret}
+            - {name: PINYON__TOKENS, value: /etc/pinyon/tokens/tokens}
             - {name: PINYON__MIGRATION_TIMEOUT, value: 30s}
             - {name: PINYON__DRAIN_TIMEOUT, value: 5s}
             - {name: PINYON__MIN_MEMBERS, value: "2"}
@@ -113,6 +132,9 @@ spec:
             capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: cluster, mountPath: /etc/pinyon/cluster, readOnly: true}
+            - {name: tokens, mountPath: /etc/pinyon/tokens, readOnly: true}
       volumes:
         - name: cluster
           secret: {secretName: "pinyon", defaultMode: 0440}
+        - name: tokens
+          secret: {secretName: "pinyon-tokens", defaultMode: 0440, items: [{key: tokens, path: tokens}]}

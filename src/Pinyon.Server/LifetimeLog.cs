@@ -1,4 +1,3 @@
-using System.Net;
 using Pinyon.Server.Configuration;
 using Pinyon.Server.Configuration.Values;
 
@@ -18,6 +17,7 @@ internal sealed partial class LifetimeLog(
     {
         if (options.Translation is { } translation) LogTranslation(_logger, translation);
         foreach (string warning in options.Warnings) LogWarning(_logger, warning);
+        if (options.OpenAccessWarning is { } openAccess) LogWarning(_logger, openAccess);
         return Task.CompletedTask;
     }
 
@@ -39,10 +39,8 @@ internal sealed partial class LifetimeLog(
         if (options.Grpc is { } grpc) LogGrpcPort(_logger, grpc, transport);
         if (options.Resp is { } resp) LogRespPort(_logger, resp, transport);
         if (options.RespCluster is { } cluster) LogRespClusterPort(_logger, cluster, transport);
-        BindAddress?[] endpoints = [options.Http, options.ApiPort, options.Grpc, options.Resp, options.RespCluster];
-        BindAddress? exposed = Array.Find(endpoints, each => each is { } used && !IPAddress.IsLoopback(used.Address));
         bool hasUnencryptedTokens = options.HttpSecurity.TokensFile is not null && !isEncrypted;
-        if (hasUnencryptedTokens && exposed is { } exposedAddress)
+        if (hasUnencryptedTokens && options.ExposedEndpoint is { } exposedAddress)
         {
             LogUnencryptedTokens(_logger, exposedAddress, "--http-cert", "--http-key");
         }

@@ -5,8 +5,8 @@ using Pinyon.Server.Configuration;
 namespace Pinyon.Server;
 
 /// <summary>
-/// Adds the HTTPS certificate to the node's report, and the settings that make a client get different responses from
-/// different servers.
+/// Adds the HTTPS certificate and the warning about open access to the node's report, and the settings that make a
+/// client get different responses from different servers.
 /// </summary>
 /// <param name="options">The server's options.</param>
 /// <param name="certificate">The provider of the HTTPS certificate, or null if the server does not use HTTPS.</param>
@@ -14,6 +14,9 @@ internal sealed class ServerReportSource(ServerOptions options, HttpsCertificate
 {
     public MemberReport AddTo(MemberReport report, bool diagnose) => report with
     {
+        Problems = options.OpenAccessWarning is { } warning
+            ? [.. report.Problems, new HealthProblem(HealthProblem.OpenAccess, warning)]
+            : report.Problems,
         HttpsCertificateExpiry = certificate?.Expiry,
         Settings = new Dictionary<string, string>(report.Settings, StringComparer.Ordinal)
         {

@@ -13,18 +13,23 @@ public sealed class KubernetesTests(Engine engine)
     private static readonly string[] Probes = ["startupProbe", "readinessProbe", "livenessProbe"];
 
     [Fact]
-    public async Task The_manifests_match_the_default_output_of_the_Helm_chart()
+    public async Task The_manifests_match_the_output_of_the_Helm_chart()
     {
         Shell.Needs("helm");
 
         await Shell.Local.RunAsync($"""
             helm lint --strict deploy/helm/pinyon
-            {Template} | grep -vE '^(#|$)' | diff - <(grep -v '^#' deploy/kubernetes/pinyon.yaml)
+            {Template} --set tokensSecretName=pinyon-tokens | grep -vE '^(#|$)' |
+                diff - <(grep -v '^#' deploy/kubernetes/pinyon.yaml)
             """);
     }
 
     [Theory]
     [InlineData("--set-json settings.max-connections=1000000", "PINYON__MAX_CONNECTIONS, value: \"1000000\"")]
+    [InlineData("", "PINYON__TOKENS, value: /etc/pinyon/tokens/tokens")]
+    [InlineData("", "kind: NetworkPolicy")]
+    [InlineData("--set tokens=false", "PINYON__ALLOWED_HOSTS, value: \"pinyon,pinyon.default,*.svc,")]
+    [InlineData("--set networkPolicy.dotnetClients[0].podSelector.matchLabels.app=shop", "{\"app\":\"shop\"}")]
     [InlineData("--set nodes=1", "PINYON__MIN_MEMBERS, value: \"1\"")]
     [InlineData("--set nodes=5", "PINYON__MIN_MEMBERS, value: \"3\"")]
     [InlineData("--set grpc=true", "PINYON__GRPC, value: \"0.0.0.0:8001\"")]
@@ -74,6 +79,11 @@ public sealed class KubernetesTests(Engine engine)
             kubectl apply --dry-run=server --warnings-as-errors -f deploy/kubernetes/embedded.yaml
             """);
 
+        const string ReadToken = "kubectl get secret cache-tokens -o jsonpath={.data.app} | base64 -d";
+        string token = await shell.RunAsync(ReadToken);
+        await shell.RunAsync("helm upgrade cache deploy/helm/pinyon --reuse-values");
+        (await shell.RunAsync(ReadToken)).ShouldBe(token);
+
         JsonNode set = JsonNode.Parse(await shell.RunAsync("kubectl get statefulset cache -o json"))!["spec"]!;
         string service = $"kubectl get service {set["serviceName"]} -o jsonpath={{.spec.clusterIP}}";
         (await shell.RunAsync(service)).ShouldBe("None");
@@ -82,11 +92,13 @@ public sealed class KubernetesTests(Engine engine)
         foreach (string probe in probes) await shell.RunAsync(probe);
 
         // Two of three leave, so a replica alone would not save the entries.
-        string found = await shell.RunAsync("""
+        string found = await shell.RunAsync($$"""
+            auth='Authorization: Bearer {{token}}'
             for i in 0 1 2; do until curl -s 10.77.0.1$i:8000/healthz | grep -q '"members":3'; do sleep 0.2; done; done
-            curl -fs 10.77.0.10:8000 -d "{$(seq -s , -f '"%g": "kept"' 100)}"
+            test "$(curl -s -o /dev/null -w '%{http_code}' 10.77.0.10:8000/1)" = 401
+            curl -fs -H "$auth" 10.77.0.10:8000 -d "{$(seq -s , -f '"%g": "kept"' 100)}"
             for pod in cache-2 cache-1; do podman stop --time 40 $pod >/dev/null; test "$(podman wait $pod)" = 0; done
-            curl -s '10.77.0.10:8000/[1-100]' | grep -o kept | wc -l
+            curl -s -H "$auth" '10.77.0.10:8000/[1-100]' | grep -o kept | wc -l
             """);
         found.ShouldBe("100");
     }
@@ -112,9 +124,12 @@ public sealed class KubernetesTests(Engine engine)
             name=cache-{{number}} group={{pod["securityContext"]!["fsGroup"]}}
             kubectl get secret {{secret["secretName"]}} -o jsonpath={.data.secret} | base64 -d |
                 install -D -g $group -m {{mode}} /dev/stdin /run/$name/secret
+            kubectl get secret {{pod["volumes"]![1]!["secret"]!["secretName"]}} -o jsonpath={.data.tokens} | base64 -d |
+                install -D -g $group -m {{mode}} /dev/stdin /run/$name-tokens/tokens
             podman run --detach --name $name --hostname $name --read-only --cap-drop ALL --group-add $group \
                 --network pods --ip 10.77.0.1{{number}} --network-alias {{set["serviceName"]}} --dns-option timeout:1 \
                 --volume /run/$name:{{container["volumeMounts"]![0]!["mountPath"]}}:ro \
+                --volume /run/$name-tokens:{{container["volumeMounts"]![1]!["mountPath"]}}:ro \
                 {{string.Join(' ', environment)}} built
             """);
         string urls = string.Join(' ', probes);

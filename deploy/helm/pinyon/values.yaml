@@ -24,6 +24,21 @@ zone:
 # The name of a Secret that you create, which holds the cluster secret under the key "secret".
 secretName: pinyon
 
+# Whether clients need a token. The chart generates the Secret RELEASE-tokens, whose keys "app" (read and write) and
+# "admin" (everything) hold one token each, and keeps them across upgrades.
+tokens: true
+# The name of a Secret that you create instead, which holds a token file under the key "tokens". Set it if you deploy
+# the output of "helm template", as Argo CD does, because that command generates new tokens each time.
+tokensSecretName: ""
+
+# Who may connect to the nodes, as lists of NetworkPolicy peers. The members always reach each other.
+networkPolicy:
+  enabled: true
+  # The sources that may use the HTTP, Redis and gRPC ports. The default is every pod in the release's namespace.
+  clients: [{podSelector: {}}]
+  # The .NET clients, which use the peer port.
+  dotnetClients: []
+
 # Node settings. Use any key from docs/reference/configuration.md, written in kebab case.
 settings:
   memory-bytes: 256MB

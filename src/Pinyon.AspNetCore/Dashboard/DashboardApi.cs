@@ -26,6 +26,9 @@ internal sealed class DashboardApi(PinyonNode node, NodeHealthCheck health, Time
     private readonly ReportLimiter _analysisLimiter = new(time);
     private readonly long _startTimestamp = time.GetTimestamp();
 
+    /// <summary>A warning about the configuration, which the dashboard shows after the node's problems.</summary>
+    public string? Warning { get; init; }
+
     /// <summary>
     /// Handles <c>GET api/state?ring=</c>. Responds with the node's members, its counters, and the owners of the hash
     /// slots. The <c>ring</c> parameter is the checksum of the member list that the dashboard last saw. If that
@@ -38,7 +41,8 @@ internal sealed class DashboardApi(PinyonNode node, NodeHealthCheck health, Time
             state["seconds"] = time.GetElapsedTime(_startTimestamp).TotalSeconds;
             state["restApi"] = restApiUrl;
             state["status"] = health.Status;
-            state["problem"] = user.SeesNode ? health.Problem : null;
+            string? problem = Warning is null ? health.Problem : $"{health.Problem} {Warning}".TrimStart();
+            state["problem"] = user.SeesNode ? problem : null;
             return state.ToJsonString();
         });
 

@@ -11,7 +11,10 @@ namespace Pinyon.Server.Access;
 /// <param name="patterns">
 /// The other accepted names. <c>*.example.com</c> matches all subdomains, and <c>*</c> matches every name.
 /// </param>
-internal sealed class HostFilter(ImmutableArray<string> patterns)
+/// <param name="allowsSingleLabels">
+/// Whether names without a dot, such as those of Compose services, are accepted. A web site cannot register one.
+/// </param>
+internal sealed class HostFilter(ImmutableArray<string> patterns, bool allowsSingleLabels = false)
 {
     public const string PatternForm = "host names without a port, such as cache.example.com, *.example.com or *";
 
@@ -22,13 +25,13 @@ internal sealed class HostFilter(ImmutableArray<string> patterns)
     public static HostFilter AllowAll { get; } = new(["*"]);
 
     /// <summary>
-    /// Creates the filter for a listener. Without <paramref name="patterns"/>, names are restricted only on a loopback
-    /// listener without tokens, whose only protection is that other machines cannot reach it.
+    /// Creates the filter for a listener. Without <paramref name="patterns"/>, a listener with tokens accepts every
+    /// name, because a foreign page has no token.
     /// </summary>
     public static HostFilter Create(IPAddress listener, bool hasTokens, ImmutableArray<string> patterns)
     {
-        bool reliesOnLoopback = IPAddress.IsLoopback(listener) && !hasTokens;
-        return reliesOnLoopback || patterns.Length > 0 ? new HostFilter(patterns) : AllowAll;
+        if (patterns.Length > 0) return new HostFilter(patterns);
+        return hasTokens ? AllowAll : new HostFilter([], allowsSingleLabels: !IPAddress.IsLoopback(listener));
     }
 
     /// <summary>Returns true if the text has the form that <see cref="PatternForm"/> describes.</summary>
@@ -43,6 +46,7 @@ internal sealed class HostFilter(ImmutableArray<string> patterns)
     public bool Allows(ReadOnlySpan<char> header)
     {
         if (header.IsEmpty) return true;
+        if (allowsSingleLabels && !header.Contains('.')) return true;
         int colon = header.LastIndexOf(':');
         bool hasPort = colon > header.LastIndexOf(']');
         ReadOnlySpan<char> host = (hasPort ? header[..colon] : header).TrimEnd('.');

@@ -1,3 +1,4 @@
+using System.Net;
 using Pinyon.FrontEnds;
 using Pinyon.Server.Configuration.Values;
 
@@ -54,6 +55,16 @@ internal sealed class ServerOptions
 
     /// <summary>The additional endpoint that serves only GeeCache's API, or null.</summary>
     public required BindAddress? ApiPort { get; init; }
+
+    /// <summary>The first client endpoint that does not have a loopback address, or null.</summary>
+    public BindAddress? ExposedEndpoint => Array.Find(
+        [Http, ApiPort, Grpc, Resp, RespCluster], each => each is { } used && !IPAddress.IsLoopback(used.Address));
+
+    /// <summary>The warning for a server that accepts clients from a network without tokens, or null.</summary>
+    public string? OpenAccessWarning => ExposedEndpoint is not null && HttpSecurity.TokensFile is null
+        ? "Anyone who reaches this node can read, change and clear the cache, because it listens on a network "
+            + "address without --tokens."
+        : null;
 
     public required CompatibilityApiOptions CompatibilityApis { get; init; }
 

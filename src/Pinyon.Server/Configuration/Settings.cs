@@ -123,7 +123,7 @@ internal static class Settings
             + "name fail with 403.",
             "The check keeps web pages from reading the cache through DNS rebinding. List every name under which "
             + "clients or proxies reach this node.")
-            { DefaultText = "no other name on a loopback address without --tokens; otherwise every name" },
+            { DefaultText = "every name with --tokens; otherwise names without a dot, or none on a loopback address" },
         new("--allow-leave on|off", "Lets clients stop this node, as 'pinyon leave' does, without --tokens.",
             "Every client that can reach the HTTP port, also through a proxy, can then stop the node. SIGTERM stops a "
             + "node in the same way, and needs no flag."),

@@ -2,6 +2,7 @@ using System.Diagnostics.Metrics;
 using Pinyon.AspNetCore.Dashboard;
 using Pinyon.AspNetCore.Monitoring;
 using Pinyon.Server.Access;
+using Pinyon.Server.Configuration;
 using Pinyon.Server.Http;
 
 namespace Pinyon.Server.Telemetry;
@@ -19,7 +20,10 @@ internal static class MonitoringRoutes
         var time = services.GetRequiredService<TimeProvider>();
         var metrics =
             new PrometheusEndpoint(services.GetRequiredService<IMeterFactory>(), time, lifetime.ApplicationStopped);
-        var dashboard = new DashboardApi(node, health, time, restApiUrl: "../v1/");
+        var dashboard = new DashboardApi(node, health, time, restApiUrl: "../v1/")
+        {
+            Warning = services.GetRequiredService<ServerOptions>().OpenAccessWarning,
+        };
         return
         [
             new("healthz/live", NodeHealthCheck.HandleLivenessAsync)

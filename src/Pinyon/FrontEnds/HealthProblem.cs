@@ -43,6 +43,9 @@ internal sealed record HealthProblem(string Code, string Message)
     /// <summary>A connection limit of the member has refused a client within the last minute.</summary>
     public const string ConnectionLimit = "connection_limit";
 
+    /// <summary>The member is a server that accepts clients from a network without tokens.</summary>
+    public const string OpenAccess = "open_access";
+
     /// <summary>Returns what an operator should do about a kind of problem.</summary>
     public static string GetFix(string code) => code switch
     {
@@ -62,6 +65,7 @@ internal sealed record HealthProblem(string Code, string Message)
         UnreachableMembers => "Start the members that are down, or check the network between the peer ports.",
         SlowMember => "Check CPU load and limit, swapping and network. Replace a single member that stays slow.",
         ConnectionLimit => "Look for clients that leak connections, or raise the limit that the message names.",
+        OpenAccess => "Create tokens with 'pinyon-server --new-token', and give all members --tokens.",
         _ => "See the log of the affected members.",
     };
 }

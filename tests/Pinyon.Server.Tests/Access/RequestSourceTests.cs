@@ -56,7 +56,13 @@ public sealed class RequestSourceTests
     [InlineData("", "127.0.0.1.evil.example", 403)]
     [InlineData("--http [::1]:8080", "evil.example", 403)]
     [InlineData("--tokens tokens", "cache.example", 200)]
-    [InlineData("--http 0.0.0.0:8080", "cache.example", 200)]
+    [InlineData("", "node1", 403)]
+    [InlineData("--http 0.0.0.0:8080", "evil.example:8080", 403)]
+    [InlineData("--http 0.0.0.0:8080", "example.", 403)]
+    [InlineData("--http 0.0.0.0:8080", "node1:8000", 200)]
+    [InlineData("--http 0.0.0.0:8080", "localhost:9527", 200)]
+    [InlineData("--http 0.0.0.0:8080", "10.1.2.3:9527", 200)]
+    [InlineData("--http 0.0.0.0:8080 --tokens tokens", "cache.example", 200)]
     [InlineData("--allowed-hosts a.example,cache.example", "Cache.Example:443", 200)]
     [InlineData("--allowed-hosts cache.example", "evilcache.example", 403)]
     [InlineData("--allowed-hosts *.example", "cache.example", 200)]
@@ -85,7 +91,7 @@ public sealed class RequestSourceTests
 
     [Fact]
     public async Task A_loopback_API_port_validates_the_Host_header_even_if_the_main_port_is_public() =>
-        (await SendAsync("--http 0.0.0.0:1 --api-port 8080", "GET /api?key=a", "Host: evil.example"))
+        (await SendAsync("--http 0.0.0.0:1 --api-port 8080", "GET /api?key=a", "Host: node1"))
             .Status.ShouldBe(403);
 
     [Theory]

@@ -56,6 +56,12 @@ spec:
             - {name: PINYON__SEEDS, value: "{{ .Release.Name }}-members:7946"}
             - {name: PINYON__CLUSTER_NAME, value: {{ .Release.Name | quote }}}
             - {name: PINYON__PEER_SECRET_FILE, value: /etc/pinyon/cluster/secret}
+            {{- if include "pinyon.tokensSecret" . }}
+            - {name: PINYON__TOKENS, value: /etc/pinyon/tokens/tokens}
+            {{- else if not (or .Values.settings.tokens (hasKey .Values.settings "allowed-hosts")) }}
+            {{- $hosts := list .Release.Name (printf "%s.%s" .Release.Name .Release.Namespace) "*.svc" }}
+            - {name: PINYON__ALLOWED_HOSTS, value: "{{ join "," $hosts }},*.svc.cluster.local"}
+            {{- end }}
             - {name: PINYON__MIGRATION_TIMEOUT, value: {{ .Values.migrationSeconds }}s}
             - {name: PINYON__DRAIN_TIMEOUT, value: {{ .Values.drainSeconds }}s}
             {{- if not (hasKey .Values.settings "min-members") }}
@@ -99,12 +105,19 @@ spec:
             capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: cluster, mountPath: /etc/pinyon/cluster, readOnly: true}
+            {{- if include "pinyon.tokensSecret" . }}
+            - {name: tokens, mountPath: /etc/pinyon/tokens, readOnly: true}
+            {{- end }}
             {{- if .Values.filesSecretName }}
             - {name: files, mountPath: /etc/pinyon/files, readOnly: true}
             {{- end }}
       volumes:
         - name: cluster
           secret: {secretName: {{ .Values.secretName | quote }}, defaultMode: 0440}
+        {{- with include "pinyon.tokensSecret" . }}
+        - name: tokens
+          secret: {secretName: {{ quote . }}, defaultMode: 0440, items: [{key: tokens, path: tokens}]}
+        {{- end }}
         {{- with .Values.filesSecretName }}
         - name: files
           secret: {secretName: {{ quote . }}, defaultMode: 0440}
