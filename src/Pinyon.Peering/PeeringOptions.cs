@@ -37,8 +37,8 @@ internal sealed record PeeringOptions
     public long MaxInFlightBytes { get; init; } = MemoryPlan.Largest.MessageBytes;
 
     /// <summary>
-    /// The division of the process's memory limit. The peer port takes three limits from it: the buffers of all peer
-    /// connections, the size of one connection's waiting requests, and the flow-control window of a connection.
+    /// The division of the process's memory limit. The peer port takes four limits from it: the buffers of all peer
+    /// connections, the number of TLS handshakes, and one connection's waiting requests and flow-control window.
     /// </summary>
     public MemoryPlan MemoryPlan { get; init; } = MemoryPlan.Largest;
 

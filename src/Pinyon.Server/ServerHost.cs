@@ -30,7 +30,7 @@ internal static class ServerHost
 {
     /// <summary>
     /// The maximum length of an HTTP request line in bytes. It fits a key of maximum length with every byte
-    /// percent-encoded, plus 4 KB for the rest of the line.
+    /// percent-encoded, plus 4 KB for the rest of the line. <see cref="RequestHeadMeter"/> limits the total.
     /// </summary>
     private const int MaxRequestLine = (3 * CacheKey.MaxLength) + (4 << 10);
 
@@ -52,8 +52,6 @@ internal static class ServerHost
     internal static WebApplication Build(ServerOptions options, TimeProvider time)
     {
         var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
-        int extraConnections = options.HasRespPort ? RespHost.ExtraConnections : 0;
-        var connections = new ClientConnectionLimiter(options.MaxConnections + extraConnections);
         var startupFilter = new StartupLogFilter(options.LogLevel);
         string nodeName = ResolveNodeName(builder.Services, options.Node);
         ConfigureLogging(builder.Logging, options, nodeName);
@@ -61,15 +59,14 @@ internal static class ServerHost
         ConfigureServices(builder.Services, options, time);
         builder.WebHost.UseKestrelCore();
         builder.WebHost.ConfigureKestrel(kestrel => ConfigureKestrel(kestrel, options));
-        builder.Services.AddSingleton(connections)
-            .AddConnectionLimit(connections, options.Node.MemoryPlan.ClientReadBufferBytes);
+        builder.Services.AddSingleton(provider => CreateConnectionLimiter(provider, options))
+            .AddConnectionLimit(options.Node.MemoryPlan.ClientReadBufferBytes);
 
         WebApplication app = builder.Build();
         app.Lifetime.ApplicationStarted.Register(startupFilter.OnStarted);
         var reportSource = new ServerReportSource(options, app.Services.GetService<HttpsCertificateProvider>());
         var node = app.Services.GetRequiredService<PinyonNode>();
         node.Api.AddReportSource(reportSource);
-        connections.OnRejected = node.Api.Health.Refusals.OnConnectionRefused;
         RequestDelegate http = CreateRequestHandler(app.Services, options);
         app.Run(options.Grpc is null ? http : GrpcSetup.CreateHandler(app.Services, http));
         return app;
@@ -102,6 +99,18 @@ internal static class ServerHost
         await membership.LeaveAsync();
         await app.StopAsync();
         return ExitCodes.Ok;
+    }
+
+    private static ClientConnectionLimiter CreateConnectionLimiter(IServiceProvider services, ServerOptions options)
+    {
+        var node = services.GetRequiredService<PinyonNode>();
+        int extraConnections = options.HasRespPort ? RespHost.ExtraConnections : 0;
+        var extraMemory =
+            new MemoryBudget(options.Node.MemoryPlan.ExtraConnectionBytes, parent: node.Api.RequestMemory, share: 0);
+        return new ClientConnectionLimiter(options.MaxConnections + extraConnections, extraMemory)
+        {
+            OnRejected = node.Api.Health.Refusals.OnConnectionRefused,
+        };
     }
 
     private static RequestDelegate CreateRequestHandler(IServiceProvider services, ServerOptions options)

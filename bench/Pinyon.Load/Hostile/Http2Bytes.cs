@@ -10,6 +10,7 @@ internal static class Http2Bytes
     private const byte Headers = 1;
     private const byte Reset = 3;
     private const byte Settings = 4;
+    private const byte Continuation = 9;
     private const byte EndHeaders = 4;
 
     private static readonly byte[] CancelCode = [0, 0, 0, 8];
@@ -26,6 +27,18 @@ internal static class Http2Bytes
 
     /// <summary>Returns the HEADERS frame that starts a call of the peer port's gRPC service.</summary>
     public static byte[] Call(int stream) => Frame(Headers, EndHeaders, stream, CallHeaders);
+
+    /// <summary>Returns frames with 60 KB of headers, but not the end of the header block.</summary>
+    public static byte[] UnfinishedHeaders(int stream)
+    {
+        byte[] header = [0, 1, (byte)'x', 0x7F, 0xB1, 0xE9, 0x01, .. Enumerable.Repeat((byte)'a', 30_000)];
+        IEnumerable<byte[]> parts = header.Concat(header).Chunk(16_000);
+        return
+        [
+            .. Frame(Headers, 0, stream, CallHeaders),
+            .. parts.SelectMany(part => Frame(Continuation, 0, stream, part)),
+        ];
+    }
 
     public static byte[] Cancel(int stream) => Frame(Reset, 0, stream, CancelCode);
 

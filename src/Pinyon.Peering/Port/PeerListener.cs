@@ -51,10 +51,10 @@ internal sealed class PeerListener : IAsyncDisposable
     /// </summary>
     private static readonly TimeSpan HandshakeTimeout = TimeSpan.FromSeconds(5);
 
-    // The maximum number of established peer connections and, separately, of connections that are still in their
-    // handshake. Above the limit, the oldest connection is closed. Members finish their handshake in milliseconds, so
-    // the oldest unfinished handshake is unlikely to be a member's.
-    private readonly int _maxConnections;
+    // The maximum number of connections that are still in their handshake. Above the limit, the oldest one is closed,
+    // and those from a member's address are closed last. Members finish their handshake in milliseconds, so the oldest
+    // unfinished handshake is unlikely to be a member's.
+    private readonly int _maxPending;
     private readonly Func<EndPoint?, bool> _isMember;
     private readonly PeerPortContext _context;
     private readonly PeeringOptions _options;
@@ -79,10 +79,12 @@ internal sealed class PeerListener : IAsyncDisposable
     {
         _context = context;
         _options = options;
-        _maxConnections = options.MaxConnections;
+        _maxPending = options.Identity is null
+            ? options.MaxConnections
+            : Math.Min(options.MaxConnections, options.MemoryPlan.PeerTlsHandshakes);
         _isMember = isMember;
         _peerConnections = new PeerPortLimiter<InboundConnectionDriver>(
-            _maxConnections,
+            options.MaxConnections,
             connection => connection.HasClientRole || isMember(connection.RemoteEndPoint),
             static connection => connection.IsAddressedByName);
         _listenSocket = listenSocket ?? Listen(endpoint);
@@ -186,14 +188,20 @@ internal sealed class PeerListener : IAsyncDisposable
         }
 
         if (ready.Contains(_listenSocket)) Accept();
-        while (_pending.Count > 0 && ShouldEvict(_pending.GetAt(0).Value)) Close(_pending.GetAt(0).Value);
+        while (_pending.Count > 0 && HasTimedOut(_pending.GetAt(0).Value)) Close(_pending.GetAt(0).Value);
+        while (_pending.Count > _maxPending)
+        {
+            Close(_pending.Values.FirstOrDefault(each => !_isMember(each.RemoteEndPoint)) ?? _pending.GetAt(0).Value);
+        }
     }
 
-    private bool ShouldEvict(PendingConnection oldest) =>
-        _pending.Count > _maxConnections || _context.Time.GetElapsedTime(oldest.AcceptedAt) > HandshakeTimeout;
+    private bool HasTimedOut(PendingConnection pending) =>
+        _context.Time.GetElapsedTime(pending.AcceptedAt) > HandshakeTimeout;
 
     private void Accept()
     {
+        // A batch must not evict the handshakes that the previous batches have just started.
+        int maxCount = Math.Min(MaxAcceptBatch, _maxPending / 4);
         int count = 0;
         do
         {
@@ -207,7 +215,7 @@ internal sealed class PeerListener : IAsyncDisposable
                 socket.Dispose(); // Drop the connection, because the client has already disconnected.
             }
         }
-        while (++count < MaxAcceptBatch && _listenSocket.Poll(TimeSpan.Zero, SelectMode.SelectRead));
+        while (++count < maxCount && _listenSocket.Poll(TimeSpan.Zero, SelectMode.SelectRead));
     }
 
     private void ContinueHandshake(PendingConnection pending)

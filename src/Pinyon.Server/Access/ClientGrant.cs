@@ -42,6 +42,9 @@ internal sealed class ClientGrant
     /// <summary>The token's name in the token file, or null if the client has no valid token.</summary>
     public string? TokenName { get; init; }
 
+    /// <summary>Whether the client has a valid token, or needs none.</summary>
+    public bool IsAuthenticated => this != MissingToken && this != UnknownToken;
+
     /// <summary>Returns the name under which an analysis lists the sender of a request.</summary>
     public string? GetClientName(HttpContext request) => TokenName ?? request.Connection.RemoteIpAddress?.ToString();
 

@@ -1,6 +1,7 @@
 using System.Text.RegularExpressions;
 using Pinyon.AspNetCore.Configuration;
 using Pinyon.Server.Configuration.Values;
+using Pinyon.FrontEnds;
 using Pinyon.Server.Loaders;
 using Pinyon.Server.Loaders.Sql;
 using Pinyon.Store;
@@ -27,6 +28,9 @@ internal sealed partial class ConfiguredGroup
     /// and PostgreSQL allows only 100 connections by default.
     /// </summary>
     public const int DefaultSqlLoads = 16;
+
+    /// <summary>The memory of an SQL load as a multiple of its value: the driver's row, UTF-16 and UTF-8.</summary>
+    private const int SqlValueCopies = 4;
 
     private string _query = "";
     private string _connection = "";
@@ -84,10 +88,16 @@ internal sealed partial class ConfiguredGroup
         _ => 1,
     };
 
-    /// <summary>Lowers <see cref="MaxValueBytes"/> to <paramref name="bytes"/>, unless the user has set it.</summary>
-    public void LimitDefaultValueSize(long bytes)
+    /// <summary>Lowers the default of <see cref="MaxValueBytes"/> to what the memory plan allows.</summary>
+    public void LimitDefaultValueSize(MemoryPlan plan)
     {
-        if (Reader.Find("MaxValueSize") is null) MaxValueBytes = Math.Min(MaxValueBytes, bytes);
+        if (Reader.Find("MaxValueSize") is not null) return;
+        MaxValueBytes = Math.Min(MaxValueBytes, plan.MaxBodyBytes);
+        if (Database is null) return;
+
+        // A database driver reads a value before its size is known, so all concurrent loads must fit at the limit.
+        long copies = (long)SqlValueCopies * Math.Max(Options.MaxConcurrentLoads, 1);
+        MaxValueBytes = Math.Min(MaxValueBytes, plan.WorkingBytes / copies);
     }
 
     /// <summary>Returns the options for an SQL loader, or null if the origin is not a database.</summary>

@@ -168,9 +168,9 @@ internal sealed class ServerOptionsReader
     private void ApplyMemoryPlan()
     {
         var plan = MemoryPlan.ForServer(_input.MemoryLimitBytes, _node.MemoryBytes);
-        _node.MemoryPlan = plan;
+        _node.MemoryPlan = plan with { HasClientTls = _settings.IsGiven("--http-cert") };
         if (!_settings.IsGiven("--max-in-flight")) _node.MaxInFlightBytes = plan.MessageBytes;
-        foreach (ConfiguredGroup group in _groups) group.LimitDefaultValueSize(plan.MaxBodyBytes);
+        foreach (ConfiguredGroup group in _groups) group.LimitDefaultValueSize(plan);
     }
 
     /// <summary>Tells the node how many requests the client ports admit, which limits the waiters for leases.</summary>

@@ -56,7 +56,8 @@ internal sealed class GrpcEndpoint(int maxCalls, TimeProvider time)
         if (!await ExpectHttp2Async(context)) return;
 
         using Http2CallLimiter.ConnectionQuota quota = _unfinishedCalls.AddConnection();
-        using var connection = new GrpcConnection(context, quota);
+        using CancellationTokenRegistration closed = context.ConnectionClosed.Register(quota.Abort);
+        using var connection = new GrpcConnection(context, quota, time);
         context.Features.Set(connection);
         await next(context);
     }

@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using System.Globalization;
 using Grpc.Core;
+using Microsoft.AspNetCore.Http.Features;
 using Microsoft.Extensions.Primitives;
 using Pinyon.Server.Access;
 using Pinyon.Server.Api;
@@ -51,8 +52,12 @@ internal sealed class GrpcFrontEnd(
         var call = new GrpcCall(context, connection, time);
         try
         {
+            int metadataBytes = GetMetadataBytes(context.Request);
+            connection.Permit?.Charge(sizeof(char) * Math.Max(metadataBytes - MaxMetadataBytes, 0));
             if (!call.TryAdmit(_calls)) throw new ApiException(ApiError.Busy);
-            await (IsGrpc(context.Request) ? ServeAsync(context, call) : RefuseOtherProtocolAsync(context.Response));
+            if (metadataBytes > MaxMetadataBytes) throw TooMuchMetadata();
+            if (IsGrpc(context.Request)) await ServeAsync(context, call, connection);
+            else await RefuseOtherProtocolAsync(context.Response);
         }
         catch (Exception exception)
         {
@@ -74,15 +79,15 @@ internal sealed class GrpcFrontEnd(
         }
     }
 
-    private async Task ServeAsync(HttpContext context, GrpcCall call)
+    private async Task ServeAsync(HttpContext context, GrpcCall call, GrpcConnection connection)
     {
         // 1. Refuse what can be refused without reading the request. Its group is checked after parsing.
         GrpcMethod method = FindMethod(context.Request);
         call.IsRepeatable = !method.Descriptor.IsClientStreaming;
-        ValidateMetadata(context.Request.Headers);
         if (method.Permissions is { } required)
         {
             call.Grant = tokens.Authenticate(context, "gRPC");
+            if (call.Grant.IsAuthenticated) connection.Permit?.MarkAuthenticated();
             call.RequiredPermissions = required;
             GrpcErrorMapper.ThrowIfDenied(call.Grant.CheckAnyGroup(required));
         }
@@ -116,17 +121,20 @@ internal sealed class GrpcFrontEnd(
         GrpcMethods.ByPath.GetValueOrDefault(request.Path.Value ?? "") ?? throw new RpcException(
             new Status(StatusCode.Unimplemented, "The node has no such method. Its service is pinyon.v1.Cache."));
 
-    private static void ValidateMetadata(IHeaderDictionary headers)
+    private static int GetMetadataBytes(HttpRequest request)
     {
-        int length = 0;
-        foreach ((string name, StringValues values) in headers)
+        string target = request.HttpContext.Features.GetRequiredFeature<IHttpRequestFeature>().RawTarget;
+        int length = request.Method.Length + target.Length;
+        foreach ((string name, StringValues values) in request.Headers)
         {
             foreach (string? value in values) length += name.Length + (value?.Length ?? 0);
         }
 
-        if (length <= MaxMetadataBytes) return;
-        throw new ApiException(ApiError.TooLarge, $"The metadata of a call has at most {MaxMetadataBytes} bytes.");
+        return length;
     }
+
+    private static ApiException TooMuchMetadata() =>
+        new(ApiError.TooLarge, $"The metadata of a call has at most {MaxMetadataBytes} bytes.");
 
     private static Task RefuseOtherProtocolAsync(HttpResponse response)
     {

@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.IO.Pipelines;
 using System.Runtime.CompilerServices;
+using Pinyon.Server.Http.Limits;
 
 namespace Pinyon.Server.Http;
 
@@ -13,7 +14,9 @@ namespace Pinyon.Server.Http;
 /// A pipe normally reports its completion together with its last bytes. Kestrel then rejects a request body with a
 /// Content-Length as truncated, even if the whole body has arrived.
 /// </remarks>
-internal sealed class DeferredCompletionPipeReader(PipeReader input) : PipeReader
+/// <param name="input">The connection's input.</param>
+/// <param name="meter">Receives the length of each read, or null.</param>
+internal sealed class DeferredCompletionPipeReader(PipeReader input, RequestHeadMeter? meter = null) : PipeReader
 {
     private ReadOnlySequence<byte> _currentBuffer;
 
@@ -49,6 +52,7 @@ internal sealed class DeferredCompletionPipeReader(PipeReader input) : PipeReade
             _examinedBytes = -1;
         }
 
+        meter?.OnRead(_currentBuffer.Slice(_currentBuffer.Start, consumed).Length, Math.Max(_examinedBytes, 0));
         _currentBuffer = default;
         input.AdvanceTo(consumed, examined);
     }

@@ -3,6 +3,7 @@ using System.Net.Sockets;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Connections.Features;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
+using Pinyon.Server.Http.Limits;
 
 namespace Pinyon.Server.Http;
 
@@ -42,8 +43,9 @@ internal static class HalfCloseMiddleware
             state: null);
         connection.ConnectionClosed = disconnected.Token;
         connection.Features.Set(new ClientInput(transportClosed));
-        connection.Transport =
-            new DuplexPipe(new DeferredCompletionPipeReader(connection.Transport.Input), connection.Transport.Output);
+        var input =
+            new DeferredCompletionPipeReader(connection.Transport.Input, connection.Features.Get<RequestHeadMeter>());
+        connection.Transport = new DuplexPipe(input, connection.Transport.Output);
         await next(connection);
     }
 

@@ -45,12 +45,15 @@ internal sealed partial class HttpFrontEnd(
         var permit = context.Features.Get<ClientConnectionLimiter.Permit>();
         if (context.Features.Get<IHttpRequestBodyDetectionFeature>()?.CanHaveBody is not true) permit?.MarkActive();
         permit?.BodyBytes = 0;
+        var heads = context.Features.Get<RequestHeadMeter>();
+        heads?.OnRequestStarted();
         long sentBefore = permit?.BytesSent ?? 0;
         string target = context.Features.GetRequiredFeature<IHttpRequestFeature>().RawTarget;
         string? client = null;
         try
         {
             ClientGrant grant = access.Authenticate(context, "HTTP");
+            if (grant.IsAuthenticated) permit?.MarkAuthenticated();
             using CancellationTokenRegistration withdrawal = grant.AbortIfWithdrawn(context);
             await RouteAsync(context, target, grant, ref client);
         }
@@ -61,6 +64,7 @@ internal sealed partial class HttpFrontEnd(
         finally
         {
             permit?.MarkIdle();
+            heads?.OnRequestEnded(context.Request.ContentLength);
             if (client is not null && permit is not null)
             {
                 var usage = new ClientUsage(1, target.Length + permit.BodyBytes, permit.BytesSent - sentBefore);
@@ -133,6 +137,7 @@ internal sealed partial class HttpFrontEnd(
         switch (exception)
         {
             case ConnectionResetException or ConnectionAbortedException:
+            case OperationCanceledException { InnerException: ConnectionAbortedException }:
             case OperationCanceledException or IOException or ObjectDisposedException
                 when context.RequestAborted.IsCancellationRequested:
                 return null;

@@ -44,18 +44,27 @@ internal static class LoadBufferAllocator
         return buffer;
     }
 
+    /// <summary>Waits until the heap has space, for a loader whose driver allocates the value itself.</summary>
+    public static async ValueTask WaitForSpaceAsync(CancellationToken cancellationToken)
+    {
+        while (!TryMakeSpaceFor(0)) await Task.Delay(RetryDelay, TimeProvider.System, cancellationToken);
+    }
+
     private static byte[]? TryAllocate(int length)
     {
         if (length <= MaxSmallBytes) return new byte[length];
+        lock (AllocationLock) return TryMakeSpaceFor(length) ? GC.AllocateUninitializedArray<byte>(length) : null;
+    }
+
+    private static bool TryMakeSpaceFor(int length)
+    {
         lock (AllocationLock)
         {
-            if (!HasSpaceFor(length) && TimeProvider.System.GetElapsedTime(_collectedAt) >= RetryDelay)
-            {
-                GC.Collect();
-                _collectedAt = TimeProvider.System.GetTimestamp();
-            }
-
-            return HasSpaceFor(length) ? GC.AllocateUninitializedArray<byte>(length) : null;
+            if (HasSpaceFor(length)) return true;
+            if (TimeProvider.System.GetElapsedTime(_collectedAt) < RetryDelay) return false;
+            GC.Collect();
+            _collectedAt = TimeProvider.System.GetTimestamp();
+            return HasSpaceFor(length);
         }
     }
 

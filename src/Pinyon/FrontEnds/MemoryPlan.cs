@@ -67,6 +67,12 @@ internal sealed record MemoryPlan
     /// <summary>The memory of a client connection that is sending a request: its objects and its read buffer.</summary>
     private const long BytesPerConnection = 32 * Kilobyte;
 
+    /// <summary>The additional memory of a client connection with TLS, which the TLS library allocates.</summary>
+    private const long TlsBytesPerConnection = 96 * Kilobyte;
+
+    /// <summary>The memory that the TLS library allocates for a client that announces the largest hello.</summary>
+    private const long BytesPerTlsHandshake = 256 * Kilobyte;
+
     /// <summary>The memory of a gRPC call whose client has stalled: its unread request or unsent response.</summary>
     private const long BytesPerGrpcCall = 64 * Kilobyte;
 
@@ -97,9 +103,12 @@ internal sealed record MemoryPlan
     /// <summary>Whether the node accepts <see cref="GrpcCalls"/> from clients.</summary>
     public bool HasGrpcPort { get; init; }
 
+    /// <summary>Whether the client ports use TLS.</summary>
+    public bool HasClientTls { get; init; }
+
     /// <summary>The working memory that the limits on connections, calls and keys can use together.</summary>
     public long FixedBytes =>
-        (ClientConnections * BytesPerConnection)
+        (ClientConnections * (BytesPerConnection + NativeBytesPerConnection))
         + (HasGrpcPort ? GrpcCalls * BytesPerGrpcCall : 0)
         + PeerBufferBytes
         + (4 * QueueBytes)
@@ -109,7 +118,7 @@ internal sealed record MemoryPlan
     public long RequestBytes => Math.Max(WorkingBytes - FixedBytes, MinWorkingBytes / 2);
 
     /// <summary>The limit of a server's managed heap in a container.</summary>
-    public long HeapBytes => Math.Max(WorkingBytes, MinHeapBytes);
+    public long HeapBytes => Math.Max(WorkingBytes - (ClientConnections * NativeBytesPerConnection), MinHeapBytes);
 
     /// <summary>Whether the entries leave less than <see cref="MinWorkingBytes"/> of the memory limit.</summary>
     public bool IsOvercommitted => EntryBytes > LimitBytes - GetRuntimeBytes(LimitBytes) - (MinWorkingBytes / 2);
@@ -118,10 +127,17 @@ internal sealed record MemoryPlan
     public long L1Bytes => Math.Clamp(GetUsableBytes(LimitBytes) / 16, Megabyte, 64 * Megabyte);
 
     /// <summary>The number of client connections.</summary>
-    public int ClientConnections => (int)Math.Min(WorkingBytes / 4 / BytesPerConnection, 10_000);
+    public int ClientConnections =>
+        (int)Math.Min(WorkingBytes / 4 / (BytesPerConnection + NativeBytesPerConnection), 10_000);
+
+    /// <summary>
+    /// The memory that all HTTP and gRPC connections may use beyond their fixed shares, such as for long URLs.
+    /// </summary>
+    public long ExtraConnectionBytes => WorkingBytes / 8;
 
     /// <summary>The bytes that one client connection receives before its request has read them.</summary>
-    public int ClientReadBufferBytes => (int)Math.Min(WorkingBytes / 8 / ClientConnections, Megabyte);
+    public int ClientReadBufferBytes =>
+        (int)Math.Min(((WorkingBytes / 4 / ClientConnections) - NativeBytesPerConnection) / 2, Megabyte);
 
     /// <summary>The number of concurrent gRPC calls. Even the smallest server has room for two busy clients.</summary>
     public int GrpcCalls => (int)Math.Clamp(WorkingBytes / 8 / BytesPerGrpcCall, 200, 10_000);
@@ -158,6 +174,9 @@ internal sealed record MemoryPlan
     /// <summary>The memory for partial frames and unread replies on all incoming peer connections.</summary>
     public long PeerBufferBytes => Math.Clamp(WorkingBytes / 16, 8 * Megabyte, MaxPeerBufferBytes);
 
+    /// <summary>The number of unfinished TLS handshakes on the peer port.</summary>
+    public int PeerTlsHandshakes => (int)(PeerBufferBytes / BytesPerTlsHandshake);
+
     /// <summary>The total size of one member's requests of one kind that are waiting at this node.</summary>
     public long WaitingRequestBytes => Math.Clamp(WorkingBytes / 8, 8 * Megabyte, 256 * Megabyte);
 
@@ -184,6 +203,8 @@ internal sealed record MemoryPlan
     /// connections or calls, so that they cannot lock out the lease holder whose write they wait for.
     /// </summary>
     public int LeaseWaiters => Math.Min(Math.Min(ClientConnections, AdmittedRequests) / 2, MaxLeaseWaiters);
+
+    private long NativeBytesPerConnection => HasClientTls ? TlsBytesPerConnection : 0;
 
     /// <summary>Returns the memory limit of this process's container, or else the memory of the machine.</summary>
     public static long ReadProcessLimit()

@@ -93,6 +93,18 @@ public sealed class MemoryDefaultsTests
     }
 
     [Fact]
+    public void The_concurrent_loads_of_an_SQL_group_fit_the_working_memory_at_the_default_value_size()
+    {
+        using var machine = new TestMachine { MemoryLimit = 128 * Megabyte };
+
+        ServerOptions options = machine.OptionsOf("--groups", "users=sqlite:users.db;query=SELECT @key");
+
+        ConfiguredGroup group = options.Groups.ShouldHaveSingleItem();
+        long bytes = 4 * group.MaxValueBytes * group.Options.MaxConcurrentLoads;
+        bytes.ShouldBe(options.Node.MemoryPlan.WorkingBytes);
+    }
+
+    [Fact]
     public void A_larger_cache_memory_budget_lowers_the_default_body_size_limit()
     {
         using var machine = new TestMachine { MemoryLimit = 512 * Megabyte };

@@ -9,7 +9,7 @@ internal sealed class GrpcConnection : IDisposable
     private readonly Lock _lock = new();
     private readonly Dictionary<int, (GrpcCall Call, TaskCompletionSource Ended)> _openStreams = [];
     private readonly ConnectionContext _context;
-    private readonly ClientConnectionLimiter.Permit? _permit;
+    private readonly Http2MemoryMeter _meter;
     private readonly Http2OutputMonitor _output;
     private int _executingCalls;
     private bool _isClosed;
@@ -17,15 +17,19 @@ internal sealed class GrpcConnection : IDisposable
     /// <summary>Wraps the transport of a connection with the defenses against floods of calls.</summary>
     /// <param name="context">The connection, before Kestrel has read from it.</param>
     /// <param name="quota">Delays new calls while too many calls, including refused ones, are unfinished.</param>
-    public GrpcConnection(ConnectionContext context, Http2CallLimiter.ConnectionQuota quota)
+    /// <param name="time">The clock for lingering streams.</param>
+    public GrpcConnection(ConnectionContext context, Http2CallLimiter.ConnectionQuota quota, TimeProvider time)
     {
         _context = context;
-        _permit = context.Features.Get<ClientConnectionLimiter.Permit>();
+        Permit = context.Features.Get<ClientConnectionLimiter.Permit>();
+        _meter = new Http2MemoryMeter(Permit, time);
         _output = new Http2OutputMonitor(context.Transport, EndStream, OnDataSent);
         Quota = quota;
         ResetGuard = new RapidResetGuard(context);
-        context.Transport = new ThrottledHttp2Transport(_output, quota, ResetGuard);
+        context.Transport = new ThrottledHttp2Transport(_output, quota, ResetGuard, _meter);
     }
+
+    public ClientConnectionLimiter.Permit? Permit { get; }
 
     public Http2CallLimiter.ConnectionQuota Quota { get; }
 
@@ -52,6 +56,7 @@ internal sealed class GrpcConnection : IDisposable
     {
         TaskCompletionSource? ended;
         lock (_lock) ended = _openStreams.Remove(streamId, out var stream) ? stream.Ended : null;
+        if (!_isClosed) _meter.OnResponseEnded(streamId, isCall: ended is not null);
         ended?.SetResult();
     }
 
@@ -64,8 +69,8 @@ internal sealed class GrpcConnection : IDisposable
         lock (_lock)
         {
             _executingCalls += count;
-            _permit?.MarkActive();
-            if (_executingCalls == 0) _permit?.MarkIdle();
+            Permit?.MarkActive();
+            if (_executingCalls == 0) Permit?.MarkIdle();
         }
     }
 

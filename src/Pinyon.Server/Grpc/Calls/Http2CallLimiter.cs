@@ -1,3 +1,5 @@
+using Microsoft.AspNetCore.Connections;
+
 namespace Pinyon.Server.Grpc.Calls;
 
 /// <summary>
@@ -33,6 +35,7 @@ internal sealed class Http2CallLimiter(int maxCalls)
     {
         private int _activeCalls;
         private TaskCompletionSource? _released;
+        private volatile bool _isAborted;
 
         /// <summary>
         /// Whether this connection may start another gRPC call. It may if all connections together are below the call
@@ -42,14 +45,23 @@ internal sealed class Http2CallLimiter(int maxCalls)
             || Volatile.Read(ref _activeCalls) < Math.Max(1, limiter._maxCalls / limiter._connections);
 
         /// <summary>Waits until this connection may start another call. Only one caller may wait at a time.</summary>
+        /// <exception cref="ConnectionAbortedException"><see cref="Abort"/> was called.</exception>
         public async ValueTask WaitAsync()
         {
             while (!HasPermit)
             {
                 var released = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
                 Interlocked.Exchange(ref _released, released);
+                if (_isAborted) throw new ConnectionAbortedException();
                 if (!HasPermit) await released.Task;
             }
+        }
+
+        /// <summary>Fails the waits of a closed connection, so that Kestrel frees its streams at once.</summary>
+        public void Abort()
+        {
+            _isAborted = true;
+            Interlocked.Exchange(ref _released, null)?.TrySetResult();
         }
 
         /// <summary>Records that a call has started on this connection.</summary>

@@ -8,7 +8,8 @@ namespace Pinyon.Server.Grpc.Calls;
 /// Kestrel has no hook for individual frames. See docs/internals/decisions/15-kestrel-limits.md.
 /// </summary>
 /// <param name="resetGuard">Notified of each HEADERS, DATA and RST_STREAM frame.</param>
-internal sealed class Http2FrameScanner(RapidResetGuard resetGuard)
+/// <param name="meter">Notified of the start and the end of each request, or null.</param>
+internal sealed class Http2FrameScanner(RapidResetGuard resetGuard, Http2MemoryMeter? meter)
 {
     // The client sends a 24-byte preface, followed by frames in this format:
     //   length u24 | type u8 | flags u8 | stream ID u32 | payload …
@@ -18,6 +19,8 @@ internal sealed class Http2FrameScanner(RapidResetGuard resetGuard)
     private const byte DataFrame = 0;
     private const byte HeadersFrame = 1;
     private const byte ResetFrame = 3;
+    private const byte EndStreamFlag = 1;
+    private const byte EndHeadersFlag = 4;
 
     private readonly byte[] _header = new byte[HeaderLength];
     private int _headerBytes; // The number of bytes of the current frame header that have been received.
@@ -49,17 +52,23 @@ internal sealed class Http2FrameScanner(RapidResetGuard resetGuard)
             _headerBytes = 0;
             _bytesToSkip = BinaryPrimitives.ReadInt32BigEndian(_header) >>> 8;
             int streamId = BinaryPrimitives.ReadInt32BigEndian(_header.AsSpan(5)) & int.MaxValue;
+            bool endsRequest = (_header[4] & EndStreamFlag) != 0;
             switch (_header[3])
             {
                 case DataFrame:
                     resetGuard.OnData(streamId);
+                    if (endsRequest) meter?.OnRequestEnded(streamId);
                     break;
                 case HeadersFrame:
                     resetGuard.OnHeaders(streamId);
+                    if ((_header[4] & EndHeadersFlag) == 0) meter?.OnSplitHeaders();
+                    if (endsRequest) meter?.OnRequestEnded(streamId);
+                    else meter?.OnRequestStarted(streamId);
                     PendingCallOffsets.Enqueue(Position - bytes.Length);
                     break;
                 case ResetFrame:
                     resetGuard.OnReset(streamId);
+                    meter?.OnRequestEnded(streamId);
                     break;
             }
         }

@@ -16,12 +16,16 @@ namespace Pinyon.Server.Grpc.Calls;
 /// <param name="transport">The underlying connection.</param>
 /// <param name="callQuota">The connection's quota of concurrent calls.</param>
 /// <param name="resetGuard">The guard that closes the connection if the client resets too many calls.</param>
+/// <param name="meter">Charges the connection for the memory of its streams, or null.</param>
 internal sealed class ThrottledHttp2Transport(
-    IDuplexPipe transport, Http2CallLimiter.ConnectionQuota callQuota, RapidResetGuard resetGuard)
+    IDuplexPipe transport,
+    Http2CallLimiter.ConnectionQuota callQuota,
+    RapidResetGuard resetGuard,
+    Http2MemoryMeter? meter = null)
     : PipeReader, IDuplexPipe
 {
     private readonly PipeReader _input = transport.Input;
-    private readonly Http2FrameScanner _scanner = new(resetGuard);
+    private readonly Http2FrameScanner _scanner = new(resetGuard, meter);
     private ReadOnlySequence<byte> _exposed;
     private long _consumed; // The number of bytes that Kestrel has consumed.
     private bool _hasWithheldCalls;

@@ -10,6 +10,9 @@ namespace Pinyon.Server.Grpc.Peers;
 /// <summary>Implements <c>--peer-transport grpc</c>: each peer connection is one bidirectional gRPC call.</summary>
 internal sealed class GrpcTunnel : IPeerTunnel, IAsyncDisposable
 {
+    /// <summary>The maximum size of the headers of a call. A member sends about 300 bytes.</summary>
+    private const int MaxHeaderBytes = 4 << 10;
+
     private readonly TunnelService _service = new();
     private readonly TunnelListener _listener;
     private readonly KestrelServer _kestrel;
@@ -27,6 +30,8 @@ internal sealed class GrpcTunnel : IPeerTunnel, IAsyncDisposable
             ApplicationServices = _service.Services,
         };
         options.Limits.MinResponseDataRate = null; // The peer connection has its own write timeout.
+        options.Limits.MaxRequestHeadersTotalSize = MaxHeaderBytes;
+        options.Limits.Http2.MaxRequestHeaderFieldSize = MaxHeaderBytes;
         options.Limits.Http2.InitialConnectionWindowSize = windowBytes;
         options.Limits.Http2.InitialStreamWindowSize = windowBytes;
         options.Listen(_listener.EndPoint, listen => listen.Protocols = HttpProtocols.Http2);

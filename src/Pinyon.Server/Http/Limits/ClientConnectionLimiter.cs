@@ -1,34 +1,57 @@
 namespace Pinyon.Server.Http.Limits;
 
 /// <summary>
-/// Limits the number of client connections. At the limit, a new connection evicts the connection that has been idle the
-/// longest.
+/// Limits the number of client connections, and their memory. At a limit, it evicts the connection that has been idle
+/// the longest.
 /// Kestrel's own limit would reject the new connection instead. See docs/internals/decisions/15-kestrel-limits.md.
 /// </summary>
-internal sealed class ClientConnectionLimiter(int maxConnections)
+/// <param name="maxConnections">The maximum number of connections.</param>
+/// <param name="extraMemory">The budget for <see cref="Permit.Charge"/>, or null to ignore charges.</param>
+internal sealed class ClientConnectionLimiter(int maxConnections, MemoryBudget? extraMemory = null)
 {
     // A connection is either active (the server is processing its request) or idle (the server is waiting for the
     // client to send a complete request or to read the response). Idle connections are queued, with the longest idle
     // first. At the limit, a new connection evicts the head of the queue. Ten thousand silent clients therefore only
     // evict each other, while a client that sends its request promptly is served. If no connection is idle, the new
     // connection is rejected.
+    //
+    // The memory plan has a fixed share for each connection. Whatever makes a connection hold more, such as a long URL,
+    // is charged to one shared budget. When that budget is exceeded, idle connections with a charge are evicted.
+    //
+    // A connection is anonymous until it has sent a request with a valid token, or any request if the node has no
+    // tokens. Anonymous connections that take more than half of a limit evict only each other.
+    //
+    // An evicted connection frees its memory only when the thread pool has closed it. Listeners wait for that, because
+    // they could otherwise accept connections faster than the evicted ones close.
+
+    /// <summary>The number of evicted connections that may still be open when a listener accepts another one.</summary>
+    private const int MaxClosing = 8;
 
     private readonly Lock _lock = new();
-    private readonly LinkedList<Permit> _idle = [];
+    private readonly LinkedList<Permit> _idleAnonymous = [];
+    private readonly LinkedList<Permit> _idleAuthenticated = [];
+    private readonly MemoryBudget? _extraMemory = extraMemory;
+    private TaskCompletionSource? _closed;
     private int _count;
+    private int _closing;
+    private long _anonymousBytes;
+    private long _lastIdleNumber;
     private long _evicted;
     private long _rejected;
 
     /// <summary>The number of open client connections.</summary>
     public int Count => Volatile.Read(ref _count);
 
-    /// <summary>The total number of idle connections that were closed to admit a new connection.</summary>
+    /// <summary>The total number of connections that were closed to admit a new connection or to free memory.</summary>
     public long Evicted => Interlocked.Read(ref _evicted);
 
     /// <summary>
     /// The number of new connections that were rejected because the limit was reached and no connection was idle.
     /// </summary>
     public long Rejected => Interlocked.Read(ref _rejected);
+
+    /// <summary>A task that is incomplete while many evicted connections have not closed yet.</summary>
+    public Task EvictedClosed => Volatile.Read(ref _closed)?.Task ?? Task.CompletedTask;
 
     /// <summary>Called for each rejected connection. It must not block.</summary>
     public Action? OnRejected { get; set; }
@@ -54,7 +77,7 @@ internal sealed class ClientConnectionLimiter(int maxConnections)
         {
             if (_count == maxConnections)
             {
-                victim = _idle.First?.Value;
+                victim = FindLongestIdleLocked();
                 if (victim is null)
                 {
                     _rejected++;
@@ -62,21 +85,85 @@ internal sealed class ClientConnectionLimiter(int maxConnections)
                     return null;
                 }
 
-                _evicted++;
-                ReleaseLocked(victim);
+                EvictLocked(victim);
             }
 
             _count++;
             permit.IsHeld = true;
-            if (isIdle) _idle.AddLast(permit.Node);
+            if (isIdle) QueueLocked(permit);
         }
 
         victim?.Close();
         return permit;
     }
 
+    private Permit? FindLongestIdleLocked()
+    {
+        Permit? anonymous = _idleAnonymous.First?.Value;
+        Permit? authenticated = _idleAuthenticated.First?.Value;
+        if (authenticated is null || _idleAnonymous.Count > maxConnections / 2) return anonymous;
+        return anonymous?.IdleNumber < authenticated.IdleNumber ? anonymous : authenticated;
+    }
+
+    private void Charge(Permit permit, long bytes)
+    {
+        if (_extraMemory is null) return;
+        List<Permit> victims = [];
+        lock (_lock)
+        {
+            if (!permit.IsHeld) return;
+            AddBytesLocked(permit, bytes);
+            while (permit.IsHeld && _extraMemory.UsedBytes > _extraMemory.MaxBytes)
+            {
+                Permit victim = FindChargedLocked(_extraMemory.MaxBytes) ?? permit;
+                EvictLocked(victim);
+                victims.Add(victim);
+            }
+        }
+
+        foreach (Permit victim in victims) victim.Close();
+    }
+
+    private Permit? FindChargedLocked(long maxBytes)
+    {
+        IEnumerable<Permit> candidates =
+            _anonymousBytes > maxBytes / 2 ? _idleAnonymous : _idleAuthenticated.Concat(_idleAnonymous);
+        return candidates.FirstOrDefault(static permit => permit.ChargedBytes > 0);
+    }
+
+    private void AddBytesLocked(Permit permit, long bytes)
+    {
+        permit.ChargedBytes += bytes;
+        if (!permit.IsAuthenticated) _anonymousBytes += bytes;
+        if (bytes > 0) _extraMemory!.Reserve(bytes);
+        if (bytes < 0) _extraMemory!.Release(-bytes);
+    }
+
+    private void QueueLocked(Permit permit)
+    {
+        permit.IdleNumber = ++_lastIdleNumber;
+        (permit.IsAuthenticated ? _idleAuthenticated : _idleAnonymous).AddLast(permit.Node);
+    }
+
+    private void EvictLocked(Permit permit)
+    {
+        _evicted++;
+        ReleaseLocked(permit);
+        permit.IsClosing = true;
+        if (++_closing > MaxClosing) _closed ??= new(TaskCreationOptions.RunContinuationsAsynchronously);
+    }
+
+    private void OnClosedLocked(Permit permit)
+    {
+        permit.IsClosing = false;
+        if (--_closing > MaxClosing) return;
+        _closed?.SetResult();
+        _closed = null;
+    }
+
     private void ReleaseLocked(Permit permit)
     {
+        AddBytesLocked(permit, -permit.ChargedBytes);
         permit.IsHeld = false;
         permit.Node.List?.Remove(permit.Node);
         _count--;
@@ -103,11 +190,46 @@ internal sealed class ClientConnectionLimiter(int maxConnections)
 
         internal bool IsHeld { get; set; }
 
+        /// <summary>Whether the connection has been evicted, but the permit has not been disposed yet.</summary>
+        internal bool IsClosing { get; set; }
+
+        internal bool IsAuthenticated { get; private set; }
+
+        /// <summary>Orders idle connections: a connection that became idle earlier has a lower number.</summary>
+        internal long IdleNumber { get; set; }
+
+        /// <summary>The sum of all calls of <see cref="Charge"/>.</summary>
+        internal long ChargedBytes { get; set; }
+
         /// <summary>The size of the body of the connection's current HTTP/1.1 request, once it has been read.</summary>
         internal long BodyBytes { get; set; }
 
         /// <summary>The bytes that have been written to the connection.</summary>
         internal long BytesSent { get; set; }
+
+        /// <summary>
+        /// Counts memory that the connection holds beyond its fixed share, until the connection closes. If the budget
+        /// is exceeded, closes idle connections, or else this one.
+        /// </summary>
+        /// <param name="bytes">The additional memory, or a negative number to release a part of the charge.</param>
+        public void Charge(long bytes)
+        {
+            if (bytes != 0) _limiter.Charge(this, bytes);
+        }
+
+        /// <summary>Records that the connection has sent a request with a valid token, or needs none.</summary>
+        public void MarkAuthenticated()
+        {
+            if (IsAuthenticated) return;
+            lock (_limiter._lock)
+            {
+                if (!IsAuthenticated) _limiter._anonymousBytes -= ChargedBytes;
+                IsAuthenticated = true;
+                if (Node.List is null) return;
+                Node.List.Remove(Node);
+                _limiter.QueueLocked(this);
+            }
+        }
 
         /// <summary>
         /// Marks the connection as active because a complete request has arrived. The connection cannot be evicted
@@ -130,7 +252,7 @@ internal sealed class ClientConnectionLimiter(int maxConnections)
             {
                 if (IsHeld && Node.List is null)
                 {
-                    _limiter._idle.AddLast(Node);
+                    _limiter.QueueLocked(this);
                 }
             }
         }
@@ -140,10 +262,8 @@ internal sealed class ClientConnectionLimiter(int maxConnections)
         {
             lock (_limiter._lock)
             {
-                if (IsHeld)
-                {
-                    _limiter.ReleaseLocked(this);
-                }
+                if (IsHeld) _limiter.ReleaseLocked(this);
+                if (IsClosing) _limiter.OnClosedLocked(this);
             }
         }
     }

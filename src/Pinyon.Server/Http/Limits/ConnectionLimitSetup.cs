@@ -30,25 +30,24 @@ internal static class ConnectionLimitSetup
     private const int Backlog = 4_096;
 
     /// <summary>
-    /// Replaces Kestrel's socket transport with one that admits each connection through <paramref name="limiter"/>. The
-    /// connection's <see cref="ClientConnectionLimiter.Permit"/> is available to its requests as a feature.
+    /// Replaces Kestrel's socket transport with one that admits each connection through the registered
+    /// <see cref="ClientConnectionLimiter"/>. The connection's permit is available to its requests as a feature.
     /// </summary>
     /// <param name="services">The services of the host.</param>
-    /// <param name="limiter">Limits the number of connections.</param>
     /// <param name="readBufferBytes">The bytes that a connection receives before its request has read them.</param>
-    public static void AddConnectionLimit(
-        this IServiceCollection services, ClientConnectionLimiter limiter, int readBufferBytes = 1 << 20)
+    public static void AddConnectionLimit(this IServiceCollection services, int readBufferBytes)
     {
         services.Configure<SocketTransportOptions>(options =>
         {
             options.CreateBoundListenSocket = endpoint => CreateListenSocket(endpoint, readBufferBytes);
             options.MaxReadBufferSize = readBufferBytes;
+            options.MaxWriteBufferSize = Math.Min(readBufferBytes, DefaultSendBufferSize);
             options.Backlog = Backlog;
         });
         services.AddSingleton<SocketTransportFactory>();
         services.AddSingleton<IConnectionListenerFactory>(provider => new LimitedConnectionListenerFactory(
             provider.GetRequiredService<SocketTransportFactory>(),
-            limiter,
+            provider.GetRequiredService<ClientConnectionLimiter>(),
             provider.GetRequiredService<ILogger<LimitedConnectionListener>>(),
             provider.GetRequiredService<TimeProvider>()));
     }
@@ -63,6 +62,7 @@ internal static class ConnectionLimitSetup
         var time = listen.ApplicationServices.GetRequiredService<TimeProvider>();
         var output = new WriteTimeoutPipe(connection, permit, time);
         connection.Transport = output;
+        if (permit is not null) connection.Features.Set(new RequestHeadMeter(permit));
         await next(connection);
         await output.CloseAsync();
     });

@@ -16,6 +16,9 @@ internal sealed partial class LimitedConnectionListener(
     /// </summary>
     private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(100);
 
+    /// <summary>The longest wait for evicted connections, so that stuck ones cannot close the port.</summary>
+    private static readonly TimeSpan CloseTimeout = TimeSpan.FromMilliseconds(100);
+
     public EndPoint EndPoint => inner.EndPoint;
 
     public async ValueTask<ConnectionContext?> AcceptAsync(CancellationToken cancellationToken = default)
@@ -24,6 +27,8 @@ internal sealed partial class LimitedConnectionListener(
         {
             try
             {
+                await limiter.EvictedClosed.WaitAsync(CloseTimeout, time, cancellationToken)
+                    .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
                 ConnectionContext? connection = await inner.AcceptAsync(cancellationToken);
                 if (connection is null || TryAcquirePermit(connection)) return connection;
                 Abort(connection);
@@ -51,7 +56,7 @@ internal sealed partial class LimitedConnectionListener(
     }
 
     private static void Abort(ConnectionContext connection) =>
-        connection.Abort(new ConnectionAbortedException("There are too many connections (--max-connections)."));
+        connection.Abort(new ConnectionAbortedException("The client connections exceed their limit or their memory."));
 
     [LoggerMessage(1, LogLevel.Warning, "Failed to accept a client connection at {EndPoint}: {Reason}")]
     private static partial void LogFailed(ILogger logger, EndPoint endPoint, string reason);

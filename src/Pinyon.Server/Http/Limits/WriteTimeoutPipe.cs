@@ -16,9 +16,16 @@ internal sealed class WriteTimeoutPipe(
     ConnectionContext connection, ClientConnectionLimiter.Permit? permit, TimeProvider time)
     : PipeWriter, IDuplexPipe
 {
+    /// <summary>The output of an anonymous connection that is not charged, which covers a few error responses.</summary>
+    private const int UnchargedBytes = 4 << 10;
+
+    /// <summary>The most output that the process and the kernel buffer for a client that does not read.</summary>
+    private const int MaxBufferedBytes = 3 * ConnectionLimitSetup.DefaultSendBufferSize;
+
     private static readonly TimeSpan WriteTimeout = TimeSpan.FromSeconds(60);
 
     private readonly PipeWriter _output = connection.Transport.Output;
+    private long _chargedUpTo = UnchargedBytes;
 
     public PipeReader Input { get; } = connection.Transport.Input;
 
@@ -30,6 +37,7 @@ internal sealed class WriteTimeoutPipe(
 
     public override ValueTask<FlushResult> FlushAsync(CancellationToken cancellationToken = default)
     {
+        if (permit is { IsAuthenticated: false }) ChargeOutput(permit);
         ValueTask<FlushResult> flush = _output.FlushAsync(cancellationToken);
         return flush.IsCompleted ? flush : WaitAsync(flush);
     }
@@ -57,6 +65,14 @@ internal sealed class WriteTimeoutPipe(
     public override void CancelPendingFlush() => _output.CancelPendingFlush();
 
     public override void Complete(Exception? exception = null) => _output.Complete(exception);
+
+    // The node cannot tell whether a client has read its responses, and assumes that an anonymous client has not.
+    private void ChargeOutput(ClientConnectionLimiter.Permit anonymous)
+    {
+        long bytes = Math.Clamp(anonymous.BytesSent, _chargedUpTo, MaxBufferedBytes);
+        anonymous.Charge(bytes - _chargedUpTo);
+        _chargedUpTo = bytes;
+    }
 
     private async ValueTask<FlushResult> WaitAsync(ValueTask<FlushResult> flush)
     {

@@ -44,6 +44,7 @@ internal abstract class SqlLoader(SqlLoaderOptions source) : IDisposable
     {
         if (!Utf8.IsValid(key.Bytes.Span) || key.Bytes.Span.Contains((byte)0)) return LoadResult.NotFound;
         string text = Encoding.UTF8.GetString(key.Bytes.Span);
+        await LoadBufferAllocator.WaitForSpaceAsync(cancellationToken);
 
         // Retry on a broken connection, once for each pooled connection. The database may have closed all idle
         // connections, which is detected only when each one is used.

@@ -1,0 +1,72 @@
+using Pinyon.Server.Http.Limits;
+
+namespace Pinyon.Server.Grpc.Calls;
+
+/// <summary>
+/// Charges an HTTP/2 connection for the memory that Kestrel holds outside the limit on calls: incomplete header blocks,
+/// and lingering streams.
+/// </summary>
+/// <remarks>
+/// A stream lingers if the node ends it before the client has ended its request. Kestrel then keeps the stream and its
+/// headers for five seconds, or until the client ends the request.
+/// </remarks>
+internal sealed class Http2MemoryMeter(ClientConnectionLimiter.Permit? permit, TimeProvider time)
+{
+    /// <summary>The memory of a stream whose metadata is within the limit.</summary>
+    private const int StreamBytes = 24 << 10;
+
+    /// <summary>The memory of the largest header block that Kestrel decodes, as UTF-16 text and in buffers.</summary>
+    private const int MaxHeaderBlockBytes = 256 << 10;
+
+    private static readonly TimeSpan MaxLingerTime = TimeSpan.FromSeconds(7);
+
+    private readonly Lock _lock = new();
+    private readonly HashSet<int> _unfinishedRequests = [];
+    private readonly Dictionary<int, (int Bytes, long EndedAt)> _lingering = [];
+    private bool _hasSplitHeaders;
+
+    /// <summary>Records a header block that needs several frames, which no valid call does.</summary>
+    public void OnSplitHeaders()
+    {
+        if (!_hasSplitHeaders) permit?.Charge(MaxHeaderBlockBytes);
+        _hasSplitHeaders = true;
+    }
+
+    public void OnRequestStarted(int streamId)
+    {
+        lock (_lock) _unfinishedRequests.Add(streamId);
+    }
+
+    /// <summary>Records that the client has ended or reset its request.</summary>
+    public void OnRequestEnded(int streamId)
+    {
+        lock (_lock)
+        {
+            if (!_unfinishedRequests.Remove(streamId)) ReleaseLocked(streamId);
+        }
+    }
+
+    /// <summary>Records that the node has ended or reset a stream.</summary>
+    /// <param name="streamId">The ID of the stream.</param>
+    /// <param name="isCall">False if Kestrel has refused the stream, so that the size of its headers is unknown.</param>
+    public void OnResponseEnded(int streamId, bool isCall)
+    {
+        lock (_lock)
+        {
+            if (!_unfinishedRequests.Remove(streamId)) return;
+            foreach ((int id, (_, long endedAt)) in _lingering)
+            {
+                if (time.GetElapsedTime(endedAt) > MaxLingerTime) ReleaseLocked(id);
+            }
+
+            int bytes = isCall ? StreamBytes : MaxHeaderBlockBytes;
+            _lingering[streamId] = (bytes, time.GetTimestamp());
+            permit?.Charge(bytes);
+        }
+    }
+
+    private void ReleaseLocked(int streamId)
+    {
+        if (_lingering.Remove(streamId, out var stream)) permit?.Charge(-stream.Bytes);
+    }
+}
