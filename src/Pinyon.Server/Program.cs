@@ -37,6 +37,7 @@ if (options.IsCheckOnly)
 }
 
 HeapLimit.Apply(options.Node.MemoryPlan);
+if (options.Node.MemoryPlan.HasClientTls) NativeAllocator.ReturnLargeBlocks();
 try
 {
     await using WebApplication app = ServerHost.Build(options);

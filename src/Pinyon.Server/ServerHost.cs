@@ -105,8 +105,8 @@ internal static class ServerHost
     {
         var node = services.GetRequiredService<PinyonNode>();
         int extraConnections = options.HasRespPort ? RespHost.ExtraConnections : 0;
-        var extraMemory =
-            new MemoryBudget(options.Node.MemoryPlan.ExtraConnectionBytes, parent: node.Api.RequestMemory, share: 0);
+        long extraBytes = options.Node.MemoryPlan.GetExtraConnectionBytes(options.MaxConnections);
+        var extraMemory = new MemoryBudget(extraBytes, parent: node.Api.RequestMemory, share: 0);
         return new ClientConnectionLimiter(options.MaxConnections + extraConnections, extraMemory)
         {
             OnRejected = node.Api.Health.Refusals.OnConnectionRefused,

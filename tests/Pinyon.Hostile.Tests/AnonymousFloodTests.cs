@@ -22,6 +22,8 @@ public sealed class AnonymousFloodTests : IDisposable
         ["unfinished calls"] =
             [.. Http2Bytes.Preface, .. Enumerable.Range(0, 100).SelectMany(i => Http2Bytes.Call((2 * i) + 1))],
         ["unfinished headers"] = [.. Http2Bytes.Preface, .. Http2Bytes.UnfinishedHeaders(1)],
+        ["compressed headers"] =
+            [.. Http2Bytes.Preface, .. Enumerable.Range(0, 100).SelectMany(i => Http2Bytes.ExpandingCall((2 * i) + 1))],
     };
 
     private readonly TestCredentials _credentials = new();
@@ -39,6 +41,7 @@ public sealed class AnonymousFloodTests : IDisposable
     [InlineData(128, "peer", "TLS hello")]
     [InlineData(128, "grpc", "unfinished calls")]
     [InlineData(128, "grpc", "unfinished headers")]
+    [InlineData(128, "grpc", "compressed headers")]
     public async Task An_existing_client_is_served_throughout_a_flood(int megabytes, string port, string attack)
     {
         using var controlGroup = new MemoryControlGroup(megabytes);

@@ -40,6 +40,15 @@ internal static class Http2Bytes
         ];
     }
 
+    /// <summary>Returns a call whose headers expand to 60 KB. The call on stream 1 must be sent first.</summary>
+    public static byte[] ExpandingCall(int stream)
+    {
+        const byte NewestTableEntry = 0xBE;
+        byte[] tableEntry = [0x40, 1, (byte)'x', 0x7F, 0xA1, 0x1E, .. Enumerable.Repeat((byte)'a', 4_000)];
+        byte[] headers = [.. CallHeaders, .. stream == 1 ? tableEntry : [], .. Enumerable.Repeat(NewestTableEntry, 14)];
+        return Frame(Headers, EndHeaders, stream, headers);
+    }
+
     public static byte[] Cancel(int stream) => Frame(Reset, 0, stream, CancelCode);
 
     /// <summary>Returns a DATA frame with one chunk of a peer connection.</summary>

@@ -130,11 +130,6 @@ internal sealed record MemoryPlan
     public int ClientConnections =>
         (int)Math.Min(WorkingBytes / 4 / (BytesPerConnection + NativeBytesPerConnection), 10_000);
 
-    /// <summary>
-    /// The memory that all HTTP and gRPC connections may use beyond their fixed shares, such as for long URLs.
-    /// </summary>
-    public long ExtraConnectionBytes => WorkingBytes / 8;
-
     /// <summary>The bytes that one client connection receives before its request has read them.</summary>
     public int ClientReadBufferBytes =>
         (int)Math.Min(((WorkingBytes / 4 / ClientConnections) - NativeBytesPerConnection) / 2, Megabyte);
@@ -239,6 +234,13 @@ internal sealed record MemoryPlan
         EntryBytes = Math.Clamp(Math.Min(GetUsableBytes(limitBytes), availableBytes) / 4, 8 * Megabyte, 256 * Megabyte),
         WorkingBytes = Math.Max(GetUsableBytes(limitBytes) / 4, MinWorkingBytes),
     };
+
+    /// <summary>
+    /// Returns the part of the request memory that HTTP and gRPC connections may use beyond their fixed shares, such as
+    /// for long URLs. It grows if the limit on connections is higher than <see cref="ClientConnections"/>.
+    /// </summary>
+    public long GetExtraConnectionBytes(int maxConnections) =>
+        Math.Max(WorkingBytes / 8, maxConnections * BytesPerConnection / 2);
 
     private static long GetUsableBytes(long limitBytes) => Math.Max(limitBytes - GetRuntimeBytes(limitBytes), 0);
 

@@ -22,6 +22,7 @@ internal sealed class GrpcConnection : IDisposable
     {
         _context = context;
         Permit = context.Features.Get<ClientConnectionLimiter.Permit>();
+        Permit?.Charge(Http2MemoryMeter.ConnectionBytes);
         _meter = new Http2MemoryMeter(Permit, time);
         _output = new Http2OutputMonitor(context.Transport, EndStream, OnDataSent);
         Quota = quota;

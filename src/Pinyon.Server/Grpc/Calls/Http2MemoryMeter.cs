@@ -3,8 +3,8 @@ using Pinyon.Server.Http.Limits;
 namespace Pinyon.Server.Grpc.Calls;
 
 /// <summary>
-/// Charges an HTTP/2 connection for the memory that Kestrel holds outside the limit on calls: incomplete header blocks,
-/// and lingering streams.
+/// Charges an HTTP/2 connection for the memory that Kestrel holds outside the limit on calls: the connection's buffers,
+/// incomplete header blocks, and lingering streams.
 /// </summary>
 /// <remarks>
 /// A stream lingers if the node ends it before the client has ended its request. Kestrel then keeps the stream and its
@@ -12,6 +12,12 @@ namespace Pinyon.Server.Grpc.Calls;
 /// </remarks>
 internal sealed class Http2MemoryMeter(ClientConnectionLimiter.Permit? permit, TimeProvider time)
 {
+    /// <summary>
+    /// The memory that each connection needs beyond the share of an HTTP/1.1 connection. It includes the headers of one
+    /// call, because a few compressed bytes can expand to the largest size before the node sees the call.
+    /// </summary>
+    public const int ConnectionBytes = 64 << 10;
+
     /// <summary>The memory of a stream whose metadata is within the limit.</summary>
     private const int StreamBytes = 24 << 10;
 
