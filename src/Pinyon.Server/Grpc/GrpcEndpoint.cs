@@ -59,7 +59,8 @@ internal sealed class GrpcEndpoint(int maxCalls, TimeProvider time)
         using CancellationTokenRegistration closed = context.ConnectionClosed.Register(quota.Abort);
         using var connection = new GrpcConnection(context, quota, time);
         context.Features.Set(connection);
-        await next(context);
+        bool isEvicted = connection.Permit is { IsHeld: false };
+        if (!isEvicted) await next(context);
     }
 
     /// <summary>Waits for a connection's first bytes, and answers with an error unless they start HTTP/2.</summary>

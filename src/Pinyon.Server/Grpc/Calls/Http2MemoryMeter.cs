@@ -31,6 +31,9 @@ internal sealed class Http2MemoryMeter(ClientConnectionLimiter.Permit? permit, T
     private readonly Dictionary<int, (int Bytes, long EndedAt)> _lingering = [];
     private bool _hasSplitHeaders;
 
+    /// <summary>Whether the connection has been evicted, so that its buffered input must not be decoded.</summary>
+    public bool IsEvicted => permit is { IsHeld: false };
+
     /// <summary>Records a header block that needs several frames, which no valid call does.</summary>
     public void OnSplitHeaders()
     {

@@ -78,7 +78,8 @@ internal sealed class ThrottledHttp2Transport(
     {
         ReadOnlySequence<byte> buffer = result.Buffer;
         foreach (ReadOnlyMemory<byte> part in buffer.Slice(_scanner.Position - _consumed)) _scanner.Scan(part.Span);
-        if (resetGuard.IsClosed) return new ReadResult(default, isCanceled: false, isCompleted: true);
+        bool isClosed = resetGuard.IsClosed || meter?.IsEvicted is true;
+        if (isClosed) return new ReadResult(default, isCanceled: false, isCompleted: true);
 
         // Let Kestrel read the first new gRPC call immediately, unless earlier calls are still held back or the
         // connection has reached its limit of concurrent calls. Any further calls are held back for later reads.

@@ -21,10 +21,10 @@ internal sealed class ClientConnectionLimiter(int maxConnections, MemoryBudget? 
     // A connection is anonymous until it has sent a request with a valid token, or any request if the node has no
     // tokens. Anonymous connections that take more than half of a limit evict only each other.
     //
-    // An evicted connection frees its memory only when the thread pool has closed it. Listeners wait for that, because
-    // they could otherwise accept connections faster than the evicted ones close.
+    // An evicted connection frees its memory only when the thread pool has closed it. While many are closing,
+    // listeners wait, and an anonymous connection that needs more memory is closed instead of evicting another one.
 
-    /// <summary>The number of evicted connections that may still be open when a listener accepts another one.</summary>
+    /// <summary>The number of evicted connections that may be closing without holding up new ones.</summary>
     private const int MaxClosing = 8;
 
     private readonly Lock _lock = new();
@@ -115,7 +115,8 @@ internal sealed class ClientConnectionLimiter(int maxConnections, MemoryBudget? 
             AddBytesLocked(permit, bytes);
             while (permit.IsHeld && _extraMemory.UsedBytes > _extraMemory.MaxBytes)
             {
-                Permit victim = FindChargedLocked(_extraMemory.MaxBytes) ?? permit;
+                bool mayEvictOthers = permit.IsAuthenticated || _closing <= MaxClosing;
+                Permit victim = (mayEvictOthers ? FindChargedLocked(_extraMemory.MaxBytes) : null) ?? permit;
                 EvictLocked(victim);
                 victims.Add(victim);
             }

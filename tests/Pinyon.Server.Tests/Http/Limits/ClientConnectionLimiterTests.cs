@@ -77,6 +77,23 @@ public sealed class ClientConnectionLimiterTests
         queue.Count.ShouldBe(0);
     }
 
+    [Fact]
+    public void While_many_evicted_connections_are_closing_a_new_one_waits_and_gets_no_memory()
+    {
+        var memory = new MemoryBudget(maxBytes: 100);
+        var queue = new ClientConnectionLimiter(100, memory);
+        ClientConnectionLimiter.Permit[] permits = [.. Enumerable.Range(0, 11).Select(i => Acquire(queue, $"{i}")!)];
+
+        foreach (ClientConnectionLimiter.Permit permit in permits) permit.Charge(100);
+
+        _closed.ShouldBe(["0", "1", "2", "3", "4", "5", "6", "7", "8", "10"]);
+        Task closed = queue.EvictedClosed;
+        closed.IsCompleted.ShouldBeFalse();
+        foreach (ClientConnectionLimiter.Permit permit in permits) permit.Dispose();
+        closed.IsCompleted.ShouldBeTrue();
+        memory.UsedBytes.ShouldBe(0);
+    }
+
     private ClientConnectionLimiter.Permit? Acquire(ClientConnectionLimiter queue, string name) =>
         queue.TryAcquire(() => _closed.Add(name));
 }
