@@ -46,6 +46,9 @@ internal sealed record HealthProblem(string Code, string Message)
     /// <summary>A thread that many requests share has made no progress for several seconds.</summary>
     public const string StuckThread = "stuck_thread";
 
+    /// <summary>The member is a server that accepts clients from a network without tokens.</summary>
+    public const string OpenAccess = "open_access";
+
     /// <summary>Returns what an operator should do about a kind of problem.</summary>
     public static string GetFix(string code) => code switch
     {
@@ -66,6 +69,7 @@ internal sealed record HealthProblem(string Code, string Message)
         SlowMember => "Check CPU load and limit, swapping and network. Replace a single member that stays slow.",
         ConnectionLimit => "Look for clients that leak connections, or raise the limit that the message names.",
         StuckThread => "Take a dump of the process for a bug report, and restart the member.",
+        OpenAccess => "Create tokens with 'pinyon-server --new-token', and give all members --tokens.",
         _ => "See the log of the affected members.",
     };
 }
