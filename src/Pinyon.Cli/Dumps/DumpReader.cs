@@ -21,7 +21,7 @@ internal sealed class DumpReader(string name, Stream input, SafeFileHandle? file
     private readonly Crc32 _checksum = new();
 
     // The metadata and the value of the current record. The buffers grow as needed.
-    private byte[] _metadata = [];
+    private byte[] _metadata = new byte[1 << 10];
     private byte[] _value = new byte[MaxSmallValueBytes];
     private int _metadataLength;
     private int _valueLength;
@@ -136,25 +136,36 @@ internal sealed class DumpReader(string name, Stream input, SafeFileHandle? file
         if (_metadataLength is < 0 or > DumpFormat.MaxMetadataBytes) throw Damaged();
         if (_valueLength is < 0 or > DumpFormat.MaxValueBytes) throw Damaged();
 
-        Grow(ref _metadata, _metadataLength);
-        Read(_metadata.AsSpan(0, _metadataLength));
-
-        // A large value in a file passes through the buffer only for the checksum.
+        ReadInto(ref _metadata, _metadataLength);
         _valueOffset = Position;
-        if (file is null) Grow(ref _value, _valueLength);
-        for (int remaining = _valueLength; remaining > 0; remaining -= _value.Length)
+        if (file is null)
         {
-            Read(_value.AsSpan(0, Math.Min(remaining, _value.Length)));
+            ReadInto(ref _value, _valueLength);
+        }
+        else
+        {
+            // A large value in a file passes through the buffer only for the checksum.
+            for (int remaining = _valueLength; remaining > 0; remaining -= _value.Length)
+            {
+                Read(_value.AsSpan(0, Math.Min(remaining, _value.Length)));
+            }
         }
 
         Span<byte> checksum = stackalloc byte[sizeof(uint)];
         ReadUnchecked(checksum);
         bool isIntact = BinaryPrimitives.ReadUInt32LittleEndian(checksum) == _checksum.GetCurrentHashAsUInt32();
         return isIntact ? prefix[0] : throw Damaged();
+    }
 
-        static void Grow(ref byte[] buffer, int length)
+    /// <summary>Fills a buffer that grows only as bytes arrive, because the length has not been verified yet.</summary>
+    private void ReadInto(ref byte[] buffer, int length)
+    {
+        const long GrowthFactor = 8;
+        long maxCapacity = BitOperations.RoundUpToPowerOf2((uint)length);
+        for (int start = 0; start < length; start = buffer.Length)
         {
-            if (buffer.Length < length) buffer = new byte[BitOperations.RoundUpToPowerOf2((uint)length)];
+            if (start > 0) Array.Resize(ref buffer, (int)Math.Min(GrowthFactor * start, maxCapacity));
+            Read(buffer.AsSpan(start..Math.Min(length, buffer.Length)));
         }
     }
 
