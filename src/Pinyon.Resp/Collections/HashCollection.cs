@@ -20,7 +20,7 @@ internal readonly struct HashCollection(CollectionEditor editor, long now = 0) :
     public HeapAccount Heap => editor.Heap;
 
     /// <summary>All fields. Those of a small collection are in the order of their insertion.</summary>
-    public ItemRange All => new(editor.Items, 0, editor.Items.Count) { Now = now };
+    public ItemRange All => new(editor.Items, 0, editor.Items.Count) { Now = now, LiveCount = Count };
 
     private ExpirationIndex Expirations => new(editor.Index);
 

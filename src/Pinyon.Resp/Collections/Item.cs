@@ -44,6 +44,7 @@ internal readonly ref struct Item(ReadOnlySpan<byte> name, ReadOnlySpan<byte> va
         {
             if (items.Length - position < sizeof(long)) throw CollectionErrors.Malformed();
             expiresAt = BitConverter.ToInt64(items[position..]);
+            if (expiresAt <= 0) throw CollectionErrors.Malformed();
             (valueLength, position) = ReadLongNumber(items, position + sizeof(long));
         }
 

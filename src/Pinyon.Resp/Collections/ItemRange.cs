@@ -12,11 +12,18 @@ internal ref struct ItemRange(ItemTree tree, int start, int count, bool isRevers
     private TreeNode? _leaf;
     private int _offset;
     private int _returned;
+    private int _liveReturned;
 
     public readonly int Count => count;
 
     /// <summary>The Unix time by which expired fields are skipped. <see cref="Count"/> includes them.</summary>
     public long Now { get; init; } = long.MinValue;
+
+    /// <summary>
+    /// The number of unexpired items according to the <see cref="ExpirationIndex"/>, or null. Callers size their
+    /// replies by this number, so the loop throws if a malformed collection has more or fewer.
+    /// </summary>
+    public int? LiveCount { get; init; }
 
     public Item Current { get; private set; }
 
@@ -26,9 +33,12 @@ internal ref struct ItemRange(ItemTree tree, int start, int count, bool isRevers
     {
         while (MoveToNextStored())
         {
-            if (!Current.HasExpired(Now)) return true;
+            if (Current.HasExpired(Now)) continue;
+            if (++_liveReturned > LiveCount) throw CollectionErrors.Malformed();
+            return true;
         }
 
+        if (_liveReturned < LiveCount) throw CollectionErrors.Malformed();
         return false;
     }
 
