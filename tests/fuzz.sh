@@ -25,6 +25,7 @@ report() {
 
 fuzz() {
     local target=$1 folder=artifacts/fuzz/$1 file status=0
+    echo "Fuzzing $target for $seconds s. Progress starts after a minute, and the log is $folder/log."
     rm -rf "$folder"
     mkdir -p "$folder"
     cp -r "$bin" "$folder/bin"
@@ -32,7 +33,7 @@ fuzz() {
 
     # "dotnet" is not instrumented itself, and SharpFuzz reports crashes, so the checks of the machine do not apply.
     AFL_SKIP_BIN_CHECK=1 AFL_I_DONT_CARE_ABOUT_MISSING_CRASHES=1 AFL_SKIP_CPUFREQ=1 AFL_NO_AFFINITY=1 AFL_NO_UI=1 \
-        AFL_MAP_SIZE=65536 AFL_DISABLE_TRIM=1 AFL_FORKSRV_INIT_TMOUT=60000 DOTNET_EnableDiagnostics=0 \
+        AFL_MAP_SIZE=65536 AFL_DISABLE_TRIM=1 AFL_FAST_CAL=1 DOTNET_EnableDiagnostics=0 \
         afl-fuzz -i "$folder/seeds" -o "$folder" -V "$seconds" -t 10000 \
         -- dotnet "$folder/bin/Pinyon.Fuzz.dll" "$target" fuzz >"$folder/log" 2>&1 &
     fuzzer=$!

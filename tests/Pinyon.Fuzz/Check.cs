@@ -15,13 +15,16 @@ internal static class Check
         if (!condition) throw new InvalidOperationException($"The check failed: {text}");
     }
 
+    public static long GetMaxAllocation(int fixedBytes, long inputLength) =>
+        fixedBytes + (MaxAllocationPerByte * inputLength);
+
     /// <summary>Runs a repeatable action, and throws unless it allocates in proportion to its input.</summary>
     /// <param name="fixedBytes">The memory that the action may allocate for any input.</param>
     /// <param name="inputLength">The length of the input in bytes.</param>
-    /// <param name="action">The action. It is repeated if it exceeds the limit, because it may have filled a pool.</param>
+    /// <param name="action">Is repeated if it exceeds the limit, because it may have filled a pool.</param>
     public static void AllocatesLittle(int fixedBytes, int inputLength, Action action)
     {
-        long maxBytes = fixedBytes + (MaxAllocationPerByte * inputLength);
+        long maxBytes = GetMaxAllocation(fixedBytes, inputLength);
         long bytes = Measure(action);
         if (bytes > maxBytes) bytes = Measure(action);
         That(bytes <= maxBytes, $"{bytes:N0} bytes were allocated for {inputLength:N0} bytes of input");

@@ -18,7 +18,8 @@ namespace Pinyon.Fuzz;
 /// </code>
 /// The collection starts as the body, as the result of importing the body, or as one of two paged collections. Steps
 /// then run commands and overwrite bytes. Mutating only a stored value would mostly shift its pages, which the first
-/// check of an offset detects.
+/// check of an offset detects. Commands such as SPOP and new hash seeds are random, so a finding may need several
+/// replays.
 /// </remarks>
 internal sealed class CollectionTarget : IFuzzTarget
 {
@@ -29,15 +30,20 @@ internal sealed class CollectionTarget : IFuzzTarget
     /// <summary>The length of an item that has a leaf of its own.</summary>
     private const int LargeItemLength = 1100;
 
+    private const int SmallItemLength = 16;
+
+    /// <summary>The most large items in one command. More would only slow the fuzzer down.</summary>
+    private const int MaxLargeItems = 32;
+
     /// <summary>
-    /// The commands of each type, in which {0} is an item, {1} a number, {2} a count, {3} several items, and {4} several
-    /// pairs of a number and an item. The first command adds items.
+    /// The commands of each type, in which {0} is an item, {1} a number, {2} a count, {3} that many items, and {4}
+    /// that many pairs of a number and an item.
     /// </summary>
     private static readonly Dictionary<EntryType, string[]> Commands = new()
     {
         [EntryType.Hash] =
         [
-            "HSET k {4}", "HDEL k {3}", "HGETALL k", "HKEYS k", "HLEN k", "HSCAN k {1} COUNT {2}", "HMGET k {3}",
+            "HSET k {3} {3}", "HDEL k {3}", "HGETALL k", "HKEYS k", "HLEN k", "HSCAN k {1} COUNT {2}", "HMGET k {3}",
             "HRANDFIELD k {2} WITHVALUES", "HRANDFIELD k -{2}", "HINCRBY k {0} 1", "HSETNX k {0} v",
             "HPEXPIREAT k 7000000000{2:d3} FIELDS {2} {3}", "HPEXPIREAT k 1 FIELDS {2} {3}",
             "HPERSIST k FIELDS {2} {3}", "HPTTL k FIELDS {2} {3}", "HSET k {0} {0} {1} {0}",
@@ -75,7 +81,7 @@ internal sealed class CollectionTarget : IFuzzTarget
         Node.JoinAsync().GetAwaiter().GetResult();
         foreach (EntryType type in Commands.Keys)
         {
-            _pagedValues[(type, Origin.TwoLevels)] = CreateValue(type, count: 300, nameLength: 16);
+            _pagedValues[(type, Origin.TwoLevels)] = CreateValue(type, count: 300, SmallItemLength);
             _pagedValues[(type, Origin.ThreeLevels)] = CreateValue(type, count: 120, LargeItemLength);
         }
     }
@@ -92,12 +98,14 @@ internal sealed class CollectionTarget : IFuzzTarget
 
     private static ReadOnlySpan<byte> Key => "k"u8;
 
+    private static ReadOnlySpan<byte> OtherKey => "t"u8;
+
     public IEnumerable<byte[]> CreateSeeds()
     {
         var random = new Random(1);
         foreach ((int index, EntryType type) in Commands.Keys.Index())
         {
-            byte[] packed = CreateValue(type, count: 6, nameLength: 16);
+            byte[] packed = CreateValue(type, count: 6, SmallItemLength);
             byte[][] bodies = [packed, Export(type, packed), [], []];
             foreach ((Origin origin, byte[] body) in Enum.GetValues<Origin>().Zip(bodies))
             {
@@ -120,10 +128,7 @@ internal sealed class CollectionTarget : IFuzzTarget
         };
         if (value is null) return;
 
-        Check.AllocatesLittle(
-            FixedAllocation * StepsLength / StepLength,
-            value.Length,
-            () => RunSteps(type, origin, value, rest[..StepsLength]));
+        RunSteps(type, origin, value, rest[..StepsLength]);
         Check.That(_budget.UsedBytes == 0);
     }
 
@@ -132,15 +137,16 @@ internal sealed class CollectionTarget : IFuzzTarget
     private static string FormatCommand(string template, int first, int count, int nameLength)
     {
         IEnumerable<int> numbers = Enumerable.Range(first, count);
-        string names = template.Contains("{3}") ? string.Join(' ', numbers.Select(i => GetName(i, nameLength))) : "";
-        string pairs = template.Contains("{4}") ? string.Join(' ', numbers.Select(i => $"{i} {GetName(i, nameLength)}")) : "";
-        return string.Format(null, template, GetName(first, nameLength), first, count, names, pairs);
+        bool hasPairs = template.Contains("{4}");
+        string items = string.Join(' ', numbers.Select(i => (hasPairs ? $"{i} " : "") + GetName(i, nameLength)));
+        return string.Format(null, template, GetName(first, nameLength), first, count, items, items);
     }
 
     private static byte[] Export(EntryType type, ReadOnlyMemory<byte> stored)
     {
         var sequence = new MemoryStream();
-        foreach (ReadOnlyMemory<byte> part in new CollectionExporter(type, stored).GetParts()) sequence.Write(part.Span);
+        var exporter = new CollectionExporter(type, stored);
+        foreach (ReadOnlyMemory<byte> part in exporter.GetParts()) sequence.Write(part.Span);
         return sequence.ToArray();
     }
 
@@ -192,7 +198,6 @@ internal sealed class CollectionTarget : IFuzzTarget
         try
         {
             using CollectionEditor editor = CollectionImporter.Import(type, sequence, _budget, CancellationToken.None);
-            editor.Header.Seed |= 1;
             return editor.ToStoredValue(int.MaxValue);
         }
         catch (FormatException)
@@ -206,14 +211,14 @@ internal sealed class CollectionTarget : IFuzzTarget
         CacheGroup group = Node.GetGroup(PinyonNodeOptions.DefaultGroup);
         using IProcedureContext context = group.Api.CreateProcedureContext(ProcedureKind.Update);
         context.Declare(Key);
-        context.Declare("t"u8);
+        context.Declare(OtherKey);
         Check.That(context.TryBegin());
         var keyspace = new Keyspace(context, Node.Api.UnixClock, observer: null, context.MaxResultLength, _budget);
-        keyspace.Remove("t"u8);
+        keyspace.Remove(OtherKey);
         Check.That(keyspace.Set(Key, value, keyspace.CreateAttributes() with { Type = type }) is null);
 
         bool isIntact = origin is not Origin.Stored;
-        int nameLength = origin is Origin.ThreeLevels ? LargeItemLength : 16;
+        int nameLength = origin is Origin.ThreeLevels ? LargeItemLength : SmallItemLength;
         foreach (byte[] step in steps.Chunk(StepLength))
         {
             if (step[0] >= 128)
@@ -224,7 +229,8 @@ internal sealed class CollectionTarget : IFuzzTarget
             }
 
             string template = Commands[type][step[0] % Commands[type].Length];
-            Try(() => Execute(FormatCommand(template, step[1], 1 + step[2], nameLength), keyspace));
+            int count = 1 + (origin is Origin.ThreeLevels ? step[2] % MaxLargeItems : step[2]);
+            Try(() => Execute(FormatCommand(template, step[1], count, nameLength), keyspace));
         }
 
         if (type is EntryType.Hash) Try(() => RemoveExpiredFields(keyspace));
@@ -263,7 +269,20 @@ internal sealed class CollectionTarget : IFuzzTarget
         _parser.Parse(request.WrittenSpan, out CommandArguments arguments, out _);
 
         using var reply = new RespWriter();
-        ((DataCommand)RespServerFactory.Commands.Resolve(arguments, out _)!).Handler(arguments, keyspace, reply);
+        var command = (DataCommand)RespServerFactory.Commands.Resolve(arguments, out _)!;
+        keyspace.TryPeek(Key, out ProcedureEntry source);
+        keyspace.TryPeek(OtherKey, out ProcedureEntry other);
+        long maxAllocation = Check.GetMaxAllocation(FixedAllocation, request.Length + source.Length + other.Length);
+        long before = GC.GetAllocatedBytesForCurrentThread();
+        try
+        {
+            command.Handler(arguments, keyspace, reply);
+        }
+        finally
+        {
+            Check.That(GC.GetAllocatedBytesForCurrentThread() - before <= maxAllocation);
+        }
+
         ReadOnlySpan<byte> unread = reply.WrittenSpan;
         SkipValue(ref unread);
         Check.That(unread.IsEmpty);

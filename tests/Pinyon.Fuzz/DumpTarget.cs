@@ -3,7 +3,6 @@ extern alias cli;
 using System.Buffers.Binary;
 using System.IO.Hashing;
 using cli::Pinyon.Cli;
-using cli::Pinyon.Cli.Client;
 using cli::Pinyon.Cli.Dumps;
 using Microsoft.Win32.SafeHandles;
 
@@ -15,7 +14,7 @@ namespace Pinyon.Fuzz;
 /// </summary>
 internal sealed class DumpTarget : IFuzzTarget
 {
-    private const int FixedAllocation = 2 * DumpFormat.MaxMetadataBytes;
+    private const int FixedAllocation = 256 << 10;
 
     /// <summary>Stands for the dump's file. The reader passes the handle on, but does not read from it.</summary>
     private static readonly SafeFileHandle File = new();

@@ -212,7 +212,8 @@ internal sealed class PeerTarget : IFuzzTarget
 
     private sealed class UnreadValue() : ValueStream(StreamedLength)
     {
-        protected override ValueTask<int> ReadNextAsync(Memory<byte> destination, CancellationToken cancellationToken) =>
+        protected override ValueTask<int> ReadNextAsync(
+            Memory<byte> destination, CancellationToken cancellationToken) =>
             throw new NotSupportedException("A decoder must not read a streamed value.");
     }
 }
