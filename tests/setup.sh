@@ -7,11 +7,12 @@ readonly tools=$PWD/artifacts/test-tools policy=/usr/sbin/policy-rc.d
 
 usage() {
     cat <<'TEXT'
-Usage: tests/setup.sh [integration | emulation | all]
+Usage: tests/setup.sh [integration | emulation | fuzz | all]
 
   integration  etcd, Redis, PostgreSQL, MariaDB, SQLite and clients (the default)
   emulation    only Wine, QEMU and the .NET runtimes for them; needs micromamba
-  all          both, and Chromium, Podman, a C compiler, promtool, Helm, Compose,
+  fuzz         only AFL++, for tests/fuzz.sh
+  all          these, and Chromium, Podman, a C compiler, promtool, Helm, Compose,
                grpcurl, the Kubernetes API server, the test suite of Redis
                and frameworks that use Redis; needs micromamba
 
@@ -151,10 +152,11 @@ packages=(curl iproute2 openssl tmux python3 python3-grpcio python3-grpc-tools e
 case ${1-integration} in
     integration) install_packages "${packages[@]}" ;;
     emulation) install_emulators ;;
+    fuzz) install_packages afl++ ;;
     all)
         install_packages "${packages[@]}" chromium gcc libc6-dev zlib1g-dev podman runc netavark aardvark-dns \
             iptables systemd tcl ruby ruby-activesupport ruby-redis prometheus-redis-exporter php-cli php-redis \
-            php-symfony-cache php-illuminate-cache php-illuminate-redis php-illuminate-container
+            php-symfony-cache php-illuminate-cache php-illuminate-redis php-illuminate-container afl++
         unpack_promtool
         unpack_redis_suite
         install_deployment_tools
