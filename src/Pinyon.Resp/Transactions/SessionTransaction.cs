@@ -50,7 +50,12 @@ internal sealed class SessionTransaction(ITransaction coordinator, TransactionPe
         {
             session.HoldsLocks = true;
             transaction.Coordinator.OnConflict = permits.Reset;
+            transaction.Coordinator.CancellationToken = session.Disconnected;
             await transaction.Coordinator.RunAsync(() => body(transaction));
+        }
+        catch (OperationCanceledException) when (session.Disconnected.IsCancellationRequested)
+        {
+            throw ItemOutcome.CreateGoneError();
         }
         finally
         {

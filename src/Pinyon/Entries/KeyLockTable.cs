@@ -42,7 +42,7 @@ internal sealed class KeyLockTable(MonotonicTime time)
     private readonly Lock[] _locks = [.. Enumerable.Range(0, StripeCount).Select(_ => new Lock())];
     private readonly (int Sequence, long StartTime)[] _states = new (int, long)[StripeCount * Stride];
 
-    /// <summary>The number of procedures on workers. It saves other reads the lookup of a thread-static field.</summary>
+    /// <summary>The number of procedures on workers. At zero, reads skip a thread-static lookup.</summary>
     private int _workerCount;
 
     /// <summary>The lock of each stripe. The low bits of a key's hash are the index of its stripe.</summary>

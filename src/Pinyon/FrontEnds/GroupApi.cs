@@ -142,13 +142,14 @@ internal sealed class GroupApi(
 
     /// <summary>Runs procedures of one kind that write different keys, with one request to each owner.</summary>
     /// <param name="calls">The procedures.</param>
-    /// <param name="disconnected">Ends read-only calls with an error. Calls that write always get their outcome.</param>
+    /// <param name="disconnected">Ends read-only calls with an error. Writes always get their outcome.</param>
     /// <returns>The outcome of each call, in the order of <paramref name="calls"/>.</returns>
     public ValueTask<ItemOutcome[]> CallAsync(ProcedureCall[] calls, CancellationToken disconnected = default)
     {
         if (calls.Length == 0) return new([]);
         PeerItem[] items = Array.ConvertAll(calls, static call => call.ToItem());
-        return router.ExecuteWhileConnectedAsync(router.CreateRequest(calls[0].Kind.ToOperation(), items), disconnected);
+        RoutedRequest request = router.CreateRequest(calls[0].Kind.ToOperation(), items);
+        return router.ExecuteWhileConnectedAsync(request, disconnected);
     }
 
     /// <summary>Runs a registered procedure at the owner of its keys.</summary>

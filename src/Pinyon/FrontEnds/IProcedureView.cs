@@ -45,8 +45,8 @@ internal interface IProcedureView
     bool MayCopy(long bytes);
 
     /// <summary>
-    /// Creates a buffer in front of this view, with which a procedure stays interruptible after its first write. Returns
-    /// null if the view's own writes are discarded after an interruption.
+    /// Creates a buffer in front of this view, with which a procedure stays interruptible after its first write.
+    /// Returns null if the view's own writes are discarded after an interruption.
     /// </summary>
     IWriteBuffer? CreateBuffer();
 

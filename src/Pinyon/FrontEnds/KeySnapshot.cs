@@ -16,7 +16,7 @@ internal sealed class KeySnapshot(CacheKey key)
 
     public SnapshotChange Change { get; set; }
 
-    /// <summary>Returns a snapshot that can be changed independently. It shares the value, which is immutable.</summary>
+    /// <summary>Returns a snapshot that can be changed independently. It shares the immutable value.</summary>
     public KeySnapshot Clone() => (KeySnapshot)MemberwiseClone();
 }
 

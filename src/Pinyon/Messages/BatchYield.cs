@@ -1,12 +1,12 @@
 namespace Pinyon.Messages;
 
 /// <summary>
-/// Lets a loop over the items of a large request yield its thread after every 256 items, and a loop over procedures also
-/// after each <see cref="TimeSlice"/>.
+/// Lets a loop over the items of a large request yield its thread after every 256 items, and a loop over procedures
+/// also after each <see cref="TimeSlice"/>.
 /// </summary>
 /// <remarks>
-/// One request can have 100,000 items, and the loop may run on an <see cref="IoThread"/>. Yielding lets that thread serve
-/// other connections, and notice that the caller has cancelled or disconnected. The loop can then stop early.
+/// One request can have 100,000 items, and the loop may run on an <see cref="IoThread"/>. Yielding lets that thread
+/// serve other connections, and notice that the caller has cancelled or disconnected. The loop can then stop early.
 /// </remarks>
 internal struct BatchYield
 {

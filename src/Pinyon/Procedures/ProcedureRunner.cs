@@ -78,7 +78,7 @@ internal sealed class ProcedureRunner(
     public PeerResult Run(PeerRequest request, in PeerItem item, WriteSequence? sequence) =>
         FindRefusal(request, item, sequence) ?? RunInline(item, request.Header.NotAfter, sequence);
 
-    /// <summary>Locks the keys of a procedure that is too long for <see cref="Run"/>, and runs it on a worker.</summary>
+    /// <summary>Runs a procedure that is too long for <see cref="Run"/> on a worker, with its keys locked.</summary>
     /// <param name="request">The request.</param>
     /// <param name="item">The procedure.</param>
     /// <param name="sequence">The sequence that has admitted the keys, or null for a read-only procedure.</param>
@@ -450,7 +450,8 @@ internal sealed class ProcedureRunner(
     /// <param name="Keys">The keys.</param>
     /// <param name="Sequence">The sequence that replicates the writes, or null if the code only reads.</param>
     /// <param name="Run">The code.</param>
-    private readonly record struct Step(CacheKey[] Keys, WriteSequence? Sequence, Func<ProcedureContext, PeerResult> Run)
+    private readonly record struct Step(
+        CacheKey[] Keys, WriteSequence? Sequence, Func<ProcedureContext, PeerResult> Run)
     {
         /// <summary>The time by which entries expire, or null for the time at which the keys are locked.</summary>
         public long? Time { get; init; }

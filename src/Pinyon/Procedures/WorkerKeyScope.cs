@@ -35,8 +35,8 @@ internal sealed class WorkerKeyScope : IDisposable
     }
 
     /// <summary>
-    /// Repeats the procedure if an entry has been evicted, invalidated or loaded since it began, none of which waits for
-    /// locks. The procedure might otherwise combine the states before and after that change.
+    /// Repeats the procedure if an entry has been evicted, invalidated or loaded since it began, none of which waits
+    /// for locks. The procedure might otherwise combine the states before and after that change.
     /// </summary>
     /// <exception cref="WorkInterruptedException">An entry has changed.</exception>
     public void ThrowIfChanged()

@@ -182,7 +182,13 @@ internal sealed class PubSubService(ViewPublisher views, TimeSpan timeout, NodeC
     public async ValueTask<PeerResult[]> HandleAsync(PeerRequest request)
     {
         bool isInternal = request.Items is [{ Detail: ChannelScope { Kind: SubscriptionKind.Internal } }];
-        if (!isInternal) return DeliverInOrder(request);
+        if (!isInternal)
+        {
+            long channelBytes = request.Items.Sum(static item => (long)item.Key.Bytes.Length);
+            if (Subscriptions.MatchesSlowly(channelBytes)) await IoThread.LeaveAsync();
+            return DeliverInOrder(request);
+        }
+
         Task clients = NotifyClientsAsync(request);
         PeerResult result = await ReceiveAsync(request.Items[0]);
         await clients;

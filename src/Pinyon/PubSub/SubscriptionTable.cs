@@ -57,6 +57,13 @@ internal sealed class SubscriptionTable : ISubscriptionTable
         }
     }
 
+    /// <summary>Returns whether the patterns may need more than a time slice for channel names of this size.</summary>
+    public bool MatchesSlowly(long channelBytes)
+    {
+        const int StepsPerSlice = 150_000;
+        return channelBytes * _patternBytes.UsedBytes / KeyPattern.StatesPerWord > StepsPerSlice;
+    }
+
     /// <summary>Delivers a message to the matching subscriptions, and returns how many have received it.</summary>
     public int Deliver(in ChannelMessage message)
     {

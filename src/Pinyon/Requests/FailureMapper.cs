@@ -85,7 +85,7 @@ internal static class FailureMapper
                     + "it more memory or concurrent loads."),
             PeerStatus.Locked => outcome with
             {
-                Error = new(CacheFailure.Busy, "A long command or transaction has locked the key. Nothing was changed."),
+                Error = new(CacheFailure.Busy, "A long command or transaction holds the key. Nothing was changed."),
             },
             PeerStatus.TookTooLong => outcome with { Error = ItemOutcome.CreateTookTooLongError() },
             PeerStatus.TimedOut or PeerStatus.NotShared => Fail(

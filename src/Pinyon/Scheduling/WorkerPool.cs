@@ -7,7 +7,7 @@ namespace Pinyon.Scheduling;
 /// deadline or cancellation.
 /// </summary>
 /// <remarks>
-/// This is a feedback queue with two levels (Corbató et al., "An Experimental Time-Sharing System", 1962). A computation
+/// This is a two-level feedback queue (Corbató et al., "An Experimental Time-Sharing System", 1962). A computation
 /// that outlasts the <see cref="Quantum"/> needs a permit, of which there are half as many as threads. If none is free,
 /// the computation is interrupted, waits without a thread, and starts again. Commands of several seconds therefore
 /// cannot keep those of a few milliseconds from running.

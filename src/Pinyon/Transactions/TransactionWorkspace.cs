@@ -80,6 +80,7 @@ internal abstract class TransactionWorkspace(
         Holder.EntryTime = Math.Min(Holder.EntryTime, node.EntryTime.Now);
         var results = new PeerResult[call.Request.Items.Length];
         long replyBytes = 0;
+        var turn = new BatchYield(call.Request, node.TimeProvider);
         try
         {
             AddKeys(call.NewKeys);
@@ -92,6 +93,7 @@ internal abstract class TransactionWorkspace(
                 replyBytes += results[i].Value.Length;
                 PeerStatus status = results[i].Status;
                 if (ParticipantCall.EndsTransaction(status)) return ParticipantCall.AnswerAll(call.Request, status);
+                if (turn.IsDueAfter(i)) await BatchYield.YieldAsync(abort);
             }
 
             return results;

@@ -49,7 +49,7 @@ public sealed class SharedThreadTests : IAsyncDisposable
 
     [Theory]
     [MemberData(nameof(Variants))]
-    public async Task Frames_that_exceed_the_sockets_buffers_arrive_in_both_directions(bool isEncrypted, bool isPortable)
+    public async Task Frames_that_exceed_the_socket_buffers_arrive_both_ways(bool isEncrypted, bool isPortable)
     {
         IPeer[] peers = await ConnectAsync(1, isEncrypted, isPortable);
 

@@ -57,7 +57,7 @@ public sealed class LongCommandTests
     });
 
     [Fact]
-    public void A_long_command_on_copies_of_several_owners_runs_on_a_worker_of_the_clients_node() => Run(async cluster =>
+    public void A_long_command_on_copies_of_several_owners_runs_on_a_local_worker() => Run(async cluster =>
     {
         using TestClient client = cluster.Connect(1);
         string small = cluster.KeyOwnedBy(1);

@@ -4,8 +4,8 @@ using System.Threading.Tasks.Sources;
 namespace Pinyon.Peering.Connections.Sockets;
 
 /// <summary>
-/// A TCP stream whose asynchronous operations complete on an <see cref="IoThread"/> instead of the thread pool, which an
-/// application may have blocked. With TLS, the <see cref="System.Net.Security.SslStream"/> wraps this stream.
+/// A TCP stream whose asynchronous operations complete on an <see cref="IoThread"/> instead of the thread pool, which
+/// an application may have blocked. With TLS, the <see cref="System.Net.Security.SslStream"/> wraps this stream.
 /// </summary>
 /// <remarks>
 /// Any thread may write, one at a time. Only the thread that calls <see cref="OnReady"/> may read asynchronously: the
