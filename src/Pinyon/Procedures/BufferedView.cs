@@ -94,6 +94,9 @@ internal sealed class BufferedView(int maxBytes, Func<long, bool>? tryReserve = 
     public bool TryCommitAtOnce()
     {
         if (_store is ProcedureContext context && !FitsIn(context.Store)) return false;
+
+        // A transaction's buffer reserves these writes in the same budget, and would take them for another's.
+        if (_store is BufferedView) Dispose();
         if (TryCommit(_store)) return true;
 
         throw new CacheException(
