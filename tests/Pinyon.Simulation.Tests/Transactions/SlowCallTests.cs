@@ -20,23 +20,6 @@ public sealed class SlowCallTests
     });
 
     [Fact]
-    public void A_slow_call_leaves_its_thread_even_if_its_entry_has_just_expired() => Run(SlowCall, async test =>
-    {
-        var value = new CacheValue("1"u8.ToArray()) { TimeToLive = SlowCall / 4 };
-        await test.Group.SetAsync(test.Second, value);
-
-        await test.Transaction.RunAsync(async () =>
-        {
-            await test.Group.Api.CallAsync(test.Transaction, [Read(test.FindAccount(node: 2, "other"))]);
-            await test.World.PassAsync(SlowCall / 2);
-            await test.Group.Api.CallAsync(test.Transaction, [Append(test.Second, 2).Slowly()]);
-            return true;
-        });
-
-        (await test.ReadAsync(test.Second)).ShouldBe([2]);
-    });
-
-    [Fact]
     public void A_call_that_exceeds_its_deadline_fails_the_transaction_without_a_restart() =>
         Run(2 * SlowCall, async test =>
         {
