@@ -57,7 +57,7 @@ internal sealed class Http2MemoryMeter(ClientConnectionLimiter.Permit? permit, T
 
     /// <summary>Records that the node has ended or reset a stream.</summary>
     /// <param name="streamId">The ID of the stream.</param>
-    /// <param name="isCall">False if Kestrel has refused the stream, so that the size of its headers is unknown.</param>
+    /// <param name="isCall">False if Kestrel has refused the stream, whose header size is then unknown.</param>
     public void OnResponseEnded(int streamId, bool isCall)
     {
         lock (_lock)

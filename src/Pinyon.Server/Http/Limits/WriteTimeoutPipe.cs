@@ -16,7 +16,7 @@ internal sealed class WriteTimeoutPipe(
     ConnectionContext connection, ClientConnectionLimiter.Permit? permit, TimeProvider time)
     : PipeWriter, IDuplexPipe
 {
-    /// <summary>The output of an anonymous connection that is not charged, which covers a few error responses.</summary>
+    /// <summary>The uncharged output of an anonymous connection, which covers a few error responses.</summary>
     private const int UnchargedBytes = 4 << 10;
 
     /// <summary>The most output that the process and the kernel buffer for a client that does not read.</summary>
