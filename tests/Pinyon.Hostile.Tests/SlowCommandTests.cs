@@ -18,7 +18,7 @@ public sealed class SlowCommandTests
     {
         await using var cluster = LocalCluster.WithFreePorts(3);
         int[] ports = await StartAsync(cluster);
-        Task slowReads = Task.WhenAll(ports.Select(async port =>
+        var slowReads = Task.WhenAll(ports.Select(async port =>
         {
             using RawClient hog = await RawClient.ConnectAsync(port);
             for (int i = 0; i < 3; i++) (await CallAsync(hog, EndlessRead)).ShouldStartWith("-");

@@ -1,9 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
-using Microsoft.Extensions.Logging.Abstractions;
 using Pinyon.Messages;
 using Pinyon.Peering.Connections;
-using Pinyon.Peering.Connections.Serving;
 using Pinyon.Peering.Connections.Sockets;
 using Pinyon.Peering.Port;
 using Pinyon.Peering.Tests.Connections;
@@ -19,8 +17,6 @@ public sealed class PeerListenerTests
     private const int UnauthenticatedCount = 1_200;
 
     private static readonly TimeSpan LongTimeout = TimeSpan.FromSeconds(30);
-
-    private static HelloMessage Hello => new(PeerHello.Unknown);
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 

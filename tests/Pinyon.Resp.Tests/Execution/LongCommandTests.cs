@@ -1,4 +1,3 @@
-using Pinyon.Resp.Tests.Harness;
 using Pinyon.Testing;
 
 namespace Pinyon.Resp.Tests.Execution;
@@ -47,7 +46,8 @@ public sealed class LongCommandTests
         using TestClient client = cluster.Connect(node);
         string[] written = [cluster.KeyOwnedBy(0), cluster.KeyOwnedBy(1)];
         string filled = string.Format(null, commands, _set, written[0], written[1]);
-        Task<string[]> replies = client.PipelineAsync(filled.StartsWith("EVAL") ? [filled] : filled.Split(';'));
+        bool isScript = filled.StartsWith("EVAL", StringComparison.Ordinal);
+        Task<string[]> replies = client.PipelineAsync(isScript ? [filled] : filled.Split(';'));
 
         await cluster.Virtual.AdvanceAsync(TimeSpan.FromMilliseconds(2_950));
         _workers.Release();

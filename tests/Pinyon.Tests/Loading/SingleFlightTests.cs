@@ -1,4 +1,3 @@
-using Pinyon.Loading;
 using Pinyon.Messages;
 using Pinyon.Tests.Operations;
 
