@@ -64,7 +64,7 @@ internal sealed record PeeringOptions
     /// <summary>
     /// The maximum number of open connections on the peer port, applied separately to peer connections and to
     /// connections that are still in their handshake. The default is 1,000, and each member needs only a few. A higher
-    /// value supports larger clusters, but lets non-members consume more file descriptors and threads.
+    /// value supports larger clusters, but lets non-members consume more file descriptors.
     /// </summary>
     public int MaxConnections { get; init; } = 1_000;
 

@@ -228,7 +228,7 @@ internal sealed class FrameWriter(Action<Exception> onError, TimeProvider time) 
         _ = SendAsync();
     }
 
-    /// <summary>Sends the requests that were delayed because of <see cref="TryQueueFlush"/>.</summary>
+    /// <summary>Sends the requests that have waited for other work items, which might have added more.</summary>
     void IThreadPoolWorkItem.Execute()
     {
         lock (_lock) _isFlushQueued = false;
@@ -249,9 +249,11 @@ internal sealed class FrameWriter(Action<Exception> onError, TimeProvider time) 
     {
         if (++_coalescedFrames >= MaxCoalescedFrames) return false;
         if (WriteCoalescer.TryDeferFlush(this)) return true;
-        if (type is not FrameType.Request || TryQueueFlush is null) return false;
+        if (type is not FrameType.Request) return false;
 
-        _isFlushQueued = _isFlushQueued || TryQueueFlush(this);
+        _isFlushQueued = _isFlushQueued
+            || ContinuationBatch.TryAddToCurrent(this)
+            || TryQueueFlush?.Invoke(this) is true;
         return _isFlushQueued;
     }
 

@@ -11,10 +11,12 @@ namespace Pinyon.Peering.Connections;
 /// The caller never resumes on the stack of the thread that has read the reply. It resumes on its own synchronization
 /// context, such as an <see cref="IoThread"/>, or else on the thread pool.
 /// </remarks>
-internal sealed class PendingRequest(PendingRequests owner) : IValueTaskSource<PeerReply>
+internal sealed class PendingRequest(PendingRequests owner) : IValueTaskSource<PeerReply>, IThreadPoolWorkItem
 {
     private ManualResetValueTaskSourceCore<PeerReply> _core = new() { RunContinuationsAsynchronously = true };
     private CancellationTokenRegistration _cancellationRegistration;
+    private volatile bool _resumesOnThreadPool;
+    private PeerReply? _reply;
 
     /// <summary>The request ID, which the reply repeats so that it can be matched to this request.</summary>
     public uint Id { get; set; }
@@ -37,14 +39,21 @@ internal sealed class PendingRequest(PendingRequests owner) : IValueTaskSource<P
     /// <param name="exception">The rejection, or the reason why the reply is invalid.</param>
     public void Complete(PeerReply? reply, Exception? exception)
     {
-        if (exception is null)
+        if (exception is not null)
         {
-            owner.Observer?.OnReply(reply!);
-            _core.SetResult(reply!);
+            Fail(exception);
+            return;
+        }
+
+        owner.Observer?.OnReply(reply!);
+        if (_resumesOnThreadPool && SynchronizationContext.Current is IoThread thread)
+        {
+            _reply = reply;
+            thread.ResumeOnThreadPool(this);
         }
         else
         {
-            Fail(exception);
+            _core.SetResult(reply!);
         }
     }
 
@@ -69,6 +78,9 @@ internal sealed class PendingRequest(PendingRequests owner) : IValueTaskSource<P
             _cancellationRegistration.Dispose();
             _cancellationRegistration = default;
             Request = null;
+            _reply = null;
+            _resumesOnThreadPool = false;
+            _core.RunContinuationsAsynchronously = true;
             _core.Reset();
             owner.ReturnToPool(this);
         }
@@ -77,8 +89,17 @@ internal sealed class PendingRequest(PendingRequests owner) : IValueTaskSource<P
     ValueTaskSourceStatus IValueTaskSource<PeerReply>.GetStatus(short token) => _core.GetStatus(token);
 
     void IValueTaskSource<PeerReply>.OnCompleted(
-        Action<object?> continuation, object? state, short token, ValueTaskSourceOnCompletedFlags flags) =>
+        Action<object?> continuation, object? state, short token, ValueTaskSourceOnCompletedFlags flags)
+    {
+        _resumesOnThreadPool = SynchronizationContext.Current is null && TaskScheduler.Current == TaskScheduler.Default;
         _core.OnCompleted(continuation, state, token, flags);
+    }
+
+    void IThreadPoolWorkItem.Execute()
+    {
+        _core.RunContinuationsAsynchronously = false;
+        _core.SetResult(_reply!);
+    }
 
     private void Fail(Exception exception)
     {

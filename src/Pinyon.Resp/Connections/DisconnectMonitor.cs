@@ -13,7 +13,7 @@ internal sealed class DisconnectMonitor(TimeProvider time)
     /// <summary>How long commands may keep running after the client's input has ended.</summary>
     public static readonly TimeSpan GracePeriod = TimeSpan.FromMilliseconds(500);
 
-    private readonly CancellationTokenSource _source = new(Timeout.InfiniteTimeSpan, time);
+    private volatile CancellationTokenSource _source = new(Timeout.InfiniteTimeSpan, time);
     private volatile bool _hasInputEnded;
 
     public CancellationToken Token => _source.Token;
@@ -23,13 +23,15 @@ internal sealed class DisconnectMonitor(TimeProvider time)
     {
         if (_hasInputEnded) return;
         _hasInputEnded = true;
-        OnProgress();
+        _source.CancelAfter(GracePeriod);
     }
 
     /// <summary>Starts the grace period again, because commands have completed.</summary>
     public void OnProgress()
     {
-        if (_hasInputEnded) _source.CancelAfter(GracePeriod);
+        if (!_hasInputEnded) return;
+        if (_source.IsCancellationRequested) _source = new CancellationTokenSource(GracePeriod, time);
+        else _source.CancelAfter(GracePeriod);
     }
 
     public void OnClosed() => _source.Cancel();

@@ -312,6 +312,7 @@ internal sealed class RespProcedure(CommandTable commands, UnixClock clock, Memo
 
             int start = replies.Length;
             string? error = Execute(arguments, keyspace, replies);
+            view.EndCommand();
             if (error is null && replies.Length <= view.MaxResultLength) continue;
             replies.Truncate(start);
             replies.WriteError(error ?? KeyspaceErrors.RepliesTooLarge);
@@ -359,6 +360,7 @@ internal sealed class RespProcedure(CommandTable commands, UnixClock clock, Memo
     {
         if (!view.Meter.IsInline) return true;
         bool hasWritten = false;
+        long readBytes = 0;
         while (TryTake(ref rest, out DataCommand? command, out CommandArguments arguments))
         {
             if (hasWritten && !command.Has(CommandFlags.Fast) && command.Route is DataRoute.Procedure) return true;
@@ -366,7 +368,8 @@ internal sealed class RespProcedure(CommandTable commands, UnixClock clock, Memo
             for (int i = command.CountKeys(arguments) - 1; i >= 0; i--)
             {
                 view.TryPeek(command.GetKey(arguments, i), out ProcedureEntry entry);
-                if (entry.Length > MaxBriefValueBytes) return true;
+                readBytes += entry.Length;
+                if (entry.Length > MaxBriefValueBytes || readBytes > WorkMeter.SliceCost) return true;
             }
         }
 

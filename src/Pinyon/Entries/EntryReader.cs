@@ -267,6 +267,8 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
     private ReadStatus ReadStoreLocked<TSink>(scoped EntryKey key, long now, ref TSink sink)
         where TSink : IEntrySink, allows ref struct
     {
+        // A worker may hold another stripe, so waiting for this one could deadlock.
+        if (KeyLocks.IsOnWorker) return store.Read(key, now, ref sink);
         lock (KeyLocks.GetLock(key.Hash)) return store.Read(key, now, ref sink);
     }
 

@@ -48,6 +48,9 @@ internal sealed class KeyLockTable(MonotonicTime time)
     /// <summary>The lock of each stripe. The low bits of a key's hash are the index of its stripe.</summary>
     public IReadOnlyList<Lock> Stripes => _locks;
 
+    /// <summary>Whether this thread runs a procedure on a worker, whose keys no other procedure can write.</summary>
+    public bool IsOnWorker => _workerCount > 0 && _workerTime != 0;
+
     /// <summary>Returns the bit of a key's stripe. Combine the bits of several keys for <see cref="Enter"/>.</summary>
     public static ulong MaskOf(in CacheKey key) => 1UL << GetStripe(key.Hash);
 
@@ -135,7 +138,7 @@ internal sealed class KeyLockTable(MonotonicTime time)
     /// <summary>Returns the time of this thread's procedure on a key, or the current time if there is none.</summary>
     public long GetTime(ulong keyHash)
     {
-        if (_workerCount > 0 && _workerTime != 0) return _workerTime;
+        if (IsOnWorker) return _workerTime;
         return IsInTransaction(keyHash) && GetLock(keyHash).IsHeldByCurrentThread ? GetStartTime(keyHash) : time.Now;
     }
 

@@ -44,6 +44,11 @@ internal interface IProcedureView
     /// </summary>
     bool MayCopy(long bytes);
 
+    /// <summary>Reports that all written values are consistent, so that long work may follow without a lock.</summary>
+    void EndCommand()
+    {
+    }
+
     /// <summary>
     /// Creates a buffer in front of this view, with which a procedure stays interruptible after its first write.
     /// Returns null if the view's own writes are discarded after an interruption.

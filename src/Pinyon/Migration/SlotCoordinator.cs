@@ -562,7 +562,7 @@ internal sealed class SlotCoordinator(
             await nextChange.WaitAsync(cancellationToken);
         }
 
-        await IoThread.LeaveAsync(); // Do not run the caller's code on a connection's thread.
+        await IoThread.LeaveAsync(); // Do not run the caller's code on an I/O thread.
     }
 
     private async Task HandOverAsync()

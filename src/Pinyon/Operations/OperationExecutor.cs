@@ -177,7 +177,8 @@ internal sealed class OperationExecutor(
 
         PeerResult[] results = request.Operation switch
         {
-            PeerOperation.Scan => [await group.Scans.HandleAsync(request)],
+            PeerOperation.Scan =>
+                [await group.Scans.HandleAsync(request, group.TransactionLocks.CreateDeadline(request.Header), token)],
             PeerOperation.UpdateProcedure when request.Items[0].Procedure!.Ticket is { } ticket =>
                 await group.Participants.CallAsync(request, ticket, caller.MaxReplyBytes),
             _ when request.Operation.IsWrite() => await WriteAsync(request, caller.MaxReplyBytes, token),

@@ -5,10 +5,17 @@ namespace Pinyon.Primitives;
 /// <summary>Wraps a logger and suppresses all exceptions that its providers throw.</summary>
 /// <remarks>
 /// A standard logger rethrows its providers' exceptions. A node logs during view changes and in timer callbacks, where
-/// an exception would leave a change half applied or terminate the process.
+/// an exception would leave a change half applied or terminate the process. A provider can also block, so the messages
+/// of an <see cref="IoThread"/> are written by the thread pool.
 /// </remarks>
 internal sealed class NonThrowingLogger(ILogger logger) : ILogger
 {
+    /// <summary>The number of messages that may wait for a provider. Further ones are dropped.</summary>
+    private const int MaxQueuedMessages = 1_024;
+
+    private readonly TaskScheduler _queue = new ConcurrentExclusiveSchedulerPair().ExclusiveScheduler;
+    private int _queuedMessages;
+
     public bool IsEnabled(LogLevel logLevel)
     {
         try
@@ -28,13 +35,32 @@ internal sealed class NonThrowingLogger(ILogger logger) : ILogger
         Exception? exception,
         Func<TState, Exception?, string> formatter)
     {
-        try
+        if (SynchronizationContext.Current is not IoThread)
         {
-            logger.Log(logLevel, eventId, state, exception, formatter);
+            Write();
         }
-        catch (Exception)
+        else if (Volatile.Read(ref _queuedMessages) < MaxQueuedMessages)
         {
-            // Ignore the exception, because a logging failure cannot itself be logged.
+            Interlocked.Increment(ref _queuedMessages);
+            _ = Task.Factory.StartNew(WriteQueued, CancellationToken.None, TaskCreationOptions.HideScheduler, _queue);
+        }
+
+        void WriteQueued()
+        {
+            Write();
+            Interlocked.Decrement(ref _queuedMessages);
+        }
+
+        void Write()
+        {
+            try
+            {
+                logger.Log(logLevel, eventId, state, exception, formatter);
+            }
+            catch (Exception)
+            {
+                // Ignore the exception, because a logging failure cannot itself be logged.
+            }
         }
     }
 

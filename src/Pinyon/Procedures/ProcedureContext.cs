@@ -424,6 +424,8 @@ internal sealed class ProcedureContext : IProcedureContext
         return false;
     }
 
+    void IProcedureView.EndCommand() => WorkerScope?.Unlock();
+
     private ref DeclaredKey GetKey(scoped ReadOnlySpan<byte> key)
     {
         if (!_isOpen) throw new InvalidOperationException("The procedure has not begun, or has already ended.");

@@ -8,7 +8,7 @@ namespace Pinyon.Procedures;
 /// </summary>
 /// <remarks>
 /// The procedure's keys are locked in the <c>TransactionLockTable</c>, which keeps clients away. The procedure holds a
-/// stripe only from a write until it writes to another stripe or ends.
+/// stripe only from a write until it writes to another stripe or its command ends.
 /// </remarks>
 internal sealed class WorkerKeyScope : IDisposable
 {
@@ -52,14 +52,20 @@ internal sealed class WorkerKeyScope : IDisposable
     {
         ulong mask = KeyLockTable.MaskOf(key);
         if (mask == _heldMask) return;
-        _reader.KeyLocks.Exit(_heldMask);
+        Unlock();
         _reader.KeyLocks.Enter(mask, _time);
         _heldMask = mask;
     }
 
-    public void Dispose()
+    public void Unlock()
     {
         _reader.KeyLocks.Exit(_heldMask);
+        _heldMask = 0;
+    }
+
+    public void Dispose()
+    {
+        Unlock();
         _reader.KeyLocks.EndOnWorker();
     }
 }

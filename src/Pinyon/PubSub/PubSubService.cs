@@ -35,7 +35,6 @@ internal sealed class PubSubService(ViewPublisher views, TimeSpan timeout, NodeC
 
     /// <summary>For each member, the clock of the newest request with client messages that it has sent.</summary>
     private readonly ConditionalWeakTable<MemberLink, StrongBox<ulong>> _lastClocks = [];
-    private readonly Lock _receiveLock = new();
     private ImmutableArray<Subscription> _subscriptions = [];
     private int _activeMessages;
     private long _undeliveredMessages;
@@ -232,23 +231,19 @@ internal sealed class PubSubService(ViewPublisher views, TimeSpan timeout, NodeC
     // request is dropped, so that a client may miss messages but never receives them out of order.
     private PeerResult[] DeliverInOrder(PeerRequest request)
     {
-        lock (_receiveLock)
-        {
-            bool isLate = IsLateLocked(request.Header);
-            return Array.ConvertAll(
-                request.Items, item => isLate ? new PeerResult(PeerStatus.NotFound) : Deliver(request.Group, item));
-        }
-    }
-
-    private bool IsLateLocked(in PeerHeader header)
-    {
-        MemberLink? sender = views.Current.FindLink(header.Sender);
-        if (sender is null || !node.Clock.IsPlausible(header.Clock)) return false;
+        MemberLink? sender = views.Current.FindLink(request.Header.Sender);
+        if (sender is null || !node.Clock.IsPlausible(request.Header.Clock)) return DeliverAll();
 
         StrongBox<ulong> lastClock = _lastClocks.GetValue(sender, static _ => new StrongBox<ulong>());
-        if (header.Clock <= lastClock.Value) return true;
-        lastClock.Value = header.Clock;
-        return false;
+        lock (lastClock)
+        {
+            bool isLate = request.Header.Clock <= lastClock.Value;
+            if (isLate) return Array.ConvertAll(request.Items, static _ => new PeerResult(PeerStatus.NotFound));
+            lastClock.Value = request.Header.Clock;
+            return DeliverAll();
+        }
+
+        PeerResult[] DeliverAll() => Array.ConvertAll(request.Items, item => Deliver(request.Group, item));
     }
 
     private PeerResult Deliver(string group, in PeerItem item)

@@ -113,7 +113,7 @@ internal sealed class ReplicationReceiver(
 
     private async Task DropAsync(ForgottenRemovals removals, string sender, SlotScanner scanner)
     {
-        await IoThread.LeaveAsync(); // Leave the connection's thread, because counting scans the whole store.
+        await IoThread.LeaveAsync(); // Leave the I/O thread, because counting scans the whole store.
         SlotStates states = views.Current.States;
         SlotSet served = removals.Slots & states.Served;
         long dropped = served.IsEmpty ? 0 : scanner.CountEntries(served, removals.Version);

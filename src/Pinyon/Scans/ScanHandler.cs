@@ -11,7 +11,7 @@ namespace Pinyon.Scans;
 internal sealed class ScanHandler(LocalKeyScanner scanner, ViewPublisher views, NodeContext node)
 {
     /// <summary>Returns a page, or a redirect or refusal if this node does not serve the request's key.</summary>
-    public async ValueTask<PeerResult> HandleAsync(PeerRequest request)
+    public async ValueTask<PeerResult> HandleAsync(PeerRequest request, Deadline deadline, CancellationToken token)
     {
         if (request.Header.FallbackRank > 0) await FallbackWritePolicy.ProbePredecessorsAsync(views.Current, request);
         PeerItem item = request.Items[0];
@@ -21,8 +21,15 @@ internal sealed class ScanHandler(LocalKeyScanner scanner, ViewPublisher views, 
             if (FallbackWritePolicy.FindRefusal(view, request, item) is { } refusal) return refusal;
 
             // A page is bounded, but can take tens of milliseconds.
-            PeerScanPage page =
-                await node.Workers.RunAsync(_ => ScanServedSlots(view, item.Scan!), deadline: null, token: default);
+            PeerScanPage page;
+            try
+            {
+                page = await node.Workers.RunAsync(_ => ScanServedSlots(view, item.Scan!), deadline, token);
+            }
+            catch (TimeoutException)
+            {
+                return new PeerResult(PeerStatus.Busy);
+            }
 
             // The entries of a slot that has moved meanwhile may have been dropped.
             if (views.Current.ServedSlots.Equals(view.ServedSlots)) return new(PeerStatus.Ok) { Page = page };

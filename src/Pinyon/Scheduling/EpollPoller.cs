@@ -21,40 +21,42 @@ internal sealed partial class EpollPoller : ISocketPoller
     private const uint ReadHangUp = 0x2000;
     private const uint EdgeTriggered = 1u << 31;
 
-    // A struct epoll_event is a 32-bit mask and 64 bits of data, of which this class uses the lower half. It is packed
-    // on x64, and on arm64 it has 32 bits of padding before the data. These fields count 32-bit words.
+    // A struct epoll_event is a 32-bit mask and 64 bits of data: here a descriptor and a generation. It is packed on
+    // x64, and on arm64 it has 32 bits of padding before the data. These fields count 32-bit words.
     private static readonly int EventWords = RuntimeInformation.ProcessArchitecture is Architecture.X64 ? 3 : 4;
     private static readonly int DataWord = EventWords - 2;
 
-    private readonly ConcurrentDictionary<int, ISocketListener> _listeners = new();
+    private readonly ConcurrentDictionary<int, Registration> _registrations = new();
     private readonly uint[] _events = new uint[MaxEvents * EventWords];
     private readonly int _epoll = Check(EpollCreate(CloseOnExec));
 
     /// <summary>An edge-triggered counter that reports each increment, so it never has to be read.</summary>
     private readonly int _wakeEvent = Check(CreateEvent(0, CloseOnExec));
     private int _eventCount;
+    private uint _lastGeneration;
 
-    public EpollPoller() => Register(_wakeEvent, In | EdgeTriggered);
+    public EpollPoller() => Register(_wakeEvent, generation: 0, In | EdgeTriggered);
 
     public static bool IsSupported =>
         OperatingSystem.IsLinux() && RuntimeInformation.ProcessArchitecture is Architecture.X64 or Architecture.Arm64;
 
     public void Add(Socket socket, ISocketListener listener)
     {
-        _listeners[GetDescriptor(socket)] = listener;
-        Register(GetDescriptor(socket), In | Out | ReadHangUp | EdgeTriggered);
+        uint generation = Interlocked.Increment(ref _lastGeneration);
+        _registrations[GetDescriptor(socket)] = new Registration(listener, generation);
+        Register(GetDescriptor(socket), generation, In | Out | ReadHangUp | EdgeTriggered);
     }
 
     // Closing the socket ends the kernel's registration.
-    public void Remove(Socket socket) => _listeners.TryRemove(GetDescriptor(socket), out _);
+    public void Remove(Socket socket) => _registrations.TryRemove(GetDescriptor(socket), out _);
 
     public void Watch(Socket socket, SocketEvents events)
     {
     }
 
-    public int Wait(bool blocks)
+    public int Wait(int timeoutMilliseconds)
     {
-        int count = EpollWait(_epoll, _events, MaxEvents, blocks ? Timeout.Infinite : 0);
+        int count = EpollWait(_epoll, _events, MaxEvents, timeoutMilliseconds);
         _eventCount = count < 0 && Marshal.GetLastPInvokeError() == Interrupted ? 0 : Check(count);
         return _eventCount;
     }
@@ -63,11 +65,10 @@ internal sealed partial class EpollPoller : ISocketPoller
     {
         for (int i = 0; i < _eventCount * EventWords; i += EventWords)
         {
-            // An event of a socket that has just been closed may reach a new one with the same number.
-            if (_listeners.TryGetValue((int)_events[i + DataWord], out ISocketListener? listener))
-            {
-                listener.OnReady(ToEvents(_events[i]));
-            }
+            // The event may belong to a socket that has just been closed, and whose descriptor is in use again.
+            Registration? registration = _registrations.GetValueOrDefault((int)_events[i + DataWord]);
+            bool isCurrent = registration?.Generation == _events[i + DataWord + 1];
+            if (isCurrent) registration!.Listener.OnReady(ToEvents(_events[i]));
         }
     }
 
@@ -102,12 +103,15 @@ internal sealed partial class EpollPoller : ISocketPoller
     [LibraryImport("libc", EntryPoint = "eventfd_write")]
     private static partial int SetEvent(int descriptor, ulong value);
 
-    private void Register(int descriptor, uint mask)
+    private void Register(int descriptor, uint generation, uint mask)
     {
         Span<uint> epollEvent = stackalloc uint[EventWords];
         epollEvent.Clear();
         epollEvent[0] = mask;
         epollEvent[DataWord] = (uint)descriptor;
+        epollEvent[DataWord + 1] = generation;
         Check(EpollControl(_epoll, AddOperation, descriptor, epollEvent));
     }
+
+    private sealed record Registration(ISocketListener Listener, uint Generation);
 }

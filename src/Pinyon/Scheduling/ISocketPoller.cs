@@ -23,8 +23,8 @@ internal interface ISocketPoller
     void Watch(Socket socket, SocketEvents events);
 
     /// <summary>Collects the ready sockets, and returns their number.</summary>
-    /// <param name="blocks">Whether to wait until a socket is ready or <see cref="Wake"/> is called.</param>
-    int Wait(bool blocks);
+    /// <param name="timeoutMilliseconds">The longest wait for a socket or <see cref="Wake"/>, or -1 for any.</param>
+    int Wait(int timeoutMilliseconds);
 
     /// <summary>Calls the listeners of the sockets that <see cref="Wait"/> has collected.</summary>
     void NotifyReady();

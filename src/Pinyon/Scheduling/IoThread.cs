@@ -19,6 +19,7 @@ internal sealed class IoThread : PinyonContext
 
     private readonly ConcurrentQueue<(SendOrPostCallback Callback, object? State)> _posted = new();
     private readonly WriteCoalescer _coalescer = new();
+    private ContinuationBatch? _callers;
     private long _turnStartedAt = NotRunning;
     private int _readyCount;
     private bool _isSleeping;
@@ -59,6 +60,12 @@ internal sealed class IoThread : PinyonContext
         if (Current != this && Interlocked.Exchange(ref _isSleeping, false)) Poller.Wake();
     }
 
+    /// <summary>Runs an application's continuation on the thread pool. Only this thread may call it.</summary>
+    public void ResumeOnThreadPool(IThreadPoolWorkItem continuation)
+    {
+        while (_callers?.TryAdd(continuation) is not true) _callers = new ContinuationBatch();
+    }
+
     public override SynchronizationContext CreateCopy() => this;
 
     private void Run()
@@ -68,7 +75,8 @@ internal sealed class IoThread : PinyonContext
             // 1. Wait for sockets. Either Post sees the flag, or this thread sees the posted callback.
             Volatile.Write(ref _turnStartedAt, NotRunning);
             Interlocked.Exchange(ref _isSleeping, true);
-            _readyCount = Poller.Wait(blocks: _posted.IsEmpty);
+            int timeout = _callers is null ? Timeout.Infinite : TimeSlice.Milliseconds;
+            _readyCount = Poller.Wait(_posted.IsEmpty ? timeout : 0);
             Volatile.Write(ref _isSleeping, false);
             Volatile.Write(ref _turnStartedAt, TimeProvider.System.GetTimestamp());
 
@@ -79,8 +87,9 @@ internal sealed class IoThread : PinyonContext
             _readyCount = 0;
             RunPosted();
 
-            // 3. Send the frames that they wrote to each member in one socket write.
+            // 3. Send the frames that they wrote to each member in one socket write, and resume the callers.
             _coalescer.Flush();
+            if (_callers?.Advance() is false) _callers = null;
         }
     }
 

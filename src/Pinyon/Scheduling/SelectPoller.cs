@@ -48,12 +48,12 @@ internal sealed class SelectPoller : ISocketPoller
         }
     }
 
-    public int Wait(bool blocks)
+    public int Wait(int timeoutMilliseconds)
     {
         CollectWatched();
         try
         {
-            Socket.Select(_readable, _writable, checkError: null, blocks ? Timeout.InfiniteTimeSpan : TimeSpan.Zero);
+            Socket.Select(_readable, _writable, checkError: null, TimeSpan.FromMilliseconds(timeoutMilliseconds));
         }
         catch (Exception exception) when (exception is ObjectDisposedException or SocketException)
         {

@@ -24,6 +24,9 @@ internal sealed class WorkerPool : IDisposable
     private readonly TimeProvider _time;
     private readonly MemoryBudget _permits;
 
+    /// <summary>Runs the computations without a deadline, which must not queue behind slow commands.</summary>
+    private readonly DedicatedThreadScheduler? _commitScheduler;
+
     /// <summary>Creates a pool, whose threads start on demand and exit when they are idle.</summary>
     /// <param name="time">The node's clock. Any other than the system clock gets no threads.</param>
     public WorkerPool(TimeProvider time)
@@ -31,7 +34,9 @@ internal sealed class WorkerPool : IDisposable
         int threads = Math.Max(MinThreads, Environment.ProcessorCount);
         _time = time;
         _permits = new MemoryBudget(threads / 2, time);
-        if (time == TimeProvider.System) Scheduler = new DedicatedThreadScheduler("pinyon worker", threads);
+        if (time != TimeProvider.System) return;
+        Scheduler = new DedicatedThreadScheduler("pinyon worker", threads);
+        _commitScheduler = new DedicatedThreadScheduler("pinyon commit", threads / 2);
     }
 
     /// <summary>Runs the computations. Null runs them on the caller's context, which virtual time needs.</summary>
@@ -57,20 +62,21 @@ internal sealed class WorkerPool : IDisposable
 
     /// <summary>Runs a computation on a worker, and repeats it after each interruption.</summary>
     /// <param name="work">The computation, which counts its work with the given meter.</param>
-    /// <param name="deadline">The time at which the computation ends unless it is sealed, or null for none.</param>
+    /// <param name="deadline">The time at which the computation ends unless it is sealed, or null for a commit.</param>
     /// <param name="token">Ends the computation unless it is sealed.</param>
     /// <exception cref="TimeoutException">The deadline has passed. The computation has had no effect.</exception>
     /// <exception cref="OperationCanceledException">The token was cancelled. The same applies.</exception>
     public async ValueTask<T> RunAsync<T>(Func<WorkMeter, T> work, Deadline? deadline, CancellationToken token)
     {
         var job = new Job(this, deadline, token);
+        TaskScheduler? scheduler = deadline is null ? _commitScheduler ?? Scheduler : Scheduler;
         try
         {
             while (true)
             {
                 try
                 {
-                    return await StartAsync(() => job.Run(work));
+                    return await StartAsync(() => job.Run(work), scheduler);
                 }
                 catch (WorkInterruptedException)
                 {
@@ -84,14 +90,18 @@ internal sealed class WorkerPool : IDisposable
         }
     }
 
-    public void Dispose() => (Scheduler as DedicatedThreadScheduler)?.ReleaseIdleThreads();
+    public void Dispose()
+    {
+        (Scheduler as DedicatedThreadScheduler)?.ReleaseIdleThreads();
+        _commitScheduler?.ReleaseIdleThreads();
+    }
 
-    private async ValueTask<T> StartAsync<T>(Func<T> attempt)
+    private static async ValueTask<T> StartAsync<T>(Func<T> attempt, TaskScheduler? scheduler)
     {
         const TaskCreationOptions Options = TaskCreationOptions.LongRunning
             | TaskCreationOptions.HideScheduler
             | TaskCreationOptions.RunContinuationsAsynchronously;
-        if (Scheduler is { } scheduler) return await Task.Factory.StartNew(attempt, default, Options, scheduler);
+        if (scheduler is not null) return await Task.Factory.StartNew(attempt, default, Options, scheduler);
 
         await IoThread.LeaveAsync();
         return attempt();

@@ -4,7 +4,7 @@ namespace Pinyon.Transactions;
 /// A transaction, or a single operation, that holds or requests locks in a <see cref="TransactionLockTable"/>.
 /// </summary>
 /// <param name="timestamp">The holder's age. A lower timestamp is older.</param>
-/// <param name="transactionId">The ID of the distributed transaction, or null for a single operation.</param>
+/// <param name="transactionId">The ID of the transaction or long procedure, or null for a brief operation.</param>
 internal sealed class LockHolder(ulong timestamp, ulong? transactionId)
 {
     private readonly (ulong Timestamp, ulong Id) _age = (timestamp, transactionId ?? 0);

@@ -123,7 +123,7 @@ internal sealed class ParticipantStateMachine(long createdAt)
         else if (IsBetweenCalls) State = ParticipantState.Ended;
     }
 
-    /// <summary>Handles the news that this node has stopped serving one of the transaction's keys.</summary>
+    /// <summary>Ends the transaction, because this node has stopped serving one of the transaction's keys.</summary>
     public void OnSlotLost()
     {
         if (IsInCall) State = ParticipantState.Aborting;

@@ -34,7 +34,7 @@ internal sealed class TransactionLockManager
     public bool BlocksRead(ulong keyHash) => _table.FindHolder(keyHash) is { BlocksReads: true };
 
     /// <summary>
-    /// Returns whether a distributed transaction has locked a key. Call this method under the key's lock in the
+    /// Returns whether a transaction or a long procedure has locked a key. Call this method under the key's lock in the
     /// <c>KeyLockTable</c>, so that no transaction reads the key before the write is applied.
     /// </summary>
     public bool BlocksWrite(ulong keyHash) => _table.FindHolder(keyHash) is { IsTransaction: true };

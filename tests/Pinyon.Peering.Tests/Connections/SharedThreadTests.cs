@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using Microsoft.Extensions.Logging;
 using Pinyon.FrontEnds;
 using Pinyon.Messages;
 using Pinyon.Peering.Tests.Hosting;
@@ -85,6 +86,77 @@ public sealed class SharedThreadTests : IAsyncDisposable
                 }
             },
             Token);
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_caller_that_blocks_does_not_hold_up_the_others_of_its_batch(bool isPortable)
+    {
+        const int Callers = 3;
+        IPeer[] peers = await ConnectAsync(1, isEncrypted: false, isPortable);
+        using var resumed = new CountdownEvent(Callers);
+
+        bool[] sawAll = await Task.Run(() => Task.WhenAll(SendTogether()), Token);
+
+        sawAll.ShouldAllBe(each => each);
+
+        Task<bool>[] SendTogether()
+        {
+            WriteCoalescer coalescer = WriteCoalescer.BeginUnlessCoalescing()!;
+            Task<bool>[] callers = [.. Enumerable.Range(0, Callers).Select(_ => CallAndBlockAsync())];
+            coalescer.Flush();
+            return callers;
+        }
+
+        async Task<bool> CallAndBlockAsync()
+        {
+            await GetAsync(peers[0], keyLength: 1);
+            resumed.Signal();
+            return resumed.Wait(LongTimeout, Token);
+        }
+    }
+
+    [Fact]
+    public async Task A_burst_of_slow_requests_leaves_the_thread_to_other_work()
+    {
+        const int Requests = 10;
+        IPeer[] peers = await ConnectAsync(1, isEncrypted: false, isPortable: false);
+        var handledBeforeOtherWork = new TaskCompletionSource<int>();
+        int handled = 0;
+        Func<PeerRequest, PeerReply> answer = _handler.Answer;
+        _handler.Answer = request =>
+        {
+            SynchronizationContext.Current!.Post(_ => handledBeforeOtherWork.TrySetResult(handled), state: null);
+            SpinWait.SpinUntil(static () => false, 5 * TimeSlice.Milliseconds);
+            handled++;
+            return answer(request);
+        };
+
+        WriteCoalescer coalescer = WriteCoalescer.BeginUnlessCoalescing()!;
+        Task[] replies = [.. Enumerable.Range(0, Requests).Select(_ => GetAsync(peers[0], keyLength: 1))];
+        coalescer.Flush();
+        await Task.WhenAll(replies);
+
+        (await handledBeforeOtherWork.Task).ShouldBe(1);
+    }
+
+    [Fact]
+    public async Task A_log_provider_does_not_run_on_an_IO_thread()
+    {
+        await ConnectAsync(0, isEncrypted: false, isPortable: false);
+        var formatted = new TaskCompletionSource<bool>();
+        var logger = new NonThrowingLogger(new LogRecorder());
+
+        IoThreadGroup.Peers.Next().Post(_ => logger.Log(LogLevel.Warning, default, 0, null, Format), state: null);
+
+        (await formatted.Task).ShouldBeTrue();
+
+        string Format(int state, Exception? exception)
+        {
+            formatted.TrySetResult(Thread.CurrentThread.IsThreadPoolThread);
+            return "";
+        }
     }
 
     [Fact]

@@ -107,6 +107,18 @@ public sealed class LongCommandTests
     });
 
     [Fact]
+    public void A_scan_that_waits_for_a_worker_ends_at_its_deadline() => Run(async cluster =>
+    {
+        using TestClient client = cluster.Connect(0);
+        client.Send("SCAN", 0);
+
+        await cluster.Virtual.AdvanceAsync(TimeSpan.FromMilliseconds(2_950));
+        _workers.Release();
+
+        (await client.ReadAsync()).ShouldStartWith("-");
+    });
+
+    [Fact]
     public void A_key_does_not_expire_while_a_long_read_waits_for_a_worker() => Run(async cluster =>
     {
         using TestClient reader = cluster.Connect(0), other = cluster.Connect(0);

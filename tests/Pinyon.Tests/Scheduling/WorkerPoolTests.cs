@@ -59,6 +59,28 @@ public sealed class WorkerPoolTests : IDisposable
     }
 
     [Fact]
+    public async Task A_commit_does_not_wait_for_busy_workers()
+    {
+        using var pool = new WorkerPool(TimeProvider.System);
+        using var committed = new ManualResetEventSlim();
+        var patience = TimeSpan.FromSeconds(30);
+        Task<bool>[] commands = [.. Enumerable.Range(0, (2 * Permits) + 1).Select(_ => RunCommandAsync())];
+
+        await pool.RunAsync(Commit, deadline: null, Token);
+
+        (await Task.WhenAll(commands)).ShouldAllBe(sawCommit => sawCommit);
+
+        async Task<bool> RunCommandAsync() => await pool.RunAsync(
+            _ => committed.Wait(patience, Token), Deadline.After(patience, TimeProvider.System), Token);
+
+        bool Commit(WorkMeter meter)
+        {
+            committed.Set();
+            return true;
+        }
+    }
+
+    [Fact]
     public async Task Long_work_leaves_a_thread_to_brief_work()
     {
         using var started = new SemaphoreSlim(0);

@@ -32,7 +32,7 @@ internal sealed class FactoryAuditor(
 
         async Task<byte[]?> LoadAsync()
         {
-            await Task.Yield(); // The current thread may be serving a connection, and the factory may block.
+            await IoThread.LeaveAsync(); // The factory may block.
             using var timeout = new CancellationTokenSource(TimeSpan.FromMilliseconds(time), components.Time);
             using var linked = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, cancellationToken);
             linked.Token.ThrowIfCancellationRequested();

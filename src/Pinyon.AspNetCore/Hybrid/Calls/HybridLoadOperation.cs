@@ -183,9 +183,9 @@ internal sealed class HybridLoadOperation<T>(
 
     private async Task<T> CallFactoryAsync(PinyonEntryContext context)
     {
-        // Yield before calling the factory, because the factory may block. The current thread may be serving a
-        // connection to another member, or belong to a caller that must be able to time out.
-        await Task.Yield();
+        // Yield before calling the factory, because the factory may block. The current thread may belong to a caller
+        // that must be able to time out.
+        await IoThread.LeaveAsync();
         _cancellation.ThrowIfCancellationRequested();
         using var running = FactoryScope.Enter(components, _call.KeyText);
         components.Events.Report(HybridCacheEventKind.Load, _call.KeyText, _call.Tags);

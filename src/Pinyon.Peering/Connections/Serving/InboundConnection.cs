@@ -70,6 +70,9 @@ internal sealed class InboundConnection : IPeer
     /// </summary>
     public Memory<byte> ReceiveBuffer => _reader.ReceiveBuffer;
 
+    /// <summary>Whether a time slice has ended, so that <see cref="Resume"/> must precede the next read.</summary>
+    public bool IsPaused { get; private set; }
+
     /// <summary>
     /// Processes the <paramref name="count"/> bytes that have just been read from the socket into
     /// <see cref="ReceiveBuffer"/>, and handles each complete request.
@@ -79,17 +82,19 @@ internal sealed class InboundConnection : IPeer
     {
         _reader.Advance(count);
         _bytesReceived += count;
-        if (count == 0)
-        {
-            Dispose();
-        }
-        else if (Version > 0 || TryCompleteHandshake())
-        {
-            FrameReadStatus read = ProcessFrames();
-            if (read is FrameReadStatus.Invalid) Close("The client sent a frame that exceeds the maximum size.");
-            ReportMemoryUsage();
-        }
+        if (count == 0) Dispose();
+        else if (Version > 0 || TryCompleteHandshake()) return Resume();
+        return Volatile.Read(ref _isClosed) == 0;
+    }
 
+    /// <summary>Handles the received requests, on an <see cref="IoThread"/> for one time slice at most.</summary>
+    /// <returns>False if the connection has closed.</returns>
+    public bool Resume()
+    {
+        FrameReadStatus read = ProcessFrames();
+        if (read is FrameReadStatus.Invalid) Close("The client sent a frame that exceeds the maximum size.");
+        ReportMemoryUsage();
+        IsPaused = read is FrameReadStatus.Complete;
         return Volatile.Read(ref _isClosed) == 0;
     }
 
@@ -203,6 +208,7 @@ internal sealed class InboundConnection : IPeer
 
     private FrameReadStatus ProcessFrames()
     {
+        long sliceEndsAt = TimeProvider.System.GetTimestamp() + TimeSlice.GetTicks(TimeProvider.System);
         _coalescer.Begin();
         try
         {
@@ -211,6 +217,7 @@ internal sealed class InboundConnection : IPeer
                 FrameReadStatus read = _reader.Read(out FrameHeader frame, out ReadOnlyMemory<byte> message);
                 if (read is not FrameReadStatus.Complete || Volatile.Read(ref _isClosed) != 0) return read;
                 ProcessFrame(frame, message);
+                if (_writer.IoThread is not null && TimeProvider.System.GetTimestamp() > sliceEndsAt) return read;
             }
         }
         finally

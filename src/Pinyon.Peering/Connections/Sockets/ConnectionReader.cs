@@ -23,7 +23,7 @@ internal sealed class ConnectionReader(Stream stream, PeerSocketStream? socket)
     /// <summary>Reads until <paramref name="receive"/> returns false, or the stream throws.</summary>
     /// <param name="getBuffer">Returns the memory for the next read.</param>
     /// <param name="receive">Gets the number of bytes read, which is zero if the other side has closed.</param>
-    public async Task ReadAllAsync(Func<Memory<byte>> getBuffer, Func<int, bool> receive)
+    public async Task ReadAllAsync(Func<Memory<byte>> getBuffer, Func<int, ValueTask<bool>> receive)
     {
         while (true)
         {
@@ -31,7 +31,7 @@ internal sealed class ConnectionReader(Stream stream, PeerSocketStream? socket)
 
             // A connection that always has data must let the others have their turns.
             if (read.IsCompleted) await Task.Yield();
-            if (!receive(await read)) return;
+            if (!await receive(await read)) return;
         }
     }
 }

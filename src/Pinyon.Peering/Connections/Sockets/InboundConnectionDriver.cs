@@ -60,8 +60,8 @@ internal sealed class InboundConnectionDriver : IDisposable
         try
         {
             _initialBytes.CopyTo(_connection.ReceiveBuffer);
-            bool isOpen = _initialBytes.IsEmpty || _connection.Receive(_initialBytes.Length);
-            if (isOpen) await _reader.ReadAllAsync(() => _connection.ReceiveBuffer, _connection.Receive);
+            bool isOpen = _initialBytes.IsEmpty || await ReceiveAsync(_initialBytes.Length);
+            if (isOpen) await _reader.ReadAllAsync(() => _connection.ReceiveBuffer, ReceiveAsync);
         }
         catch (Exception)
         {
@@ -71,5 +71,17 @@ internal sealed class InboundConnectionDriver : IDisposable
         _connection.Dispose();
         _connection.ReleaseBuffer();
         _completion.TrySetResult();
+    }
+
+    private async ValueTask<bool> ReceiveAsync(int count)
+    {
+        bool isOpen = _connection.Receive(count);
+        while (isOpen && _connection.IsPaused)
+        {
+            await Task.Yield();
+            isOpen = _connection.Resume();
+        }
+
+        return isOpen;
     }
 }

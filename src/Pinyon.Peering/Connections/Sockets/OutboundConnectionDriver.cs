@@ -51,7 +51,7 @@ internal sealed class OutboundConnectionDriver(
         try
         {
             connection.Open(reader.Stream);
-            await reader.ReadAllAsync(() => connection.ReceiveBuffer, connection.Receive);
+            await reader.ReadAllAsync(() => connection.ReceiveBuffer, count => new(connection.Receive(count)));
         }
         catch (Exception exception)
         {

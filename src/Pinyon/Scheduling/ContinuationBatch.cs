@@ -1,0 +1,80 @@
+namespace Pinyon.Scheduling;
+
+/// <summary>Resumes the callers whose replies an <see cref="IoThread"/> has read, in turn on one pool thread.</summary>
+/// <remarks>
+/// One work item for each caller would wake several threads, which would then send their next requests in separate
+/// socket writes. That costs half as much processor time again. A caller can block, so the I/O thread calls
+/// <see cref="Disperse"/> after one <see cref="TimeSlice"/>.
+/// </remarks>
+internal sealed class ContinuationBatch : IThreadPoolWorkItem
+{
+    [ThreadStatic]
+    private static ContinuationBatch? _current;
+
+    private readonly Lock _lock = new();
+    private readonly Queue<IThreadPoolWorkItem> _items = [];
+    private volatile bool _isClosed;
+    private long? _startedAt;
+
+    /// <summary>Adds an item to the batch that the current thread is running, or returns false.</summary>
+    public static bool TryAddToCurrent(IThreadPoolWorkItem item) => _current?.TryAdd(item) is true;
+
+    /// <summary>Adds an item, or returns false if the batch has ended.</summary>
+    public bool TryAdd(IThreadPoolWorkItem item)
+    {
+        lock (_lock)
+        {
+            if (!_isClosed) _items.Enqueue(item);
+            return !_isClosed;
+        }
+    }
+
+    /// <summary>Starts a new batch, or disperses one that has used its time slice. Called after each turn.</summary>
+    /// <returns>False if the batch has ended.</returns>
+    public bool Advance()
+    {
+        long now = TimeProvider.System.GetTimestamp();
+        if (_startedAt is { } startedAt)
+        {
+            if (now - startedAt >= TimeSlice.GetTicks(TimeProvider.System)) Disperse();
+        }
+        else if (_items.Count == 1)
+        {
+            Disperse();
+        }
+        else
+        {
+            _startedAt = now;
+            ThreadPool.UnsafeQueueUserWorkItem(this, preferLocal: false);
+        }
+
+        return !_isClosed;
+    }
+
+    void IThreadPoolWorkItem.Execute()
+    {
+        _current = this;
+        while (TakeNext() is { } item) item.Execute();
+        _current = null;
+    }
+
+    /// <summary>Ends the batch, and makes each remaining item a work item of its own.</summary>
+    private void Disperse()
+    {
+        while (TakeNext() is { } item)
+        {
+            // Requests must be sent even if the thread pool is blocked.
+            if (item is IFlushable) item.Execute();
+            else ThreadPool.UnsafeQueueUserWorkItem(item, preferLocal: false);
+        }
+    }
+
+    private IThreadPoolWorkItem? TakeNext()
+    {
+        lock (_lock)
+        {
+            _isClosed = !_items.TryDequeue(out IThreadPoolWorkItem? item);
+            return item;
+        }
+    }
+}
