@@ -147,7 +147,12 @@ internal sealed class Pipeline(RespSession session, CacheGroup group, RespProced
     public async ValueTask RunAsync(RespWriter output)
     {
         if (_prerequisites is not null) await Task.WhenAll(_prerequisites);
-        if (_keyCount > MaxKeys && !await TryReserveKeysAsync(output)) return;
+        if (_keyCount > MaxKeys)
+        {
+            await IoThread.LeaveAsync(); // Routing so many keys takes longer than a time slice.
+            if (!await TryReserveKeysAsync(output)) return;
+        }
+
         if (StampedeGuard.GetTimeout(group) is { } timeout)
         {
             StampedeDeadline = Deadline.After(timeout, session.Server.Time);

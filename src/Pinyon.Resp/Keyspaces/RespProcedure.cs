@@ -41,6 +41,9 @@ internal sealed class RespProcedure(CommandTable commands, UnixClock clock, Memo
     /// <summary>The length of a stored value above which even a fast command on it may need a worker.</summary>
     private const int MaxBriefValueBytes = 16 << 10;
 
+    /// <summary>The number of keys above which merely looking them up exceeds a time slice.</summary>
+    private const int MaxBriefKeys = 1_024;
+
     [ThreadStatic]
     private static CommandParser? _parser;
 
@@ -79,8 +82,10 @@ internal sealed class RespProcedure(CommandTable commands, UnixClock clock, Memo
     /// <returns>False if nothing was changed or written, and the command must be routed.</returns>
     public bool TryRunLocally(CacheGroup group, DataCommand command, CommandArguments arguments, RespWriter reply)
     {
-        using IProcedureContext context = group.Api.CreateProcedureContext(command.GetKind(arguments));
         int keyCount = command.CountKeys(arguments);
+        if (keyCount > MaxBriefKeys) return false;
+
+        using IProcedureContext context = group.Api.CreateProcedureContext(command.GetKind(arguments));
         for (int i = 0; i < keyCount; i++) context.Declare(command.GetKey(arguments, i));
         if (!context.TryBegin()) return false;
 

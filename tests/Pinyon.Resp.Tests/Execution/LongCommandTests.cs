@@ -107,6 +107,17 @@ public sealed class LongCommandTests
     });
 
     [Fact]
+    public void A_command_with_many_keys_needs_a_worker_even_if_they_are_missing() => Run(async cluster =>
+    {
+        using TestClient client = cluster.Connect(0);
+        client.Send(["SINTERCARD", Members, .. Enumerable.Repeat(cluster.KeyOwnedBy(0, "missing"), Members)]);
+
+        (await client.IsSilentAsync(TimeSpan.FromMilliseconds(10))).ShouldBeTrue();
+        _workers.Release();
+        (await client.ReadAsync()).ShouldBe(":0");
+    });
+
+    [Fact]
     public void A_scan_that_waits_for_a_worker_ends_at_its_deadline() => Run(async cluster =>
     {
         using TestClient client = cluster.Connect(0);
