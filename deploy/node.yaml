@@ -28,7 +28,7 @@ services:
     stop_grace_period: 104s
     # The cache memory, plus 128 MB for the process, plus headroom for large requests and messages.
     mem_limit: 768m
-    # Each of up to 1,000 peer connections uses a thread, and so does each blocking load.
+    # Each blocking load uses a thread.
     pids_limit: 2048
     read_only: true
     cap_drop: [ALL]

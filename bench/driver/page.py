@@ -193,7 +193,7 @@ def render_peers(page, data):
     page.prose("""
         One process reads keys that a second process owns, and neither cache keeps local copies. groupcache sends one
         HTTP request per key, and may keep a connection open for every caller. Pinyon multiplexes the requests on its
-        own protocol, and polls briefly for replies, which trades CPU time for latency.""")
+        own protocol.""")
     render_remote(page, data, "peers")
 
 

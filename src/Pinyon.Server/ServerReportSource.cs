@@ -23,6 +23,7 @@ internal sealed class ServerReportSource(ServerOptions options, HttpsCertificate
             ["Groups"] = string.Join(',', report.Groups.Where(group => group.IsDeclared).Select(group => group.Name)),
             ["MaxBody"] = Quantity.FormatSize(options.MaxBodyBytes),
             ["Tokens"] = options.HttpSecurity.TokensFile is null ? "not set" : "set",
+            ["Scripts"] = options.RunsScripts ? "on" : "off",
             ["HttpCert"] = certificate is null ? "not set" : "set",
         },
     };

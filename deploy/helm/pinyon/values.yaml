@@ -25,7 +25,7 @@ zone:
 secretName: pinyon
 
 # Whether clients need a token. The chart generates the Secret RELEASE-tokens, whose keys "app" (read and write) and
-# "admin" (everything) hold one token each, and keeps them across upgrades.
+# "admin" (metrics, the dashboard and "pinyon doctor") hold one token each, and keeps them across upgrades.
 tokens: true
 # The name of a Secret that you create instead, which holds a token file under the key "tokens". Set it if you deploy
 # the output of "helm template", as Argo CD does, because that command generates new tokens each time.

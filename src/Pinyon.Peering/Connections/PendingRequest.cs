@@ -13,10 +13,12 @@ namespace Pinyon.Peering.Connections;
 /// </remarks>
 internal sealed class PendingRequest(PendingRequests owner) : IValueTaskSource<PeerReply>, IThreadPoolWorkItem
 {
+    private readonly Lock _lock = new();
     private ManualResetValueTaskSourceCore<PeerReply> _core = new() { RunContinuationsAsynchronously = true };
     private CancellationTokenRegistration _cancellationRegistration;
-    private volatile bool _resumesOnThreadPool;
-    private PeerReply? _reply;
+
+    /// <summary>The waiting caller, which the core could resume neither in a batch nor without allocating.</summary>
+    private (Action<object?> Continuation, object? State, SynchronizationContext? Context)? _caller;
 
     /// <summary>The request ID, which the reply repeats so that it can be matched to this request.</summary>
     public uint Id { get; set; }
@@ -39,21 +41,14 @@ internal sealed class PendingRequest(PendingRequests owner) : IValueTaskSource<P
     /// <param name="exception">The rejection, or the reason why the reply is invalid.</param>
     public void Complete(PeerReply? reply, Exception? exception)
     {
-        if (exception is not null)
+        if (exception is null)
         {
-            Fail(exception);
-            return;
-        }
-
-        owner.Observer?.OnReply(reply!);
-        if (_resumesOnThreadPool && SynchronizationContext.Current is IoThread thread)
-        {
-            _reply = reply;
-            thread.ResumeOnThreadPool(this);
+            owner.Observer?.OnReply(reply!);
+            Finish(reply, exception: null);
         }
         else
         {
-            _core.SetResult(reply!);
+            Fail(exception);
         }
     }
 
@@ -78,9 +73,7 @@ internal sealed class PendingRequest(PendingRequests owner) : IValueTaskSource<P
             _cancellationRegistration.Dispose();
             _cancellationRegistration = default;
             Request = null;
-            _reply = null;
-            _resumesOnThreadPool = false;
-            _core.RunContinuationsAsynchronously = true;
+            _caller = null;
             _core.Reset();
             owner.ReturnToPool(this);
         }
@@ -91,20 +84,49 @@ internal sealed class PendingRequest(PendingRequests owner) : IValueTaskSource<P
     void IValueTaskSource<PeerReply>.OnCompleted(
         Action<object?> continuation, object? state, short token, ValueTaskSourceOnCompletedFlags flags)
     {
-        _resumesOnThreadPool = SynchronizationContext.Current is null && TaskScheduler.Current == TaskScheduler.Default;
-        _core.OnCompleted(continuation, state, token, flags);
+        bool flowsContext = flags.HasFlag(ValueTaskSourceOnCompletedFlags.FlowExecutionContext);
+        if (flowsContext || TaskScheduler.Current != TaskScheduler.Default)
+        {
+            _core.OnCompleted(continuation, state, token, flags);
+            return;
+        }
+
+        bool usesContext = flags.HasFlag(ValueTaskSourceOnCompletedFlags.UseSchedulingContext);
+        lock (_lock)
+        {
+            _caller = (continuation, state, usesContext ? SynchronizationContext.Current : null);
+            if (_core.GetStatus(token) is ValueTaskSourceStatus.Pending) return;
+        }
+
+        ResumeCaller();
     }
 
-    void IThreadPoolWorkItem.Execute()
-    {
-        _core.RunContinuationsAsynchronously = false;
-        _core.SetResult(_reply!);
-    }
+    public void Execute() => _caller!.Value.Continuation(_caller.Value.State);
 
     private void Fail(Exception exception)
     {
         if (exception is PeerException peerException) owner.Observer?.OnFailure(peerException);
-        _core.SetException(exception);
+        Finish(reply: null, exception);
+    }
+
+    private void Finish(PeerReply? reply, Exception? exception)
+    {
+        lock (_lock)
+        {
+            bool hasCaller = _caller is not null;
+            if (exception is null) _core.SetResult(reply!);
+            else _core.SetException(exception);
+            if (!hasCaller) return;
+        }
+
+        ResumeCaller();
+    }
+
+    private void ResumeCaller()
+    {
+        if (_caller!.Value.Context is { } context) context.Post(static self => ((PendingRequest)self!).Execute(), this);
+        else if (SynchronizationContext.Current is IoThread thread) thread.ResumeOnThreadPool(this);
+        else ThreadPool.UnsafeQueueUserWorkItem(this, preferLocal: false);
     }
 
     private void OnCancelled(CancellationToken cancellationToken) =>

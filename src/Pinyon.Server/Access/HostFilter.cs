@@ -30,8 +30,8 @@ internal sealed class HostFilter(ImmutableArray<string> patterns, bool allowsSin
     /// </summary>
     public static HostFilter Create(IPAddress listener, bool hasTokens, ImmutableArray<string> patterns)
     {
-        if (patterns.Length > 0) return new HostFilter(patterns);
-        return hasTokens ? AllowAll : new HostFilter([], allowsSingleLabels: !IPAddress.IsLoopback(listener));
+        if (hasTokens) return patterns.Length > 0 ? new HostFilter(patterns) : AllowAll;
+        return new HostFilter(patterns, allowsSingleLabels: !IPAddress.IsLoopback(listener));
     }
 
     /// <summary>Returns true if the text has the form that <see cref="PatternForm"/> describes.</summary>

@@ -2,6 +2,7 @@ using System.Text;
 using Pinyon.Messages;
 using Pinyon.Peering.Connections;
 using Pinyon.Peering.Tests.Hosting;
+using Pinyon.TestKit;
 
 namespace Pinyon.Peering.Tests.Connections;
 
@@ -65,7 +66,7 @@ public sealed class InboundConnectionTests : IAsyncLifetime
         answer.RejectionReason.ShouldBe("The client speaks versions 0 to 0 of the protocol, the server 1 to 1.");
         answer.Peer.MaxVersion.ShouldBe(1);
         await _client.WaitForCloseAsync();
-        _host.Warnings.ShouldContain(line => line.Contains("versions 0 to 0"));
+        await Wait.UntilAsync(() => _host.Warnings.Any(line => line.Contains("versions 0 to 0")));
     }
 
     [Fact]
@@ -113,7 +114,7 @@ public sealed class InboundConnectionTests : IAsyncLifetime
         (frame.RequestId, frame.Type, words[0]).ShouldBe((1U, FrameType.Rejection, (byte)RejectionCode.Failed));
         Encoding.UTF8.GetString(words).ShouldNotContain("secret");
         await _client.ReadReplyAsync(2);
-        _host.Warnings.ShouldContain(line => line.Contains("secret"));
+        await Wait.UntilAsync(() => _host.Warnings.Any(line => line.Contains("secret")));
     }
 
     [Fact]

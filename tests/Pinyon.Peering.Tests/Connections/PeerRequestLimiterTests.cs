@@ -137,7 +137,8 @@ public sealed class PeerRequestLimiterTests : IAsyncLifetime
 
         await Should.ThrowAsync<SocketException>(FloodAsync().WaitAsync(TimeSpan.FromMinutes(1), Token));
 
-        host.Warnings.ShouldContain(line => line.Contains("does not read") || line.Contains("total buffer limit"));
+        await Wait.UntilAsync(() =>
+            host.Warnings.Any(line => line.Contains("does not read") || line.Contains("total buffer limit")));
     }
 
     [Fact]

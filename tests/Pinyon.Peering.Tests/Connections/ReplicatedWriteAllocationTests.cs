@@ -51,7 +51,8 @@ public sealed class ReplicatedWriteAllocationTests
         connection.DeliverRequests();
         connection.DeliverReplies();
 
-        // As on an I/O thread, the writes resume through a synchronization context.
+        // An application's writes resume on the thread pool, where this thread could not count. A context keeps them
+        // here, and the delegates that the runtime allocates for it are subtracted.
         var context = new ManualContext();
         SynchronizationContext? outer = SynchronizationContext.Current;
         SynchronizationContext.SetSynchronizationContext(context);
@@ -67,7 +68,8 @@ public sealed class ReplicatedWriteAllocationTests
             }
 
             connection.DeliverRequests();
-            receiving.Add(ObjectCounter.Count((Action)connection.DeliverReplies + context.RunPosted));
+            int? objects = ObjectCounter.Count((Action)connection.DeliverReplies + context.RunPosted);
+            receiving.Add(objects - context.WrappedDelegates);
             writes.ShouldAllBe(write => write.IsCompletedSuccessfully);
         }
 
@@ -96,11 +98,19 @@ public sealed class ReplicatedWriteAllocationTests
     {
         private readonly Queue<(SendOrPostCallback Callback, object? State)> _posted = [];
 
+        /// <summary>The callbacks of the last <see cref="RunPosted"/> that only wrap another delegate.</summary>
+        public int WrappedDelegates { get; private set; }
+
         public override void Post(SendOrPostCallback d, object? state) => _posted.Enqueue((d, state));
 
         public void RunPosted()
         {
-            while (_posted.TryDequeue(out var next)) next.Callback(next.State);
+            WrappedDelegates = 0;
+            while (_posted.TryDequeue(out var next))
+            {
+                if (next.Callback.Target is Delegate) WrappedDelegates++;
+                next.Callback(next.State);
+            }
         }
     }
 

@@ -89,6 +89,7 @@ public sealed class GossipTransportTests
 
         one.Membership.Statistics.Dropped.ShouldBe(5);
         one.Membership.Current.Members.Length.ShouldBe(1);
+        await one.Log.First;
         one.Log.Lines.ShouldHaveSingleItem().ShouldContain("it was malformed");
     }
 

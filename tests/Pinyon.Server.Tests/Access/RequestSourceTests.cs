@@ -60,6 +60,7 @@ public sealed class RequestSourceTests
     [InlineData("--http 0.0.0.0:8080", "evil.example:8080", 403)]
     [InlineData("--http 0.0.0.0:8080", "example.", 403)]
     [InlineData("--http 0.0.0.0:8080", "node1:8000", 200)]
+    [InlineData("--http 0.0.0.0:8080 --allowed-hosts host.docker.internal", "node1:8000", 200)]
     [InlineData("--http 0.0.0.0:8080", "localhost:9527", 200)]
     [InlineData("--http 0.0.0.0:8080", "10.1.2.3:9527", 200)]
     [InlineData("--http 0.0.0.0:8080 --tokens tokens", "cache.example", 200)]

@@ -29,7 +29,9 @@ internal static class Script
     {
         using IProcedureContext transaction = group.Api.CreateProcedureContext(kind);
         foreach (CacheKey key in CreateCall(script).Keys) transaction.Declare(key.Bytes.Span);
-        return transaction.TryBegin() ? Run(transaction, script) : null;
+        if (!transaction.TryBegin()) return null;
+        transaction.Meter.Seal(); // Large values would otherwise need a worker.
+        return Run(transaction, script);
     }
 
     public static ProcedureCall CreateCall(string script, ProcedureKind kind = ProcedureKind.Update) =>
