@@ -87,6 +87,7 @@ internal readonly struct Keyspace(
     public void CheckReplyLength(RespWriter reply, long addedBytes)
     {
         const int GrowthFactor = 4;
+        if (IsRepeatable) view.Meter.AddCopy(addedBytes); // One item can be returned many times.
         long replyBytes = reply.Length + addedBytes - (maxReplyLength - view.MaxResultLength);
         if (IsRepeatable && !view.MayCopy(replyBytes) && !view.MayCopy(GrowthFactor * replyBytes))
         {

@@ -118,6 +118,19 @@ public sealed class LongCommandTests
     });
 
     [Fact]
+    public void A_reply_that_repeats_a_large_member_needs_a_worker() => Run(async cluster =>
+    {
+        using TestClient client = cluster.Connect(0);
+        string key = cluster.KeyOwnedBy(0, "one");
+        await client.CallAsync("SADD", key, new string('x', 20_000));
+        client.Send("SRANDMEMBER", key, -200);
+
+        (await client.IsSilentAsync(TimeSpan.FromMilliseconds(10))).ShouldBeTrue();
+        _workers.Release();
+        (await client.ReadAsync()).ShouldStartWith("[");
+    });
+
+    [Fact]
     public void A_scan_that_waits_for_a_worker_ends_at_its_deadline() => Run(async cluster =>
     {
         using TestClient client = cluster.Connect(0);

@@ -1,6 +1,6 @@
 using Microsoft.Extensions.Logging;
 
-namespace Pinyon.Primitives;
+namespace Pinyon.Scheduling;
 
 /// <summary>Wraps a logger and suppresses all exceptions that its providers throw.</summary>
 /// <remarks>
