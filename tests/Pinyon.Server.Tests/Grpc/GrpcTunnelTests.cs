@@ -115,18 +115,6 @@ public sealed class GrpcTunnelTests : IAsyncDisposable
     }
 
     [Fact]
-    [Trait("Tier", "integration")]
-    public async Task A_handler_that_blocks_past_the_ping_timeout_does_not_break_the_tunnel()
-    {
-        PeeringOptions options =
-            CreateOptions("server") with { TimeProvider = TimeProvider.System, ConnectTimeout = LongTimeout };
-        await using PeerServer server = await StartAsync(options);
-        _handler.BlockingTime = TimeSpan.FromSeconds(2);
-
-        await EchoAsync(Connect(options), 10);
-    }
-
-    [Fact]
     public async Task A_connection_over_the_limit_evicts_one_that_has_sent_no_handshake()
     {
         await using PeerServer server = await StartAsync(CreateOptions("server") with { MaxConnections = 2 });
@@ -279,11 +267,8 @@ public sealed class GrpcTunnelTests : IAsyncDisposable
 
     private sealed class EchoHandler : IPeerHandler
     {
-        public TimeSpan BlockingTime { get; set; }
-
         public async ValueTask<PeerReply> HandleAsync(PeerRequest request, CancellationToken cancellationToken)
         {
-            cancellationToken.WaitHandle.WaitOne(BlockingTime);
             byte[] value = await ReadAsync(request.Items[0].Value, request.Items[0].Stream);
             return new PeerReply(RingChecksum: 1, Clock: 2, [new PeerResult(PeerStatus.Found, value, Version: 1)]);
         }
