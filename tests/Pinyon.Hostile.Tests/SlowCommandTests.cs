@@ -46,7 +46,7 @@ public sealed class SlowCommandTests
     public async Task A_slow_read_ends_when_its_client_disconnects(int node)
     {
         await using var cluster = LocalCluster.WithFreePorts(2);
-        int[] ports = await StartAsync(cluster, "--request-timeout", "10m");
+        int[] ports = await StartAsync(cluster, "--request-timeout", "30s");
         using RawClient other = await RawClient.ConnectAsync(ports[node]);
         using (RawClient hog = await RawClient.ConnectAsync(ports[node])) await hog.SendAsync(EndlessRead);
 
