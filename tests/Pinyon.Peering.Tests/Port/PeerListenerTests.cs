@@ -2,7 +2,6 @@ using System.Net;
 using System.Net.Sockets;
 using Pinyon.Messages;
 using Pinyon.Peering.Connections;
-using Pinyon.Peering.Port;
 using Pinyon.Peering.Tests.Connections;
 using Pinyon.Peering.Tests.Hosting;
 using Pinyon.Peering.Tests.Identity;
