@@ -16,6 +16,9 @@ switch (args)
     case ["pinyon", var name, .. var members]:
         await PinyonWorkloads.ServeAsync(name, members);
         return 0;
+    case ["embedded", .. var settings]:
+        await EmbeddedApplication.RunAsync(settings);
+        return 0;
     case ["redis", var address]:
         var redis = new RedisCache(new RedisCacheOptions { Configuration = address });
         await Worker.ServeAsync(workload => DistributedCacheWorkloads.CreateAsync(workload, redis, Keys.All));

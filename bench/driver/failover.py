@@ -81,6 +81,7 @@ class Client:
     def close(self):
         for _, writer in self.idle:
             writer.close()
+        self.idle = []
 
     async def send(self, method, path, body):
         """Returns the status code, or None after a timeout or a connection error."""

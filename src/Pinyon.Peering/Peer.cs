@@ -38,6 +38,9 @@ internal sealed class Peer(
 
     public TimeSpan? TimeUntilUnresponsive => Volatile.Read(ref _connection)?.TimeUntilUnresponsive;
 
+    public bool IsSilenceInconclusive =>
+        Volatile.Read(ref _connection) is { AnswersOnNewConnection: true } or { IsReaderLate: true };
+
     private OutboundConnection Connection => UsableConnection ?? Connect();
 
     // A connection with earlier credentials only completes its running requests. ConnectionRevoker closes it.
@@ -58,6 +61,8 @@ internal sealed class Peer(
     /// </summary>
     public bool IsClientFor(GossipPeer receiver) =>
         member.Name == receiver.Name && member.Address == receiver.Address && member.RunId == receiver.RunId;
+
+    public void TestNewConnection() => Volatile.Read(ref _connection)?.TestNewConnection();
 
     public async Task<bool> TryEchoAsync()
     {
@@ -98,7 +103,7 @@ internal sealed class Peer(
         lock (_connectLock)
         {
             if (UsableConnection is { } open) return open;
-            _connection = new OutboundConnection(member, options, observer);
+            _connection = new OutboundConnection(member, options, observer) { StartConnection = startConnection };
             _credentials = options.Identity?.Credentials;
             if (_isDisposed) Close(_connection);
             else startConnection(_connection);

@@ -435,6 +435,7 @@ public sealed class PinyonNode : IAsyncDisposable, IDisposable
     {
         try
         {
+            Context.LocalHealth.Tick();
             Context.KeyHistory.Tick(Context.EntryTime.Now);
             _slots.Tick();
             Views.Tick();
@@ -455,6 +456,8 @@ public sealed class PinyonNode : IAsyncDisposable, IDisposable
             if (!_isMaintenanceFailing) NodeLog.MaintenanceFailed(Context.Logger, exception);
             _isMaintenanceFailing = true;
         }
+
+        Context.LocalHealth.ExpectTickAfter(TickInterval);
     }
 
     /// <summary>

@@ -6,10 +6,14 @@ namespace Pinyon.Peering.Codecs;
 /// <summary>
 /// Wire format: sender | sequence u64 | outage start u64 | the properties of <see cref="SlotStatus"/>, in the order of
 /// their declaration | number of introduced members u8 | those members. A member is a name, an address, a weight u16
-/// and a run ID u64. A set of slots is a flag, followed by a bitmap unless the set is empty.
+/// and a run ID u64. A set of slots is its count u16, followed by a bitmap if the set is large. Otherwise each
+/// slot follows as its distance from the previous one: any number of bytes 255, and a lower byte, which add up.
+/// Similar sets are sent as their symmetric difference.
 /// </summary>
 internal sealed class SlotStatusCodec : DetailCodec<SlotStatusMessage>
 {
+    private const int MaxListedSlots = SlotSet.ByteLength / 2;
+
     public override SlotStatusMessage? Read(ref MessageReader message)
     {
         Member? sender = ReadMember(ref message);
@@ -32,9 +36,9 @@ internal sealed class SlotStatusCodec : DetailCodec<SlotStatusMessage>
         message.Write(status.RingChecksum);
         message.Write(status.IsLeaving);
         WriteSlots(status.Wanted, ref message);
-        WriteSlots(status.Owned, ref message);
+        WriteSlots(status.Owned ^ status.Wanted, ref message);
         WriteSlots(status.Draining, ref message);
-        WriteSlots(status.Complete, ref message);
+        WriteSlots(status.Complete ^ status.Owned, ref message);
         message.Write((byte)status.Capacity.ReplicaCount);
         message.Write((ushort)status.Capacity.MaxSlots);
         message.Write(status.Round);
@@ -45,7 +49,7 @@ internal sealed class SlotStatusCodec : DetailCodec<SlotStatusMessage>
             WriteSlots(status.Replicated[count] - previous, ref message);
         }
 
-        WriteSlots(status.Synced, ref message);
+        WriteSlots(status.Synced ^ status.Replicated.Any, ref message);
         message.Write(status.Transfer?.Id ?? 0);
         WriteSlots(status.Transfer?.Slots ?? SlotSet.Empty, ref message);
         message.Write(status.Generation);
@@ -112,7 +116,14 @@ internal sealed class SlotStatusCodec : DetailCodec<SlotStatusMessage>
             AcknowledgedRound = message.ReadInt64(),
             AcknowledgedTransferId = message.ReadInt64(),
         };
-        return message.IsMalformed ? null : status;
+        if (message.IsMalformed) return null;
+        SlotSet owned = status.Owned ^ status.Wanted;
+        return status with
+        {
+            Owned = owned,
+            Complete = status.Complete ^ owned,
+            Synced = status.Synced ^ status.Replicated.Any,
+        };
     }
 
     private static ReplicaSlots ReadReplicaSlots(ref MessageReader message)
@@ -130,12 +141,40 @@ internal sealed class SlotStatusCodec : DetailCodec<SlotStatusMessage>
         return id == 0 ? null : new SlotTransfer(id, slots);
     }
 
-    private static SlotSet ReadSlots(ref MessageReader message) =>
-        message.ReadBoolean() ? message.ReadSlots() : SlotSet.Empty;
+    private static SlotSet ReadSlots(ref MessageReader message)
+    {
+        int count = message.ReadUInt16();
+        if (count == 0) return SlotSet.Empty;
+        if (count > MaxListedSlots) return message.ReadSlots();
+
+        var slots = new SlotSet.Builder(stackalloc byte[SlotSet.ByteLength]);
+        for (int slot = 0; count > 0 && !message.IsMalformed;)
+        {
+            byte distance = message.ReadByte();
+            slot = (slot + distance) % KeySlot.Count;
+            if (distance == byte.MaxValue) continue;
+            slots.Add(slot);
+            count--;
+        }
+
+        return slots.ToSet();
+    }
 
     private static void WriteSlots(SlotSet slots, ref MessageWriter message)
     {
-        message.Write(!slots.IsEmpty);
-        if (!slots.IsEmpty) message.Write(slots);
+        message.Write((ushort)slots.Count);
+        if (slots.Count > MaxListedSlots)
+        {
+            message.Write(slots);
+            return;
+        }
+
+        int previous = 0;
+        foreach (int slot in slots)
+        {
+            for (; slot - previous >= byte.MaxValue; previous += byte.MaxValue) message.Write(byte.MaxValue);
+            message.Write((byte)(slot - previous));
+            previous = slot;
+        }
     }
 }

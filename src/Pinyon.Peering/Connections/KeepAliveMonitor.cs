@@ -6,7 +6,8 @@ namespace Pinyon.Peering.Connections;
 /// <remarks>
 /// If requests are pending and nothing has been received for half of
 /// <see cref="PeerConnectionOptions.KeepAliveTimeout"/>, a ping is sent. If nothing is then received within the full
-/// timeout, the connection is closed. The timer is stopped while the connection is idle.
+/// timeout, the connection is closed. The member counts as unresponsive only if it has not answered on a new connection
+/// either, which is tried after half of that time. The timer is stopped while the connection is idle.
 /// </remarks>
 internal sealed class KeepAliveMonitor(OutboundConnection connection, PeerConnectionOptions options)
 {
@@ -24,7 +25,7 @@ internal sealed class KeepAliveMonitor(OutboundConnection connection, PeerConnec
     private TimeSpan _timerDelay;
     private int _state;
     private bool _isIdle;
-    private bool _isInSecondHalf;
+    private int _unansweredChecks;
     private volatile bool _isStopped;
 
     /// <inheritdoc cref="IPeer.TimeUntilUnresponsive"/>
@@ -120,16 +121,19 @@ internal sealed class KeepAliveMonitor(OutboundConnection connection, PeerConnec
 
         int next = connection.Version == 0 ? AwaitingHello : AwaitingPong;
         bool isUnanswered = next == state && !wasPaused;
-        if (isUnanswered && _isInSecondHalf)
+        _unansweredChecks = isUnanswered ? _unansweredChecks + 1 : 0;
+        TimeSpan waited = _unansweredChecks * _pingDelay;
+        if (waited >= _responseTimeout + connection.GracePeriod)
         {
             string expected = next == AwaitingHello ? "the hello" : "a ping";
-            string reason = $"it did not answer {expected} within {_responseTimeout.TotalSeconds:0.###} s";
-            connection.Close(PeerFailure.Unreachable, reason, new TimeoutException(reason));
+            string reason = $"it did not answer {expected} within {waited.TotalSeconds:0.###} s";
+            Exception? cause = connection.AnswersOnNewConnection ? null : new TimeoutException(reason);
+            connection.Close(PeerFailure.Unreachable, reason, cause);
             return;
         }
 
-        // Wait for the answer in two halves. After a prompt answer, the next ping is due before the timeout ends.
-        _isInSecondHalf = isUnanswered;
+        // Wait for the answer in steps. After a prompt answer, the next ping is due before the timeout ends.
+        if (isUnanswered) connection.TestNewConnection();
         if (!isUnanswered)
         {
             Volatile.Write(ref _awaitingSince, _time.GetTimestamp());
@@ -137,6 +141,6 @@ internal sealed class KeepAliveMonitor(OutboundConnection connection, PeerConnec
             if (next == AwaitingPong) connection.Writer.Add(0, FrameType.Ping);
         }
 
-        CheckAfter(_responseTimeout / 2);
+        CheckAfter(_pingDelay);
     }
 }

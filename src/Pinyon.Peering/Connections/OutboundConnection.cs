@@ -1,5 +1,6 @@
 using System.Buffers;
 using Microsoft.Extensions.Logging.Abstractions;
+using Pinyon.Cluster;
 using Pinyon.Messages;
 using Pinyon.Peering.Codecs;
 using Pinyon.Peering.Connections.Serving;
@@ -30,6 +31,7 @@ internal sealed class OutboundConnection
     private readonly KeepAliveMonitor _keepAlive;
     private Stream? _stream;
     private HelloMessage? _localHello;
+    private OutboundConnection? _testConnection;
     private PeerException? _closeException;
     private volatile GroupAnnouncement? _sentAnnouncement;
     private volatile int _version;
@@ -67,6 +69,18 @@ internal sealed class OutboundConnection
     /// <inheritdoc cref="IPeer.TimeUntilUnresponsive"/>
     public TimeSpan? TimeUntilUnresponsive => _keepAlive.TimeUntilUnresponsive;
 
+    /// <inheritdoc cref="IPeerObserver.GracePeriod"/>
+    public TimeSpan GracePeriod => IsReaderLate ? LocalHealth.MaxGracePeriod : _observer?.GracePeriod ?? TimeSpan.Zero;
+
+    /// <summary>Whether this connection's thread has long been busy, so that an answer may be unread.</summary>
+    public bool IsReaderLate => Writer.IoThread?.TurnDuration > _options.KeepAliveTimeout / 4;
+
+    /// <summary>Whether this connection is silent, but the member has answered on a new one.</summary>
+    public bool AnswersOnNewConnection => Volatile.Read(ref _testConnection) is { Version: > 0 };
+
+    /// <summary>Opens another connection to the same member, for <see cref="TestNewConnection"/>.</summary>
+    public Action<OutboundConnection>? StartConnection { private get; init; }
+
     /// <summary>Whether any request is waiting for its reply, or for the rest of a large reply.</summary>
     public bool HasPendingRequests => _requester.HasPendingRequests || Multiplexer.IsReceiving;
 
@@ -98,6 +112,15 @@ internal sealed class OutboundConnection
     {
         if (Writer.QueuedBytes > Requester.MaxQueuedBytes) return;
         Writer.TryAdd(0, FrameType.Gossip, message, static (bytes, writer) => writer.Write(bytes.Span));
+    }
+
+    /// <inheritdoc cref="IPeer.TestNewConnection"/>
+    public void TestNewConnection()
+    {
+        if (Version == 0 || IsClosed) return;
+        var test = new OutboundConnection(_member, _options, observer: null);
+        if (Interlocked.CompareExchange(ref _testConnection, test, null) is null) StartConnection?.Invoke(test);
+        if (IsClosed) EndTest(test);
     }
 
     /// <summary>
@@ -141,14 +164,18 @@ internal sealed class OutboundConnection
         if (Interlocked.CompareExchange(ref _closeException, exception, null) is null)
         {
             _keepAlive.Stop();
+            EndTest(Volatile.Read(ref _testConnection));
             Volatile.Read(ref _stream)?.Dispose();
             if (Version > 0) _observer?.OnDisconnected();
             Multiplexer.Close(exception);
         }
     }
 
+    private static void EndTest(OutboundConnection? test) => test?.Close(PeerFailure.Unreachable, "the test has ended");
+
     private void ProcessReceived(int count)
     {
+        if (_testConnection is not null) EndTest(Interlocked.Exchange(ref _testConnection, null));
         _keepAlive.OnDataReceived();
         _reader.Advance(count);
         if (Version == 0 && !TryCompleteHandshake()) return;

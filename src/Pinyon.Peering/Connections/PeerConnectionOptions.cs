@@ -8,6 +8,9 @@ internal sealed record PeerConnectionOptions
     /// <summary>The timeout for establishing a connection.</summary>
     public TimeSpan ConnectTimeout { get; init; } = TimeSpan.FromSeconds(5);
 
+    /// <summary>The time that is added to <see cref="ConnectTimeout"/> once the member's host has answered.</summary>
+    public TimeSpan HandshakeGracePeriod { get; init; }
+
     /// <summary>
     /// How long to wait for the response to a keep-alive ping. A connection with pending requests is pinged after being
     /// idle for half this time, so an unresponsive member is detected after 1.5 times this value.

@@ -27,7 +27,7 @@ internal sealed class ClusterEventLogger(NodeContext node) : ILinkObserver, IVie
 
     public void OnViewChanged(ClusterView before, ClusterView after)
     {
-        if (!node.Logger.IsEnabled(LogLevel.Information)) return;
+        if (before.Slots == after.Slots || !node.Logger.IsEnabled(LogLevel.Information)) return;
 
         // Find the members that joined by comparing whole member records, and those that left by comparing only names.
         // A restarted member is then logged as joined, but not also as having left.

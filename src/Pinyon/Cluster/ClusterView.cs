@@ -285,14 +285,9 @@ internal sealed class ClusterView
 
     private SlotSet GetDisplacedSlots()
     {
-        SlotSet served = SlotSet.Empty;
-        SlotSet servedByAssignedOwners = SlotSet.Empty;
-        foreach (PeerSlots peer in States.Peers)
-        {
-            served |= peer.Served;
-            servedByAssignedOwners |= peer.Served & Slots.SlotsAtRank(_owners.IndexOf(peer.Member.Name), rank: 0);
-        }
-
+        var served = SlotSet.Union(States.Peers, peer => peer.Served);
+        var servedByAssignedOwners = SlotSet.Union(
+            States.Peers, peer => peer.Served & Slots.SlotsAtRank(_owners.IndexOf(peer.Member.Name), rank: 0));
         return served - servedByAssignedOwners;
     }
 

@@ -108,6 +108,11 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
 
     public LinkState State => (LinkState)Volatile.Read(ref _state);
 
+    /// <inheritdoc/>
+    /// <remarks>No request waits for a member before its first status, and a new process is slow.</remarks>
+    public TimeSpan GracePeriod =>
+        _status is null && !_node.IsClient ? LocalHealth.MaxGracePeriod : _node.LocalHealth.GracePeriod;
+
     /// <summary>
     /// Whether the member is down because it no longer listens at its address, so its process has exited.
     /// </summary>
@@ -262,13 +267,17 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
             TimeProvider time = _node.TimeProvider;
             long sentAt = time.GetTimestamp();
             bool wasRunning = false;
-            using ITimer halfway = time.CreateTimer(
-                _ => wasRunning = time.GetElapsedTime(sentAt) < timeout, null, timeout / 2, Timeout.InfiniteTimeSpan);
+            SlotStatus? status = _status;
+            TimeSpan grace = State is LinkState.Down ? TimeSpan.Zero : GracePeriod;
+            using ITimer halfway = time.CreateTimer(_ => OnHalfway(), null, timeout / 2, Timeout.InfiniteTimeSpan);
             try
             {
-                PeerReply reply = await _peer.SendAsync(ping, timeout, CancellationToken.None);
-                if (!reply.HasJoined) MarkDown(CreateNotJoinedException());
-                return reply.HasJoined;
+                PeerReply reply = await _peer.SendAsync(ping, timeout + grace, CancellationToken.None);
+
+                // The member may have joined and sent its status since it replied.
+                if (reply.HasJoined || _status?.RunId != status?.RunId) return true;
+                MarkDown(CreateNotJoinedException());
+                return false;
             }
             catch (PeerException exception)
             {
@@ -281,15 +290,24 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
 
                 // Retry the ping if either timer was late by half of the timeout. In that case this process was paused,
                 // and the member may have replied in time.
-                bool wasPaused = exception.Failure is PeerFailure.TimedOut
-                    && (!wasRunning || time.GetElapsedTime(sentAt) > timeout + timeout / 2);
-                if ((exception.IsBrokenConnection || wasPaused) && attempt < MaxAttempts) continue;
+                bool wasPaused = !wasRunning || time.GetElapsedTime(sentAt) > timeout + grace + timeout / 2;
+                bool hasBecomeStarved = State is not LinkState.Down && GracePeriod > grace + timeout / 2;
+                bool isInconclusive = exception.Failure is PeerFailure.TimedOut
+                    ? wasPaused || hasBecomeStarved || _peer.IsSilenceInconclusive
+                    : exception.IsBrokenConnection;
+                if (isInconclusive && attempt < MaxAttempts) continue;
 
                 // Mark the member as down, unless it has left the cluster and only its connection broke. Such a member
                 // may still be running, and may pass a write that it has applied to the new owner. Marking it as down
                 // would let the caller retry that write, so that it is applied twice.
                 if (!exception.IsBrokenConnection || !_isClosed) MarkDown(exception);
                 return false;
+            }
+
+            void OnHalfway()
+            {
+                wasRunning = time.GetElapsedTime(sentAt) < timeout;
+                _peer.TestNewConnection();
             }
         }
     }

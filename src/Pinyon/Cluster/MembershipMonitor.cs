@@ -44,7 +44,8 @@ internal sealed class MembershipMonitor(ViewPublisher views, int minMembers, Nod
     /// <summary>Logs a lasting problem once per minute. Call it once per second, and not concurrently.</summary>
     public void Check()
     {
-        if (minMembers > 1 && !node.IsLeaving && ++_checks % ChecksPerProbe == 0) ProbeMembers();
+        bool isProbeDue = minMembers > 1 && ++_checks % ChecksPerProbe == 0;
+        if (isProbeDue && !node.IsLeaving) node.Tasks.Observe(ProbeMembersAsync());
         if (node.IsLeaving || Problem is not { } problem)
         {
             _failedChecks = 0;
@@ -62,12 +63,11 @@ internal sealed class MembershipMonitor(ViewPublisher views, int minMembers, Nod
     }
 
     // Otherwise only a failed request marks a member as down, so an idle node would keep counting a failed member.
-    private void ProbeMembers()
+    // While enough members answer, the others need no ping.
+    private async Task ProbeMembersAsync()
     {
-        ClusterView view = views.Current;
-        foreach (Member member in view.Members)
-        {
-            if (view.FindLink(member.Name) is { State: LinkState.Open } link) link.StartProbe();
-        }
+        MemberLink[] links = [.. views.Current.Links.Where(link => link.State is LinkState.Open)];
+        bool[] answers = await Task.WhenAll(links.Take(minMembers - 1).Select(link => link.ProbeAsync()));
+        if (answers.Contains(false)) await Task.WhenAll(links.Skip(minMembers - 1).Select(link => link.ProbeAsync()));
     }
 }

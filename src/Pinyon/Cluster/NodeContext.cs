@@ -26,6 +26,8 @@ internal sealed record NodeContext(TimeProvider TimeProvider, NodeMeter Meter, I
     /// <summary>The monotonic clock, in milliseconds, for leases and intervals.</summary>
     public MonotonicTime Time { get; } = new(TimeProvider);
 
+    public LocalHealth LocalHealth { get; } = new(new MonotonicTime(TimeProvider));
+
     /// <summary>
     /// The monotonic clock, in milliseconds, by which entries expire. Use it for every call to a group's store. It is
     /// <see cref="Time"/> unless the application has its own clock.

@@ -254,7 +254,9 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
                     // Check for disposal here, because the membership provider may ignore the cancellation token.
                     if (_disposed.IsCancellationRequested) return;
                     if (snapshot is null) throw CreateNullResultException();
+                    ClusterView before = Current;
                     await RefreshAsync();
+                    if (Current.Slots != before.Slots) await DelayAsync(GetMergeDelay(Current.Members.Length));
                 }
 
                 return; // The sequence has completed, so the membership will not change again.
@@ -273,6 +275,11 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
             }
         }
     }
+
+    // Returns how long further changes of the member list are collected, so that a burst of them moves each slot only a
+    // few times. In a small cluster, a change is too cheap to be worth a delay.
+    private static TimeSpan GetMergeDelay(int members) =>
+        TimeSpan.FromMilliseconds(members <= 8 ? 0 : Math.Min(members * 20, 1_000));
 
     private static InvalidOperationException CreateNullResultException() =>
         new($"The membership provider returned null from {nameof(IMembershipProvider.WatchAsync)}.");
@@ -417,7 +424,7 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
 
     private async ValueTask PublishAsync(ClusterView before, ClusterView after)
     {
-        MemberLink[] departed = [.. before.Links.Except(after.Links)];
+        MemberLink[] departed = before.Slots == after.Slots ? [] : [.. before.Links.Except(after.Links)];
         // Add the departed members to the retired links before publishing the view that omits them. Clears and tag
         // removals go to both sets of links, so they never miss a departed member that still serves slots.
         lock (_retiredLinksLock) _retiredLinks.AddRange(departed.Select(link => (link, _node.Time.Now)));
@@ -494,6 +501,8 @@ internal sealed class TemporaryPeerObserver(NodeContext node) : IPeerObserver
     public PeerHello Hello => PeerHello.Unknown;
 
     public IGroupExchange? Groups => node.Groups;
+
+    public TimeSpan GracePeriod => node.LocalHealth.GracePeriod;
 
     public void OnConnected(PeerHello hello)
     {

@@ -223,7 +223,7 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
 
         HashSet<string> linked = [.. views.CurrentAndDepartingLinks.Select(link => link.Member.Name)];
         return Task.WhenAll(views.Current.States.Peers
-            .Where(peer => !peer.Served.IsEmpty && !linked.Contains(peer.Member.Name))
+            .Where(peer => peer.IsUp && !linked.Contains(peer.Member.Name))
             .Select(peer => SendToOwnerAsync(peer.Member)));
 
         async Task SendToOwnerAsync(Member owner)

@@ -11,6 +11,20 @@ internal interface IPeer : IDisposable
     /// </summary>
     TimeSpan? TimeUntilUnresponsive => null;
 
+    /// <summary>
+    /// Whether a missing reply proves no failure: the member has answered on a new connection, or the thread that would
+    /// read the reply is late.
+    /// </summary>
+    bool IsSilenceInconclusive => false;
+
+    /// <summary>
+    /// Starts testing whether the member answers on a new connection, because a firewall may have forgotten the current
+    /// one. The test ends when the current connection receives data.
+    /// </summary>
+    void TestNewConnection()
+    {
+    }
+
     /// <summary>Sends a request to the member and waits up to <paramref name="timeout"/> for the reply.</summary>
     /// <exception cref="PeerException">
     /// No valid reply arrived. <see cref="PeerException.Failure"/> gives the reason.

@@ -27,6 +27,9 @@ internal interface IPeerObserver
     /// </summary>
     IPeerHandler? ClientHandler => null;
 
+    /// <summary>How much longer than usual the member may now take to answer a handshake or a ping.</summary>
+    TimeSpan GracePeriod => TimeSpan.Zero;
+
     /// <summary>
     /// Called when a connection has opened and the member's hello message has arrived, before any reply on that
     /// connection.

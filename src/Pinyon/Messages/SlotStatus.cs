@@ -37,10 +37,10 @@ internal sealed record SlotStatus(ulong RunId)
     /// <summary>How many slots fit on the sender. It gets no further replicas while it is assigned more.</summary>
     public SlotCapacity Capacity { get; init; }
 
-    /// <summary>The number of the sender's latest request for a fresh status from every member.</summary>
-    public long Round { get; init; }
-
     // These properties concern one receiver.
+
+    /// <summary>The number of the sender's request for a fresh status from the receiver.</summary>
+    public long Round { get; init; }
 
     /// <summary>The slots whose entries the sender replicates to the receiver, which must store them.</summary>
     public ReplicaSlots Replicated { get; init; } = ReplicaSlots.Empty;
@@ -68,6 +68,35 @@ internal sealed record SlotStatus(ulong RunId)
 
     /// <summary>The ID of the receiver's latest <see cref="Transfer"/> that the sender has accepted.</summary>
     public long AcknowledgedTransferId { get; init; }
+
+    /// <summary>
+    /// Returns whether the receiver may have to act on this status. Otherwise the status reports only a new member
+    /// list, or changes of slots in which the receiver has no role, and both nodes may defer it.
+    /// </summary>
+    /// <param name="previous">The sender's previous status for the receiver, or null.</param>
+    /// <param name="receiver">The receiver's own latest status, or null.</param>
+    public bool IsUrgent(SlotStatus? previous, SlotStatus? receiver)
+    {
+        if (previous is null || receiver is null) return true;
+        SlotStatus withoutDeferrableChanges = this with
+        {
+            RingChecksum = previous.RingChecksum,
+            Wanted = previous.Wanted,
+            Owned = previous.Owned,
+            Draining = previous.Draining,
+            Complete = previous.Complete,
+        };
+        if (withoutDeferrableChanges != previous) return true;
+
+        // The member lists decide which of two owners keeps a slot.
+        if (RingChecksum != previous.RingChecksum && Owned.Overlaps(receiver.Owned)) return true;
+        if ((Wanted ^ previous.Wanted).Overlaps(receiver.Owned)) return true;
+
+        SlotSet changed = (Owned ^ previous.Owned) | (Draining ^ previous.Draining) | (Complete ^ previous.Complete);
+        return changed.Overlaps(receiver.Wanted)
+            || changed.Overlaps(receiver.Complete)
+            || changed.Overlaps(receiver.Draining);
+    }
 }
 
 /// <summary>Passes the ownership of slots to a member that has received all of their entries.</summary>

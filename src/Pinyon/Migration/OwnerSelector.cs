@@ -56,8 +56,9 @@ internal sealed class OwnerSelector
             _copies = (slots, new Dictionary<string, SlotSet>?[GroupOptions.MaxReplicaCount + 1]);
         }
 
-        Dictionary<string, SlotSet> copies = _copies.ByReplicaCount[replicaCount] ??= SelectCopies(slots, replicaCount);
-        return copies.GetValueOrDefault(member, SlotSet.Empty) | (GetPreferred(member) & slots);
+        Dictionary<string, SlotSet> copies =
+            _copies.ByReplicaCount[replicaCount] ??= SelectCopiesAndOwners(slots, replicaCount);
+        return copies.GetValueOrDefault(member, SlotSet.Empty);
     }
 
     /// <summary>Returns how many of all slots a member should store in a group with the given replica count.</summary>
@@ -78,9 +79,39 @@ internal sealed class OwnerSelector
     public Dictionary<string, SlotSet> SelectFirstCopies(SlotSet slots, Func<string, SlotSet> getComplete)
     {
         if (slots.IsEmpty) return [];
-        SlotSet[] complete = [.. _table.Members.Members.Select(member => getComplete(member.Name))];
-        SlotSet copied = complete.Aggregate(SlotSet.Empty, (all, each) => all | (each & slots));
-        return SelectFirst(copied, count: 1, complete);
+        SlotSet[] complete = [.. _table.Members.Members.Select(member => getComplete(member.Name) & slots)];
+
+        // Only the slots with several copies need their preference lists.
+        SlotSet copied = SlotSet.Empty;
+        SlotSet contested = SlotSet.Empty;
+        foreach (SlotSet copy in complete)
+        {
+            contested |= copied & copy;
+            copied |= copy;
+        }
+
+        Dictionary<string, SlotSet> heirs = SelectFirst(contested, count: 1, complete, RankCount);
+
+        // Among the members after the last fallback node, the first by name is chosen.
+        SlotSet remaining = copied - SlotSet.Union(heirs.Values, each => each);
+        foreach ((Member member, SlotSet copy) in _table.Members.Members.Zip(complete))
+        {
+            heirs[member.Name] = heirs.GetValueOrDefault(member.Name, SlotSet.Empty) | (copy & remaining);
+            remaining -= copy;
+        }
+
+        return heirs;
+    }
+
+    private Dictionary<string, SlotSet> SelectCopiesAndOwners(SlotSet slots, int replicaCount)
+    {
+        Dictionary<string, SlotSet> copies = SelectCopies(slots, replicaCount);
+        foreach ((string member, SlotSet preferred) in _preferred)
+        {
+            copies[member] = copies.GetValueOrDefault(member, SlotSet.Empty) | (preferred & slots);
+        }
+
+        return copies;
     }
 
     private Dictionary<string, SlotSet> SelectCopies(SlotSet slots, int replicaCount) =>
@@ -90,24 +121,24 @@ internal sealed class OwnerSelector
         Array.ConvertAll(_presences, presence => isEligible(presence) ? SlotSet.All : SlotSet.Empty);
 
     // Returns the slots of each member that is among the first `count` eligible members of a slot's preference list.
-    // `eligible` has the slots for which each member is eligible.
-    private Dictionary<string, SlotSet> SelectFirst(SlotSet slots, int count, SlotSet[] eligible)
+    // `eligible` has the slots for which each member is eligible, and `ranks` limits how much of the list is used.
+    private Dictionary<string, SlotSet> SelectFirst(SlotSet slots, int count, SlotSet[] eligible, int? ranks = null)
     {
         SlotSet[] selected = [.. eligible.Select(_ => SlotSet.Empty)];
         count = Math.Min(count, eligible.Count(each => !each.IsEmpty));
 
         // lacking[n] has the slots that need more than n further members.
         SlotSet[] lacking = [.. Enumerable.Repeat(slots, count), SlotSet.Empty];
-        for (int rank = 0; rank < RankCount + eligible.Length && !lacking[0].IsEmpty; rank++)
+        for (int rank = 0; rank < (ranks ?? RankCount + eligible.Length) && !lacking[0].IsEmpty; rank++)
         {
-            SlotSet found = SlotSet.Empty;
-            foreach ((int member, SlotSet ranked) in GroupByMember(lacking[0], rank).Index())
+            SlotSet[] added = [.. GroupByMember(lacking[0], rank)];
+            for (int member = 0; member < added.Length; member++)
             {
-                SlotSet added = (ranked & eligible[member]) - selected[member];
-                selected[member] |= added;
-                found |= added;
+                added[member] = (added[member] & eligible[member]) - selected[member];
+                selected[member] |= added[member];
             }
 
+            var found = SlotSet.Union(added, each => each);
             for (int n = 0; n < count; n++) lacking[n] = (lacking[n] - found) | lacking[n + 1];
         }
 
@@ -117,23 +148,12 @@ internal sealed class OwnerSelector
     }
 
     // Returns, for each member, the subset of the slots that have the member at the given rank. Beyond the last
-    // fallback node, the members follow in a rotating order. Their real ranks would take seconds to compute in a large
-    // cluster.
+    // fallback node, the members follow in a rotating order, which needs no memory.
     private IEnumerable<SlotSet> GroupByMember(SlotSet slots, int rank)
     {
         int memberCount = _presences.Length;
-        if (rank < RankCount && memberCount <= SmallClusterSize)
-        {
-            return Enumerable.Range(0, memberCount).Select(member => _table.SlotsAtRank(member, rank) & slots);
-        }
-
-        var groups = new SlotSet.Builder?[memberCount];
-        foreach (int slot in slots)
-        {
-            int member = rank < RankCount ? _table.MemberAt(slot, rank) : (slot + rank) % memberCount;
-            (groups[member] ??= new SlotSet.Builder()).Add(slot);
-        }
-
-        return groups.Select(group => group?.ToSet() ?? SlotSet.Empty);
+        if (rank >= RankCount) return slots.Partition(memberCount, slot => (slot + rank) % memberCount);
+        if (rank > 0 && memberCount > SmallClusterSize) return _table.GroupByMember(slots, rank);
+        return Enumerable.Range(0, memberCount).Select(member => _table.SlotsAtRank(member, rank) & slots);
     }
 }

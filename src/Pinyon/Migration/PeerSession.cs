@@ -22,6 +22,10 @@ internal sealed class PeerSession(Member member, SlotCoordinator coordinator, Vi
 
     private readonly Lock _lock = new();
     private OutgoingStatus? _outgoing;
+    private OutgoingStatus? _sent;
+
+    /// <summary>The connection to a process that is not in the member list, and therefore has no link.</summary>
+    private (Member Member, IPeer Peer)? _unlisted;
 
     /// <summary>The sequence number of the status for whose delivery a scan waits.</summary>
     private ulong _awaitedSequence;
@@ -30,7 +34,7 @@ internal sealed class PeerSession(Member member, SlotCoordinator coordinator, Vi
     private bool _mustSend;
     private bool _isSending;
     private bool _isDisposed;
-    private (ulong RunId, ulong Sequence)? _received;
+    private (SlotStatus Status, ulong Sequence)? _received;
 
     /// <summary>The run ID of the member's replaced process, whose delayed messages are ignored.</summary>
     private ulong? _previousRunId;
@@ -47,17 +51,33 @@ internal sealed class PeerSession(Member member, SlotCoordinator coordinator, Vi
     /// <summary>Sends entries to the member.</summary>
     public required PeerSynchronizer Synchronizer { get; init; }
 
-    /// <summary>Replaces the status, and sends it if it has changed and <paramref name="send"/> is set.</summary>
-    public void SetStatus(OutgoingStatus outgoing, bool send)
+    /// <summary>The monotonic time at which this node last sent its status, in a request or a reply.</summary>
+    public long SentAt { get; private set; } = node.Time.Now;
+
+    /// <summary>Whether a request is waiting to be sent or answered.</summary>
+    public bool IsSending => _isSending;
+
+    /// <summary>Whether the status has changed since it was last sent.</summary>
+    public bool HasDeferredStatus => _outgoing?.Sequence != _sent?.Sequence;
+
+    /// <summary>Replaces the status, and sends it if it has become <see cref="SlotStatus.IsUrgent"/>.</summary>
+    /// <param name="outgoing">The new status.</param>
+    /// <param name="memberStatus">The member's latest status, or null.</param>
+    /// <param name="isKnown">Whether the member has derived the status itself, as founders do.</param>
+    public void SetStatus(OutgoingStatus outgoing, SlotStatus? memberStatus, bool isKnown)
     {
         lock (_lock)
         {
             bool isUnchanged = outgoing.Status == _outgoing?.Status;
             _outgoing = isUnchanged ? outgoing with { Sequence = _outgoing!.Sequence } : outgoing;
-            if (isUnchanged) return;
+            if (isKnown) _sent = _outgoing;
+
+            // A member that is down or has not joined yet gets the status when it makes contact.
+            if (!HasDeferredStatus || DownSince is not null) return;
+            if (!_mustSend && !outgoing.Status.IsUrgent(_sent?.Status, memberStatus)) return;
         }
 
-        if (send) Send();
+        Send();
     }
 
     /// <summary>Sends the status even if the member has it, in order to get the member's current status.</summary>
@@ -109,20 +129,23 @@ internal sealed class PeerSession(Member member, SlotCoordinator coordinator, Vi
     }
 
     /// <summary>Returns false if a later message or a later process of the member has been seen.</summary>
-    public bool TryAccept(SlotStatusMessage message)
+    /// <param name="message">The member's request or reply.</param>
+    /// <param name="isUrgent">Whether this node may have to act on the message.</param>
+    public bool TryAccept(SlotStatusMessage message, out bool isUrgent)
     {
         ulong runId = message.Status.RunId;
         lock (_lock)
         {
-            bool isSameProcess = runId == _received?.RunId;
+            isUrgent = message.Status.IsUrgent(_received?.Status, _outgoing?.Status);
+            bool isSameProcess = runId == _received?.Status.RunId;
             if (isSameProcess ? message.Sequence < _received?.Sequence : runId == _previousRunId) return false;
             if (!isSameProcess)
             {
-                _previousRunId = _received?.RunId;
+                _previousRunId = _received?.Status.RunId;
                 _replacements++;
             }
 
-            _received = (runId, message.Sequence);
+            _received = (message.Status, message.Sequence);
             return true;
         }
     }
@@ -130,6 +153,7 @@ internal sealed class PeerSession(Member member, SlotCoordinator coordinator, Vi
     public void Dispose()
     {
         lock (_lock) _isDisposed = true;
+        CloseUnlistedConnection();
         Synchronizer.Dispose();
     }
 
@@ -137,10 +161,15 @@ internal sealed class PeerSession(Member member, SlotCoordinator coordinator, Vi
     {
         if (_outgoing is null) return null;
         _mustSend = false;
+        _sent = _outgoing;
+        SentAt = node.Time.Now;
+        bool hasSameMembers = _received?.Status.RingChecksum == _outgoing.Status.RingChecksum;
+        IEnumerable<Member> others = (hasSameMembers ? _outgoing.UnlistedOwners : _outgoing.Owners)
+            .Where(owner => owner.Name != Member.Name);
         ulong outageStart = coordinator.GetOutageStart(Member.Name);
         return new SlotStatusMessage(_outgoing.Status, _outgoing.Sequence, views.Current.Self, outageStart)
         {
-            Introductions = _outgoing.Introductions,
+            Introductions = [.. others.Take(SlotStatusMessage.MaxIntroductions)],
         };
     }
 
@@ -171,7 +200,7 @@ internal sealed class PeerSession(Member member, SlotCoordinator coordinator, Vi
                 }
                 else
                 {
-                    coordinator.OnPeerDown(Member.Name, hasExited: false); // The member has not joined yet.
+                    coordinator.OnPeerNotJoined(Member.Name, () => Volatile.Read(ref _replacements) != replacements);
                 }
 
                 failures = 0;
@@ -210,8 +239,8 @@ internal sealed class PeerSession(Member member, SlotCoordinator coordinator, Vi
     // connection counts only if the reconnects fail too, because the process may still be serving its slots.
     private static bool IsUnreachable(Exception exception, bool isLastAttempt) => exception switch
     {
-        PeerException { IsBrokenConnection: true } => isLastAttempt,
-        PeerException { Failure: PeerFailure.Unreachable or PeerFailure.TimedOut } => true,
+        PeerException { IsBrokenConnection: true } or PeerException { Failure: PeerFailure.TimedOut } => isLastAttempt,
+        PeerException { Failure: PeerFailure.Unreachable } => true,
         _ => false,
     };
 
@@ -240,15 +269,43 @@ internal sealed class PeerSession(Member member, SlotCoordinator coordinator, Vi
         delivered.SetResult();
     }
 
-    // A process that is not in the member list is reached over a temporary connection.
+    private IPeer GetUnlistedConnection()
+    {
+        Member current = Member;
+        lock (_lock)
+        {
+            if (_unlisted?.Member == current) return _unlisted.Value.Peer;
+        }
+
+        CloseUnlistedConnection();
+        lock (_lock)
+        {
+            ObjectDisposedException.ThrowIf(_isDisposed, this);
+            _unlisted = (current, views.Connect(current));
+            return _unlisted.Value.Peer;
+        }
+    }
+
+    private void CloseUnlistedConnection()
+    {
+        IPeer? peer;
+        lock (_lock)
+        {
+            peer = _unlisted?.Peer;
+            _unlisted = null;
+        }
+
+        peer?.Dispose();
+    }
+
     private async Task<SlotStatusMessage?> ExchangeAsync(MemberLink? link, SlotStatusMessage message)
     {
         var header = new PeerHeader(views.Current.RingChecksum, node.Clock.Now, IsRedirected: false, NotAfter: 0);
         PeerItem[] items = [new PeerItem { Detail = message }];
         var request = new PeerRequest(PeerOperation.ExchangeSlotStatus, PinyonNodeOptions.DefaultGroup, header, items);
-        using IPeer? temporary = link is null ? views.Connect(Member) : null;
+        if (link is not null) CloseUnlistedConnection();
         PeerReply reply = await (link?.SendAsync(request, ReplyTimeout, CancellationToken.None)
-            ?? temporary!.SendAsync(request, ReplyTimeout, CancellationToken.None));
+            ?? GetUnlistedConnection().SendAsync(request, ReplyTimeout, CancellationToken.None));
         return reply.Results[0].Detail is SlotStatusMessage status && status.Sender.Name == Member.Name ? status : null;
     }
 }
@@ -257,4 +314,8 @@ internal sealed class PeerSession(Member member, SlotCoordinator coordinator, Vi
 /// The parts of a <see cref="SlotStatusMessage"/> that follow from the state machine. <see cref="PeerSession"/> adds
 /// the other parts each time it sends the status.
 /// </summary>
-internal sealed record OutgoingStatus(SlotStatus Status, ulong Sequence, Member[] Introductions);
+/// <param name="Status">The status for one member.</param>
+/// <param name="Sequence">A number that is higher in each later status.</param>
+/// <param name="Owners">The owners to introduce to a member with a different member list.</param>
+/// <param name="UnlistedOwners">The owners to introduce to a member with the same member list.</param>
+internal sealed record OutgoingStatus(SlotStatus Status, ulong Sequence, Member[] Owners, Member[] UnlistedOwners);

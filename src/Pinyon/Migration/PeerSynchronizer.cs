@@ -112,7 +112,7 @@ internal sealed class PeerSynchronizer(
             NodeLog.ReplicaResynced(node.Logger, name, scan.Slots.Count, scan.Entries, scan.Bytes);
         }
 
-        await coordinator.ApplyAsync(machine => machine.OnScanCompleted(name, request));
+        await coordinator.OnScanCompletedAsync(name, request);
     }
 
     private void StartFlush(SyncRequest request, CancellationToken cancellationToken)

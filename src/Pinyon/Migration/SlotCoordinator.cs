@@ -26,11 +26,24 @@ internal sealed class SlotCoordinator(
     NodeContext node)
     : ISlotCoordinator, IViewObserver, IDisposable
 {
+    // Publishing the decisions takes time in proportion to the number of members, and can cause a status to each of
+    // them. Two rules keep a large cluster from doing that for every event:
+    //
+    // * A node publishes a limited number of times between two ticks. Further events share the next publication.
+    // * A status that is not urgent (see SlotStatus.IsUrgent) is deferred. Each tick sends one such status, and the
+    //   receiver publishes many of them together.
+
     /// <summary>The maximum number of processes outside the member list whose slots this node tracks.</summary>
     public const int MaxUnlistedPeers = 256;
 
     /// <summary>How many times a leave may send the node's keys before more keys no longer count as progress.</summary>
     private const int MaxLeavePasses = 4;
+
+    /// <summary>The cluster size from which a node publishes once per tick. Half the size allows four times.</summary>
+    private const int LargeClusterSize = 64;
+
+    /// <summary>The milliseconds per member for which the publication of received statuses can be deferred.</summary>
+    private const int DeferralPerMember = 10;
 
     /// <summary>The run ID in the status of all members that start a cluster together, without joining.</summary>
     private const ulong FoundingRunId = 0;
@@ -62,12 +75,19 @@ internal sealed class SlotCoordinator(
     private TaskCompletionSource _published = new();
     private ulong _pausedBy;
     private bool _hasChanged;
+    private bool _hasDeferredStatuses;
+    private int _publicationsSinceTick;
+    private long _publishedAt;
+    private TaskCompletionSource? _postponedPublication;
     private ulong _sequence = node.Clock.Now;
-    private long _repeatedAt;
+    private long _checkedAt;
     private long _lastLossAt = int.MinValue;
     private long _runningAt = node.Time.Now;
     private long _resumingUntil;
     private long _agreementDeadline = long.MinValue;
+
+    /// <summary>Whether no status has to be sent or repeated until the next publication.</summary>
+    private bool _isIdle;
 
     /// <summary>
     /// Whether this node takes part in the cluster. Until then, it neither sends nor accepts a status.
@@ -96,10 +116,11 @@ internal sealed class SlotCoordinator(
     {
         SlotStateMachine machine = CreateMachine(FoundingRunId);
         machine.OnFounding();
+        foreach (MemberLink link in views.Current.Links) link.RecordStatus(machine.FindPeer(link.Member.Name)!.Status!);
         _machine = machine;
         Decisions decisions = TakeDecisionsLocked(machine);
         views.Initialize(this, decisions.States);
-        CarryOut(decisions, sendsStatus: false);
+        CarryOut(decisions, isFounding: true);
     }
 
     /// <summary>Starts importing, and completes when every member has answered or is down.</summary>
@@ -108,6 +129,7 @@ internal sealed class SlotCoordinator(
         lock (_lock)
         {
             SlotStateMachine machine = _machine ?? CreateMachine(node.RunId);
+            machine.ApplyRecordedEvents();
             _agreementDeadline = node.Time.Now + (long)AgreementTimeout.TotalMilliseconds;
 
             // The pings before the join can already have revealed a conflict of groups (see GroupRegistry).
@@ -197,13 +219,16 @@ internal sealed class SlotCoordinator(
         };
     }
 
-    /// <summary>Runs the periodic work: detects pauses and absent members, and repeats the status.</summary>
+    /// <summary>Runs the periodic work: publishes, sends a status, and detects pauses and absent members.</summary>
     public void Tick()
     {
         long now = node.Time.Now;
         DetectPause(now);
-        if (now - _repeatedAt < RepeatInterval.TotalMilliseconds || _machine is not { } machine) return;
-        _repeatedAt = now;
+        if (_machine is not { } machine) return;
+        node.Tasks.Observe(PublishPostponedAsync(now));
+        SendOldestStatus(machine, now);
+        if (now - _checkedAt < RepeatInterval.TotalMilliseconds) return;
+        _checkedAt = now;
         lock (_lock)
         {
             foreach (PeerState peer in machine.Peers.ToArray())
@@ -221,11 +246,20 @@ internal sealed class SlotCoordinator(
 
     /// <summary>Handles a change of the groups, or of their replica counts on any member.</summary>
     /// <param name="membersWithMoreReplicas">The members whose replica count for some group has risen.</param>
-    public void OnGroupsChanged(string[] membersWithMoreReplicas) => Apply(machine =>
+    public void OnGroupsChanged(string[] membersWithMoreReplicas)
     {
-        machine.OnReplicaCountsChanged(GetReplicaCounts());
-        Array.ForEach(membersWithMoreReplicas, machine.OnResyncNeeded);
-    });
+        // Every new connection announces its member's groups, which rarely changes anything.
+        lock (_lock)
+        {
+            if (membersWithMoreReplicas.Length == 0 && _machine?.ReplicaCounts == GetReplicaCounts()) return;
+        }
+
+        Apply(machine =>
+        {
+            machine.OnReplicaCountsChanged(GetReplicaCounts());
+            Array.ForEach(membersWithMoreReplicas, machine.OnResyncNeeded);
+        });
+    }
 
     /// <inheritdoc/>
     public bool Owns(int slot)
@@ -282,13 +316,13 @@ internal sealed class SlotCoordinator(
             Decisions decisions;
             lock (_lock)
             {
-                if (!_hasChanged || views.IsDisposed) return;
+                if (!(_hasChanged || _hasDeferredStatuses) || views.IsDisposed) return;
                 decisions = TakeDecisionsLocked(_machine!);
             }
 
             // A flush must not start until the running writes to its slots have ended. Publishing waits for them.
             await views.PublishStatesAsync(decisions.States);
-            CarryOut(decisions, sendsStatus: true);
+            CarryOut(decisions, isFounding: false);
             published = Interlocked.Exchange(ref _published, new TaskCompletionSource());
         }
         finally
@@ -303,6 +337,7 @@ internal sealed class SlotCoordinator(
     {
         foreach (PeerSession session in _sessions.Values) session.Dispose();
         _published.TrySetResult();
+        _postponedPublication?.TrySetResult();
     }
 
     void IViewObserver.OnViewChanged(ClusterView before, ClusterView after)
@@ -321,29 +356,29 @@ internal sealed class SlotCoordinator(
     // The following members are for PeerSession and PeerSynchronizer.
 
     /// <summary>Handles a member's status, from a request or a reply.</summary>
-    internal Task OnStatusAsync(SlotStatusMessage message) => ApplyAsync(machine =>
+    internal Task OnStatusAsync(SlotStatusMessage message)
     {
-        PeerSession session = GetSessionLocked(message.Sender);
-        if (!session.TryAccept(message)) return;
-        string name = session.Member.Name;
-        MemberLink? link = views.Current.FindLink(name);
-        bool isReachable = link?.State is not LinkState.Down;
-        session.Member = link?.Member ?? message.Sender;
-        link?.RecordStatus(message.Status);
-        if (message.Status.IsLeaving) _lastLossAt = node.Time.Now;
-        if (isReachable)
+        lock (_lock)
         {
-            session.DownSince = null;
-            replication.Outages.End(name, message.Status.RunId, message.OutageStart);
+            LeaveIfRefusedLocked(_machine!);
+            _hasChanged |= RecordStatusLocked(_machine!, message);
+            _hasDeferredStatuses = true;
+            if (!_hasChanged) return Task.CompletedTask;
         }
 
-        Member[] introduced = [.. message.Introductions.Take(FreeSessionCount)];
-        machine.OnStatus(name, message.Status, isReachable, introduced.Select(member => member.Name));
-        foreach (Member member in introduced)
+        return PublishSoonAsync();
+    }
+
+    internal Task OnScanCompletedAsync(string name, SyncRequest scan)
+    {
+        lock (_lock)
         {
-            if (machine.FindPeer(member.Name) is not null) GetSessionLocked(member);
+            _machine!.RecordCompletedScan(name, scan);
+            _hasChanged = true;
         }
-    });
+
+        return PublishSoonAsync();
+    }
 
     internal void OnPeerDown(string name, bool hasExited) => Apply(machine =>
     {
@@ -359,6 +394,16 @@ internal sealed class SlotCoordinator(
         machine.OnPeerDown(name, isAbsent: hasExited);
         if (hasExited) machine.OnResyncNeeded(name);
     });
+
+    /// <summary>Handles the reply of a starting process, unless that process's first status has overtaken it.</summary>
+    internal void OnPeerNotJoined(string name, Func<bool> isOvertaken)
+    {
+        lock (_lock)
+        {
+            bool isKnown = _machine!.FindPeer(name) is { Presence: Presence.Absent, Status: null };
+            if (!isKnown && !isOvertaken()) OnPeerDown(name, hasExited: false);
+        }
+    }
 
     internal void OnPeerSilent(string name) => Apply(machine => machine.OnPeerSilent(name));
 
@@ -382,13 +427,13 @@ internal sealed class SlotCoordinator(
     internal Task ApplyAsync(Action<SlotStateMachine> raise)
     {
         Raise(raise);
-        return PublishAsync();
+        return PublishSoonAsync();
     }
 
     // Passes an event to the state machine, and publishes its decisions in the background. The caller may hold locks.
     private void Apply(Action<SlotStateMachine> raise)
     {
-        if (Raise(raise)) node.Tasks.Run(PublishAsync);
+        if (Raise(raise)) node.Tasks.Run(PublishSoonAsync);
     }
 
     private bool Raise(Action<SlotStateMachine> raise)
@@ -396,13 +441,108 @@ internal sealed class SlotCoordinator(
         lock (_lock)
         {
             if (_machine is not { } machine) return false;
-
-            // A node that is refused while it joins is leaving too (see GroupRegistry).
-            if (node.IsLeaving && !machine.IsLeaving) machine.OnLeaving();
+            LeaveIfRefusedLocked(machine);
+            machine.ApplyRecordedEvents();
             raise(machine);
             _hasChanged = true;
             return true;
         }
+    }
+
+    // Returns whether the status must be published without delay.
+    private bool RecordStatusLocked(SlotStateMachine machine, SlotStatusMessage message)
+    {
+        PeerSession session = GetSessionLocked(message.Sender);
+        if (!session.TryAccept(message, out bool isUrgent)) return false;
+        string name = session.Member.Name;
+        MemberLink? link = views.Current.FindLink(name);
+        bool isReachable = link?.State is not LinkState.Down;
+        session.Member = link?.Member ?? message.Sender;
+        link?.RecordStatus(message.Status);
+        if (message.Status.IsLeaving) _lastLossAt = node.Time.Now;
+        if (isReachable)
+        {
+            session.DownSince = null;
+            replication.Outages.End(name, message.Status.RunId, message.OutageStart);
+        }
+
+        Member[] introduced = [.. message.Introductions.Take(FreeSessionCount)];
+        isUrgent |= machine.FindPeer(name) is not { IsUp: true };
+        machine.RecordStatus(name, message.Status, isReachable, introduced.Select(member => member.Name));
+        foreach (Member member in introduced)
+        {
+            if (machine.FindPeer(member.Name) is not null) GetSessionLocked(member);
+        }
+
+        return isUrgent;
+    }
+
+    // A node that is refused while it joins is leaving too (see GroupRegistry).
+    private void LeaveIfRefusedLocked(SlotStateMachine machine)
+    {
+        if (!node.IsLeaving || machine.IsLeaving) return;
+        machine.ApplyRecordedEvents();
+        machine.OnLeaving();
+        _hasChanged = true;
+    }
+
+    // Publishes now, or at the next tick if the publications for this tick are used up.
+    private Task PublishSoonAsync()
+    {
+        lock (_lock)
+        {
+            double share = (double)views.Current.Members.Length / LargeClusterSize;
+            bool isUsedUp = _publicationsSinceTick * share * share >= 1;
+            if (isUsedUp && !views.IsDisposed) return (_postponedPublication ??= new TaskCompletionSource()).Task;
+        }
+
+        return PublishAsync();
+    }
+
+    private async Task PublishPostponedAsync(long now)
+    {
+        TaskCompletionSource? postponed;
+        lock (_lock)
+        {
+            _publicationsSinceTick = 0;
+            postponed = _postponedPublication;
+            _postponedPublication = null;
+            bool isDue = _hasDeferredStatuses && now - _publishedAt >= DeferralPerMember * views.Current.Members.Length;
+            if (postponed is null && !isDue) return;
+        }
+
+        try
+        {
+            await PublishAsync();
+        }
+        finally
+        {
+            postponed?.TrySetResult();
+        }
+    }
+
+    // Sends one deferred status, or repeats the status to one member for which this node waits.
+    private void SendOldestStatus(SlotStateMachine machine, long now)
+    {
+        lock (_lock)
+        {
+            if (_isIdle) return;
+            PeerSession[] pending = [.. machine.Peers.Select(FindPending).OfType<PeerSession>()];
+            _isIdle = pending.Length == 0;
+            pending.Where(IsDue).MinBy(session => session.SentAt)?.Send();
+        }
+
+        PeerSession? FindPending(PeerState peer)
+        {
+            if (!_sessions.TryGetValue(peer.Name, out PeerSession? session)) return null;
+            if (!session.HasDeferredStatus && !machine.IsWaitingFor(peer)) return null;
+            MemberLink? link = views.Current.FindLink(peer.Name);
+            bool isReachable = link is null ? peer.IsUp : link.State is not LinkState.Down;
+            return isReachable ? session : null;
+        }
+
+        bool IsDue(PeerSession session) => !session.IsSending
+            && (session.HasDeferredStatus || now - session.SentAt >= RepeatInterval.TotalMilliseconds);
     }
 
     // Ticks run far more often than MinPause, so a longer gap means that this process was paused.
@@ -426,7 +566,7 @@ internal sealed class SlotCoordinator(
         Volatile.Write(ref _runningAt, now);
     });
 
-    // Applies the timeouts of an unreachable member, and repeats the status to a reachable member.
+    // Applies the timeouts of an unreachable member.
     private void CheckPeerLocked(PeerState peer, PeerSession session, long now)
     {
         var downtime = TimeSpan.FromMilliseconds(now - (session.DownSince ?? now));
@@ -440,9 +580,6 @@ internal sealed class SlotCoordinator(
         {
             Apply(machine => machine.OnResyncNeeded(peer.Name));
         }
-
-        bool isReachable = link is null ? peer.IsUp : link.State is not LinkState.Down;
-        if (isReachable && !(_machine!.IsSettled && peer.IsUp)) session.Send();
     }
 
     // Returns whether a member has received all removals that it missed during an outage. That is certain once the
@@ -483,7 +620,11 @@ internal sealed class SlotCoordinator(
 
     private Decisions TakeDecisionsLocked(SlotStateMachine machine)
     {
+        machine.ApplyRecordedEvents();
         _hasChanged = false;
+        _hasDeferredStatuses = false;
+        _publicationsSinceTick++;
+        _publishedAt = node.Time.Now;
         _sequence++;
         machine.Capacity = EstimateCapacityLocked(machine);
         ClusterView view = views.Current;
@@ -500,29 +641,31 @@ internal sealed class SlotCoordinator(
             replication.Streams.TryRemove(name, out _);
         }
 
+        Dictionary<PeerState, SlotStatus> statuses = machine.GetStatuses();
+        Member[] owners = [.. machine.GetIntroductions(hasSameMembers: false).Select(GetMember)];
+        Member[] unlistedOwners = [.. machine.GetIntroductions(hasSameMembers: true).Select(GetMember)];
         return new Decisions(
             machine.GetStates(GetMember),
             [.. machine.Peers.Select(peer => (_sessions[peer.Name], peer.Clone(), CreateStatus(peer)))],
             forgotten,
-            machine.HasAllWrites ? _resumingUntil : 0);
+            _resumingUntil != 0 && machine.HasAllWrites ? _resumingUntil : 0);
 
         Member GetMember(PeerState peer) => _sessions[peer.Name].Member;
 
-        OutgoingStatus CreateStatus(PeerState peer) => new(
-            machine.GetStatus(peer),
-            _sequence,
-            [.. machine.GetIntroductions(peer).Take(SlotStatusMessage.MaxIntroductions).Select(GetMember)]);
+        OutgoingStatus CreateStatus(PeerState peer) => new(statuses[peer], _sequence, owners, unlistedOwners);
     }
 
-    private void CarryOut(Decisions decisions, bool sendsStatus)
+    private void CarryOut(Decisions decisions, bool isFounding)
     {
         Interlocked.CompareExchange(ref _resumingUntil, 0, decisions.CompletedResume);
         foreach (PeerSession session in decisions.Forgotten) session.Dispose();
         foreach ((PeerSession session, PeerState peer, OutgoingStatus status) in decisions.Peers)
         {
-            session.SetStatus(status, sendsStatus);
+            session.SetStatus(status, peer.Status, isKnown: isFounding);
             session.Synchronizer.Update(peer, canSend: peer.IsUp && views.Current.FindLink(peer.Name) is not null);
         }
+
+        lock (_lock) _isIdle = false;
     }
 
     private PeerSession GetSessionLocked(Member member)
@@ -553,11 +696,12 @@ internal sealed class SlotCoordinator(
             Task nextChange;
             lock (_lock)
             {
-                isMet = condition(_machine!);
+                _machine!.ApplyRecordedEvents();
+                isMet = condition(_machine);
                 nextChange = Volatile.Read(ref _published).Task;
             }
 
-            await PublishAsync().WaitAsync(cancellationToken);
+            await PublishSoonAsync().WaitAsync(cancellationToken);
             if (isMet) break;
             await nextChange.WaitAsync(cancellationToken);
         }

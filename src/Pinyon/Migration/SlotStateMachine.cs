@@ -11,8 +11,9 @@ namespace Pinyon.Migration;
 /// <remarks>
 /// The state machine has no clock, lock or task, and is not thread-safe. Its driver, <see cref="SlotCoordinator"/>,
 /// passes events to the methods whose names start with "On". It then publishes <see cref="GetStates"/>, sends each
-/// member <see cref="GetStatus"/>, and runs each member's <see cref="PeerState.Scan"/> and
-/// <see cref="PeerState.Flush"/>.
+/// member its status from <see cref="GetStatuses"/>, and runs each member's <see cref="PeerState.Scan"/> and
+/// <see cref="PeerState.Flush"/>. The two most frequent events are only recorded, so that many of them can share one
+/// step. The driver calls <see cref="ApplyRecordedEvents"/> before any other event, and before it reads the results.
 /// </remarks>
 internal sealed class SlotStateMachine
 {
@@ -74,6 +75,10 @@ internal sealed class SlotStateMachine
     private (int Min, int Max) _replicaCounts;
     private OwnerSelector? _ownerSelector;
     private long _lastId;
+    private bool _hasRecordedEvents;
+
+    /// <summary>Whether a slot has no owner, or this node still has to send or receive a slot or writes.</summary>
+    private bool _isMoving = true;
 
     /// <summary>
     /// Maps a member's name to the ownerless slots that the member is expected to take over. Requests for those slots
@@ -82,7 +87,7 @@ internal sealed class SlotStateMachine
     private Dictionary<string, SlotSet> _heirs = [];
 
     /// <summary>
-    /// The slots whose transfer the current event has completed. Their new owner may already have changed.
+    /// The slots whose transfer the recorded events have completed. Their new owner may already have changed.
     /// </summary>
     private SlotSet _transferred = SlotSet.Empty;
 
@@ -126,13 +131,22 @@ internal sealed class SlotStateMachine
     /// </summary>
     public SlotSet OwnerlessInLastRound { get; private set; } = SlotSet.Empty;
 
-    /// <inheritdoc cref="SlotStatus.Round"/>
+    /// <summary>The number of this node's latest request for a fresh status from every member.</summary>
     public long Round { get; private set; }
+
+    /// <summary>
+    /// The round, at least <see cref="Round"/>, that a member must have answered for its claim to one of this node's
+    /// slots to count. Only members with such a claim are asked.
+    /// </summary>
+    public long ClaimRound { get; private set; }
 
     /// <summary>Whether some member has neither sent a status nor been found down since this node started.</summary>
     public bool IsJoining { get; private set; } = true;
 
     public bool IsLeaving { get; private set; }
+
+    /// <summary>The lowest and the highest replica count of any group on any member.</summary>
+    public (int Min, int Max) ReplicaCounts => _replicaCounts;
 
     /// <summary>How many slots fit on this node. The driver sets it before it reads a status.</summary>
     public SlotCapacity Capacity { get; set; }
@@ -158,22 +172,25 @@ internal sealed class SlotStateMachine
 
     /// <summary>Whether no reachable member has writes for the slots that this node serves.</summary>
     public bool HasAllWrites =>
-        !IsInRound && (Owned & Union(UpPeers, peer => peer.Owned | peer.Status!.Draining)).IsEmpty;
+        !IsInRound && !UpPeers.Any(peer => Owned.Overlaps(peer.Owned) || Owned.Overlaps(peer.Status!.Draining));
 
     /// <summary>Whether every slot is in its final state, so that this node waits for no other member.</summary>
-    public bool IsSettled { get; private set; }
+    public bool IsSettled => !_isMoving && !UpPeers.Any(IsWaitingFor);
 
     private IEnumerable<PeerState> UpPeers => Peers.Where(peer => peer.IsUp);
 
     /// <summary>The slots in the Owner and Sealed states, which other members must not take over.</summary>
-    private SlotSet Claimed => Owned | Union(Peers, peer => peer.Sealed);
+    private SlotSet Claimed => Owned | SlotSet.Union(Peers, peer => peer.Sealed);
 
     /// <summary>The slots that neither this node nor a reachable member claims.</summary>
-    private SlotSet Ownerless => _slots - Claimed - Union(UpPeers, peer => peer.Owned);
+    private SlotSet Ownerless => _slots - Claimed - SlotSet.Union(UpPeers, peer => peer.Owned);
 
     private SlotSet Wanted => _ownerSelector!.GetPreferred(_name);
 
     public PeerState? FindPeer(string name) => _peers.GetValueOrDefault(name);
+
+    /// <summary>Returns whether this node may need another status from a member, or to learn of its failure.</summary>
+    public bool IsWaitingFor(PeerState peer) => _isMoving || !peer.IsUp || !IsAtRest(peer);
 
     /// <summary>
     /// Returns the member with the given name, or null if it is missing from the list.
@@ -224,7 +241,7 @@ internal sealed class SlotStateMachine
     /// <summary>Asks every member for a fresh status. This is also the first event of a node that joins.</summary>
     public void OnRoundRequested()
     {
-        Round++;
+        Round = ++ClaimRound;
         Step();
     }
 
@@ -238,17 +255,16 @@ internal sealed class SlotStateMachine
     /// <summary>Handles a change of the lowest or highest replica count of any group on any member.</summary>
     public void OnReplicaCountsChanged((int Min, int Max) replicaCounts)
     {
-        if (replicaCounts == _replicaCounts) return;
         _replicaCounts = replicaCounts;
         Step();
     }
 
-    /// <summary>Handles a member's status. The driver discards a status that is older than an earlier one.</summary>
+    /// <summary>Records a member's status. The driver discards a status that is older than an earlier one.</summary>
     /// <param name="name">The member's name.</param>
     /// <param name="status">The member's status.</param>
     /// <param name="isReachable">Whether this node can send to the member too.</param>
     /// <param name="introduced">The names of the owners that the member introduces to this node.</param>
-    public void OnStatus(string name, SlotStatus status, bool isReachable, IEnumerable<string> introduced)
+    public void RecordStatus(string name, SlotStatus status, bool isReachable, IEnumerable<string> introduced)
     {
         // 1. Another run ID means that the previous process, and everything that it stored, is gone.
         PeerState? peer = _peers.GetValueOrDefault(name);
@@ -292,8 +308,23 @@ internal sealed class SlotStateMachine
         if (isReachable) peer.Presence = Presence.Up;
 
         // 5. Ask the introduced members too before taking over any slot, because they may own it.
-        if (!Ownerless.IsEmpty) AddUnknownPeers(introduced);
-        Step();
+        if (!introduced.All(_peers.ContainsKey) && !Ownerless.IsEmpty) AddUnknownPeers(introduced);
+        _hasRecordedEvents = true;
+    }
+
+    /// <summary>Records that a scan has sent a member all entries of its slots.</summary>
+    public void RecordCompletedScan(string name, SyncRequest scan)
+    {
+        if (_peers.GetValueOrDefault(name) is not { } peer || peer.Scan != scan) return;
+        peer.Synced |= peer.Scanning;
+        peer.Scanning = SlotSet.Empty;
+        _hasRecordedEvents = true;
+    }
+
+    /// <summary>Applies the transitions that follow from the recorded statuses and scans.</summary>
+    public void ApplyRecordedEvents()
+    {
+        if (_hasRecordedEvents) Step();
     }
 
     /// <summary>Handles a member that has become unreachable, or has been so for long enough to be replaced.</summary>
@@ -309,7 +340,7 @@ internal sealed class SlotStateMachine
     public void OnPeerSilent(string name)
     {
         if (!_peers.TryGetValue(name, out PeerState? peer)) return;
-        peer.AnsweredRound = Round;
+        peer.AnsweredRound = ClaimRound;
         if (peer.Presence is Presence.Unknown) peer.Presence = Presence.Absent;
         Step();
     }
@@ -320,14 +351,6 @@ internal sealed class SlotStateMachine
     public void OnResyncNeeded(string name)
     {
         if (_peers.TryGetValue(name, out PeerState? peer)) ClearSynced(peer, _slots);
-        Step();
-    }
-
-    public void OnScanCompleted(string name, SyncRequest scan)
-    {
-        if (_peers.GetValueOrDefault(name) is not { } peer || peer.Scan != scan) return;
-        peer.Synced |= peer.Scanning;
-        peer.Scanning = SlotSet.Empty;
         Step();
     }
 
@@ -349,20 +372,21 @@ internal sealed class SlotStateMachine
         Step();
     }
 
-    /// <summary>Returns the status to send to a member.</summary>
-    public SlotStatus GetStatus(PeerState peer)
+    /// <summary>Returns the status to send to each of the <see cref="Peers"/>.</summary>
+    public Dictionary<PeerState, SlotStatus> GetStatuses()
     {
         SlotSet claimed = Claimed;
-        return new SlotStatus(_runId)
+        SlotSet wanted = Wanted - SlotSet.Union(Peers, peer => peer.Transfer?.Slots ?? SlotSet.Empty);
+        return Peers.ToDictionary(peer => peer, peer => new SlotStatus(_runId)
         {
             RingChecksum = _table.RingChecksum,
             IsLeaving = IsLeaving,
-            Wanted = Wanted - Union(Peers, each => each.Transfer?.Slots ?? SlotSet.Empty),
+            Wanted = wanted,
             Owned = claimed,
             Draining = Draining,
             Complete = Complete,
             Capacity = Capacity,
-            Round = Round,
+            Round = ClaimRound > Round && claimed.Overlaps(peer.Owned) ? ClaimRound : Round,
             Replicated = peer.Replicated & claimed,
             Synced = peer.Synced & claimed,
             Transfer = peer.Transfer,
@@ -371,16 +395,16 @@ internal sealed class SlotStateMachine
             AcknowledgedGeneration = peer.Status?.Generation ?? 0,
             AcknowledgedRound = peer.Status?.Round ?? 0,
             AcknowledgedTransferId = peer.AcceptedTransferId,
-        };
+        });
     }
 
     /// <summary>
     /// Returns the reachable owners that may be missing from a member's list, the most likely ones first: those that
     /// this node does not list either, and then those that this node has met last.
     /// </summary>
-    public IEnumerable<PeerState> GetIntroductions(PeerState peer) => UpPeers
-        .Where(other => other != peer && !other.Owned.IsEmpty)
-        .Where(other => !HasSameMembers(peer) || !IsListed(other))
+    /// <param name="hasSameMembers">Whether the member has the same member list as this node.</param>
+    public IEnumerable<PeerState> GetIntroductions(bool hasSameMembers) => UpPeers
+        .Where(other => !other.Owned.IsEmpty && !(hasSameMembers && IsListed(other)))
         .Reverse()
         .OrderBy(IsListed);
 
@@ -391,7 +415,7 @@ internal sealed class SlotStateMachine
         IsJoining = IsJoining,
         Sealed = Claimed - Owned,
         Draining = Draining,
-        Migrating = Union(Peers, peer => peer.Migrating | peer.Sealed) | Draining,
+        Migrating = SlotSet.Union(Peers, peer => peer.Migrating | peer.Sealed) | Draining,
         Stored = Stored,
         Complete = Complete,
         Peers = [.. Peers.Select(peer => new PeerSlots(getMember(peer), peer.IsUp)
@@ -418,11 +442,13 @@ internal sealed class SlotStateMachine
     {
         // 1. Take over: become the owner of the slots that have none, and whose heir is this node.
         UpdatePlacement();
-        SlotSet ownerless = Ownerless;
+        var ownedByPeers = SlotSet.Union(UpPeers, peer => peer.Owned);
+        SlotSet ownerless = _slots - Claimed - ownedByPeers;
         TakeOver(ownerless);
 
         // 2. Migrate or drain: hand over the slots that another member should own.
-        foreach (PeerState peer in Peers) HandOver(peer);
+        SlotSet unwanted = Claimed - Wanted;
+        foreach (PeerState peer in Peers) HandOver(peer, unwanted);
 
         // 3. Replicate: choose the members that receive this node's writes, and send them the entries that they lack.
         SlotSet claimed = Claimed;
@@ -431,17 +457,17 @@ internal sealed class SlotStateMachine
 
         // 4. Retain: drop the slots in which this node has no role.
         IsJoining &= Peers.Any(peer => peer.Presence is Presence.Unknown);
-        UpdateStored(claimed | Draining, ownedElsewhere: Union(UpPeers, peer => peer.Owned) | _transferred);
+        UpdateStored(claimed | Draining, ownedElsewhere: ownedByPeers | _transferred);
         _transferred = SlotSet.Empty;
 
         // 5. Forget the processes that are neither members nor reachable, unless writes are queued for them.
-        foreach (PeerState peer in Peers.Where(peer => !IsListed(peer) && peer.IsDown).ToArray())
+        foreach (PeerState peer in Peers.Where(peer => peer.IsDown && !IsListed(peer)).ToArray())
         {
             if (peer.Synced.IsEmpty) _peers.Remove(peer.Name);
         }
 
-        bool isMoving = !(ownerless | Draining | (Wanted - Owned)).IsEmpty;
-        IsSettled = !isMoving && !IsLeaving && HasAllWrites && UpPeers.All(IsAtRest);
+        _isMoving = !(ownerless | Draining | (Wanted - Owned)).IsEmpty || IsLeaving || !HasAllWrites;
+        _hasRecordedEvents = false;
     }
 
     private void TakeOver(SlotSet ownerless)
@@ -449,14 +475,14 @@ internal sealed class SlotStateMachine
         // Find each slot's heir.
         Lost &= ownerless;
         _heirs = _ownerSelector!.SelectFirstCopies(ownerless, GetComplete);
-        SlotSet uncopied = ownerless - Union(_heirs.Values, slots => slots);
+        SlotSet uncopied = ownerless - SlotSet.Union(_heirs.Values, slots => slots);
         foreach (PeerState peer in UpPeers) AddHeir(peer.Name, uncopied);
         AddHeir(_name, uncopied);
 
         // Take over the lost slots at once, and the others after two rounds. The loop repeats only if no member is up,
         // because a round then ends as soon as it starts.
         SlotSet inherited = _heirs[_name];
-        SlotSet candidates = inherited | (uncopied & GetUnwantedSlots());
+        SlotSet candidates = inherited | GetUnwantedSlots(uncopied);
         SlotSet taken = inherited & Lost;
         OwnerlessInThisRound &= candidates;
         OwnerlessInLastRound &= candidates;
@@ -466,7 +492,7 @@ internal sealed class SlotStateMachine
             OwnerlessInLastRound = OwnerlessInThisRound - taken;
             OwnerlessInThisRound = candidates - taken;
             if (OwnerlessInThisRound.IsEmpty) break;
-            Round++;
+            Round = ++ClaimRound;
         }
 
         Owned |= taken;
@@ -479,26 +505,26 @@ internal sealed class SlotStateMachine
 
     // Returns the slots that no member would take over otherwise: all members are leaving, or the preferred member has
     // a different member list and prefers another. Of two such members, the one with the lower name takes the slot.
-    private SlotSet GetUnwantedSlots()
+    private SlotSet GetUnwantedSlots(SlotSet slots)
     {
-        if (!IsListed(_name)) return SlotSet.Empty;
-        if (!_ownerSelector!.HasPreferredOwners) return _slots;
+        if (slots.IsEmpty || !IsListed(_name)) return SlotSet.Empty;
+        if (!_ownerSelector!.HasPreferredOwners) return slots;
         IEnumerable<PeerState> disagreeing = UpPeers.Where(peer =>
             !HasSameMembers(peer) && string.CompareOrdinal(_name, peer.Name) < 0);
         return IsLeaving
             ? SlotSet.Empty
-            : Union(disagreeing, peer => _ownerSelector.GetPreferred(peer.Name) - peer.Status!.Wanted);
+            : slots & SlotSet.Union(disagreeing, peer => _ownerSelector.GetPreferred(peer.Name) - peer.Status!.Wanted);
     }
 
-    private void HandOver(PeerState peer)
+    private void HandOver(PeerState peer, SlotSet unwanted)
     {
         // Unless this node is leaving, the member must agree. Otherwise two members with different member lists could
         // pass a slot back and forth.
-        SlotSet due = peer.IsUp ? _ownerSelector!.GetPreferred(peer.Name) : SlotSet.Empty;
+        SlotSet due = peer.IsUp ? _ownerSelector!.GetPreferred(peer.Name) & unwanted : SlotSet.Empty;
         if (!IsLeaving && peer.IsUp) due &= peer.Status!.Wanted;
 
         // Owner → Draining. The member's claim must be current: it may have passed the slot on, and even to this node.
-        bool isCurrent = peer.IsUp && peer.AnsweredRound == Round;
+        bool isCurrent = peer.IsUp && peer.AnsweredRound == ClaimRound;
         SlotSet ownedTwice = isCurrent ? Owned & due & peer.Owned & peer.Status!.Wanted : SlotSet.Empty;
         Owned -= ownedTwice;
         Draining |= ownedTwice;
@@ -507,9 +533,9 @@ internal sealed class SlotStateMachine
         if (peer.Transfer is null)
         {
             SlotSet candidates = Owned | peer.Sealed;
-            SlotSet confirmed = peer.Synced & GetComplete(peer.Name);
+            SlotSet confirmed = due & peer.Synced & GetComplete(peer.Name);
             if (HandOverPauses > 0) confirmed &= peer.Sealed;
-            peer.Sealed = candidates & due & confirmed & peer.Replicated[_replicaCounts.Min];
+            peer.Sealed = candidates & confirmed & peer.Replicated[_replicaCounts.Min];
             Owned = candidates - peer.Sealed;
         }
 
@@ -523,7 +549,8 @@ internal sealed class SlotStateMachine
         var incomplete = new SlotSet[_replicaCounts.Max + 1];
         for (int count = 0; count < incomplete.Length; count++)
         {
-            incomplete[count] = Union(Peers, peer => desired[peer][count] - (peer.Synced & peer.Replicated[count]));
+            incomplete[count] =
+                SlotSet.Union(Peers, peer => desired[peer][count] - (peer.Synced & peer.Replicated[count]));
         }
 
         foreach (PeerState peer in Peers)
@@ -576,12 +603,14 @@ internal sealed class SlotStateMachine
         bool canSend = peer.IsUp && IsListed(peer);
 
         // A scan can make the member drop entries (see OutageHistory), so the member must hand its writes over first.
-        SlotSet awaited = canSend ? (Owned - peer.Migrating) & GetSlotsToHandOver(peer) : SlotSet.Empty;
-        if (!canSend || !(peer.Scanning & awaited).IsEmpty) peer.Scanning = SlotSet.Empty;
+        SlotSet unsynced = canSend ? peer.Replicated.Any - peer.Synced : SlotSet.Empty;
+        SlotSet served = ((unsynced | peer.Scanning) & Owned) - peer.Migrating;
+        SlotSet awaited = canSend && !served.IsEmpty ? served & GetSlotsToHandOver(peer) : SlotSet.Empty;
+        if (!canSend || peer.Scanning.Overlaps(awaited)) peer.Scanning = SlotSet.Empty;
         if (peer.Scanning.IsEmpty)
         {
             // Send the slots that the member is to own before its replicas, so that it can start serving earlier.
-            SlotSet missing = canSend ? peer.Replicated.Any - peer.Synced - awaited : SlotSet.Empty;
+            SlotSet missing = unsynced - awaited;
             SlotSet migrating = missing & (peer.Migrating | Draining);
             peer.Scanning = migrating.IsEmpty ? missing : migrating;
             peer.Scan = missing.IsEmpty ? null : new SyncRequest(peer.Scanning, isMigration: !migrating.IsEmpty);
@@ -591,7 +620,7 @@ internal sealed class SlotStateMachine
 
         // If two members claim a slot, one claim may be outdated, so a flush to that member must not end the draining.
         SlotSet drained = Draining & peer.Synced;
-        if (!drained.IsEmpty) drained -= Union(UpPeers.Where(other => other != peer), other => other.Owned);
+        if (!drained.IsEmpty) drained -= SlotSet.Union(UpPeers.Where(other => other != peer), other => other.Owned);
         SlotSet toFlush = canSend ? toTransfer | drained : SlotSet.Empty;
         bool isMigration = !toTransfer.IsEmpty;
         if (peer.Flush?.IsMigration == isMigration && peer.Flush.Slots.Equals(toFlush)) return;
@@ -607,18 +636,19 @@ internal sealed class SlotStateMachine
     private void UpdateStored(SlotSet held, SlotSet ownedElsewhere)
     {
         ReplicaSlots before = Stored;
-        Stored = UpPeers.Aggregate((before - ownedElsewhere) | held, (all, peer) => all | peer.Status!.Replicated);
+        ReplicaSlots retained = (before - ownedElsewhere) | held;
+        Stored = ReplicaSlots.Union([retained, .. UpPeers.Select(peer => peer.Status!.Replicated)]);
 
         // A joining node confirms no copy, and so receives no transfer. A member that has not answered yet may still
         // consider this node down, and would read from a fallback node that no longer has the entries.
-        SlotSet synced = IsJoining ? SlotSet.Empty : Union(UpPeers, peer => peer.Status!.Synced);
+        SlotSet synced = IsJoining ? SlotSet.Empty : SlotSet.Union(UpPeers, peer => peer.Status!.Synced);
         Complete = (Complete | Claimed | synced) & Stored.Any;
 
         // An unreachable owner assumes that this node still has its entries. A new generation tells it otherwise.
         SlotSet dropped = before.GetSlotsMissingFrom(Stored);
         foreach (PeerState peer in Peers.Where(peer => peer is { IsUp: false, Status: not null }))
         {
-            if (!(dropped & peer.Status!.Replicated.Any).IsEmpty) peer.Generation = ++_lastId;
+            if (dropped.Overlaps(peer.Status!.Replicated.Any)) peer.Generation = ++_lastId;
         }
     }
 
@@ -653,19 +683,19 @@ internal sealed class SlotStateMachine
         foreach (PeerState peer in Peers) ClearSynced(peer, gained);
 
         // The source has all of this node's entries, except for those that may have come from another owner.
-        SlotSet fromOthers = Union(UpPeers.Where(peer => peer != source), peer => peer.Status!.Replicated.Any);
+        var fromOthers = SlotSet.Union(UpPeers.Where(peer => peer != source), peer => peer.Status!.Replicated.Any);
         AssumeSynced(source, gained - Draining - fromOthers);
         Owned |= gained;
         Draining -= gained;
 
         // The statuses received so far may still contain the claim of an earlier owner.
-        Round++;
+        ClaimRound++;
     }
 
     // Sealed → Replica
     private void CompleteTransfer(PeerState target)
     {
-        _transferred = target.Sealed;
+        _transferred |= target.Sealed;
         target.MigratedSlotCount += target.Sealed.Count;
         target.Sealed = SlotSet.Empty;
         target.Transfer = null;
@@ -739,7 +769,4 @@ internal sealed class SlotStateMachine
     // Creates the sets for the replica counts that groups have. The sets of lower counts are empty.
     private ReplicaSlots Create(Func<int, SlotSet> getSlots) =>
         ReplicaSlots.Create(_replicaCounts.Max, count => count < _replicaCounts.Min ? SlotSet.Empty : getSlots(count));
-
-    private static SlotSet Union<T>(IEnumerable<T> items, Func<T, SlotSet> getSlots) =>
-        items.Aggregate(SlotSet.Empty, (all, item) => all | getSlots(item));
 }

@@ -126,6 +126,14 @@ internal sealed class CappedRing
         }
     }
 
+    /// <summary>Returns the first member clockwise from a slot that is not excluded, whatever its load.</summary>
+    public int FindNextMember(int slot, ReadOnlySpan<int> excluded)
+    {
+        int position = _positions[slot];
+        while (excluded.Contains(_ring.MemberAt(position))) position = (position + 1) % _ring.Count;
+        return _ring.MemberAt(position);
+    }
+
     private static int SlotAt(int turn) => (turn * TurnStride) & (KeySlot.Count - 1);
 
     private static void MarkUnassigned(Span<ulong> unassigned, int turn) => unassigned[turn >> 6] |= 1UL << (turn & 63);

@@ -54,6 +54,10 @@ internal sealed class ReplicaSlots : IEquatable<ReplicaSlots>
         return lower.IsEmpty ? Empty : new ReplicaSlots(sets);
     }
 
+    /// <summary>Returns the union of several instances, for each replica count.</summary>
+    public static ReplicaSlots Union(ReplicaSlots[] all) =>
+        Create(all.Max(each => each.MaxReplicaCount), count => SlotSet.Union(all, each => each[count]));
+
     /// <summary>
     /// Returns the slots that this instance has, and <paramref name="other"/> lacks, for at least one replica count.
     /// </summary>

@@ -52,6 +52,12 @@ internal sealed class SlotTable
     // algorithms get different checksums.
     private const byte AlgorithmVersion = 1;
 
+    /// <summary>
+    /// The most members or zones for which the ranks after the first fallback node respect the cap. That takes one
+    /// assignment for each combination of preceding members, and so seconds in a large cluster.
+    /// </summary>
+    private const int MaxSizeForExactRanks = 8;
+
     private const ushort Unknown = ushort.MaxValue;
 
     // Weak references to the slot tables that are in use in this process, keyed by the checksum of their member list.
@@ -71,7 +77,7 @@ internal sealed class SlotTable
 
     // Caches the results of SlotsAtRank: the slots for which a member is the owner (rank 0), the first fallback node
     // (rank 1), and so on.
-    private readonly ConcurrentDictionary<(int Member, int Rank), SlotSet> _slotsByRank = new();
+    private readonly ConcurrentDictionary<int, SlotSet[]> _slotsByRank = new();
 
     public SlotTable(MembershipSnapshot members, int capPercent = CapPercent)
     {
@@ -174,10 +180,11 @@ internal sealed class SlotTable
     /// </summary>
     public SlotSet SlotsAtRank(int member, int rank) => member == None
         ? SlotSet.Empty
-        : _slotsByRank.GetOrAdd(
-            (member, rank),
-            static (key, table) => SlotSet.All.Where(slot => table.MemberAt(slot, key.Rank) == key.Member),
-            this);
+        : _slotsByRank.GetOrAdd(rank, static (rank, table) => table.GroupByMember(SlotSet.All, rank), this)[member];
+
+    /// <summary>Returns, for each member, those of the slots that have the member at the given rank.</summary>
+    public SlotSet[] GroupByMember(SlotSet slots, int rank) => (rank < _replicas.Length ? slots : SlotSet.Empty)
+        .Partition(_replicas.Length, slot => MemberAt(slot, rank));
 
     // Computes the member at the given position (rank) of a slot's preference list: the member that would own the slot
     // if the zones of all members before that position were removed. If that would leave no member, only those members
@@ -194,8 +201,12 @@ internal sealed class SlotTable
         int[] sameZones = UsesZones ? _zones.GetMembersInZonesOf(prefix) : prefix;
         bool excludesZones = UsesZones && sameZones.Length < Members.Members.Length;
         ushort[] found = Rank(rank);
+        int[] excluded = excludesZones ? sameZones : prefix;
+        int size = excludesZones ? _zones.Count : Members.Members.Length;
+        if (rank > 1 && size > MaxSizeForExactRanks) return found[slot] = (ushort)_ring.FindNextMember(slot, excluded);
+
         ushort[] owners = ArrayPool<ushort>.Shared.Rent(KeySlot.Count);
-        _shared._ring.Assign(excludesZones ? sameZones : prefix, owners.AsSpan(0, KeySlot.Count));
+        _shared._ring.Assign(excluded, owners.AsSpan(0, KeySlot.Count));
         foreach (int owner in excludesZones ? _zones.GetMembersInZonesOf([prefix[0]]) : [prefix[0]])
         {
             foreach (int other in SlotsAtRank(owner, rank: 0))

@@ -24,9 +24,12 @@ internal sealed class ZoneMap
             _zones[member] = isFirst ? member : firstMembers[name];
         }
 
-        int zoneCount = _zones.Distinct().Count();
-        AffectsPlacement = zoneCount > 1 && zoneCount < members.Length;
+        Count = _zones.Distinct().Count();
+        AffectsPlacement = Count > 1 && Count < members.Length;
     }
+
+    /// <summary>The number of zones.</summary>
+    public int Count { get; }
 
     /// <summary>
     /// Whether the zones change any preference list. They do not if all members share one zone, or if no two do.

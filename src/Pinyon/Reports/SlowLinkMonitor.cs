@@ -7,14 +7,18 @@ namespace Pinyon.Reports;
 /// <summary>Finds the members whose replies to this node's pings are slow for several seconds.</summary>
 /// <remarks>
 /// Requests are no evidence, because they also wait for loaders and replicas. Instead, each round pings one member in
-/// turn. After a slow ping, the rounds include every member until it has been fast several times in a row, so that
-/// this node can tell a slow member from being slow itself. A round waits for its replies, so a single pause of any
-/// length counts once. Pings are timed from when they were due, so this node also notices its own pauses.
+/// turn. After a slow ping, the rounds include that member and a few others until each has been fast several times
+/// in a row, so that this node can tell a slow member from being slow itself. A round waits for its replies, so a
+/// single pause of any length counts once. Pings are timed from when they were due, so this node also notices its own
+/// pauses.
 /// </remarks>
 internal sealed class SlowLinkMonitor(ViewPublisher views, NodeContext node)
 {
     /// <summary>A ping that takes longer is slow.</summary>
     public static readonly TimeSpan Threshold = TimeSpan.FromMilliseconds(50);
+
+    /// <summary>The most members that are pinged in every round. More would add to an overload.</summary>
+    public const int MaxWatchedLinks = 6;
 
     /// <summary>The number of recent pings by which a link is judged.</summary>
     private const int WindowPings = 14;
@@ -76,7 +80,12 @@ internal sealed class SlowLinkMonitor(ViewPublisher views, NodeContext node)
     private async Task RunRoundAsync(long round, TimeSpan dueAt)
     {
         MemberLink[] watched = [.. _watched.Keys];
-        MemberLink[] others = [.. views.Current.Links.Except(watched)];
+
+        // Each node starts after itself, so that the nodes of an overloaded cluster do not all watch the same members.
+        string self = views.Current.Self.Name;
+        MemberLink[] others = [.. views.Current.Links
+            .Except(watched)
+            .OrderBy(link => string.CompareOrdinal(link.Member.Name, self) < 0)];
         Task<bool?>? routinePing = others.Length > 0 ? IsSlowAsync(others[round % others.Length], dueAt) : null;
         bool?[] results = await Task.WhenAll(watched.Select(link => IsSlowAsync(link, dueAt)));
         foreach ((MemberLink link, bool? isSlow) in watched.Zip(results))
@@ -88,7 +97,8 @@ internal sealed class SlowLinkMonitor(ViewPublisher views, NodeContext node)
         }
 
         if (routinePing is null || await routinePing is not true) return;
-        foreach (MemberLink link in others) _watched[link] = default;
+        int count = Math.Min(others.Length, MaxWatchedLinks - _watched.Count);
+        for (int i = 0; i < count; i++) _watched[others[(round + i) % others.Length]] = default;
     }
 
     // Returns null without a reply. Such a member is unreachable rather than slow, which requests find out.

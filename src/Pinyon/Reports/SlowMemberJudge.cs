@@ -57,7 +57,8 @@ internal static class SlowMemberJudge
         }
     }
 
-    private static bool IsMajority(int slowLinks, int links) => slowLinks > Math.Max(1, links / 2);
+    private static bool IsMajority(int slowLinks, int links) =>
+        slowLinks > Math.Max(1, Math.Min(links, SlowLinkMonitor.MaxWatchedLinks) / 2);
 
     private static string DescribeMember(string name) =>
         $"{name} is slow: most pings between it and the other members {Symptom}.";

@@ -79,18 +79,21 @@ internal sealed partial class ClusterModel
     private Fingerprint AddLink(Fingerprint result, int sender, int receiver)
     {
         long? round = _nodes[sender].Machine?.Round;
+        long? claimRound = _nodes[sender].Machine?.ClaimRound;
         PeerState? current = _nodes[sender].Machine?.Peers[receiver];
         PeerState? received = _nodes[receiver].Machine?.Peers[sender];
         result = result.Add((long)_nodes[sender].Scans[receiver]).Add(
             _nodes[sender].IsQueued[receiver],
-            received?.Status?.Round == round,
+            received?.Status?.Round >= round,
+            received?.Status?.Round == claimRound,
             received?.Status?.Generation == current?.Generation,
             received?.AcceptedTransferId == current?.Transfer?.Id);
         if (_nodes[receiver].Delayed[sender] is (SlotStatus delayed, var introduced))
         {
             result = result.Add(delayed).Add(delayed.AcknowledgedRunId).Add(
                 introduced is null,
-                delayed.Round == round,
+                delayed.Round >= round,
+                delayed.Round == claimRound,
                 delayed.Generation == current?.Generation,
                 delayed.Generation == received?.Status?.Generation,
                 delayed.Transfer is null,
@@ -100,7 +103,8 @@ internal sealed partial class ClusterModel
 
         if (_nodes[sender].Delayed[receiver] is not (SlotStatus reply, _)) return result;
         return result.Add(
-            reply.AcknowledgedRound == round,
+            reply.AcknowledgedRound >= round,
+            reply.AcknowledgedRound == claimRound,
             reply.AcknowledgedGeneration == current?.Generation,
             reply.AcknowledgedTransferId == current?.Transfer?.Id);
     }

@@ -83,7 +83,7 @@ internal sealed partial class ClusterModel
         ScanPhase scan = _nodes[node].Scans[peer];
         return kind switch
         {
-            StepKind.ReceiveStatus => GetStatus(peer, node) is not null,
+            StepKind.ReceiveStatus or StepKind.Batch => GetStatus(peer, node) is not null,
             StepKind.Delay => GetStatus(peer, node) is not null && _nodes[node].Delayed[peer] is null,
             StepKind.ReceiveDelayedStatus => _nodes[node].Delayed[peer] is not null,
             StepKind.DetectDown or StepKind.DetectExit => !IsRunning(peer) && IsConsideredUp(known),
@@ -178,6 +178,9 @@ internal sealed partial class ClusterModel
                 ref ScanPhase scan = ref _nodes[peer].Scans[node];
                 if (scan is ScanPhase.Announcing) scan = _nodes[peer].HasWrite ? ScanPhase.Sending : ScanPhase.Sent;
                 break;
+            case StepKind.Batch:
+                ReceiveBatch(node, peer);
+                break;
             case StepKind.ReceiveDelayedStatus:
                 Receive(node, peer, _nodes[node].Delayed[peer]!);
                 break;
@@ -244,6 +247,17 @@ internal sealed partial class ClusterModel
         MachineEventKind kind = isReachable ? MachineEventKind.Status : MachineEventKind.StatusFromUnreachablePeer;
         if (_options.Distort is { } distort) message = distort(message, known);
         Raise(node, new(kind, sender, message));
+    }
+
+    private void ReceiveBatch(int node, int sender)
+    {
+        int third = Indexes.Single(index => index != node && index != sender);
+        _nodes[node].Delayed = default;
+        Raise(node, new(MachineEventKind.Status, sender, GetStatus(sender, node))
+        {
+            OtherStatus = GetStatus(third, node) is { } other ? (third, other) : null,
+            CompletedScans = Indexes.Where(peer => _nodes[node].Scans[peer] is ScanPhase.Sent).Sum(peer => 1 << peer),
+        });
     }
 
     private void MarkDown(int node, int peer)

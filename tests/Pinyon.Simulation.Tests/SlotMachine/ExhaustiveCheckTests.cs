@@ -33,6 +33,7 @@ public sealed class ExhaustiveCheckTests(ITestOutputHelper output)
     [InlineData("Leave Overflow")]
     [InlineData("Leave FlushTimeout")]
     [InlineData("Leave Kill")]
+    [InlineData("Leave Batch")]
     [Trait("Tier", "integration")]
     public void The_invariants_hold_for_every_ordering_of_faults(string faults)
     {
@@ -54,6 +55,10 @@ public sealed class ExhaustiveCheckTests(ITestOutputHelper output)
     [InlineData(1, "Leave Delay")]
     [InlineData(0, "Kill Restart Delay")]
     [InlineData(1, "Kill Restart Delay")]
+    [InlineData(1, "Join Batch")]
+    [InlineData(1, "Kill Restart Batch")]
+    [InlineData(1, "Partition Batch")]
+    [InlineData(0, "Leave Leave Batch")]
     [InlineData(0, "Remove Kill")]
     [InlineData(0, "Join Suspect")]
     [InlineData(0, "Leave Suspect")]

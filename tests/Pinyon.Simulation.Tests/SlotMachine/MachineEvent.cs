@@ -10,13 +10,32 @@ internal readonly record struct MachineEvent(MachineEventKind Kind, int Argument
 {
     private string Peer => OneSlot.Names[Argument];
 
+    /// <summary>The status of the third node, which is recorded before the same step, or null.</summary>
+    public (int Sender, StatusMessage Message)? OtherStatus { get; init; }
+
+    /// <summary>The nodes whose completed scans are recorded before the same step, as a bit mask.</summary>
+    public int CompletedScans { get; init; }
+
     public void Raise(SlotStateMachine machine)
+    {
+        Record(machine);
+        if (OtherStatus is var (third, other)) new MachineEvent(MachineEventKind.Status, third, other).Record(machine);
+        for (int peer = 0; peer < OneSlot.NodeCount; peer++)
+        {
+            bool isCompleted = OneSlot.Contains(CompletedScans, peer);
+            if (isCompleted) new MachineEvent(MachineEventKind.ScanCompleted, peer).Record(machine);
+        }
+
+        machine.ApplyRecordedEvents();
+    }
+
+    private void Record(SlotStateMachine machine)
     {
         switch (Kind)
         {
             case MachineEventKind.Status or MachineEventKind.StatusFromUnreachablePeer:
                 string[] introduced = Message!.Introduced is { } name ? [name] : [];
-                machine.OnStatus(Peer, Message.Status, isReachable: Kind is MachineEventKind.Status, introduced);
+                machine.RecordStatus(Peer, Message.Status, isReachable: Kind is MachineEventKind.Status, introduced);
                 break;
             case MachineEventKind.PeerDown or MachineEventKind.PeerAbsent:
                 machine.OnPeerDown(Peer, isAbsent: Kind is MachineEventKind.PeerAbsent);
@@ -25,7 +44,7 @@ internal readonly record struct MachineEvent(MachineEventKind Kind, int Argument
                 machine.OnResyncNeeded(Peer);
                 break;
             case MachineEventKind.ScanCompleted:
-                machine.OnScanCompleted(Peer, machine.FindPeer(Peer)!.Scan!);
+                machine.RecordCompletedScan(Peer, machine.FindPeer(Peer)!.Scan!);
                 break;
             case MachineEventKind.FlushCompleted:
                 machine.OnFlushCompleted(Peer, machine.FindPeer(Peer)!.Flush!);

@@ -39,12 +39,14 @@ internal sealed class MachineState
     /// <summary>The status for each other node, by node index.</summary>
     public StatusMessage?[] Statuses => field ??= Array.ConvertAll(Peers, peer => peer is null
         ? null
-        : new StatusMessage(_machine.GetStatus(peer), _machine.GetIntroductions(peer).SingleOrDefault()?.Name));
+        : new StatusMessage(_machine.GetStatuses()[peer], FindIntroduction(peer)?.Name));
 
     /// <summary>Identifies the state, except for the values of rounds, generations and transfer IDs.</summary>
     public Fingerprint Shape { get; }
 
     public long Round => _machine.Round;
+
+    public long ClaimRound => _machine.ClaimRound;
 
     public bool CanExit { get; }
 
@@ -112,9 +114,13 @@ internal sealed class MachineState
         static string Mark(SlotSet set, string name) => set.IsEmpty ? "" : $" {name}";
     }
 
+    private PeerState? FindIntroduction(PeerState receiver) => _machine
+        .GetIntroductions(hasSameMembers: receiver.Status?.RingChecksum == OneSlot.GetTable(Members).RingChecksum)
+        .SingleOrDefault(owner => owner != receiver);
+
     private Fingerprint GetOwnShape() => Process
         .Add(Members)
-        .Add(_machine.IsJoining, _machine.IsLeaving, Round == 0)
+        .Add(_machine.IsJoining, _machine.IsLeaving, Round == 0, Round == ClaimRound)
         .Add(_machine.Owned, _machine.Draining, _machine.Complete, _machine.Lost)
         .Add(_machine.OwnerlessInThisRound, _machine.OwnerlessInLastRound)
         .Add(_machine.Stored);
@@ -126,11 +132,11 @@ internal sealed class MachineState
         .Add(peer.Replicated)
         .Add(peer.Migrating, peer.Synced, peer.Scanning, peer.Sealed)
         .Add(peer.Scan is null, peer.Flush is null, peer.Flush is { IsMigration: true }, peer.Transfer is null)
-        .Add(Math.Max(-1, peer.AnsweredRound - Round))
+        .Add(peer.AnsweredRound >= Round, peer.AnsweredRound == ClaimRound)
         .Add(peer.Generation == 0);
 
     private Fingerprint GetIdentity() => _machine.Peers.Aggregate(
-        Shape.Add(Round).Add(_highestId),
+        Shape.Add(Round).Add(ClaimRound).Add(_highestId),
         (identity, peer) => identity
             .Add(peer.Generation)
             .Add(peer.Transfer?.Id ?? 0)

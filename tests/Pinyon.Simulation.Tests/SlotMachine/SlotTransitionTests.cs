@@ -111,6 +111,7 @@ public sealed class SlotTransitionTests
         {
             PeerState current = _machine.FindPeer("A")!.Clone();
             Raise(name, current, earlier);
+            _machine.ApplyRecordedEvents();
             earlier = current;
         }
     }
@@ -126,8 +127,8 @@ public sealed class SlotTransitionTests
             "all answer" => () => Array.ForEach(["A", "C"], peer => Receive(peer, _statuses[peer])),
             "A is down" => () => _machine.OnPeerDown("A", isAbsent: false),
             "the stream overflows" => () => _machine.OnResyncNeeded("A"),
-            "the scan completes" => () => _machine.OnScanCompleted("A", a.Scan.ShouldNotBeNull()),
-            "the old scan completes" => () => _machine.OnScanCompleted("A", earlier!.Scan.ShouldNotBeNull()),
+            "the scan completes" => () => _machine.RecordCompletedScan("A", a.Scan.ShouldNotBeNull()),
+            "the old scan completes" => () => _machine.RecordCompletedScan("A", earlier!.Scan.ShouldNotBeNull()),
             "the flush completes" => () => _machine.OnFlushCompleted("A", a.Flush.ShouldNotBeNull()),
             "the old flush completes" => () => _machine.OnFlushCompleted("A", earlier!.Flush.ShouldNotBeNull()),
             "the flush times out" => () => _machine.OnFlushTimedOut("A", a.Flush.ShouldNotBeNull()),
@@ -164,13 +165,14 @@ public sealed class SlotTransitionTests
     private SlotStatus Acknowledge(string sender, SlotStatus status) => status with
     {
         AcknowledgedRunId = RunId,
-        AcknowledgedRound = _machine.Round,
+        AcknowledgedRound = _machine.ClaimRound,
         AcknowledgedGeneration = _machine.FindPeer(sender)!.Generation,
     };
 
     private void Deliver(string sender, SlotStatus status)
     {
         _statuses[sender] = status;
-        _machine.OnStatus(sender, status, isReachable: true, introduced: []);
+        _machine.RecordStatus(sender, status, isReachable: true, introduced: []);
+        _machine.ApplyRecordedEvents();
     }
 }

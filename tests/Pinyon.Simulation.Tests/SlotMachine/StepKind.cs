@@ -64,4 +64,7 @@ internal enum StepKind
 
     /// <summary>The peer's current status for the node is held back, so that it can arrive outdated.</summary>
     Delay,
+
+    /// <summary>The peer's status shares one step with the third node's status and with all completed scans.</summary>
+    Batch,
 }

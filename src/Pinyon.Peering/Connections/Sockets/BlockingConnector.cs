@@ -42,6 +42,7 @@ internal static class BlockingConnector
             using (options.Time.CreateTimer(_ => OnStep(), null, step, step))
             {
                 socket.Connect(member.Address.Host, member.Address.Port);
+                Interlocked.Add(ref steps, -(int)(options.HandshakeGracePeriod / step));
                 return handshake(new PeerSocketStream(socket));
             }
         }

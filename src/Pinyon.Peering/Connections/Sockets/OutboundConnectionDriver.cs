@@ -32,7 +32,8 @@ internal sealed class OutboundConnectionDriver(
 
     private void Connect()
     {
-        ConnectionReader reader = BlockingConnector.Connect(member, options);
+        ConnectionReader reader = BlockingConnector.Connect(
+            member, options with { HandshakeGracePeriod = connection.GracePeriod });
         try
         {
             IoThread thread = options.Threads().Next();

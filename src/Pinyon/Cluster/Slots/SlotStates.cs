@@ -39,16 +39,11 @@ internal sealed record SlotStates(SlotSet Served, SlotSet Importing)
     /// <summary>The members to which this node replicates any slot.</summary>
     public PeerSlots[] Recipients => field ??= [.. Peers.Where(peer => !peer.Outgoing.Any.IsEmpty)];
 
-    /// <summary>Returns the roles of the member with the given name, or null if this node knows none.</summary>
-    public PeerSlots? FindPeer(string name)
-    {
-        foreach (PeerSlots peer in Peers)
-        {
-            if (peer.Member.Name == name) return peer;
-        }
+    private Dictionary<string, PeerSlots> PeersByName =>
+        field ??= Peers.ToDictionary(peer => peer.Member.Name, StringComparer.Ordinal);
 
-        return null;
-    }
+    /// <summary>Returns the roles of the member with the given name, or null if this node knows none.</summary>
+    public PeerSlots? FindPeer(string name) => PeersByName.GetValueOrDefault(name);
 
     public bool Equals(SlotStates? other) =>
         other is not null

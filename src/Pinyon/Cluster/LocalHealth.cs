@@ -1,0 +1,44 @@
+namespace Pinyon.Cluster;
+
+/// <summary>
+/// Measures how short of processor time this process is, from how late its ticks run. A starved node waits longer
+/// before it marks a member as down, because the delay may be its own, or that of a machine that both share.
+/// </summary>
+/// <remarks>
+/// The idea is Lifeguard's (Dadgar, Phillips and Currey, DSN-W 2018). Schedulers favor a thread that has slept: with 50
+/// busy threads per core, ticks were 8 ms late while replies took a second. Each millisecond therefore weighs heavily.
+/// </remarks>
+internal sealed class LocalHealth(MonotonicTime time)
+{
+    public static readonly TimeSpan MaxGracePeriod = TimeSpan.FromSeconds(4);
+
+    private const double GracePerDelay = 500;
+    private const double WeightOfLatestTick = 1.0 / 8;
+
+    /// <summary>The share of the grace period that remains after a tick, which halves it in two seconds.</summary>
+    private const double Decay = 0.966;
+
+    /// <summary>The mean delay that causes no grace period. Other systems have coarser timers than Linux.</summary>
+    private static readonly TimeSpan NormalDelay = TimeSpan.FromMilliseconds(OperatingSystem.IsLinux() ? 3 : 20);
+
+    private TimeSpan _meanDelay;
+    private TimeSpan _dueAt = TimeSpan.MaxValue;
+    private volatile int _graceMilliseconds;
+
+    /// <summary>How much longer than usual a member may take to answer. It is zero on a healthy machine.</summary>
+    public TimeSpan GracePeriod => TimeSpan.FromMilliseconds(_graceMilliseconds);
+
+    /// <summary>Records when the next tick is due.</summary>
+    public void ExpectTickAfter(TimeSpan interval) => _dueAt = time.PreciseNow + interval;
+
+    /// <summary>Records that a tick has started. Ticks must not run concurrently.</summary>
+    public void Tick()
+    {
+        // The limit keeps a single pause of any length from counting as starvation.
+        long maxDelay = (NormalDelay / WeightOfLatestTick).Ticks;
+        var delay = TimeSpan.FromTicks(Math.Clamp((time.PreciseNow - _dueAt).Ticks, 0, maxDelay));
+        _meanDelay += (delay - _meanDelay) * WeightOfLatestTick;
+        double grace = (_meanDelay - NormalDelay).TotalMilliseconds * GracePerDelay;
+        _graceMilliseconds = (int)Math.Clamp(grace, _graceMilliseconds * Decay, MaxGracePeriod.TotalMilliseconds);
+    }
+}
