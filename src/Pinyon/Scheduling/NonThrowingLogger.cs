@@ -11,7 +11,7 @@ namespace Pinyon.Scheduling;
 internal sealed class NonThrowingLogger(ILogger logger) : ILogger
 {
     /// <summary>The number of messages that may wait for a provider. Further ones are dropped.</summary>
-    private const int MaxQueuedMessages = 1_024;
+    public const int MaxQueuedMessages = 1_024;
 
     private readonly TaskScheduler _queue = new ConcurrentExclusiveSchedulerPair().ExclusiveScheduler;
     private int _queuedMessages;

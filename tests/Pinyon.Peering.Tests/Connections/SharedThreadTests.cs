@@ -160,6 +160,41 @@ public sealed class SharedThreadTests : IAsyncDisposable
     }
 
     [Fact]
+    public async Task Log_lines_beyond_the_limit_are_dropped_while_a_provider_blocks()
+    {
+        const int Limit = NonThrowingLogger.MaxQueuedMessages;
+        const int LaterLine = -1;
+        await ConnectAsync(0, isEncrypted: false, isPortable: false);
+        var logger = new NonThrowingLogger(new LogRecorder());
+        IoThread thread = IoThreadGroup.Peers.Next();
+        var flooded = new TaskCompletionSource();
+        var finished = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        List<int> written = [];
+
+        thread.Post(Flood, state: null);
+        await finished.Task.WaitAsync(LongTimeout, Token);
+
+        written.ShouldBe([.. Enumerable.Range(0, Limit), LaterLine]);
+
+        void Flood(object? state)
+        {
+            for (int line = 0; line < 2 * Limit; line++) Log(line);
+            flooded.SetResult();
+        }
+
+        void Log(int line) => logger.Log(LogLevel.Warning, default, line, null, Format);
+
+        string Format(int line, Exception? exception)
+        {
+            flooded.Task.Wait(LongTimeout, CancellationToken.None);
+            written.Add(line);
+            if (line == Limit - 1) thread.Post(_ => Log(LaterLine), state: null);
+            if (line == LaterLine) finished.SetResult();
+            return "";
+        }
+    }
+
+    [Fact]
     public async Task A_task_that_a_handler_completes_does_not_run_its_waiter_on_the_IO_thread()
     {
         IPeer[] peers = await ConnectAsync(1, isEncrypted: false, isPortable: false);
