@@ -26,6 +26,32 @@ public sealed class EtcdClusterTests
     }
 
     [Fact]
+    [Trait("Tier", "full")]
+    public async Task The_diagnosis_and_the_analysis_name_a_node_that_keeps_crashing()
+    {
+        await using EtcdServer etcd = await EtcdServer.StartAsync();
+        await using var cluster = LocalCluster.WithFreePorts(2);
+        string[] flags = ["--etcd", $"{etcd.Endpoint}", "--memory", "64MB"];
+        foreach (ServerNode node in cluster.Nodes) await node.StartAsync(flags);
+        ServerNode crashing = cluster.Nodes[1];
+
+        Action<int>[] signals = [Signals.SendTerminate, Signals.SendKill, Signals.SendKill, Signals.SendKill];
+        foreach (Action<int> signal in signals)
+        {
+            signal(crashing.Process.Id);
+            await crashing.Process.ExitAsync(Cancellation);
+            await crashing.StartAsync(flags);
+        }
+
+        foreach (string path in new[] { "v1/members?diagnose=true", "v1/analysis" })
+        {
+            using HttpResponseMessage response = await cluster.GetAsync(crashing, path);
+            string report = await response.Content.ReadAsStringAsync(Cancellation);
+            report.ShouldContain($"{crashing.Name} keeps crashing: it has restarted 3 times");
+        }
+    }
+
+    [Fact]
     public async Task A_node_with_a_duplicate_name_does_not_start_and_logs_why()
     {
         await using EtcdServer etcd = await EtcdServer.StartAsync();

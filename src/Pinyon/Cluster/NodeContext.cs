@@ -56,6 +56,8 @@ internal sealed record NodeContext(TimeProvider TimeProvider, NodeMeter Meter, I
 
     public RequestLog RequestLog { get; } = new(Logger);
 
+    public CrashHistory Crashes { get; } = new();
+
     /// <summary>The recent removals of the keys of all groups.</summary>
     public KeyHistory KeyHistory
     {

@@ -22,7 +22,7 @@ internal sealed record ClusterReport(string Self, IReadOnlyList<MemberStatus> Me
         if (!seesNodes) return report with { DotnetClients = 0, MissingDotnetClients = 0 };
         return report with
         {
-            Findings = [.. FindMemberProblems(), .. report.Findings],
+            Findings = [.. FindCrashLoops(), .. FindMemberProblems(), .. report.Findings],
             Clients = ClientLoadTable.Merge(Members.SelectMany(member => member.Report?.ClientLoads ?? []), MaxClients),
         };
     }
@@ -38,6 +38,32 @@ internal sealed record ClusterReport(string Self, IReadOnlyList<MemberStatus> Me
             HotKeyReport.Merge(parts.SelectMany(part => part.HotKeys)),
             [.. missing.Select(member => member.Member.Name)]);
     }
+
+    /// <summary>
+    /// Adds the crash loops to the problems of the collecting node, because a crashing member may have no report.
+    /// </summary>
+    public ClusterReport WithCrashLoopProblems()
+    {
+        HealthProblem[] loops = [.. FindCrashLoops().Select(loop => new HealthProblem(loop.Code, loop.Message))];
+        return this with { Members = [.. Members.Select(row => row.Member.Name == Self ? AddLoops(row) : row)] };
+
+        MemberStatus AddLoops(MemberStatus row) =>
+            row with { Report = row.Report! with { Problems = [.. loops, .. row.Report.Problems] } };
+    }
+
+    private static AnalysisFinding CreateFinding(string code, string? member, string message) =>
+        new() { Code = code, Subject = member, Message = message, NextStep = HealthProblem.GetFix(code) };
+
+    // Uses the highest count for each crashing member, because a member that started later has seen fewer crashes.
+    private IEnumerable<AnalysisFinding> FindCrashLoops() => Members
+        .SelectMany(member => member.Report?.CrashLoops?.AsEnumerable() ?? [])
+        .GroupBy(loop => loop.Key, loop => loop.Value, StringComparer.Ordinal)
+        .OrderBy(counts => counts.Key, StringComparer.Ordinal)
+        .Select(counts => CreateFinding(
+            HealthProblem.CrashLoop,
+            counts.Key,
+            $"{counts.Key} keeps crashing: it has restarted {counts.Max()} times without a graceful leave in the last "
+                + $"{CrashHistory.Window.TotalMinutes} minutes."));
 
     // Returns one finding for each missing member, and one for each problem however many members have it.
     private IEnumerable<AnalysisFinding> FindMemberProblems()
@@ -60,9 +86,6 @@ internal sealed record ClusterReport(string Self, IReadOnlyList<MemberStatus> Me
             if (code is not HealthProblem.SlowMember) message = $"On {string.Join(", ", names)}: {message}";
             yield return CreateFinding(code, names.ToArray() is [var only] ? only : null, message);
         }
-
-        static AnalysisFinding CreateFinding(string code, string? member, string message) =>
-            new() { Code = code, Subject = member, Message = message, NextStep = HealthProblem.GetFix(code) };
     }
 }
 

@@ -22,6 +22,9 @@ internal sealed record HealthProblem(string Code, string Message)
     /// <summary>Members have failed recently, and are no longer listed. Only a diagnosis reports this.</summary>
     public const string LostMembers = "lost_members";
 
+    /// <summary>The member that the message names keeps crashing. Only a diagnosis or analysis reports this.</summary>
+    public const string CrashLoop = "crash_loop";
+
     /// <summary>Some slots that the member serves have fewer replicas than a group asks for.</summary>
     public const string MissingReplicas = "missing_replicas";
 
@@ -60,6 +63,9 @@ internal sealed record HealthProblem(string Code, string Message)
         LostMembers =>
             "Check why they failed, and restart or replace them. Their entries without a replica are missing. This "
             + "warning ends after ten minutes.",
+        CrashLoop =>
+            "Read the exit code and the log of its previous run. Look for an out-of-memory kill, a failed liveness "
+            + "probe, or a deployment that kills it without SIGTERM. Each crash loses its entries without a replica.",
         MissingReplicas => "Start the members that are down, and stop no other member until the replicas are back.",
         Origin => "Check the origin and the members' logs. If it has spare capacity, raise max-concurrent-loads.",
         Groups => "Give all members the same group settings, and restart the members that have old ones.",

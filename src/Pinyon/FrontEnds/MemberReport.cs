@@ -115,6 +115,11 @@ internal sealed record MemberReport
     /// <inheritdoc cref="SlowLinkMonitor.SlowLinks"/>
     public IReadOnlyList<string>? SlowLinks { get; init; }
 
+    /// <summary>
+    /// The number of recent crashes of each other member that keeps crashing. Set only in a diagnosis or an analysis.
+    /// </summary>
+    public IReadOnlyDictionary<string, int>? CrashLoops { get; init; }
+
     /// <summary>The requests of the member's most active clients. Set only for an analysis.</summary>
     public IReadOnlyList<ClientLoad>? ClientLoads { get; init; }
 

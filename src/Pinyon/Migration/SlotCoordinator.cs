@@ -330,6 +330,7 @@ internal sealed class SlotCoordinator(
         bool isReachable = link?.State is not LinkState.Down;
         session.Member = link?.Member ?? message.Sender;
         link?.RecordStatus(message.Status);
+        node.Crashes.Record(name, message.Status.RunId, message.Status.IsLeaving, node.Time.Now);
         if (message.Status.IsLeaving) _lastLossAt = node.Time.Now;
         if (isReachable)
         {

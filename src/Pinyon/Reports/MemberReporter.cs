@@ -87,6 +87,7 @@ internal sealed class MemberReporter(
             Groups = groupReports,
             UnreachableMembers = unreachableMembers,
             SlowLinks = LinkMonitor.SlowLinks,
+            CrashLoops = diagnose || analysis is not null ? node.Crashes.FindCrashLoops(node.Time.Now) : null,
             Analysis = analysis,
             ClientLoads = analysis is null ? null : ClientLoads.GetRows(),
         };

@@ -32,8 +32,8 @@ internal static class HealthCheck
         foreach (IGrouping<NodeProblem, string> members in problems)
         {
             NodeProblem problem = members.Key;
-            yield return new Finding(
-                Severity.Warning, $"On {Format.Names(members)}: {problem.Message}", HealthProblem.GetFix(problem.Code));
+            string prefix = problem.Code is HealthProblem.CrashLoop ? "" : $"On {Format.Names(members)}: ";
+            yield return new Finding(Severity.Warning, prefix + problem.Message, HealthProblem.GetFix(problem.Code));
         }
     }
 
