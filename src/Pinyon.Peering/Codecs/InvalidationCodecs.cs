@@ -3,8 +3,8 @@ using Pinyon.Messages;
 namespace Pinyon.Peering.Codecs;
 
 /// <summary>
-/// Wire format: watermark u64 | relay mode u8 | is announced u8, and if so: number of members u32 | the hash of each
-/// u64 | ID u64 | valid until u64.
+/// Wire format: watermark u64 | relay mode u8 | further tags | is announced u8, and if so: members | ID u64 | valid
+/// until u64. <see cref="HashListCodec"/> encodes the tags and the members.
 /// </summary>
 internal sealed class InvalidationRoundCodec : DetailCodec<InvalidationRound>
 {
@@ -12,12 +12,11 @@ internal sealed class InvalidationRoundCodec : DetailCodec<InvalidationRound>
     {
         var round = new InvalidationRound(message.ReadUInt64(), (RelayMode)message.ReadByte());
         if (!Enum.IsDefined(round.Relay)) return null;
+        if (HashListCodec.Read(ref message, InvalidationRound.MaxFurtherTags) is not { } tags) return null;
+        round = round with { FurtherTags = tags };
         if (!message.ReadBoolean()) return round;
-        ProtocolError error = message.ReadCount(RequestCodec.MaxItems, sizeof(ulong), out int count);
-        if (error is not ProtocolError.None) return null;
 
-        var members = new ulong[count];
-        for (int i = 0; i < count; i++) members[i] = message.ReadUInt64();
+        if (HashListCodec.Read(ref message, RequestCodec.MaxItems) is not { } members) return null;
         return round with { Announcement = new(message.ReadUInt64(), message.ReadUInt64(), members) };
     }
 
@@ -25,25 +24,50 @@ internal sealed class InvalidationRoundCodec : DetailCodec<InvalidationRound>
     {
         message.Write(detail.Watermark);
         message.Write((byte)detail.Relay);
+        HashListCodec.Write(detail.FurtherTags, ref message);
         message.Write(detail.Announcement is not null);
         if (detail.Announcement is not { } announcement) return;
 
-        message.Write((uint)announcement.Members.Length);
-        foreach (ulong member in announcement.Members) message.Write(member);
+        HashListCodec.Write(announcement.Members, ref message);
         message.Write(announcement.Id);
         message.Write(announcement.ValidUntil);
     }
 }
 
-/// <summary>Wire format: ID u64 | is prefix u8.</summary>
+/// <summary>Wire format: ID u64 | is prefix u8 | further tags (<see cref="HashListCodec"/>).</summary>
 internal sealed class UpcomingRemovalCodec : DetailCodec<UpcomingRemoval>
 {
-    public override UpcomingRemoval Read(ref MessageReader message) => new(message.ReadUInt64(), message.ReadBoolean());
+    public override UpcomingRemoval? Read(ref MessageReader message)
+    {
+        var removal = new UpcomingRemoval(message.ReadUInt64(), message.ReadBoolean());
+        ulong[]? tags = HashListCodec.Read(ref message, InvalidationRound.MaxFurtherTags);
+        return tags is null ? null : removal with { FurtherTags = tags };
+    }
 
     protected override void Write(UpcomingRemoval detail, ref MessageWriter message)
     {
         message.Write(detail.Id);
         message.Write(detail.IsPrefix);
+        HashListCodec.Write(detail.FurtherTags, ref message);
+    }
+}
+
+/// <summary>Wire format: number of hashes u32 | each hash u64.</summary>
+internal static class HashListCodec
+{
+    /// <summary>Returns the hashes, or null if the list is truncated or too long.</summary>
+    public static ulong[]? Read(ref MessageReader message, int maxCount)
+    {
+        if (message.ReadCount(maxCount, sizeof(ulong), out int count) is not ProtocolError.None) return null;
+        ulong[] hashes = count == 0 ? [] : new ulong[count];
+        for (int i = 0; i < count; i++) hashes[i] = message.ReadUInt64();
+        return hashes;
+    }
+
+    public static void Write(ulong[] hashes, ref MessageWriter message)
+    {
+        message.Write((uint)hashes.Length);
+        foreach (ulong hash in hashes) message.Write(hash);
     }
 }
 

@@ -210,11 +210,16 @@ internal sealed class InvalidationWatermarks : IWatermarks
     public bool HasSlotWatermark(int slot) => _slots.Get(slot) != 0;
 
     /// <summary>
-    /// Invalidates all entries with <paramref name="tag"/> whose version is at most <paramref name="version"/>.
+    /// Invalidates all entries with <paramref name="tag"/>, or with a tag in <paramref name="furtherTagHashes"/>, whose
+    /// version is at most <paramref name="version"/>.
     /// </summary>
-    public void RaiseTag(ReadOnlySpan<byte> tag, ulong version)
+    public void RaiseTag(ReadOnlySpan<byte> tag, ulong version, ReadOnlySpan<ulong> furtherTagHashes = default)
     {
-        lock (_lock) RaiseTagLocked(StableHash.Of(tag), version);
+        lock (_lock)
+        {
+            RaiseTagLocked(StableHash.Of(tag), version);
+            foreach (ulong hash in furtherTagHashes) RaiseTagLocked(hash, version);
+        }
     }
 
     /// <summary>

@@ -53,28 +53,53 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
     {
         TimeSpan timeout = deadline.Remaining;
         await views.WaitForMembersAsync(cancellationToken);
+        cancellationToken.ThrowIfCancellationRequested();
 
         // Only the wait is cancelled. A broadcast that stopped between its steps would leave the members in different
         // states.
-        Task broadcast = RunWithPermitAsync(operation, item, timeout, cancellationToken);
+        Task broadcast = RunAloneOrBatchedAsync(operation, item, timeout, cancellationToken);
         await broadcast.CompletesWithinAsync(Timeout.InfiniteTimeSpan, node.TimeProvider, cancellationToken);
         await broadcast;
     }
 
-    private async Task RunWithPermitAsync(
+    private static CacheException CreateBusyException() =>
+        new(CacheFailure.Busy, "Too many removals are in progress. Nothing was removed; retry later.");
+
+    private async Task RunAloneOrBatchedAsync(
         PeerOperation operation, PeerItem item, TimeSpan timeout, CancellationToken cancellationToken)
     {
-        MemoryBudget permits = localGroup.Invalidator.BroadcastPermits;
-        if (!await permits.WaitAsync(1, PermitTimeout, CancellationToken.None))
+        using RequestMeasurement? watch = node.Meter.StartRequest(operation, localGroup.Name);
+        if (operation is PeerOperation.RemoveTag && !RemovalAnnouncer.ConcernsAllEntries(operation, item.Key))
         {
-            throw new CacheException(
-                CacheFailure.Busy, "Too many removals are in progress. Nothing was removed; retry later.");
+            bool isRemoved = await localGroup.Invalidator.TagBatcher.TryRemoveAsync(
+                StableHash.Of(item.Key.Bytes.Span),
+                furtherTags => RunWithPermitAsync(operation, item, furtherTags, timeout, CancellationToken.None),
+                PermitTimeout,
+                cancellationToken);
+            if (!isRemoved) throw CreateBusyException();
         }
+        else
+        {
+            await RunWithPermitAsync(operation, item, furtherTags: [], timeout, cancellationToken);
+        }
+
+        if (watch is not null) watch.Result = RequestMeasurement.Done;
+    }
+
+    private async Task RunWithPermitAsync(
+        PeerOperation operation,
+        PeerItem item,
+        ulong[] furtherTags,
+        TimeSpan timeout,
+        CancellationToken cancellationToken)
+    {
+        MemoryBudget permits = localGroup.Invalidator.BroadcastPermits;
+        if (!await permits.WaitAsync(1, PermitTimeout, CancellationToken.None)) throw CreateBusyException();
 
         try
         {
             cancellationToken.ThrowIfCancellationRequested();
-            await RunAsync(operation, item, timeout, node.Tasks.Stopping);
+            await RunAsync(operation, item, furtherTags, timeout);
         }
         finally
         {
@@ -82,17 +107,18 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
         }
     }
 
-    private async ValueTask RunAsync(
-        PeerOperation operation, PeerItem item, TimeSpan timeout, CancellationToken cancellationToken)
+    private async ValueTask RunAsync(PeerOperation operation, PeerItem item, ulong[] furtherTags, TimeSpan timeout)
     {
+        CancellationToken cancellationToken = node.Tasks.Stopping;
+
         // 1. Tell the members which cached copies to stop serving. The next step gets the whole timeout again, because
         //    a removal that times out there is applied only in part.
-        using RequestMeasurement? watch = node.Meter.StartRequest(operation, localGroup.Name);
         var deadline = Deadline.After(timeout, node.TimeProvider);
         var announcer = new RemovalAnnouncer(localGroup, views, node);
         var detail = new InvalidationRound
         {
-            Announcement = await announcer.AnnounceAsync(operation, item.Key, deadline, cancellationToken),
+            FurtherTags = furtherTags,
+            Announcement = await announcer.AnnounceAsync(operation, item.Key, furtherTags, deadline, cancellationToken),
         };
 
         // 2. Collect the highest watermark.
@@ -119,8 +145,6 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
         {
             throw new CacheException(CacheFailure.OwnerUnreachable, "No member that stores entries is reachable.");
         }
-
-        if (watch is not null) watch.Result = RequestMeasurement.Done;
     }
 
     /// <summary>

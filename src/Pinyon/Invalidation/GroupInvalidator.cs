@@ -37,7 +37,7 @@ internal sealed class GroupInvalidator(
 
     /// <summary>
     /// The number of clears and removals that this node's callers may have in progress. It bounds the watermarks that
-    /// are still added after a member has begun to delay removals.
+    /// are still added after a member has begun to delay removals. The one running batch of tag removals counts once.
     /// </summary>
     public const int MaxBroadcasts = 64;
 
@@ -45,6 +45,8 @@ internal sealed class GroupInvalidator(
 
     /// <summary>The permits of the operations that <see cref="MaxBroadcasts"/> counts.</summary>
     public MemoryBudget BroadcastPermits { get; } = new(MaxBroadcasts, node.TimeProvider);
+
+    public TagRemovalBatcher TagBatcher { get; } = new(node.TimeProvider);
 
     /// <summary>The locks of the group's keys.</summary>
     public required KeyLockTable KeyLocks { get; init; }
@@ -153,7 +155,7 @@ internal sealed class GroupInvalidator(
 
         if (operation is PeerOperation.Clear) watermarks.RaiseGroup(version);
         else if (operation is PeerOperation.RemovePrefix) watermarks.RaisePrefix(item.Key.Bytes.Span, version);
-        else watermarks.RaiseTag(item.Key.Bytes.Span, version);
+        else watermarks.RaiseTag(item.Key.Bytes.Span, version, InvalidationRound.Of(item).FurtherTags);
         return new PeerResult(PeerStatus.Stored, Version: version);
     }
 

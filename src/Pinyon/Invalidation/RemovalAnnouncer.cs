@@ -17,18 +17,27 @@ internal sealed class RemovalAnnouncer(LocalGroup localGroup, ViewPublisher view
     /// <summary>How long a member may take to confirm. Otherwise the owners invalidate all its copies.</summary>
     private static readonly TimeSpan ReplyTimeout = TimeSpan.FromMilliseconds(500);
 
-    /// <summary>Announces the removal of a tag or prefix.</summary>
+    /// <summary>Returns whether an operation clears or expires the whole group, and so is not announced.</summary>
+    public static bool ConcernsAllEntries(PeerOperation operation, CacheKey name) =>
+        operation is PeerOperation.Clear || StableHash.Of(name.Bytes.Span) == TagList.ExpiredHash;
+
+    /// <summary>Announces the removal of a prefix, or of a tag and the further tags with the given hashes.</summary>
     /// <returns>The members that have confirmed, or null if the operation concerns all entries.</returns>
     /// <exception cref="CacheException">A member was still delaying the removal at the deadline.</exception>
     public async ValueTask<RemovalAnnouncement?> AnnounceAsync(
-        PeerOperation operation, CacheKey name, Deadline deadline, CancellationToken cancellationToken)
+        PeerOperation operation,
+        CacheKey name,
+        ulong[] furtherTags,
+        Deadline deadline,
+        CancellationToken cancellationToken)
     {
-        if (operation is PeerOperation.Clear || StableHash.Of(name.Bytes.Span) == TagList.ExpiredHash) return null;
+        if (ConcernsAllEntries(operation, name)) return null;
 
         ClusterView view = views.Current;
         ulong now = node.Clock.Next();
         ulong id = now ^ StableHash.OfName(view.Self.Name);
-        var item = new PeerItem(name) { Detail = new UpcomingRemoval(id, operation is PeerOperation.RemovePrefix) };
+        var removal = new UpcomingRemoval(id, operation is PeerOperation.RemovePrefix) { FurtherTags = furtherTags };
+        var item = new PeerItem(name) { Detail = removal };
         var header = new PeerHeader(view.RingChecksum, now, IsRedirected: false, NotAfter: 0);
         var request = new PeerRequest(PeerOperation.AnnounceRemoval, localGroup.Name, header, [item]);
 

@@ -10,10 +10,16 @@ namespace Pinyon.Messages;
 /// <param name="Relay">When the receiver repeats the request to the other members.</param>
 internal sealed record InvalidationRound(ulong Watermark = 0, RelayMode Relay = RelayMode.IfRingDiffers) : PeerDetail
 {
+    /// <summary>The maximum length of <see cref="FurtherTags"/>.</summary>
+    public const int MaxFurtherTags = 63;
+
+    /// <summary>The hashes of the tags that are removed together with the item's tag.</summary>
+    public ulong[] FurtherTags { get; init; } = [];
+
     /// <summary>The members to which the removal was announced, or null if it was not announced.</summary>
     public RemovalAnnouncement? Announcement { get; init; }
 
-    public override long Bytes => sizeof(ulong) * (Announcement?.Members.Length ?? 0);
+    public override long Bytes => sizeof(ulong) * (FurtherTags.Length + (Announcement?.Members.Length ?? 0));
 
     /// <summary>Returns the round of a request's item. An item without a detail belongs to the first round.</summary>
     public static InvalidationRound Of(in PeerItem item) => item.Detail as InvalidationRound ?? new();
@@ -38,7 +44,13 @@ internal enum RelayMode : byte
 /// <summary>The detail of <see cref="PeerOperation.AnnounceRemoval"/>.</summary>
 /// <param name="Id">Identifies the removal in the requests that carry it out.</param>
 /// <param name="IsPrefix">Whether the item's key is a key prefix. Otherwise it is a tag.</param>
-internal sealed record UpcomingRemoval(ulong Id, bool IsPrefix) : PeerDetail;
+internal sealed record UpcomingRemoval(ulong Id, bool IsPrefix) : PeerDetail
+{
+    /// <inheritdoc cref="InvalidationRound.FurtherTags"/>
+    public ulong[] FurtherTags { get; init; } = [];
+
+    public override long Bytes => sizeof(ulong) * FurtherTags.Length;
+}
 
 /// <summary>
 /// The request of <see cref="PeerOperation.DropEntries"/>: the receiver may have missed removals, and the sender no

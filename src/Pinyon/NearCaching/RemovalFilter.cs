@@ -58,12 +58,13 @@ internal sealed class RemovalFilter(InvalidationWatermarks watermarks, Monotonic
             Prefix = upcoming.IsPrefix ? name.ToArray() : null,
             TagHash = upcoming.IsPrefix ? null : StableHash.Of(name),
         };
+        Removal[] added = [removal, .. upcoming.FurtherTags.Select(tag => removal with { TagHash = tag })];
         lock (_lock)
         {
             // A client receives the announcement from every member.
             if (Array.Exists(_announced, each => each.Id == removal.Id)) return true;
-            if (_announced.Length >= MaxAnnounced) return false;
-            _announced = [.. _announced, removal];
+            if (_announced.Length + added.Length > MaxAnnounced) return false;
+            _announced = [.. _announced, .. added];
             Interlocked.Increment(ref _announcementCount);
             return true;
         }

@@ -37,6 +37,11 @@ public sealed class DetailCodecsTests
         Validate(PeerOperation.AcquireLoadLease, new LoadLeaseRequest { FixedDuration = -1 })
             .ShouldBe(ProtocolError.BadDetail);
         Validate(PeerOperation.Clear, new InvalidationRound(1, RelayMode.Never + 1)).ShouldBe(ProtocolError.BadDetail);
+        var tooManyTags = new ulong[InvalidationRound.MaxFurtherTags + 1];
+        Validate(PeerOperation.RemoveTag, new InvalidationRound { FurtherTags = tooManyTags })
+            .ShouldBe(ProtocolError.BadDetail);
+        Validate(PeerOperation.AnnounceRemoval, new UpcomingRemoval(1, IsPrefix: false) { FurtherTags = tooManyTags })
+            .ShouldBe(ProtocolError.BadDetail);
         Validate(PeerOperation.Publish, new ChannelScope((SubscriptionKind)4)).ShouldBe(ProtocolError.BadDetail);
         Validate(PeerOperation.Scan, new PeerScan(0, 1) { Type = EntryType.List + 1 })
             .ShouldBe(ProtocolError.BadDetail);

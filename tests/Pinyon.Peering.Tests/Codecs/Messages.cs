@@ -139,9 +139,11 @@ internal static class Messages
         PeerOperation.Clear or PeerOperation.RemoveTag or PeerOperation.RemovePrefix when IsYes(random) =>
             new InvalidationRound(AnyNumber(random), AnyOf<RelayMode>(random))
             {
+                FurtherTags = IsYes(random) ? [] : [AnyNumber(random), 5],
                 Announcement = IsYes(random) ? null : new(AnyNumber(random), AnyNumber(random), [AnyNumber(random), 7]),
             },
-        PeerOperation.AnnounceRemoval => new UpcomingRemoval(AnyNumber(random), IsYes(random)),
+        PeerOperation.AnnounceRemoval =>
+            new UpcomingRemoval(AnyNumber(random), IsYes(random)) { FurtherTags = [AnyNumber(random), 5] },
         PeerOperation.ControlTransaction =>
             new TransactionControl(AnyNumber(random), AnyOf<TransactionAction>(random), random.Next()),
         PeerOperation.AcquireLoadLease => new LoadLeaseRequest
@@ -203,7 +205,9 @@ internal static class Messages
         KeyUsage usage => $"{usage.IsHot} {string.Join(',', usage.LeaseHolders)} {usage.Length} {usage.IsNegative} "
             + $"{usage.MissCause} {usage.MissingSeconds}",
         EntryTags tags => string.Join(',', tags.Tags.Select(HexOf)),
-        InvalidationRound round => $"{round} {string.Join(',', round.Announcement?.Members ?? [])}",
+        InvalidationRound round =>
+            $"{round} {string.Join(',', round.FurtherTags)} {string.Join(',', round.Announcement?.Members ?? [])}",
+        UpcomingRemoval removal => $"{removal} {string.Join(',', removal.FurtherTags)}",
         NameList names => HexOf(names.Encoded),
         WatchLeaseRenewal renewal => ListsOf(renewal.Prefixes),
         PeerScan scan => $"{scan.Type} {scan.OwnershipHash} {TextOf(scan.Slots)}",

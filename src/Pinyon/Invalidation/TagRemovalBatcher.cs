@@ -1,0 +1,74 @@
+using Pinyon.Messages;
+
+namespace Pinyon.Invalidation;
+
+/// <summary>Combines a group's concurrent tag removals into shared broadcasts. This class is thread-safe.</summary>
+internal sealed class TagRemovalBatcher(TimeProvider time)
+{
+    // This is the group commit of databases, without a timer. One broadcast runs at a time. The removals that arrive
+    // meanwhile form the next batch, which the first of them broadcasts. A lone removal therefore starts at once.
+    //
+    // A removal never joins a running broadcast, whose watermark may be older than the caller's latest write.
+    //
+    // Only the wait for space in the next batch has a timeout. The wait for the running broadcast has none, so a member
+    // that slows that broadcast down does not fail the next batch.
+
+    public const int MaxBatchTags = 1 + InvalidationRound.MaxFurtherTags;
+
+    private readonly Lock _lock = new();
+    private readonly MemoryBudget _nextBatchPermits = new(MaxBatchTags, time);
+    private Batch? _nextBatch;
+    private Task _latestBroadcast = Task.CompletedTask;
+
+    /// <summary>Adds a tag to the next batch, and completes or fails with that batch's broadcast.</summary>
+    /// <param name="tagHash">The hash of the tag.</param>
+    /// <param name="broadcast">
+    /// Removes the tag, and the further tags whose hashes it receives. It is called only for a batch's first tag.
+    /// </param>
+    /// <param name="timeout">How long to wait while the next batch is full.</param>
+    /// <param name="cancellationToken">Cancels only that wait.</param>
+    /// <returns>False if the wait timed out. The tag has then not been removed.</returns>
+    public async Task<bool> TryRemoveAsync(
+        ulong tagHash, Func<ulong[], Task> broadcast, TimeSpan timeout, CancellationToken cancellationToken)
+    {
+        if (!await _nextBatchPermits.WaitAsync(1, timeout, cancellationToken)) return false;
+
+        Batch batch;
+        bool isFirst;
+        lock (_lock)
+        {
+            isFirst = _nextBatch is null;
+            batch = _nextBatch ??= new Batch(_latestBroadcast);
+            batch.TagHashes.Add(tagHash);
+            _latestBroadcast = batch.Task;
+        }
+
+        if (isFirst) await RunAsync(batch, broadcast);
+        await batch.Task;
+        return true;
+    }
+
+    private async Task RunAsync(Batch batch, Func<ulong[], Task> broadcast)
+    {
+        await batch.PreviousBroadcast.CompletesWithinAsync(Timeout.InfiniteTimeSpan, time, CancellationToken.None);
+        lock (_lock) _nextBatch = null;
+        _nextBatchPermits.Release(batch.TagHashes.Count);
+        try
+        {
+            await broadcast([.. batch.TagHashes.Skip(1)]);
+            batch.SetResult();
+        }
+        catch (Exception exception)
+        {
+            batch.SetException(exception);
+        }
+    }
+
+    private sealed class Batch(Task previousBroadcast)
+        : TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously)
+    {
+        public Task PreviousBroadcast => previousBroadcast;
+
+        public List<ulong> TagHashes { get; } = [];
+    }
+}
