@@ -84,10 +84,14 @@ internal sealed class SimulatedClient(string name, World world, HistoryRecorder 
         < 0.85 => SetManyAsync(node),
         < 0.90 when world.HasOrigin => GetIfPresentAsync(node, key),
         < 0.92 when world.HasOrigin => RemoveAllAsync(node, () => node.Group.ClearAsync()),
-        < 0.93 when world.HasOrigin => RemoveAllAsync(node, () => node.Group.RemoveByTagAsync(Tag)),
+        < 0.93 when world.HasOrigin => RemoveAllAsync(node, () => RemoveTagInBatchAsync(node.Group)),
         < 0.94 when world.HasOrigin => RemoveAllAsync(node, () => node.Group.RemoveByPrefixAsync(World.KeyPrefix)),
         _ => DeleteAsync(node, key),
     };
+
+    // The first removal starts at once, so the other two share the next broadcast.
+    private static async ValueTask RemoveTagInBatchAsync(CacheGroup group) =>
+        await Task.WhenAll(new[] { "unused-1", "unused-2", Tag }.Select(tag => group.RemoveByTagAsync(tag).AsTask()));
 
     private Task GetAsync(SimulatedNode node, string key) => world.HasOrigin
         ? ReadAsync(node, key, async () => Loaded(await node.Group.GetAsync(key)))
