@@ -118,6 +118,10 @@ public sealed class DetailCodecsTests
     private static ProtocolError Validate(PeerOperation operation, PeerDetail? detail) =>
         RequestCodec.Read(BytesOf(operation, detail), out _);
 
-    private static byte[] BytesOf(PeerOperation operation, PeerDetail? detail) => Messages.BytesOf(
-        new PeerRequest(operation, "g", new PeerHeader(1, 2, false, 3), [new PeerItem { Detail = detail }]));
+    private static byte[] BytesOf(PeerOperation operation, PeerDetail? detail)
+    {
+        CacheKey key = operation.GetDefinition().MinKeyLength > 0 ? new CacheKey("k") : default;
+        var item = new PeerItem(key) { Detail = detail };
+        return Messages.BytesOf(new PeerRequest(operation, "g", new PeerHeader(1, 2, false, 3), [item]));
+    }
 }
