@@ -118,6 +118,16 @@ internal sealed class SlotCoordinator(
         }
 
         await WaitUntilAsync(static machine => !machine.IsInRound, cancellationToken);
+
+        // Record an immediate agreement. Otherwise a later event would make this node unready, unless somebody had
+        // asked for its readiness in between.
+        lock (_lock)
+        {
+            if (IsAwaitingMembersLocked() || !views.Current.States.Importing.IsEmpty) return;
+        }
+
+        await WaitUntilAsync(static _ => true, cancellationToken); // Publishes the agreed states.
+        lock (_lock) _agreementDeadline = long.MinValue;
     }
 
     /// <summary>
@@ -130,8 +140,13 @@ internal sealed class SlotCoordinator(
         {
             if (node.Time.Now >= _agreementDeadline) return false;
             bool isViewOutdated = _hasChanged || _publishLock.CurrentCount == 0;
-            return isViewOutdated || !_machine!.HasAllWrites || _machine.Peers.Any(IsSilent);
+            return isViewOutdated || IsAwaitingMembersLocked();
         }
+    }
+
+    private bool IsAwaitingMembersLocked()
+    {
+        return !_machine!.HasAllWrites || _machine.Peers.Any(IsSilent);
 
         bool IsSilent(PeerState peer) =>
             !peer.IsUp && views.Current.FindLink(peer.Name) is { HasExited: false, IsStarting: false };

@@ -253,6 +253,21 @@ public sealed class StartingMemberTests
         cluster['b'].Api.Health.HasImportedInitialSlots().ShouldBeTrue();
     });
 
+    [Fact]
+    public void A_node_that_was_ready_after_its_join_stays_ready_even_if_nobody_had_asked() => Run("", async cluster =>
+    {
+        cluster.SetLinks("a", "b", InProcessLinkState.Refused);
+        cluster.Start("a", "ab", isReady: false);
+        await cluster['a'].JoinAsync();
+
+        cluster.Start("b", "b", isReady: false);
+        cluster.SetLinks("a", "b", InProcessLinkState.Up);
+        cluster.Transport.BeforeDelivery = (_, _) => throw new PeerException(PeerFailure.Unreachable, "wrong secret");
+        await cluster.PassAsync(120);
+
+        cluster['a'].Api.Health.HasImportedInitialSlots().ShouldBeTrue();
+    });
+
     private static async Task JoinUntilReadyAsync(PinyonNode node)
     {
         var ready = new TaskCompletionSource();
