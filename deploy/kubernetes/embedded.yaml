@@ -63,9 +63,11 @@ spec:
             - {name: http, containerPort: 8080}
             - {name: peers, containerPort: 7946}
           env:
+            - {name: POD_IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}
             - {name: POD_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
             - {name: Pinyon__Name, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: Pinyon__Zone, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
+            - {name: Pinyon__AdvertisedEndpoint, value: "[$(POD_IP)]:7946"}
             - {name: Pinyon__Dns, value: "shop-cache:7946"}
             - {name: Pinyon__ClusterName, value: "shop.$(POD_NAMESPACE)"}
             - {name: Pinyon__PeerSecretFile, value: "/etc/pinyon/secret"}

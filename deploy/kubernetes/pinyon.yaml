@@ -92,8 +92,11 @@ spec:
             - {name: peers, containerPort: 7946}
             - {name: resp, containerPort: 6379}
           env:
-            - {name: PINYON__RESP, value: "0.0.0.0:6379"}
-            - {name: PINYON__PEER_ENDPOINT, value: "0.0.0.0:7946"}
+            - {name: POD_IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}
+            - {name: PINYON__HTTP, value: "[::]:8000"}
+            - {name: PINYON__RESP, value: "[::]:6379"}
+            - {name: PINYON__PEER_ENDPOINT, value: "[::]:7946"}
+            - {name: PINYON__ADVERTISED_ENDPOINT, value: "[$(POD_IP)]:7946"}
             - {name: PINYON__SEEDS, value: "pinyon-members:7946"}
             - {name: PINYON__CLUSTER_NAME, value: "pinyon"}
             - {name: PINYON__PEER_SECRET_FILE, value: /etc/pinyon/cluster/secret}

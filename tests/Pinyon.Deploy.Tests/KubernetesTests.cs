@@ -32,7 +32,7 @@ public sealed class KubernetesTests(Engine engine)
     [InlineData("--set networkPolicy.dotnetClients[0].podSelector.matchLabels.app=shop", "{\"app\":\"shop\"}")]
     [InlineData("--set nodes=1", "PINYON__MIN_MEMBERS, value: \"1\"")]
     [InlineData("--set nodes=5", "PINYON__MIN_MEMBERS, value: \"3\"")]
-    [InlineData("--set grpc=true", "PINYON__GRPC, value: \"0.0.0.0:8001\"")]
+    [InlineData("--set grpc=true", "PINYON__GRPC, value: \"[::]:8001\"")]
     [InlineData("--set resp=false", "PINYON__RESP, value: \"\"")]
     [InlineData("--set settings.demo=true", "PINYON__DEMO, value: \"on\"")]
     [InlineData("--set settings.http-cert=node.pem", "scheme: HTTPS")]
@@ -111,9 +111,10 @@ public sealed class KubernetesTests(Engine engine)
         JsonNode container = pod["containers"]![0]!;
         JsonNode secret = pod["volumes"]![0]!["secret"]!;
         string mode = Convert.ToString((int)secret["defaultMode"]!, 8);
-        string host = $"host{number / 2}"; // The only variable without a value is the name of the pod's host.
+        string host = $"host{number / 2}"; // Of the variables without a value, the node reads only the host's name.
         IEnumerable<string> environment = container["env"]!.AsArray()
-            .Select(variable => Shell.Quote($"--env={variable!["name"]}={variable["value"] ?? host}"));
+            .Select(variable => Shell.Quote($"--env={variable!["name"]}={variable["value"] ?? host}"))
+            .Select(variable => variable.Replace("$(POD_IP)", $"10.77.0.1{number}", StringComparison.Ordinal));
         IEnumerable<string> probes =
             from probe in Probes
             let get = container[probe]!["httpGet"]!

@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using System.Globalization;
 using System.Net;
+using System.Net.Sockets;
 using Pinyon.Store.Eviction;
 
 namespace Pinyon.AspNetCore.Configuration;
@@ -60,8 +61,18 @@ internal static class ValueParsers
             : Check(text, text.Length > 0, text, "a file name");
     }
 
-    public static Parsed<HostPort> Address(string text) => Check(
-        text, HostPort.TryParse(text, out HostPort value), value, "HOST:PORT, such as cache1:7946 or [::1]:7946");
+    /// <summary>
+    /// Parses <c>HOST:PORT</c>. An IPv4 address may have brackets too, so that a template such as
+    /// <c>[$(POD_IP)]:7946</c> works with both IP versions.
+    /// </summary>
+    public static Parsed<HostPort> Address(string text)
+    {
+        string plain = text.Split("]:") is [['[', .. var host], var port] && IsIPv4(host) ? $"{host}:{port}" : text;
+        bool isValid = HostPort.TryParse(plain, out HostPort value);
+        return Check(text, isValid, value, "HOST:PORT, such as cache1:7946 or [::1]:7946");
+
+        static bool IsIPv4(string host) => Uri.CheckHostName(host) is UriHostNameType.IPv4;
+    }
 
     /// <summary>Parses an endpoint to listen on, <c>[ADDR:]PORT</c>. A bare port means 127.0.0.1.</summary>
     /// <remarks>Host names are rejected, because a name may resolve differently after a restart.</remarks>
@@ -76,6 +87,9 @@ internal static class ValueParsers
     {
         int colon = text.LastIndexOf(':');
         IPAddress? address = colon < 0 ? IPAddress.Loopback : MemberAddresses.ParseIPAddress(text[..colon]);
+
+        // [::] stands for all addresses of both IP versions, so it must work on a kernel without IPv6 too.
+        if (IPAddress.IPv6Any.Equals(address) && !Socket.OSSupportsIPv6) address = IPAddress.Any;
         bool hasPort = ushort.TryParse(text.AsSpan(colon + 1), NumberStyles.None, null, out ushort port);
         IPEndPoint? endpoint = hasPort && address is not null ? new IPEndPoint(address, port) : null;
         return Check(text, endpoint is not null, endpoint!, EndpointForm);

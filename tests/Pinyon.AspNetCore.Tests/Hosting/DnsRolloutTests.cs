@@ -148,6 +148,7 @@ public sealed partial class DnsRolloutTests : IDisposable
         var address = IPAddress.Parse($"127.0.23.{_pods.Count + 1}");
         IEnumerable<string> manifest = Variable.Matches(ReadManifest())
             .Select(match => $"Pinyon:{match.Groups["key"]}={match.Groups["value"]}")
+            .Select(setting => setting.Replace("$(POD_IP)", $"{address}", StringComparison.Ordinal))
             .Select(setting => setting.Replace("7946", $"{_port}", StringComparison.Ordinal));
         var pod = new Application(
             pinyon => pinyon.AddHealthCheck().Configure(options => options.ResolveHost = (_, _) => ResolveAsync()),

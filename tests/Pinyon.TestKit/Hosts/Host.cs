@@ -13,8 +13,20 @@ internal sealed class Host(NetworkNamespace network, int number)
     /// <summary>The IP address at which other hosts reach this host.</summary>
     public string Address => $"10.77.{number}.2";
 
+    /// <summary>The host's address after <see cref="HostNetwork.AddIPv6"/>.</summary>
+    public string IPv6Address => $"fd77:{number}::2";
+
     /// <summary>The command-line prefix that runs a command on this host.</summary>
-    public IReadOnlyList<string> Prefix { get; } = ["nsenter", $"--net={network.Path}", "--"];
+    public IReadOnlyList<string> Prefix { get; private set; } = ["nsenter", $"--net={network.Path}", "--"];
+
+    /// <summary>Returns a socket that receives the DNS queries of the commands that start from now on.</summary>
+    public UdpClient RedirectDns()
+    {
+        // With an empty configuration, the resolver asks the loopback address. Only the command sees the mount.
+        const string Script = "mount --bind /dev/null /etc/resolv.conf && exec \"$@\"";
+        Prefix = [.. Prefix, "unshare", "--mount", "--propagation", "private", "sh", "-c", Script, "sh"];
+        return network.Run(() => new UdpClient(new IPEndPoint(IPAddress.Loopback, 53)));
+    }
 
     /// <summary>
     /// Connects to a port on the host's loopback address, like a local client. Cut links do not affect the connection.

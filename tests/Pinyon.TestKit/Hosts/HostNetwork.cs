@@ -48,6 +48,21 @@ internal sealed class HostNetwork : IDisposable
         }
     }
 
+    /// <summary>Gives each host its <see cref="Host.IPv6Address"/>. Cuts do not affect these addresses.</summary>
+    public void AddIPv6()
+    {
+        Configure(_router, "echo 1 >/proc/sys/net/ipv6/conf/all/forwarding");
+        foreach (Host host in _hosts)
+        {
+            string gateway = $"fd77:{host.Number}::1";
+            Configure(_router, $"ip addr add {gateway}/64 dev host{host.Number} nodad");
+            Configure(host, $"ip addr add {host.IPv6Address}/64 dev router nodad; ip route add default via {gateway}");
+        }
+    }
+
+    /// <summary>Runs shell commands on a host, whose network interface is named <c>router</c>.</summary>
+    public void Configure(Host host, string commands) => Configure(_networks[host.Number - 1], commands);
+
     /// <summary>Silently drops all packets from one host to another.</summary>
     public void Cut(Host from, Host to)
     {

@@ -48,11 +48,16 @@ spec:
             - {name: grpc, containerPort: 8001}
             {{- end }}
           env:
-            - {name: PINYON__RESP, value: "{{ if .Values.resp }}0.0.0.0:6379{{ end }}"}
+            - {name: POD_IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}
+            - {name: PINYON__HTTP, value: "[::]:8000"}
+            - {name: PINYON__RESP, value: "{{ if .Values.resp }}[::]:6379{{ end }}"}
             {{- if .Values.grpc }}
-            - {name: PINYON__GRPC, value: "0.0.0.0:8001"}
+            - {name: PINYON__GRPC, value: "[::]:8001"}
             {{- end }}
-            - {name: PINYON__PEER_ENDPOINT, value: "0.0.0.0:7946"}
+            - {name: PINYON__PEER_ENDPOINT, value: "[::]:7946"}
+            {{- if not (hasKey .Values.settings "advertised-endpoint") }}
+            - {name: PINYON__ADVERTISED_ENDPOINT, value: "[$(POD_IP)]:7946"}
+            {{- end }}
             - {name: PINYON__SEEDS, value: "{{ .Release.Name }}-members:7946"}
             - {name: PINYON__CLUSTER_NAME, value: {{ .Release.Name | quote }}}
             - {name: PINYON__PEER_SECRET_FILE, value: /etc/pinyon/cluster/secret}
