@@ -108,7 +108,8 @@ public sealed class PinyonOptions
     /// </summary>
     /// <remarks>
     /// Discovery must list instances that are not ready. A node that loses members later stays ready and keeps serving,
-    /// but its health check is degraded.
+    /// but its health check is degraded. With a value above 1, new nodes that reach only each other also wait up to
+    /// 60 seconds while a discovered address is silent.
     /// </remarks>
     public int MinMembers { get; set; } = 1;
 

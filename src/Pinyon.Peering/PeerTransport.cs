@@ -19,7 +19,7 @@ namespace Pinyon.Peering;
 /// arrives for another second. Requests to a frozen or partitioned member therefore fail within 1.5 seconds, regardless
 /// of their own deadlines.
 /// </remarks>
-internal sealed class PeerTransport : IPeerTransport, IMemberProbe, IMemberIntroducer, ICredentialProbe, IDisposable
+internal sealed class PeerTransport : IPeerTransport, IMemberProbe, IMemberIntroducer, IAddressProbe, IDisposable
 {
     private static readonly TimeSpan KeepAlive = TimeSpan.FromSeconds(1);
 
@@ -53,6 +53,7 @@ internal sealed class PeerTransport : IPeerTransport, IMemberProbe, IMemberIntro
             Identity = options.Identity,
             Tunnel = options.Tunnel,
             Verifier = options.Verifier,
+            Resolver = options.Resolver,
             CoalescesRequests = options.CoalescesRequests,
             Threads = options.Threads,
             Time = options.TimeProvider,
@@ -106,9 +107,12 @@ internal sealed class PeerTransport : IPeerTransport, IMemberProbe, IMemberIntro
         new HelloProbe(_connectionOptions).IntroduceAsync(self, address, cancellationToken);
 
     /// <inheritdoc/>
-    public Task<string?> FindRefusalAsync(
-        string ownName, IEnumerable<HostPort> addresses, CancellationToken cancellationToken) =>
-        new CredentialProbe(_connectionOptions).FindRefusalAsync(ownName, addresses, cancellationToken);
+    public Task<ProbedAddress[]> ProbeAddressesAsync(
+        HostPort self,
+        IEnumerable<HostPort> addresses,
+        IEnumerable<HostPort> skipped,
+        CancellationToken cancellationToken) =>
+        new AddressProbe(_connectionOptions).ProbeAddressesAsync(self, addresses, skipped, cancellationToken);
 
     /// <inheritdoc/>
     IPeer IPeerTransport.Connect(Member member, IPeerObserver? observer)

@@ -55,6 +55,9 @@ internal sealed record PeeringOptions
     /// <summary>Verifies that the other side of each connection is the intended member of this cluster.</summary>
     public ClusterVerifier Verifier { get; init; } = new();
 
+    /// <summary>Resolves the host names of seeds and members.</summary>
+    public HostResolver Resolver { get; init; } = new();
+
     /// <summary>
     /// Allows a node without an <see cref="Identity"/> to listen on non-loopback addresses. Anyone who can connect to
     /// the node can then read and write all entries.

@@ -117,7 +117,7 @@ public sealed class PinyonNode : IAsyncDisposable, IDisposable
             var log = new ClusterEventLogger(Context);
             Views = _components.Add(new ViewPublisher(options, Context, log));
             var membershipMonitor = new MembershipMonitor(Views, options.MinMembers, Context);
-            _joinCondition = new(Views, options.MinMembers, options.Transport as ICredentialProbe, Context);
+            _joinCondition = new(Views, options.MinMembers, options.Transport as IAddressProbe, Context);
             _renewals = _components.Add(new ReadLeaseRenewer(Views, Context));
             _probe = options.Transport as IMemberProbe;
             Budgets = options.Transport.Budgets;
@@ -287,7 +287,7 @@ public sealed class PinyonNode : IAsyncDisposable, IDisposable
     /// </summary>
     /// <returns>
     /// A task that completes when the current owner of every slot is known. An unresponsive member delays the task by
-    /// a few seconds. The task also completes if the node reaches too few members, or if they refuse its credentials.
+    /// a few seconds. The task also completes if the node reaches too few members, or may not found a cluster yet.
     /// The node then joins as soon as it can, and until then fails writes with <see cref="CacheFailure.NotJoined"/>.
     /// </returns>
     /// <exception cref="NameConflictException">

@@ -26,6 +26,9 @@ internal sealed record PeerConnectionOptions
     /// <inheritdoc cref="PeeringOptions.Verifier"/>
     public ClusterVerifier Verifier { get; init; } = new();
 
+    /// <inheritdoc cref="PeeringOptions.Resolver"/>
+    public HostResolver Resolver { get; init; } = new();
+
     /// <inheritdoc cref="PeeringOptions.CoalescesRequests"/>
     public bool CoalescesRequests { get; init; }
 

@@ -54,20 +54,18 @@ internal sealed class GossipTransport(PeeringOptions options, Func<GossipPeer, P
             return;
         }
 
-        using var timeout = new CancellationTokenSource(SendTimeout, options.TimeProvider);
-        using var linked = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, cancellationToken);
         bool isSeed = to.Name.Length == 0;
         if (!isSeed || IPAddress.TryParse(to.Address.Host, out _))
         {
             int maxSends = isSeed || member is not null ? MaxConcurrentSends : MaxSendsToUnknownMembers;
-            await SendAsync(to, to.Address.Host, message, maxSends, linked.Token);
+            await SendAsync(to, to.Address.Host, message, maxSends, cancellationToken);
             return;
         }
 
         // The recipient is a seed given by host name. Resolve the name every time, because its addresses can change.
-        IPAddress[] addresses = await Dns.GetHostAddressesAsync(to.Address.Host, linked.Token);
+        IPAddress[] addresses = await options.Resolver.ResolveAsync(to.Address.Host, cancellationToken);
         await Task.WhenAll(addresses.Take(MaxAddresses).Select(
-            address => SendAsync(to, address.ToString(), message, MaxConcurrentSends, linked.Token)));
+            address => SendAsync(to, address.ToString(), message, MaxConcurrentSends, cancellationToken)));
     }
 
     private async Task SendAsync(
@@ -77,11 +75,13 @@ internal sealed class GossipTransport(PeeringOptions options, Func<GossipPeer, P
         int maxSends,
         CancellationToken cancellationToken)
     {
+        using var timeout = new CancellationTokenSource(SendTimeout, options.TimeProvider);
+        using var linked = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, cancellationToken);
         try
         {
             if (Interlocked.Increment(ref _sends) <= maxSends)
             {
-                await SendOnNewConnectionAsync(recipient, host, message, cancellationToken);
+                await SendOnNewConnectionAsync(recipient, host, message, linked.Token);
             }
         }
         finally
@@ -96,7 +96,7 @@ internal sealed class GossipTransport(PeeringOptions options, Func<GossipPeer, P
         string? name = recipient.Name.Length > 0 ? recipient.Name : null;
         var address = new HostPort(host, recipient.Address.Port);
         await using Stream connection = await PeerSocket.ConnectAsync(
-            address, options.Identity, name, cancellationToken);
+            address, options.Resolver, options.Identity, name, cancellationToken);
 
         // Accept any process with the recipient's name, because gossip is how a restarted member is found again.
         var expected = new HelloRecipient(address, recipient.Name) { MayBeGone = name is not null };

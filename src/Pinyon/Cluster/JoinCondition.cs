@@ -3,10 +3,7 @@ using Pinyon.Messages;
 
 namespace Pinyon.Cluster;
 
-/// <summary>
-/// Decides when a starting node may join its cluster: its minimum of members answers, and its credentials are not
-/// refused by every node that answers. This class is not thread-safe.
-/// </summary>
+/// <summary>Decides when a starting node may join its cluster, or found one. This class is not thread-safe.</summary>
 /// <remarks>
 /// Until then, the node owns no slots, and the members serve all keys without it. A late join is therefore an ordinary
 /// join, in which a slot is served only after its entries have arrived. Members that are waiting too count toward the
@@ -14,25 +11,37 @@ namespace Pinyon.Cluster;
 /// </remarks>
 /// <param name="views">Publishes the cluster view.</param>
 /// <param name="minMembers">The number of slot owners, including this node, that must answer.</param>
-/// <param name="credentials">Tests this node's credentials, or is null if the transport has none.</param>
+/// <param name="probe">Probes the addresses from discovery, or is null if the transport cannot.</param>
 /// <param name="node">The shared services of this node.</param>
-internal sealed class JoinCondition(
-    ViewPublisher views, int minMembers, ICredentialProbe? credentials, NodeContext node)
+internal sealed class JoinCondition(ViewPublisher views, int minMembers, IAddressProbe? probe, NodeContext node)
 {
-    private static readonly TimeSpan CheckInterval = TimeSpan.FromMilliseconds(100);
+    // The rule follows Akka Cluster Bootstrap. The minimum of members must answer a ping. If one of them has joined,
+    // this node joins too. Otherwise it would found a cluster, so it first probes the other addresses from discovery
+    // for signs of a running one:
+    //
+    // * If an address refuses the credentials, founding needs a majority of all addresses.
+    // * If an address is silent, or has a node that does not answer as a member yet, founding waits for a bounded time.
+    //   A minimum of 1 permits serving alone, and so skips this wait, unless the credentials were refused before.
+    //
+    // An address that refuses the connection has no running node, so a cold start does not wait.
 
-    /// <summary>The time between tests of the credentials. Each test opens a connection to every known node.</summary>
-    private static readonly TimeSpan CredentialCheckInterval = TimeSpan.FromSeconds(2);
+    /// <summary>The average time between two pings of a waiting node, however many members there are.</summary>
+    private static readonly TimeSpan PingInterval = TimeSpan.FromMilliseconds(50);
 
-    /// <summary>
-    /// How long a refusal of the credentials counts unless a member answers. After the credentials were corrected, the
-    /// membership provider needs this time to find the members.
-    /// </summary>
-    private static readonly TimeSpan RefusalLifetime = TimeSpan.FromSeconds(15);
+    /// <summary>The time between probes while only their results keep this node from founding a cluster.</summary>
+    private static readonly TimeSpan ProbeInterval = TimeSpan.FromSeconds(2);
 
-    private string? _refusal;
-    private long _refusalExpiresAt;
-    private long _nextCredentialCheckAt;
+    /// <summary>The time between probes while members are missing. These probes only explain the wait.</summary>
+    private static readonly TimeSpan ShortageProbeInterval = TimeSpan.FromSeconds(10);
+
+    /// <summary>How long founding waits for addresses at which a cluster may be running.</summary>
+    private static readonly TimeSpan FoundingTimeout = TimeSpan.FromSeconds(60);
+
+    private ProbedAddress[] _probed = [];
+    private long _probedAt = int.MinValue;
+    private long? _foundingDeadline;
+    private bool _wasRefused;
+    private bool _hasTimedOut;
 
     /// <summary>Returns true if this node may join. Otherwise gives the <see cref="StartGate"/> the reason.</summary>
     public async Task<bool> CheckAsync(CancellationToken cancellationToken)
@@ -47,7 +56,7 @@ internal sealed class JoinCondition(
     {
         while (true)
         {
-            await Task.Delay(CheckInterval, node.TimeProvider, cancellationToken);
+            await WaitForNextCheckAsync(cancellationToken);
             if (!await CheckAsync(cancellationToken)) continue;
             if (views.Current.CountLinks(LinkState.Down) == 0) return;
 
@@ -58,47 +67,101 @@ internal sealed class JoinCondition(
         }
     }
 
+    /// <summary>Returns an address that keeps this node from founding a cluster, or null.</summary>
+    /// <param name="founders">The names of this node and of the members that answer its pings.</param>
+    /// <param name="probed">The other addresses from discovery.</param>
+    /// <param name="mayWait">Whether to wait for addresses at which a cluster may be running.</param>
+    private static ProbedAddress? FindBlockingAddress(string[] founders, ProbedAddress[] probed, bool mayWait)
+    {
+        ILookup<AddressState, ProbedAddress> byState = probed.ToLookup(address => address.State);
+        ProbedAddress[] nonMembers = [.. byState[AddressState.Answers].ExceptBy(founders, address => address.NodeName)];
+        int accepting = founders.Length + nonMembers.Length;
+        bool hasMajority = accepting > probed.Count(address => address.State is not AddressState.Answers);
+        if (!hasMajority && byState[AddressState.RefusesCredentials].FirstOrDefault() is { } refusing) return refusing;
+        return mayWait ? byState[AddressState.Silent].Concat(nonMembers).FirstOrDefault() : null;
+    }
+
+    // Ends early when discovery has found the minimum of members.
+    private async Task WaitForNextCheckAsync(CancellationToken cancellationToken)
+    {
+        int members = views.Current.Members.Length;
+        for (int i = 0; i < members; i++)
+        {
+            await Task.Delay(PingInterval, node.TimeProvider, cancellationToken);
+            if (members < minMembers && views.Current.Members.Length >= minMembers) return;
+        }
+    }
+
     private async Task<string?> FindObstacleAsync(CancellationToken cancellationToken)
     {
+        if (minMembers == 1 && probe is null) return null;
+
+        // 1. Ping the members, over the connections that the join needs anyway.
         ClusterView view = views.Current;
-        MemberLink[] others = [.. view.Links];
-        int reached = view.Members.Length - others.Length;
-        if (minMembers > 1 || _refusal is not null)
+        bool[] answers = await Task.WhenAll(view.Links.Select(PingAsync)).WaitAsync(cancellationToken);
+        MemberLink[] answered = [.. view.Links.Where((_, index) => answers[index])];
+        int reached = view.Members.Length - view.Links.Length + answered.Length;
+        string? shortage = minMembers > 1 && reached < minMembers ? DescribeShortage(reached) : null;
+
+        // 2. Join an established cluster. Only the reply of a member that has joined opens its link.
+        if (probe is null || answered.Any(link => link.State is LinkState.Open)) return shortage;
+
+        // 3. Probe the other addresses at intervals, and always before founding a cluster.
+        string[] founders = [view.Self.Name, .. answered.Select(link => link.Member.Name)];
+        bool mayWait = shortage is null && (minMembers > 1 || _wasRefused);
+        bool wouldFound = shortage is null && FindBlockingAddress(founders, _probed, mayWait) is null;
+        TimeSpan interval = shortage is null ? ProbeInterval : ShortageProbeInterval;
+        if (wouldFound || node.Time.Now - _probedAt >= interval.TotalMilliseconds)
         {
-            bool[] answers = await Task.WhenAll(others.Select(PingAsync)).WaitAsync(cancellationToken);
-            reached += answers.Count(static hasAnswered => hasAnswered);
-            if (answers.Contains(true)) return reached >= minMembers ? null : DescribeShortage(reached);
+            IEnumerable<HostPort> skipped = answered.Select(link => link.Member.Address);
+            _probed = await probe.ProbeAddressesAsync(view.Self.Address, ListAddresses(), skipped, cancellationToken);
+            _probedAt = node.Time.Now;
         }
 
-        await CheckCredentialsAsync(view, cancellationToken);
-        return _refusal ?? (minMembers > 1 ? DescribeShortage(reached) : null);
+        return FindBlockingAddress(founders, _probed, mayWait) switch
+        {
+            null => shortage,
+            { State: AddressState.RefusesCredentials } refusing => ReportRefusal(refusing),
+            var awaited => ReportWait(awaited),
+        };
     }
 
     private Task<bool> PingAsync(MemberLink link) =>
         link.TrySendAsync(PeerRequest.CreatePing(node.Clock.Now), LinkProber.PingTimeout);
 
     // Only the nodes that this node contacts are heard. Otherwise anyone could keep it unready by connecting to it.
-    private async Task CheckCredentialsAsync(ClusterView view, CancellationToken cancellationToken)
-    {
-        if (credentials is null || node.Time.Now < _nextCredentialCheckAt) return;
-        IEnumerable<HostPort> addresses = view.Links
-            .Select(link => link.Member.Address)
-            .Concat((views.Membership as IDiscoveryHealth)?.ContactAddresses ?? [])
-            .Except([view.Self.Address]);
-        string? reason = await credentials.FindRefusalAsync(view.Self.Name, addresses, cancellationToken);
-        long now = node.Time.Now;
-        _nextCredentialCheckAt = now + (long)CredentialCheckInterval.TotalMilliseconds;
-        if (reason is null)
-        {
-            if (now >= _refusalExpiresAt) _refusal = null;
-            return;
-        }
+    private IEnumerable<HostPort> ListAddresses() => views.Current.Links
+        .OrderBy(link => link.HasExited)
+        .Select(link => link.Member.Address)
+        .Concat((views.Membership as IDiscoveryHealth)?.ContactAddresses ?? []);
 
-        string refusal = $"No node that answers shares this node's peer credentials ({reason}). Give this node the "
-            + "same peer secret as the members, or a certificate from their CA.";
-        if (_refusal is null) NodeLog.NotJoined(node.Logger, refusal);
-        _refusal = refusal;
-        _refusalExpiresAt = now + (long)RefusalLifetime.TotalMilliseconds;
+    private string ReportRefusal(ProbedAddress refusing)
+    {
+        string obstacle = "No majority of the discovered addresses shares this node's peer credentials "
+            + $"({refusing.Address}: {refusing.RefusalReason}). Give all nodes the same peer secret, or certificates "
+            + "from the same CA.";
+        if (!_wasRefused) NodeLog.NotJoined(node.Logger, obstacle);
+        _wasRefused = true;
+        _foundingDeadline = null;
+        return obstacle;
+    }
+
+    /// <summary>Returns the reason for waiting for an address, or null once the wait has timed out.</summary>
+    private string? ReportWait(ProbedAddress awaited)
+    {
+        string cause = awaited.State is AddressState.Silent
+            ? $"{awaited.Address} is silent"
+            : $"the node at {awaited.Address} does not answer as a member";
+        string obstacle = $"No member that answers has joined a cluster, and {cause}. A cluster may be running there, "
+            + $"so this node waits up to {FoundingTimeout.TotalSeconds:0} s before it founds a new one. If the wait "
+            + "lasts, check that the peer ports are reachable.";
+        if (_foundingDeadline is null) NodeLog.FoundingDelayed(node.Logger, obstacle);
+        _foundingDeadline ??= node.Time.Now + (long)FoundingTimeout.TotalMilliseconds;
+        if (node.Time.Now < _foundingDeadline) return obstacle;
+
+        if (!_hasTimedOut) NodeLog.FoundingWaitTimedOut(node.Logger, cause);
+        _hasTimedOut = true;
+        return null;
     }
 
     private string DescribeShortage(int reached)

@@ -28,6 +28,14 @@ internal static partial class NodeLog
         "This node is not ready and refuses writes, because it has not joined its cluster. {Obstacle}")]
     public static partial void NotJoined(ILogger logger, string obstacle);
 
+    [LoggerMessage(68, LogLevel.Information, "{Obstacle}")]
+    public static partial void FoundingDelayed(ILogger logger, string obstacle);
+
+    [LoggerMessage(69, LogLevel.Warning,
+        "This node stops waiting and founds a new cluster, although {Cause}. If a cluster is running there, the two "
+        + "cache separately. Repair the network, or remove the address from discovery.")]
+    public static partial void FoundingWaitTimedOut(ILogger logger, string cause);
+
     [LoggerMessage(65, LogLevel.Information,
         "This client is connected to its cluster. Servers: {Count}. EnableLocalCache: {LocalCache}.")]
     public static partial void ClientConnected(ILogger logger, int count, string localCache);

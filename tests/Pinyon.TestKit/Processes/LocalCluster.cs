@@ -27,9 +27,8 @@ internal sealed class LocalCluster : IAsyncDisposable
         new([.. Enumerable.Range(1, count).Select(i => ServerNode.WithFreePorts($"node{i}"))]);
 
     /// <summary>Creates a cluster with one node on each host. The nodes are not started yet.</summary>
-    public static LocalCluster On(HostNetwork network) =>
-        new([.. network.Hosts.Select(host =>
-            new ServerNode($"node{host.Number}", Ports.Next(), Ports.Next(), host.Address) { Host = host })]);
+    public static LocalCluster On(HostNetwork network, int? peerPort = null) => new([.. network.Hosts.Select(host =>
+        new ServerNode($"node{host.Number}", Ports.Next(), peerPort ?? Ports.Next(), host.Address) { Host = host })]);
 
     public static async Task<LocalCluster> StartAsync(int count, params IEnumerable<string> flags)
     {

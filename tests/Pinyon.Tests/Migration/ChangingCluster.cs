@@ -62,6 +62,12 @@ internal sealed class ChangingCluster : IAsyncDisposable
     /// <summary>The servers of the clients that start from now on, or null for those in their member list.</summary>
     public HostPort[]? ServerAddresses { get; set; }
 
+    /// <summary>The minimum of members of the nodes that start from now on.</summary>
+    public int MinMembers { get; set; } = 1;
+
+    /// <summary>Decorates the transports of the nodes that start from now on.</summary>
+    public Func<IPeerTransport, IPeerTransport> WrapTransport { get; set; } = transport => transport;
+
     public PinyonNode this[char name] => _nodes[$"{name}"];
 
     /// <summary>Runs a test in which time advances automatically whenever every node is waiting.</summary>
@@ -137,7 +143,8 @@ internal sealed class ChangingCluster : IAsyncDisposable
             Membership = list,
             Client = char.IsUpper(name[0]) ? new ClientNodeOptions(ServerAddresses ?? ListedAddresses()) : null,
             HasLocalCache = HasLocalCache,
-            Transport = Transport.CreateSender(member, time),
+            Transport = WrapTransport(Transport.CreateSender(member, time)),
+            MinMembers = MinMembers,
             MemoryBytes = MemoryBytes,
             MemoryPlan = MemoryPlan,
             TimeProvider = time,

@@ -1,3 +1,4 @@
+using System.Net;
 using System.Net.Security;
 using System.Net.Sockets;
 using Pinyon.Peering.Identity;
@@ -34,21 +35,22 @@ internal static class BlockingConnector
     private static T Connect<T>(Member member, PeerConnectionOptions options, Func<PeerSocketStream, T> handshake)
     {
         var socket = new Socket(SocketType.Stream, ProtocolType.Tcp);
-        bool timedOut = false;
+        var timeout = new CancellationTokenSource(); // Not disposed, because a timer callback may still be running.
         int steps = 0;
         TimeSpan step = options.ConnectTimeout / TimeoutSteps;
         try
         {
             using (options.Time.CreateTimer(_ => OnStep(), null, step, step))
             {
-                socket.Connect(member.Address.Host, member.Address.Port);
+                Task<IPAddress[]> lookup = options.Resolver.ResolveAsync(member.Address.Host, timeout.Token);
+                socket.Connect(lookup.GetAwaiter().GetResult(), member.Address.Port);
                 return handshake(new PeerSocketStream(socket));
             }
         }
         catch (Exception exception)
         {
             socket.Dispose();
-            if (!Volatile.Read(ref timedOut)) throw;
+            if (!timeout.IsCancellationRequested) throw;
             throw new TimeoutException(
                 $"no connection within {options.ConnectTimeout.TotalSeconds:0.###} s", exception);
         }
@@ -56,7 +58,7 @@ internal static class BlockingConnector
         void OnStep()
         {
             if (Interlocked.Increment(ref steps) != TimeoutSteps) return;
-            Volatile.Write(ref timedOut, true);
+            timeout.Cancel();
             socket.Dispose();
         }
     }

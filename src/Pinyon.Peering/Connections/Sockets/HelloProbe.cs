@@ -38,7 +38,7 @@ internal sealed class HelloProbe(PeerConnectionOptions options)
         Member? self, HostPort address, CancellationToken cancellationToken)
     {
         await using Stream stream = await PeerSocket.ConnectAsync(
-            address, options.Identity, name: null, cancellationToken);
+            address, options.Resolver, options.Identity, name: null, cancellationToken);
         HelloMessage hello = await HelloExchange.RunAsync(
             stream, options.Verifier, new HelloRecipient(address), self, cancellationToken);
         PeerHello peer = hello.Peer;

@@ -14,7 +14,7 @@ internal sealed class OutboundConnectionDriver(
     public Action<ThreadStart> StartThread { get; init; } =
         static run => new Thread(run) { Name = "pinyon connect", IsBackground = true }.UnsafeStart();
 
-    // A name lookup can only block, and the thread pool may be blocked, so each attempt needs a thread of its own.
+    // The application may have blocked the thread pool, so each attempt needs a thread of its own.
     public void Start() => CloseOnError(() => StartThread(() => CloseOnError(Connect)));
 
     // The next request then tries to open a new connection.

@@ -127,7 +127,9 @@ internal sealed class DnsMembership
     public bool IsSeparated => _conflictingMember is not null;
 
     /// <inheritdoc/>
-    public IEnumerable<HostPort> ContactAddresses => _table.SilentAddresses;
+    /// <remarks>Includes the members that have replied, because the cluster view may not have them yet.</remarks>
+    public IEnumerable<HostPort> ContactAddresses =>
+        [.. _table.SilentAddresses, .. _table.OtherMembers.Select(member => member.Address)];
 
     /// <inheritdoc/>
     public string? Problem
