@@ -447,6 +447,7 @@ public sealed class PinyonNode : IAsyncDisposable, IDisposable
             _memory.Tick();
             Api.OnTick?.Invoke();
             if (Interlocked.Increment(ref _tickCount) % TicksPerSecond == 0) TickEverySecond();
+            Context.LocalHealth.ExpectTickAfter(TickInterval);
             _isMaintenanceFailing = false;
         }
         catch (Exception exception)
@@ -456,8 +457,6 @@ public sealed class PinyonNode : IAsyncDisposable, IDisposable
             if (!_isMaintenanceFailing) NodeLog.MaintenanceFailed(Context.Logger, exception);
             _isMaintenanceFailing = true;
         }
-
-        Context.LocalHealth.ExpectTickAfter(TickInterval);
     }
 
     /// <summary>

@@ -123,7 +123,8 @@ internal sealed class KeepAliveMonitor(OutboundConnection connection, PeerConnec
         bool isUnanswered = next == state && !wasPaused;
         _unansweredChecks = isUnanswered ? _unansweredChecks + 1 : 0;
         TimeSpan waited = _unansweredChecks * _pingDelay;
-        if (waited >= _responseTimeout + connection.GracePeriod)
+        TimeSpan timeout = _responseTimeout + connection.GracePeriod;
+        if (waited >= timeout)
         {
             string expected = next == AwaitingHello ? "the hello" : "a ping";
             string reason = $"it did not answer {expected} within {waited.TotalSeconds:0.###} s";
@@ -133,7 +134,7 @@ internal sealed class KeepAliveMonitor(OutboundConnection connection, PeerConnec
         }
 
         // Wait for the answer in steps. After a prompt answer, the next ping is due before the timeout ends.
-        if (isUnanswered) connection.TestNewConnection();
+        if (waited >= timeout / 2) connection.TestNewConnection();
         if (!isUnanswered)
         {
             Volatile.Write(ref _awaitingSince, _time.GetTimestamp());

@@ -1,13 +1,12 @@
 using System.Net;
 using Pinyon.Membership.Gossip;
 using Pinyon.Membership.Gossip.Messages;
-using Pinyon.Peering.Connections;
 
 namespace Pinyon.Peering.Gossip;
 
 /// <summary>
 /// Sends gossip messages to the peer ports of other nodes, over the existing peer connection if there is one, and
-/// otherwise over a new connection for each message.
+/// otherwise over a short-lived <see cref="GossipConnection"/>.
 /// </summary>
 /// <remarks>
 /// New connections are used for seeds, for dead members, and for members whose connection may be broken: after a
@@ -30,6 +29,9 @@ internal sealed class GossipTransport(PeeringOptions options, Func<GossipPeer, P
     /// </summary>
     public const int MaxSendsToUnknownMembers = MaxConcurrentSends / 2;
 
+    /// <summary>The maximum number of connections that stay open for further messages.</summary>
+    public const int MaxSharedConnections = 16;
+
     /// <summary>
     /// The maximum number of IP addresses to which one gossip message for a seed is sent. A seed's host name can
     /// resolve to many addresses, for example if it is a service name that all members share.
@@ -42,6 +44,8 @@ internal sealed class GossipTransport(PeeringOptions options, Func<GossipPeer, P
     /// </summary>
     private static readonly TimeSpan SendTimeout = TimeSpan.FromSeconds(1);
 
+    private readonly Lock _lock = new();
+    private readonly Dictionary<GossipPeer, GossipConnection> _shared = [];
     private int _sends;
 
     public async Task SendAsync(
@@ -81,7 +85,8 @@ internal sealed class GossipTransport(PeeringOptions options, Func<GossipPeer, P
         {
             if (Interlocked.Increment(ref _sends) <= maxSends)
             {
-                await SendOnNewConnectionAsync(recipient, host, message, linked.Token);
+                GossipPeer to = recipient with { Address = recipient.Address with { Host = host } };
+                await SendOnOwnConnectionAsync(to, message, cancellationToken, linked.Token);
             }
         }
         finally
@@ -90,53 +95,26 @@ internal sealed class GossipTransport(PeeringOptions options, Func<GossipPeer, P
         }
     }
 
-    private async Task SendOnNewConnectionAsync(
-        GossipPeer recipient, string host, ReadOnlyMemory<byte> message, CancellationToken cancellationToken)
+    private async Task SendOnOwnConnectionAsync(
+        GossipPeer to, ReadOnlyMemory<byte> message, CancellationToken stopping, CancellationToken cancellationToken)
     {
-        string? name = recipient.Name.Length > 0 ? recipient.Name : null;
-        var address = new HostPort(host, recipient.Address.Port);
-        await using Stream connection = await PeerSocket.ConnectAsync(
-            address, options.Resolver, options.Identity, name, cancellationToken);
-
-        // Accept any process with the recipient's name, because gossip is how a restarted member is found again.
-        var expected = new HelloRecipient(address, recipient.Name) { MayBeGone = name is not null };
-        await HelloExchange.RunAsync(connection, options.Verifier, expected, cancellationToken);
-        await connection.WriteAsync(EncodeWithPing(message), cancellationToken);
-        if (!await WaitForPongAsync(connection, cancellationToken))
-        {
-            throw new IOException("The connection closed before the gossip message was acknowledged.");
-        }
+        GossipConnection? shared = FindSharedConnection(to, stopping);
+        using GossipConnection? single = shared is null ? new(to, options, stopping) : null;
+        await (shared ?? single!).SendAsync(message, cancellationToken);
     }
 
-    /// <summary>
-    /// Encodes the frames for a connection that carries only one gossip message: the gossip message and a ping. The
-    /// recipient's answer to the ping confirms that it has read the gossip message.
-    /// </summary>
-    private static byte[] EncodeWithPing(ReadOnlyMemory<byte> message)
+    // A join takes several messages each way, and a TLS handshake for each of them would starve a small container.
+    private GossipConnection? FindSharedConnection(GossipPeer to, CancellationToken stopping)
     {
-        byte[] bytes = new byte[message.Length + (2 * FrameHeader.HeaderLength)];
-        new FrameHeader((uint)message.Length, 0, FrameType.Gossip).Write(bytes);
-        message.CopyTo(bytes.AsMemory(FrameHeader.HeaderLength));
-        new FrameHeader(0, 0, FrameType.Ping).Write(bytes.AsSpan(bytes.Length - FrameHeader.HeaderLength));
-        return bytes;
-    }
-
-    private static async Task<bool> WaitForPongAsync(Stream connection, CancellationToken cancellationToken)
-    {
-        var reader = new FrameReader();
-        while (await connection.ReadAsync(reader.ReceiveBuffer, cancellationToken) is > 0 and var count)
+        lock (_lock)
         {
-            reader.Advance(count);
-            FrameReadStatus read = FrameReadStatus.Complete;
-            while (read is FrameReadStatus.Complete)
+            foreach ((GossipPeer peer, GossipConnection connection) in _shared)
             {
-                read = reader.Read(out FrameHeader frame, out _);
-                if (read is FrameReadStatus.Complete && frame.Type is FrameType.Pong) return true;
+                if (!connection.StaysOpenFor(SendTimeout)) _shared.Remove(peer);
             }
 
-            if (read is FrameReadStatus.Invalid) return false;
+            if (_shared.TryGetValue(to, out GossipConnection? open)) return open;
+            return _shared.Count < MaxSharedConnections ? _shared[to] = new(to, options, stopping) : null;
         }
-
-        return false;
     }
 }

@@ -12,7 +12,8 @@ internal sealed class ClusterEventLogger(NodeContext node) : ILinkObserver, IVie
 
     public void OnLinkDown(MemberLink link, PeerException reason)
     {
-        if (IsPartOfALeave(link, reason)) return;
+        bool isFirstStart = reason.IsStarting && link.RunId == 0 && !node.IsClient;
+        if (isFirstStart || IsPartOfALeave(link, reason)) return;
         string name = link.Member.Name;
         string address = link.Member.Address.ToString();
         // Strip the member's name and address from the start of the error message, because the log line already

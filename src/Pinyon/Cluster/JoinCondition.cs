@@ -81,6 +81,9 @@ internal sealed class JoinCondition(ViewPublisher views, int minMembers, IAddres
         return mayWait ? byState[AddressState.Silent].Concat(nonMembers).FirstOrDefault() : null;
     }
 
+    // Only the reply of a member that has joined opens its link.
+    private static bool HasJoined(MemberLink link) => link.State is LinkState.Open;
+
     // Ends early when discovery has found the minimum of members.
     private async Task WaitForNextCheckAsync(CancellationToken cancellationToken)
     {
@@ -98,13 +101,12 @@ internal sealed class JoinCondition(ViewPublisher views, int minMembers, IAddres
 
         // 1. Ping the members, over the connections that the join needs anyway.
         ClusterView view = views.Current;
-        bool[] answers = await Task.WhenAll(view.Links.Select(PingAsync)).WaitAsync(cancellationToken);
-        MemberLink[] answered = [.. view.Links.Where((_, index) => answers[index])];
-        int reached = view.Members.Length - view.Links.Length + answered.Length;
+        List<MemberLink> answered = await PingMembersAsync(view).WaitAsync(cancellationToken);
+        int reached = view.Members.Length - view.Links.Length + answered.Count;
         string? shortage = minMembers > 1 && reached < minMembers ? DescribeShortage(reached) : null;
 
-        // 2. Join an established cluster. Only the reply of a member that has joined opens its link.
-        if (probe is null || answered.Any(link => link.State is LinkState.Open)) return shortage;
+        // 2. Join an established cluster.
+        if (probe is null || answered.Exists(HasJoined)) return shortage;
 
         // 3. Probe the other addresses at intervals, and always before founding a cluster.
         string[] founders = [view.Self.Name, .. answered.Select(link => link.Member.Name)];
@@ -126,8 +128,26 @@ internal sealed class JoinCondition(ViewPublisher views, int minMembers, IAddres
         };
     }
 
-    private Task<bool> PingAsync(MemberLink link) =>
-        link.TrySendAsync(PeerRequest.CreatePing(node.Clock.Now), LinkProber.PingTimeout);
+    // Returns the members that answer. Stops waiting once they suffice to join an established cluster.
+    private async Task<List<MemberLink>> PingMembersAsync(ClusterView view)
+    {
+        List<MemberLink> answered = [];
+        List<Task<MemberLink?>> pings = [.. view.Links.Select(PingAsync)];
+        while (pings.Count > 0 && !(answered.Count >= minMembers && answered.Exists(HasJoined)))
+        {
+            Task<MemberLink?> ping = await Task.WhenAny(pings);
+            pings.Remove(ping);
+            if (await ping is { } link) answered.Add(link);
+        }
+
+        return answered;
+    }
+
+    private async Task<MemberLink?> PingAsync(MemberLink link)
+    {
+        TimeSpan timeout = LinkProber.PingTimeout + link.GracePeriod;
+        return await link.TrySendAsync(PeerRequest.CreatePing(node.Clock.Now), timeout) ? link : null;
+    }
 
     // Only the nodes that this node contacts are heard. Otherwise anyone could keep it unready by connecting to it.
     private IEnumerable<HostPort> ListAddresses() => views.Current.Links

@@ -10,7 +10,7 @@ namespace Pinyon.Cluster;
 /// </remarks>
 internal sealed class LocalHealth(MonotonicTime time)
 {
-    public static readonly TimeSpan MaxGracePeriod = TimeSpan.FromSeconds(4);
+    public static readonly TimeSpan MaxGracePeriod = TimeSpan.FromSeconds(10);
 
     private const double GracePerDelay = 500;
     private const double WeightOfLatestTick = 1.0 / 8;
@@ -37,6 +37,7 @@ internal sealed class LocalHealth(MonotonicTime time)
         // The limit keeps a single pause of any length from counting as starvation.
         long maxDelay = (NormalDelay / WeightOfLatestTick).Ticks;
         var delay = TimeSpan.FromTicks(Math.Clamp((time.PreciseNow - _dueAt).Ticks, 0, maxDelay));
+        _dueAt = TimeSpan.MaxValue;
         _meanDelay += (delay - _meanDelay) * WeightOfLatestTick;
         double grace = (_meanDelay - NormalDelay).TotalMilliseconds * GracePerDelay;
         _graceMilliseconds = (int)Math.Clamp(grace, _graceMilliseconds * Decay, MaxGracePeriod.TotalMilliseconds);

@@ -20,6 +20,9 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
     /// <summary>How long <see cref="IsCutOff"/> stays true after a failed ping.</summary>
     private static readonly TimeSpan CutOffLifetime = TimeSpan.FromSeconds(5);
 
+    /// <summary>The extra time for a member's answers until its first status. New processes are slow.</summary>
+    private static readonly TimeSpan FirstContactGracePeriod = TimeSpan.FromSeconds(4);
+
     private readonly IPeer _peer;
     private readonly NodeContext _node;
     private readonly ILinkObserver _observer;
@@ -109,9 +112,8 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
     public LinkState State => (LinkState)Volatile.Read(ref _state);
 
     /// <inheritdoc/>
-    /// <remarks>No request waits for a member before its first status, and a new process is slow.</remarks>
     public TimeSpan GracePeriod =>
-        _status is null && !_node.IsClient ? LocalHealth.MaxGracePeriod : _node.LocalHealth.GracePeriod;
+        _node.LocalHealth.GracePeriod + (_status is null && !_node.IsClient ? FirstContactGracePeriod : TimeSpan.Zero);
 
     /// <summary>
     /// Whether the member is down because it no longer listens at its address, so its process has exited.
@@ -268,11 +270,12 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
             long sentAt = time.GetTimestamp();
             bool wasRunning = false;
             SlotStatus? status = _status;
-            TimeSpan grace = State is LinkState.Down ? TimeSpan.Zero : GracePeriod;
-            using ITimer halfway = time.CreateTimer(_ => OnHalfway(), null, timeout / 2, Timeout.InfiniteTimeSpan);
+            TimeSpan grace = GetGrace();
+            TimeSpan wait = timeout + grace;
+            using ITimer halfway = time.CreateTimer(_ => OnHalfway(), null, wait / 2, Timeout.InfiniteTimeSpan);
             try
             {
-                PeerReply reply = await _peer.SendAsync(ping, timeout + grace, CancellationToken.None);
+                PeerReply reply = await _peer.SendAsync(ping, wait, CancellationToken.None);
 
                 // The member may have joined and sent its status since it replied.
                 if (reply.HasJoined || _status?.RunId != status?.RunId) return true;
@@ -290,8 +293,8 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
 
                 // Retry the ping if either timer was late by half of the timeout. In that case this process was paused,
                 // and the member may have replied in time.
-                bool wasPaused = !wasRunning || time.GetElapsedTime(sentAt) > timeout + grace + timeout / 2;
-                bool hasBecomeStarved = State is not LinkState.Down && GracePeriod > grace + timeout / 2;
+                bool wasPaused = !wasRunning || time.GetElapsedTime(sentAt) > wait + timeout / 2;
+                bool hasBecomeStarved = GetGrace() > grace + timeout / 2;
                 bool isInconclusive = exception.Failure is PeerFailure.TimedOut
                     ? wasPaused || hasBecomeStarved || _peer.IsSilenceInconclusive
                     : exception.IsBrokenConnection;
@@ -306,10 +309,12 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
 
             void OnHalfway()
             {
-                wasRunning = time.GetElapsedTime(sentAt) < timeout;
+                wasRunning = time.GetElapsedTime(sentAt) < wait;
                 _peer.TestNewConnection();
             }
         }
+
+        TimeSpan GetGrace() => State is LinkState.Down ? _node.LocalHealth.GracePeriod : GracePeriod;
     }
 
     /// <summary>

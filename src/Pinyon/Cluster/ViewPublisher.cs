@@ -37,6 +37,12 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
     // A change of slot states, as in a migration, runs steps 2 to 7 with the same slot table. Changes run one at a
     // time.
 
+    private const int MaxMembersWithoutMergeDelay = 8;
+
+    private static readonly TimeSpan MergeDelayPerMember = TimeSpan.FromMilliseconds(30);
+
+    private static readonly TimeSpan MaxMergeDelay = TimeSpan.FromSeconds(3);
+
     private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(1);
 
     /// <summary>
@@ -278,8 +284,12 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
 
     // Returns how long further changes of the member list are collected, so that a burst of them moves each slot only a
     // few times. In a small cluster, a change is too cheap to be worth a delay.
-    private static TimeSpan GetMergeDelay(int members) =>
-        TimeSpan.FromMilliseconds(members <= 8 ? 0 : Math.Min(members * 20, 1_000));
+    private TimeSpan GetMergeDelay(int members)
+    {
+        if (members <= MaxMembersWithoutMergeDelay) return TimeSpan.Zero;
+        TimeSpan delay = (members * MergeDelayPerMember) + _node.LocalHealth.GracePeriod;
+        return delay < MaxMergeDelay ? delay : MaxMergeDelay;
+    }
 
     private static InvalidOperationException CreateNullResultException() =>
         new($"The membership provider returned null from {nameof(IMembershipProvider.WatchAsync)}.");
@@ -320,8 +330,8 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
         using IPeer peer = Connect(member);
         try
         {
-            await peer.SendAsync(
-                PeerRequest.CreatePing(_node.Clock.Now), LinkProber.PingTimeout, CancellationToken.None);
+            TimeSpan timeout = LinkProber.PingTimeout + _node.LocalHealth.GracePeriod;
+            await peer.SendAsync(PeerRequest.CreatePing(_node.Clock.Now), timeout, CancellationToken.None);
             return true;
         }
         catch (PeerException)

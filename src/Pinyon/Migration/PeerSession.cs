@@ -54,6 +54,9 @@ internal sealed class PeerSession(Member member, SlotCoordinator coordinator, Vi
     /// <summary>The monotonic time at which this node last sent its status, in a request or a reply.</summary>
     public long SentAt { get; private set; } = node.Time.Now;
 
+    /// <summary>The monotonic time at which this node last sent a request, which tests the connection.</summary>
+    public long RequestedAt { get; private set; } = node.Time.Now;
+
     /// <summary>Whether a request is waiting to be sent or answered.</summary>
     public bool IsSending => _isSending;
 
@@ -62,9 +65,9 @@ internal sealed class PeerSession(Member member, SlotCoordinator coordinator, Vi
 
     /// <summary>Replaces the status, and sends it if it has become <see cref="SlotStatus.IsUrgent"/>.</summary>
     /// <param name="outgoing">The new status.</param>
-    /// <param name="memberStatus">The member's latest status, or null.</param>
+    /// <param name="peer">The state machine's state for the member.</param>
     /// <param name="isKnown">Whether the member has derived the status itself, as founders do.</param>
-    public void SetStatus(OutgoingStatus outgoing, SlotStatus? memberStatus, bool isKnown)
+    public void SetStatus(OutgoingStatus outgoing, PeerState peer, bool isKnown)
     {
         lock (_lock)
         {
@@ -73,8 +76,8 @@ internal sealed class PeerSession(Member member, SlotCoordinator coordinator, Vi
             if (isKnown) _sent = _outgoing;
 
             // A member that is down or has not joined yet gets the status when it makes contact.
-            if (!HasDeferredStatus || DownSince is not null) return;
-            if (!_mustSend && !outgoing.Status.IsUrgent(_sent?.Status, memberStatus)) return;
+            bool isUrgent = HasDeferredStatus && !peer.IsDown && outgoing.Status.IsUrgent(_sent?.Status, peer.Status);
+            if (!isUrgent && !_mustSend) return;
         }
 
         Send();
@@ -188,6 +191,7 @@ internal sealed class PeerSession(Member member, SlotCoordinator coordinator, Vi
         int failures = 0;
         while (TakeNextMessage() is { } message)
         {
+            RequestedAt = node.Time.Now;
             MemberLink? link = views.Current.FindLink(Member.Name);
             if (link is not null) await RecheckBeforeJoinAsync(link);
             try
@@ -304,8 +308,9 @@ internal sealed class PeerSession(Member member, SlotCoordinator coordinator, Vi
         PeerItem[] items = [new PeerItem { Detail = message }];
         var request = new PeerRequest(PeerOperation.ExchangeSlotStatus, PinyonNodeOptions.DefaultGroup, header, items);
         if (link is not null) CloseUnlistedConnection();
-        PeerReply reply = await (link?.SendAsync(request, ReplyTimeout, CancellationToken.None)
-            ?? GetUnlistedConnection().SendAsync(request, ReplyTimeout, CancellationToken.None));
+        TimeSpan timeout = ReplyTimeout + (link?.GracePeriod ?? node.LocalHealth.GracePeriod);
+        PeerReply reply = await (link?.SendAsync(request, timeout, CancellationToken.None)
+            ?? GetUnlistedConnection().SendAsync(request, timeout, CancellationToken.None));
         return reply.Results[0].Detail is SlotStatusMessage status && status.Sender.Name == Member.Name ? status : null;
     }
 }

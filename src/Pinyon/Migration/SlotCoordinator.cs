@@ -45,6 +45,9 @@ internal sealed class SlotCoordinator(
     /// <summary>The milliseconds per member for which the publication of received statuses can be deferred.</summary>
     private const int DeferralPerMember = 10;
 
+    /// <summary>The number of unanswered statuses at which no deferred status is sent.</summary>
+    private const int MaxUnansweredStatuses = 4;
+
     /// <summary>The run ID in the status of all members that start a cluster together, without joining.</summary>
     private const ulong FoundingRunId = 0;
 
@@ -74,17 +77,19 @@ internal sealed class SlotCoordinator(
     private volatile SlotStateMachine? _machine;
     private TaskCompletionSource _published = new();
     private ulong _pausedBy;
-    private bool _hasChanged;
+    private volatile bool _hasChanged;
     private bool _hasDeferredStatuses;
     private int _publicationsSinceTick;
     private long _publishedAt;
-    private TaskCompletionSource? _postponedPublication;
     private ulong _sequence = node.Clock.Now;
     private long _checkedAt;
     private long _lastLossAt = int.MinValue;
     private long _runningAt = node.Time.Now;
     private long _resumingUntil;
     private long _agreementDeadline = long.MinValue;
+
+    /// <summary>Completes when the next tick has published all earlier events.</summary>
+    private TaskCompletionSource _nextTick = new();
 
     /// <summary>Whether no status has to be sent or repeated until the next publication.</summary>
     private bool _isIdle;
@@ -108,6 +113,8 @@ internal sealed class SlotCoordinator(
     /// <summary>The latest scan of each running migration.</summary>
     public IEnumerable<SlotScan> MigrationScans =>
         _sessions.Values.Select(session => session.Synchronizer.MigrationScan).OfType<SlotScan>();
+
+    private bool IsViewOutdated => _hasChanged || _publishLock.CurrentCount == 0;
 
     private int FreeSessionCount => views.Current.Links.Length + MaxUnlistedPeers - _sessions.Count;
 
@@ -161,8 +168,7 @@ internal sealed class SlotCoordinator(
         lock (_lock)
         {
             if (node.Time.Now >= _agreementDeadline) return false;
-            bool isViewOutdated = _hasChanged || _publishLock.CurrentCount == 0;
-            return isViewOutdated || IsAwaitingMembersLocked();
+            return IsViewOutdated || IsAwaitingMembersLocked();
         }
     }
 
@@ -240,7 +246,7 @@ internal sealed class SlotCoordinator(
         long now = node.Time.Now;
         DetectPause(now);
         if (_machine is not { } machine) return;
-        node.Tasks.Observe(PublishPostponedAsync(now));
+        node.Tasks.Observe(PublishOnTickAsync(now));
         SendOldestStatus(machine, now);
         if (now - _checkedAt < RepeatInterval.TotalMilliseconds) return;
         _checkedAt = now;
@@ -264,11 +270,7 @@ internal sealed class SlotCoordinator(
     public void OnGroupsChanged(string[] membersWithMoreReplicas)
     {
         // Every new connection announces its member's groups, which rarely changes anything.
-        lock (_lock)
-        {
-            if (membersWithMoreReplicas.Length == 0 && _machine?.ReplicaCounts == GetReplicaCounts()) return;
-        }
-
+        if (membersWithMoreReplicas.Length == 0 && _machine?.ReplicaCounts == GetReplicaCounts()) return;
         Apply(machine =>
         {
             machine.OnReplicaCountsChanged(GetReplicaCounts());
@@ -352,7 +354,7 @@ internal sealed class SlotCoordinator(
     {
         foreach (PeerSession session in _sessions.Values) session.Dispose();
         _published.TrySetResult();
-        _postponedPublication?.TrySetResult();
+        _nextTick.TrySetResult();
     }
 
     void IViewObserver.OnViewChanged(ClusterView before, ClusterView after)
@@ -371,17 +373,23 @@ internal sealed class SlotCoordinator(
     // The following members are for PeerSession and PeerSynchronizer.
 
     /// <summary>Handles a member's status, from a request or a reply.</summary>
-    internal Task OnStatusAsync(SlotStatusMessage message)
+    internal async Task OnStatusAsync(SlotStatusMessage message)
     {
-        lock (_lock)
+        // An I/O thread must not wait for a step, which is slow on a starved machine.
+        while (!_lock.TryEnter(TimeSlice.Milliseconds)) await Volatile.Read(ref _nextTick).Task;
+        try
         {
             LeaveIfRefusedLocked(_machine!);
             _hasChanged |= RecordStatusLocked(_machine!, message);
             _hasDeferredStatuses = true;
-            if (!_hasChanged) return Task.CompletedTask;
+            if (!_hasChanged) return;
+        }
+        finally
+        {
+            _lock.Exit();
         }
 
-        return PublishSoonAsync();
+        await PublishSoonAsync();
     }
 
     internal Task OnScanCompletedAsync(string name, SyncRequest scan)
@@ -415,12 +423,22 @@ internal sealed class SlotCoordinator(
     {
         lock (_lock)
         {
-            bool isKnown = _machine!.FindPeer(name) is { Presence: Presence.Absent, Status: null };
-            if (!isKnown && !isOvertaken()) OnPeerDown(name, hasExited: false);
+            if (isOvertaken() || _machine!.FindPeer(name) is not { } peer) return;
+            if (peer.Status is not null) OnPeerDown(name, hasExited: false);
+            else if (!peer.IsDown) OnPeerSilent(name);
         }
     }
 
-    internal void OnPeerSilent(string name) => Apply(machine => machine.OnPeerSilent(name));
+    internal void OnPeerSilent(string name)
+    {
+        lock (_lock)
+        {
+            _machine!.RecordSilence(name);
+            _hasChanged = true;
+        }
+
+        node.Tasks.Run(PublishSoonAsync);
+    }
 
     internal Task DeliverStatusAsync(string name, CancellationToken cancellationToken) =>
         _sessions.GetValueOrDefault(name)?.DeliverAsync(cancellationToken) ?? Task.CompletedTask;
@@ -487,7 +505,9 @@ internal sealed class SlotCoordinator(
         machine.RecordStatus(name, message.Status, isReachable, introduced.Select(member => member.Name));
         foreach (Member member in introduced)
         {
-            if (machine.FindPeer(member.Name) is not null) GetSessionLocked(member);
+            if (machine.FindPeer(member.Name) is not { Presence: Presence.Unknown }) continue;
+            GetSessionLocked(member);
+            isUrgent = true;
         }
 
         return isUrgent;
@@ -502,38 +522,26 @@ internal sealed class SlotCoordinator(
         _hasChanged = true;
     }
 
-    // Publishes now, or at the next tick if the publications for this tick are used up.
+    // Publishes now, or at the next tick if the publications for this tick are used up. A starved node has none.
     private Task PublishSoonAsync()
     {
-        lock (_lock)
-        {
-            double share = (double)views.Current.Members.Length / LargeClusterSize;
-            bool isUsedUp = _publicationsSinceTick * share * share >= 1;
-            if (isUsedUp && !views.IsDisposed) return (_postponedPublication ??= new TaskCompletionSource()).Task;
-        }
-
-        return PublishAsync();
+        double share = (double)views.Current.Members.Length / LargeClusterSize;
+        bool isUsedUp = _publicationsSinceTick * share * share >= 1 || node.LocalHealth.GracePeriod > TimeSpan.Zero;
+        return isUsedUp ? Volatile.Read(ref _nextTick).Task : PublishAsync();
     }
 
-    private async Task PublishPostponedAsync(long now)
+    private async Task PublishOnTickAsync(long now)
     {
-        TaskCompletionSource? postponed;
-        lock (_lock)
-        {
-            _publicationsSinceTick = 0;
-            postponed = _postponedPublication;
-            _postponedPublication = null;
-            bool isDue = _hasDeferredStatuses && now - _publishedAt >= DeferralPerMember * views.Current.Members.Length;
-            if (postponed is null && !isDue) return;
-        }
-
+        TaskCompletionSource tick = Interlocked.Exchange(ref _nextTick, new TaskCompletionSource());
+        _publicationsSinceTick = 0;
         try
         {
-            await PublishAsync();
+            bool isDue = _hasDeferredStatuses && now - _publishedAt >= DeferralPerMember * views.Current.Members.Length;
+            if (isDue || IsViewOutdated) await PublishAsync();
         }
         finally
         {
-            postponed?.TrySetResult();
+            tick.TrySetResult();
         }
     }
 
@@ -545,6 +553,7 @@ internal sealed class SlotCoordinator(
             if (_isIdle) return;
             PeerSession[] pending = [.. machine.Peers.Select(FindPending).OfType<PeerSession>()];
             _isIdle = pending.Length == 0;
+            if (pending.Count(session => session.IsSending) >= MaxUnansweredStatuses) return;
             pending.Where(IsDue).MinBy(session => session.SentAt)?.Send();
         }
 
@@ -558,7 +567,7 @@ internal sealed class SlotCoordinator(
         }
 
         bool IsDue(PeerSession session) => !session.IsSending
-            && (session.HasDeferredStatus || now - session.SentAt >= RepeatInterval.TotalMilliseconds);
+            && (session.HasDeferredStatus || now - session.RequestedAt >= RepeatInterval.TotalMilliseconds);
     }
 
     // Ticks run far more often than MinPause, so a longer gap means that this process was paused.
@@ -677,7 +686,7 @@ internal sealed class SlotCoordinator(
         foreach (PeerSession session in decisions.Forgotten) session.Dispose();
         foreach ((PeerSession session, PeerState peer, OutgoingStatus status) in decisions.Peers)
         {
-            session.SetStatus(status, peer.Status, isKnown: isFounding);
+            session.SetStatus(status, peer, isKnown: isFounding);
             session.Synchronizer.Update(peer, canSend: peer.IsUp && views.Current.FindLink(peer.Name) is not null);
         }
 
@@ -712,12 +721,12 @@ internal sealed class SlotCoordinator(
             Task nextChange;
             lock (_lock)
             {
-                _machine!.ApplyRecordedEvents();
-                isMet = condition(_machine);
+                if (condition(_machine!)) _machine!.ApplyRecordedEvents();
+                isMet = condition(_machine!);
                 nextChange = Volatile.Read(ref _published).Task;
             }
 
-            await PublishSoonAsync().WaitAsync(cancellationToken);
+            await (isMet ? PublishAsync() : PublishSoonAsync()).WaitAsync(cancellationToken);
             if (isMet) break;
             await nextChange.WaitAsync(cancellationToken);
         }

@@ -12,7 +12,7 @@ namespace Pinyon.Migration;
 /// The state machine has no clock, lock or task, and is not thread-safe. Its driver, <see cref="SlotCoordinator"/>,
 /// passes events to the methods whose names start with "On". It then publishes <see cref="GetStates"/>, sends each
 /// member its status from <see cref="GetStatuses"/>, and runs each member's <see cref="PeerState.Scan"/> and
-/// <see cref="PeerState.Flush"/>. The two most frequent events are only recorded, so that many of them can share one
+/// <see cref="PeerState.Flush"/>. The most frequent events are only recorded, so that many of them can share one
 /// step. The driver calls <see cref="ApplyRecordedEvents"/> before any other event, and before it reads the results.
 /// </remarks>
 internal sealed class SlotStateMachine
@@ -321,7 +321,7 @@ internal sealed class SlotStateMachine
         _hasRecordedEvents = true;
     }
 
-    /// <summary>Applies the transitions that follow from the recorded statuses and scans.</summary>
+    /// <summary>Applies the transitions that follow from the recorded events.</summary>
     public void ApplyRecordedEvents()
     {
         if (_hasRecordedEvents) Step();
@@ -337,12 +337,12 @@ internal sealed class SlotStateMachine
     }
 
     /// <summary>Stops waiting for the status of a member that is reachable, but does not send its status.</summary>
-    public void OnPeerSilent(string name)
+    public void RecordSilence(string name)
     {
         if (!_peers.TryGetValue(name, out PeerState? peer)) return;
-        peer.AnsweredRound = ClaimRound;
         if (peer.Presence is Presence.Unknown) peer.Presence = Presence.Absent;
-        Step();
+        else peer.AnsweredRound = ClaimRound;
+        _hasRecordedEvents = true;
     }
 
     /// <summary>

@@ -80,6 +80,7 @@ public sealed class MemberLinkTests : ILinkObserver, IPeerTransport
     {
         _connect = () => new LatePeer(_time, TimeSpan.FromSeconds(seconds), timeouts);
         MemberLink link = Make(Links.NodeAt(_time));
+        link.RecordStatus(new SlotStatus(RunId: 1));
 
         (await link.PingAsync(TimeSpan.FromSeconds(1))).ShouldBe(answers);
 

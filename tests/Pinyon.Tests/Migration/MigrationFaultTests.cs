@@ -134,7 +134,7 @@ public sealed class MigrationFaultTests
 
         sent.Count.ShouldBe(1);
         arrival.SetResult();
-        await cluster.PassAsync(1);
+        await cluster.PassAsync(101); // A new member list alone is sent with the next tick.
         sent[1].RingChecksum.ShouldBe(cluster['a'].RingChecksum);
     });
 

@@ -23,8 +23,10 @@ public sealed class SlotCapacityTests
         SlotSet owned = machine.Owned;
         int usualCount = CountReplicasOnB();
 
-        machine.OnStatus("b", new SlotStatus(RunId: 1) { RingChecksum = table.RingChecksum }, isReachable: true, []);
-        machine.OnStatus("c", machine.FindPeer("c")!.Status! with { IsLeaving = true }, isReachable: true, []);
+        machine.RecordStatus("b", new(RunId: 1) { RingChecksum = table.RingChecksum }, isReachable: true, []);
+        machine.ApplyRecordedEvents();
+        machine.RecordStatus("c", machine.FindPeer("c")!.Status! with { IsLeaving = true }, isReachable: true, []);
+        machine.ApplyRecordedEvents();
 
         CountReplicasOnB().ShouldBe(getsMore ? owned.Count : usualCount);
 
