@@ -27,6 +27,7 @@ import proxy
 import resp
 import resp_collections
 import resp_servers
+import scale
 import scripts
 import shop
 import speed
@@ -55,6 +56,7 @@ SECTIONS = {
     "eviction": (eviction.measure, []),
     "failover": (failover.measure, []),
     "join": (join.measure, []),
+    "scale": (scale.measure, ["etcd", "redis-server"]),
 }
 
 
@@ -103,7 +105,7 @@ def measure(names, plan, results_directory, build):
         names = [name for name in names if name != "eviction"]
     if build:
         builds.build_current()
-        if {"analysis", "clients", "join", "proxy", "scripts", "shop"} & set(names):
+        if {"analysis", "clients", "join", "proxy", "scale", "scripts", "shop"} & set(names):
             builds.build_native()
         elif {"command", "dump"} & set(names):
             builds.build_command()

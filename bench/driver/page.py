@@ -17,6 +17,8 @@ import page_update
 import proxy
 import resp
 import resp_collections
+import scale
+import scale_cluster
 import scripts
 import shop
 import shop_traffic
@@ -462,6 +464,48 @@ def render_join(page, data):
         for build, cases in data.items() for case, samples in cases.items()], text_columns=2)
 
 
+def render_scale(page, data):
+    def megabytes(count):
+        return f"{number(count / 2**20)} MB"
+
+    def added_by_join(row, cost):
+        return max(0, row["join"][cost] - row["steady"][cost] * row["join"]["seconds"])
+
+    sizes, rival = data["sizes"], data["rival"]
+    page.prose(f"""
+        Native nodes of 32 MB with gossip and one replica share this machine. **Each figure is a single run.** CPU time
+        and loopback bytes are totals of all nodes, and count until a tenth of a second per node after the last slot has
+        moved, which includes the deferred slot statuses. During a change, a Python client sends
+        {scale_cluster.REQUESTS_PER_SECOND} HTTP requests per second to random nodes, {scale_cluster.WRITE_SHARE:.0%} of
+        them writes. Parentheses give the cost of a join without the usual cost of that traffic. The CPU time of a get
+        is that of the whole cluster at {scale.READS_PER_SECOND:,} gets per second.""")
+    page.chart("scale", charts.bar_chart, "CPU time of all nodes, by cluster size (lower is better)", {
+        "Start and form a cluster": {f"Pinyon, {row['nodes']} nodes": row["forming"]["cpu"] for row in sizes},
+        "One node joins": {f"Pinyon, {row['nodes']} nodes": row["join"]["cpu"] for row in sizes}
+                          | {f"Redis Cluster, {rival['nodes']} nodes": rival["join"]["cpu"]},
+    }, duration)
+    page.table(["Nodes", "Start unconnected, CPU", "Start and form, CPU", "Formed after", "Join, CPU", "Join, bytes",
+                "Idle node, share of a core", "Get, CPU"], [
+        [str(row["nodes"]), duration(row["unconnected"]["cpu"]), duration(row["forming"]["cpu"]),
+         duration(row["forming"]["settled"]),
+         f"{duration(row['join']['cpu'])} ({duration(added_by_join(row, 'cpu'))})",
+         f"{megabytes(row['join']['bytes'])} ({megabytes(added_by_join(row, 'bytes'))})",
+         f"{row['idle']:.2%}", duration(row["get"])] for row in sizes])
+    page.prose(f"""
+        In a cluster of {rival["nodes"]} nodes of {rival["name"]}, without replicas or traffic, an idle node uses
+        {rival["idle"]:.2%} of a core. A join that `redis-cli` rebalances takes {duration(rival["join"]["cpu"])} of the
+        servers' CPU time, and {megabytes(rival["join"]["bytes"])}.
+
+        The next changes follow each other in one cluster. Requests are never retried, and go only to nodes that are
+        ready and not stopping. A failover is one node marking another as down, which is correct only after the kill.
+        Embedded nodes are JIT-compiled web applications.""")
+    columns = {"seconds": duration, "requests": whole, "failed": whole, "missed": whole, "lost": whole,
+               "failovers": whole, "slowest": duration}
+    page.table(["Nodes", "Change", "Duration", "Requests", "Failed", "Missed", "Keys lost", "Failovers", "Slowest"], [
+        [cluster, name, *(format_value(result[field]) for field, format_value in columns.items())]
+        for cluster, changes in data["changes"].items() for name, result in changes.items()], text_columns=2)
+
+
 SECTIONS = {
     "shop": ("A shop on four caches", render_shop),
     "http": ("REST, gRPC and a bare Kestrel", render_http),
@@ -483,6 +527,7 @@ SECTIONS = {
     "eviction": ("Eviction policies", render_eviction),
     "failover": ("Node failure", render_failover),
     "join": ("A node joins", render_join),
+    "scale": ("Large clusters", render_scale),
 }
 
 

@@ -86,6 +86,13 @@ internal sealed class HostNetwork : IDisposable
     public void DropInboundConnections(Host host) =>
         Configure(_networks[host.Number - 1], "iptables -A INPUT -i router -p tcp --syn -j DROP");
 
+    /// <summary>Silently drops the packets of all established connections, as a firewall that restarts does.</summary>
+    public void ForgetConnections() => _networks.ForEach(network => Configure(network, """
+        ss -Htn state established | while read -r _ _ here there; do
+            iptables -A INPUT -i router -p tcp --dport "${here##*:}" --sport "${there##*:}" -j DROP
+        done
+        """));
+
     /// <summary>Restores all links.</summary>
     public void Heal()
     {

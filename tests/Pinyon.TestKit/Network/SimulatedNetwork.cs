@@ -66,6 +66,9 @@ internal sealed class SimulatedNetwork(TimeProvider time, Func<TimeSpan> latency
     public void BreakConnections(Member first, Member other) => BreakAll((from, to) =>
         (from == first.Address && to == other.Address) || (from == other.Address && to == first.Address));
 
+    /// <summary>Makes all established connections silent, as a firewall that restarts does.</summary>
+    public void ForgetConnections() => _channels.ForEach(static each => each.Way.IsOpen = false);
+
     /// <summary>Opens a peer connection to a member.</summary>
     /// <exception cref="SocketException">Nothing listens at the member's address.</exception>
     /// <exception cref="TimeoutException">The member did not respond in time.</exception>

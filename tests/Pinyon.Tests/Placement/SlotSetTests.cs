@@ -21,6 +21,31 @@ public sealed class SlotSetTests
     }
 
     [Fact]
+    public void Small_and_large_sets_combine_like_ordinary_sets()
+    {
+        var random = new Random(1);
+        int[] slots = [.. Enumerable.Range(0, 200).Select(i => Last - (i * 80))];
+        int[][] sets = [.. ((int[])[0, 1, 40, 64, 65, 100, 199, 200]).Select(count =>
+        {
+            random.Shuffle(slots);
+            return slots[..count];
+        })];
+
+        foreach ((int[] left, int[] right) in sets.SelectMany(_ => sets, ValueTuple.Create))
+        {
+            var one = SlotSet.Of(left);
+            var other = SlotSet.Of(right);
+            one.Slots().ShouldBe(left.Order());
+            (one & other).ShouldBe(SlotSet.Of(left.Intersect(right)));
+            (one | other).ShouldBe(SlotSet.Of(left.Union(right)));
+            (one - other).ShouldBe(SlotSet.Of(left.Except(right)));
+            (one ^ other).ShouldBe(SlotSet.Of(left.Except(right).Union(right.Except(left))));
+            one.Overlaps(other).ShouldBe(left.Intersect(right).Any());
+            one.Equals(other).ShouldBe(left == right);
+        }
+    }
+
+    [Fact]
     public void Where_returns_the_slots_that_match_the_predicate()
     {
         SlotSet odd = Left.Where(slot => slot % 2 != 0);
