@@ -29,8 +29,8 @@ internal sealed class HostResolver(Func<string, Task<IPAddress[]>> lookUp, TimeP
     private readonly Dictionary<string, Lookup> _lookups = [];
 
     /// <summary>Creates a resolver that asks the operating system.</summary>
-    public HostResolver()
-        : this(LookUpOnNewThreadAsync, TimeProvider.System)
+    public HostResolver(TimeProvider time)
+        : this(LookUpOnNewThreadAsync, time)
     {
     }
 

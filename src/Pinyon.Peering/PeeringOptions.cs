@@ -56,7 +56,7 @@ internal sealed record PeeringOptions
     public ClusterVerifier Verifier { get; init; } = new();
 
     /// <summary>Resolves the host names of seeds and members.</summary>
-    public HostResolver Resolver { get; init; } = new();
+    public HostResolver Resolver { get; init; } = new(TimeProvider.System);
 
     /// <summary>
     /// Allows a node without an <see cref="Identity"/> to listen on non-loopback addresses. Anyone who can connect to

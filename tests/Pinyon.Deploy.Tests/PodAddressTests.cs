@@ -39,7 +39,8 @@ public sealed partial class PodAddressTests : IDisposable
 
     public void Dispose() => _directory.Delete(recursive: true);
 
-    [GeneratedRegex("""\{name: (PINYON__\w+), value: "([^"]*)"\}""")]
+    [GeneratedRegex(
+        """\{name: (?<name>PINYON__\w+), value: "(?<value>[^"]*)"\}""", RegexOptions.None, matchTimeoutMilliseconds: 10_000)]
     private static partial Regex QuotedVariable { get; }
 
     // KubernetesTests checks that the manifest is the chart's output.
@@ -50,7 +51,7 @@ public sealed partial class PodAddressTests : IDisposable
         string[] environment =
         [
             "PINYON__HTTP=0.0.0.0:8000", // The image's default.
-            .. QuotedVariable.Matches(manifest).Select(variable => variable.Result("$1=$2")),
+            .. QuotedVariable.Matches(manifest).Select(variable => variable.Result("${name}=${value}")),
             $"PINYON__NAME=pinyon-{host.Number}",
             $"PINYON__PEER_SECRET_FILE={_directory.FullName}/secret",
             $"DOTNET_SYSTEM_NET_DISABLEIPV6={lacksIPv6}",

@@ -27,7 +27,7 @@ internal sealed record PeerConnectionOptions
     public ClusterVerifier Verifier { get; init; } = new();
 
     /// <inheritdoc cref="PeeringOptions.Resolver"/>
-    public HostResolver Resolver { get; init; } = new();
+    public HostResolver Resolver { get; init; } = new(TimeProvider.System);
 
     /// <inheritdoc cref="PeeringOptions.CoalescesRequests"/>
     public bool CoalescesRequests { get; init; }

@@ -28,7 +28,7 @@ internal static partial class NodeLog
         "This node is not ready and refuses writes, because it has not joined its cluster. {Obstacle}")]
     public static partial void NotJoined(ILogger logger, string obstacle);
 
-    [LoggerMessage(68, LogLevel.Information, "{Obstacle}")]
+    [LoggerMessage(68, LogLevel.Information, "This node does not found a cluster yet. {Obstacle}")]
     public static partial void FoundingDelayed(ILogger logger, string obstacle);
 
     [LoggerMessage(69, LogLevel.Warning,

@@ -48,7 +48,8 @@ public sealed class TlsVersionTests
 
         _handler.Requests.ShouldBeEmpty();
         var address = new HostPort(host.Address.Host, host.Address.Port);
-        (await transport.FindRefusalAsync("node2", [address], Token)).ShouldBe($"{address}: {reason}");
+        (await transport.ProbeAddressesAsync(new HostPort("node2", 1), [address], skipped: [], Token))
+            .ShouldBe([new ProbedAddress(address, AddressState.RefusesCredentials) { RefusalReason = reason }]);
     }
 
     [Fact]

@@ -7,7 +7,8 @@ namespace Pinyon.TestKit.Isolation;
 internal static class TestPeering
 {
     /// <summary>Options with a stopped clock, so that no timeout expires however busy the machine is.</summary>
-    public static PeeringOptions Untimed => new() { TimeProvider = new ManualTimeProvider() };
+    public static PeeringOptions Untimed =>
+        new() { TimeProvider = new ManualTimeProvider(), Resolver = new HostResolver(new ManualTimeProvider()) };
 
     /// <summary>Options with the system clock, which the fast tier may not use.</summary>
     public static PeeringOptions RealTime

@@ -49,7 +49,8 @@ public sealed class FoundingTests
             await cluster.On('a').IncrementAsync(key, 1_000);
             await StartPairAsync(cluster, "abcxy");
             await cluster.PassAsync(20_000);
-            await Assert.ThrowsAsync<CacheException>(() => cluster.On('x').IncrementAsync(key, 1).AsTask());
+            Task refused = cluster.On('x').IncrementAsync(key, 1).AsTask();
+            await Assert.ThrowsAsync<CacheException>(() => refused);
 
             cluster.SetLinks("abc", "xy", InProcessLinkState.Up);
             cluster.Set("abcxy");
