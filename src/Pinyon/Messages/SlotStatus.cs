@@ -71,7 +71,7 @@ internal sealed record SlotStatus(ulong RunId)
 
     /// <summary>
     /// Returns whether the receiver may have to act on this status. Otherwise the status reports only a new member
-    /// list, or changes of slots in which the receiver has no role, and both nodes may defer it.
+    /// list, dropped copies, or changes of slots in which the receiver has no role, and both nodes may defer it.
     /// </summary>
     /// <param name="previous">The sender's previous status for the receiver, or null.</param>
     /// <param name="receiver">The receiver's own latest status, or null.</param>
@@ -92,7 +92,7 @@ internal sealed record SlotStatus(ulong RunId)
         if (RingChecksum != previous.RingChecksum && Owned.Overlaps(receiver.Owned)) return true;
         if ((Wanted ^ previous.Wanted).Overlaps(receiver.Owned)) return true;
 
-        SlotSet changed = (Owned ^ previous.Owned) | (Draining ^ previous.Draining) | (Complete ^ previous.Complete);
+        SlotSet changed = (Owned ^ previous.Owned) | (Draining ^ previous.Draining) | (Complete - previous.Complete);
         return changed.Overlaps(receiver.Wanted)
             || changed.Overlaps(receiver.Complete)
             || changed.Overlaps(receiver.Draining);

@@ -35,7 +35,7 @@ internal sealed class OwnerSelector
     /// <summary>Whether any member can own slots.</summary>
     public bool HasPreferredOwners => _preferred.Count > 0;
 
-    /// <summary>The length of a preference list, without the members that follow in a rotating order.</summary>
+    /// <summary>The length of a preference list, without the members that follow in the order of the ring.</summary>
     private int RankCount => Math.Min(ClusterView.MaxFallbackNodes + 1, _presences.Length);
 
     /// <summary>Returns whether this placement was computed from the given inputs.</summary>
@@ -90,14 +90,10 @@ internal sealed class OwnerSelector
             copied |= copy;
         }
 
-        Dictionary<string, SlotSet> heirs = SelectFirst(contested, count: 1, complete, RankCount);
-
-        // Among the members after the last fallback node, the first by name is chosen.
-        SlotSet remaining = copied - SlotSet.Union(heirs.Values, each => each);
+        Dictionary<string, SlotSet> heirs = SelectFirst(contested, count: 1, complete);
         foreach ((Member member, SlotSet copy) in _table.Members.Members.Zip(complete))
         {
-            heirs[member.Name] = heirs.GetValueOrDefault(member.Name, SlotSet.Empty) | (copy & remaining);
-            remaining -= copy;
+            heirs[member.Name] = heirs.GetValueOrDefault(member.Name, SlotSet.Empty) | (copy - contested);
         }
 
         return heirs;
@@ -121,17 +117,19 @@ internal sealed class OwnerSelector
         Array.ConvertAll(_presences, presence => isEligible(presence) ? SlotSet.All : SlotSet.Empty);
 
     // Returns the slots of each member that is among the first `count` eligible members of a slot's preference list.
-    // `eligible` has the slots for which each member is eligible, and `ranks` limits how much of the list is used.
-    private Dictionary<string, SlotSet> SelectFirst(SlotSet slots, int count, SlotSet[] eligible, int? ranks = null)
+    // `eligible` has the slots for which each member is eligible. Each slot needs enough eligible members.
+    private Dictionary<string, SlotSet> SelectFirst(SlotSet slots, int count, SlotSet[] eligible)
     {
         SlotSet[] selected = [.. eligible.Select(_ => SlotSet.Empty)];
         count = Math.Min(count, eligible.Count(each => !each.IsEmpty));
 
         // lacking[n] has the slots that need more than n further members.
         SlotSet[] lacking = [.. Enumerable.Repeat(slots, count), SlotSet.Empty];
-        for (int rank = 0; rank < (ranks ?? RankCount + eligible.Length) && !lacking[0].IsEmpty; rank++)
+        for (int rank = 0; !lacking[0].IsEmpty; rank++)
         {
-            SlotSet[] added = [.. GroupByMember(lacking[0], rank)];
+            SlotSet[] added = rank < RankCount
+                ? [.. GroupByMember(lacking[0], rank)]
+                : lacking[0].Partition(eligible.Length, FindNextMember);
             for (int member = 0; member < added.Length; member++)
             {
                 added[member] = (added[member] & eligible[member]) - selected[member];
@@ -145,14 +143,16 @@ internal sealed class OwnerSelector
         return selected.Index()
             .Where(each => !each.Item.IsEmpty)
             .ToDictionary(each => _table.Members.Members[each.Index].Name, each => each.Item);
+
+        // The order of the ring does not change when other members join or leave, so these slots move only once.
+        int FindNextMember(int slot) =>
+            _table.FindNextMember(slot, member => eligible[member].Contains(slot) && !selected[member].Contains(slot));
     }
 
-    // Returns, for each member, the subset of the slots that have the member at the given rank. Beyond the last
-    // fallback node, the members follow in a rotating order, which needs no memory.
+    // Returns, for each member, the subset of the slots that have the member at the given rank.
     private IEnumerable<SlotSet> GroupByMember(SlotSet slots, int rank)
     {
         int memberCount = _presences.Length;
-        if (rank >= RankCount) return slots.Partition(memberCount, slot => (slot + rank) % memberCount);
         if (rank > 0 && memberCount > SmallClusterSize) return _table.GroupByMember(slots, rank);
         return Enumerable.Range(0, memberCount).Select(member => _table.SlotsAtRank(member, rank) & slots);
     }

@@ -91,6 +91,9 @@ internal sealed class SlotCoordinator(
     /// <summary>Completes when the next tick has published all earlier events.</summary>
     private TaskCompletionSource _nextTick = new();
 
+    /// <summary>Whether requests may be waiting for the next publication, because slots change their owner.</summary>
+    private volatile bool _hasUnservedSlots;
+
     /// <summary>Whether no status has to be sent or repeated until the next publication.</summary>
     private bool _isIdle;
 
@@ -113,6 +116,10 @@ internal sealed class SlotCoordinator(
     /// <summary>The latest scan of each running migration.</summary>
     public IEnumerable<SlotScan> MigrationScans =>
         _sessions.Values.Select(session => session.Synchronizer.MigrationScan).OfType<SlotScan>();
+
+    /// <summary>The time between the publications of a starved node, which leaves processor time to requests.</summary>
+    private double StarvedIntervalMilliseconds =>
+        Math.Min(node.LocalHealth.GracePeriod.TotalMilliseconds, RepeatInterval.TotalMilliseconds);
 
     private bool IsViewOutdated => _hasChanged || _publishLock.CurrentCount == 0;
 
@@ -246,8 +253,12 @@ internal sealed class SlotCoordinator(
         long now = node.Time.Now;
         DetectPause(now);
         if (_machine is not { } machine) return;
-        node.Tasks.Observe(PublishOnTickAsync(now));
-        SendOldestStatus(machine, now);
+        if (_hasUnservedSlots || now - _publishedAt >= StarvedIntervalMilliseconds)
+        {
+            node.Tasks.Observe(PublishOnTickAsync(now));
+            SendOldestStatus(machine, now);
+        }
+
         if (now - _checkedAt < RepeatInterval.TotalMilliseconds) return;
         _checkedAt = now;
         lock (_lock)
@@ -406,6 +417,7 @@ internal sealed class SlotCoordinator(
     internal void OnPeerDown(string name, bool hasExited) => Apply(machine =>
     {
         if (machine.FindPeer(name) is not { } peer || !_sessions.TryGetValue(name, out PeerSession? session)) return;
+        _hasUnservedSlots |= !peer.Owned.IsEmpty;
         session.DownSince ??= node.Time.Now;
         if (peer.Status is { } status)
         {
@@ -414,8 +426,8 @@ internal sealed class SlotCoordinator(
             replication.Outages.Begin(name, status.RunId, isLost: !hasLeft);
         }
 
-        machine.OnPeerDown(name, isAbsent: hasExited);
-        if (hasExited) machine.OnResyncNeeded(name);
+        if (peer.Presence is not Presence.Absent) machine.OnPeerDown(name, isAbsent: hasExited);
+        if (hasExited && !peer.Synced.IsEmpty) machine.OnResyncNeeded(name);
     });
 
     /// <summary>Handles the reply of a starting process, unless that process's first status has overtaken it.</summary>
@@ -460,6 +472,7 @@ internal sealed class SlotCoordinator(
     internal Task ApplyAsync(Action<SlotStateMachine> raise)
     {
         Raise(raise);
+        _hasUnservedSlots = true;
         return PublishSoonAsync();
     }
 
@@ -501,6 +514,7 @@ internal sealed class SlotCoordinator(
         }
 
         Member[] introduced = [.. message.Introductions.Take(FreeSessionCount)];
+        _hasUnservedSlots |= isUrgent && message.Status.Transfer is not null;
         isUrgent |= machine.FindPeer(name) is not { IsUp: true };
         machine.RecordStatus(name, message.Status, isReachable, introduced.Select(member => member.Name));
         foreach (Member member in introduced)
@@ -648,6 +662,7 @@ internal sealed class SlotCoordinator(
         machine.ApplyRecordedEvents();
         _hasChanged = false;
         _hasDeferredStatuses = false;
+        _hasUnservedSlots = false;
         _publicationsSinceTick++;
         _publishedAt = node.Time.Now;
         _sequence++;

@@ -126,11 +126,11 @@ internal sealed class CappedRing
         }
     }
 
-    /// <summary>Returns the first member clockwise from a slot that is not excluded, whatever its load.</summary>
-    public int FindNextMember(int slot, ReadOnlySpan<int> excluded)
+    /// <summary>Returns the first member clockwise from a slot that is eligible. There must be one.</summary>
+    public int FindNextMember(int slot, Func<int, bool> isEligible)
     {
         int position = _positions[slot];
-        while (excluded.Contains(_ring.MemberAt(position))) position = (position + 1) % _ring.Count;
+        while (!isEligible(_ring.MemberAt(position))) position = (position + 1) % _ring.Count;
         return _ring.MemberAt(position);
     }
 

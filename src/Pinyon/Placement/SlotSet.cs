@@ -59,7 +59,7 @@ internal sealed class SlotSet : IEquatable<SlotSet>
 
     /// <summary>Returns the slots that are in exactly one of two sets.</summary>
     public static SlotSet operator ^(SlotSet left, SlotSet right) =>
-        left.Equals(right) ? Empty : (left - right) | (right - left);
+        left.Equals(right) ? Empty : Toggle(left, right);
 
     /// <summary>Creates a set that contains the given slots.</summary>
     public static SlotSet Of(IEnumerable<int> slots)
@@ -166,6 +166,14 @@ internal sealed class SlotSet : IEquatable<SlotSet>
         builder.Add(left);
         builder.Add(right);
         return builder.ToSet();
+    }
+
+    private static SlotSet Toggle(SlotSet left, SlotSet right)
+    {
+        if (left._bits is null || right._bits is null) return (left - right) | (right - left);
+        Span<ulong> bits = stackalloc ulong[WordCount];
+        for (int i = 0; i < bits.Length; i++) bits[i] = left._bits[i] ^ right._bits[i];
+        return FromBits(bits);
     }
 
     private static Vector<byte> GetFlip(bool isInMask) => isInMask ? Vector<byte>.Zero : Vector<byte>.AllBitsSet;

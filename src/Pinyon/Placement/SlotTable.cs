@@ -186,6 +186,9 @@ internal sealed class SlotTable
     public SlotSet[] GroupByMember(SlotSet slots, int rank) => (rank < _replicas.Length ? slots : SlotSet.Empty)
         .Partition(_replicas.Length, slot => MemberAt(slot, rank));
 
+    /// <inheritdoc cref="CappedRing.FindNextMember"/>
+    public int FindNextMember(int slot, Func<int, bool> isEligible) => _ring.FindNextMember(slot, isEligible);
+
     // Computes the member at the given position (rank) of a slot's preference list: the member that would own the slot
     // if the zones of all members before that position were removed. If that would leave no member, only those members
     // count as removed. The same computation also gives the answer for all other slots whose lists start with the same
@@ -203,7 +206,10 @@ internal sealed class SlotTable
         ushort[] found = Rank(rank);
         int[] excluded = excludesZones ? sameZones : prefix;
         int size = excludesZones ? _zones.Count : Members.Members.Length;
-        if (rank > 1 && size > MaxSizeForExactRanks) return found[slot] = (ushort)_ring.FindNextMember(slot, excluded);
+        if (rank > 1 && size > MaxSizeForExactRanks)
+        {
+            return found[slot] = (ushort)FindNextMember(slot, member => !excluded.Contains(member));
+        }
 
         ushort[] owners = ArrayPool<ushort>.Shared.Rent(KeySlot.Count);
         _shared._ring.Assign(excluded, owners.AsSpan(0, KeySlot.Count));
