@@ -57,8 +57,11 @@ internal sealed class PeerSession(Member member, SlotCoordinator coordinator, Vi
     /// <summary>The monotonic time at which this node last sent a request, which tests the connection.</summary>
     public long RequestedAt { get; private set; } = node.Time.Now;
 
-    /// <summary>Whether a request is waiting to be sent or answered.</summary>
+    /// <summary>Whether a request is in progress.</summary>
     public bool IsSending => _isSending;
+
+    /// <summary>Whether a request is due, but has not got a permit from the <see cref="MigrationPacer"/>.</summary>
+    public bool IsWaiting => _mustSend && !_isSending;
 
     /// <summary>Whether the status has changed since it was last sent.</summary>
     public bool HasDeferredStatus => _outgoing?.Sequence != _sent?.Sequence;
@@ -76,8 +79,9 @@ internal sealed class PeerSession(Member member, SlotCoordinator coordinator, Vi
             if (isKnown) _sent = _outgoing;
 
             // A member that is down or has not joined yet gets the status when it makes contact.
-            bool isUrgent = HasDeferredStatus && !peer.IsDown && outgoing.Status.IsUrgent(_sent?.Status, peer.Status);
-            if (!isUrgent && !_mustSend) return;
+            bool isNews = HasDeferredStatus && !peer.IsDown;
+            _mustSend = _mustSend || (isNews && outgoing.Status.IsUrgent(_sent?.Status, peer.Status));
+            if (!_mustSend) return;
         }
 
         Send();
@@ -89,7 +93,7 @@ internal sealed class PeerSession(Member member, SlotCoordinator coordinator, Vi
         lock (_lock)
         {
             _mustSend = true;
-            if (_isSending || _outgoing is null) return;
+            if (_isSending || _outgoing is null || !TryTakePermitLocked()) return;
             _isSending = true;
         }
 
@@ -176,11 +180,16 @@ internal sealed class PeerSession(Member member, SlotCoordinator coordinator, Vi
         };
     }
 
-    private SlotStatusMessage? TakeNextMessage()
+    // Nobody serves the slots of a transfer until the status has arrived, so it needs no permit.
+    private bool TryTakePermitLocked() =>
+        _outgoing!.Status.Transfer is not null || coordinator.Pacer.TryTakeStatusPermit();
+
+    private SlotStatusMessage? TakeNextMessage(bool hasPermit)
     {
         lock (_lock)
         {
-            _isSending = _mustSend && !_isDisposed && !views.IsDisposed;
+            bool isDue = _mustSend && !_isDisposed && !views.IsDisposed;
+            _isSending = isDue && (hasPermit || TryTakePermitLocked());
             return _isSending ? TakeMessageLocked() : null;
         }
     }
@@ -189,7 +198,7 @@ internal sealed class PeerSession(Member member, SlotCoordinator coordinator, Vi
     private async Task SendAllAsync()
     {
         int failures = 0;
-        while (TakeNextMessage() is { } message)
+        for (bool hasPermit = true; TakeNextMessage(hasPermit) is { } message; hasPermit = failures > 0)
         {
             RequestedAt = node.Time.Now;
             MemberLink? link = views.Current.FindLink(Member.Name);

@@ -26,27 +26,11 @@ internal sealed class SlotCoordinator(
     NodeContext node)
     : ISlotCoordinator, IViewObserver, IDisposable
 {
-    // Publishing the decisions takes time in proportion to the number of members, and can cause a status to each of
-    // them. Two rules keep a large cluster from doing that for every event:
-    //
-    // * A node publishes a limited number of times between two ticks. Further events share the next publication.
-    // * A status that is not urgent (see SlotStatus.IsUrgent) is deferred. Each tick sends one such status, and the
-    //   receiver publishes many of them together.
-
     /// <summary>The maximum number of processes outside the member list whose slots this node tracks.</summary>
     public const int MaxUnlistedPeers = 256;
 
     /// <summary>How many times a leave may send the node's keys before more keys no longer count as progress.</summary>
     private const int MaxLeavePasses = 4;
-
-    /// <summary>The cluster size from which a node publishes once per tick. Half the size allows four times.</summary>
-    private const int LargeClusterSize = 64;
-
-    /// <summary>The milliseconds per member for which the publication of received statuses can be deferred.</summary>
-    private const int DeferralPerMember = 10;
-
-    /// <summary>The number of unanswered statuses at which no deferred status is sent.</summary>
-    private const int MaxUnansweredStatuses = 4;
 
     /// <summary>The run ID in the status of all members that start a cluster together, without joining.</summary>
     private const ulong FoundingRunId = 0;
@@ -79,8 +63,6 @@ internal sealed class SlotCoordinator(
     private ulong _pausedBy;
     private volatile bool _hasChanged;
     private bool _hasDeferredStatuses;
-    private int _publicationsSinceTick;
-    private long _publishedAt;
     private ulong _sequence = node.Clock.Now;
     private long _checkedAt;
     private long _lastLossAt = int.MinValue;
@@ -117,9 +99,7 @@ internal sealed class SlotCoordinator(
     public IEnumerable<SlotScan> MigrationScans =>
         _sessions.Values.Select(session => session.Synchronizer.MigrationScan).OfType<SlotScan>();
 
-    /// <summary>The time between the publications of a starved node, which leaves processor time to requests.</summary>
-    private double StarvedIntervalMilliseconds =>
-        Math.Min(node.LocalHealth.GracePeriod.TotalMilliseconds, RepeatInterval.TotalMilliseconds);
+    internal MigrationPacer Pacer { get; } = new(views, node);
 
     private bool IsViewOutdated => _hasChanged || _publishLock.CurrentCount == 0;
 
@@ -196,8 +176,8 @@ internal sealed class SlotCoordinator(
         node.IsLeaving = true;
         if (!HasStarted) return;
 
-        // Only scanned keys count as progress, and only a limited number of them. Neither the clients' writes nor
-        // scans that keep starting over can then prolong the leave forever.
+        // Handed-over slots count as progress, and so does a limited number of scanned keys. Neither the clients'
+        // writes nor scans that keep starting over can then prolong the leave forever.
         ScanActivity scans = replication.Scans;
         long maxAcceptedKeys = scans.AcceptedKeys + MaxLeavePasses * scanners.Sum(scanner => scanner.KeyCount);
         scans.RestartIdleTime();
@@ -211,10 +191,11 @@ internal sealed class SlotCoordinator(
             {
                 if (timeout == TimeSpan.Zero || scans.AcceptedKeys > maxAcceptedKeys) return;
 
-                // Waiting for the running irrevocable transaction, or for a low rate limit, is not a stall.
+                // Waiting for the running irrevocable transaction, a low rate limit or processor time is not a stall.
                 if (awaitedTransaction is not null) scans.RestartIdleTime();
                 if (awaitedTransaction != FindPausingTransaction()) awaitedTransaction = null;
-                remaining = timeout + node.MigrationRateLimiter.LongestDelay - scans.IdleTime;
+                TimeSpan expectedDelay = node.MigrationRateLimiter.LongestDelay + node.LocalHealth.GracePeriod;
+                remaining = timeout + expectedDelay - scans.IdleTime;
                 if (remaining <= TimeSpan.Zero) return;
             }
         }
@@ -253,9 +234,10 @@ internal sealed class SlotCoordinator(
         long now = node.Time.Now;
         DetectPause(now);
         if (_machine is not { } machine) return;
-        if (_hasUnservedSlots || now - _publishedAt >= StarvedIntervalMilliseconds)
+        SendWaitingStatuses();
+        if (_hasUnservedSlots || Pacer.MayPublishOnTick)
         {
-            node.Tasks.Observe(PublishOnTickAsync(now));
+            node.Tasks.Observe(PublishOnTickAsync());
             SendOldestStatus(machine, now);
         }
 
@@ -536,27 +518,36 @@ internal sealed class SlotCoordinator(
         _hasChanged = true;
     }
 
-    // Publishes now, or at the next tick if the publications for this tick are used up. A starved node has none.
-    private Task PublishSoonAsync()
-    {
-        double share = (double)views.Current.Members.Length / LargeClusterSize;
-        bool isUsedUp = _publicationsSinceTick * share * share >= 1 || node.LocalHealth.GracePeriod > TimeSpan.Zero;
-        return isUsedUp ? Volatile.Read(ref _nextTick).Task : PublishAsync();
-    }
+    private Task PublishSoonAsync() => Pacer.MayPublishNow ? PublishAsync() : Volatile.Read(ref _nextTick).Task;
 
-    private async Task PublishOnTickAsync(long now)
+    private async Task PublishOnTickAsync()
     {
         TaskCompletionSource tick = Interlocked.Exchange(ref _nextTick, new TaskCompletionSource());
-        _publicationsSinceTick = 0;
         try
         {
-            bool isDue = _hasDeferredStatuses && now - _publishedAt >= DeferralPerMember * views.Current.Members.Length;
+            bool isDue = _hasDeferredStatuses && Pacer.AreDeferredStatusesDue;
             if (isDue || IsViewOutdated) await PublishAsync();
         }
         finally
         {
             tick.TrySetResult();
         }
+    }
+
+    // Sends the urgent statuses that the previous tick had no permits for.
+    private void SendWaitingStatuses()
+    {
+        IEnumerable<PeerSession> sessions = _sessions.Select(static each => each.Value);
+        PeerSession[] active = [.. sessions.Where(static session => session.IsSending || session.IsWaiting)];
+        Pacer.Tick(active.Count(static session => session.IsSending));
+        string self = views.Current.Self.Name;
+        foreach (PeerSession session in active.Where(static session => session.IsWaiting).OrderBy(GetTurn))
+        {
+            session.Send();
+        }
+
+        // The hash keeps all nodes from choosing the same member first.
+        (long, ulong) GetTurn(PeerSession session) => (session.SentAt, StableHash.OfName(self + session.Member.Name));
     }
 
     // Sends one deferred status, or repeats the status to one member for which this node waits.
@@ -567,7 +558,7 @@ internal sealed class SlotCoordinator(
             if (_isIdle) return;
             PeerSession[] pending = [.. machine.Peers.Select(FindPending).OfType<PeerSession>()];
             _isIdle = pending.Length == 0;
-            if (pending.Count(session => session.IsSending) >= MaxUnansweredStatuses) return;
+            if (Array.Exists(pending, session => session.IsWaiting)) return;
             pending.Where(IsDue).MinBy(session => session.SentAt)?.Send();
         }
 
@@ -663,8 +654,7 @@ internal sealed class SlotCoordinator(
         _hasChanged = false;
         _hasDeferredStatuses = false;
         _hasUnservedSlots = false;
-        _publicationsSinceTick++;
-        _publishedAt = node.Time.Now;
+        Pacer.RecordPublication();
         _sequence++;
         machine.Capacity = EstimateCapacityLocked(machine);
         ClusterView view = views.Current;
@@ -752,11 +742,20 @@ internal sealed class SlotCoordinator(
     private async Task HandOverAsync()
     {
         Apply(static machine => machine.OnLeaving());
-        await WaitUntilAsync(static machine => machine.CanExit, CancellationToken.None);
+        int leastRemaining = int.MaxValue;
+        await WaitUntilAsync(RecordProgress, CancellationToken.None);
 
         // Deliver the final status, so that no member takes this node's exit for a loss of slots.
         Apply(static machine => machine.OnRoundRequested());
         await WaitUntilAsync(static machine => machine.CanExit, CancellationToken.None);
+
+        bool RecordProgress(SlotStateMachine machine)
+        {
+            int remaining = machine.Owned.Count + machine.Stored.Any.Count;
+            if (remaining < leastRemaining) replication.Scans.RestartIdleTime();
+            leastRemaining = Math.Min(leastRemaining, remaining);
+            return machine.CanExit;
+        }
     }
 
     private void LogUnmigratedSlots(bool isCancelled)
