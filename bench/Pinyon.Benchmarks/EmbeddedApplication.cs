@@ -5,7 +5,7 @@ using Microsoft.Extensions.Logging;
 
 namespace Pinyon.Benchmarks;
 
-/// <summary>A web application with an embedded node, and with the server's routes that the scale section uses.</summary>
+/// <summary>A web application with an embedded node and the server's routes that the scale section uses.</summary>
 internal static class EmbeddedApplication
 {
     private const string Group = "default";

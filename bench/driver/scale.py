@@ -10,6 +10,7 @@ from processes import KEY_COUNT, KEY_FORMAT, VALUE, Processes, cpu_seconds, http
 from resp_servers import latest_programs, read_name
 from rounds import progress
 from scale_cluster import SETTLE_TIMEOUT_SECONDS, Cluster, loopback_bytes, next_port
+from shop import SHARED_CORES
 
 SIZES = (3, 12, 24, 48, 96)
 COMPARED_SIZE, EMBEDDED_SIZE, LARGEST_SIZE = 24, 12, 100
@@ -89,7 +90,7 @@ async def measure_size(plan, size):
 async def measure_changes(size, changes, is_embedded=False, uses_etcd=False):
     progress(f"  Changing {size} nodes")
     results = {}
-    with Processes() as processes:
+    with Processes(SHARED_CORES if is_embedded else None) as processes:
         cluster = Cluster(processes, start_etcd(processes) if uses_etcd else "gossip", is_embedded)
         await grow(cluster, size)
         await cluster.fill(KEY_COUNT)
@@ -103,7 +104,7 @@ async def measure_changes(size, changes, is_embedded=False, uses_etcd=False):
                 "lost": await cluster.count_lost_keys(),
                 "failovers": processes.read_log().count(FAILOVER_MESSAGE) - failovers,
             }
-            progress(f"    {name}: " + ", ".join(f"{field} {value:.4g}" for field, value in results[name].items()))
+            progress(f"    {name}: " + ", ".join(f"{key} {round(value, 1)}" for key, value in results[name].items()))
     return results
 
 
@@ -129,7 +130,8 @@ def measure_redis_cluster(plan, size):
 
     def check_agreement(count):
         for port in ports[:count]:
-            if not {"cluster_state:ok", f"cluster_known_nodes:{count}"} <= {*cli("-p", port, "cluster", "info").split()}:
+            lines = cli("-p", port, "cluster", "info").split()
+            if "cluster_state:ok" not in lines or f"cluster_known_nodes:{count}" not in lines:
                 raise BlockingIOError("The nodes do not agree yet.")
 
     with Processes() as processes:

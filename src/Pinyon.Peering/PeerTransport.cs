@@ -17,7 +17,7 @@ namespace Pinyon.Peering;
 /// <remarks>
 /// A peer connection with pending requests is pinged after 0.5 seconds without incoming data, and closed if nothing
 /// arrives for another second. Requests to a frozen or partitioned member therefore fail within 1.5 seconds, regardless
-/// of their own deadlines.
+/// of their own deadlines, unless there is a <see cref="IPeerObserver.GracePeriod"/>.
 /// </remarks>
 internal sealed class PeerTransport : IPeerTransport, IMemberProbe, IMemberIntroducer, IAddressProbe, IDisposable
 {

@@ -40,7 +40,9 @@ public sealed partial class PodAddressTests : IDisposable
     public void Dispose() => _directory.Delete(recursive: true);
 
     [GeneratedRegex(
-        """\{name: (?<name>PINYON__\w+), value: "(?<value>[^"]*)"\}""", RegexOptions.None, matchTimeoutMilliseconds: 10_000)]
+        """\{name: (?<name>PINYON__\w+), value: "(?<value>[^"]*)"\}""",
+        RegexOptions.None,
+        matchTimeoutMilliseconds: 10_000)]
     private static partial Regex QuotedVariable { get; }
 
     // KubernetesTests checks that the manifest is the chart's output.

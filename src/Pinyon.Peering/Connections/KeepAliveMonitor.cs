@@ -112,6 +112,7 @@ internal sealed class KeepAliveMonitor(OutboundConnection connection, PeerConnec
         if (!connection.HasPendingRequests)
         {
             Volatile.Write(ref _state, AwaitingNothing);
+            connection.EndTest();
             Interlocked.Exchange(ref _isIdle, true);
 
             // A request that was added just before the flag was set has not restarted the timer.

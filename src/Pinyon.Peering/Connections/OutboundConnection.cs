@@ -117,10 +117,16 @@ internal sealed class OutboundConnection
     /// <inheritdoc cref="IPeer.TestNewConnection"/>
     public void TestNewConnection()
     {
-        if (Version == 0 || IsClosed) return;
+        if (Version == 0 || IsClosed || _testConnection is not null) return;
         var test = new OutboundConnection(_member, _options, observer: null);
         if (Interlocked.CompareExchange(ref _testConnection, test, null) is null) StartConnection?.Invoke(test);
-        if (IsClosed) EndTest(test);
+        if (IsClosed) CloseTest(test);
+    }
+
+    /// <summary>Ends the test of a new connection, and forgets its result.</summary>
+    public void EndTest()
+    {
+        if (_testConnection is not null) CloseTest(Interlocked.Exchange(ref _testConnection, null));
     }
 
     /// <summary>
@@ -164,18 +170,18 @@ internal sealed class OutboundConnection
         if (Interlocked.CompareExchange(ref _closeException, exception, null) is null)
         {
             _keepAlive.Stop();
-            EndTest(Volatile.Read(ref _testConnection));
+            CloseTest(Volatile.Read(ref _testConnection));
             Volatile.Read(ref _stream)?.Dispose();
             if (Version > 0) _observer?.OnDisconnected();
             Multiplexer.Close(exception);
         }
     }
 
-    private static void EndTest(OutboundConnection? test) => test?.Close(PeerFailure.Unreachable, "the test has ended");
+    private static void CloseTest(OutboundConnection? test) => test?.Close(PeerFailure.Unreachable, "the test is over");
 
     private void ProcessReceived(int count)
     {
-        if (_testConnection is not null) EndTest(Interlocked.Exchange(ref _testConnection, null));
+        EndTest();
         _keepAlive.OnDataReceived();
         _reader.Advance(count);
         if (Version == 0 && !TryCompleteHandshake()) return;

@@ -32,14 +32,17 @@ internal sealed class GossipConnection : IDisposable
         _closing.Token.Register(() => registration.Unregister());
     }
 
+    public bool HasConnected => _stream is not null;
+
     public bool StaysOpenFor(TimeSpan time) => !_closing.IsCancellationRequested && _deadline.Remaining > time;
 
     /// <summary>Sends a message, and completes when the recipient has read it.</summary>
     /// <param name="message">The encoded gossip message.</param>
-    /// <param name="cancellationToken">Stops waiting. A slow handshake continues, and serves later messages.</param>
+    /// <param name="cancellationToken">Closes an open connection. A slow handshake continues regardless.</param>
     public async Task SendAsync(ReadOnlyMemory<byte> message, CancellationToken cancellationToken)
     {
         await _sendLock.WaitAsync(cancellationToken);
+        using CancellationTokenRegistration abort = HasConnected ? cancellationToken.Register(Dispose) : default;
         if (await TrySendAndUnlockAsync(message).WaitAsync(cancellationToken) is { } error) throw error;
     }
 

@@ -100,7 +100,15 @@ internal sealed class GossipTransport(PeeringOptions options, Func<GossipPeer, P
     {
         GossipConnection? shared = FindSharedConnection(to, stopping);
         using GossipConnection? single = shared is null ? new(to, options, stopping) : null;
-        await (shared ?? single!).SendAsync(message, cancellationToken);
+        bool isReused = shared is { HasConnected: true };
+        try
+        {
+            await (shared ?? single!).SendAsync(message, cancellationToken);
+        }
+        catch (IOException) when (isReused)
+        {
+            await SendOnOwnConnectionAsync(to, message, stopping, cancellationToken); // The node may have restarted.
+        }
     }
 
     // A join takes several messages each way, and a TLS handshake for each of them would starve a small container.

@@ -131,9 +131,10 @@ internal sealed class JoinCondition(ViewPublisher views, int minMembers, IAddres
     // Returns the members that answer. Stops waiting once they suffice to join an established cluster.
     private async Task<List<MemberLink>> PingMembersAsync(ClusterView view)
     {
+        int needed = minMembers - (view.Members.Length - view.Links.Length);
         List<MemberLink> answered = [];
         List<Task<MemberLink?>> pings = [.. view.Links.Select(PingAsync)];
-        while (pings.Count > 0 && !(answered.Count >= minMembers && answered.Exists(HasJoined)))
+        while (pings.Count > 0 && !(answered.Count >= needed && answered.Exists(HasJoined)))
         {
             Task<MemberLink?> ping = await Task.WhenAny(pings);
             pings.Remove(ping);

@@ -12,8 +12,11 @@ internal sealed class LocalHealth(MonotonicTime time)
 {
     public static readonly TimeSpan MaxGracePeriod = TimeSpan.FromSeconds(10);
 
-    private const double GracePerDelay = 500;
-    private const double WeightOfLatestTick = 1.0 / 8;
+    private const double GracePerDelay = 750;
+    private const double WeightOfLatestTick = 1.0 / 16;
+
+    /// <summary>The grace period is a multiple of this, so that a few late ticks do not delay a failover.</summary>
+    private const int StepMilliseconds = 500;
 
     /// <summary>The share of the grace period that remains after a tick, which halves it in two seconds.</summary>
     private const double Decay = 0.966;
@@ -26,7 +29,10 @@ internal sealed class LocalHealth(MonotonicTime time)
     private volatile int _graceMilliseconds;
 
     /// <summary>How much longer than usual a member may take to answer. It is zero on a healthy machine.</summary>
-    public TimeSpan GracePeriod => TimeSpan.FromMilliseconds(_graceMilliseconds);
+    public TimeSpan GracePeriod => TimeSpan.FromMilliseconds(_graceMilliseconds / StepMilliseconds * StepMilliseconds);
+
+    /// <summary>Whether recent ticks were later than normal.</summary>
+    public bool IsStarved => _graceMilliseconds > StepMilliseconds / 10;
 
     /// <summary>Records when the next tick is due.</summary>
     public void ExpectTickAfter(TimeSpan interval) => _dueAt = time.PreciseNow + interval;
@@ -35,7 +41,7 @@ internal sealed class LocalHealth(MonotonicTime time)
     public void Tick()
     {
         // The limit keeps a single pause of any length from counting as starvation.
-        long maxDelay = (NormalDelay / WeightOfLatestTick).Ticks;
+        long maxDelay = (NormalDelay / WeightOfLatestTick / 2).Ticks;
         var delay = TimeSpan.FromTicks(Math.Clamp((time.PreciseNow - _dueAt).Ticks, 0, maxDelay));
         _dueAt = TimeSpan.MaxValue;
         _meanDelay += (delay - _meanDelay) * WeightOfLatestTick;

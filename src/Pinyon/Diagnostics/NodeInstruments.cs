@@ -94,7 +94,7 @@ internal sealed class NodeInstruments : IDisposable
             "Slots that this node serves, and that have too few complete, reachable replicas.",
             node => node.UnderReplicatedSlots);
         AddUpDownCounter("pinyon.links.slow", "{link}",
-            "Links to other members on which most recent pings took more than 50 ms.", node => node.LinksSlow);
+            "Links to members on which most recent pings took more than 50 ms, up to six.", node => node.LinksSlow);
         _meter.CreateObservableUpDownCounter(LinksName, ReadLinks, "{link}",
             "Links to other members, by state: open, down (unreachable) or unused.");
     }

@@ -7,7 +7,7 @@ internal interface IPeer : IDisposable
 {
     /// <summary>
     /// How long the member may stay silent from now on before a request fails as unresponsive, or null if that is
-    /// not known. It is shorter for a member that is silent already.
+    /// not known. It is shorter for a member that is silent already, and excludes any grace period.
     /// </summary>
     TimeSpan? TimeUntilUnresponsive => null;
 

@@ -12,7 +12,10 @@ namespace Pinyon.Migration;
 /// </remarks>
 internal sealed class MigrationPacer(ViewPublisher views, NodeContext node)
 {
-    /// <summary>The cluster size from which a node publishes once per tick. Half the size allows four times.</summary>
+    /// <summary>The largest cluster in which a change is so cheap that no status waits.</summary>
+    private const int SmallClusterSize = 8;
+
+    /// <summary>A node publishes (this size ÷ the cluster's size)² times per tick, and at least once.</summary>
     private const int LargeClusterSize = 64;
 
     /// <summary>The most statuses that are sent in one tick, together with the unanswered earlier ones.</summary>
@@ -42,9 +45,9 @@ internal sealed class MigrationPacer(ViewPublisher views, NodeContext node)
 
     private int Size => views.Current.Members.Length;
 
-    private bool IsSmallCluster => Size <= MaxStatusesPerTick;
+    private bool IsSmallCluster => Size <= SmallClusterSize;
 
-    private bool IsStarved => !IsSmallCluster && node.LocalHealth.GracePeriod > StarvedInterval;
+    private bool IsStarved => !IsSmallCluster && node.LocalHealth.IsStarved;
 
     private TimeSpan SincePublication => TimeSpan.FromMilliseconds(node.Time.Now - Volatile.Read(ref _publishedAt));
 

@@ -32,6 +32,7 @@ internal sealed class PeerSession(Member member, SlotCoordinator coordinator, Vi
     private ulong _deliveredSequence;
     private TaskCompletionSource _delivered = new();
     private bool _mustSend;
+    private bool _areCallersWaiting;
     private bool _isSending;
     private bool _isDisposed;
     private (SlotStatus Status, ulong Sequence)? _received;
@@ -100,7 +101,17 @@ internal sealed class PeerSession(Member member, SlotCoordinator coordinator, Vi
         node.Tasks.Run(SendAllAsync);
     }
 
-    /// <summary>Completes when the member has applied the current status, and so ignores all earlier ones.</summary>
+    /// <summary>Fetches the member's status without waiting for a permit, because callers depend on it.</summary>
+    public void SendForCallers()
+    {
+        lock (_lock) _areCallersWaiting = true;
+        Send();
+    }
+
+    /// <summary>Returns whether callers have been waiting for the status that has just arrived.</summary>
+    public bool TakeWaitingCallers() => Interlocked.Exchange(ref _areCallersWaiting, false);
+
+    /// <summary>Completes when the member has recorded the current status, and so ignores all earlier ones.</summary>
     public async Task DeliverAsync(CancellationToken cancellationToken)
     {
         ulong sequence;
@@ -180,9 +191,12 @@ internal sealed class PeerSession(Member member, SlotCoordinator coordinator, Vi
         };
     }
 
-    // Nobody serves the slots of a transfer until the status has arrived, so it needs no permit.
-    private bool TryTakePermitLocked() =>
-        _outgoing!.Status.Transfer is not null || coordinator.Pacer.TryTakeStatusPermit();
+    // A status for which requests wait needs no permit. Nobody serves the slots of a transfer until it has arrived.
+    private bool TryTakePermitLocked()
+    {
+        bool isAwaited = _areCallersWaiting || _outgoing!.Status.Transfer is not null || coordinator.DelaysUpdates;
+        return isAwaited || coordinator.Pacer.TryTakeStatusPermit();
+    }
 
     private SlotStatusMessage? TakeNextMessage(bool hasPermit)
     {

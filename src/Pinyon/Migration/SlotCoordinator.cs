@@ -39,7 +39,7 @@ internal sealed class SlotCoordinator(
     private static readonly TimeSpan AbsenceTimeout = TimeSpan.FromSeconds(10);
 
     /// <summary>
-    /// The interval at which the status is sent again while slots are moving, which detects failures.
+    /// The shortest interval at which a member is sent the status again while slots are moving, which detects failures.
     /// </summary>
     private static readonly TimeSpan RepeatInterval = TimeSpan.FromSeconds(1);
 
@@ -74,9 +74,9 @@ internal sealed class SlotCoordinator(
     private TaskCompletionSource _nextTick = new();
 
     /// <summary>Whether requests may be waiting for the next publication, because slots change their owner.</summary>
-    private volatile bool _hasUnservedSlots;
+    private volatile bool _areRequestsWaiting;
 
-    /// <summary>Whether no status has to be sent or repeated until the next publication.</summary>
+    /// <summary>Whether no status has to be sent or repeated until the next publication or check.</summary>
     private bool _isIdle;
 
     /// <summary>
@@ -100,6 +100,9 @@ internal sealed class SlotCoordinator(
         _sessions.Values.Select(session => session.Synchronizer.MigrationScan).OfType<SlotScan>();
 
     internal MigrationPacer Pacer { get; } = new(views, node);
+
+    /// <summary>Whether updates wait for the round that follows a pause of this process.</summary>
+    internal bool DelaysUpdates => node.Time.Now < Volatile.Read(ref _resumingUntil);
 
     private bool IsViewOutdated => _hasChanged || _publishLock.CurrentCount == 0;
 
@@ -235,7 +238,7 @@ internal sealed class SlotCoordinator(
         DetectPause(now);
         if (_machine is not { } machine) return;
         SendWaitingStatuses();
-        if (_hasUnservedSlots || Pacer.MayPublishOnTick)
+        if (_areRequestsWaiting || Pacer.MayPublishOnTick)
         {
             node.Tasks.Observe(PublishOnTickAsync());
             SendOldestStatus(machine, now);
@@ -249,6 +252,8 @@ internal sealed class SlotCoordinator(
             {
                 if (_sessions.TryGetValue(peer.Name, out PeerSession? session)) CheckPeerLocked(peer, session, now);
             }
+
+            _isIdle = false; // A link may have opened.
 
             // Publishing any event announces the new capacity.
             if (EstimateCapacityLocked(machine) != machine.Capacity) Apply(static _ => { });
@@ -302,9 +307,8 @@ internal sealed class SlotCoordinator(
     /// <inheritdoc/>
     public bool IsResuming()
     {
-        long now = node.Time.Now;
-        DetectPause(now);
-        return now < Volatile.Read(ref _resumingUntil);
+        DetectPause(node.Time.Now);
+        return DelaysUpdates;
     }
 
     /// <summary>Returns the slots of which a member has all entries, apart from the keys in its stream.</summary>
@@ -314,7 +318,7 @@ internal sealed class SlotCoordinator(
     }
 
     /// <inheritdoc/>
-    public void Recheck(Member member) => _sessions.GetValueOrDefault(member.Name)?.Send();
+    public void Recheck(Member member) => _sessions.GetValueOrDefault(member.Name)?.SendForCallers();
 
     /// <inheritdoc/>
     public async Task PublishAsync()
@@ -354,7 +358,10 @@ internal sealed class SlotCoordinator(
     {
         if (before.Slots == after.Slots) return;
         Apply(machine => machine.OnMembersChanged(after.Slots));
-        foreach (MemberLink link in before.Links.Except(after.Links)) Recheck(link.Member);
+        foreach (MemberLink link in before.Links.Except(after.Links).Concat(after.Links.Except(before.Links)))
+        {
+            _sessions.GetValueOrDefault(link.Member.Name)?.Send();
+        }
     }
 
     void IViewObserver.OnLinkChanged(MemberLink link)
@@ -399,7 +406,7 @@ internal sealed class SlotCoordinator(
     internal void OnPeerDown(string name, bool hasExited) => Apply(machine =>
     {
         if (machine.FindPeer(name) is not { } peer || !_sessions.TryGetValue(name, out PeerSession? session)) return;
-        _hasUnservedSlots |= !peer.Owned.IsEmpty;
+        _areRequestsWaiting |= !peer.Owned.IsEmpty;
         session.DownSince ??= node.Time.Now;
         if (peer.Status is { } status)
         {
@@ -450,11 +457,11 @@ internal sealed class SlotCoordinator(
         return !node.IsLeaving && scanStartedAt > windowStart && Volatile.Read(ref _lastLossAt) < windowStart;
     }
 
-    /// <summary>Passes an event to the state machine, and completes when its decisions have been published.</summary>
+    /// <summary>Passes an event to the state machine, and completes when it is published, within one tick.</summary>
     internal Task ApplyAsync(Action<SlotStateMachine> raise)
     {
         Raise(raise);
-        _hasUnservedSlots = true;
+        _areRequestsWaiting = true;
         return PublishSoonAsync();
     }
 
@@ -496,8 +503,9 @@ internal sealed class SlotCoordinator(
         }
 
         Member[] introduced = [.. message.Introductions.Take(FreeSessionCount)];
-        _hasUnservedSlots |= isUrgent && message.Status.Transfer is not null;
-        isUrgent |= machine.FindPeer(name) is not { IsUp: true };
+        bool isAwaited = session.TakeWaitingCallers() || (isUrgent && message.Status.Transfer is not null);
+        _areRequestsWaiting |= isAwaited;
+        isUrgent |= isAwaited || machine.FindPeer(name) is not { IsUp: true };
         machine.RecordStatus(name, message.Status, isReachable, introduced.Select(member => member.Name));
         foreach (Member member in introduced)
         {
@@ -653,7 +661,7 @@ internal sealed class SlotCoordinator(
         machine.ApplyRecordedEvents();
         _hasChanged = false;
         _hasDeferredStatuses = false;
-        _hasUnservedSlots = false;
+        _areRequestsWaiting = false;
         Pacer.RecordPublication();
         _sequence++;
         machine.Capacity = EstimateCapacityLocked(machine);

@@ -50,8 +50,8 @@ internal sealed class SlotStateMachine
     // it no longer counts the replica as synced, and sends all entries again.
     //
     // The preferred member of a slot is the first one in its preference list that is neither leaving nor unreachable
-    // (see Placement). A slot that no reachable member owns is taken over by its heir: the first member with a complete
-    // copy, or else the preferred member. A fallback node is simply the owner of a slot that it has taken over.
+    // (see OwnerSelector). A slot that no reachable member owns is taken over by its heir: the first member with a
+    // complete copy, or else the preferred member. A fallback node is simply the owner of a slot that it took over.
     //
     // The heir takes over at once if the owner was lost. Otherwise it first runs two rounds, in each of which it asks
     // all members for their status, because one round could miss a slot that is moving between two of them. Members

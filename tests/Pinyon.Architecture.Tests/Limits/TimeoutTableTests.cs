@@ -26,7 +26,7 @@ public sealed partial class TimeoutTableTests
         "PeerListener.PollInterval", "PeerSynchronizer.LogInterval", "PendingRequests",
         "UnstoredCopyCounter", "ViewPublisher", "BatchScheduler", "BlockingCall", "ByteRateLimiter", "FullGroupMonitor",
         "LoadLimiter", "NodeHealth", "OriginHealth", "OversizedSlotDetector", "UnixClock", "WatermarkPruner",
-        "StuckThreadMonitor",
+        "StuckThreadMonitor", "LocalHealth.NormalDelay",
 
         // Timers of Redis's cluster mode, which the page of limits lists.
         "RedisClusterDirectory", "ClusterPortLookup",

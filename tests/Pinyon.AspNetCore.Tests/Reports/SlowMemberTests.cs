@@ -27,7 +27,7 @@ public sealed class SlowMemberTests
             }
 
             GetProblems(cluster.Nodes[1]).ShouldHaveSingleItem().Message.ShouldStartWith("node2 is slow");
-            cluster.Nodes[1].Node.Statistics.LinksSlow.ShouldBe(size - 1);
+            cluster.Nodes[1].Node.Statistics.LinksSlow.ShouldBe(Math.Min(size - 1, 6), "a node watches six links");
             (await AnalyzeAsync(cluster.Nodes[0], seesNodes: false)).ShouldBeEmpty();
             await cluster.HealAsync();
             cluster.Nodes.SelectMany(GetProblems).ShouldBeEmpty();

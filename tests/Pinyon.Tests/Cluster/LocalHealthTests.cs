@@ -13,10 +13,11 @@ public sealed class LocalHealthTests
     public LocalHealthTests() => _health = new LocalHealth(new MonotonicTime(_time));
 
     [Theory]
-    [InlineData(100, 1)]
+    [InlineData(1, 24)]
     [InlineData(1, 60_000)]
-    public void Slightly_late_ticks_or_one_pause_do_not_delay_a_failover(int ticks, int lateMilliseconds)
+    public void Slightly_late_ticks_and_one_pause_do_not_delay_a_failover(int ticks, int lateMilliseconds)
     {
+        Tick(count: 100, lateMilliseconds: 1);
         Tick(ticks, lateMilliseconds);
 
         _health.GracePeriod.ShouldBe(TimeSpan.Zero);
