@@ -44,19 +44,10 @@ run_native() {
         --filter Program=native --logger 'trx;LogFileName=native.trx'
 }
 
-# Tests with real processes are sensitive to load, so projects run one at a time. The simulation only computes, and
-# runs beside them at the lowest priority.
+# Tests with real processes are sensitive to load, so projects run one at a time.
 run_projects() {
-    local project failed=0 simulation=
+    local project failed=0
     for project in "$@"; do
-        if [[ $project == *Simulation* && -n $simulation ]]; then
-            wait "$simulation" || failed=1
-            continue
-        fi
-        if [[ $project == *Cluster* && $* == *Simulation* ]]; then
-            (renice -n 19 -p "$(exec sh -c 'echo $PPID')" >/dev/null; run_tests tests/Pinyon.Simulation.Tests) &
-            simulation=$!
-        fi
         run_tests "$project" || failed=1
     done
     return $failed
