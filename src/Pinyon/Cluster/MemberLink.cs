@@ -263,15 +263,15 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
     /// </returns>
     public async Task<bool> PingAsync(TimeSpan timeout)
     {
+        TimeProvider time = _node.TimeProvider;
+        long startedAt = time.GetTimestamp();
         for (int attempt = 1; ; attempt++)
         {
             var ping = PeerRequest.CreatePing(_node.Clock.Now);
-            TimeProvider time = _node.TimeProvider;
             long sentAt = time.GetTimestamp();
             bool wasRunning = false;
             SlotStatus? status = _status;
-            TimeSpan grace = GetGrace();
-            TimeSpan wait = timeout + grace;
+            TimeSpan wait = timeout + _node.LocalHealth.GracePeriod;
             using ITimer halfway = time.CreateTimer(_ => OnHalfway(), null, wait / 2, Timeout.InfiniteTimeSpan);
             try
             {
@@ -294,11 +294,13 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
                 // Retry the ping if either timer was late by half of the timeout. In that case this process was paused,
                 // and the member may have replied in time.
                 bool wasPaused = !wasRunning || time.GetElapsedTime(sentAt) > wait + timeout / 2;
-                bool hasBecomeStarved = GetGrace() > grace + timeout / 2;
                 bool isInconclusive = exception.Failure is PeerFailure.TimedOut
-                    ? wasPaused || hasBecomeStarved || _peer.IsSilenceInconclusive
+                    ? wasPaused || _peer.IsSilenceInconclusive
                     : exception.IsBrokenConnection;
                 if (isInconclusive && attempt < MaxAttempts) continue;
+
+                bool hasGraceLeft = State is not LinkState.Down && time.GetElapsedTime(startedAt) < GracePeriod;
+                if (hasGraceLeft && exception.Failure is PeerFailure.TimedOut) continue;
 
                 // Mark the member as down, unless it has left the cluster and only its connection broke. Such a member
                 // may still be running, and may pass a write that it has applied to the new owner. Marking it as down
@@ -313,8 +315,6 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
                 _peer.TestNewConnection();
             }
         }
-
-        TimeSpan GetGrace() => State is LinkState.Down ? _node.LocalHealth.GracePeriod : GracePeriod;
     }
 
     /// <summary>

@@ -331,7 +331,7 @@ internal sealed class PeerSession(Member member, SlotCoordinator coordinator, Vi
         PeerItem[] items = [new PeerItem { Detail = message }];
         var request = new PeerRequest(PeerOperation.ExchangeSlotStatus, PinyonNodeOptions.DefaultGroup, header, items);
         if (link is not null) CloseUnlistedConnection();
-        TimeSpan timeout = ReplyTimeout + (link?.GracePeriod ?? node.LocalHealth.GracePeriod);
+        TimeSpan timeout = ReplyTimeout + node.LocalHealth.GracePeriod;
         PeerReply reply = await (link?.SendAsync(request, timeout, CancellationToken.None)
             ?? GetUnlistedConnection().SendAsync(request, timeout, CancellationToken.None));
         return reply.Results[0].Detail is SlotStatusMessage status && status.Sender.Name == Member.Name ? status : null;

@@ -91,10 +91,11 @@ internal sealed class FailoverPolicy(ViewPublisher views, NodeContext node)
         if (isCutOff) return [];
 
         await FallbackProber.ProbeAsync(call, views.Current, node, cancellationToken);
-        await Task.WhenAll([
+        var probes = Task.WhenAll([
             .. possiblyRecovered.Select(link => link.ProbeAfterRefusalAsync()),
             .. broken.Except(possiblyRecovered).Select(ProbeBrokenAsync),
         ]);
+        if (!await probes.CompletesWithinAsync(call.Deadline.Remaining, node.TimeProvider, default)) return [];
         unresponsive.UnionWith(broken.Where(link => link is { State: LinkState.Down, HasExited: false }));
         broken.RemoveWhere(link => link.State is LinkState.Down);
         if (unresponsive.Count > 0)

@@ -60,7 +60,8 @@ public sealed class ConcurrentTagRemovalTests
         Task running = group.RemoveByTagAsync("running", cancellation.Token).AsTask();
         Task waiting = group.RemoveByTagAsync("waiting", cancellation.Token).AsTask();
         Task early = group.RemoveByTagAsync("4", new CancellationToken(canceled: true)).AsTask();
-        await Assert.ThrowsAsync<ArgumentException>(async () => await group.RemoveByTagAsync(""));
+        await Assert.ThrowsAsync<ArgumentException>(
+            async () => await group.RemoveByTagAsync("", TestContext.Current.CancellationToken));
         await RemoveAsync(cluster, 4);
 
         new[] { running, waiting, early }.ShouldAllBe(removal => removal.IsCanceled);
@@ -146,7 +147,7 @@ public sealed class ConcurrentTagRemovalTests
         for (int i = 0; i < 2; i++) await cluster.GetAsync('c', key);
         DelayRemovals(cluster, 10);
 
-        Task removals = Task.WhenAll(RemoveAsync(cluster, 5), cluster.On('a').RemoveByTagAsync("tag").AsTask());
+        var removals = Task.WhenAll(RemoveAsync(cluster, 5), cluster.On('a').RemoveByTagAsync("tag").AsTask());
         while (cluster.StoredAt('b', key) is not null) await cluster.PassAsync(1);
 
         (await cluster.GetAsync('c', key)).ShouldBeNull();
