@@ -23,6 +23,14 @@ public sealed class WorldsTests(ITestOutputHelper output)
         run.Done.ShouldBe(seeds.Length);
     }
 
+    [Theory]
+    [Trait("Tier", "integration")]
+    [InlineData(130)] // A joining node's first status is lost.
+    [InlineData(1355)] // A resumed member answers on a new connection first.
+    [InlineData(2540)] // The owner redirects a write to a fallback node that refuses it.
+    public void Seeds_that_have_found_a_bug_satisfy_the_guarantees(int seed) =>
+        Simulation.Execute(Worlds.Of(seed), seed);
+
     [Fact]
     public void The_default_seeds_cover_every_scenario_kind_and_a_fifth_are_fault_storms()
     {

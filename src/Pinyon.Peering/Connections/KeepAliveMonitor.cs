@@ -125,7 +125,10 @@ internal sealed class KeepAliveMonitor(OutboundConnection connection, PeerConnec
         _unansweredChecks = isUnanswered ? _unansweredChecks + 1 : 0;
         TimeSpan waited = _unansweredChecks * _pingDelay;
         TimeSpan timeout = _responseTimeout + connection.GracePeriod;
-        if (waited >= timeout)
+
+        // A member that has just resumed can answer on the new connection a moment before it answers on this one.
+        bool mayHaveResumed = connection.TimeSinceNewConnection < _pingDelay / 2;
+        if (waited >= timeout && !mayHaveResumed)
         {
             string expected = next == AwaitingHello ? "the hello" : "a ping";
             string reason = $"it did not answer {expected} within {waited.TotalSeconds:0.###} s";

@@ -35,6 +35,7 @@ internal sealed class OutboundConnection
     private PeerException? _closeException;
     private volatile GroupAnnouncement? _sentAnnouncement;
     private volatile int _version;
+    private long _connectedAt;
 
     /// <summary>Creates the protocol state for a connection that is not open yet.</summary>
     /// <param name="member">The member to send requests to.</param>
@@ -76,7 +77,12 @@ internal sealed class OutboundConnection
     public bool IsReaderLate => Writer.IoThread?.TurnDuration > _options.KeepAliveTimeout / 4;
 
     /// <summary>Whether this connection is silent, but the member has answered on a new one.</summary>
-    public bool AnswersOnNewConnection => Volatile.Read(ref _testConnection) is { Version: > 0 };
+    public bool AnswersOnNewConnection => TimeSinceNewConnection is not null;
+
+    /// <summary>How long ago the member has answered on a new connection, or null if it has not.</summary>
+    public TimeSpan? TimeSinceNewConnection => Volatile.Read(ref _testConnection) is { Version: > 0 } test
+        ? _options.Time.GetElapsedTime(test._connectedAt)
+        : null;
 
     /// <summary>Opens another connection to the same member, for <see cref="TestNewConnection"/>.</summary>
     public Action<OutboundConnection>? StartConnection { private get; init; }
@@ -260,6 +266,7 @@ internal sealed class OutboundConnection
         else
         {
             _observer?.OnConnected(peer);
+            _connectedAt = _options.Time.GetTimestamp();
             _version = version;
             Writer.Open(_stream!, hello: default, _observer?.Watermarks ?? []);
         }

@@ -265,7 +265,7 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
     {
         TimeProvider time = _node.TimeProvider;
         long startedAt = time.GetTimestamp();
-        for (int attempt = 1; ; attempt++)
+        for (int attempts = 0; ;)
         {
             var ping = PeerRequest.CreatePing(_node.Clock.Now);
             long sentAt = time.GetTimestamp();
@@ -294,13 +294,12 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
                 // Retry the ping if either timer was late by half of the timeout. In that case this process was paused,
                 // and the member may have replied in time.
                 bool wasPaused = !wasRunning || time.GetElapsedTime(sentAt) > wait + timeout / 2;
-                bool isInconclusive = exception.Failure is PeerFailure.TimedOut
-                    ? wasPaused || _peer.IsSilenceInconclusive
-                    : exception.IsBrokenConnection;
-                if (isInconclusive && attempt < MaxAttempts) continue;
+                bool hasTimedOut = exception.Failure is PeerFailure.TimedOut;
+                if ((hasTimedOut ? wasPaused : exception.IsBrokenConnection) && ++attempts < MaxAttempts) continue;
 
+                // Keep trying during a grace period, and until the connection's keep-alive decides about its silence.
                 bool hasGraceLeft = State is not LinkState.Down && time.GetElapsedTime(startedAt) < GracePeriod;
-                if (hasGraceLeft && exception.Failure is PeerFailure.TimedOut) continue;
+                if (hasTimedOut && (hasGraceLeft || _peer.IsSilenceInconclusive)) continue;
 
                 // Mark the member as down, unless it has left the cluster and only its connection broke. Such a member
                 // may still be running, and may pass a write that it has applied to the new owner. Marking it as down

@@ -39,7 +39,7 @@ internal sealed class FailoverPolicy(ViewPublisher views, NodeContext node)
 
     /// <summary>
     /// The delay before a write is sent to a fallback node again after a refusal, for example because that node could
-    /// still reach the key's owner. A retry at an owner that has recovered is not delayed.
+    /// still reach the key's owner. Only a first retry at the owner, which may have recovered, is not delayed.
     /// </summary>
     private static readonly TimeSpan RefusalRetryDelay = TimeSpan.FromMilliseconds(100);
 
@@ -72,7 +72,7 @@ internal sealed class FailoverPolicy(ViewPublisher views, NodeContext node)
     /// </summary>
     /// <returns>The batches to resend, or an empty list if nothing can be retried before the deadline.</returns>
     public async ValueTask<List<Batch>> PlanRetriesAsync(
-        RoutedRequest call, CancellationToken cancellationToken)
+        RoutedRequest call, bool isFirstRetry, CancellationToken cancellationToken)
     {
         HashSet<MemberLink> possiblyRecovered = [];
         HashSet<MemberLink> broken = [];
@@ -114,8 +114,9 @@ internal sealed class FailoverPolicy(ViewPublisher views, NodeContext node)
 
         call.View = views.Current;
         List<Batch> next = call.CreateBatches(index => SelectRetryTarget(call, index, broken));
-        bool retriesFallback = next.Exists(batch => call.Outcomes[batch.Indexes[0]].IsRefused && batch.Target.Rank > 0);
-        if (retriesFallback) await Task.Delay(RefusalRetryDelay, node.TimeProvider, cancellationToken);
+        IEnumerable<Batch> refused = next.Where(batch => call.Outcomes[batch.Indexes[0]].IsRefused);
+        bool mustPause = refused.Any(batch => batch.Target.Rank > 0 || !isFirstRetry);
+        if (mustPause) await Task.Delay(RefusalRetryDelay, node.TimeProvider, cancellationToken);
         return call.Deadline.Remaining > TimeSpan.Zero ? next : [];
     }
 

@@ -386,7 +386,7 @@ internal sealed class RequestRouter(
             i < FailoverPolicy.MaxRetries && Array.Exists(call.Outcomes, static outcome => outcome.NeedsFailover);
             i++)
         {
-            List<Batch> next = await _failover.PlanRetriesAsync(call, cancellationToken);
+            List<Batch> next = await _failover.PlanRetriesAsync(call, isFirstRetry: i == 0, cancellationToken);
             if (next.Count == 0) break;
             await SendBatchesAsync(call, next, cancellationToken);
             await FollowRedirectsAsync(call, cancellationToken);
