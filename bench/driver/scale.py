@@ -12,7 +12,7 @@ from rounds import progress
 from scale_cluster import SETTLE_TIMEOUT_SECONDS, Cluster, loopback_bytes, next_port
 from shop import SHARED_CORES
 
-SIZES = (3, 12, 24, 48, 96)
+SIZES = (3, 24, 48, 96)
 COMPARED_SIZE, EMBEDDED_SIZE, LARGEST_SIZE = 24, 12, 100
 READS_PER_SECOND = 1000
 FAILOVER_MESSAGE = " is down, because it "

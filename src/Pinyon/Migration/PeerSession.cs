@@ -78,14 +78,17 @@ internal sealed class PeerSession(Member member, SlotCoordinator coordinator, Vi
             bool isUnchanged = outgoing.Status == _outgoing?.Status;
             _outgoing = isUnchanged ? outgoing with { Sequence = _outgoing!.Sequence } : outgoing;
             if (isKnown) _sent = _outgoing;
-
-            // A member that is down or has not joined yet gets the status when it makes contact.
-            bool isNews = HasDeferredStatus && !peer.IsDown;
-            _mustSend = _mustSend || (isNews && outgoing.Status.IsUrgent(_sent?.Status, peer.Status));
+            if (HasDeferredStatus && !_mustSend) _mustSend = IsUrgentLocked();
             if (!_mustSend) return;
         }
 
         Send();
+
+        // A member that is down gets the status when its link opens, or when it has joined. A process that is not
+        // listed has no link, so only a status can reveal that it is back.
+        bool IsUrgentLocked() => peer.IsDown
+            ? views.Current.FindLink(Member.Name) is null
+            : outgoing.Status.IsUrgent(_sent?.Status, peer.Status);
     }
 
     /// <summary>Sends the status even if the member has it, in order to get the member's current status.</summary>

@@ -509,7 +509,11 @@ internal sealed class SlotCoordinator(
         machine.RecordStatus(name, message.Status, isReachable, introduced.Select(member => member.Name));
         foreach (Member member in introduced)
         {
-            if (machine.FindPeer(member.Name) is not { Presence: Presence.Unknown }) continue;
+            // An unlisted owner that this node considers down is probably back, and no link would reveal that.
+            PeerState? owner = machine.FindPeer(member.Name);
+            bool mayBeBack = owner is { IsDown: true } && views.Current.FindLink(member.Name) is null;
+            if (mayBeBack) GetSessionLocked(member).Send();
+            if (owner is not { Presence: Presence.Unknown }) continue;
             GetSessionLocked(member);
             isUrgent = true;
         }
