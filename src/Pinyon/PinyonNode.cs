@@ -435,7 +435,7 @@ public sealed class PinyonNode : IAsyncDisposable, IDisposable
     {
         try
         {
-            Context.LocalHealth.Tick();
+            Context.LocalHealth.Tick(isLargeCluster: !_slots.Pacer.IsSmallCluster);
             Context.KeyHistory.Tick(Context.EntryTime.Now);
             _slots.Tick();
             Views.Tick();

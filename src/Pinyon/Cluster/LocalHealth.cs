@@ -38,13 +38,14 @@ internal sealed class LocalHealth(MonotonicTime time)
     public void ExpectTickAfter(TimeSpan interval) => _dueAt = time.PreciseNow + interval;
 
     /// <summary>Records that a tick has started. Ticks must not run concurrently.</summary>
-    public void Tick()
+    /// <param name="isLargeCluster">Whether to react twice as fast, because false failovers cause more load.</param>
+    public void Tick(bool isLargeCluster)
     {
         // The limit keeps a single pause of any length from counting as starvation.
         long maxDelay = (NormalDelay / WeightOfLatestTick / 2).Ticks;
         var delay = TimeSpan.FromTicks(Math.Clamp((time.PreciseNow - _dueAt).Ticks, 0, maxDelay));
         _dueAt = TimeSpan.MaxValue;
-        _meanDelay += (delay - _meanDelay) * WeightOfLatestTick;
+        _meanDelay += (delay - _meanDelay) * WeightOfLatestTick * (isLargeCluster ? 2 : 1);
         double grace = (_meanDelay - NormalDelay).TotalMilliseconds * GracePerDelay;
         _graceMilliseconds = (int)Math.Clamp(grace, _graceMilliseconds * Decay, MaxGracePeriod.TotalMilliseconds);
     }

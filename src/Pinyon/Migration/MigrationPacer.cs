@@ -43,11 +43,12 @@ internal sealed class MigrationPacer(ViewPublisher views, NodeContext node)
     /// <summary>Whether a tick should publish the statuses that are not urgent.</summary>
     public bool AreDeferredStatusesDue => SincePublication >= DeferralPerMember * Size;
 
+    public bool IsSmallCluster => Size <= SmallClusterSize;
+
+    /// <summary>Whether this node is short of processor time, in a cluster whose statuses can be the cause.</summary>
+    public bool IsStarved => !IsSmallCluster && node.LocalHealth.IsStarved;
+
     private int Size => views.Current.Members.Length;
-
-    private bool IsSmallCluster => Size <= SmallClusterSize;
-
-    private bool IsStarved => !IsSmallCluster && node.LocalHealth.IsStarved;
 
     private TimeSpan SincePublication => TimeSpan.FromMilliseconds(node.Time.Now - Volatile.Read(ref _publishedAt));
 

@@ -197,7 +197,9 @@ internal sealed class PeerSession(Member member, SlotCoordinator coordinator, Vi
     // A status for which requests wait needs no permit. Nobody serves the slots of a transfer until it has arrived.
     private bool TryTakePermitLocked()
     {
-        bool isAwaited = _areCallersWaiting || _outgoing!.Status.Transfer is not null || coordinator.DelaysUpdates;
+        // A starved node pauses often, and a round at full speed would starve it further.
+        bool isResuming = coordinator.DelaysUpdates && !coordinator.Pacer.IsStarved;
+        bool isAwaited = _areCallersWaiting || _outgoing!.Status.Transfer is not null || isResuming;
         return isAwaited || coordinator.Pacer.TryTakeStatusPermit();
     }
 
@@ -334,7 +336,10 @@ internal sealed class PeerSession(Member member, SlotCoordinator coordinator, Vi
         PeerItem[] items = [new PeerItem { Detail = message }];
         var request = new PeerRequest(PeerOperation.ExchangeSlotStatus, PinyonNodeOptions.DefaultGroup, header, items);
         if (link is not null) CloseUnlistedConnection();
-        TimeSpan timeout = ReplyTimeout + node.LocalHealth.GracePeriod;
+
+        // In a large cluster, the retries of many slow statuses would slow the others down too.
+        TimeSpan grace = coordinator.Pacer.IsSmallCluster ? node.LocalHealth.GracePeriod : LocalHealth.MaxGracePeriod;
+        TimeSpan timeout = ReplyTimeout + grace;
         PeerReply reply = await (link?.SendAsync(request, timeout, CancellationToken.None)
             ?? GetUnlistedConnection().SendAsync(request, timeout, CancellationToken.None));
         return reply.Results[0].Detail is SlotStatusMessage status && status.Sender.Name == Member.Name ? status : null;

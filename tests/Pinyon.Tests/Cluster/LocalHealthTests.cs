@@ -39,7 +39,7 @@ public sealed class LocalHealthTests
         {
             _health.ExpectTickAfter(Interval);
             _time.Advance(Interval + TimeSpan.FromMilliseconds(lateMilliseconds));
-            _health.Tick();
+            _health.Tick(isLargeCluster: false);
         }
     }
 }
