@@ -45,7 +45,7 @@ internal sealed class EtcdMembership : IJoinableMembershipProvider, IDiscoveryHe
     private readonly TaskCompletionSource _registered = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly TaskCompletionSource _listed = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly CancellationTokenSource _stopping = new();
-    private readonly Task _running;
+    private readonly Lazy<Task> _running;
     private long _leaseId;
     private volatile bool _isRegistered;
 
@@ -57,7 +57,8 @@ internal sealed class EtcdMembership : IJoinableMembershipProvider, IDiscoveryHe
     private volatile bool _isRegistrationLost;
 
     /// <summary>
-    /// Creates the provider, and starts registering this member and watching for other members in the background.
+    /// Creates the provider. It registers this member only in <see cref="JoinAsync"/>, when the peer port is open,
+    /// because the other members would otherwise mark this member as down.
     /// </summary>
     /// <param name="self">This member, with the address at which other members reach it.</param>
     /// <param name="options">The etcd endpoints, cluster name, lease time and TLS files.</param>
@@ -82,9 +83,9 @@ internal sealed class EtcdMembership : IJoinableMembershipProvider, IDiscoveryHe
         _codec = new MemberRegistrationCodec(options.Cluster);
         _self = self.RunId != 0 ? self : self with { RunId = CreateRunId() };
         _members = new DiscoveredMemberList(_self, probe, _leaseTime, _time, _logger);
-        _running = Task.WhenAll(
+        _running = new Lazy<Task>(() => Task.WhenAll(
             RunWithRetriesAsync("Registering this member", RegisterAsync),
-            RunWithRetriesAsync("Watching the members", WatchMembersAsync));
+            RunWithRetriesAsync("Watching the members", WatchMembersAsync)));
     }
 
     /// <inheritdoc/>
@@ -113,6 +114,7 @@ internal sealed class EtcdMembership : IJoinableMembershipProvider, IDiscoveryHe
     public async Task JoinAsync(CancellationToken cancellationToken = default)
     {
         CallerContext.LeaveInAsyncMethod();
+        _ = _running.Value;
         try
         {
             await Task.WhenAll(_registered.Task, _listed.Task).WaitAsync(JoinTimeout, _time, cancellationToken);
@@ -133,7 +135,7 @@ internal sealed class EtcdMembership : IJoinableMembershipProvider, IDiscoveryHe
         CallerContext.LeaveInAsyncMethod();
         if (_stopping.IsCancellationRequested) return;
         await _stopping.CancelAsync();
-        await _running;
+        await _running.Value;
         _members.Leave();
         if (_leaseId != 0) await DeregisterAsync();
     }

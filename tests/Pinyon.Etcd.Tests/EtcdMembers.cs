@@ -27,6 +27,14 @@ internal sealed class EtcdMembers : IMemberProbe, IAsyncDisposable
     /// <summary>Starts a member that replies to probes.</summary>
     public EtcdMembership Join(string name, EtcdOptions options, TimeProvider? time = null)
     {
+        EtcdMembership source = Create(name, options, time);
+        _ = source.JoinAsync();
+        return source;
+    }
+
+    /// <summary>Creates a member that has not joined yet.</summary>
+    public EtcdMembership Create(string name, EtcdOptions options, TimeProvider? time = null)
+    {
         var source = new EtcdMembership(new Member(name, $"{name}.test:7946"), options, this, Log, time);
         _started.Add(source);
         MarkAlive(source.Current.Members.Single(member => member.Name == name));

@@ -75,6 +75,20 @@ public sealed class EtcdMembershipTests : MembershipTests, IAsyncLifetime
     }
 
     [Fact]
+    public async Task A_member_is_not_registered_before_it_joins()
+    {
+        EtcdMembership a = _members.Create("a", new EtcdOptions { Endpoints = [_etcd.Endpoint] });
+        await _members.Join("b", _etcd.Endpoint).JoinAsync(Cancellation);
+        EtcdMembership c = _members.Join("c", _etcd.Endpoint);
+        await c.JoinAsync(Cancellation);
+        c.Current.Members.ShouldNotContain(member => member.Name == "a");
+
+        await a.JoinAsync(Cancellation);
+
+        await ShowsAsync(c, "a", "b", "c");
+    }
+
+    [Fact]
     public async Task Joining_with_the_name_of_a_live_member_is_a_conflict()
     {
         await _etcd.ControlAsync("put", KeyOf("a"), """{"address":"rival.test:7946","runId":"7"}""");
