@@ -265,6 +265,7 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
     {
         TimeProvider time = _node.TimeProvider;
         long startedAt = time.GetTimestamp();
+        SlotStatus? initialStatus = _status;
         for (int attempts = 0; ;)
         {
             var ping = PeerRequest.CreatePing(_node.Clock.Now);
@@ -298,7 +299,9 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
                 if ((hasTimedOut ? wasPaused : exception.IsBrokenConnection) && ++attempts < MaxAttempts) continue;
 
                 // Keep trying during a grace period, and until the connection's keep-alive decides about its silence.
-                bool hasGraceLeft = State is not LinkState.Down && time.GetElapsedTime(startedAt) < GracePeriod;
+                // A member that has sent a status meanwhile is running, and may be slow because it has just started.
+                TimeSpan grace = GracePeriod + (_status == initialStatus ? TimeSpan.Zero : FirstContactGracePeriod);
+                bool hasGraceLeft = State is not LinkState.Down && time.GetElapsedTime(startedAt) < grace;
                 if (hasTimedOut && (hasGraceLeft || _peer.IsSilenceInconclusive)) continue;
 
                 // Mark the member as down, unless it has left the cluster and only its connection broke. Such a member

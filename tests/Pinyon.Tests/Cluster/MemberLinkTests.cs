@@ -87,6 +87,19 @@ public sealed class MemberLinkTests : ILinkObserver, IPeerTransport
         (link.State is LinkState.Down).ShouldBe(!answers);
     }
 
+    [Theory]
+    [InlineData(2, true)]
+    [InlineData(100, false)]
+    public async Task A_status_that_arrives_during_a_ping_does_not_end_the_grace_period(int timeouts, bool answers)
+    {
+        var second = TimeSpan.FromSeconds(1);
+        _connect = () => new LatePeer(_time, second, timeouts);
+        MemberLink link = Make(Links.NodeAt(_time));
+        using ITimer statuses = _time.CreateTimer(_ => link.RecordStatus(new(RunId: 1)), null, second / 4, second);
+
+        (await link.PingAsync(second)).ShouldBe(answers);
+    }
+
     [Fact]
     public void The_hello_carries_the_name_and_run_ID_and_clock_of_the_local_node()
     {
