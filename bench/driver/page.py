@@ -498,6 +498,7 @@ def render_scale(page, data):
 
         The next changes follow each other in one cluster. Requests are never retried, and go only to nodes that are
         ready and not stopping. A failover is one node marking another as down, which is correct only after the kill.
+        etcd runs at a higher priority than the nodes.
         Embedded nodes are JIT-compiled web applications, without profile-guided compilation or thread-pool
         spinning.""")
     columns = {"seconds": duration, "requests": whole, "failed": whole, "missed": whole, "lost": whole,

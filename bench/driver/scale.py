@@ -111,7 +111,8 @@ async def measure_changes(size, changes, is_embedded=False, uses_etcd=False):
 def start_etcd(processes):
     port = next_port()
     url, peer_url = f"http://127.0.0.1:{port}", f"http://127.0.0.1:{next_port()}"
-    etcd = processes.start("etcd", "--listen-client-urls", url, "--advertise-client-urls", url,
+    # In production, etcd does not share its processors with a hundred starting nodes. Only root can raise its priority.
+    etcd = processes.start("nice", "-n", -15, "etcd", "--listen-client-urls", url, "--advertise-client-urls", url,
                            "--listen-peer-urls", peer_url)
     wait_until_ready(etcd, lambda: http_request(port, "/health"))
     return url

@@ -9,7 +9,8 @@ namespace Pinyon.Membership;
 /// <remarks>
 /// Disappearing from service discovery is weak evidence of a failure: a stalled etcd leader has been seen to expire
 /// five of six healthy members at once. So a member that disappears without announcing its leave becomes suspect, and
-/// is probed. It retains its slots for as long as it replies.
+/// is probed. It retains its slots for as long as it replies. The more members are suspect, the likelier the cause is an
+/// overload that probes would add to, so the longer they get to register again before they are probed.
 /// </remarks>
 /// <param name="self">This node, which is a member even if service discovery does not list it.</param>
 /// <param name="probe">Checks whether members that disappeared from service discovery are still alive.</param>
@@ -20,6 +21,11 @@ internal sealed class DiscoveredMemberList(
     Member self, IMemberProbe probe, TimeSpan probeInterval, TimeProvider time, ILogger logger)
     : IMembershipProvider, IDisposable
 {
+    /// <summary>The number of suspects above which each further one delays all probes by one interval.</summary>
+    private const int MaxPromptSuspects = 2;
+
+    private const int MaxSkippedProbes = 12;
+
     private readonly Dictionary<string, Member> _members = new(StringComparer.Ordinal) { [self.Name] = self };
     private readonly MutableMembership _published = new([self]);
     private readonly BackgroundTasks _tasks = new(logger);
@@ -112,10 +118,16 @@ internal sealed class DiscoveredMemberList(
     /// </summary>
     private async Task MonitorSuspectAsync(Member suspect)
     {
-        while (await IsAliveAsync(suspect))
+        for (int skipped = 0; IsCurrent(suspect); skipped++)
         {
+            if (skipped >= CountProbesToSkip())
+            {
+                // More members may have become suspect during the probe.
+                if (!await IsAliveAsync(suspect) && skipped >= CountProbesToSkip()) break;
+                skipped = 0;
+            }
+
             await Task.Delay(probeInterval, time, _tasks.Stopping);
-            if (!IsCurrent(suspect)) return;
         }
 
         lock (_lock)
@@ -124,6 +136,12 @@ internal sealed class DiscoveredMemberList(
             _members.Remove(suspect.Name);
             Publish();
         }
+    }
+
+    private int CountProbesToSkip()
+    {
+        int suspects = Current.Members.Count(static member => member.State is MemberState.Suspect);
+        return Math.Min(suspects - MaxPromptSuspects, MaxSkippedProbes);
     }
 
     private async Task<bool> IsAliveAsync(Member suspect)
