@@ -3,6 +3,7 @@ using Microsoft.Extensions.Caching.Distributed;
 using Microsoft.Extensions.DependencyInjection;
 using Pinyon.AspNetCore.Distributed;
 using Pinyon.AspNetCore.Hosting;
+using Pinyon.FrontEnds;
 
 namespace Pinyon;
 
@@ -58,7 +59,12 @@ public static class PinyonBuilderStoreExtensions
         var groupReference = new GroupReference(builder.Key, group);
         groupReference.AddTo(builder.Services, static _ => { });
         builder.Services
-            .AddSingleton<IOutputCacheStore>(services => new PinyonOutputCacheStore(groupReference.GetGroup(services)))
+            .AddSingleton<IOutputCacheStore>(services =>
+            {
+                CacheGroup pages = groupReference.GetGroup(services);
+                pages.Api.WaitingRequests = WaitingRequests.None;
+                return new PinyonOutputCacheStore(pages);
+            })
             .AddOutputCache();
         return builder;
     }

@@ -43,7 +43,8 @@ public sealed class PinyonOptions
     /// </summary>
     /// <remarks>
     /// A client needs the servers' <see cref="ClusterName"/> and credentials. While it reaches no server, its factories
-    /// and loaders run uncached, and its other requests fail with <see cref="CacheFailure.NotJoined"/>.
+    /// and loaders run without the cluster. Its other requests wait for up to <see cref="RequestTimeout"/> during the
+    /// first ten seconds, and then fail with <see cref="CacheFailure.NotJoined"/>.
     /// </remarks>
     public string? Servers { get; set; }
 
@@ -104,7 +105,8 @@ public sealed class PinyonOptions
     /// <summary>
     /// The number of members, including this node, that a starting node must reach. Until then, the node is not ready,
     /// its reads miss, its loaders and factories run uncached, and its writes and removals fail with
-    /// <see cref="CacheFailure.NotJoined"/>. The default is 1.
+    /// <see cref="CacheFailure.NotJoined"/>. Before the host has started, they first wait for up to five minutes. The
+    /// default is 1.
     /// </summary>
     /// <remarks>
     /// Discovery must list instances that are not ready. A node that loses members later stays ready and keeps serving,
@@ -201,8 +203,8 @@ public sealed class PinyonOptions
     /// <inheritdoc cref="PinyonNodeOptions.MemoryPlan"/>
     internal MemoryPlan MemoryPlan { get; set; } = MemoryPlan.Embedded;
 
-    /// <inheritdoc cref="PeeringOptions.CoalescesRequests"/>
-    internal bool CoalescesPeerRequests { get; set; }
+    /// <summary>Whether the node is the standalone server, and not part of an application.</summary>
+    internal bool IsServer { get; set; }
 
     /// <summary>Replaces the network transport in tests and simulations. Null selects the real one.</summary>
     internal IPeerTransport? Transport { get; set; }

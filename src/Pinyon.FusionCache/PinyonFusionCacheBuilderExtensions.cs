@@ -1,5 +1,6 @@
 using Pinyon.AspNetCore.Distributed;
 using Pinyon.AspNetCore.Hosting;
+using Pinyon.FrontEnds;
 using Pinyon.FusionCache;
 using ZiggyCreatures.Caching.Fusion;
 
@@ -53,8 +54,13 @@ public static class PinyonFusionCacheBuilderExtensions
         // would leave a short window in which notifications are missed.
         builder.SetupOptionsAction += static options => options.WaitForInitialBackplaneSubscribe = true;
         return builder
-            .WithDistributedCache(services => groupReference.CreateDistributedCache(
-                services, services.GetTimeProvider(), CreateKeyPrefix(builder.CacheName)))
+            .WithDistributedCache(services =>
+            {
+                // In an outage, FusionCache runs its factory and recovers its failed writes by itself.
+                groupReference.GetGroup(services).Api.WaitingRequests = WaitingRequests.None;
+                string prefix = CreateKeyPrefix(builder.CacheName);
+                return groupReference.CreateDistributedCache(services, services.GetTimeProvider(), prefix);
+            })
             .WithBackplane(services => new ClusterBackplane(
                 groupReference.GetNode(services).Api.Channels,
                 CreateKeyPrefix(group),

@@ -232,7 +232,7 @@ internal static class ServerHost
     {
         services.AddSingleton<IOptionsFactory<PinyonOptions>, NodeOptionsFactory>();
         if (options.UsesGrpcWithPeers) services.AddGrpcTunnel(options.Node.MemoryPlan, time);
-        OptionsBuilder<PinyonOptions> node = services.AddPinyon(pinyon => pinyon.CoalescesPeerRequests = true).Options;
+        OptionsBuilder<PinyonOptions> node = services.AddPinyon(pinyon => pinyon.IsServer = true).Options;
         node.Configure<ServerGroups>((pinyon, groups) =>
         {
             pinyon.Groups.Clear();

@@ -52,14 +52,15 @@ public sealed class CacheGroup : ICacheGroup
         _broadcaster = new Broadcaster(router.LocalGroup, views, node);
         _explainer = new KeyExplainer(router, views, node);
         _scanner = new ClusterScanner(router, scans, views);
-        _leases = new LoadLeaseRequester(router, waiters, node.TimeProvider);
+        _leases = new LoadLeaseRequester(router, waiters, node);
         _updater = new AtomicUpdateSender(router);
         _batches = new BatchMapper(router);
         router.LoadMissingAsync = new LeasedLoader(router, _leases, views, node).LoadMissingAsync;
         LoaderAuditor? audits = router.LocalGroup.Options.AuditRatio > 0 ? new(router, node) : null;
         Api = new GroupApi(router, _scanner, _leases, node)
         {
-            L2 = new L2Cache(router, node) { Auditor = audits?.Auditor },
+            L2 = new L2Cache(router, _leases, views, node) { Auditor = audits?.Auditor },
+            Removals = new RemovalReplayer(router, _broadcaster, node),
             Lister = new KeyLister(_scanner, views),
         };
     }

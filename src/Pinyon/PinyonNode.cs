@@ -102,9 +102,12 @@ public sealed class PinyonNode : IAsyncDisposable, IDisposable
                 EntryTime = applicationClock == options.TimeProvider
                     ? null
                     : new MonotonicTime(new ApplicationClock(applicationClock, options.TimeProvider)),
-                StartGate = isClient
-                    ? new(() => ConnectAsync(options.Start)) { RefusalSummary = "This client reaches no server." }
-                    : new(options.Start),
+                StartGate = new(isClient ? () => ConnectAsync(options.Start) : options.Start, options.TimeProvider)
+                {
+                    IsClient = isClient,
+                    Application = options.Application,
+                    Logger = logger,
+                },
                 IsClient = isClient,
                 HasLocalCache = options.HasLocalCache,
                 DescribeOption = options.DescribeOption,

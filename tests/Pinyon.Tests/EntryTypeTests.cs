@@ -34,7 +34,7 @@ public sealed class EntryTypeTests
                 await ShouldBeWrongTypeAsync(group.CopyToAsync("k", new ArrayBufferWriter<byte>()));
                 await ShouldBeWrongTypeAsync(group.GetOrLeaseAsync("k", TimeSpan.FromSeconds(1)));
                 await ShouldBeWrongTypeAsync(
-                    group.Api.L2.ReadAsync("k", null, isForL1: false, isRepeated: false, null, default));
+                    group.Api.L2.ReadAsync(new("k", IsForL1: false), default));
                 await ShouldBeWrongTypeAsync(group.IncrementAsync("k"));
                 ((await group.GetManyAsync(["k", "other"]))[0].Error?.Failure).ShouldBe(CacheFailure.WrongType);
                 (await group.TouchAsync("k")).ShouldBe(before);

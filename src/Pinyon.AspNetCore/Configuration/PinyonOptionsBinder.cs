@@ -182,6 +182,7 @@ internal static class PinyonOptionsBinder
         reader.Bind(nameof(cache.MaxLocalEntries), WholeNumber, value => cache.MaxLocalEntries = value);
         reader.Bind(nameof(cache.MaxLocalBytes), Size, value => cache.MaxLocalBytes = value);
         reader.Bind(nameof(cache.MaxFactoryTime), Duration, value => cache.MaxFactoryTime = value);
+        reader.Bind(nameof(cache.MaxOutageStaleness), Duration, value => cache.MaxOutageStaleness = value);
         reader.Bind(nameof(cache.ReportTagMetrics), Switch, value => cache.ReportTagMetrics = value);
         reader.Bind(nameof(cache.CompressAboveBytes), Size, value => cache.CompressAboveBytes = value);
         cache.DefaultEntryOptions = new PinyonEntryOptions

@@ -7,7 +7,8 @@ namespace Pinyon.AspNetCore.Distributed;
 
 /// <summary>
 /// Stores the responses of ASP.NET Core output caching in a cache group. Failures are thrown; the output cache
-/// middleware logs them and serves the request without the cache.
+/// middleware logs them and serves the request without the cache. A failed eviction is replayed, and until then all
+/// reads of this instance miss, because a read does not learn the tags of its response.
 /// </summary>
 internal sealed class PinyonOutputCacheStore(CacheGroup group) : IOutputCacheBufferStore
 {
@@ -15,6 +16,7 @@ internal sealed class PinyonOutputCacheStore(CacheGroup group) : IOutputCacheBuf
     {
         CallerContext.LeaveInAsyncMethod();
         ArgumentNullException.ThrowIfNull(key);
+        if (group.Api.Removals.HasPending) return null;
         return GroupBuffers.ToArray(await group.GetAsync(KeyNormalizer.ToKey(key), cancellationToken));
     }
 
@@ -23,6 +25,7 @@ internal sealed class PinyonOutputCacheStore(CacheGroup group) : IOutputCacheBuf
         CallerContext.LeaveInAsyncMethod();
         ArgumentNullException.ThrowIfNull(key);
         ArgumentNullException.ThrowIfNull(destination);
+        if (group.Api.Removals.HasPending) return false;
         bool isFound = await GroupBuffers.ReadAsync(group, KeyNormalizer.ToKey(key), destination, cancellationToken);
         if (isFound) await destination.FlushAsync(cancellationToken);
         return isFound;
@@ -47,6 +50,9 @@ internal sealed class PinyonOutputCacheStore(CacheGroup group) : IOutputCacheBuf
         return GroupBuffers.WriteAsync(group, KeyNormalizer.ToKey(key), value, entry, cancellationToken);
     }
 
-    public ValueTask EvictByTagAsync(string tag, CancellationToken cancellationToken) =>
-        group.RemoveByTagAsync(KeyNormalizer.ToTag(tag), cancellationToken);
+    public async ValueTask EvictByTagAsync(string tag, CancellationToken cancellationToken)
+    {
+        CallerContext.LeaveInAsyncMethod();
+        await group.Api.Removals.RemoveByTagAsync(KeyNormalizer.ToTag(tag), cancellationToken);
+    }
 }

@@ -48,7 +48,7 @@ internal static class NodeFactory
                 options.CreateIdentity(services.GetRequiredService<ILoggerFactory>(), services.GetTimeProvider()),
             Tunnel = services.GetService<IPeerTunnel>(),
             InsecurePeers = options.InsecurePeers,
-            CoalescesRequests = options.CoalescesPeerRequests,
+            CoalescesRequests = options.IsServer,
             MaxConnections = FileDescriptorBudget.GetPeerConnections(FileDescriptorBudget.Limit),
             TimeProvider = services.GetTimeProvider(),
         };
@@ -66,6 +66,11 @@ internal static class NodeFactory
         if (node.WaitForJoin && options.Transport is null)
         {
             node.Start = () => services.GetRequiredKeyedService<NodeHostedService>(key).JoinAsync();
+        }
+
+        if (!options.IsServer && services.GetService<IHostApplicationLifetime>() is { } lifetime)
+        {
+            node.Application = new() { Started = lifetime.ApplicationStarted, Stopping = lifetime.ApplicationStopping };
         }
 
         node.DescribeOption = option => options.Describe(option);

@@ -50,6 +50,16 @@ public sealed class PinyonEntryOptions
     public HybridCacheEntryFlags? Flags { get; init; }
 
     /// <summary>
+    /// Whether each instance runs its own factory and caches the object itself, without serializing or copying it. A
+    /// write or removal of the key or a tag on any instance still invalidates the object. The default is false.
+    /// </summary>
+    /// <remarks>
+    /// All callers share the object, so it must be thread-safe. It is never disposed. Set <see cref="LocalSize"/> for a
+    /// large object. The flags that disable the distributed cache are ignored.
+    /// </remarks>
+    public bool? IsLocalOnly { get; init; }
+
+    /// <summary>
     /// The size, in bytes, that the object counts towards the limit of the in-process (L1) cache. The default is the
     /// size of the serialized value.
     /// </summary>
@@ -161,6 +171,7 @@ public sealed class PinyonEntryOptions
         Expiration = Expiration ?? defaults.Expiration,
         LocalCacheExpiration = LocalCacheExpiration ?? defaults.LocalCacheExpiration,
         Flags = Flags ?? defaults.Flags,
+        IsLocalOnly = IsLocalOnly ?? defaults.IsLocalOnly,
         LocalSize = LocalSize ?? defaults.LocalSize,
         SchemaVersion = SchemaVersion ?? defaults.SchemaVersion,
         JitterMaxDuration = JitterMaxDuration ?? defaults.JitterMaxDuration,

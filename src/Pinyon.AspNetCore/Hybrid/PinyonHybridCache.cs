@@ -1,4 +1,6 @@
 using Microsoft.Extensions.Caching.Hybrid;
+using Microsoft.Extensions.Primitives;
+using Pinyon.FrontEnds;
 
 namespace Pinyon;
 
@@ -162,6 +164,32 @@ public abstract class PinyonHybridCache : HybridCache
     /// <param name="cancellationToken">Cancels the wait.</param>
     /// <exception cref="CacheException">Some members did not acknowledge. The message names those members.</exception>
     public abstract ValueTask ClearAsync(bool allowFailSafe = true, CancellationToken cancellationToken = default);
+
+    /// <summary>
+    /// Returns a token that changes when any instance writes or removes <paramref name="key"/>, removes one of
+    /// <paramref name="tags"/>, or clears the cache. Get the token before you read the data that depends on it.
+    /// </summary>
+    /// <remarks>
+    /// <see cref="IChangeToken.HasChanged"/> is true before the write or removal returns, and callbacks run about a
+    /// second later. The token also changes when the key's entry expires, which takes an hour if the key had no entry,
+    /// and whenever this instance cannot rule out a change.
+    /// </remarks>
+    /// <exception cref="ArgumentException">The key is invalid, or a tag is blank or <c>*</c>.</exception>
+    /// <example>
+    /// <code>
+    /// Menu? menu = await memoryCache.GetOrCreateAsync("menu", async entry =>
+    /// {
+    ///     entry.AddExpirationToken(await cache.GetChangeTokenAsync("menu", ["products"]));
+    ///     return await LoadMenuAsync();
+    /// });
+    /// </code>
+    /// </example>
+    public abstract ValueTask<IChangeToken> GetChangeTokenAsync(
+        string key, IEnumerable<string>? tags = null, CancellationToken cancellationToken = default);
+
+    /// <summary>Works like <see cref="GetChangeTokenAsync"/>, but blocks until the key's owner has answered.</summary>
+    public IChangeToken GetChangeToken(string key, IEnumerable<string>? tags = null) =>
+        BlockingCall.Run(token => GetChangeTokenAsync(key, tags, token).AsTask(), BlockingCall.NoTimeout);
 
     /// <summary>
     /// Runs a factory that expects a <see cref="HybridCacheEntryContext"/>, and copies the options that the factory

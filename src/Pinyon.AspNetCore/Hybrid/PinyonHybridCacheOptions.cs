@@ -70,6 +70,13 @@ public sealed class PinyonHybridCacheOptions
     public TimeSpan MaxFactoryTime { get; set; } = TimeSpan.FromSeconds(100);
 
     /// <summary>
+    /// How long a client that reaches no server serves an in-process (L1) entry after loading it, or after a server
+    /// last confirmed it. The entry can be that much out of date. The default is 5 seconds. With zero, such a client
+    /// calls the factory for every read, and fail-safe has no value.
+    /// </summary>
+    public TimeSpan MaxOutageStaleness { get; set; } = TimeSpan.FromSeconds(5);
+
+    /// <summary>
     /// Whether cache events are also counted per entry tag, in the metric <c>pinyon.hybrid.tag.events</c>. The default
     /// is false, because each tag creates its own time series.
     /// </summary>
@@ -98,6 +105,7 @@ public sealed class PinyonHybridCacheOptions
             yield return $"MaxKeyLength must be 1 to {KeyLengthLimit}.";
         }
 
+        if (MaxOutageStaleness < TimeSpan.Zero) yield return "MaxOutageStaleness must not be negative.";
         if (MaxLocalEntries < 0) yield return "MaxLocalEntries must not be negative.";
         if (MaxLocalBytes < 0) yield return "MaxLocalBytes must not be negative.";
         if (MaxPayloadBytes is < 1 or > PayloadBytesLimit)

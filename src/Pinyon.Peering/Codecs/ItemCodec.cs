@@ -21,6 +21,8 @@ internal static class ItemCodec
     //   data type         u8
     //   detail            see DetailCodecs
     //   for L1            no data
+    //   repeated          no data
+    //   wants load lease  no data
 
     /// <summary>
     /// The encoded size in bytes of an item with no key and no fields, such as the item of a clear request.
@@ -44,7 +46,8 @@ internal static class ItemCodec
         Detail = 1 << 10,
         ForL1 = 1 << 11,
         Repeated = 1 << 12,
-        All = (Repeated << 1) - 1,
+        WantsLoadLease = 1 << 13,
+        All = (WantsLoadLease << 1) - 1,
     }
 
     /// <summary>Returns the encoded size of an item in bytes, excluding its value.</summary>
@@ -125,6 +128,7 @@ internal static class ItemCodec
             IsHot = fields.HasFlag(Fields.Hot),
             IsForL1 = fields.HasFlag(Fields.ForL1),
             IsRepeated = fields.HasFlag(Fields.Repeated),
+            WantsLoadLease = fields.HasFlag(Fields.WantsLoadLease),
             ContentType = fields.HasFlag(Fields.ContentType) ? message.ReadContentType() : null,
             Type = fields.HasFlag(Fields.Type) ? (EntryType)message.ReadByte() : EntryType.String,
         };
@@ -153,6 +157,7 @@ internal static class ItemCodec
         | (item.IsHot ? Fields.Hot : Fields.None)
         | (item.IsForL1 ? Fields.ForL1 : Fields.None)
         | (item.IsRepeated ? Fields.Repeated : Fields.None)
+        | (item.WantsLoadLease ? Fields.WantsLoadLease : Fields.None)
         | (item.ContentType is null ? Fields.None : Fields.ContentType)
         | (item.Type is EntryType.String ? Fields.None : Fields.Type)
         | (item.Detail is null ? Fields.None : Fields.Detail);

@@ -101,6 +101,9 @@ public sealed class PinyonNodeOptions
     /// </summary>
     internal Func<Task>? Start { get; set; }
 
+    /// <summary>The lifetime of the application whose writes wait for the join while it starts, or null.</summary>
+    internal ApplicationLifetime? Application { get; set; }
+
     /// <summary>
     /// A function that takes an option's property name, and returns the name by which the node's host knows the option,
     /// such as a server's flag. Log messages use that name.

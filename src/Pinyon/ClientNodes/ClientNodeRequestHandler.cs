@@ -37,7 +37,7 @@ internal sealed class ClientNodeRequestHandler(
         switch (request.Operation)
         {
             case PeerOperation.Invalidate:
-                group?.NearCache?.Invalidate(request);
+                group?.NearCache?.Invalidate(request.Items);
                 break;
             case PeerOperation.AnnounceRemoval:
                 isConfirmed = group?.NearCache?.Removals.TryAnnounce(request.Items[0]) ?? true;

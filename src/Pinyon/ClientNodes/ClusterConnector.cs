@@ -41,6 +41,9 @@ internal sealed class ClusterConnector(
     /// <summary>The time between attempts while no member answers, or a member has another topology.</summary>
     private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(1);
 
+    /// <summary>The time between attempts at the start of an outage, while requests wait for the connection.</summary>
+    private static readonly TimeSpan EarlyRetryInterval = TimeSpan.FromMilliseconds(150);
+
     private readonly ConditionalWeakTable<MemberLink, ServerState> _servers = [];
     private readonly Lock _lock = new();
     private Task? _refresh;
@@ -114,7 +117,8 @@ internal sealed class ClusterConnector(
         node.Tasks.Observe(CatchUpAsync());
         if (_refresh is not { IsCompleted: true }) return;
         bool isServing = node.StartGate.IsOpen && IsConnected;
-        bool isRetryDue = !isServing && HasPassed(RetryInterval, _refreshedAt);
+        TimeSpan interval = node.StartGate.IsInBriefOutage ? EarlyRetryInterval : RetryInterval;
+        bool isRetryDue = !isServing && HasPassed(interval, _refreshedAt);
         if (isRetryDue || views.Current.Links.Any(IsHeartbeatDue)) node.Tasks.Observe(RefreshAsync());
     }
 

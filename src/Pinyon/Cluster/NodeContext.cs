@@ -40,7 +40,7 @@ internal sealed record NodeContext(TimeProvider TimeProvider, NodeMeter Meter, I
     }
 
     /// <summary>Makes requests wait until the node has joined its cluster.</summary>
-    public StartGate StartGate { get; init; } = new(start: null);
+    public StartGate StartGate { get; init; } = new(start: null, TimeProvider);
 
     /// <inheritdoc cref="PinyonNodeOptions.DescribeOption"/>
     public Func<string, string> DescribeOption { get; init; } = static option => option;

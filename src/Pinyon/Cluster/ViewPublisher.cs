@@ -174,6 +174,11 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
     /// </summary>
     public TimeSpan OldViewTimeout { get; }
 
+    /// <summary>Whether this node is a client that has failed to reach each of its servers.</summary>
+    public bool IsDisconnectedClient => _node.IsClient && (_node.StartGate.IsOpen
+        ? Current.Links.All(static link => link.State is LinkState.Down)
+        : _node.StartGate.Obstacle is not null);
+
     /// <summary>Whether the publisher has been disposed, which means that the node is shutting down.</summary>
     public bool IsDisposed => _disposed.IsCancellationRequested;
 
@@ -203,6 +208,12 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
     {
         Interlocked.Increment(ref _changeCount);
         _linkObserver.OnLinkDown(link, reason);
+        if (_node.IsClient)
+        {
+            // Find out whether the client has lost all servers, before its requests have to.
+            foreach (MemberLink other in Current.Links.Where(each => each.State is LinkState.Open)) other.StartProbe();
+        }
+
         NotifyLinkChanged(link);
     }
 
@@ -220,14 +231,14 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
     /// Waits until a request may be sent to all members. A client that reaches none first looks for new members.
     /// </summary>
     /// <exception cref="CacheException">This node has not joined its cluster, or is a client without one.</exception>
-    public async ValueTask WaitForMembersAsync(CancellationToken cancellationToken)
+    public async ValueTask WaitForMembersAsync(TimeSpan outageTimeout, CancellationToken cancellationToken)
     {
         if (_node is { Connector: { IsConnected: false } connector, StartGate.IsOpen: true })
         {
             await connector.RefreshAsync().WaitAsync(cancellationToken);
         }
 
-        if (!_node.StartGate.IsOpen) await _node.StartGate.WaitAsync(cancellationToken);
+        if (!_node.StartGate.IsOpen) await _node.StartGate.WaitAsync(outageTimeout, cancellationToken);
     }
 
     public ValueTask DisposeAsync()
@@ -346,9 +357,10 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
 
         // Read the snapshot only after acquiring the change lock. A snapshot read earlier could be older than the one
         // that the previous change applied.
+        MembershipSnapshot previous = Snapshot;
         Snapshot = _membership.Current ?? Snapshot;
         MembershipSnapshot snapshot = _restarts.Apply(Snapshot);
-        PingSuspects(snapshot);
+        PingSuspects(Snapshot.Members.Where(member => member.State is MemberState.Suspect).Except(previous.Members));
         if (snapshot.SlotOwners is not { } owners) return;
         if (owners.Members.SequenceEqual(before.Members)) return;
 
@@ -357,11 +369,11 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
         await PublishAsync(before, PrepareView(snapshot, localMember, before));
     }
 
-    // Pings the members that the membership provider suspects of having failed, so that this node marks them as down
+    // Pings the members that the membership provider has begun to suspect, so that this node marks them as down
     // even if it sends them no requests.
-    private void PingSuspects(MembershipSnapshot snapshot)
+    private void PingSuspects(IEnumerable<Member> suspects)
     {
-        foreach (Member suspect in snapshot.Members.Where(member => member.State is MemberState.Suspect))
+        foreach (Member suspect in suspects)
         {
             if (Current.FindLink(suspect.Name) is { State: not LinkState.Down } link) link.StartProbe();
         }

@@ -28,6 +28,16 @@ internal static partial class NodeLog
         "This node is not ready and refuses writes, because it has not joined its cluster. {Obstacle}")]
     public static partial void NotJoined(ILogger logger, string obstacle);
 
+    [LoggerMessage(95, LogLevel.Warning,
+        "The application writes to the cache while it starts, so it waits up to {Timeout} for this node to join its "
+        + "cluster. {Obstacle}")]
+    public static partial void WriteAwaitsJoin(ILogger logger, TimeSpan timeout, string obstacle);
+
+    [LoggerMessage(96, LogLevel.Warning,
+        "Too many removals in the group {Group} have failed to repeat each of them. This instance will clear the group "
+        + "when it reaches the cluster, so keep it running.")]
+    public static partial void PendingRemovalsOverflowed(ILogger logger, string group);
+
     [LoggerMessage(68, LogLevel.Information, "This node does not found a cluster yet. {Obstacle}")]
     public static partial void FoundingDelayed(ILogger logger, string obstacle);
 
@@ -44,7 +54,7 @@ internal static partial class NodeLog
     public static partial void ServerDown(ILogger logger, string member, string address, string reason);
 
     [LoggerMessage(66, LogLevel.Warning,
-        "This client reaches no server, so factories run uncached and writes fail. {Problem}")]
+        "This client reaches no server, so it caches only briefly and writes fail. {Problem}")]
     public static partial void ClientDisconnected(ILogger logger, string problem);
 
     [LoggerMessage(45, LogLevel.Warning,

@@ -446,8 +446,8 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
     private static long GetNearCacheLifetime(long timeToIdle, long expiresAt, long now)
     {
         long lifetime = expiresAt == 0
-            ? ExpirationPolicy.MaxNearCacheLifetime
-            : Math.Min(ExpirationPolicy.MaxNearCacheLifetime, TimeMath.ToRemaining(expiresAt, now));
+            ? ExpirationPolicy.MaxL1Lifetime
+            : Math.Min(ExpirationPolicy.MaxL1Lifetime, TimeMath.ToRemaining(expiresAt, now));
         return timeToIdle == 0 ? lifetime : Math.Min(lifetime, Math.Max(1, timeToIdle / 3));
     }
 

@@ -13,6 +13,9 @@ internal sealed class ExpirationPolicy(GroupOptions options, ulong seed)
     /// </summary>
     public const long MaxNearCacheLifetime = 10_000;
 
+    /// <summary>The longest time for which an owner tracks an object in an L1 cache, in milliseconds.</summary>
+    public const long MaxL1Lifetime = 3_600_000;
+
     /// <summary>The time for which a tombstone records that an entry was removed, in milliseconds.</summary>
     public const long TombstoneLifetime = 600_000;
 

@@ -23,7 +23,7 @@ internal sealed class BlockingCall : PinyonContext
     /// </summary>
     private static readonly TimeSpan TimeoutMargin = TimeSpan.FromSeconds(1);
 
-    private static readonly TimeSpan NoTimeout = TimeSpan.MaxValue - TimeoutMargin;
+    public static readonly TimeSpan NoTimeout = TimeSpan.MaxValue - TimeoutMargin;
 
     // The time at which the call started blocking. It comes from the system clock, not an injected one, because a real
     // thread is waiting.

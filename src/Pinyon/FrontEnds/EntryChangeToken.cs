@@ -32,6 +32,23 @@ internal sealed class EntryChangeToken(
     private long _checkedRemovals = -1;
     private long _checkedRaiseCount = removals.Watermarks.RaiseCount;
 
+    /// <summary>The entry's tags, as a <see cref="TagList"/>.</summary>
+    public byte[] Tags => _tags;
+
+    /// <summary>The time up to which the owner reports the entry's changes, in monotonic milliseconds.</summary>
+    public long ConfirmedUntil => Math.Min(_expiresAt, _lease?.ExpiresAt ?? long.MaxValue);
+
+    /// <summary>Whether this node has learned of a write or a removal that may concern the entry.</summary>
+    public bool IsInvalidated => changeCounters.GetCount(key.Hash) != _changeCount || !CheckRemovals();
+
+    /// <summary>Describes a value that was current at <paramref name="readAt"/>, without a grant.</summary>
+    public void Describe(ulong version, string[] tags, long readAt)
+    {
+        _version = version;
+        _tags = TagList.Encode(tags);
+        _expiresAt = readAt;
+    }
+
     /// <summary>Activates the token for as long as the owner allows the entry to be cached.</summary>
     /// <param name="entry">The owner's result, with the entry's tags.</param>
     /// <param name="lease">The read lease from the key's owner, or null if this node is the owner.</param>
@@ -41,7 +58,7 @@ internal sealed class EntryChangeToken(
     /// </param>
     public void Grant(in PeerResult entry, HeldLease? lease, long sentAt, long sentAtEntryTime)
     {
-        long lifetime = Math.Min(entry.NearCacheMilliseconds, ExpirationPolicy.MaxNearCacheLifetime);
+        long lifetime = Math.Min(entry.NearCacheMilliseconds, ExpirationPolicy.MaxL1Lifetime);
         _version = entry.Version;
         if (entry.Detail is EntryTags tags) _tags = TagList.Encode(tags.Tags);
         _lease = lease;

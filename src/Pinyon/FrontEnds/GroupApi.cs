@@ -20,6 +20,15 @@ internal sealed class GroupApi(
 
     public required IKeyLister Lister { get; init; }
 
+    public required RemovalReplayer Removals { get; init; }
+
+    /// <inheritdoc cref="FrontEnds.WaitingRequests"/>
+    public WaitingRequests WaitingRequests
+    {
+        get => router.WaitingRequests;
+        set => router.WaitingRequests = value;
+    }
+
     public ILoadLeases Leases => leases;
 
     /// <inheritdoc cref="IProcedureView.MaxValueLength"/>

@@ -13,6 +13,9 @@ internal sealed record HealthProblem(string Code, string Message)
     /// <summary>The member reaches fewer members than its configured minimum, or cannot discover them.</summary>
     public const string Membership = "membership";
 
+    /// <summary>An application's removals have failed, and its node has not replayed them yet.</summary>
+    public const string PendingRemovals = "pending_removals";
+
     /// <summary>Other members use a different member list.</summary>
     public const string RingMismatch = "ring_mismatch";
 
@@ -66,6 +69,7 @@ internal sealed record HealthProblem(string Code, string Message)
         CrashLoop =>
             "Read the exit code and the log of its previous run. Look for an out-of-memory kill, a failed liveness "
             + "probe, or a deployment that kills it without SIGTERM. Each crash loses its entries without a replica.",
+        PendingRemovals => "Restore its connection to the cluster. If it stops first, clear its groups.",
         MissingReplicas => "Start the members that are down, and stop no other member until the replicas are back.",
         Origin => "Check the origin and the members' logs. If it has spare capacity, raise max-concurrent-loads.",
         Groups => "Give all members the same group settings, and restart the members that have old ones.",

@@ -1,5 +1,6 @@
 using System.Runtime.CompilerServices;
 using Pinyon.Cluster;
+using Pinyon.Invalidation;
 using Pinyon.Messages;
 using Pinyon.NearCaching;
 using Pinyon.NearCaching.Leases;
@@ -11,7 +12,7 @@ namespace Pinyon.FrontEnds;
 /// Exposes a group as the distributed tier (L2) of an in-process object cache (L1). Reads return a change token that
 /// indicates how long the L1 object remains valid.
 /// </summary>
-internal sealed class L2Cache(RequestRouter router, NodeContext node)
+internal sealed class L2Cache(RequestRouter router, ILoadLeases leases, ViewPublisher views, NodeContext node)
 {
     public TimeProvider TimeProvider => node.TimeProvider;
 
@@ -36,6 +37,11 @@ internal sealed class L2Cache(RequestRouter router, NodeContext node)
     /// <inheritdoc cref="NodeContext.HasLocalCache"/>
     public bool AllowsL1 => node.HasLocalCache;
 
+    /// <inheritdoc cref="ViewPublisher.IsDisconnectedClient"/>
+    public bool IsDisconnected => views.IsDisconnectedClient;
+
+    public BackgroundTasks Tasks => node.Tasks;
+
     public GroupCounters Counters => router.LocalGroup.Counters;
 
     public IReadRecorder Analyzer => router.LocalGroup.Analyzer;
@@ -55,25 +61,60 @@ internal sealed class L2Cache(RequestRouter router, NodeContext node)
         if (node.RequestLog.IsEnabled) node.RequestLog.LogLoad(router.LocalGroup.Name, key.Bytes.Span);
     }
 
-    /// <summary>Reads an entry from its owner.</summary>
-    /// <param name="key">The key to read.</param>
-    /// <param name="copy">The version and flags of the entry that the caller already has, if any.</param>
-    /// <param name="isForL1">Whether to request permission to cache the entry, even if the key is rarely read.</param>
-    /// <param name="isRepeated">Whether the caller has already looked the key up during the same call.</param>
-    /// <param name="batch">Combines the read with those of other keys. Null for a single key.</param>
-    /// <param name="cancellationToken">Cancels waiting for the result.</param>
-    /// <exception cref="CacheException">The request to the key's owner failed.</exception>
-    public ValueTask<L2Result> ReadAsync(
-        CacheKey key,
-        (ulong Version, uint Flags)? copy,
-        bool isForL1,
-        bool isRepeated,
-        BatchMember? batch,
-        CancellationToken cancellationToken)
+    /// <summary>
+    /// Creates the change token of a value that was current at the monotonic time <paramref name="readAt"/>. The token
+    /// is invalid unless the owner grants it. Returns null if the group has no near cache.
+    /// </summary>
+    public EntryChangeToken? CreateChangeToken(in CacheKey key, ulong version, string[] tags, long readAt)
     {
-        CachedCopy? detail = copy is { } known ? new CachedCopy(known.Version, known.Flags) : null;
-        var item = new PeerItem(key) { Detail = detail, IsForL1 = isForL1, IsRepeated = isRepeated };
-        return batch is null ? ReadOneAsync(item, cancellationToken) : ReadInBatchAsync(batch, item, cancellationToken);
+        CacheKey slotted = key.WithHashTags(router.LocalGroup.UsesHashTags);
+        EntryChangeToken? changeToken = router.LocalGroup.NearCache?.CreateChangeToken(slotted);
+        changeToken?.Describe(version, tags, readAt);
+        return changeToken;
+    }
+
+    /// <summary>Reads an entry from its owner.</summary>
+    /// <exception cref="CacheException">The request failed, or the entry's removal waits for its replay.</exception>
+    public ValueTask<L2Result> ReadAsync(in L2Request request, CancellationToken cancellationToken)
+    {
+        var item = new PeerItem(request.Key)
+        {
+            Detail = request.Copy is { } known ? new CachedCopy(known.Version, known.Flags) : null,
+            IsForL1 = request.IsForL1,
+            IsRepeated = request.IsRepeated,
+            WantsLoadLease = request is { WantsLoadLease: true, Batch: null },
+        };
+        if (request.Batch is { } batch) return ReadInBatchAsync(batch, item, cancellationToken);
+        return item.WantsLoadLease && cancellationToken.CanBeCanceled
+            ? ReadOrLeaseAsync(item, cancellationToken)
+            : ReadOneAsync(item, cancellationToken);
+    }
+
+    /// <summary>Releases the <see cref="L2Result.LoadLease"/> of a reader that will not load the key.</summary>
+    public void ReleaseLoadLease(in CacheKey key, ulong token)
+    {
+        if (token != 0) node.Tasks.Observe(leases.AbandonAsync(new LoadLeaseHandle(key) { Token = token }).AsTask());
+    }
+
+    // Only the wait is cancelled, because a lease that nobody receives would delay the other callers until it expires.
+    private async ValueTask<L2Result> ReadOrLeaseAsync(PeerItem item, CancellationToken cancellationToken)
+    {
+        Task<L2Result> read = ReadOneAsync(item, CancellationToken.None).AsTask();
+        try
+        {
+            return await read.WaitAsync(cancellationToken);
+        }
+        catch (OperationCanceledException)
+        {
+            node.Tasks.Observe(ReleaseAfterAsync(read, item.Key));
+            throw;
+        }
+    }
+
+    private async Task ReleaseAfterAsync(Task<L2Result> read, CacheKey key)
+    {
+        await read.CompletesWithinAsync(Timeout.InfiniteTimeSpan, node.TimeProvider, CancellationToken.None);
+        if (read.IsCompletedSuccessfully) ReleaseLoadLease(key, (await read).LoadLease);
     }
 
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
@@ -90,12 +131,14 @@ internal sealed class L2Cache(RequestRouter router, NodeContext node)
         bool isStableLocalKey = call.View.IsServing(key.Slot) && nearCache?.IsWriteInProgress(key) == false;
         long sentAt = node.Time.Now;
         long sentAtEntryTime = node.GetEntryTime(sentAt);
+        PendingRemovals pending = router.LocalGroup.Invalidator.PendingRemovals;
 
         PeerResult result = await router.ExecuteAsync(call, cancellationToken);
         if (result.Type is not EntryType.String) throw FailureMapper.CreateWrongTypeException();
-        if (changeToken is null || (!isStableLocalKey && call.ReadLease is null)) return ToResult(result, null);
-        if (call.ReadLease is null) result = router.LocalGroup.KeyReader.AddTags(key, result);
-        changeToken.Grant(result, call.ReadLease, sentAt, sentAtEntryTime);
+        if (!isStableLocalKey && call.ReadLease is null) changeToken = null;
+        if (isStableLocalKey && call.ReadLease is null) result = router.LocalGroup.KeyReader.AddTags(key, result);
+        changeToken?.Grant(result, call.ReadLease, sentAt, sentAtEntryTime);
+        if (FindPendingRemoval(pending, key, result, changeToken) is { } error) throw error;
         return ToResult(result, changeToken);
     }
 
@@ -115,29 +158,42 @@ internal sealed class L2Cache(RequestRouter router, NodeContext node)
         NearCacheCoordinator? nearCache = router.LocalGroup.NearCache;
         EntryChangeToken?[] changeTokens =
             Array.ConvertAll(items, item => item.IsForL1 ? nearCache?.CreateChangeToken(item.Key) : null);
-        var leases = new HeldLease?[items.Length];
+        var readLeases = new HeldLease?[items.Length];
         RoutedRequest call = router.CreateRequest(PeerOperation.Get, items);
-        call.ReadLeases = leases;
+        call.ReadLeases = readLeases;
         bool[] isStableLocalKey = Array.ConvertAll(
             items, item => call.View.IsServing(item.Key.Slot) && nearCache?.IsWriteInProgress(item.Key) == false);
         long sentAt = node.Time.Now;
         long sentAtEntryTime = node.GetEntryTime(sentAt);
+        PendingRemovals pending = router.LocalGroup.Invalidator.PendingRemovals;
 
         ItemOutcome[] outcomes = await router.ExecuteBatchAsync(call, cancellationToken);
         var results = new (L2Result, CacheException?)[items.Length];
         for (int i = 0; i < results.Length; i++)
         {
-            EntryChangeToken? changeToken = isStableLocalKey[i] || leases[i] is not null ? changeTokens[i] : null;
+            EntryChangeToken? changeToken = isStableLocalKey[i] || readLeases[i] is not null ? changeTokens[i] : null;
             PeerResult result = outcomes[i].Result;
-            if (changeToken is not null && leases[i] is null)
+            if (changeToken is not null && readLeases[i] is null)
             {
                 result = router.LocalGroup.KeyReader.AddTags(items[i].Key, result);
             }
-            changeToken?.Grant(result, leases[i], sentAt, sentAtEntryTime);
-            results[i] = (ToResult(result, changeToken), FailureMapper.GetReadError(outcomes[i]));
+            changeToken?.Grant(result, readLeases[i], sentAt, sentAtEntryTime);
+            CacheException? error = FailureMapper.GetReadError(outcomes[i])
+                ?? FindPendingRemoval(pending, items[i].Key, result, changeToken);
+            results[i] = (ToResult(result, changeToken), error);
         }
 
         return results;
+    }
+
+    private static CacheException? FindPendingRemoval(
+        PendingRemovals pending, in CacheKey key, in PeerResult result, EntryChangeToken? changeToken)
+    {
+        // The owner sends an entry's tags only with the permission to cache the entry.
+        byte[]? tags = result.NearCacheMilliseconds > 0 ? changeToken?.Tags : null;
+        return result.Status is not PeerStatus.NotFound && pending.MayAffect(key, tags)
+            ? new CacheException(CacheFailure.OwnerUnreachable, "The entry's failed removal has not been replayed yet.")
+            : null;
     }
 
     private static L2Result ToResult(in PeerResult result, EntryChangeToken? changeToken)
@@ -151,8 +207,29 @@ internal sealed class L2Cache(RequestRouter router, NodeContext node)
                 Version = result.Version,
                 TimeToLive = ItemMapper.ToTimeSpan(result.TimeToLive),
             };
-        return new L2Result(entry, result.Status is PeerStatus.Found, result.IsExpired, result.Bytes, changeToken);
+        return new L2Result(entry, result.Status is PeerStatus.Found, result.IsExpired, result.Bytes, changeToken)
+        {
+            LoadLease = (result.Detail as LoadLeaseGrant)?.Token ?? 0,
+        };
     }
+}
+
+/// <summary>The arguments of <see cref="L2Cache.ReadAsync"/>.</summary>
+/// <param name="Key">The key to read.</param>
+/// <param name="IsForL1">Whether to request permission to cache the entry, even if the key is rarely read.</param>
+internal readonly record struct L2Request(CacheKey Key, bool IsForL1)
+{
+    /// <summary>The version and flags of the entry that the caller already has, if any.</summary>
+    public (ulong Version, uint Flags)? Copy { get; init; }
+
+    /// <summary>Whether the caller has already looked the key up during the same call.</summary>
+    public bool IsRepeated { get; init; }
+
+    /// <inheritdoc cref="PeerItem.WantsLoadLease"/>
+    public bool WantsLoadLease { get; init; }
+
+    /// <summary>Combines the read with those of other keys. Null for a single key.</summary>
+    public BatchMember? Batch { get; init; }
 }
 
 /// <summary>The result of <see cref="L2Cache.ReadAsync"/>.</summary>
@@ -162,4 +239,8 @@ internal sealed class L2Cache(RequestRouter router, NodeContext node)
 /// <param name="Size">The size of the value and its tags, in bytes.</param>
 /// <param name="ChangeToken">The token under which the result may be cached in L1, or null if it must not be.</param>
 internal readonly record struct L2Result(
-    CacheEntry? Entry, bool HasValue, bool IsExpired, long Size, EntryChangeToken? ChangeToken);
+    CacheEntry? Entry, bool HasValue, bool IsExpired, long Size, EntryChangeToken? ChangeToken)
+{
+    /// <summary>The token of the load lease that the reader must use or release, or 0 if none was granted.</summary>
+    public ulong LoadLease { get; init; }
+}

@@ -32,6 +32,9 @@ internal sealed class LoadLeaseHandle(CacheKey key)
     /// <summary>Combines the requests about this lease with those of other keys. Null for a single key.</summary>
     public BatchMember? Batch { get; init; }
 
+    /// <summary>The token to activate if the owner lets the holder keep the stored value in L1, or null.</summary>
+    public EntryChangeToken? ChangeToken { get; set; }
+
     /// <summary>Cancels all requests about the lease when its holder is disposed.</summary>
     public CancellationToken Disposed { get; init; }
 

@@ -74,6 +74,14 @@ internal sealed class NodeHealth(
                 $"{foreignNode} No data is exchanged with it. Check the cluster name and the configured addresses.");
         }
 
+        if (groups.All.Sum(group => group.Invalidator.PendingRemovals.Count) is > 0 and var pending)
+        {
+            yield return new(
+                HealthProblem.PendingRemovals,
+                $"Failed removals that wait for their replay: {pending}. Other instances can serve the removed entries "
+                + "until this instance reaches the cluster, so keep it running.");
+        }
+
         if (members.Problem is { } membership) yield return new(HealthProblem.Membership, membership);
         if (HasRingMismatch)
         {

@@ -52,7 +52,7 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
         PeerOperation operation, PeerItem item, Deadline deadline, CancellationToken cancellationToken)
     {
         TimeSpan timeout = deadline.Remaining;
-        await views.WaitForMembersAsync(cancellationToken);
+        await views.WaitForMembersAsync(timeout, cancellationToken);
         cancellationToken.ThrowIfCancellationRequested();
 
         // Only the wait is cancelled. A broadcast that stopped between its steps would leave the members in different

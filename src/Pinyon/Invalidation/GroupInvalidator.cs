@@ -48,6 +48,13 @@ internal sealed class GroupInvalidator(
 
     public TagRemovalBatcher TagBatcher { get; } = new(node.TimeProvider);
 
+    /// <summary>The failed removals of this node's callers that will be replayed.</summary>
+    public PendingRemovals PendingRemovals
+    {
+        get => Volatile.Read(ref field);
+        set => Volatile.Write(ref field, value);
+    } = PendingRemovals.None;
+
     /// <summary>The locks of the group's keys.</summary>
     public required KeyLockTable KeyLocks { get; init; }
 

@@ -1,3 +1,4 @@
+using Pinyon.Cluster;
 using Pinyon.FrontEnds;
 using Pinyon.Messages;
 using Pinyon.Requests;
@@ -11,8 +12,8 @@ namespace Pinyon.Loading;
 /// </summary>
 /// <param name="router">Routes requests to the owners of the group's keys.</param>
 /// <param name="waiters">The node's limit on callers that wait for another caller's lease.</param>
-/// <param name="time">The clock for waits and renewals.</param>
-internal sealed class LoadLeaseRequester(RequestRouter router, LeaseWaiterLimiter waiters, TimeProvider time)
+/// <param name="node">The node's clocks.</param>
+internal sealed class LoadLeaseRequester(RequestRouter router, LeaseWaiterLimiter waiters, NodeContext node)
     : ILoadLeases
 {
     // A loader or factory in this process renews its lease. Its request to acquire the lease waits at the owner,
@@ -83,14 +84,14 @@ internal sealed class LoadLeaseRequester(RequestRouter router, LeaseWaiterLimite
         LoadLeaseHandle lease, Task<T> load, Action<bool>? onSuperseded, CancellationToken cancellationToken)
     {
         var timeout = TimeSpan.FromMilliseconds(router.LocalGroup.LoadLeases.LoadTimeoutMilliseconds);
-        long startTime = time.GetTimestamp();
+        long startTime = node.TimeProvider.GetTimestamp();
         bool isRevoked = false;
-        while (!await load.CompletesWithinAsync(RenewalInterval, time, cancellationToken))
+        while (!await load.CompletesWithinAsync(RenewalInterval, node.TimeProvider, cancellationToken))
         {
             if (isRevoked)
             {
                 // The owner no longer checks the load timeout.
-                if (time.GetElapsedTime(startTime) >= timeout) onSuperseded?.Invoke(true);
+                if (node.TimeProvider.GetElapsedTime(startTime) >= timeout) onSuperseded?.Invoke(true);
                 continue;
             }
 
@@ -150,7 +151,7 @@ internal sealed class LoadLeaseRequester(RequestRouter router, LeaseWaiterLimite
         CacheKey key, TimeSpan leaseDuration, bool streamLargeValue, CancellationToken cancellationToken)
     {
         CacheEntry? entry = null;
-        var deadline = Deadline.After(WaitTimeout, time);
+        var deadline = Deadline.After(WaitTimeout, node.TimeProvider);
         var lease = new LoadLeaseHandle(key) { FixedDuration = leaseDuration, StopWaiting = cancellationToken };
         if (await AcquireAsync(lease, ShouldRetryAsync, cancellationToken))
         {
@@ -179,7 +180,7 @@ internal sealed class LoadLeaseRequester(RequestRouter router, LeaseWaiterLimite
     public async ValueTask<(bool IsGranted, bool HasEntry)> AcquireOrWaitAsync(
         CacheKey key, TimeSpan leaseDuration, TimeSpan maxWait, CancellationToken cancellationToken)
     {
-        using var timeout = new CancellationTokenSource(maxWait, time);
+        using var timeout = new CancellationTokenSource(maxWait, node.TimeProvider);
         using var waiting = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, cancellationToken);
         var lease = new LoadLeaseHandle(key) { FixedDuration = leaseDuration, StopWaiting = waiting.Token };
         bool isFound = false;
@@ -292,10 +293,24 @@ internal sealed class LoadLeaseRequester(RequestRouter router, LeaseWaiterLimite
         }
     }
 
-    private ValueTask<PeerResult> SendAsync(LoadLeaseHandle lease, PeerOperation operation, in PeerItem item) =>
-        lease.Batch is { } batch
-            ? SendInBatchAsync(batch, item, lease.Disposed)
+    private ValueTask<PeerResult> SendAsync(LoadLeaseHandle lease, PeerOperation operation, in PeerItem item)
+    {
+        if (lease.Batch is { } batch) return SendInBatchAsync(batch, item, lease.Disposed);
+        return operation is PeerOperation.SetWithLoadLease && lease.ChangeToken is { } changeToken
+            ? SetAndKeepCopyAsync(item, changeToken, lease.Disposed)
             : router.ExecuteAsync(operation, item, lease.Disposed);
+    }
+
+    private async ValueTask<PeerResult> SetAndKeepCopyAsync(
+        PeerItem item, EntryChangeToken changeToken, CancellationToken cancellationToken)
+    {
+        long sentAt = node.Time.Now;
+        long sentAtEntryTime = node.GetEntryTime(sentAt);
+        RoutedRequest call = router.CreateRequest(PeerOperation.SetWithLoadLease, [item with { IsForL1 = true }]);
+        PeerResult result = await router.ExecuteAsync(call, cancellationToken);
+        if (call.ReadLease is { } readLease) changeToken.Grant(result, readLease, sentAt, sentAtEntryTime);
+        return result;
+    }
 
     private async ValueTask<PeerResult> SendInBatchAsync(BatchMember batch, PeerItem item, CancellationToken token)
     {

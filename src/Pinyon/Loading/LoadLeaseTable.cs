@@ -70,6 +70,10 @@ internal sealed class LoadLeaseTable(
         return results;
     }
 
+    /// <summary>Grants the lease of a key that a get has missed, or returns null if it is not available now.</summary>
+    public LoadLeaseGrant? TryGrant(in CacheKey key) =>
+        TryAcquire(key, new LoadLeaseRequest(), previous: null, out _, out _)?.Detail as LoadLeaseGrant;
+
     private async ValueTask<PeerResult> HandleItemAsync(
         PeerRequest request, PeerItem item, CancellationToken cancellationToken)
     {

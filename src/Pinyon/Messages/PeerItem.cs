@@ -121,8 +121,11 @@ internal readonly record struct PeerItem(
     /// <summary>Whether the writer expects frequent reads of the key, so that it may be near-cached at once.</summary>
     public bool IsHot { get; init; }
 
-    /// <summary>Whether the reader wants to store the entry in its in-process (L1) cache.</summary>
+    /// <summary>Whether the sender wants to store the entry in its in-process (L1) cache.</summary>
     public bool IsForL1 { get; init; }
+
+    /// <summary>Whether a get that misses should be granted the key's load lease, if no caller holds it.</summary>
+    public bool WantsLoadLease { get; init; }
 
     /// <summary>Whether this read continues one that the analysis has counted, for example after a load.</summary>
     public bool IsRepeated { get; init; }

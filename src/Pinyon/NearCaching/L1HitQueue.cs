@@ -15,8 +15,8 @@ internal sealed class L1HitQueue
     private readonly MemoryBudget _memory = new(MaxQueuedBytes);
 
     /// <summary>
-    /// The number of the current report period. An L1 entry adds its key once per period. The number stays 0, and no
-    /// key is added, if hits are not reported.
+    /// The number of the current report period. An L1 entry adds its key once per period. No key is added in
+    /// period 0, before the first report.
     /// </summary>
     public int Period { get; set; }
 

@@ -186,11 +186,11 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
     /// Handles an invalidation from an owner: invalidates the listed keys in the near cache and in L1, including
     /// replies that are still in flight. A request without keys invalidates everything.
     /// </summary>
-    public void Invalidate(PeerRequest request)
+    public void Invalidate(PeerItem[] keys)
     {
-        _changeCounters.Increment(request.Items);
-        if (request.Items.Length == 0) Cache.InvalidateAll();
-        for (int i = 0; i < request.Items.Length; i++) Cache.Invalidate(request.Items[i].Key.StoreKey, _node.Time.Now);
+        _changeCounters.Increment(keys);
+        if (keys.Length == 0) Cache.InvalidateAll();
+        for (int i = 0; i < keys.Length; i++) Cache.Invalidate(keys[i].Key.StoreKey, _node.Time.Now);
     }
 
     /// <summary>
@@ -232,6 +232,10 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
         return isGranted;
     }
 
+    /// <inheritdoc cref="TrackingTable.ExtendGrant"/>
+    public long ExtendGrant(GrantedLease lease, in CacheKey key, long lifetime) =>
+        _table.ExtendGrant(key.Hash, lease.HolderBit, lifetime, _node.Time.Now);
+
     /// <summary>
     /// Returns the sorted names of the members that have <paramref name="key"/> in their near caches.
     /// </summary>
@@ -247,7 +251,7 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
     public void Tick(long now, int maxWork)
     {
         Cache.Tick(now, maxWork);
-        Removals.Tick();
+        Removals.Tick(_changeCounters);
         _table.SetBudget(GetTableBudget(_share.NominalBytes));
         _table.Sweep(now);
         _hotKeys.Tick(_node.GetEntryTime(now));

@@ -25,14 +25,22 @@ internal sealed class NearCacheHitReporter(
 {
     private const int MaxL1HitsPerTick = 2_048;
 
+    /// <summary>
+    /// The ticks between reports in a group without replicas. Only L1 hits are reported then, because a near-cache
+    /// entry is read from its owner this often anyway.
+    /// </summary>
+    private const int TicksPerReportWithoutReplicas = 100;
+
     private readonly ReadReportSender _sender = new(group, PeerOperation.Touch, node);
+    private long _ticks;
 
     /// <summary>Touches a batch of the keys that were served since the last call. Not thread-safe.</summary>
-    /// <param name="isEnabled">Whether hits are to be recorded and reported.</param>
-    public void Tick(bool isEnabled)
+    /// <param name="hasReplicas">Whether the group has replicas.</param>
+    public void Tick(bool hasReplicas)
     {
-        nearCache.Cache.SetReadLogging(isEnabled);
-        if (!isEnabled || _sender.IsBackedUp) return;
+        nearCache.Cache.SetReadLogging(hasReplicas);
+        int ticksPerReport = hasReplicas ? 1 : TicksPerReportWithoutReplicas;
+        if (++_ticks % ticksPerReport != 0 || _sender.IsBackedUp) return;
 
         long now = node.Time.Now;
         if (period.TryStartNext(now))
@@ -44,7 +52,8 @@ internal sealed class NearCacheHitReporter(
         ClusterView view = views.Current;
         List<LoggedRead> nearCacheHits = nearCache.Cache.TakeLoggedReads(now);
         foreach (LoggedRead hit in nearCacheHits) Touch(view, reader.CreateKey(hit.Key.Span));
-        for (int i = 0; i < MaxL1HitsPerTick && nearCache.L1Hits.TryTake(out CacheKey key); i++) Touch(view, key);
+        int maxL1Hits = MaxL1HitsPerTick * ticksPerReport;
+        for (int i = 0; i < maxL1Hits && nearCache.L1Hits.TryTake(out CacheKey key); i++) Touch(view, key);
         _sender.Flush(view.RingChecksum);
     }
 

@@ -69,8 +69,9 @@ internal sealed class ReadLeaseRenewer(ViewPublisher views, NodeContext node) : 
         }
         catch (Exception exception) when (exception is PeerException or OperationCanceledException)
         {
-            // Ignore the failure, because the next tick retries the renewal. If the lease expires first, its near-cache
-            // entries become invalid and reads go to the owner.
+            // The next tick retries the renewal. If the lease expires first, its near-cache
+            // entries become invalid and reads go to the owner. A client checks for an outage before those reads do.
+            if (node.IsClient && link.State is LinkState.Open && exception is PeerException) link.StartProbe();
         }
     }
 }

@@ -21,7 +21,7 @@ internal sealed class RemovalFilter(InvalidationWatermarks watermarks, Monotonic
 
     /// <summary>
     /// The time after which an announced removal is dropped although it has not completed, in milliseconds. Owners have
-    /// stopped relying on the announcement by then, and all earlier copies have expired, with a margin.
+    /// stopped relying on the announcement by then, and all earlier near-cache entries have expired, with a margin.
     /// </summary>
     private static readonly long AnnouncementTimeout =
         (2 * (long)RemovalAnnouncement.Lifetime.TotalMilliseconds) + ExpirationPolicy.MaxNearCacheLifetime;
@@ -74,9 +74,15 @@ internal sealed class RemovalFilter(InvalidationWatermarks watermarks, Monotonic
     public void Complete(ulong id) => RetainWhere(removal => removal.Id != id);
 
     /// <summary>Drops the announcements of removals that were abandoned.</summary>
-    public void Tick()
+    /// <param name="changeCounters">Invalidates the objects in L1, which outlive an announcement.</param>
+    public void Tick(KeyChangeCounters changeCounters)
     {
-        if (_announced.Length > 0) RetainWhere(removal => time.Now < removal.ExpiresAt);
+        foreach (Removal removal in _announced)
+        {
+            if (time.Now < removal.ExpiresAt) continue;
+            changeCounters.Increment([]);
+            Complete(removal.Id);
+        }
     }
 
     private static bool MatchesAny(Removal[] removals, ReadOnlySpan<byte> key, ReadOnlySpan<byte> tags)

@@ -32,6 +32,10 @@ internal readonly record struct TrackingRecord(ulong Holders, long ExpiresAt, in
     public TrackingRecord WithAccess(ulong holders, int balance, long now) =>
         new(holders, Math.Max(ExpiresAt, now + RetentionMilliseconds), balance);
 
-    public TrackingRecord WithGrant(ulong holder, long now) =>
-        new(Holders | holder, now + ExpirationPolicy.MaxNearCacheLifetime + RetentionMilliseconds, Balance);
+    /// <summary>Returns the record with a holder whose copy expires at <paramref name="copyExpiresAt"/>.</summary>
+    public TrackingRecord WithGrant(ulong holder, long copyExpiresAt) =>
+        new(Holders | holder, Math.Max(ExpiresAt, copyExpiresAt + RetentionMilliseconds), Balance);
+
+    /// <summary>Returns whether the record outlasts any near-cache entry, because of an object in L1.</summary>
+    public bool IsExtended(long now) => ExpiresAt > now + ExpirationPolicy.MaxNearCacheLifetime + RetentionMilliseconds;
 }

@@ -1,6 +1,7 @@
 using System.Numerics;
 using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
+using Pinyon.Entries;
 
 namespace Pinyon.NearCaching;
 
@@ -102,8 +103,28 @@ internal sealed class TrackingTable
                 return false;
             }
 
-            record = record.WithGrant(holderBit, now);
+            record = record.WithGrant(holderBit, now + ExpirationPolicy.MaxNearCacheLifetime);
             return true;
+        }
+    }
+
+    /// <summary>
+    /// Extends a grant beyond the lifetime of a near-cache entry. Extended records fill at most three quarters of the
+    /// table, so that keys that become hot later can still be cached.
+    /// </summary>
+    /// <returns>The time for which the holder may keep its copy, at most <paramref name="lifetime"/> ms.</returns>
+    public long ExtendGrant(ulong keyHash, ulong holderBit, long lifetime, long now)
+    {
+        Stripe stripe = GetStripe(keyHash);
+        lock (stripe.Lock)
+        {
+            TrackingRecord record = stripe.Records.GetValueOrDefault(keyHash);
+            bool isHeld = (record.GetHolders(now) & holderBit) != 0;
+            bool hasSpace = record.IsExtended(now) || stripe.Records.Count <= _maxRecordsPerStripe * 3L / 4;
+            if (!isHeld || !hasSpace) return Math.Min(lifetime, ExpirationPolicy.MaxNearCacheLifetime);
+
+            stripe.Records[keyHash] = record.WithGrant(holderBit, now + lifetime);
+            return lifetime;
         }
     }
 
@@ -292,7 +313,8 @@ internal sealed class TrackingTable
             SweptAt = now;
             foreach ((ulong keyHash, TrackingRecord record) in Records)
             {
-                if (record.ExpiresAt <= now)
+                bool isUnused = record.Holders == 0 && record.IsExtended(now);
+                if (record.ExpiresAt <= now || isUnused)
                 {
                     Records.Remove(keyHash);
                 }

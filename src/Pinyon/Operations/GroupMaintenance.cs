@@ -49,7 +49,7 @@ internal sealed class GroupMaintenance(
             sweeper.Tick(isUrgent: group.Watermarks.HasSlotWatermarks || Pruner.NeedsSweep);
             Pruner.Tick();
             group.NearCache?.Tick(node.Time.Now, maxWork);
-            HitReporter?.Tick(isEnabled: group.ReadReporter.HasReplicas);
+            HitReporter?.Tick(group.ReadReporter.HasReplicas);
             group.ReadReporter.Tick();
             group.LoadLeases.Tick();
             group.Participants.Tick();

@@ -77,6 +77,13 @@ internal sealed class KeyReader(
     /// </summary>
     public bool Contains(in CacheKey key) => reader.GetLength(key) > 0;
 
+    /// <summary>Returns how many milliseconds a version of an entry may be cached, or 0 if it is outdated.</summary>
+    public long GetCopyLifetime(in CacheKey key, ulong version)
+    {
+        EntryLookupResult lookup = reader.Peek(key, out _);
+        return lookup.VisibleVersion == version && !lookup.IsExpired ? lookup.NearCacheLifetime : 0;
+    }
+
     /// <summary>
     /// Handles a conditional get: checks whether the requester's cached version of the entry is still current.
     /// </summary>

@@ -184,6 +184,7 @@ internal sealed class OperationExecutor(
             _ when request.Operation.IsWrite() => await WriteAsync(request, caller.MaxReplyBytes, token),
             _ => await InspectAsync(request, caller.MaxReplyBytes, token),
         };
+        if (request.Items is [{ IsForL1: true } item]) results[0] = _reads.GrantWrittenCopy(caller, item, results[0]);
 
         long bytes = 0;
         for (int i = 0; i < results.Length; i++) bytes += CountBytes(results[i]);

@@ -162,7 +162,7 @@ internal sealed class PeerRequestHandler(
 
     private static PeerResult[] InvalidateNearCache(LocalGroup group, PeerRequest request)
     {
-        group.NearCache?.Invalidate(request);
+        group.NearCache?.Invalidate(request.Items);
         return [.. request.Items.Select(_ => new PeerResult(PeerStatus.Ok))];
     }
 

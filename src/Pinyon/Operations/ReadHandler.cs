@@ -112,6 +112,14 @@ internal sealed class ReadHandler(LocalGroup group, ViewPublisher views, NodeCon
         }
     }
 
+    /// <summary>Lets the caller of a completed write keep the written entry in its L1 cache, as a get would.</summary>
+    public PeerResult GrantWrittenCopy(Caller caller, in PeerItem item, in PeerResult result)
+    {
+        if (result.Status is not PeerStatus.Stored || !TryGrant(caller, item)) return result;
+        long maxLifetime = group.KeyReader.GetCopyLifetime(item.Key, result.Version);
+        return result with { NearCacheMilliseconds = GrantLifetime(caller, item, maxLifetime) };
+    }
+
     // Waits for the transactions that another client may already have seen at another owner. A transaction that locks
     // a key later is concurrent with this read, so the read may precede it. Returns the keys that stayed locked.
     private async ValueTask<HashSet<CacheKey>?> WaitForCommitsAsync(PeerRequest request)
@@ -156,7 +164,7 @@ internal sealed class ReadHandler(LocalGroup group, ViewPublisher views, NodeCon
         // If the requester may cache this key, record that before reading the store. A concurrent write is then certain
         // to find the record and invalidate the requester's copy (see TrackingTable).
         bool isGranted = TryGrant(caller, item);
-        if (group.KeyReader.CheckUnchanged(item) is { } unchanged) return WithGrant(caller, key, unchanged, isGranted);
+        if (group.KeyReader.CheckUnchanged(item) is { } unchanged) return WithGrant(caller, item, unchanged, isGranted);
         return ToResult(caller, request, item, group.KeyReader.LookupWithinLimit(item, maxValueBytes), isGranted);
     }
 
@@ -174,20 +182,31 @@ internal sealed class ReadHandler(LocalGroup group, ViewPublisher views, NodeCon
     }
 
     // A caller on this node needs no grant for its L1 cache, because it sees the key's changes directly.
-    private PeerResult WithGrant(Caller caller, in CacheKey key, in PeerResult result, bool isGranted)
+    private PeerResult WithGrant(Caller caller, in PeerItem item, in PeerResult result, bool isGranted)
     {
         if (caller.IsLocal) return result;
-        return isGranted ? group.KeyReader.AddTags(key, result) : result with { NearCacheMilliseconds = 0 };
+        if (!isGranted) return result with { NearCacheMilliseconds = 0 };
+
+        PeerResult granted = group.KeyReader.AddTags(item.Key, result);
+        return granted with { NearCacheMilliseconds = GrantLifetime(caller, item, granted.NearCacheMilliseconds) };
     }
+
+    private long GrantLifetime(Caller caller, in PeerItem item, long maxLifetime) => item.IsForL1
+        ? group.NearCache!.ExtendGrant(caller.ReadLease!, item.Key, maxLifetime)
+        : Math.Min(maxLifetime, ExpirationPolicy.MaxNearCacheLifetime);
 
     /// <summary>Returns the result of a lookup, or null if this node must load the key.</summary>
     private PeerResult? ToResult(
         Caller caller, PeerRequest request, in PeerItem item, in EntryLookupResult lookup, bool isGranted)
     {
         if (lookup.IsMissing && !item.IsRepeated) group.Analyzer.RecordMiss(item.Key.StoreKey, lookup.KnownMissCause);
+        if (lookup.IsMissing && item.WantsLoadLease)
+        {
+            return new PeerResult(PeerStatus.NotFound) { Detail = group.LoadLeases.TryGrant(item.Key) };
+        }
 
         bool needsLoad = lookup.IsMissing && request.Operation is PeerOperation.Load;
-        if (!needsLoad) return WithGrant(caller, item.Key, PeerResultMapper.ToResult(lookup), isGranted);
+        if (!needsLoad) return WithGrant(caller, item, PeerResultMapper.ToResult(lookup), isGranted);
         return group.HasLoader ? null : new PeerResult(PeerStatus.NotFound) { IsNotLoaded = true };
     }
 

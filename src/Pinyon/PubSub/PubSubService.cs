@@ -111,7 +111,7 @@ internal sealed class PubSubService(ViewPublisher views, TimeSpan timeout, NodeC
                 CacheFailure.TooLarge, $"A message and its channel name must not exceed {MaxMessageBytes} bytes.");
         }
 
-        await views.WaitForMembersAsync(cancellationToken);
+        await views.WaitForMembersAsync(outageTimeout: TimeSpan.Zero, cancellationToken);
         ClusterView view = views.Current;
         Task<CacheException?[]> remoteSends = Task.WhenAll(
             view.Links.Select(link => SendAsync(link, request, cancellationToken)));

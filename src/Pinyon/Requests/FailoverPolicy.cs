@@ -72,7 +72,7 @@ internal sealed class FailoverPolicy(ViewPublisher views, NodeContext node)
     /// </summary>
     /// <returns>The batches to resend, or an empty list if nothing can be retried before the deadline.</returns>
     public async ValueTask<List<Batch>> PlanRetriesAsync(
-        RoutedRequest call, bool isFirstRetry, CancellationToken cancellationToken)
+        RoutedRequest call, bool isFirstRetry, bool waitsForCluster, CancellationToken cancellationToken)
     {
         HashSet<MemberLink> possiblyRecovered = [];
         HashSet<MemberLink> broken = [];
@@ -105,6 +105,9 @@ internal sealed class FailoverPolicy(ViewPublisher views, NodeContext node)
             await node.Time.DelayUntilAsync(safeRetryTime, cancellationToken);
         }
 
+        // A reader with a copy in its L1 cache can serve that copy while the client looks for servers.
+        if (views.IsDisconnectedClient && call.Items[0].Detail is CachedCopy) return [];
+
         // A client that was frozen may know only members that have been replaced since.
         if (node is { Connector: { IsConnected: false } connector, StartGate.IsOpen: true })
         {
@@ -112,6 +115,7 @@ internal sealed class FailoverPolicy(ViewPublisher views, NodeContext node)
                 .CompletesWithinAsync(call.Deadline.Remaining, node.TimeProvider, cancellationToken);
         }
 
+        if (waitsForCluster) await node.StartGate.WaitUntilOpenAsync(call.Deadline.Remaining, cancellationToken);
         call.View = views.Current;
         List<Batch> next = call.CreateBatches(index => SelectRetryTarget(call, index, broken));
         IEnumerable<Batch> refused = next.Where(batch => call.Outcomes[batch.Indexes[0]].IsRefused);

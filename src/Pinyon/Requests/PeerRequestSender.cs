@@ -126,7 +126,8 @@ internal sealed class PeerRequestSender(
             FallbackRank = target.Rank,
         };
         NearCacheRequest nearCacheRequest = default;
-        if (call.Operation.IsNearCacheable() && nearCache is not null && target is { Rank: 0, Link: { } link })
+        bool keepsCopy = call.Operation.IsNearCacheable() || call.Items[0].IsForL1;
+        if (keepsCopy && nearCache is not null && target is { Rank: 0, Link: { } link })
         {
             nearCacheRequest = nearCache.PrepareRequest(call.View, link, ref header);
         }

@@ -56,6 +56,9 @@ internal sealed class RequestRouter(
     /// <summary>Runs this node's loader for the items of a request that their owners could not load.</summary>
     public Func<RoutedRequest, CancellationToken, Task> LoadMissingAsync { private get; set; } = null!;
 
+    /// <inheritdoc cref="FrontEnds.WaitingRequests"/>
+    public WaitingRequests WaitingRequests { get; set; }
+
     /// <summary>Returns the deadline for a request that starts now.</summary>
     public Deadline CreateDeadline() => Deadline.After(timeout, node.TimeProvider);
 
@@ -353,11 +356,30 @@ internal sealed class RequestRouter(
     // Waits for the node's start. If the node has not joined its cluster, answers the request and returns false.
     private async Task<bool> PassStartGateAsync(RoutedRequest call, CancellationToken cancellationToken)
     {
-        CacheException? refusal = await node.StartGate.FindRefusalAsync(cancellationToken);
-        call.View = views.Current;
+        await node.StartGate.StartAsync(cancellationToken);
         call.Deadline = CreateDeadline();
-        if (refusal is null) return true;
+        if (WaitsForCluster(call)) await node.StartGate.WaitUntilOpenAsync(call.Deadline.Remaining, cancellationToken);
+        call.View = views.Current;
+        if (!node.IsClient) call.Deadline = CreateDeadline(); // The wait for a join has its own timeout.
+        return !await TryRefuseAsync(call, cancellationToken);
+    }
 
+    private bool WaitsForCluster(RoutedRequest call) => call.Operation switch
+    {
+        // A caller that loads a key does not depend on the cluster.
+        PeerOperation.Load when LocalGroup.HasLoader => false,
+        PeerOperation.SetWithLoadLease => false,
+        _ when call.Operation.IsLoadLeaseOperation() => false,
+        _ when call.Operation.IsWrite() => WaitingRequests is not WaitingRequests.None,
+        _ => node.IsClient && WaitingRequests is WaitingRequests.All,
+    };
+
+    // If the node has no cluster, answers the request without one and returns true.
+    private async Task<bool> TryRefuseAsync(RoutedRequest call, CancellationToken cancellationToken)
+    {
+        if (node.StartGate.FindRefusal() is not { } refusal) return false;
+
+        call.Deadline = CreateDeadline();
         bool loads = call.Operation is PeerOperation.Load && LocalGroup.HasLoader;
         for (int i = 0; i < call.Items.Length; i++)
         {
@@ -372,7 +394,7 @@ internal sealed class RequestRouter(
         }
 
         if (loads) await LoadMissingAsync(call, cancellationToken);
-        return false;
+        return true;
     }
 
     private async ValueTask ResolveRemainingAsync(RoutedRequest call, CancellationToken cancellationToken)
@@ -386,7 +408,8 @@ internal sealed class RequestRouter(
             i < FailoverPolicy.MaxRetries && Array.Exists(call.Outcomes, static outcome => outcome.NeedsFailover);
             i++)
         {
-            List<Batch> next = await _failover.PlanRetriesAsync(call, isFirstRetry: i == 0, cancellationToken);
+            List<Batch> next =
+                await _failover.PlanRetriesAsync(call, isFirstRetry: i == 0, WaitsForCluster(call), cancellationToken);
             if (next.Count == 0) break;
             await SendBatchesAsync(call, next, cancellationToken);
             await FollowRedirectsAsync(call, cancellationToken);
@@ -394,7 +417,7 @@ internal sealed class RequestRouter(
 
         // A client may have lost its last member meanwhile.
         bool isReadRefused = !node.StartGate.IsOpen && call.Operation.IsRead() && !call.LoadsOnlyAtOwner;
-        if (isReadRefused && !await PassStartGateAsync(call, cancellationToken)) return;
+        if (isReadRefused && await TryRefuseAsync(call, cancellationToken)) return;
 
         // 2c. Resend the items that waited for another caller's private result. Their own loads get a whole timeout.
         if (call.Operation is PeerOperation.Load && PlanPrivateLoads(call) is { Count: > 0 } privateLoads)

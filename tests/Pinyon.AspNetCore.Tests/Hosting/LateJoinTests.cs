@@ -1,11 +1,14 @@
 using Microsoft.Extensions.Caching.Hybrid;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Logging.Abstractions;
 using Pinyon.AspNetCore.Monitoring;
 using Pinyon.AspNetCore.Tests.Hybrid;
 using Pinyon.FrontEnds;
 using Pinyon.Testing;
 using Pinyon.TestKit;
+using HostLifetime = Microsoft.Extensions.Hosting.Internal.ApplicationLifetime;
 
 namespace Pinyon.AspNetCore.Tests.Hosting;
 
@@ -31,6 +34,30 @@ public sealed class LateJoinTests
             await ShouldBeRefusedAsync(group.IncrementAsync("k", 1, cancellationToken: Token).AsTask());
             await ShouldBeRefusedAsync(node.Get<HybridCache>().RemoveAsync("k", Token).AsTask());
             await ShouldBeRefusedAsync(node.Get<HybridCache>().RemoveByTagAsync("tag", Token).AsTask());
+        });
+
+    [Theory]
+    [InlineData("join")]
+    [InlineData("stop")]
+    [InlineData("timeout")]
+    public void A_write_of_a_starting_application_waits_for_the_join(string end) =>
+        VirtualCluster.Run(1, Needs(3), async cluster =>
+        {
+            using var log = new LogLines();
+            var lifetime = new HostLifetime(NullLogger<HostLifetime>.Instance);
+            VirtualNode node = await cluster.AddAsync(Needs(3) + (pinyon =>
+                pinyon.Services.AddSingleton<ILoggerProvider>(log).AddSingleton<IHostApplicationLifetime>(lifetime)));
+
+            Task write = node.GetGroup().SetAsync("k", new CacheValue(new byte[1]), Token).AsTask();
+            await cluster.AdvanceAsync(TimeSpan.FromMinutes(1));
+
+            write.IsCompleted.ShouldBeFalse();
+            log.ShouldContain(line => line.Contains("writes to the cache while it starts", StringComparison.Ordinal));
+            if (end is "join") await cluster.AddAsync();
+            if (end is "stop") lifetime.StopApplication();
+            await cluster.AdvanceAsync(TimeSpan.FromSeconds(end is "timeout" ? 240 : 5));
+            write.IsCompleted.ShouldBeTrue();
+            await (end is "join" ? write : ShouldBeRefusedAsync(write));
         });
 
     [Fact]

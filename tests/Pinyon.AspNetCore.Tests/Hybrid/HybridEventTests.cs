@@ -28,9 +28,9 @@ public sealed class HybridEventTests
             for (int i = 0; i < 5; i++) await trio.GetAsync(trio.A, "value");
             listener.RecordObservableInstruments();
 
-            seen["pinyon.hybrid.events hybrid local_hit"].ShouldBe(3);
+            seen["pinyon.hybrid.events hybrid local_hit"].ShouldBe(4);
             GroupStatistics group = trio.Nodes[1].GetGroup("hybrid").Statistics;
-            (group.Gets, group.Hits, group.LocalLoads).ShouldBe((5, 3, 1));
+            (group.Gets, group.Hits, group.LocalLoads).ShouldBe((5, 4, 1));
             seen["pinyon.hybrid.tag.events hybrid miss tree"].ShouldBe(1);
             seen["pinyon.hybrid.local.entries hybrid"].ShouldBe(1);
             await trio.PassAsync(311);

@@ -1,4 +1,6 @@
+using System.Text.RegularExpressions;
 using Microsoft.Extensions.Caching.Hybrid;
+using Microsoft.Extensions.Caching.Memory;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 
@@ -63,6 +65,25 @@ public sealed class HybridPageTests
         IReadOnlyDictionary<string, User> users = await hybrid.GetOrCreateAsync<User>(
             ["user:1", "user:2"],
             (missing, token) => new(missing.ToDictionary(key => key, key => new User(key))));   // Call the origin here.
+
+        using var memoryCache = new MemoryCache(new MemoryCacheOptions());
+        Regex filter = await hybrid.GetOrCreateAsync(
+            "spam-filter",
+            token => ValueTask.FromResult(new Regex("casino|lottery", RegexOptions.NonBacktracking)),
+            new PinyonEntryOptions { IsLocalOnly = true, LocalSize = 50_000 },
+            tags: ["settings"]);
+
+        User? admin = await memoryCache.GetOrCreateAsync("admin", async entry =>
+        {
+            entry.AddExpirationToken(await hybrid.GetChangeTokenAsync("admin", ["settings"]));
+            return new User("Ada");   // Call the origin here.
+        });
+
+        (await hybrid.TryGetAsync<Regex>("spam-filter")).Value.ShouldBeSameAs(filter);
+        memoryCache.Get("admin").ShouldBeSameAs(admin);
+        hybrid.GetChangeToken("another").HasChanged.ShouldBeFalse();
+        await hybrid.RemoveByTagAsync("settings");
+        memoryCache.Get("admin").ShouldBeNull();
 
         User owner = await hybrid.GetOrCreateAsync("order:7:owner", (context, token) =>
         {

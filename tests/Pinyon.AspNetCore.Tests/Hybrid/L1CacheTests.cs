@@ -144,6 +144,48 @@ public sealed class L1CacheTests
     });
 
     [Fact]
+    public void Two_round_trips_lead_from_a_miss_to_a_local_hit() => Trio.Run(async trio =>
+    {
+        trio.Cluster.Delay(trio.Nodes[1], TimeSpan.FromMilliseconds(5));
+
+        await trio.GetAsync(trio.A, "old");
+        await trio.GetAsync(trio.A, "old");
+
+        (trio.Seconds, trio.Count(HybridCacheEventKind.LocalHit)).ShouldBe((0.02, 1));
+        await trio.B.SetAsync(Key, "new");
+        await trio.ShouldAllHaveAsync("new");
+    });
+
+    [Fact]
+    public void A_cancelled_read_releases_the_load_lease_of_its_miss() => Trio.Run(async trio =>
+    {
+        trio.Cluster.Delay(trio.Nodes[1], TimeSpan.FromMilliseconds(10));
+        using var timeout = new CancellationTokenSource(TimeSpan.FromMilliseconds(15), trio.Cluster.Time);
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => trio.GetAsync(trio.A, "a", token: timeout.Token));
+
+        (await trio.GetAsync(trio.B, "b")).ShouldBe("b");
+
+        trio.Seconds.ShouldBeLessThan(0.1);
+    });
+
+    [Theory]
+    [InlineData("remove")]
+    [InlineData("tag")]
+    public void An_object_needs_no_confirmation_for_minutes_and_is_still_invalidated(string how) =>
+        Trio.Run(async trio =>
+        {
+            await trio.PassAsync(10); // The cluster views of new members still change.
+            await trio.WarmAsync("old");
+            int confirmations = trio.Count(HybridCacheEventKind.Hit);
+            for (; trio.Seconds < 120; await trio.PassAsync(5)) await trio.ShouldAllHaveAsync("old");
+            trio.Count(HybridCacheEventKind.Hit).ShouldBe(confirmations);
+
+            await Trio.InvalidateAsync(trio.B, how);
+
+            await trio.ShouldAllHaveAsync(null);
+        });
+
+    [Fact]
     public void A_tag_removal_invalidates_the_L1_of_a_client() => Trio.Run(async trio =>
     {
         VirtualNode guest = await trio.Cluster.AddClientAsync(add => add.AddHybridCache());

@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Caching.Hybrid;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Primitives;
 using Pinyon.Testing;
 
 namespace Pinyon.AspNetCore.Tests.Hybrid;
@@ -80,6 +81,10 @@ public sealed class PinyonHybridCacheTests
     /// <summary>A decorator that prefixes every key.</summary>
     private sealed class PrefixingCache(PinyonHybridCache inner) : PinyonHybridCache
     {
+        public override ValueTask<IChangeToken> GetChangeTokenAsync(
+            string key, IEnumerable<string>? tags = null, CancellationToken cancellationToken = default) =>
+            throw new NotSupportedException();
+
         private const string Prefix = "tenant:";
 
         public override ValueTask<IReadOnlyDictionary<string, T>> GetOrCreateAsync<T>(
@@ -138,6 +143,10 @@ public sealed class PinyonHybridCacheTests
     /// <summary>A fake that stores nothing and records the writes.</summary>
     private sealed class AlwaysMissingCache : PinyonHybridCache
     {
+        public override ValueTask<IChangeToken> GetChangeTokenAsync(
+            string key, IEnumerable<string>? tags = null, CancellationToken cancellationToken = default) =>
+            throw new NotSupportedException();
+
         public List<string> Calls { get; } = [];
 
         public override ValueTask<IReadOnlyDictionary<string, T>> GetOrCreateAsync<T>(

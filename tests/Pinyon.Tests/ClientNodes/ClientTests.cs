@@ -219,6 +219,57 @@ public sealed class ClientTests
             await RemoveAsync(cluster.On('X'), kind);
         });
 
+    [Theory]
+    [InlineData(300)]
+    [InlineData(2_000)]
+    public void Calls_wait_for_the_end_of_a_brief_outage(int milliseconds) => Run(async cluster =>
+    {
+        List<Task> calls = [];
+        cluster.SetLinks("X", "abc", InProcessLinkState.Refused);
+        for (int elapsed = 0; elapsed < milliseconds; elapsed += 20)
+        {
+            calls.AddRange(cluster.GetAsync('X', Key), cluster.SetAsync('X', $"key{elapsed}", "one"));
+            await cluster.PassAsync(20);
+        }
+
+        cluster.SetLinks("X", "abc", InProcessLinkState.Up);
+
+        (await TimeAsync(cluster, () => Task.WhenAll(calls))).ShouldBeLessThan(500);
+    });
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void A_replayed_removal_during_a_brief_cut_succeeds(bool isByTag) => Run(async cluster =>
+    {
+        await cluster.SetAsync('X', Key, "one");
+        var removals = cluster.On('X').Api.Removals;
+        cluster.SetLinks("X", "abc", InProcessLinkState.Refused);
+
+        Task removal = isByTag ? removals.RemoveByTagAsync("tag", default) : removals.RemoveAsync(Key, default);
+        await cluster.PassAsync(300);
+        cluster.SetLinks("X", "abc", InProcessLinkState.Up);
+        await removal;
+
+        (await cluster.GetAsync('a', Key)).ShouldBeNull();
+    });
+
+    [Fact]
+    public void Waiting_calls_are_bounded_in_number_and_time() => Run(async cluster =>
+    {
+        cluster.SetLinks("X", "abc", InProcessLinkState.Refused);
+        (await TimeAsync(cluster, FailAsync)).ShouldBeInRange(2_900, 3_010);
+
+        Task[] waiting = [.. Enumerable.Range(0, StartGate.MaxWaiters).Select(_ => FailAsync())];
+        (await TimeAsync(cluster, FailAsync)).ShouldBe(0);
+        (await TimeAsync(cluster, () => Task.WhenAll(waiting))).ShouldBeInRange(2_900, 3_010);
+
+        await cluster.PassAsync(5_000);
+        (await TimeAsync(cluster, FailAsync)).ShouldBe(0);
+
+        Task FailAsync() => Assert.ThrowsAsync<CacheException>(() => cluster.GetAsync('X', Key));
+    });
+
     [Fact]
     public void A_read_uses_the_replica_while_the_owner_is_frozen() =>
         ChangingCluster.Run("abcX", ChangingCluster.Group(replicas: 1), async cluster =>

@@ -9,6 +9,14 @@ public sealed class GrantedLeaseTests
     private readonly GrantedLease _lease = new("b", index: 0);
 
     [Fact]
+    public void A_lease_that_has_expired_without_delaying_a_write_is_replaced_at_once()
+    {
+        _lease.GrantOrRenew(now: 5000, newNumber: 7);
+
+        _lease.GrantOrRenew(now: 6001, newNumber: 8).Number.ShouldBe(8UL);
+    }
+
+    [Fact]
     public void A_request_before_expiration_renews_the_lease_under_the_same_number()
     {
         _lease.GrantOrRenew(now: 5000, newNumber: 7).ShouldBe(new ReadLeaseGrant(7, 1000));
@@ -20,9 +28,10 @@ public sealed class GrantedLeaseTests
     [InlineData(6001, false)] // the lease expires a second after the reply, rounded up
     [InlineData(15_999, false)]
     [InlineData(16_001, true)]
-    public void Requests_are_rejected_for_ten_seconds_after_a_lease_expires(long now, bool isGranted)
+    public void Requests_are_rejected_for_ten_seconds_after_a_lease_has_delayed_a_write(long now, bool isGranted)
     {
         _lease.GrantOrRenew(now: 5000, newNumber: 7);
+        _lease.StopRenewing();
 
         ReadLeaseGrant grant = _lease.GrantOrRenew(now, newNumber: 8);
 

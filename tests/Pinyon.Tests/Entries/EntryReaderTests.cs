@@ -15,7 +15,7 @@ public sealed class EntryReaderTests : IDisposable
     public void Dispose() => _store.Dispose();
 
     [Theory]
-    [InlineData(0, 0, 0, 10_000)]
+    [InlineData(0, 0, 0, ExpirationPolicy.MaxL1Lifetime)]
     [InlineData(4001, 0, 0, 4000)]
     [InlineData(0, 3000, 0, 1000)] // renewing the near-cache entry resets the time to idle
     [InlineData(60_001, 0, 5001, 5000)] // the refresh is due then

@@ -7,9 +7,11 @@ namespace Pinyon.Tests.NearCaching;
 
 public sealed class NearCacheHitReporterTests
 {
-    [Fact]
-    public void L1_hits_are_reported_to_the_owner_of_the_hash_tag() =>
-        ChangingCluster.Run("abc", ChangingCluster.Group(replicas: 1, hashTags: true), async cluster =>
+    [Theory]
+    [InlineData(1, 30)]
+    [InlineData(0, 210)]
+    public void L1_hits_are_reported_to_the_owner_of_the_hash_tag(int replicas, int ticks) =>
+        ChangingCluster.Run("abc", ChangingCluster.Group(replicas: replicas, hashTags: true), async cluster =>
         {
             CacheKey key = Enumerable.Range(0, 1_000)
                 .Select(i => new CacheKey($"{{shop-{i}}}:cart"))
@@ -18,12 +20,11 @@ public sealed class NearCacheHitReporterTests
             L2Cache l2 = cluster.On('a').Api.L2;
 
             EntryChangeToken? token = null;
-            for (int i = 0; i < 30; i++)
+            for (int i = 0; i < ticks; i++)
             {
                 if (token?.IsValid(l2.Time.Now, l2.EntryTime.Now) != true)
                 {
-                    token = (await l2.ReadAsync(key, null, isForL1: true, isRepeated: false, null, default))
-                        .ChangeToken;
+                    token = (await l2.ReadAsync(new(key, IsForL1: true), default)).ChangeToken;
                 }
 
                 await cluster.PassAsync(100);

@@ -15,6 +15,21 @@ public sealed class TrackingTableTests
     private readonly TrackingTable _table = new(bytes: 1 << 20);
 
     [Fact]
+    public void Extended_grants_leave_a_quarter_of_the_table_to_keys_that_become_hot_later()
+    {
+        const long Hour = ExpirationPolicy.MaxL1Lifetime;
+        var table = new TrackingTable(bytes: 20 * TrackingTable.BytesPerRecord);
+
+        int extended = Enumerable.Range(0, 100).Count(key => table.TryGrant((ulong)key, B, isHot: true, now: 0)
+            && table.ExtendGrant((ulong)key, B, Hour, now: 0) == Hour);
+
+        extended.ShouldBe(15);
+        table.TryGrant(keyHash: 100, B, isHot: true, now: 20_000).ShouldBeTrue();
+        table.TryGrant(keyHash: 0, B, isHot: true, now: 20_000).ShouldBeTrue();
+        table.GetHolders(keyHash: 0, now: Hour).ShouldBe(B);
+    }
+
+    [Fact]
     public void BeginWrite_returns_all_lease_holders_of_the_key()
     {
         Grant(B, now: 100).ShouldBeTrue();

@@ -3,6 +3,7 @@ using System.Runtime.CompilerServices;
 using Microsoft.Extensions.Caching.Hybrid;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Primitives;
 using Pinyon.AspNetCore.Hybrid.Tiers;
 using Pinyon.AspNetCore.Serialization;
 using Pinyon.FrontEnds;
@@ -34,11 +35,13 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
     private readonly FactoryAuditor? _auditor;
     private readonly HybridCacheReader _reader;
     private readonly HybridCacheWriter _writer;
+    private readonly EntryWatcher _watcher;
     private readonly ITimer _sweepTimer;
 
     public ClusterHybridCache(CacheGroup group, PinyonHybridCacheOptions options, IServiceProvider services)
     {
         L2Cache l2 = group.Api.L2;
+        group.Api.WaitingRequests = WaitingRequests.Writes;
         Meter meter = services.GetRequiredService<IMeterFactory>().Create(NodeApi.MeterName);
         ILogger logger = services.GetRequiredService<ILoggerFactory>().CreateLogger("Pinyon.HybridCache");
         _events = new HybridEventReporter(
@@ -50,11 +53,15 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
 
         var codecs = services.GetRequiredService<ValueCodecProvider>();
         var serializer = new PayloadSerializer(codecs, options.MaxPayloadBytes, options.CompressAboveBytes, _events);
-        var tiers = new TieredReader(_l1, l2, serializer, _events);
+        var tiers = new TieredReader(_l1, l2, serializer, _events)
+        {
+            MaxOutageStaleness = EntryLifetime.ToMilliseconds(options.MaxOutageStaleness, 0),
+        };
         _components = new HybridCacheComponents(group, tiers, _events, options.MaxFactoryTime, _disposed.Token);
         _auditor = l2.Auditor is { } auditor ? new FactoryAuditor(auditor, codecs, _components) : null;
         _reader = new HybridCacheReader(_components, _auditor);
         _writer = new HybridCacheWriter(_components);
+        _watcher = new EntryWatcher(_components, l2.AllowsL1 ? options.MaxLocalEntries : 0);
         l2.Watermarks.Forgetting += OnForgettingWatermarks;
         using AsyncFlowControl suppressedFlow = ExecutionContext.SuppressFlow();
         _sweepTimer = _components.Time.CreateTimer(_ => Sweep(tiers), state: null, SweepInterval, SweepInterval);
@@ -166,24 +173,22 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
 
     public override ValueTask RemoveAsync(string key, CancellationToken cancellationToken = default)
     {
-        ArgumentNullException.ThrowIfNull(key);
-        return TryCreateCall(key, null, null, cancellationToken) is { } call
-            ? _writer.RemoveAsync(call, cancellationToken)
-            : default;
+        ThrowIfDisposedOrCancelled(cancellationToken);
+        return RemoveKeyAsync(key, cancellationToken);
     }
 
     public override ValueTask RemoveAsync(IEnumerable<string> keys, CancellationToken cancellationToken = default) =>
-        RemoveEachAsync(keys, key => RemoveAsync(key, cancellationToken));
+        RemoveEachAsync(keys, RemoveKeyAsync, cancellationToken);
 
     public override ValueTask RemoveByTagAsync(string tag, CancellationToken cancellationToken = default)
     {
         ThrowIfDisposedOrCancelled(cancellationToken);
-        return string.IsNullOrEmpty(tag) ? default : _writer.RemoveByTagAsync(tag, cancellationToken);
+        return RemoveTagAsync(tag, cancellationToken);
     }
 
     public override ValueTask RemoveByTagAsync(
         IEnumerable<string> tags, CancellationToken cancellationToken = default) =>
-        RemoveEachAsync(tags, tag => RemoveByTagAsync(tag, cancellationToken));
+        RemoveEachAsync(tags, RemoveTagAsync, cancellationToken);
 
     public override ValueTask ExpireAsync(string key, CancellationToken cancellationToken = default) =>
         TryCreateCall(key, null, null, cancellationToken) is { } call
@@ -196,6 +201,15 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
 
         ThrowIfDisposedOrCancelled(cancellationToken);
         return _writer.ExpireAllAsync(cancellationToken);
+    }
+
+    public override async ValueTask<IChangeToken> GetChangeTokenAsync(
+        string key, IEnumerable<string>? tags = null, CancellationToken cancellationToken = default)
+    {
+        CallerContext.LeaveInAsyncMethod();
+        HybridCall call = TryCreateCall(key, options: null, tags, cancellationToken)
+            ?? throw new ArgumentException("A key must have 1 to MaxKeyLength valid characters.", nameof(key));
+        return await _watcher.WatchAsync(call.Key, call.Tags ?? [], cancellationToken);
     }
 
     public void Dispose()
@@ -219,13 +233,35 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
         TState state, Func<TState, PinyonEntryContext, CancellationToken, ValueTask<T>> factory) =>
         (context, token) => factory(state, context, token);
 
-    private static async ValueTask RemoveEachAsync(IEnumerable<string>? names, Func<string, ValueTask> remove)
+    private ValueTask RemoveKeyAsync(string key, CancellationToken cancellationToken)
+    {
+        ArgumentNullException.ThrowIfNull(key);
+        return _callFactory.TryCreateCall(key, callOptions: null, tags: null) is { } call
+            ? _writer.RemoveAsync(call, cancellationToken)
+            : default;
+    }
+
+    private ValueTask RemoveTagAsync(string tag, CancellationToken cancellationToken) =>
+        string.IsNullOrEmpty(tag) ? default : _writer.RemoveByTagAsync(tag, cancellationToken);
+
+    private async ValueTask RemoveEachAsync(
+        IEnumerable<string>? names, Func<string, CancellationToken, ValueTask> remove, CancellationToken token)
     {
         CallerContext.LeaveInAsyncMethod();
+        ThrowIfDisposedOrCancelled(token);
+        Task? firstFailure = null;
         foreach (string[] batch in (names ?? []).Chunk(MaxConcurrentRemovals))
         {
-            await Task.WhenAll(batch.Select(async name => await remove(name)));
+            var removals = Task.WhenAll(batch.Select(async name => await remove(name, token)));
+            await removals.CompletesWithinAsync(Timeout.InfiniteTimeSpan, _components.Time, CancellationToken.None);
+            if (removals.IsCompletedSuccessfully) continue;
+
+            // Do not wait for the remaining removals. A cancelled removal is queued for its replay.
+            firstFailure ??= removals;
+            token = new CancellationToken(canceled: true);
         }
+
+        if (firstFailure is not null) await firstFailure;
     }
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]

@@ -16,7 +16,8 @@ internal sealed class HybridCacheReader(HybridCacheComponents components, Factor
     public async ValueTask<(bool Found, T? Value)> TryGetAsync<T>(HybridCall call, CancellationToken cancellationToken)
     {
         CallerContext.LeaveInAsyncMethod();
-        TieredLookupResult<T> lookup = await _tiers.LookupAsync<T>(call, isRepeated: false, cancellationToken);
+        TieredLookupResult<T> lookup =
+            await _tiers.LookupAsync<T>(call, isRepeated: false, wantsLoadLease: false, cancellationToken);
         ReportLookup(call, lookup);
         bool canReturnValue =
             lookup.IsHit || (call.Options.AllowStaleOnReadOnly is true && lookup.HasFailSafeValue(_tiers.Now));
@@ -38,6 +39,7 @@ internal sealed class HybridCacheReader(HybridCacheComponents components, Factor
         long startTime = _tiers.NodeTime;
         LocalFlight? flight = null;
         bool continueInBackground = false;
+        bool isNested = FactoryScope.GetDepth(components, call.KeyText) > 0;
 
         // Whether this call has just started a load. In a batch, that load then pauses the key.
         bool isNew = false;
@@ -48,9 +50,11 @@ internal sealed class HybridCacheReader(HybridCacheComponents components, Factor
                 isNew = false;
 
                 // 1. Look up the key. Every caller does its own lookup, so that it sees all writes that completed
-                //    before its call began.
+                //    before its call began. A miss also takes the load lease, which saves a round trip.
+                long lookupSequence = _flights.LastSequence;
+                bool wantsLoadLease = flight is null && !isNested && call.WritesCluster;
                 TieredLookupResult<T> lookup =
-                    await _tiers.LookupAsync<T>(call, isRepeated: flight is not null, cancellationToken);
+                    await _tiers.LookupAsync<T>(call, isRepeated: flight is not null, wantsLoadLease, cancellationToken);
                 if (flight is null) ReportLookup(call, lookup);
                 if (lookup.IsHit)
                 {
@@ -66,7 +70,7 @@ internal sealed class HybridCacheReader(HybridCacheComponents components, Factor
 
                 // 2. Join the key's in-progress load, or start one. If this call comes from inside the factory for the
                 //    same key, joining would deadlock, so run the nested factory directly, without caching.
-                if (FactoryScope.GetDepth(components, call.KeyText) > 0)
+                if (isNested)
                 {
                     using var nested = FactoryScope.Enter(components, call.KeyText);
                     var context = new PinyonEntryContext(call.Options);
@@ -79,7 +83,7 @@ internal sealed class HybridCacheReader(HybridCacheComponents components, Factor
                 if (!keepsFlight)
                 {
                     _flights.Leave(flight, continueInBackground: false);
-                    flight = JoinOrStartFlight(call, factory, lookup, out isNew);
+                    flight = JoinOrStartFlight(call, factory, lookup, lookupSequence, out isNew);
                 }
 
                 // 3. Wait for the load. If the load may have read its value before a write that this caller must see,
@@ -126,10 +130,18 @@ internal sealed class HybridCacheReader(HybridCacheComponents components, Factor
         HybridCall call,
         Func<PinyonEntryContext, CancellationToken, ValueTask<T>> factory,
         in TieredLookupResult<T> lookup,
+        long lookupSequence,
         out bool isNew)
     {
         LocalFlight flight = _flights.Join(call, typeof(T), _tiers.NodeTime, out isNew);
-        if (isNew) _ = new HybridLoadOperation<T>(flight, factory, lookup, components).StartAsync();
+        if (!isNew)
+        {
+            _tiers.L2.ReleaseLoadLease(call.Key, lookup.LoadLease);
+            return flight;
+        }
+
+        if (lookup.LoadLease != 0) flight.ValidThroughSequence = lookupSequence;
+        _ = new HybridLoadOperation<T>(flight, factory, lookup, components).StartAsync();
         return flight;
     }
 
@@ -138,7 +150,8 @@ internal sealed class HybridCacheReader(HybridCacheComponents components, Factor
         Func<PinyonEntryContext, CancellationToken, ValueTask<T>> factory,
         in TieredLookupResult<T> lookup)
     {
-        _flights.Leave(JoinOrStartFlight(call, factory, lookup, out bool isNew), continueInBackground: true);
+        LocalFlight flight = JoinOrStartFlight(call, factory, lookup, _flights.LastSequence, out bool isNew);
+        _flights.Leave(flight, continueInBackground: true);
         if (isNew) Report(HybridCacheEventKind.EagerRefresh, call);
         return isNew;
     }

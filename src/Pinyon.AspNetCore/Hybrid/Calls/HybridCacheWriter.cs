@@ -10,11 +10,13 @@ namespace Pinyon.AspNetCore.Hybrid.Calls;
 /// </summary>
 /// <remarks>
 /// Every method throws a <see cref="CacheException"/> if the write failed and the old value may still be cached.
+/// This instance no longer returns that value, and <see cref="RemovalReplayer"/> removes it as soon as possible.
 /// </remarks>
 internal sealed class HybridCacheWriter(HybridCacheComponents components)
 {
     private readonly TieredReader _tiers = components.Tiers;
     private readonly CacheGroup _group = components.Group;
+    private readonly RemovalReplayer _removals = components.Group.Api.Removals;
 
     /// <summary>
     /// Stores a value. If the new value cannot be cached, for example because it is too large, removes the key's old
@@ -32,12 +34,13 @@ internal sealed class HybridCacheWriter(HybridCacheComponents components)
         }
         else if (item is { } payload && await TrySetAsync(call, payload, cancellationToken) is { } version)
         {
-            components.Flights.DetachAndWrite(call.KeyText, () => _tiers.StoreInL1(call, entry!, version));
+            EntryChangeToken? changeToken = _tiers.L2.CreateChangeToken(call.Key, version, lifetime.Tags, _tiers.NodeTime);
+            components.Flights.DetachAndWrite(call.KeyText, () => _tiers.StoreInL1(call, entry!, version, changeToken));
         }
         else
         {
-            if (call.WritesCluster) await _group.RemoveAsync(call.Key, cancellationToken);
-            RemoveFromL1(call);
+            if (call.WritesCluster) await RemoveEverywhereAsync(call, cancellationToken);
+            else RemoveFromL1(call);
             return;
         }
 
@@ -48,15 +51,8 @@ internal sealed class HybridCacheWriter(HybridCacheComponents components)
     public async ValueTask RemoveAsync(HybridCall call, CancellationToken cancellationToken)
     {
         CallerContext.LeaveInAsyncMethod();
-        try
-        {
-            await _group.RemoveAsync(call.Key, cancellationToken);
-            components.Events.Report(HybridCacheEventKind.Removed, call.KeyText);
-        }
-        finally
-        {
-            RemoveFromL1(call);
-        }
+        await RemoveEverywhereAsync(call, cancellationToken);
+        components.Events.Report(HybridCacheEventKind.Removed, call.KeyText);
     }
 
     /// <summary>
@@ -66,15 +62,16 @@ internal sealed class HybridCacheWriter(HybridCacheComponents components)
     public async ValueTask ExpireAsync(HybridCall call, CancellationToken cancellationToken)
     {
         CallerContext.LeaveInAsyncMethod();
-        if (!await TryShortenToFailSafePeriodAsync(call, cancellationToken))
+        try
         {
-            await _group.RemoveAsync(call.Key, cancellationToken);
+            bool isShortened = await TryShortenToFailSafePeriodAsync(call, cancellationToken);
+            if (!isShortened) await _removals.RemoveAsync(call.Key, cancellationToken);
+        }
+        finally
+        {
+            components.Flights.DetachAndWrite(call.KeyText, () => _tiers.L1.Find(call.KeyText)?.Expire());
         }
 
-        components.Flights.DetachAndWrite(call.KeyText, () =>
-        {
-            if (_tiers.L1.Find(call.KeyText) is { LocalOnly: not null } entry) entry.ExpiresAt = 0;
-        });
         components.Events.Report(HybridCacheEventKind.Removed, call.KeyText);
     }
 
@@ -84,15 +81,15 @@ internal sealed class HybridCacheWriter(HybridCacheComponents components)
     public async ValueTask RemoveByTagAsync(string tag, CancellationToken cancellationToken)
     {
         CallerContext.LeaveInAsyncMethod();
-        if (tag is EntryTagValidator.WildcardTag) await _group.ClearAsync(cancellationToken);
-        else await _group.RemoveByTagAsync(KeyNormalizer.ToTag(tag), cancellationToken);
+        if (tag is EntryTagValidator.WildcardTag) await _removals.ClearAsync(cancellationToken);
+        else await _removals.RemoveByTagAsync(KeyNormalizer.ToTag(tag), cancellationToken);
         components.Events.Report(HybridCacheEventKind.Cleared, tag, [tag]);
     }
 
     public async ValueTask ExpireAllAsync(CancellationToken cancellationToken)
     {
         CallerContext.LeaveInAsyncMethod();
-        await _group.RemoveByTagAsync(TagList.Expired, cancellationToken);
+        await _removals.RemoveByTagAsync(TagList.Expired, cancellationToken);
         components.Events.Report(HybridCacheEventKind.Cleared, EntryTagValidator.WildcardTag);
     }
 
@@ -106,6 +103,12 @@ internal sealed class HybridCacheWriter(HybridCacheComponents components)
         {
             components.Events.Report(HybridCacheEventKind.TooLarge, call.KeyText, call.Tags, exception);
             return null;
+        }
+        catch (Exception exception) when (exception is CacheException or OperationCanceledException)
+        {
+            _removals.RemoveLater(call.Key);
+            RemoveFromL1(call);
+            throw;
         }
     }
 
@@ -123,11 +126,23 @@ internal sealed class HybridCacheWriter(HybridCacheComponents components)
             var ifUnchanged = WriteCondition.IfVersion(found.Version);
             return (await _group.ChangeExpirationAsync(call.Key, change, ifUnchanged, cancellationToken)).IsStored;
         }
-        catch (CacheException)
+        catch (Exception exception) when (exception is CacheException or OperationCanceledException)
         {
             // Return false, so that the caller removes the entry instead. A removal can succeed where the conditional
             // update above failed, because only a removal is retried at a fallback node if its reply is lost.
             return false;
+        }
+    }
+
+    private async Task RemoveEverywhereAsync(HybridCall call, CancellationToken cancellationToken)
+    {
+        try
+        {
+            await _removals.RemoveAsync(call.Key, cancellationToken);
+        }
+        finally
+        {
+            RemoveFromL1(call);
         }
     }
 

@@ -95,7 +95,10 @@ internal sealed class HybridLoadOperation<T>(
             Options = context.EffectiveOptions,
             Tags = context.Tags.Count == 0 ? _call.Tags : [.. _call.Tags ?? [], .. context.Tags],
         };
-        return await StoreAsync(call, value, EntryLifetime.Create(call.Options, call.Tags, context), context.IsOmitted);
+        var lifetime = EntryLifetime.Create(call.Options, call.Tags, context);
+        return _lastLookup.Marker is { } marker && !context.IsOmitted
+            ? await StoreUnderMarkerAsync(call, value, lifetime, marker)
+            : await StoreAsync(call, value, lifetime, context.IsOmitted);
     }
 
     private bool CanUseFailSafe => HasFailSafeValue && (_hasTimedOut || !_cancellation.IsCancellationRequested);
@@ -119,6 +122,9 @@ internal sealed class HybridLoadOperation<T>(
     /// </returns>
     private async ValueTask<bool> FindOrAcquireLeaseAsync()
     {
+        Lease.Token = _lastLookup.LoadLease;
+        if (Lease.Token != 0) return false;
+
         // If the call bypasses the cluster and the key's L1 entry has changed since the first lookup, look up the key
         // again: another load may just have finished. For all other calls, the key's owner makes this check.
         bool bypassesCluster = !_call.WritesCluster || !_call.ReadsCluster;
@@ -152,10 +158,11 @@ internal sealed class HybridLoadOperation<T>(
         return !await LookupAgainAsync() && TryPrepareLeaseRequest();
     }
 
-    // Returns false if the cluster is disabled or unreachable.
+    // Returns false if the cluster is disabled or unreachable, or if each instance creates its own object.
     private bool TryPrepareLeaseRequest()
     {
         if (!_call.WritesCluster || _lastLookup.Kind is HybridCacheEventKind.ClusterFailed) return false;
+        if (_lastLookup.Marker is not null) return false;
 
         flight.ValidThroughSequence = components.Flights.LastSequence;
         Lease.ReplacedVersion = _call.ReadsCluster ? _lastLookup.Version : null;
@@ -165,7 +172,7 @@ internal sealed class HybridLoadOperation<T>(
     private async ValueTask<bool> LookupAgainAsync()
     {
         flight.ValidThroughSequence = components.Flights.LastSequence;
-        _lastLookup = await _tiers.LookupAsync<T>(_call, isRepeated: true, _cancellation);
+        _lastLookup = await _tiers.LookupAsync<T>(_call, isRepeated: true, wantsLoadLease: false, _cancellation);
         return _lastLookup.IsHit;
     }
 
@@ -223,10 +230,18 @@ internal sealed class HybridLoadOperation<T>(
         ulong version = Lease.Token == 0 ? _startVersion : Lease.Token;
         // Without a lease, nothing has told this load of a removed prefix that the node has forgotten since.
         bool isCurrent = !_call.WritesCluster && version > _tiers.L2.Watermarks.Forgotten.Version;
-        if (Lease.Token != 0 && item is { } payload && call.WritesCluster)
+        if (item is { } payload && call.WritesCluster)
         {
-            isCurrent = await _leases.CompleteAsync(Lease, payload);
-            if (isCurrent) components.Flights.TryStore(flight, () => _tiers.StoreInL1(call, entry!, version));
+            bool keepsCopy = call.WritesL1 && _tiers.L1.CanStore(entry!.Size);
+            Lease.ChangeToken =
+                keepsCopy ? _tiers.L2.CreateChangeToken(call.Key, version, lifetime.Tags, flight.StartTime) : null;
+            if (Lease.Token != 0) isCurrent = await _leases.CompleteAsync(Lease, payload);
+
+            bool isStored = isCurrent && Lease.Token != 0;
+            if (isStored || (_tiers.IsInOutage && !_tiers.IsInvalidated(call.Key, lifetime, version)))
+            {
+                components.Flights.TryStore(flight, () => _tiers.StoreInL1(call, entry!, version, Lease.ChangeToken));
+            }
         }
         else if (Lease.Token != 0)
         {
@@ -243,6 +258,49 @@ internal sealed class HybridLoadOperation<T>(
         _tiers.L1.ReportEvictions();
         if (isCurrent && !_tiers.IsInvalidated(call.Key, lifetime, version)) flight.ValidThroughSequence = lastSequence;
         return new LocalFlightResult<T>(cachedValue, entry) { IsOmitted = isOmitted };
+    }
+
+    // Caches the object as this instance's copy of a marker that was read before the factory ran.
+    private async ValueTask<LocalFlightResult<T>> StoreUnderMarkerAsync(
+        HybridCall call, T value, EntryLifetime lifetime, EntryMarker marker)
+    {
+        long now = _tiers.Now;
+        long remaining = marker.ExpiresAt - now + (lifetime.ReloadInfo?.FailSafePeriod ?? 0);
+        lifetime = lifetime with
+        {
+            TimeToLive = Math.Clamp(remaining, 0, lifetime.TimeToLive),
+            Tags = TagList.Fit([.. marker.Tags.Union(lifetime.Tags, StringComparer.Ordinal)]),
+        };
+        (TypedL1Entry<T>? entry, CacheValue? item, value) = _tiers.Serializer.Serialize(call, value, lifetime, now);
+        if (item is null) return new LocalFlightResult<T>(value, entry);
+
+        if (lifetime.Tags.SequenceEqual(marker.Tags, StringComparer.Ordinal))
+        {
+            entry!.Checksum = 0;
+            components.Flights.TryStore(
+                flight, () => _tiers.StoreInL1(call, entry, marker.Version, marker.ChangeToken));
+            _tiers.L1.ReportEvictions();
+        }
+        else
+        {
+            // The marker lacks a tag of this object, which may have been removed meanwhile. Prepare for the next load.
+            await TryReplaceAsync(marker, EntryMarker.CreateValue(marker.Header.TypeId, lifetime));
+        }
+
+        return new LocalFlightResult<T>(value, entry);
+    }
+
+    private async Task TryReplaceAsync(EntryMarker marker, CacheValue value)
+    {
+        try
+        {
+            var ifUnchanged = WriteCondition.IfVersion(marker.Version);
+            await components.Group.TrySetAsync(_call.Key, value, ifUnchanged, _cancellation);
+        }
+        catch (CacheException exception)
+        {
+            ReportClusterError(exception);
+        }
     }
 
     private void ReportClusterError(Exception exception)

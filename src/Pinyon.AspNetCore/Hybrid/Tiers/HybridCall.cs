@@ -15,11 +15,14 @@ internal sealed record HybridCall(string KeyText, CacheKey Key, PinyonEntryOptio
     /// <summary>The key's membership in a batch call, which sends the key's requests. Null for a single call.</summary>
     public BatchMember? Batch { get; init; }
 
+    /// <summary>Whether the cluster stores only an <see cref="EntryMarker"/> instead of the value.</summary>
+    public bool IsLocalOnly => Options.IsLocalOnly is true;
+
     public bool ReadsL1 => !Options.HasFlag(HybridCacheEntryFlags.DisableLocalCacheRead);
 
     public bool WritesL1 => !Options.HasFlag(HybridCacheEntryFlags.DisableLocalCacheWrite);
 
-    public bool ReadsCluster => !Options.HasFlag(HybridCacheEntryFlags.DisableDistributedCacheRead);
+    public bool ReadsCluster => IsLocalOnly || !Options.HasFlag(HybridCacheEntryFlags.DisableDistributedCacheRead);
 
-    public bool WritesCluster => !Options.HasFlag(HybridCacheEntryFlags.DisableDistributedCacheWrite);
+    public bool WritesCluster => IsLocalOnly || !Options.HasFlag(HybridCacheEntryFlags.DisableDistributedCacheWrite);
 }

@@ -79,7 +79,13 @@ internal abstract class L1Entry
     /// <see cref="Version"/> to confirm that this entry is up to date. The version alone is not enough, because the two
     /// sides of a network partition can assign the same version to different values.
     /// </summary>
-    public uint Checksum { get; init; }
+    public uint Checksum { get; set; }
+
+    /// <summary>Whether the cluster stores an <see cref="EntryMarker"/> instead of the value.</summary>
+    public bool IsLocalOnly => Checksum == 0;
+
+    /// <summary>The token of the entry's latest confirmation, or else of its creation on this instance.</summary>
+    public EntryChangeToken? ChangeToken => _changeToken;
 
     /// <summary>
     /// For an entry that exists only in this instance's L1 cache, the object that checks whether the entry's tags or
@@ -129,9 +135,12 @@ internal abstract class L1Entry
     /// </param>
     public void Confirm(EntryChangeToken? changeToken, bool isExpired)
     {
-        if (isExpired) ExpiresAt = 0;
+        if (isExpired) Expire();
         if (changeToken is not null) _changeToken = changeToken;
     }
+
+    /// <summary>Ends the entry's life, so that only fail-safe may return its value.</summary>
+    public void Expire() => ExpiresAt = 0;
 
     /// <summary>
     /// Returns true if the entry is due for an eager refresh and this caller should start it. At most one caller per

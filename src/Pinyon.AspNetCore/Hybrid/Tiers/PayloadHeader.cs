@@ -18,7 +18,8 @@ internal readonly record struct PayloadHeader(
     //
     //   'H' | format u8 = 2 | flags u8 | serializer u32 | type u32 | schema i32 | length i32 | reload info | value
     //
-    //   flags         1 = the value is null, 2 = reload info is present, 4 = the value is compressed with Brotli
+    //   flags         1 = the value is null, 2 = reload info is present, 4 = the value is compressed with Brotli,
+    //                 8 = the payload is the marker of a local-only object, and has no value
     //   length        the length of the value after decompression; present only if the value is compressed
     //   reload info   fail-safe ms i64 | refresh ms i64 | last modified ticks i64 | ETag | tag count u8 | tags
     //
@@ -29,9 +30,13 @@ internal readonly record struct PayloadHeader(
     private const byte NullFlag = 1;
     private const byte ReloadInfoFlag = 2;
     private const byte CompressedFlag = 4;
+    private const byte MarkerFlag = 8;
 
     /// <summary>The length of the value after decompression in bytes, or 0 if the value is not compressed.</summary>
     public int DecompressedLength { get; init; }
+
+    /// <summary>Whether the payload is an <see cref="EntryMarker"/>.</summary>
+    public bool IsMarker { get; init; }
 
     private static ReadOnlySpan<byte> Signature => [(byte)'H', 2];
 
@@ -46,7 +51,7 @@ internal readonly record struct PayloadHeader(
         value = default;
         var reader = new SequenceReader<byte>(new(payload));
         if (!reader.IsNext(Signature, advancePast: true)) return false;
-        if (!reader.TryRead(out byte flags) || flags > (NullFlag | ReloadInfoFlag | CompressedFlag)) return false;
+        if (!reader.TryRead(out byte flags) || flags >= MarkerFlag << 1) return false;
         if (!reader.TryReadLittleEndian(out int formatId)) return false;
         if (!reader.TryReadLittleEndian(out int typeId)) return false;
         if (!reader.TryReadLittleEndian(out int schema)) return false;
@@ -60,6 +65,7 @@ internal readonly record struct PayloadHeader(
         header = new((uint)formatId, (uint)typeId, schema, (flags & NullFlag) != 0, reloadInfo)
         {
             DecompressedLength = length,
+            IsMarker = (flags & MarkerFlag) != 0,
         };
         value = payload[(int)reader.Consumed..];
         return !hasReload || header.ReloadInfo is not null;
@@ -69,6 +75,7 @@ internal readonly record struct PayloadHeader(
     {
         int flags = (IsNull ? NullFlag : 0)
             | (ReloadInfo is null ? 0 : ReloadInfoFlag)
+            | (IsMarker ? MarkerFlag : 0)
             | (DecompressedLength == 0 ? 0 : CompressedFlag);
         target.Write(Signature);
         Write(target, flags, sizeof(byte));

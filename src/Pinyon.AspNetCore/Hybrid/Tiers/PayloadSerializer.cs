@@ -75,6 +75,7 @@ internal sealed class PayloadSerializer(
     public (TypedL1Entry<T>? Entry, CacheValue? Item, T Value) Serialize<T>(
         HybridCall call, T value, in EntryLifetime lifetime, long now)
     {
+        if (call.IsLocalOnly) return CreateLocalOnly(call, value, EntryMarker.AnyType, lifetime, now);
         try
         {
             // Callers share the original object only if it is immutable, and no other instance can deserialize a
@@ -122,6 +123,19 @@ internal sealed class PayloadSerializer(
             events.Report(HybridCacheEventKind.SerializationFailed, call.KeyText, call.Tags, error);
             return (null, null, value);
         }
+    }
+
+    /// <summary>Returns whether a call's object is cached under a marker. If not, its value replaces it.</summary>
+    public bool Accepts<T>(HybridCall call, EntryMarker marker) =>
+        call.IsLocalOnly || marker.Header.TypeId == codecs.GetCodec<T>().TypeId;
+
+    private static (TypedL1Entry<T>? Entry, CacheValue? Item, T Value) CreateLocalOnly<T>(
+        HybridCall call, T value, uint typeId, in EntryLifetime lifetime, long now)
+    {
+        long size = lifetime.Tags.Sum(Encoding.UTF8.GetByteCount);
+        var entry = new TypedL1Entry<T>(call, lifetime.ReloadInfo, size, now, lifetime.TimeToLive);
+        entry.SetSharedValue(value);
+        return (entry, lifetime.TimeToLive > 0 ? EntryMarker.CreateValue(typeId, lifetime) : null, value);
     }
 
     private bool ShouldCompress(HybridCall call, int length) => length > compressionThreshold

@@ -12,9 +12,15 @@ internal sealed class TieredReader(L1Cache l1, L2Cache l2, PayloadSerializer ser
 {
     // An L1 entry is returned without contacting the owner only while its change token is valid. The token becomes
     // invalid when the key is written, when the read lease expires, when the membership changes, when the entry is
-    // removed, and after ten seconds. The entry then stays in L1: the next read sends its version to the owner, which
+    // removed, and within an hour. The entry then stays in L1: the next read sends its version to the owner, which
     // usually replies "unchanged" and issues a new token. A token that is invalidated unnecessarily therefore costs one
     // small round trip, but no transfer or deserialization of the value.
+
+    /// <summary><see cref="PinyonHybridCacheOptions.MaxOutageStaleness"/>, in milliseconds.</summary>
+    public long MaxOutageStaleness { get; init; }
+
+    /// <summary>Whether this instance reaches no server, and may use its L1 cache without them.</summary>
+    public bool IsInOutage => MaxOutageStaleness > 0 && l2.IsDisconnected;
 
     public L1Cache L1 => l1;
 
@@ -34,7 +40,7 @@ internal sealed class TieredReader(L1Cache l1, L2Cache l2, PayloadSerializer ser
     /// </summary>
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     public async ValueTask<TieredLookupResult<T>> LookupAsync<T>(
-        HybridCall call, bool isRepeated, CancellationToken cancellationToken)
+        HybridCall call, bool isRepeated, bool wantsLoadLease, CancellationToken cancellationToken)
     {
         // 1. Use the L1 entry if it is known to be up to date.
         long nodeTime = NodeTime;
@@ -47,6 +53,7 @@ internal sealed class TieredReader(L1Cache l1, L2Cache l2, PayloadSerializer ser
             return l1Result;
         }
 
+        if (ReadInOutage<T>(call) is { IsHit: true } outageResult) return outageResult;
         if (l1Entry is null && HasOtherTypeInL1<T>(call, nodeTime, now))
         {
             events.Report(HybridCacheEventKind.TypeMismatch, call.KeyText, call.Tags);
@@ -56,29 +63,41 @@ internal sealed class TieredReader(L1Cache l1, L2Cache l2, PayloadSerializer ser
         //    existing L1 entry is still up to date.
         TypedL1Entry<T>? clusterEntry = l1Entry?.LocalOnly is null ? l1Entry : null;
         if (clusterEntry is null && !call.ReadsCluster) return Miss<T>(version: 0);
-        (ulong, uint)? copy = clusterEntry is null ? null : (clusterEntry.Version, clusterEntry.Checksum);
-        bool isForL1 = (clusterEntry is not null || call.WritesL1) && l1.CanStore(0);
+        var request = new L2Request(call.Key, IsForL1: (clusterEntry is not null || call.WritesL1) && l1.CanStore(0))
+        {
+            Copy = clusterEntry is null ? null : (clusterEntry.Version, clusterEntry.Checksum),
+            IsRepeated = isRepeated,
+            WantsLoadLease = wantsLoadLease && l1Entry == clusterEntry,
+            Batch = call.Batch,
+        };
         try
         {
-            L2Result result = await l2.ReadAsync(call.Key, copy, isForL1, isRepeated, call.Batch, cancellationToken);
-            return ApplyReply(call, l1Entry, result, now) with { IsHitAtOwner = result.Entry is not null };
+            L2Result result = await l2.ReadAsync(request, cancellationToken);
+            return ApplyReply(call, l1Entry, result, now) with
+            {
+                IsHitAtOwner = result.Entry is not null,
+                LoadLease = result.LoadLease,
+            };
         }
         catch (CacheException exception)
         {
             events.Report(HybridCacheEventKind.ClusterFailed, call.KeyText, call.Tags, exception);
-            // Report a miss even if the L1 cache has an entry. The key's owner could not confirm that entry, and the
-            // key may have been removed in the cluster.
-            return Miss<T>(version: 0) with { Kind = HybridCacheEventKind.ClusterFailed };
+            return ReadInOutage<T>(call);
         }
     }
+
+    /// <summary>Returns whether an unconfirmed entry may be served because this instance reaches no server.</summary>
+    public bool IsUsableInOutage(EntryChangeToken changeToken) =>
+        IsInOutage && NodeTime < changeToken.ConfirmedUntil + MaxOutageStaleness && !changeToken.IsInvalidated;
 
     /// <summary>
     /// Puts an entry that this instance has just written into the L1 cache. If the call disables L1 writes, removes the
     /// key from L1 instead. Reads use the new L1 entry only after the key's owner has confirmed that it is still the
     /// latest version.
     /// </summary>
-    public void StoreInL1(HybridCall call, L1Entry entry, ulong version)
+    public void StoreInL1(HybridCall call, L1Entry entry, ulong version, EntryChangeToken? changeToken)
     {
+        entry.Confirm(changeToken, isExpired: false);
         entry.Version = version;
         if (call.WritesL1) l1.Put(entry);
         else l1.Remove(l1.Find(call.KeyText));
@@ -91,7 +110,7 @@ internal sealed class TieredReader(L1Cache l1, L2Cache l2, PayloadSerializer ser
     public void StoreLocalOnly(HybridCall call, L1Entry entry, in EntryLifetime lifetime, ulong version)
     {
         entry.LocalOnly = new LocalOnlyEntryValidator(call.Key.Bytes, TagList.Encode(lifetime.Tags), l2.Watermarks);
-        StoreInL1(call, entry, version);
+        StoreInL1(call, entry, version, changeToken: null);
     }
 
     /// <inheritdoc cref="InvalidationWatermarks.IsSuperseded"/>
@@ -100,6 +119,20 @@ internal sealed class TieredReader(L1Cache l1, L2Cache l2, PayloadSerializer ser
 
     private static TieredLookupResult<T> Miss<T>(ulong version) =>
         new(null, default!, version, HybridCacheEventKind.Miss);
+
+    // Returns the result of a lookup that the key's owner cannot confirm. A connected instance must miss, because the
+    // key may have been removed. In an outage, a recent entry is a hit, and an older one remains for fail-safe.
+    private TieredLookupResult<T> ReadInOutage<T>(HybridCall call)
+    {
+        TieredLookupResult<T> result = default;
+        if (IsInOutage && FindInL1<T>(call, Now) is { ChangeToken: { IsInvalidated: false } changeToken } entry)
+        {
+            result = ReadEntry(entry, HybridCacheEventKind.LocalHit, Now);
+            if (result.IsHit && IsUsableInOutage(changeToken)) return result;
+        }
+
+        return result with { Kind = HybridCacheEventKind.ClusterFailed };
+    }
 
     private TypedL1Entry<T>? FindInL1<T>(HybridCall call, long now) =>
         call.ReadsL1 && l1.Find(call.KeyText) is TypedL1Entry<T> entry && now < entry.RetainedUntil ? entry : null;
@@ -129,7 +162,8 @@ internal sealed class TieredReader(L1Cache l1, L2Cache l2, PayloadSerializer ser
         // Prefer an unexpired value that exists only in this instance's L1 cache over the value from the cluster. Such
         // a value may have been stored while the owner's reply was in transit.
         bool hasLocalOnlyEntry = l1Entry is { LocalOnly: not null } && l1Entry.IsCurrent(NodeTime, now);
-        bool hasClusterValue = result.HasValue && call.ReadsCluster;
+        EntryMarker? marker = call.ReadsCluster ? EntryMarker.TryRead(result, now) : null;
+        bool hasClusterValue = result.HasValue && call.ReadsCluster && marker is null;
         bool prefersLocalValue = hasLocalOnlyEntry && now < l1Entry!.ExpiresAt;
         if (hasClusterValue
             && !prefersLocalValue
@@ -147,7 +181,8 @@ internal sealed class TieredReader(L1Cache l1, L2Cache l2, PayloadSerializer ser
         }
 
         l1.Remove(l1Entry);
-        return Miss<T>(found.Version);
+        bool usesMarker = now < marker?.ExpiresAt && !result.IsExpired && serializer.Accepts<T>(call, marker);
+        return Miss<T>(found.Version) with { Marker = usesMarker ? marker : null };
     }
 
     private TieredLookupResult<T> ReadEntry<T>(TypedL1Entry<T> entry, HybridCacheEventKind kind, long now)
@@ -178,6 +213,12 @@ internal readonly record struct TieredLookupResult<T>(
 {
     /// <summary>Whether the key's owner has counted a hit or a miss. Null if it has counted nothing.</summary>
     public bool? IsHitAtOwner { get; init; }
+
+    /// <inheritdoc cref="L2Result.LoadLease"/>
+    public ulong LoadLease { get; init; }
+
+    /// <summary>The marker under which this instance can cache its own object after a miss, or null.</summary>
+    public EntryMarker? Marker { get; init; }
 
     public bool IsHit => Kind is HybridCacheEventKind.LocalHit or HybridCacheEventKind.Hit;
 

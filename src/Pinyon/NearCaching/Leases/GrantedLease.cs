@@ -10,7 +10,7 @@ internal sealed class GrantedLease
 {
     // The life cycle of a read lease:
     //
-    //            grant            renew                 not renewed, or stopped             10 s
+    //            grant            renew                 not renewed, or stopped         10 s if stopped
     //   none ──────────► active ─────────► active ──────────────────────────► expired ────────────► none
     //        new number        same number, later expiry                   (no grants)
     //
@@ -63,8 +63,8 @@ internal sealed class GrantedLease
     /// </param>
     /// <param name="newNumber">The lease number to use if a new lease starts.</param>
     /// <returns>
-    /// The grant. It is empty if the member has left, if its previous lease expired recently, or if a write is waiting
-    /// for the lease to expire.
+    /// The grant. It is empty if the member has left, or if a write has recently had to wait for the lease to
+    /// expire.
     /// </returns>
     public ReadLeaseGrant GrantOrRenew(long now, ulong newNumber)
     {
@@ -72,9 +72,7 @@ internal sealed class GrantedLease
         {
             bool isActive = now < _expiresAt;
             if (_isRetired) return default;
-            if (isActive && _isRenewalStopped) return default;
-            bool isInCooldown = !isActive && _number != 0 && now < _expiresAt + ReadLeaseTimes.Cooldown;
-            if (isInCooldown) return default;
+            if (_isRenewalStopped && now < _expiresAt + ReadLeaseTimes.Cooldown) return default;
 
             _number = isActive ? _number : newNumber;
             _isRenewalStopped = false;

@@ -27,6 +27,9 @@ internal sealed class HeldLease(ulong ringChecksum, ulong number, long id)
 
     public long Id { get; } = id;
 
+    /// <summary>The end of the last renewal, in monotonic milliseconds.</summary>
+    public long ExpiresAt => Volatile.Read(ref _expiresAt);
+
     /// <summary>
     /// Returns true if the lease has neither expired nor been replaced, so its near-cache entries may be served.
     /// </summary>

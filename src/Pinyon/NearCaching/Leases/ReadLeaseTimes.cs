@@ -11,7 +11,7 @@ internal static class ReadLeaseTimes
     public const long Duration = 1000;
 
     /// <summary>
-    /// How long a member is refused a new read lease after its lease has expired, in milliseconds. A member that
+    /// How long a member is refused a new read lease after it has delayed a write, in milliseconds. A member that
     /// repeatedly becomes unresponsive can therefore delay writes at most once in this period.
     /// </summary>
     public const long Cooldown = 10_000;
