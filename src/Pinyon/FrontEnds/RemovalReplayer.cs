@@ -15,8 +15,10 @@ internal sealed class RemovalReplayer(RequestRouter router, Broadcaster broadcas
 {
     private const int MaxConcurrentReplays = 256;
 
-    /// <summary>The pause after a failed replay, and between a waiting caller's checks of its removal.</summary>
+    /// <summary>The first pause after a failed replay, and between a waiting caller's checks of its removal.</summary>
     private static readonly TimeSpan RetryInterval = TimeSpan.FromMilliseconds(100);
+
+    private static readonly TimeSpan MaxRetryInterval = TimeSpan.FromSeconds(5);
 
     private readonly Lock _lock = new();
     private bool _isReplaying;
@@ -102,6 +104,7 @@ internal sealed class RemovalReplayer(RequestRouter router, Broadcaster broadcas
 
     private async Task ReplayAsync()
     {
+        TimeSpan pause = RetryInterval;
         while (ContinuesReplay())
         {
             await node.StartGate.Opened.WaitAsync(node.Tasks.Stopping);
@@ -109,10 +112,12 @@ internal sealed class RemovalReplayer(RequestRouter router, Broadcaster broadcas
             {
                 if (!node.StartGate.IsOpen) break;
                 bool[] areReplayed = await Task.WhenAll(batch.Select(TryReplayAsync));
-                if (areReplayed.Contains(false))
-                {
-                    await Task.Delay(RetryInterval, node.TimeProvider, node.Tasks.Stopping);
-                }
+                if (areReplayed.Contains(true) || !node.StartGate.IsOpen) pause = RetryInterval;
+                if (!areReplayed.Contains(false)) continue;
+
+                // Back off, because the cause may be an overload, and each partial broadcast removes more entries.
+                await Task.Delay(pause, node.TimeProvider, node.Tasks.Stopping);
+                pause = 2 * pause < MaxRetryInterval ? 2 * pause : MaxRetryInterval;
             }
         }
     }
@@ -130,7 +135,7 @@ internal sealed class RemovalReplayer(RequestRouter router, Broadcaster broadcas
             lock (_lock) Pending = Pending.Without(removal);
             return true;
         }
-        catch (CacheException)
+        catch (Exception) when (!node.Tasks.Stopping.IsCancellationRequested)
         {
             return false;
         }

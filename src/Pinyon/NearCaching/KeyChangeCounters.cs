@@ -15,8 +15,8 @@ internal sealed class KeyChangeCounters(InvalidationWatermarks watermarks)
     // single increment, and works even if it arrives before the requested entry.
     //
     // Keys share 65,536 counters by hash, so an invalidation also affects unrelated keys. Each of those costs one round
-    // trip, in which the owner confirms that the value is unchanged. Only at 6,500 invalidations per second does that
-    // happen as often as cached objects expire anyway.
+    // trip, in which the owner confirms that the value is unchanged. At 200 invalidations per second, that happens to
+    // an object about every five minutes.
 
     private const int CounterCount = 1 << 16;
 

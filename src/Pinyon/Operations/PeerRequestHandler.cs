@@ -87,7 +87,7 @@ internal sealed class PeerRequestHandler(
         }
 
         GrantedLease? readLease = view.FindReadLease(request.Header, client);
-        views.ReadLeases.BeginRequest(readLease, request);
+        ulong leaseNumber = views.ReadLeases.BeginRequest(readLease, request);
         (PeerResult[] results, BudgetReservation share) = group is not null && IsForExecutor(request.Operation)
             ? await ExecuteAsync(group, request, readLease, cancellationToken)
             : await HandleControlMessageAsync(group, view, request, client, cancellationToken);
@@ -98,7 +98,7 @@ internal sealed class PeerRequestHandler(
             await KeyEvents.Grantor.WaitForDeliveryAsync();
         }
 
-        ReadLeaseGrant lease = views.ReadLeases.EndRequest(readLease, request);
+        ReadLeaseGrant lease = views.ReadLeases.EndRequest(readLease, request, leaseNumber);
         if (watch is not null) watch.Result = RequestMeasurement.Answered;
         // Reply with a ring checksum of 0, which means "not joined yet", until this node has started to join the
         // cluster. Other members then keep sending the requests for this node's slots to fallback nodes.

@@ -19,7 +19,11 @@ internal sealed partial class BackgroundTasks(ILogger logger) : IDisposable
     /// Starts <paramref name="work"/> off the caller's stack and outside the caller's trace, and logs its failure. The
     /// caller may hold a lock.
     /// </summary>
-    public void Run(Func<Task> work) => Observe(RunDetachedAsync(work));
+    public void Run(Func<Task> work)
+    {
+        using AsyncFlowControl suppressedFlow = ExecutionContext.SuppressFlow();
+        Observe(RunDetachedAsync(work));
+    }
 
     /// <summary>Does the same as <see cref="Run"/> for synchronous work.</summary>
     public void Defer(Action work) => Run(() =>

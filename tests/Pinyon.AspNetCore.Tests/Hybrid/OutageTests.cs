@@ -38,6 +38,21 @@ public sealed class OutageTests
         },
         stalenessSeconds: 60);
 
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void A_removal_is_applied_even_if_its_request_has_been_aborted(bool isByTag) => Run(async (trio, _, cache) =>
+    {
+        await trio.WarmAsync("old");
+        var aborted = new CancellationToken(canceled: true);
+
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(async () =>
+            await (isByTag ? cache.RemoveByTagAsync("tree", aborted) : cache.RemoveAsync(Trio.Key, aborted)));
+
+        await trio.PassAsync(0.1);
+        await trio.ShouldAllHaveAsync(null);
+    });
+
     [Fact]
     public void A_removal_whose_caller_stops_waiting_is_replayed() => Run(async (trio, client, cache) =>
     {
@@ -113,10 +128,13 @@ public sealed class OutageTests
         },
         staleness);
 
-    [Fact]
-    public void Fail_safe_uses_L1_in_an_outage() => Run(async (trio, client, cache) =>
+    [Theory]
+    [InlineData(1)]
+    [InlineData(2)]
+    public void Fail_safe_uses_L1_in_an_outage(int loads) => Run(async (trio, client, cache) =>
     {
         await trio.WarmAsync("old", FailSafe);
+        for (; trio.Loads < loads; await trio.PassAsync(1)) await trio.GetAsync(cache, "old", options: FailSafe);
         await DisconnectAsync(trio, client, seconds: 20);
 
         for (int i = 0; i < 3; i++) (await trio.GetAsync(cache, value: null, options: FailSafe)).ShouldBe("old");

@@ -1,3 +1,4 @@
+using Pinyon.Messages;
 using Pinyon.NearCaching.Leases;
 using Pinyon.Testing.InProcess;
 
@@ -14,6 +15,21 @@ public sealed class GrantedLeaseTests
         _lease.GrantOrRenew(now: 5000, newNumber: 7);
 
         _lease.GrantOrRenew(now: 6001, newNumber: 8).Number.ShouldBe(8UL);
+    }
+
+    [Theory]
+    [InlineData(900, true)]
+    [InlineData(1100, false)]
+    public void A_reply_has_no_lease_if_the_lease_has_lapsed_since_the_read(int stall, bool hasLease)
+    {
+        var time = new ManualTimeProvider();
+        var grantor = new ReadLeaseGrantor(new HybridClock(time), new MonotonicTime(time));
+        PeerRequest request = PeerRequest.CreatePing(0) with { Header = new PeerHeader { RequestsLease = true } };
+
+        ulong number = grantor.BeginRequest(_lease, request);
+        time.Advance(TimeSpan.FromMilliseconds(stall));
+
+        (grantor.EndRequest(_lease, request, number).Number != 0).ShouldBe(hasLease);
     }
 
     [Fact]

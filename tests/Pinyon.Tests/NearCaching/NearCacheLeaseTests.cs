@@ -182,13 +182,13 @@ public sealed class NearCacheLeaseTests : IAsyncDisposable
             PeerOperation.Get, PinyonNodeOptions.DefaultGroup, header, [new PeerItem(_cluster.Key)]);
 
         GrantedLease? lease = _cluster['a'].View.FindReadLease(request.Header);
-        granted.BeginRequest(lease, request);
+        ulong number = granted.BeginRequest(lease, request);
         _cluster.Advance(600);
-        ReadLeaseGrant answered = granted.EndRequest(lease, request);
+        ReadLeaseGrant answered = granted.EndRequest(lease, request, number);
         _cluster.Advance(600);
         granted.BeginRequest(lease, request);
 
-        granted.EndRequest(lease, request).ShouldBe(answered, "it lasts, and goes on");
+        granted.EndRequest(lease, request, number).ShouldBe(answered, "it lasts, and goes on");
     }
 
     [Fact]

@@ -173,25 +173,28 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
 
     public override ValueTask RemoveAsync(string key, CancellationToken cancellationToken = default)
     {
-        ThrowIfDisposedOrCancelled(cancellationToken);
-        return RemoveKeyAsync(key, cancellationToken);
+        // Cancellation ends only the wait for a removal, because the caller has already changed its data.
+        ArgumentNullException.ThrowIfNull(key);
+        return TryCreateCall(key, null, null, CancellationToken.None) is { } call
+            ? _writer.RemoveAsync(call, cancellationToken)
+            : default;
     }
 
     public override ValueTask RemoveAsync(IEnumerable<string> keys, CancellationToken cancellationToken = default) =>
-        RemoveEachAsync(keys, RemoveKeyAsync, cancellationToken);
+        RemoveEachAsync(keys, RemoveAsync, cancellationToken);
 
     public override ValueTask RemoveByTagAsync(string tag, CancellationToken cancellationToken = default)
     {
-        ThrowIfDisposedOrCancelled(cancellationToken);
-        return RemoveTagAsync(tag, cancellationToken);
+        ThrowIfDisposedOrCancelled(CancellationToken.None);
+        return string.IsNullOrEmpty(tag) ? default : _writer.RemoveByTagAsync(tag, cancellationToken);
     }
 
     public override ValueTask RemoveByTagAsync(
         IEnumerable<string> tags, CancellationToken cancellationToken = default) =>
-        RemoveEachAsync(tags, RemoveTagAsync, cancellationToken);
+        RemoveEachAsync(tags, RemoveByTagAsync, cancellationToken);
 
     public override ValueTask ExpireAsync(string key, CancellationToken cancellationToken = default) =>
-        TryCreateCall(key, null, null, cancellationToken) is { } call
+        TryCreateCall(key, null, null, CancellationToken.None) is { } call
             ? _writer.ExpireAsync(call, cancellationToken)
             : default;
 
@@ -199,7 +202,7 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
     {
         if (!allowFailSafe) return RemoveByTagAsync(EntryTagValidator.WildcardTag, cancellationToken);
 
-        ThrowIfDisposedOrCancelled(cancellationToken);
+        ThrowIfDisposedOrCancelled(CancellationToken.None);
         return _writer.ExpireAllAsync(cancellationToken);
     }
 
@@ -233,32 +236,25 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
         TState state, Func<TState, PinyonEntryContext, CancellationToken, ValueTask<T>> factory) =>
         (context, token) => factory(state, context, token);
 
-    private ValueTask RemoveKeyAsync(string key, CancellationToken cancellationToken)
-    {
-        ArgumentNullException.ThrowIfNull(key);
-        return _callFactory.TryCreateCall(key, callOptions: null, tags: null) is { } call
-            ? _writer.RemoveAsync(call, cancellationToken)
-            : default;
-    }
-
-    private ValueTask RemoveTagAsync(string tag, CancellationToken cancellationToken) =>
-        string.IsNullOrEmpty(tag) ? default : _writer.RemoveByTagAsync(tag, cancellationToken);
-
     private async ValueTask RemoveEachAsync(
         IEnumerable<string>? names, Func<string, CancellationToken, ValueTask> remove, CancellationToken token)
     {
         CallerContext.LeaveInAsyncMethod();
-        ThrowIfDisposedOrCancelled(token);
-        Task? firstFailure = null;
-        foreach (string[] batch in (names ?? []).Chunk(MaxConcurrentRemovals))
-        {
-            var removals = Task.WhenAll(batch.Select(async name => await remove(name, token)));
-            await removals.CompletesWithinAsync(Timeout.InfiniteTimeSpan, _components.Time, CancellationToken.None);
-            if (removals.IsCompletedSuccessfully) continue;
+        Task removals = RemoveInBatchesAsync([.. names ?? []], remove);
+        await removals.CompletesWithinAsync(Timeout.InfiniteTimeSpan, _components.Time, token);
+        await removals;
+    }
 
-            // Do not wait for the remaining removals. A cancelled removal is queued for its replay.
-            firstFailure ??= removals;
-            token = new CancellationToken(canceled: true);
+    // Continues after a failure, so that every removal is either applied or queued for its replay.
+    private async Task RemoveInBatchesAsync(string[] names, Func<string, CancellationToken, ValueTask> remove)
+    {
+        Task? firstFailure = null;
+        foreach (string[] batch in names.Chunk(MaxConcurrentRemovals))
+        {
+            var stopWaiting = new CancellationToken(firstFailure is not null && _components.Tiers.L2.IsDisconnected);
+            var removals = Task.WhenAll(batch.Select(async name => await remove(name, stopWaiting)));
+            await removals.CompletesWithinAsync(Timeout.InfiniteTimeSpan, _components.Time, CancellationToken.None);
+            if (!removals.IsCompletedSuccessfully) firstFailure ??= removals;
         }
 
         if (firstFailure is not null) await firstFailure;

@@ -232,16 +232,7 @@ internal sealed class HybridLoadOperation<T>(
         bool isCurrent = !_call.WritesCluster && version > _tiers.L2.Watermarks.Forgotten.Version;
         if (item is { } payload && call.WritesCluster)
         {
-            bool keepsCopy = call.WritesL1 && _tiers.L1.CanStore(entry!.Size);
-            Lease.ChangeToken =
-                keepsCopy ? _tiers.L2.CreateChangeToken(call.Key, version, lifetime.Tags, flight.StartTime) : null;
-            if (Lease.Token != 0) isCurrent = await _leases.CompleteAsync(Lease, payload);
-
-            bool isStored = isCurrent && Lease.Token != 0;
-            if (isStored || (_tiers.IsInOutage && !_tiers.IsInvalidated(call.Key, lifetime, version)))
-            {
-                components.Flights.TryStore(flight, () => _tiers.StoreInL1(call, entry!, version, Lease.ChangeToken));
-            }
+            isCurrent |= await StoreInTiersAsync(call, entry!, payload, lifetime, version);
         }
         else if (Lease.Token != 0)
         {
@@ -258,6 +249,23 @@ internal sealed class HybridLoadOperation<T>(
         _tiers.L1.ReportEvictions();
         if (isCurrent && !_tiers.IsInvalidated(call.Key, lifetime, version)) flight.ValidThroughSequence = lastSequence;
         return new LocalFlightResult<T>(cachedValue, entry) { IsOmitted = isOmitted };
+    }
+
+    // Returns whether the key's owner has stored the value. In an outage, the value is still stored in L1.
+    private async ValueTask<bool> StoreInTiersAsync(
+        HybridCall call, L1Entry entry, CacheValue payload, EntryLifetime lifetime, ulong version)
+    {
+        if (call.WritesL1 && _tiers.L1.CanStore(entry.Size)) Lease.ChangeToken = CreateChangeToken();
+        bool isStored = Lease.Token != 0 && await _leases.CompleteAsync(Lease, payload);
+        if (!isStored && (!_tiers.IsInOutage || _tiers.IsInvalidated(call.Key, lifetime, version))) return false;
+
+        // Replacing this instance's earlier copy invalidates the token. Without a grant, a new one serves in an outage.
+        if (isStored && Lease.ChangeToken is { IsInvalidated: true }) Lease.ChangeToken = CreateChangeToken();
+        components.Flights.TryStore(flight, () => _tiers.StoreInL1(call, entry, version, Lease.ChangeToken));
+        return isStored;
+
+        EntryChangeToken? CreateChangeToken() =>
+            _tiers.L2.CreateChangeToken(call.Key, version, lifetime.Tags, flight.StartTime);
     }
 
     // Caches the object as this instance's copy of a marker that was read before the factory ran.

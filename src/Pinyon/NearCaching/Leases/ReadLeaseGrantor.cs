@@ -64,21 +64,26 @@ internal sealed class ReadLeaseGrantor(HybridClock clock, MonotonicTime time)
     /// </summary>
     /// <param name="lease">The sender's read lease, or null if the sender may not cache the results.</param>
     /// <param name="request">A request from another member.</param>
-    public void BeginRequest(GrantedLease? lease, PeerRequest request)
+    /// <returns>The number of the lease under which the request begins, or 0 if there is none.</returns>
+    public ulong BeginRequest(GrantedLease? lease, PeerRequest request)
     {
         if (request.Header.RequestsLease) lease?.GrantOrRenew(time.Now, clock.Next());
+        return lease?.GetGrantableNumber(time.Now) ?? 0;
     }
 
     /// <summary>
     /// Returns the read lease grant to include in the reply to <paramref name="request"/>. If the request asked for a
     /// lease, the lease is renewed again so that it runs from the time of the reply.
     /// </summary>
-    public ReadLeaseGrant EndRequest(GrantedLease? lease, PeerRequest request)
+    public ReadLeaseGrant EndRequest(GrantedLease? lease, PeerRequest request, ulong initialNumber)
     {
         if (lease is null) return default;
         long now = time.Now;
-        return request.Header.RequestsLease
+        ReadLeaseGrant grant = request.Header.RequestsLease
             ? lease.GrantOrRenew(now, clock.Next())
             : new ReadLeaseGrant(lease.GetGrantableNumber(now), 0);
+
+        // A write between two leases sends no invalidation, so the new lease must not cover what was read before it.
+        return grant.Number == initialNumber ? grant : default;
     }
 }
