@@ -1,3 +1,4 @@
+using Pinyon.Entries;
 using Pinyon.Messages;
 
 namespace Pinyon.Peering.Codecs;
@@ -14,7 +15,7 @@ internal sealed class LoadLeaseRequestCodec : DetailCodec<LoadLeaseRequest>
         {
             ReplacedVersion = message.ReadUInt64(),
             ReplacesAnyVersion = message.ReadBoolean(),
-            AcceptsNegativeEntry = message.ReadBoolean(),
+            IsReadThrough = message.ReadBoolean(),
             DoesNotWait = message.ReadBoolean(),
             OnlyWaits = message.ReadBoolean(),
             FixedDuration = message.ReadInt64(),
@@ -26,7 +27,7 @@ internal sealed class LoadLeaseRequestCodec : DetailCodec<LoadLeaseRequest>
     {
         message.Write(detail.ReplacedVersion);
         message.Write(detail.ReplacesAnyVersion);
-        message.Write(detail.AcceptsNegativeEntry);
+        message.Write(detail.IsReadThrough);
         message.Write(detail.DoesNotWait);
         message.Write(detail.OnlyWaits);
         message.Write(detail.FixedDuration);
@@ -69,15 +70,24 @@ internal sealed class LoadLeaseReleaseCodec : DetailCodec<LoadLeaseRelease>
     }
 }
 
-/// <summary>Wire format: token u64 | is negative u8.</summary>
+/// <summary>Wire format: token u64 | is negative u8 | refresh after ms i64 | retention ms i64 | expired u8.</summary>
 internal sealed class LoadLeaseWriteCodec : DetailCodec<LoadLeaseWrite>
 {
-    public override LoadLeaseWrite? Read(ref MessageReader message) =>
-        new(message.ReadUInt64(), IsNegative: message.ReadBoolean());
+    public override LoadLeaseWrite? Read(ref MessageReader message)
+    {
+        ulong token = message.ReadUInt64();
+        bool isNegative = message.ReadBoolean();
+        var reload = new ReloadPolicy(
+            RefreshAfter: message.ReadInt64(), Retention: message.ReadInt64(), IsExpired: message.ReadBoolean());
+        return (reload.RefreshAfter | reload.Retention) < 0 ? null : new LoadLeaseWrite(token, isNegative, reload);
+    }
 
     protected override void Write(LoadLeaseWrite detail, ref MessageWriter message)
     {
         message.Write(detail.Token);
         message.Write(detail.IsNegative);
+        message.Write(detail.Reload.RefreshAfter);
+        message.Write(detail.Reload.Retention);
+        message.Write(detail.Reload.IsExpired);
     }
 }

@@ -2,7 +2,9 @@ using Pinyon.Messages;
 
 namespace Pinyon.Peering.Codecs;
 
-/// <summary>Wire format: start u32, whose highest bit means "from the end" | maximum length u32 | private u8.</summary>
+/// <summary>
+/// Wire format: start u32, whose highest bit means "from the end" | maximum length u32 | private u8 | load overdue u8.
+/// </summary>
 internal sealed class ReadOptionsCodec : DetailCodec<PeerReadOptions>
 {
     private const uint FromEndBit = 1u << 31;
@@ -11,7 +13,11 @@ internal sealed class ReadOptionsCodec : DetailCodec<PeerReadOptions>
     {
         uint start = message.ReadUInt32();
         var index = new Index((int)(start & ~FromEndBit), fromEnd: (start & FromEndBit) != 0);
-        return new PeerReadOptions(index, MaxLength: message.ReadClampedInt32()) { IsPrivate = message.ReadBoolean() };
+        return new PeerReadOptions(index, MaxLength: message.ReadClampedInt32())
+        {
+            IsPrivate = message.ReadBoolean(),
+            IsLoadOverdue = message.ReadBoolean(),
+        };
     }
 
     protected override void Write(PeerReadOptions detail, ref MessageWriter message)
@@ -19,6 +25,7 @@ internal sealed class ReadOptionsCodec : DetailCodec<PeerReadOptions>
         message.Write((uint)detail.Start.Value | (detail.Start.IsFromEnd ? FromEndBit : 0));
         message.Write((uint)detail.MaxLength);
         message.Write(detail.IsPrivate);
+        message.Write(detail.IsLoadOverdue);
     }
 }
 

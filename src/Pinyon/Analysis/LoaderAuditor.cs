@@ -2,6 +2,7 @@ using System.Buffers.Binary;
 using System.Security.Cryptography;
 using Pinyon.Cluster;
 using Pinyon.FrontEnds;
+using Pinyon.Loading;
 using Pinyon.Messages;
 using Pinyon.Operations;
 using Pinyon.Requests;
@@ -64,8 +65,8 @@ internal sealed class LoaderAuditor
 
     private async Task<byte[]?> LoadAsync(CacheKey key)
     {
-        LoadResult result =
-            await _router.LocalGroup.Loader!.InvokeAsync(key, _router.CreateDeadline().Remaining, isAudit: true);
+        TimeSpan timeout = _router.CreateDeadline().Remaining;
+        LoadResult result = (await _router.LocalGroup.Loader!.InvokeAsync([key], timeout, LoadPurpose.Audit))[0];
         if (result.IsFailure) throw new CacheException(CacheFailure.LoadFailed, result.Message);
         return result.Status is LoadStatus.Found ? SHA256.HashData(result.Bytes.Span) : null;
     }

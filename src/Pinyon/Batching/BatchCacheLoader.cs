@@ -2,7 +2,8 @@ namespace Pinyon.Batching;
 
 /// <summary>
 /// Loads the values of several missing keys from the origin in one call. The loader runs on the keys' owner, and
-/// receives those keys of one request that this node owns and has not cached.
+/// receives those keys of one request that this node owns and has not cached. If the owners have no loader, it runs on
+/// the requesting node instead, and receives up to 256 keys of any owners.
 /// </summary>
 /// <remarks>
 /// Keys that are already being loaded are not included. An exception fails every key in the call; to fail individual

@@ -20,6 +20,7 @@ internal sealed class StartGate(Func<Task>? start)
     private readonly TaskCompletionSource _opened = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private volatile bool _isOpen = start is null;
     private volatile string? _obstacle;
+    private long _openCount;
 
     /// <summary>Whether requests may proceed without calling <see cref="WaitAsync"/>.</summary>
     public bool IsOpen => _isOpen;
@@ -33,8 +34,12 @@ internal sealed class StartGate(Func<Task>? start)
     /// <summary>The sentence that precedes the <see cref="Obstacle"/> in the error of a refused request.</summary>
     public string RefusalSummary { get; init; } = "This node has not joined its cluster yet.";
 
+    /// <summary>The number of calls of <see cref="Open"/>, which tells one outage from the next.</summary>
+    public long OpenCount => Volatile.Read(ref _openCount);
+
     public void Open()
     {
+        Interlocked.Increment(ref _openCount);
         _isOpen = true;
         _obstacle = null;
         _opened.TrySetResult();

@@ -23,7 +23,7 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
     /// <inheritdoc cref="GroupOptions.UseHashTags"/>
     public bool UsesHashTags { get; init; }
 
-    /// <summary>The failures of the group's origin, or null if the group has no loader.</summary>
+    /// <summary>The failures of the group's origin, or null if stale entries are never served.</summary>
     public OriginHealth? Origin { get; init; }
 
     /// <summary>The locks of the group's keys.</summary>
@@ -152,9 +152,11 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
         return lookup;
     }
 
-    // While the origin fails, a stale entry is a hit that needs a background reload. Writes still treat it as missing.
+    /// <summary>
+    /// Turns a stale entry into a hit that needs a background reload, if its origin fails. Only reads may do so.
+    /// </summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    private void ApplyStaleIfError(ulong keyHash, ref EntryLookupResult lookup)
+    public void ApplyStaleIfError(ulong keyHash, ref EntryLookupResult lookup)
     {
         if (lookup.CacheStatus.IsStale && Origin?.IsFailing(keyHash) is true)
         {

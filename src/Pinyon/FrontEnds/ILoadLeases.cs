@@ -29,9 +29,9 @@ internal interface ILoadLeases
     ValueTask<T> RenewUntilCompletedAsync<T>(
         LoadLeaseHandle lease, Task<T> load, Action<bool>? onSuperseded, CancellationToken cancellationToken);
 
-    /// <summary>Ends a lease by storing the loaded value, or a negative cache entry with its expiration.</summary>
+    /// <summary>Ends a lease by storing the loaded value.</summary>
     /// <returns>True if the owner has stored the entry.</returns>
-    ValueTask<bool> CompleteAsync(LoadLeaseHandle lease, CacheValue value, bool isNegative = false);
+    ValueTask<bool> CompleteAsync(LoadLeaseHandle lease, CacheValue value);
 
     /// <summary>Ends a lease without storing a value.</summary>
     /// <param name="lease">The granted lease.</param>

@@ -24,8 +24,8 @@ internal sealed class LoadLeaseHandle(CacheKey key)
     public CancellationToken StopWaiting { get; init; }
 
     /// <summary>
-    /// The read-through request that needs the value, or null. Acquiring the lease is then part of that request: it
-    /// ends at the request's deadline or cancellation, and a negative cache entry makes it unnecessary.
+    /// The read-through request that needs the value, or null. Any entry that answers the request then makes the lease
+    /// unnecessary. Without a <see cref="Batch"/>, acquiring the lease ends at the request's deadline or cancellation.
     /// </summary>
     public RoutedRequest? ReadThrough { get; init; }
 

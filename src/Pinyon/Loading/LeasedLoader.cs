@@ -1,5 +1,4 @@
 using Pinyon.Cluster;
-using Pinyon.Entries;
 using Pinyon.FrontEnds;
 using Pinyon.Messages;
 using Pinyon.Operations;
@@ -8,131 +7,175 @@ using Pinyon.Requests;
 namespace Pinyon.Loading;
 
 /// <summary>
-/// Runs this node's loader for missing keys whose owner has no loader. The owner grants a load lease to one caller in
-/// the cluster (see <see cref="LoadLeaseTable"/>), so each key is still loaded once.
+/// Completes the reads whose owners have no loader: loads the missing keys, falls back to stale values, and starts the
+/// refreshes that are due. <see cref="LeasedLoadRunner"/> runs each load.
 /// </summary>
+/// <remarks>
+/// Only the owner decides whether a refresh is due and whether a stale value may be served. All callers therefore back
+/// off together from a failing origin, and a removed value is never served.
+/// </remarks>
 internal sealed class LeasedLoader(
     RequestRouter router, LoadLeaseRequester leases, ViewPublisher views, NodeContext node)
 {
     /// <summary>The maximum number of keys of one batch that are loaded concurrently.</summary>
     private const int MaxConcurrentKeys = 256;
 
+    /// <summary>The maximum number of keys that are being refreshed. A later read starts a skipped refresh.</summary>
+    private const int MaxRefreshes = 256;
+
     /// <summary>How often a caller asks for a lease, if the values that other callers load keep disappearing.</summary>
     private const int MaxAttempts = 8;
 
+    private readonly LeasedLoadRunner _runner = new(router, leases, node);
+    private readonly Lock _lock = new();
+    private readonly HashSet<ulong> _refreshingHashes = [];
+
     private LocalGroup Group => router.LocalGroup;
 
-    /// <summary>Loads the items that their owners could not load, and replaces the outcomes of those items.</summary>
+    private int KeysPerCall => Group.Options.BatchLoader is null ? 1 : MaxConcurrentKeys;
+
+    /// <summary>Loads the items that their owners could not load, and replaces the outcomes of missing items.</summary>
     public Task LoadMissingAsync(RoutedRequest call, CancellationToken cancellationToken)
     {
-        int[] missing = [.. Enumerable.Range(0, call.Items.Length).Where(i => call.Outcomes[i].Result.IsNotLoaded)];
+        IEnumerable<int> indexes = Enumerable.Range(0, call.Items.Length);
+        foreach (int[] due in indexes.Where(i => TryReserveRefresh(call, i)).Chunk(KeysPerCall))
+        {
+            foreach (LoadLeaseHandle lease in CreateLeases(call, due, isRefresh: true))
+            {
+                node.Tasks.Run(() => RefreshAsync(lease));
+            }
+        }
+
+        int[][] chunks = [.. indexes.Where(i => IsMissing(call.Outcomes[i])).Chunk(KeysPerCall)];
         int started = -1;
-        return Task.WhenAll(missing.Take(MaxConcurrentKeys).Select(_ => LoadNextKeysAsync()));
+        return Task.WhenAll(chunks.Take(MaxConcurrentKeys / KeysPerCall).Select(_ => LoadNextChunksAsync()));
 
-        async Task LoadNextKeysAsync()
+        async Task LoadNextChunksAsync()
         {
-            while (Interlocked.Increment(ref started) is var next && next < missing.Length)
+            while (Interlocked.Increment(ref started) is var next && next < chunks.Length)
             {
-                int index = missing[next];
-                try
-                {
-                    PeerResult result = await LoadAsync(call, call.Items[index], cancellationToken);
-                    call.Outcomes[index] = FailureMapper.ResolveStatus(new ItemOutcome(result));
-                }
-                catch (CacheException exception)
-                {
-                    call.Outcomes[index] = new ItemOutcome(default, exception);
-                }
+                await LoadAsync(call, chunks[next], cancellationToken);
             }
         }
     }
 
-    private async Task<PeerResult> LoadAsync(RoutedRequest call, PeerItem missing, CancellationToken cancellationToken)
+    private static bool IsMissing(in ItemOutcome outcome) =>
+        outcome.Result is { IsNotLoaded: true, Status: PeerStatus.NotFound };
+
+    private async Task LoadAsync(RoutedRequest call, int[] missing, CancellationToken cancellationToken)
     {
-        var result = new PeerResult(PeerStatus.TimedOut);
-        int attempts = 0;
-
-        // 1. Acquire the load lease, or read the result of the caller that holds it. A node that has not joined its
-        //    cluster loads without a lease, so that the result is not stored.
-        var lease = new LoadLeaseHandle(missing.Key) { ReadThrough = call };
-        bool mayLoad =
-            !node.StartGate.IsOpen || await leases.AcquireAsync(lease, ShouldRetryAsync, cancellationToken);
-        if (!mayLoad) return result;
-
-        // 2. Load the key. The load continues if this caller stops waiting, because others may be waiting for it.
-        //    The caller may have waited for another caller's private result, so its load gets a whole timeout.
-        bool restarts = !lease.HasPreviousLoadFailed && call.Deadline.Remaining > TimeSpan.Zero;
-        Deadline deadline = restarts ? router.CreateDeadline() : call.Deadline;
-        Task<PeerResult> load = LoadAndStoreAsync(lease, deadline.WaitTimeout);
-        bool isLoaded = await load.CompletesWithinAsync(deadline.Remaining, node.TimeProvider, cancellationToken);
-        return isLoaded ? (await load).Trim(missing.ReadOptions) : result;
-
-        async ValueTask<bool> ShouldRetryAsync(bool hasEntry)
+        for (int attempt = 0; attempt < MaxAttempts && missing.Length > 0; attempt++)
         {
-            if (!hasEntry) return false; // The wait has used up the deadline.
+            // 1. Load each key, or wait for the caller that is loading it.
+            var loads = missing.Zip(CreateLeases(call, missing, isRefresh: false))
+                .ToDictionary(each => each.First, each => _runner.LoadAsync(each.Second, cancellationToken));
 
-            PeerItem repeated = missing with { IsRepeated = true };
-            var read = new RoutedRequest(views.Current, PeerOperation.Load, [repeated], call.Deadline)
+            // 2. Take the stale values of the keys whose loads fail or are overdue.
+            await UseStaleValuesAsync(call, loads, cancellationToken);
+
+            // 3. Wait for the remaining loads.
+            List<int> cached = [];
+            foreach ((int index, Task<ItemOutcome?> load) in loads)
             {
-                StreamsLargeValue = call.StreamsLargeValue,
-                LoadsOnlyAtOwner = true,
+                if (await load is not { } outcome) cached.Add(index);
+                else call.Outcomes[index] = new(outcome.Result.Trim(call.Items[index].ReadOptions), outcome.Error);
+            }
+
+            // 4. Read the entries that other callers have stored. Start again for those that are gone by now.
+            ItemOutcome[] read = await ReadAgainAsync(call, cached.ConvertAll(i => call.Items[i]), cancellationToken);
+            for (int i = 0; i < read.Length; i++) call.Outcomes[cached[i]] = read[i];
+            missing = Array.FindAll(missing, index => IsMissing(call.Outcomes[index]));
+        }
+
+        foreach (int index in missing) call.Outcomes[index] = LeasedLoadRunner.ToOutcome(LoadOutcome.TimedOut);
+    }
+
+    // Answers the items whose owners serve a stale value instead of a load's result, and removes them from the loads.
+    private async Task UseStaleValuesAsync(
+        RoutedRequest call, Dictionary<int, Task<ItemOutcome?>> loads, CancellationToken cancellationToken)
+    {
+        int[] stale = [.. loads.Keys.Where(index => call.Outcomes[index].Result.CacheStatus.IsStale)];
+        if (stale.Length == 0) return;
+
+        TimeSpan timeout = Group.Origin.GetStaleTimeout(call.Deadline.Remaining);
+        Task reloads = Task.WhenAll(stale.Select(index => loads[index]));
+        await reloads.CompletesWithinAsync(timeout, node.TimeProvider, cancellationToken);
+
+        List<int> failed = [];
+        List<PeerItem> items = [];
+        foreach (int index in stale)
+        {
+            Task<ItemOutcome?> load = loads[index];
+            CacheFailure? failure = load.IsCompleted ? (await load)?.Error?.Failure : CacheFailure.TimedOut;
+            if (failure is null) continue;
+
+            PeerReadOptions options = call.Items[index].ReadOptions ?? new();
+            options = options with { IsLoadOverdue = failure is CacheFailure.TimedOut };
+            failed.Add(index);
+            items.Add(call.Items[index] with { ReadOptions = options });
+        }
+
+        foreach ((int index, ItemOutcome read) in failed.Zip(await ReadAgainAsync(call, items, cancellationToken)))
+        {
+            if (!read.IsFound) continue;
+
+            CacheStatus status = read.Result.CacheStatus;
+            if (status.IsStale) status = status with { Kind = CacheStatusKind.StaleAfterLoad };
+            call.Outcomes[index] = new ItemOutcome(read.Result with { CacheStatus = status });
+            loads.Remove(index);
+        }
+    }
+
+    // The read has its own deadline, because the wait for another key of the batch may have used up the caller's.
+    private async ValueTask<ItemOutcome[]> ReadAgainAsync(
+        RoutedRequest call, List<PeerItem> items, CancellationToken cancellationToken)
+    {
+        if (items.Count == 0) return [];
+
+        PeerItem[] repeated = [.. items.Select(static item => item with { IsRepeated = true })];
+        var read = new RoutedRequest(views.Current, PeerOperation.Load, repeated, router.CreateDeadline())
+        {
+            StreamsLargeValue = call.StreamsLargeValue,
+            LoadsOnlyAtOwner = true,
+        };
+        return await router.ExecuteBatchAsync(read, cancellationToken);
+    }
+
+    private bool TryReserveRefresh(RoutedRequest call, int index)
+    {
+        if (call.Outcomes[index].Result is not { IsNotLoaded: true, Status: PeerStatus.Found }) return false;
+        lock (_lock) return _refreshingHashes.Count < MaxRefreshes && _refreshingHashes.Add(call.Items[index].Key.Hash);
+    }
+
+    private async Task RefreshAsync(LoadLeaseHandle lease)
+    {
+        try
+        {
+            await _runner.RefreshAsync(lease);
+        }
+        finally
+        {
+            lock (_lock) _refreshingHashes.Remove(lease.Key.Hash);
+        }
+    }
+
+    // Describes the leases of keys that share their requests and their loader call. Even a single refresh is a batch,
+    // because the first lease request of a batch does not wait for another caller's lease.
+    private LoadLeaseHandle[] CreateLeases(RoutedRequest call, int[] indexes, bool isRefresh)
+    {
+        BatchScheduler? scheduler = isRefresh || indexes.Length > 1 ? new(node.TimeProvider) : null;
+        return Array.ConvertAll(indexes, index =>
+        {
+            BatchMember? member = scheduler is null ? null : new(scheduler);
+            member?.Resume();
+
+            // Copy the key, because the load can outlive the request's buffer.
+            return new LoadLeaseHandle(call.Items[index].Key.Copy())
+            {
+                ReadThrough = call,
+                ReplacedVersion = call.Outcomes[index].Result.Version,
+                Batch = member,
             };
-            PeerResult found = await router.ExecuteAsync(read, cancellationToken);
-            if (found.IsNotLoaded) return ++attempts < MaxAttempts;
-
-            result = found;
-            return false;
-        }
-    }
-
-    // Runs the loader, renews the lease meanwhile, and delivers the result to the owner.
-    private async Task<PeerResult> LoadAndStoreAsync(LoadLeaseHandle lease, TimeSpan timeout)
-    {
-        Task<LoadResult> load = Group.Loader!.InvokeAsync(lease.Key, timeout, isAudit: false);
-        LoadResult result = await leases.RenewUntilCompletedAsync(
-            lease, load, onSuperseded: null, CancellationToken.None);
-        if (result.IsFailure)
-        {
-            await leases.FailAsync(lease);
-            return PeerResultMapper.ToResult(LoadOutcome.FromFailure(result));
-        }
-
-        bool isFound = result.Status is LoadStatus.Found;
-        CacheValue entry = CreateEntry(result);
-        long timeToLive = TimeMath.ToMilliseconds(entry.TimeToLive);
-        bool isFresh = isFound ? result.TimeToLive != TimeSpan.Zero : timeToLive != 0;
-        if (result.IsStorable && isFresh) await leases.CompleteAsync(lease, entry, isNegative: !isFound);
-        else await leases.AbandonAsync(lease, releasesAllWaiters: true);
-
-        return isFound
-            ? new PeerResult(PeerStatus.Found, result.Bytes, result.Flags, lease.Token, timeToLive)
-            {
-                ContentType = result.ContentType,
-                CacheStatus = result.CacheStatus,
-            }
-            : new PeerResult(PeerStatus.NotFound);
-    }
-
-    // Returns the entry for a loader's result: a value, or a negative cache entry if the origin has no value.
-    private CacheValue CreateEntry(LoadResult result)
-    {
-        ExpirationPolicy expiration = Group.Expiration;
-        long timeToLive = TimeMath.ToMilliseconds(result.TimeToLive);
-        long timeToIdle = TimeMath.ToMilliseconds(result.TimeToIdle);
-        var entry = new CacheValue(result.Bytes, result.Flags) { ContentType = result.ContentType, Tags = result.Tags };
-        return result.Status is LoadStatus.Found
-            ? entry with
-            {
-                TimeToLive = ItemMapper.ToTimeSpan(LimitToRefreshInterval(expiration.GetTimeToLive(timeToLive))),
-                TimeToIdle = ItemMapper.ToTimeSpan(expiration.GetTimeToIdle(timeToIdle)),
-            }
-            : entry with { TimeToLive = ItemMapper.ToTimeSpan(expiration.GetNotFoundTimeToLive(timeToLive)) };
-    }
-
-    // An entry that is stored under a lease is never refreshed, so it must expire instead. Zero means "never".
-    private long LimitToRefreshInterval(long timeToLive)
-    {
-        long refreshAfter = Group.Expiration.GetRefreshAfter();
-        return refreshAfter != 0 && (timeToLive == 0 || refreshAfter < timeToLive) ? refreshAfter : timeToLive;
+        });
     }
 }

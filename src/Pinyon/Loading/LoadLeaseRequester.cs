@@ -105,9 +105,9 @@ internal sealed class LoadLeaseRequester(RequestRouter router, LeaseWaiterLimite
     }
 
     /// <inheritdoc/>
-    public async ValueTask<bool> CompleteAsync(LoadLeaseHandle lease, CacheValue value, bool isNegative = false)
+    public async ValueTask<bool> CompleteAsync(LoadLeaseHandle lease, CacheValue value)
     {
-        var write = new LoadLeaseWrite(lease.Token, isNegative);
+        var write = new LoadLeaseWrite(lease.Token);
         PeerItem item = ItemMapper.ToItem(lease.Key, value) with { Detail = write };
         return await TrySendAsync(lease, PeerOperation.SetWithLoadLease, item) is PeerStatus.Stored;
     }
@@ -126,6 +126,33 @@ internal sealed class LoadLeaseRequester(RequestRouter router, LeaseWaiterLimite
     {
         var release = new LoadLeaseRelease(lease.Token, HasFailed: true, lease.HasPreviousLoadFailed);
         await TrySendAsync(lease, PeerOperation.ReleaseLoadLease, new PeerItem(lease.Key) { Detail = release });
+    }
+
+    /// <summary>
+    /// Ends a lease with the result of a loader. If the result cannot be stored, the owner drops the outdated entry.
+    /// </summary>
+    public async ValueTask DeliverAsync(LoadLeaseHandle lease, LoadedEntry entry)
+    {
+        if (lease.Token == 0) return;
+
+        PeerItem item = ItemMapper.ToItem(lease.Key, entry.Value) with
+        {
+            TimeToLive = entry.TimeToLive,
+            TimeToIdle = entry.TimeToIdle,
+            Detail = new LoadLeaseWrite(lease.Token, entry.IsNegative, entry.Reload),
+        };
+        bool isStorable = entry.IsStorable;
+        try
+        {
+            if (isStorable) await SendAsync(lease, PeerOperation.SetWithLoadLease, item);
+        }
+        catch (Exception exception)
+        {
+            // After any other error, the lease expires, and the next caller loads the key again.
+            isStorable = exception is not CacheException { Failure: CacheFailure.TooLarge or CacheFailure.OutOfMemory };
+        }
+
+        if (!isStorable) await AbandonAsync(lease, releasesAllWaiters: true);
     }
 
     /// <summary>Returns the entry of a key, or else its lease. Waits while another caller holds the lease.</summary>
@@ -232,12 +259,15 @@ internal sealed class LoadLeaseRequester(RequestRouter router, LeaseWaiterLimite
             {
                 ReplacedVersion = lease.ReplacedVersion ?? 0,
                 ReplacesAnyVersion = lease.ReplacedVersion is null,
-                AcceptsNegativeEntry = lease.ReadThrough is not null,
+                IsReadThrough = lease.ReadThrough is not null,
                 DoesNotWait = lease.FixedDuration is not null || isFirstAttemptOfBatch,
                 FixedDuration = TimeMath.ToMilliseconds(lease.FixedDuration),
             },
         };
-        if (lease.ReadThrough is null) return SendAsync(lease, PeerOperation.AcquireLoadLease, item);
+        if (lease.ReadThrough is null || lease.Batch is not null)
+        {
+            return SendAsync(lease, PeerOperation.AcquireLoadLease, item);
+        }
 
         RoutedRequest call = router.CreateRequest(PeerOperation.AcquireLoadLease, [item]);
         call.Deadline = lease.ReadThrough.Deadline;

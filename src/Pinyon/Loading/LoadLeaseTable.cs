@@ -54,6 +54,13 @@ internal sealed class LoadLeaseTable(
     /// <summary>Returns the load lease for <paramref name="key"/>, or null if the key has none.</summary>
     public LoadLease? Find(in CacheKey key) => _memory.UsedBytes == 0 ? null : _leases.GetValueOrDefault(key);
 
+    /// <summary>Returns whether a caller holds an unexpired load lease for <paramref name="key"/>.</summary>
+    public bool IsHeld(in CacheKey key)
+    {
+        if (Find(key) is not { } lease) return false;
+        lock (lease.Lock) return lease.ExpiresAt > node.Time.Now;
+    }
+
     /// <summary>
     /// Handles a request to acquire, renew or release load leases. A request to acquire a single lease can wait, up to
     /// the time in its header, while another caller holds the lease. A request for several leases never waits, because
@@ -195,7 +202,8 @@ internal sealed class LoadLeaseTable(
             // Storing takes the same lock, so the previous lease holder either has stored its value or still holds the
             // lease.
             EntryLookupResult lookup = reader.Peek(key, out _);
-            bool isCached = lookup.VisibleVersion != 0 || (wanted.AcceptsNegativeEntry && !lookup.IsMissing);
+            if (wanted.IsReadThrough) reader.ApplyStaleIfError(key.Hash, ref lookup);
+            bool isCached = lookup.VisibleVersion != 0 || (wanted.IsReadThrough && !lookup.IsMissing);
             if (isCached && lookup.Version != wanted.ReplacedVersion && !wanted.ReplacesAnyVersion)
             {
                 if (lease.ExpiresAt == 0) RevokeLocked(key, lease);

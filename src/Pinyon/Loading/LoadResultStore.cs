@@ -67,17 +67,23 @@ internal sealed class LoadResultStore(
 
     public LoadOutcome StoreResult(in CacheKey key, ulong version, LoadResult result, bool shouldStore)
     {
-        switch (result.Status)
-        {
-            case LoadStatus.Found:
-                return StoreValue(key, version, result, shouldStore);
-            case LoadStatus.NotFound:
-                StoreNotFound(key, version, result, shouldStore);
-                return LoadOutcome.NotFound;
-            default:
-                return LookupStale(key) ?? LoadOutcome.FromFailure(result);
-        }
+        if (result.IsFailure) return LookupStale(key) ?? LoadOutcome.FromFailure(result);
+
+        var entry = new LoadedEntry(result, times);
+        if (!shouldStore) return entry.ToOutcome(version);
+
+        if (entry.IsStorable) WriteIfNewer(key, version, entry, result.Validator);
+        else RemoveSuperseded(key, version);
+        return entry.ToOutcome(version);
     }
+
+    /// <summary>
+    /// Removes the key's older entry when a load's result is not stored, for example because it is not cacheable. The
+    /// old value is known to be out of date and must not be served any more.
+    /// </summary>
+    /// <returns>True if the key had an older entry.</returns>
+    public bool RemoveSuperseded(in CacheKey key, ulong version) =>
+        writer.Remove(key, new WriteOptions(version, When: Condition.IfNewer)).Status is WriteStatus.Removed;
 
     private static string? GetValidator(in EntryLookupResult lookup, in EntryMetadata metadata) =>
         lookup.State is EntryState.Absent || metadata.Validator.IsEmpty
@@ -92,63 +98,23 @@ internal sealed class LoadResultStore(
             IsRefreshDue = lookup.IsRefreshDue,
         };
 
-    private LoadOutcome StoreValue(in CacheKey key, ulong version, LoadResult result, bool shouldStore)
+    private void WriteIfNewer(in CacheKey key, ulong version, LoadedEntry entry, string? validator)
     {
-        // Callers are told that an expired value has one millisecond left, because zero would mean "never expires".
-        bool isExpired = result.TimeToLive == TimeSpan.Zero;
-        long timeToLive = isExpired ? 1 : times.GetTimeToLive(TimeMath.ToMilliseconds(result.TimeToLive));
-        if (shouldStore && result.IsStorable)
+        ReloadTimes reload = entry.Reload.GetTimes(entry.TimeToLive, time.Now);
+        var prefix = new EntryPrefix
         {
-            long now = time.Now;
-            long expiresAt = isExpired ? now : TimeMath.ToAbsolute(timeToLive, now);
-            long retention = GetRetention(result);
-            var prefix = new EntryPrefix
-            {
-                IsProvisional = WouldBeProvisional(key),
-                RefreshAt = GetRefreshTime(now, expiresAt, retention),
-                ExpiresAt = expiresAt,
-                Validator = result.Validator is { } validator ? Encoding.ASCII.GetBytes(validator) : [],
-                ContentType = ContentTypeCodec.Encode(result.ContentType),
-                Tags = TagList.Encode(result.Tags),
-            };
-            WriteIfNewer(key, prefix, result.Bytes.Span, new WriteOptions(
-                version,
-                result.Flags,
-                expiresAt == 0 ? 0 : TimeMath.SaturatingAdd(expiresAt, retention),
-                times.GetTimeToIdle(TimeMath.ToMilliseconds(result.TimeToIdle))));
-        }
-        else if (shouldStore)
-        {
-            RemoveSuperseded(key, version);
-        }
-
-        return new LoadOutcome(LoadStatus.Found, result.Bytes, result.Flags, version, timeToLive, result.ContentType)
-        {
-            CacheStatus = result.CacheStatus,
+            IsNegative = entry.IsNegative,
+            IsProvisional = WouldBeProvisional(key),
+            RefreshAt = reload.RefreshAt,
+            ExpiresAt = reload.ExpiresAt,
+            Validator = validator is null ? [] : Encoding.ASCII.GetBytes(validator),
+            ContentType = ContentTypeCodec.Encode(entry.Value.ContentType),
+            Tags = TagList.Encode(entry.Value.Tags!),
         };
-    }
-
-    private void StoreNotFound(in CacheKey key, ulong version, LoadResult result, bool shouldStore)
-    {
-        long timeToLive = times.GetNotFoundTimeToLive(TimeMath.ToMilliseconds(result.TimeToLive));
-        if (shouldStore && result.IsStorable && timeToLive != 0)
-        {
-            var prefix = new EntryPrefix
-            {
-                IsNegative = true,
-                IsProvisional = WouldBeProvisional(key),
-                Tags = TagList.Encode(result.Tags),
-            };
-            WriteIfNewer(
-                key,
-                prefix,
-                default,
-                new WriteOptions(version, ExpiresAt: TimeMath.ToAbsolute(timeToLive, time.Now)));
-        }
-        else if (shouldStore)
-        {
-            RemoveSuperseded(key, version);
-        }
+        var options =
+            new WriteOptions(version, entry.Value.Flags, reload.RemoveAt, entry.TimeToIdle, When: Condition.IfNewer);
+        WriteStatus status = writer.Write(key, prefix, entry.Value.Bytes.Span, options).Status;
+        if (status is WriteStatus.TooLarge or WriteStatus.OutOfMemory) RemoveSuperseded(key, version);
     }
 
     // Returns whether an entry loaded now must be marked as provisional, which lets the owner's entry replace it later
@@ -158,32 +124,4 @@ internal sealed class LoadResultStore(
         && (reader.Peek(key, out EntryMetadata metadata) is { State: EntryState.Absent, Version: > 0 }
             || metadata.IsProvisional
             || writer.HasNoEntryOrTombstone(key));
-
-    // Removes the key's older entry when a load's result is not stored, for example because it is not cacheable. The
-    // old value is known to be out of date and must not be served any more.
-    private void RemoveSuperseded(in CacheKey key, ulong version) =>
-        writer.Remove(key, new WriteOptions(version, When: Condition.IfNewer));
-
-    private void WriteIfNewer(in CacheKey key, in EntryPrefix prefix, ReadOnlySpan<byte> value, in WriteOptions options)
-    {
-        WriteStatus status = writer.Write(key, prefix, value, options with { When = Condition.IfNewer }).Status;
-        if (status is WriteStatus.TooLarge or WriteStatus.OutOfMemory) RemoveSuperseded(key, options.Version);
-    }
-
-    // Returns the time at which the entry should be reloaded: after the group's refresh interval if that precedes
-    // expiration, otherwise at expiration if the entry is retained beyond that, otherwise 0 (never).
-    private long GetRefreshTime(long now, long expiresAt, long retention)
-    {
-        long refreshAt = TimeMath.ToAbsolute(times.GetRefreshAfter(), now);
-        bool isBeforeExpiration = refreshAt != 0 && (expiresAt == 0 || refreshAt < expiresAt);
-        if (isBeforeExpiration) return refreshAt;
-        return retention == 0 ? 0 : expiresAt;
-    }
-
-    // Returns how long a value stays in the store after it has expired, in milliseconds.
-    private long GetRetention(LoadResult result)
-    {
-        long staleIfError = result.StaleIfError is { } own ? TimeMath.ToMilliseconds(own) : times.StaleIfError;
-        return staleIfError + (result.Validator is null ? 0 : ExpirationPolicy.RevalidationPeriod);
-    }
 }

@@ -122,25 +122,38 @@ internal sealed class ReadThroughLoader(
     }
 
     /// <summary>
-    /// Calls the loader for a key that another member owns, and returns the result without storing it. The call counts
-    /// against the limit on concurrent loads, and waits for a permit for at most <paramref name="timeout"/>.
+    /// Calls the loader once for keys that other members own, and returns the results without storing them. The call
+    /// counts against the limit on concurrent loads, and waits for a permit for at most <paramref name="timeout"/>.
+    /// Several keys require a batch loader.
     /// </summary>
-    public async Task<LoadResult> InvokeAsync(CacheKey key, TimeSpan timeout, bool isAudit)
+    public async Task<LoadResult[]> InvokeAsync(CacheKey[] keys, TimeSpan timeout, LoadPurpose purpose)
     {
-        var completion = new TaskCompletionSource<LoadResult>();
-        counters.Loads.Add(1);
-        counters.LoadsDeduplicated.Add(1);
-        var flight = new Flight(key, version: 0);
-        LoaderInvocation invocation = StartInvocation([flight], clock.PreciseNow + timeout, OnCompleted);
-        if (!await completion.Task.CompletesWithinAsync(timeout, time, default)) invocation.Abandon();
+        var completion = new TaskCompletionSource<LoadResult[]>();
+        bool isRefresh = purpose is LoadPurpose.Refresh;
+        if (!isRefresh) counters.Loads.Add(keys.Length);
+        counters.LoadsDeduplicated.Add(keys.Length);
+        Flight[] started = Array.ConvertAll(keys, static key => new Flight(key, version: 0));
+        TimeSpan? deadline = isRefresh ? null : clock.PreciseNow + timeout;
+        LoaderInvocation invocation = StartInvocation(started, deadline, OnCompleted);
+        if (!await completion.Task.CompletesWithinAsync(timeout, time, default))
+        {
+            for (int i = 0; i < keys.Length; i++) invocation.Abandon();
+        }
+
+        LoadResult[] loaded = await completion.Task;
         await IoThread.LeaveAsync(); // Leave the loader's thread, which has completed the call.
-        return await completion.Task;
+        return loaded;
 
         void OnCompleted(LoaderInvocation completed, LoadResult[] results)
         {
-            if (!isAudit) RecordHealth(flight, results[0]); // An audit must not change how reads are served.
-            (results[0].IsFailure ? counters.LocalLoadErrors : counters.LocalLoads).Add(1);
-            completion.SetResult(results[0]);
+            for (int i = 0; i < results.Length; i++)
+            {
+                // An audit must not change how reads are served.
+                if (purpose is not LoadPurpose.Audit) RecordHealth(started[i], results[i]);
+                (results[i].IsFailure ? counters.LocalLoadErrors : counters.LocalLoads).Add(1);
+            }
+
+            completion.SetResult(results);
             Forget(completed);
         }
     }

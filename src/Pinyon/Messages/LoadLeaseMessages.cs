@@ -1,3 +1,5 @@
+using Pinyon.Entries;
+
 namespace Pinyon.Messages;
 
 /// <summary>The parameters of <see cref="PeerOperation.AcquireLoadLease"/> for one key.</summary>
@@ -12,8 +14,11 @@ internal sealed record LoadLeaseRequest : PeerDetail
     /// <summary>Whether the sender wants to load the key whichever version the owner has.</summary>
     public bool ReplacesAnyVersion { get; init; }
 
-    /// <summary>Whether a negative cache entry answers the sender's read, so that no load is needed.</summary>
-    public bool AcceptsNegativeEntry { get; init; }
+    /// <summary>
+    /// Whether the sender runs the group's loader. It then needs no lease if the key has a negative cache entry, or a
+    /// stale value that is being served.
+    /// </summary>
+    public bool IsReadThrough { get; init; }
 
     /// <summary>Whether the owner replies at once, instead of waiting, if another caller holds the lease.</summary>
     public bool DoesNotWait { get; init; }
@@ -53,4 +58,5 @@ internal sealed record LoadLeaseRelease(ulong Token, bool HasFailed = false, boo
 /// <summary>The parameters of <see cref="PeerOperation.SetWithLoadLease"/> for one key.</summary>
 /// <param name="Token">The lease's <see cref="LoadLeaseGrant.Token"/>.</param>
 /// <param name="IsNegative">Whether to store a negative cache entry, which records that the key has no value.</param>
-internal sealed record LoadLeaseWrite(ulong Token, bool IsNegative = false) : PeerDetail;
+/// <param name="Reload">The refresh time and stale-if-error period of a loader's value.</param>
+internal sealed record LoadLeaseWrite(ulong Token, bool IsNegative = false, ReloadPolicy Reload = default) : PeerDetail;

@@ -45,8 +45,8 @@ internal readonly record struct PeerResult(
     public bool IsExpired { get; init; }
 
     /// <summary>
-    /// Whether a <see cref="PeerOperation.Load"/> found nothing only because the owner has no loader. A caller that has
-    /// a loader can then load the key itself.
+    /// Whether the owner would have loaded the key if it had a loader. A caller that has a loader then refreshes a
+    /// found entry, or loads a missing key. <see cref="CacheStatus"/> shows whether a missing key has a stale value.
     /// </summary>
     public bool IsNotLoaded { get; init; }
 

@@ -18,6 +18,9 @@ internal sealed record PeerReadOptions(Index Start = default, int MaxLength = in
 
     /// <summary>Whether the request must not wait for another caller's load of the key.</summary>
     public bool IsPrivate { get; init; }
+
+    /// <summary>Whether the sender has waited too long for a load under a lease, and wants the stale value.</summary>
+    public bool IsLoadOverdue { get; init; }
 }
 
 /// <summary>

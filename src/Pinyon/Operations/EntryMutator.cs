@@ -35,16 +35,24 @@ internal sealed class EntryMutator(
 
     /// <summary>
     /// Returns the metadata that is stored in front of a value that a caller writes. It contains the item's data type,
-    /// content type and tags, and marks a negative cache entry that the caller has loaded.
+    /// content type, tags and reload times, and marks a negative cache entry that the caller has loaded.
     /// </summary>
-    public static EntryPrefix CreatePrefix(in PeerItem item) =>
+    public static EntryPrefix CreatePrefix(in PeerItem item, ReloadTimes? reload = null) =>
         new()
         {
             Type = item.Type,
             IsNegative = item.Detail is LoadLeaseWrite { IsNegative: true },
+            RefreshAt = reload?.RefreshAt ?? 0,
+            ExpiresAt = reload?.ExpiresAt ?? 0,
             ContentType = ContentTypeCodec.Encode(item.ContentType),
             Tags = item.Tags.IsDefaultOrEmpty ? default : TagList.Encode(item.Tags),
         };
+
+    /// <summary>Returns the times for a value that is stored now, or null if the item has no reload policy.</summary>
+    public ReloadTimes? GetReloadTimes(in PeerItem item) =>
+        item.Detail is LoadLeaseWrite leased && leased.Reload != default
+            ? leased.Reload.GetTimes(times.GetTimeToLive(item.TimeToLive), time.Now)
+            : null;
 
     private PeerResult Set(in KeyWrite write)
     {
@@ -125,13 +133,15 @@ internal sealed class EntryMutator(
     {
         ref readonly PeerItem item = ref write.Item;
         long timeToLive = times.GetTimeToLive(item.TimeToLive);
+        long expiresAt = timeToLive == 0 ? 0 : TimeMath.ToAbsolute(timeToLive, time.Now);
+        ReloadTimes? reload = write.ReceivedTimes ?? GetReloadTimes(item);
         WriteOptions completeOptions = options with
         {
             Flags = item.Flags,
-            ExpiresAt = timeToLive == 0 ? 0 : TimeMath.ToAbsolute(timeToLive, time.Now),
+            ExpiresAt = reload?.RemoveAt ?? expiresAt,
             TimeToIdle = times.GetTimeToIdle(item.TimeToIdle),
         };
-        return writer.Write(item.Key, CreatePrefix(item), write.Value, completeOptions, write.Received);
+        return writer.Write(item.Key, CreatePrefix(item, reload), write.Value, completeOptions, write.Received);
     }
 
     private static PeerResult ToResult(WriteStatus status, ulong version) => status is WriteStatus.Stored

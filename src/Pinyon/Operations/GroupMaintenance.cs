@@ -1,6 +1,5 @@
 using Pinyon.Cluster;
 using Pinyon.Invalidation;
-using Pinyon.Loading;
 using Pinyon.NearCaching;
 using Pinyon.Store;
 
@@ -31,8 +30,6 @@ internal sealed class GroupMaintenance(
 
     public required NearCacheHitReporter? HitReporter { private get; init; }
 
-    public required OriginHealth? Origin { private get; init; }
-
     /// <summary>
     /// Runs periodic maintenance: frees the memory of expired and invalidated entries, reports reads to other members,
     /// and drops expired leases.
@@ -53,7 +50,7 @@ internal sealed class GroupMaintenance(
             group.ReadReporter.Tick();
             group.LoadLeases.Tick();
             group.Participants.Tick();
-            Origin?.Tick();
+            group.Origin.Tick();
             group.OversizedSlots.Tick(views.Current);
             group.FullGroupMonitor.Tick();
             group.SlotDropper.Tick();

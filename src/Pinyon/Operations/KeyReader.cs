@@ -62,6 +62,7 @@ internal sealed class KeyReader(
         if (lookup.State is not EntryState.TooLarge) return lookup;
 
         lookup = reader.Lookup(item.Key, Math.Min(maxBytes, maxLength), out EntryMetadata metadata);
+        reader.ApplyStaleIfError(item.Key.Hash, ref lookup);
         bool isOmitted = metadata.Length > maxLength;
         if (!isOmitted && metadata.Length > maxBytes)
         {

@@ -1,3 +1,4 @@
+using Pinyon.Entries;
 using Pinyon.Messages;
 using Pinyon.Store;
 
@@ -33,6 +34,9 @@ internal readonly ref struct KeyWrite
 
     /// <summary>A large value that has already been received into the store, or null.</summary>
     public UncommittedEntry? Received { get; init; }
+
+    /// <summary>The times with which the prefix of <see cref="Received"/> was created, or null.</summary>
+    public ReloadTimes? ReceivedTimes { get; init; }
 
     /// <summary>The write deadline as a clock value. If the new version would be higher, nothing is changed.</summary>
     public ulong NotAfter => Request?.Header.NotAfter ?? ulong.MaxValue;

@@ -101,6 +101,12 @@ internal sealed class KeyWriter(
         }
 
         if (leased is not null) Observer?.OnChanged(item.Key.Bytes.Span, KeyChange.Loaded);
+        if (leased is { Reload.IsExpired: true })
+        {
+            // The waiters cannot use an expired value, so they all load the key at once instead of in turn.
+            waiters.TrySetResult(new LoadLeaseRelease(leased.Token, ReleasesAllWaiters: true));
+        }
+
         LoadLeases.Wake(item.Key, waiters);
         return result;
     }

@@ -59,10 +59,11 @@ internal sealed class LocalGroup : IAsyncDisposable
         long entryBytes = (long)((budgetBytes - GetTableBytes(budgetBytes)) * entryFraction);
         _store = GroupStoreFactory.Create(options, _share, entryFraction, entryBytes, memory.Bytes);
         Watermarks = new InvalidationWatermarks(GetWatermarkBytes(budgetBytes));
+        Origin = new OriginHealth(node.Time, options.MaxConcurrentLoads);
         var reader = new EntryReader(_store, Watermarks, node.EntryTime)
         {
             UsesHashTags = UsesHashTags,
-            Origin = options.HasLoader ? new OriginHealth(node.Time, options.MaxConcurrentLoads) : null,
+            Origin = Origin,
         };
         KeyLocks = reader.KeyLocks;
         TransactionLocks = new TransactionLockManager(node.Clock, node.TimeProvider);
@@ -95,14 +96,14 @@ internal sealed class LocalGroup : IAsyncDisposable
 
         // 2. Loading, near caching and invalidation.
         FlightTable? flights = options.HasLoader ? new FlightTable(KeyLocks.Stripes) : null;
+        LoadResults = new LoadResultStore(reader, writer, times, node.Clock, node.EntryTime)
+        {
+            IsFallbackFor = slot => views.Current.IsServingAsFallback(slot),
+        };
         if (flights is not null)
         {
-            var loaded = new LoadResultStore(reader, writer, times, node.Clock, node.EntryTime)
-            {
-                IsFallbackFor = slot => views.Current.IsServingAsFallback(slot),
-            };
             Loader = new ReadThroughLoader(
-                options, loaded, flights, reader.Origin!, Events, Counters, node.RequestLog,
+                options, LoadResults, flights, Origin, Events, Counters, node.RequestLog,
                 new LoadFailureLog(Name, node.Logger, node.Time), node.Tasks, node.Time, node.TimeProvider);
         }
 
@@ -148,7 +149,7 @@ internal sealed class LocalGroup : IAsyncDisposable
             KeyLocks = KeyLocks,
             TransactionLocks = TransactionLocks,
         };
-        var received = new WriteValueReceiver(largeValues.Writer, replicated, views);
+        var received = new WriteValueReceiver(largeValues.Writer, entries, replicated, views);
         Executor = new OperationExecutor(this, received, views, node);
         KeyReader = new KeyReader(_store, reader, largeValues.Reader, Loader, Counters, Analyzer);
         Procedures = new ProcedureRunner(entries.Editor, KeyWriter, NearCache, Replicas, views, node)
@@ -168,7 +169,6 @@ internal sealed class LocalGroup : IAsyncDisposable
         {
             Pruner = pruner,
             HitReporter = hitReporter,
-            Origin = reader.Origin,
         };
 
         bool IsServed(VisitedEntry entry)
@@ -263,6 +263,11 @@ internal sealed class LocalGroup : IAsyncDisposable
     public GroupInspector Inspector { get; }
 
     public GroupMaintenance Maintenance { get; }
+
+    /// <summary>The failures of this node's loader, and of the loaders that reload this node's entries.</summary>
+    public OriginHealth Origin { get; }
+
+    public LoadResultStore LoadResults { get; }
 
     /// <summary>Loads each missing key once, or null if the group has no loader.</summary>
     public ReadThroughLoader? Loader { get; }

@@ -1,5 +1,6 @@
 using System.Runtime.CompilerServices;
 using Pinyon.Cluster;
+using Pinyon.Entries;
 using Pinyon.FrontEnds;
 using Pinyon.Loading;
 using Pinyon.Messages;
@@ -151,6 +152,11 @@ internal sealed class OperationExecutor(
 
     private async ValueTask<OperationResults> ManageLoadLeasesAsync(PeerRequest request, CancellationToken token)
     {
+        foreach (PeerItem item in request.Items)
+        {
+            if (item.Detail is LoadLeaseRelease ended) RecordUnstoredReload(request, item.Key, ended);
+        }
+
         PeerResult[] results = await group.LoadLeases.HandleAsync(request, token);
         for (int i = 0; i < results.Length; i++)
         {
@@ -161,6 +167,35 @@ internal sealed class OperationExecutor(
         }
 
         return new(results);
+    }
+
+    // Treats a lease holder's reload that stores nothing like one by this node's loader: a failure starts the backoff
+    // and allows stale values, and an uncacheable result removes the old entry. Call it before the waiters are woken.
+    private void RecordUnstoredReload(PeerRequest request, in CacheKey key, LoadLeaseRelease release)
+    {
+        if (views.Current.ShouldRedirect(key.Slot, request.Header, out _)) return;
+        if (!group.LoadResults.IsRefreshDue(key)) return;
+
+        if (release.HasFailed)
+        {
+            group.Origin.RecordFailure(key.Hash, isSlow: false);
+        }
+        else if (release.ReleasesAllWaiters)
+        {
+            bool isRemoved;
+            lock (group.KeyLocks.GetLock(key.Hash)) isRemoved = group.LoadResults.RemoveSuperseded(key, release.Token);
+            if (!isRemoved) return;
+
+            group.Events.Observer?.OnChanged(key.Bytes.Span, KeyChange.Loaded);
+            OnReplacedByLeaseHolder(key, release.Token);
+        }
+    }
+
+    private void OnReplacedByLeaseHolder(in CacheKey key, ulong token)
+    {
+        group.Replicas.ReplicateLoads([new Flight(key, token) { IsStored = true }]);
+        if (group.Origin.FailingKeyCount == 0) return;
+        group.Origin.RecordSuccess(key.Hash, HybridClock.Between(token, node.Clock.Now));
     }
 
     // A lease token is this node's clock at the start of the load.
@@ -289,6 +324,7 @@ internal sealed class OperationExecutor(
         {
             Request = request,
             Received = received?.Uncommitted,
+            ReceivedTimes = received?.ReloadTimes,
         };
         PeerResult result = item.Procedure is null
             ? Apply(write, sequence, index)
@@ -303,7 +339,7 @@ internal sealed class OperationExecutor(
         PeerResult result = group.KeyWriter.Apply(write);
         if (write.Operation is PeerOperation.SetWithLoadLease && result.Status is PeerStatus.Stored)
         {
-            group.Replicas.ReplicateLoads([new Flight(item.Key, result.Version) { IsStored = true }]);
+            OnReplacedByLeaseHolder(item.Key, result.Version);
             RecordLeasedLoad(item.Key, result.Version, write.Request!.Items.Length);
         }
         else if (write.Operation.IsForOwner() && write.Operation.IsApplied(result.Status))

@@ -153,6 +153,11 @@ internal sealed class ReadHandler(LocalGroup group, ViewPublisher views, NodeCon
             return moved;
         }
 
+        if (item.ReadOptions is { IsLoadOverdue: true } && group.LoadResults.IsRefreshDue(key))
+        {
+            group.Origin.RecordFailure(key.Hash, isSlow: true);
+        }
+
         // If the requester may cache this key, record that before reading the store. A concurrent write is then certain
         // to find the record and invalidate the requester's copy (see TrackingTable).
         bool isGranted = TryGrant(caller, item);
@@ -186,10 +191,19 @@ internal sealed class ReadHandler(LocalGroup group, ViewPublisher views, NodeCon
     {
         if (lookup.IsMissing && !item.IsRepeated) group.Analyzer.RecordMiss(item.Key.StoreKey, lookup.KnownMissCause);
 
+        if (lookup.IsRefreshDue && ShouldCallerRefresh(item.Key))
+        {
+            return PeerResultMapper.ToResult(lookup) with { IsNotLoaded = true, NearCacheMilliseconds = 0 };
+        }
+
         bool needsLoad = lookup.IsMissing && request.Operation is PeerOperation.Load;
         if (!needsLoad) return WithGrant(caller, item.Key, PeerResultMapper.ToResult(lookup), isGranted);
-        return group.HasLoader ? null : new PeerResult(PeerStatus.NotFound) { IsNotLoaded = true };
+        if (group.HasLoader) return null;
+        return new PeerResult(PeerStatus.NotFound) { IsNotLoaded = true, CacheStatus = lookup.CacheStatus };
     }
+
+    private bool ShouldCallerRefresh(in CacheKey key) =>
+        !group.HasLoader && !group.LoadLeases.IsHeld(key) && group.Origin.AllowsReload(key.Hash);
 
     /// <summary>
     /// Collects the results for one read request, and tracks their size and the keys that must be loaded.

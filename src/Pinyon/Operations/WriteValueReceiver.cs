@@ -12,10 +12,11 @@ namespace Pinyon.Operations;
 /// other operation.
 /// </summary>
 /// <param name="largeValueWriter">Receives large values into the store.</param>
+/// <param name="mutator">Computes the times of a loaded value.</param>
 /// <param name="replicated">Builds the entry prefix for a replicated value.</param>
 /// <param name="views">The source of the current cluster view.</param>
 internal sealed class WriteValueReceiver(
-    LargeValueWriter largeValueWriter, ReplicaStore replicated, ViewPublisher views)
+    LargeValueWriter largeValueWriter, EntryMutator mutator, ReplicaStore replicated, ViewPublisher views)
 {
     /// <summary>
     /// Reads the streamed value of a write request into an uncommitted entry, or returns the reason for rejecting it.
@@ -36,12 +37,18 @@ internal sealed class WriteValueReceiver(
         // some of its own limited memory while it sends, so two owners that wait for each other could deadlock (see
         // ReplicationSender).
         TimeSpan timeout = request.Operation is PeerOperation.Replicate ? TimeSpan.Zero : request.BudgetTimeout;
+        ReloadTimes? reload = mutator.GetReloadTimes(item);
         (UncommittedEntry? uncommitted, BeginWriteStatus status) = await largeValueWriter.ReceiveAsync(
-            item.Key, CreatePrefixBytes(request.Operation, item), item.Stream!, timeout, cancellationToken);
+            item.Key, CreatePrefixBytes(request.Operation, item, reload), item.Stream!, timeout, cancellationToken);
         if (uncommitted is not null)
         {
             request = request.PostponeDeadline(item.Stream!.FlowControlDelay);
-            return new ReceivedValue(request) { Uncommitted = uncommitted, Release = largeValueWriter.Release };
+            return new ReceivedValue(request)
+            {
+                Uncommitted = uncommitted,
+                ReloadTimes = reload,
+                Release = largeValueWriter.Release,
+            };
         }
 
         if (status is BeginWriteStatus.Busy) return new ReceivedValue(request, new PeerResult(PeerStatus.Busy));
@@ -50,11 +57,11 @@ internal sealed class WriteValueReceiver(
         return new ReceivedValue(request, new PeerResult(isTooLarge ? PeerStatus.TooLarge : PeerStatus.OutOfMemory));
     }
 
-    private byte[] CreatePrefixBytes(PeerOperation operation, in PeerItem item)
+    private byte[] CreatePrefixBytes(PeerOperation operation, in PeerItem item, ReloadTimes? reload)
     {
         EntryPrefix prefix = operation is PeerOperation.Replicate
             ? replicated.CreatePrefix(item)
-            : EntryMutator.CreatePrefix(item);
+            : EntryMutator.CreatePrefix(item, reload);
         return prefix.IsNeeded ? prefix.Encode([]) : [];
     }
 }
@@ -70,6 +77,9 @@ internal sealed record ReceivedValue(PeerRequest Request, PeerResult? Rejection 
     /// The received value as an uncommitted entry in the store, or null if no value was received into the store.
     /// </summary>
     public UncommittedEntry? Uncommitted { get; init; }
+
+    /// <summary>The times with which the prefix of <see cref="Uncommitted"/> was created, or null.</summary>
+    public ReloadTimes? ReloadTimes { get; init; }
 
     /// <summary>The callback that releases the uncommitted entry on disposal.</summary>
     public Action<UncommittedEntry>? Release { get; init; }

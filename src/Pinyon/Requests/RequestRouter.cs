@@ -414,7 +414,7 @@ internal sealed class RequestRouter(
             call.Outcomes[i] = keepsError ? outcome : outcome with { Error = call.FirstErrors?[i] ?? outcome.Error };
         }
 
-        // 2e. Run this node's loader for the missing keys whose owners have no loader.
+        // 2e. Run this node's loader for the keys that are missing or due for a refresh, if their owners have none.
         bool mayLoad = LocalGroup.HasLoader && !call.LoadsOnlyAtOwner;
         if (mayLoad && Array.Exists(call.Outcomes, static outcome => outcome.Result.IsNotLoaded))
         {

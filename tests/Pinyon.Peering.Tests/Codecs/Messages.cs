@@ -123,7 +123,11 @@ internal static class Messages
             PeerOperation.Get when IsYes(random) =>
                 item with
                 {
-                    ReadOptions = new(new(random.Next(), IsYes(random)), random.Next()) { IsPrivate = IsYes(random) },
+                    ReadOptions = new(new(random.Next(), IsYes(random)), random.Next())
+                    {
+                        IsPrivate = IsYes(random),
+                        IsLoadOverdue = IsYes(random),
+                    },
                 },
             PeerOperation.Update => item with { Update = AnyUpdate(random) },
             PeerOperation.Scan => item with { Scan = AnyScan(random) },
@@ -150,14 +154,15 @@ internal static class Messages
         {
             ReplacedVersion = AnyNumber(random),
             ReplacesAnyVersion = IsYes(random),
-            AcceptsNegativeEntry = IsYes(random),
+            IsReadThrough = IsYes(random),
             DoesNotWait = IsYes(random),
             OnlyWaits = IsYes(random),
             FixedDuration = AnyTime(random),
         },
         PeerOperation.RenewLoadLease => new LoadLeaseRenewal(AnyNumber(random)),
         PeerOperation.ReleaseLoadLease => new LoadLeaseRelease(AnyNumber(random), IsYes(random), IsYes(random)),
-        PeerOperation.SetWithLoadLease => new LoadLeaseWrite(AnyNumber(random), IsYes(random)),
+        PeerOperation.SetWithLoadLease =>
+            new LoadLeaseWrite(AnyNumber(random), IsYes(random), new(AnyTime(random), AnyTime(random), IsYes(random))),
         PeerOperation.Publish or PeerOperation.CountSubscribers or PeerOperation.ListSubscriptions =>
             new ChannelScope(AnyOf<SubscriptionKind>(random)),
         PeerOperation.WatchKeys when IsYes(random) => new KeyWatch(IsYes(random)),

@@ -115,13 +115,15 @@ public sealed class LeasedLoaderTests
     });
 
     [Fact]
-    public void A_value_that_is_due_for_a_refresh_is_loaded_again() => Run(
+    public void A_value_that_is_due_for_a_refresh_is_reloaded_in_the_background() => Run(
         async cluster =>
         {
             await GetAsync(cluster, 'b');
             _result = LoadResult.Found("new"u8.ToArray());
             await cluster.PassAsync(2_100);
 
+            (await GetAsync(cluster, 'b')).ShouldBe("loaded");
+            await cluster.PassAsync(2 * _loadMilliseconds);
             (await GetAsync(cluster, 'b')).ShouldBe("new");
         },
         refreshAfter: TimeSpan.FromSeconds(2));
