@@ -37,6 +37,7 @@ internal sealed class StartGate(Func<Task>? start, TimeProvider time)
     private long _refusingSince;
     private int _waiters;
     private bool _hasLoggedWait;
+    private long _openCount;
 
     /// <summary>Whether requests may proceed without calling <see cref="WaitAsync"/>.</summary>
     public bool IsOpen => _isOpen;
@@ -62,8 +63,12 @@ internal sealed class StartGate(Func<Task>? start, TimeProvider time)
 
     private TimeSpan RefusalTime => time.GetElapsedTime(Volatile.Read(ref _refusingSince));
 
+    /// <summary>The number of calls of <see cref="Open"/>, which tells one outage from the next.</summary>
+    public long OpenCount => Volatile.Read(ref _openCount);
+
     public void Open()
     {
+        Interlocked.Increment(ref _openCount);
         _isOpen = true;
         _obstacle = null;
         _opened.TrySetResult();
