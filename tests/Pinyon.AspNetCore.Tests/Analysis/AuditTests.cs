@@ -49,6 +49,44 @@ public sealed class AuditTests
         });
 
     [Theory]
+    [InlineData(false, true, 150, 0)]
+    [InlineData(true, false, 150, 1)]
+    [InlineData(false, false, 200, 0)]
+    public void An_audit_ends_at_the_soft_timeout_and_outlives_its_call_only_with_fail_safe(
+        bool isFailSafe, bool isCancellable, int milliseconds, int runningAfterCall) =>
+        Run(ratio: 1, async cluster =>
+        {
+            PinyonHybridCache cache = cluster.GetOwner("key").Hybrid();
+            await cache.SetAsync("key", 1);
+            var options = new PinyonEntryOptions
+            {
+                FactorySoftTimeout = TimeSpan.FromMilliseconds(150),
+                IsFailSafeEnabled = isFailSafe,
+            };
+            int running = 0;
+            long start = cluster.Time.GetTimestamp();
+
+            (await cache.GetOrCreateAsync("key", LoadAsync, options)).ShouldBe(1);
+
+            cluster.Time.GetElapsedTime(start).TotalMilliseconds.ShouldBe(milliseconds, tolerance: 5);
+            running.ShouldBe(runningAfterCall);
+
+            async ValueTask<int> LoadAsync(CancellationToken token)
+            {
+                running++;
+                try
+                {
+                    await cluster.PassAsync(0.1).WaitAsync(isCancellable ? token : CancellationToken.None);
+                    return 2;
+                }
+                finally
+                {
+                    running--;
+                }
+            }
+        });
+
+    [Theory]
     [InlineData(0, 0)]
     [InlineData(0.001, 1)]
     [InlineData(1, 20)]
