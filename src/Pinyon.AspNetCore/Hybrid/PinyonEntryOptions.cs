@@ -109,7 +109,7 @@ public sealed class PinyonEntryOptions
 
     /// <summary>
     /// How long a caller waits for the factory when fail-safe has an expired value. After this time, the caller
-    /// receives the expired value. By default there is no limit.
+    /// receives the expired value. The timeout also cancels the audit of a hit. By default there is no limit.
     /// </summary>
     public TimeSpan? FactorySoftTimeout { get; init => field = ValidateTimeout(value); }
 

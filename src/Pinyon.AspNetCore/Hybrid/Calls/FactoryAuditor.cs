@@ -8,7 +8,8 @@ namespace Pinyon.AspNetCore.Hybrid.Calls;
 /// <summary>Compares the value of a <c>HybridCache</c> hit with the result of the caller's factory.</summary>
 /// <remarks>
 /// A factory often uses a service of its caller's scope, such as a database context. It therefore runs inside the call,
-/// and is awaited even after its timeout.
+/// and is awaited even after a timeout has cancelled it. Only a call with fail-safe stops waiting at its soft timeout,
+/// because the factory of such a call can outlive the call after a miss too.
 /// </remarks>
 internal sealed class FactoryAuditor(
     IStalenessAuditor auditor, ValueCodecProvider codecs, HybridCacheComponents components)
@@ -28,13 +29,26 @@ internal sealed class FactoryAuditor(
 
         long maxTime = EntryLifetime.ToMilliseconds(components.MaxFactoryTime, 0);
         long time = Math.Clamp(EntryLifetime.ToMilliseconds(call.Options.FactoryHardTimeout, maxTime), 0, maxTime);
-        await auditor.RunAsync(call.Key, () => Task.FromResult((entry.Version, Serialize(cached))), LoadAsync);
+        TimeSpan softTimeout = call.Options.FactorySoftTimeout is { } soft && soft < components.MaxFactoryTime
+            ? soft
+            : Timeout.InfiniteTimeSpan;
+        TimeSpan maxWait = call.Options.IsFailSafeEnabled is true ? softTimeout : Timeout.InfiniteTimeSpan;
+        await RunAsync().CompletesWithinAsync(maxWait, components.Time, CancellationToken.None);
 
-        async Task<byte[]?> LoadAsync()
+        // The soft timeout applies to all loads of the audit together.
+        async Task RunAsync()
+        {
+            using var overdue = new CancellationTokenSource(softTimeout, components.Time);
+            await auditor.RunAsync(
+                call.Key, () => Task.FromResult((entry.Version, Serialize(cached))), () => LoadAsync(overdue.Token));
+        }
+
+        async Task<byte[]?> LoadAsync(CancellationToken overdue)
         {
             await IoThread.LeaveAsync(); // The factory may block.
             using var timeout = new CancellationTokenSource(TimeSpan.FromMilliseconds(time), components.Time);
-            using var linked = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, cancellationToken);
+            using var linked =
+                CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, overdue, cancellationToken);
             linked.Token.ThrowIfCancellationRequested();
             using var running = FactoryScope.Enter(components, call.KeyText);
             return Serialize(await factory(new PinyonEntryContext(call.Options), linked.Token));
