@@ -60,6 +60,8 @@ public static class PinyonBuilderStoreExtensions
         builder.Services
             .AddSingleton<IOutputCacheStore>(services => new PinyonOutputCacheStore(groupReference.GetGroup(services)))
             .AddOutputCache();
+        builder.Services.AddOptions<OutputCacheOptions>().Configure<IServiceProvider>((options, services) =>
+            options.AddBasePolicy(new EvictionAwarePolicy(groupReference.GetGroup(services).Api.L2)));
         return builder;
     }
 }

@@ -30,13 +30,15 @@ internal static class GroupBuffers
 
     /// <summary>
     /// Stores <paramref name="bytes"/> under a key, with the expiration and tags of <paramref name="value"/>. A single
-    /// segment is passed on without copying; multiple segments are first joined in a pooled array.
+    /// segment is passed on without copying; multiple segments are first joined in a pooled array. With a
+    /// <paramref name="startVersion"/>, the value is not stored if one of its tags was removed after that version.
     /// </summary>
     public static async ValueTask WriteAsync(
         CacheGroup group,
         CacheKey key,
         ReadOnlySequence<byte> bytes,
         CacheValue value,
+        ulong? startVersion,
         CancellationToken cancellationToken)
     {
         CallerContext.LeaveInAsyncMethod();
@@ -49,15 +51,19 @@ internal static class GroupBuffers
         }
         else if (bytes.IsSingleSegment)
         {
-            await group.SetAsync(key, value with { Bytes = bytes.First }, cancellationToken);
+            await SetAsync(bytes.First);
         }
         else
         {
             int length = checked((int)bytes.Length);
             byte[] joined = ArrayPool<byte>.Shared.Rent(length);
             bytes.CopyTo(joined);
-            await group.SetAsync(key, value with { Bytes = joined.AsMemory(0, length) }, cancellationToken);
+            await SetAsync(joined.AsMemory(0, length));
             ArrayPool<byte>.Shared.Return(joined);
         }
+
+        ValueTask SetAsync(ReadOnlyMemory<byte> all) => startVersion is { } version
+            ? group.Api.SetUnlessInvalidatedAsync(key, value with { Bytes = all }, version, cancellationToken)
+            : group.SetAsync(key, value with { Bytes = all }, cancellationToken);
     }
 }

@@ -45,7 +45,7 @@ internal sealed class PinyonDistributedCache(CacheGroup group, string keyPrefix,
         ReadOnlySequence<byte> value,
         DistributedCacheEntryOptions options,
         CancellationToken token = default) =>
-        GroupBuffers.WriteAsync(group, ToCacheKey(key), value, ToExpiration(options), token);
+        GroupBuffers.WriteAsync(group, ToCacheKey(key), value, ToExpiration(options), startVersion: null, token);
 
     public async Task RefreshAsync(string key, CancellationToken token = default)
     {

@@ -44,7 +44,8 @@ internal sealed class PinyonOutputCacheStore(CacheGroup group) : IOutputCacheBuf
     {
         ArgumentNullException.ThrowIfNull(key);
         var entry = new CacheValue { TimeToLive = validFor, Tags = KeyNormalizer.ToTags(tags.ToArray()) };
-        return GroupBuffers.WriteAsync(group, KeyNormalizer.ToKey(key), value, entry, cancellationToken);
+        return GroupBuffers.WriteAsync(
+            group, KeyNormalizer.ToKey(key), value, entry, EvictionAwarePolicy.StartVersion, cancellationToken);
     }
 
     public ValueTask EvictByTagAsync(string tag, CancellationToken cancellationToken) =>

@@ -30,6 +30,7 @@ internal static class DetailCodecs
         [16] = new ReadReportCodec(),
         [17] = new ReportRequestCodec(),
         [18] = new TransactionControlCodec(),
+        [19] = new ComputationStartCodec(),
         [32] = new SlotStatusCodec(),
         [33] = new ForgottenRemovalsCodec(),
         [34] = new UpcomingRemovalCodec(),

@@ -83,3 +83,11 @@ internal sealed class ForgottenRemovalsCodec : DetailCodec<ForgottenRemovals>
         message.Write(detail.Version);
     }
 }
+
+/// <summary>Wire format: version u64.</summary>
+internal sealed class ComputationStartCodec : DetailCodec<ComputationStart>
+{
+    public override ComputationStart? Read(ref MessageReader message) => new(message.ReadUInt64());
+
+    protected override void Write(ComputationStart detail, ref MessageWriter message) => message.Write(detail.Version);
+}

@@ -72,6 +72,17 @@ internal sealed class GroupApi(
         CacheKey key, TimeSpan leaseDuration, bool load, CancellationToken cancellationToken = default) =>
         leases.GetOrLeaseAsync(key, leaseDuration, load, streamLargeValue: true, cancellationToken);
 
+    /// <summary>
+    /// Stores a value, unless a clear or a removal by tag or prefix after <paramref name="startVersion"/> applies to
+    /// it. Take that version from <see cref="L2Cache.NextVersion"/> before computing the value.
+    /// </summary>
+    public async ValueTask SetUnlessInvalidatedAsync(
+        CacheKey key, CacheValue value, ulong startVersion, CancellationToken cancellationToken)
+    {
+        PeerItem item = ItemMapper.ToItem(key, value) with { Detail = new ComputationStart(startVersion) };
+        await router.ExecuteAsync(PeerOperation.Set, item, cancellationToken);
+    }
+
     /// <summary>Gets the cached entries of several keys, up to a total size. Never calls the loader.</summary>
     public ValueTask<IReadOnlyList<BatchGetResult>> GetManyIfPresentAsync(
         IReadOnlyList<CacheKey> keys, long maxBytes) =>

@@ -59,3 +59,7 @@ internal sealed record UpcomingRemoval(ulong Id, bool IsPrefix) : PeerDetail
 /// <param name="Slots">The slots of the removed keys.</param>
 /// <param name="Version">The highest version among the removals.</param>
 internal sealed record ForgottenRemovals(SlotSet Slots, ulong Version) : PeerDetail;
+
+/// <summary>Makes a set fail if a clear, or a removal by tag or prefix, has overtaken its value.</summary>
+/// <param name="Version">A version that the sender took before it began to compute the value.</param>
+internal sealed record ComputationStart(ulong Version) : PeerDetail;

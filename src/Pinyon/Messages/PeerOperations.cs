@@ -39,6 +39,7 @@ internal static class PeerOperations
         new(PeerOperation.Set, Writes | ForOwner, [Stored, ConditionFailed, .. NoSpace, .. Refusals])
         {
             AppliedStatuses = [Stored],
+            OptionalDetails = [typeof(ComputationStart)],
         },
         new(PeerOperation.Delete, Writes | ForOwner, [Removed, NotFound, ConditionFailed, .. Refusals])
         {

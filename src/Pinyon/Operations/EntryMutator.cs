@@ -27,6 +27,7 @@ internal sealed class EntryMutator(
     public PeerResult Apply(in KeyWrite write) => write.Operation switch
     {
         PeerOperation.Update => Updater.Apply(write.Item, write.NotAfter),
+        PeerOperation.Set when IsSuperseded(write.Item) => new PeerResult(PeerStatus.ConditionFailed),
         PeerOperation.Set => write.Item.When is Condition.Always ? Set(write) : SetIf(write),
         PeerOperation.Delete => Delete(write.Item, write.NotAfter),
         PeerOperation.SetWithLoadLease => SetWithLease(write),
@@ -45,6 +46,9 @@ internal sealed class EntryMutator(
             ContentType = ContentTypeCodec.Encode(item.ContentType),
             Tags = item.Tags.IsDefaultOrEmpty ? default : TagList.Encode(item.Tags),
         };
+
+    private bool IsSuperseded(in PeerItem item) =>
+        item.Detail is ComputationStart start && reader.IsSuperseded(start.Version, item.Key, CreatePrefix(item).Tags);
 
     private PeerResult Set(in KeyWrite write)
     {

@@ -174,6 +174,7 @@ internal static class Messages
             [AnyOwner(random) with { Zone = AnyText(random, 0, 20) }],
             IsYes(random) ? [] : [(AnyOwner(random), AnySlots(random))]),
         PeerOperation.DropEntries => new ForgottenRemovals(AnySlots(random), AnyNumber(random)),
+        PeerOperation.Set when IsYes(random) => new ComputationStart(AnyNumber(random)),
         _ => null,
     };
 
