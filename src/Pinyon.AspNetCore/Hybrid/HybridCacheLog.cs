@@ -31,6 +31,12 @@ internal static partial class HybridCacheLog
     }
 
     [LoggerMessage(EventId = Id, Message =
+        "HybridCache did not store a value in the cluster. {Reason} Alternatively, set "
+        + "PinyonEntryOptions.IsLocalOnly = true to cache the object itself in each instance. This message appears "
+        + "once for each type.")]
+    public static partial void LossyValue(ILogger logger, LogLevel level, string reason);
+
+    [LoggerMessage(EventId = Id, Message =
         "The HybridCache factory for the key '{Key}' threw an exception, so no new value was cached." + Total)]
     private static partial void FactoryFailed(
         ILogger logger, LogLevel level, HybridCacheEventKind kind, string key, long count, Exception? exception);

@@ -1,6 +1,8 @@
+using System.Collections.Concurrent;
 using System.Diagnostics.Metrics;
 using System.Runtime.CompilerServices;
 using Microsoft.Extensions.Logging;
+using Pinyon.AspNetCore.Serialization;
 using Pinyon.FrontEnds;
 
 namespace Pinyon.AspNetCore.Hybrid;
@@ -20,6 +22,7 @@ internal sealed class HybridEventReporter
 
     private readonly StripedCounter[] _counts = [.. Kinds.Select(_ => new StripedCounter())];
     private readonly long[] _nextLogTimes = new long[Kinds.Length];
+    private readonly ConcurrentDictionary<Type, bool> _lossyTypes = new();
     private readonly LogLevel[] _logLevels;
     private readonly KeyValuePair<string, object?> _groupTag;
     private readonly Action<HybridCacheEvent>? _handler;
@@ -111,6 +114,13 @@ internal sealed class HybridEventReporter
     {
         var kind = (int)cacheEvent.Kind;
         if (_logLevels[kind] is LogLevel.None) return;
+        if (cacheEvent.Exception is LossyValueException loss)
+        {
+            bool isFirst = _lossyTypes.TryAdd(loss.ValueType, true);
+            if (isFirst) HybridCacheLog.LossyValue(_logger, _logLevels[kind], loss.Message);
+            return;
+        }
+
         long now = _time.Now;
         long due = Volatile.Read(ref _nextLogTimes[kind]);
         if (now < due

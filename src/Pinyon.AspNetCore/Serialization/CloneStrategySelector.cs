@@ -1,6 +1,3 @@
-using System.ComponentModel;
-using System.Diagnostics.CodeAnalysis;
-using System.Reflection;
 using System.Runtime.CompilerServices;
 
 namespace Pinyon.AspNetCore.Serialization;
@@ -11,35 +8,19 @@ namespace Pinyon.AspNetCore.Serialization;
 /// </summary>
 internal static class CloneStrategySelector
 {
-    private const BindingFlags DeclaredInstanceFields =
-        BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic | BindingFlags.DeclaredOnly;
-
     public static CloneStrategy Select<T>()
     {
-        if (!RuntimeHelpers.IsReferenceOrContainsReferences<T>() || IsImmutable(typeof(T)))
+        if (!RuntimeHelpers.IsReferenceOrContainsReferences<T>() || ImmutabilityChecker.IsAlwaysImmutable(typeof(T)))
         {
             return CloneStrategy.SameInstance;
         }
 
-        bool canCopyShallowly = typeof(T) is { IsClass: true, IsArray: false } && HasOnlyImmutableFields(typeof(T));
+        bool canCopyShallowly = typeof(T).IsClass && ImmutabilityChecker.HasOnlyImmutableFields(typeof(T));
         return canCopyShallowly ? CloneStrategy.ShallowCopy : CloneStrategy.Deserialize;
     }
 
     [UnsafeAccessor(UnsafeAccessorKind.Method, Name = nameof(MemberwiseClone))]
     public static extern object ShallowCopy(object original);
-
-    private static bool IsImmutable(Type type) => type == typeof(string) || type.IsPrimitive
-        || (type.IsSealed && type.GetCustomAttribute<ImmutableObjectAttribute>() is { Immutable: true })
-        || (type.IsValueType && HasOnlyImmutableFields(type));
-
-    // Returns true if all fields of the type, including inherited fields, have immutable types. Always false under
-    // native AOT, where reflection may not show every field, and for disposable types, where a numeric field may be a
-    // handle.
-    [UnconditionalSuppressMessage("Trimming", "IL2070", Justification = "A field that is trimmed holds nothing.")]
-    private static bool HasOnlyImmutableFields(Type type) => RuntimeFeature.IsDynamicCodeSupported
-        && !type.IsAssignableTo(typeof(IDisposable))
-        && Array.TrueForAll(type.GetFields(DeclaredInstanceFields), static field => IsImmutable(field.FieldType))
-        && (type.BaseType is null || HasOnlyImmutableFields(type.BaseType));
 }
 
 /// <summary>
@@ -55,6 +36,6 @@ internal enum CloneStrategy
     /// </summary>
     ShallowCopy,
 
-    /// <summary>All callers receive the same instance. This is safe because the type is immutable.</summary>
+    /// <summary>All callers receive the same instance. This is safe because the object is immutable.</summary>
     SameInstance,
 }

@@ -1,119 +1,173 @@
-using System.Diagnostics.CodeAnalysis;
-using System.Reflection;
-using System.Runtime.CompilerServices;
+using System.Collections;
+using System.Collections.Concurrent;
 using System.Text.Json;
-using System.Text.Json.Serialization;
 using System.Text.Json.Serialization.Metadata;
 
 namespace Pinyon.AspNetCore.Serialization;
 
-/// <summary>Detects values that lose data because JSON writes one of their properties but cannot set it.</summary>
+/// <summary>Detects values that JSON damages, by comparing each written value with its deserialized copy.</summary>
 /// <remarks>
-/// The JSON contracts of a type and of all types within it are searched once for such properties. Most types have none,
-/// and get no detector. A constructor or an initializer can still restore such a property, so the detector compares
-/// each value with its deserialized copy.
+/// The comparison follows the JSON contracts through both objects, and adds the members that JSON omits (see
+/// <see cref="ComparedType"/>). It takes no samples, because any one value or item can be the first with a loss. Its
+/// cost is at most proportional to the size of the JSON.
 /// </remarks>
-internal sealed class JsonLossDetector
+internal sealed class JsonLossDetector(JsonSerializerOptions options)
 {
-    private const BindingFlags InstanceFields = BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic;
+    private const int MaxDepth = 64;
 
-    /// <summary>A contract without computed properties, whose results can differ between equal values.</summary>
-    private readonly JsonTypeInfo _comparedContract;
+    /// <summary>The number of values that a comparison may visit, in addition to one per byte of JSON.</summary>
+    private const int MaxExtraVisits = 10_000;
 
-    private readonly string _message;
+    private readonly ConcurrentDictionary<Type, ComparedType> _types = new();
 
-    private JsonLossDetector(Type type, JsonSerializerOptions options, string[] properties, HashSet<Type> types)
+    private bool AllowsCycles => options.ReferenceHandler is not null;
+
+    /// <summary>Returns the name of a part of the original that the copy lacks, or null if there is none.</summary>
+    public string? FindLostPart<T>(T original, T copy, ReadOnlyMemory<byte> json)
     {
-        // Other types occur only where an object is declared. Their copies are plain JSON, with all properties.
-        var compared = new JsonSerializerOptions(options)
+        var hasSameJson = new Lazy<bool>(() => ToJson(copy, options.GetTypeInfo(typeof(T))).SequenceEqual(json.Span));
+        return new GraphComparison(this, json.Length + MaxExtraVisits, hasSameJson)
+            .Compare(original, copy, typeof(T), "its contents");
+    }
+
+    private static ReadOnlySpan<byte> ToJson(object? value, JsonTypeInfo contract) =>
+        JsonSerializer.SerializeToUtf8Bytes(value, contract);
+
+    private static object? RoundTrip(object? value, JsonTypeInfo contract) =>
+        JsonSerializer.Deserialize(ToJson(value, contract), contract);
+
+    // Compares values that a converter writes as a whole. A change that the converter itself makes is intended.
+    private static bool AreEquivalent(object? original, object? copy, JsonTypeInfo contract)
+    {
+        if (Equals(original, copy)) return true;
+        if (contract.Type == typeof(object) && copy is JsonElement) return true;
+
+        ReadOnlySpan<byte> actual = ToJson(copy, contract);
+        return actual.SequenceEqual(ToJson(original, contract))
+            || actual.SequenceEqual(ToJson(RoundTrip(original, contract), contract));
+    }
+
+    // A proxy, such as an entity with lazy loading, stands for its base class.
+    private static Type GetTypeWithoutProxy(object value) =>
+        value.GetType().Assembly.IsDynamic ? value.GetType().BaseType! : value.GetType();
+
+    private ComparedType Describe(Type type) =>
+        _types.GetOrAdd(type, static (key, argument) => new ComparedType(key, argument), options);
+
+    /// <summary>One comparison of two object graphs. Its methods return the name of a lost part, or null.</summary>
+    private sealed class GraphComparison(JsonLossDetector detector, int maxVisits, Lazy<bool> hasSameJson)
+    {
+        private readonly HashSet<object>? _visited =
+            detector.AllowsCycles ? new(ReferenceEqualityComparer.Instance) : null;
+
+        private int _visits;
+        private int _depth;
+
+        public string? Compare(object? original, object? copy, Type declared, string name)
         {
-            TypeInfoResolver = options.TypeInfoResolver!.WithAddedModifier(contract =>
+            if (++_visits > maxVisits || _depth > MaxDepth || ReferenceEquals(original, copy)) return null;
+
+            ComparedType type = detector.Describe(declared);
+            if (type.Contract is { Kind: JsonTypeInfoKind.None } converted)
             {
-                if (types.Contains(contract.Type)) OmitComputed(contract, options);
-            }),
-        };
-        compared.MakeReadOnly();
-        _comparedContract = compared.GetTypeInfo(type);
-        _message = $"A value of {type} would lose data in the cache, because JSON cannot set "
-            + $"{string.Join(", ", properties)}. Give each property a public set or init accessor, a private one "
-            + "with [JsonInclude], or a parameter in a [JsonConstructor]. Use [JsonIgnore] if it need not be cached.";
-    }
+                return AreEquivalent(original, copy, converted) ? null : name;
+            }
 
-    /// <summary>Returns a detector for a type, or null if JSON can set all the stored properties within it.</summary>
-    public static JsonLossDetector? Create(Type type, JsonSerializerOptions options)
-    {
-        HashSet<Type> visited = [];
-        string[] properties = [.. FindUnsettable(type, options, visited).Distinct()];
-        return properties.Length == 0 ? null : new JsonLossDetector(type, options, properties, visited);
-    }
+            if (original is null) return name;
+            if (_visited?.Add(original) is false) return null;
 
-    /// <summary>Returns a message with the cause and the fix if the copy has lost data, and otherwise null.</summary>
-    public string? FindLoss(object? original, object? copy)
-    {
-        using JsonDocument expected = JsonSerializer.SerializeToDocument(original, _comparedContract);
-        using JsonDocument actual = JsonSerializer.SerializeToDocument(copy, _comparedContract);
-        return JsonElement.DeepEquals(expected.RootElement, actual.RootElement) ? null : _message;
-    }
-
-    private static void OmitComputed(JsonTypeInfo contract, JsonSerializerOptions options)
-    {
-        HashSet<string> compared = [.. options.GetTypeInfo(contract.Type).Properties
-            .Where(HoldsData)
-            .Select(property => property.Name)];
-        foreach (JsonPropertyInfo property in contract.Properties)
-        {
-            if (!compared.Contains(property.Name)) property.ShouldSerialize = static (_, _) => false;
+            _depth++;
+            string? lost = copy is null ? name : CompareParts(original, copy, type, name);
+            _depth--;
+            if (lost is not null) _visited?.Remove(original);
+            return lost;
         }
-    }
 
-    private static IEnumerable<string> FindUnsettable(Type type, JsonSerializerOptions options, HashSet<Type> visited)
-    {
-        type = Nullable.GetUnderlyingType(type) ?? type;
-        if (!visited.Add(type) || !options.TryGetTypeInfo(type, out JsonTypeInfo? contract)) return [];
+        private string? CompareParts(object original, object copy, ComparedType type, string name)
+        {
+            if (type.Contract is not { } contract)
+            {
+                return original.Equals(copy) || !ImmutabilityChecker.IsAlwaysImmutable(copy.GetType()) ? null : name;
+            }
 
-        IEnumerable<string> own = contract.ElementType is { } element
-            ? FindUnsettable(element, options, visited)
-            : contract.Properties.SelectMany(property => FindUnsettable(property, visited));
-        IList<JsonDerivedType> derived = contract.PolymorphismOptions?.DerivedTypes ?? [];
-        return own.Concat(derived.SelectMany(each => FindUnsettable(each.DerivedType, options, visited)));
-    }
+            if (contract.Kind is JsonTypeInfoKind.Object) return CompareObjects(original, copy, type);
+            if (original is not IEnumerable items) return AreEquivalent(original, copy, contract) ? null : name;
 
-    private static IEnumerable<string> FindUnsettable(JsonPropertyInfo property, HashSet<Type> visited)
-    {
-        if (property.Get is null || !HoldsData(property)) return [];
-        IEnumerable<string> nested =
-            property.CustomConverter is null ? FindUnsettable(property.PropertyType, property.Options, visited) : [];
-        return IsSettable(property) ? nested : nested.Prepend($"{property.DeclaringType.Name}.{property.Name}");
-    }
+            ComparedMember[] added = detector.Describe(original.GetType()).CollectionMembers;
+            string? lost = original.GetType() == copy.GetType()
+                ? CompareMembers(original, copy, added)
+                : Array.Find(added, static member => member.IsStored)?.Name;
+            if (lost is not null || original.Equals(copy)) return lost;
 
-    private static bool IsSettable(JsonPropertyInfo property) =>
-        property.Set is not null || property.AssociatedParameter is not null;
+            return contract.KeyType is not null && original is IDictionary entries && copy is IDictionary copiedEntries
+                ? CompareEntries(entries, copiedEntries, contract.ElementType!, name)
+                : CompareItems(items, (IEnumerable)copy, type, name);
+        }
 
-    // Tells a property that holds data from one that is computed from other properties, or deliberately not read.
-    private static bool HoldsData(JsonPropertyInfo property) => property.AttributeProvider switch
-    {
-        _ when IsSettable(property) => true,
-        MemberInfo member when IsIgnoredWhenReading(member) => false,
-        PropertyInfo member => member.CanWrite || HasFieldWithSameName(member) || ReturnsField(member.GetMethod!),
-        var member => member is FieldInfo,
-    };
+        private string? CompareObjects(object original, object copy, ComparedType type)
+        {
+            Type actual = copy.GetType();
+            if (original.GetType() != actual && GetTypeWithoutProxy(original) != actual)
+            {
+                return $"the derived type {original.GetType().Name} without [JsonDerivedType] on its base type";
+            }
 
-    private static bool IsIgnoredWhenReading(MemberInfo member) =>
-        member.GetCustomAttribute<JsonIgnoreAttribute>() is { Condition: JsonIgnoreCondition.WhenReading };
+            bool isPolymorphic = type.Contract!.PolymorphismOptions is not null;
+            if (isPolymorphic && detector.Describe(actual) is { Contract: not null } derived) type = derived;
 
-    // Matches _name, m_name, and the compiler's names that start with <Name>.
-    [UnconditionalSuppressMessage("Trimming", "IL2075", Justification = "A field that is trimmed holds nothing.")]
-    private static bool HasFieldWithSameName(PropertyInfo property) => property.DeclaringType!.GetFields(InstanceFields)
-        .Any(field => field.Name.Split('_', '<', '>').Contains(property.Name, StringComparer.OrdinalIgnoreCase));
+            // Native AOT may not list the private fields of a struct.
+            bool isOpaque = type.ObjectMembers.Length == 0 && type.Contract!.Properties.Count == 0;
+            if (isOpaque && actual.IsValueType) return original.Equals(copy) ? null : actual.Name;
+            return CompareMembers(original, copy, type.ObjectMembers);
+        }
 
-    [UnconditionalSuppressMessage("Trimming", "IL2026", Justification = "Trimming does not change such a getter.")]
-    private static bool ReturnsField(MethodInfo getter)
-    {
-        const byte LoadThis = 0x02;
-        const byte LoadField = 0x7B;
-        const byte Return = 0x2A;
-        return RuntimeFeature.IsDynamicCodeSupported
-            ? getter.GetMethodBody()?.GetILAsByteArray() is [LoadThis, LoadField, _, _, _, _, Return]
-            : getter.IsDefined(typeof(CompilerGeneratedAttribute));
+        private string? CompareMembers(object original, object copy, ComparedMember[] members)
+        {
+            foreach (ComparedMember member in members)
+            {
+                if (!member.TryGet(original, out object? expected)) continue;
+                if (!member.TryGet(copy, out object? actual)) return member.Name;
+                if (Compare(expected, actual, member.Type, member.Name) is not { } lost) continue;
+
+                // A property that changes by itself, such as an age, differs between two reads of the original too.
+                if (Compare(expected, member.Get(original), member.Type, member.Name) is null) return lost;
+            }
+
+            return null;
+        }
+
+        private string? CompareEntries(IDictionary original, IDictionary copy, Type valueType, string name)
+        {
+            if (original.Count != copy.Count) return name;
+            foreach (DictionaryEntry entry in original)
+            {
+                if (!copy.Contains(entry.Key)) return name;
+                if (Compare(entry.Value, copy[entry.Key], valueType, name) is { } lost) return lost;
+            }
+
+            return null;
+        }
+
+        private string? CompareItems(IEnumerable original, IEnumerable copy, ComparedType type, string name)
+        {
+            // Enumerating a lazy sequence can repeat a database query, so do that only if there is a sign of a loss.
+            bool isLazy = type.MayBeLazy && original is not ICollection;
+            if (isLazy && hasSameJson.Value) return null;
+
+            // Items that cannot be paired by position are compared with a new copy of their own.
+            bool isPaired = !isLazy && !detector.Describe(copy.GetType()).IsOrderedByHash;
+            using IEnumerator<object?> copies = copy.Cast<object?>().GetEnumerator();
+            foreach (object? item in original)
+            {
+                if (_visits > maxVisits) return null;
+                if (!copies.MoveNext()) return name;
+
+                Type itemType = type.Contract!.KeyType is null ? type.Contract.ElementType! : item!.GetType();
+                object? actual = isPaired ? copies.Current : RoundTrip(item, detector.Describe(itemType).Contract!);
+                if (Compare(item, actual, itemType, name) is { } lost) return lost;
+            }
+
+            return !isLazy && copies.MoveNext() ? name : null;
+        }
     }
 }

@@ -27,24 +27,30 @@ internal sealed class ValueCodec<T>(
     public bool IsLossless { get; init; }
 
     /// <summary>Whether the values are serialized by Pinyon's JSON serializer.</summary>
-    public bool IsJson { get; init; }
+    public bool IsJson => LossDetector is not null;
 
     /// <summary>
     /// How a cached value of this type is returned to multiple callers: as the same instance, as a shallow copy, or
-    /// deserialized again.
+    /// deserialized again. A value that passes <see cref="IsImmutable"/> is shared whatever its type's strategy.
     /// </summary>
     public CloneStrategy CloneStrategy { get; } = CloneStrategySelector.Select<T>();
 
-    /// <summary>The detector of lost data, if the format is JSON and the type needs one.</summary>
-    public Lazy<JsonLossDetector?>? LossDetector { get; init; }
+    /// <summary>The detector of lost data, if the format is JSON.</summary>
+    public JsonLossDetector? LossDetector { get; init; }
+
+    /// <summary>Returns true if no part of a value can be changed, so that callers can share the value.</summary>
+    public bool IsImmutable(T value) =>
+        CloneStrategy is CloneStrategy.SameInstance || ImmutabilityChecker.IsImmutable(value);
 
     /// <summary>Returns the cause and the fix if reading a value's bytes loses data, and otherwise null.</summary>
-    public string? FindLoss(T value, ReadOnlyMemory<byte> bytes) => LossDetector?.Value?.FindLoss(value, read(bytes));
+    public string? FindLoss(T value, ReadOnlyMemory<byte> bytes) => IsJson ? FindJsonLoss(value, bytes, out _) : null;
 
-    /// <exception cref="NotSupportedException">Reading the value's bytes loses data.</exception>
-    public void ThrowIfLossy(T value, ReadOnlyMemory<byte> bytes)
+    /// <summary>Deserializes a value's bytes into <paramref name="copy"/>, and checks that nothing is lost.</summary>
+    /// <exception cref="LossyValueException">JSON cannot restore the value.</exception>
+    public void ThrowIfLossy(T value, ReadOnlyMemory<byte> bytes, out T copy)
     {
-        if (FindLoss(value, bytes) is { } loss) throw new NotSupportedException(loss);
+        if (!IsJson) copy = read(bytes);
+        else if (FindJsonLoss(value, bytes, out copy) is { } loss) throw new LossyValueException(typeof(T), loss);
     }
 
     public void Write(T value, IBufferWriter<byte> target) => write(value, target);
@@ -63,6 +69,25 @@ internal sealed class ValueCodec<T>(
     /// <param name="bytes">The serialized value.</param>
     public bool IsSameType(uint typeId, ReadOnlyMemory<byte> bytes) =>
         typeId == TypeId || (TypeIdentifier.HaveSameSimpleName(typeId, TypeId) && HasCompatibleContent(bytes));
+
+    private string? FindJsonLoss(T value, ReadOnlyMemory<byte> bytes, out T copy)
+    {
+        const string Fix = "Register a JsonConverter or another serializer, or keep the data in properties that JSON "
+            + "can set: public, with [JsonInclude] or in a [JsonConstructor], and not in a collection class. Use "
+            + "[JsonIgnore] for a member that need not be cached.";
+        try
+        {
+            copy = read(bytes);
+            return LossDetector!.FindLostPart(value, copy, bytes) is { } part
+                ? $"A value of {typeof(T)} would lose data in the cache, because JSON does not restore {part}. {Fix}"
+                : null;
+        }
+        catch (Exception exception)
+        {
+            copy = default!;
+            return $"JSON cannot restore a value of {typeof(T)}: {exception.Message} {Fix}";
+        }
+    }
 
     // Tells a type that has moved to another namespace from an unrelated type with the same name, by reading the value
     // and writing it again. JSON may either gain or lose properties, and any other format must be unchanged.

@@ -114,7 +114,6 @@ internal sealed class ValueCodecProvider(IServiceProvider services)
         },
         bytes => JsonSerializer.Deserialize(bytes.Span, (JsonTypeInfo<T>)options.GetTypeInfo(typeof(T)))!)
     {
-        IsJson = true,
-        LossDetector = new(() => JsonLossDetector.Create(typeof(T), options)),
+        LossDetector = new JsonLossDetector(options),
     };
 }

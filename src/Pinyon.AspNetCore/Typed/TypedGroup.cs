@@ -69,8 +69,7 @@ internal sealed class TypedGroup<T>(
     {
         ArgumentNullException.ThrowIfNull(value);
         var serialized = new CacheValue(codec.ToBytes(value), codec.TypeId, options.TimeToLive) { Tags = options.Tags };
-        codec.ThrowIfLossy(value, serialized.Bytes);
-        return serialized;
+        return codec.FindLoss(value, serialized.Bytes) is { } loss ? throw new NotSupportedException(loss) : serialized;
     }
 
     /// <summary>Deserializes an entry. An unreadable entry is a miss if <paramref name="load"/> is null.</summary>

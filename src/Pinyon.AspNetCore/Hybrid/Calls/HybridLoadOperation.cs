@@ -233,6 +233,8 @@ internal sealed class HybridLoadOperation<T>(
             isCurrent = await _leases.AbandonAsync(Lease, releasesAllWaiters: item is null, lifetime.Tags);
         }
 
+        if (entry is null && !isOmitted) await RemoveOlderEntryAsync(call);
+
         bool writesL1Only = !call.WritesCluster && call.WritesL1;
         if (isCurrent && item is not null && writesL1Only)
         {
@@ -243,6 +245,23 @@ internal sealed class HybridLoadOperation<T>(
         _tiers.L1.ReportEvictions();
         if (isCurrent && !_tiers.IsInvalidated(call.Key, lifetime, version)) flight.ValidThroughSequence = lastSequence;
         return new LocalFlightResult<T>(cachedValue, entry) { IsOmitted = isOmitted };
+    }
+
+    // Removes the entry that the loaded value would have replaced if it could be serialized.
+    private async ValueTask RemoveOlderEntryAsync(HybridCall call)
+    {
+        components.Flights.TryStore(flight, () => _tiers.L1.Remove(_tiers.L1.Find(call.KeyText)));
+        if (!Lease.HasEntry || !call.WritesCluster) return;
+        try
+        {
+            await (Lease.ReplacedVersion is { } version
+                ? components.Group.RemoveAsync(call.Key, version, components.Disposed)
+                : components.Group.RemoveAsync(call.Key, components.Disposed));
+        }
+        catch (CacheException exception)
+        {
+            ReportClusterError(exception);
+        }
     }
 
     private void ReportClusterError(Exception exception)

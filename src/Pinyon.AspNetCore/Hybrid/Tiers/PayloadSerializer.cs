@@ -51,7 +51,7 @@ internal sealed class PayloadSerializer(
                     Version = found.Version,
                     Checksum = found.Flags,
                 };
-                if (!header.IsNull) value = entry.SetSerializedValue(codec, bytes);
+                if (!header.IsNull) value = entry.SetSerializedValue(codec, bytes, codec.Read(bytes));
                 return entry;
             }
         }
@@ -82,7 +82,7 @@ internal sealed class PayloadSerializer(
             // explicit LocalSize (its size need not be measured).
             ValueCodec<T> codec = codecs.GetCodec<T>();
             bool isSameEverywhere = codec.IsLossless || !call.WritesCluster;
-            bool isShared = value is null || (codec.CloneStrategy is CloneStrategy.SameInstance && isSameEverywhere);
+            bool isShared = value is null || (isSameEverywhere && codec.IsImmutable(value));
             bool needsSerialization =
                 value is not null && (!isShared || call.WritesCluster || call.Options.LocalSize is null);
             var buffer = new ArrayBufferWriter<byte>();
@@ -91,7 +91,8 @@ internal sealed class PayloadSerializer(
             header.Write(buffer);
             int start = buffer.WrittenCount;
             if (needsSerialization) codec.Write(value, buffer);
-            if (!isShared) codec.ThrowIfLossy(value, buffer.WrittenMemory[start..]);
+            T copy = value;
+            if (!isShared) codec.ThrowIfLossy(value, buffer.WrittenMemory[start..], out copy);
 
             long size = buffer.WrittenCount;
             foreach (string tag in lifetime.Tags) size += Encoding.UTF8.GetByteCount(tag);
@@ -100,7 +101,7 @@ internal sealed class PayloadSerializer(
                 Checksum = ComputeChecksum(buffer.WrittenSpan),
             };
             if (isShared) entry.SetSharedValue(value);
-            else value = entry.SetSerializedValue(codec, buffer.WrittenSpan[start..].ToArray());
+            else value = entry.SetSerializedValue(codec, buffer.WrittenSpan[start..].ToArray(), copy);
 
             bool fits = buffer.WrittenCount - start <= maxPayloadBytes;
             if (!fits) events.Report(HybridCacheEventKind.TooLarge, call.KeyText, call.Tags);

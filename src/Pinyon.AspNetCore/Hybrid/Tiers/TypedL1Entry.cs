@@ -24,14 +24,14 @@ internal sealed class TypedL1Entry<T>(
     public void SetSharedValue(T value) => _value = value;
 
     /// <summary>
-    /// Sets the entry's value from its serialized form. Exceptions from the serializer propagate to the caller.
+    /// Sets the entry's value from its serialized form, and an object that was just deserialized from that form.
     /// </summary>
     /// <returns>A deserialized object that the caller may use and modify.</returns>
-    public T SetSerializedValue(ValueCodec<T> codec, ReadOnlyMemory<byte> serialized)
+    public T SetSerializedValue(ValueCodec<T> codec, ReadOnlyMemory<byte> serialized, T value)
     {
-        T value = codec.Read(serialized);
         bool isDerived = codec.CloneStrategy is CloneStrategy.ShallowCopy && value?.GetType() != typeof(T);
         _cloneStrategy = isDerived ? CloneStrategy.Deserialize : codec.CloneStrategy;
+        if (codec.IsImmutable(value)) _cloneStrategy = CloneStrategy.SameInstance;
         if (_cloneStrategy is CloneStrategy.Deserialize)
         {
             _codec = codec;
