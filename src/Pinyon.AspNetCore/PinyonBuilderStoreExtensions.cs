@@ -66,6 +66,8 @@ public static class PinyonBuilderStoreExtensions
                 return new PinyonOutputCacheStore(pages);
             })
             .AddOutputCache();
+        builder.Services.AddOptions<OutputCacheOptions>().Configure<IServiceProvider>((options, services) =>
+            options.AddBasePolicy(new EvictionAwarePolicy(groupReference.GetGroup(services).Api.L2)));
         return builder;
     }
 }
