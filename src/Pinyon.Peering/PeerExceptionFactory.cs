@@ -34,10 +34,11 @@ internal static class PeerExceptionFactory
             _ => "did not send a valid reply",
         };
         string suffix = reason.Length == 0 ? "" : $": {reason}";
-        return new PeerException(failure, $"{member.Name} ({member.Address}) {description}{suffix}", inner)
+        return new PeerException(failure, $"{member.Name} ({member.ConnectAddress}) {description}{suffix}", inner)
         {
             WasNeverSent = wasNeverSent,
             IsReplyFailure = isReplyFailure,
+            IsForwarded = member.ForwardedAddress is not null,
         };
     }
 

@@ -173,7 +173,7 @@ public sealed class PinyonNode : IAsyncDisposable, IDisposable
                 Reporter = Reporter,
                 Confirmer = confirmer,
             };
-            if (options.Client is { } client) Context.Connector = _connector = CreateConnector(client, channels);
+            if (isClient) Context.Connector = _connector = CreateConnector(options, channels);
             Api = new NodeApi(Reporter, Views, Context)
             {
                 Groups = groups,
@@ -396,9 +396,9 @@ public sealed class PinyonNode : IAsyncDisposable, IDisposable
         await _connector!.CatchUpAsync();
     }
 
-    private ClusterConnector CreateConnector(ClientNodeOptions options, PubSubService channels)
+    private ClusterConnector CreateConnector(PinyonNodeOptions options, PubSubService channels)
     {
-        var discovery = new ServerDiscovery(options, Views, Context);
+        var discovery = new ServerDiscovery(options.Client!, options.Transport, Context);
         var connector = new ClusterConnector(discovery, (MutableMembership)Views.Membership, Views, Context);
         connector.Handler = new ClientNodeRequestHandler(connector, LocalGroups, channels, Context)
         {

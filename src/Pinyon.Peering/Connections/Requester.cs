@@ -162,6 +162,7 @@ internal sealed class Requester
             // The member cannot execute a request of which it has only a part.
             throw new PeerException(failure.Failure, failure.Message, failure.InnerException)
             {
+                IsForwarded = failure.IsForwarded,
                 WasNeverSent = transfer.UnsentBytes > 0,
                 IsReplyFailure = failure.IsReplyFailure,
                 UploadTime = uploadTime,

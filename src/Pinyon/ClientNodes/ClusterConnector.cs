@@ -41,6 +41,10 @@ internal sealed class ClusterConnector(
     /// <summary>The time between attempts while no member answers, or a member has another topology.</summary>
     private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(1);
 
+    /// <summary>The time between searches for port forwards while only some members are reachable.</summary>
+    private static readonly TimeSpan ForwardSearchInterval = TimeSpan.FromSeconds(5);
+
+    private readonly ForwardSelector _forwards = new(discovery, node);
     private readonly ConditionalWeakTable<MemberLink, ServerState> _servers = [];
     private readonly Lock _lock = new();
     private Task? _refresh;
@@ -49,6 +53,8 @@ internal sealed class ClusterConnector(
     private long _runningAt = node.Time.Now;
     private Task _refreshAfterFreeze = Task.CompletedTask;
     private volatile string? _lastError;
+    private Task _forwardSearch = Task.CompletedTask;
+    private long? _forwardSearchAt;
 
     public IPeerHandler Handler { get; set; } = null!;
 
@@ -68,6 +74,8 @@ internal sealed class ClusterConnector(
         {
             await RefreshAsync().WaitAsync(cancellationToken);
         }
+
+        await SearchForwardsIfDueAsync().WaitAsync(cancellationToken);
     }
 
     /// <summary>Releases the read leases, so that writers need not wait for them after the client's exit.</summary>
@@ -82,6 +90,8 @@ internal sealed class ClusterConnector(
     {
         lock (_lock) return _refresh = _refresh is { IsCompleted: false } ? _refresh : RunRefreshAsync();
     }
+
+    public Member ApplyForward(Member member) => _forwards.Apply(member);
 
     public void OnDisconnected(MemberLink link) => _servers.Remove(link);
 
@@ -113,6 +123,7 @@ internal sealed class ClusterConnector(
     {
         node.Tasks.Observe(CatchUpAsync());
         if (_refresh is not { IsCompleted: true }) return;
+        _ = SearchForwardsIfDueAsync();
         bool isServing = node.StartGate.IsOpen && IsConnected;
         bool isRetryDue = !isServing && HasPassed(RetryInterval, _refreshedAt);
         if (isRetryDue || views.Current.Links.Any(IsHeartbeatDue)) node.Tasks.Observe(RefreshAsync());
@@ -151,14 +162,38 @@ internal sealed class ClusterConnector(
     // Returns a sentence that says why no member can be reached, or null.
     private async Task<string?> DiscoverAsync()
     {
-        (Topology? topology, string? problem) = await discovery.DiscoverAsync(CreateHeartbeat(link: null));
-        if (topology is null) return problem;
+        (ServerAnswer? answer, string? problem) = await discovery.DiscoverAsync(CreateHeartbeat(link: null));
+        if (answer is null) return problem;
 
-        await UpdateViewAsync(topology);
+        await _forwards.SelectAsync(answer, CreateHeartbeat(link: null));
+        await UpdateViewAsync(answer.Topology);
         await Task.WhenAll(views.Current.Links.Select(SendHeartbeatAsync));
         if (Topologies.Any()) return null;
         return $"A server has listed the members, but {_lastError?.TrimEnd('.') ?? "none of them is ready"}; every "
             + "server must accept this application at the address that the server advertises (--advertise).";
+    }
+
+    // Returns the latest search. It runs apart from the refresh, for which requests may wait.
+    private Task SearchForwardsIfDueAsync()
+    {
+        lock (_lock)
+        {
+            bool isRecent = _forwardSearchAt is { } startedAt && !HasPassed(ForwardSearchInterval, startedAt);
+            if (isRecent || !_forwardSearch.IsCompleted) return _forwardSearch;
+            if (views.Current.Links.All(link => link.State is LinkState.Open) || !IsConnected) return _forwardSearch;
+            _forwardSearchAt = node.Time.Now;
+            _forwardSearch = SearchAsync();
+            node.Tasks.Observe(_forwardSearch);
+            return _forwardSearch;
+        }
+
+        async Task SearchAsync()
+        {
+            await IoThread.LeaveAsync(); // Leave the caller's lock.
+            if (!await _forwards.SearchAsync(views.Current, CreateHeartbeat(link: null))) return;
+            await UpdateViewAsync(discovered: null);
+            await Task.WhenAll(views.Current.Links.Select(SendHeartbeatAsync));
+        }
     }
 
     private bool IsHeartbeatDue(MemberLink link)
@@ -227,7 +262,7 @@ internal sealed class ClusterConnector(
             IEnumerable<PeerSlots> owners =
                 topology.DisplacedSlots.Select(each => new PeerSlots(each.Owner, IsUp: true) { Served = each.Slots });
             await views.PublishStatesAsync(new SlotStates(SlotSet.Empty, SlotSet.Empty) { Peers = [.. owners] });
-            membership.Set(topology.Members);
+            membership.Set(topology.Members.Select(ApplyForward));
             await views.RefreshAsync();
         }
     }

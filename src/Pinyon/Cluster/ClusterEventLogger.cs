@@ -8,14 +8,14 @@ namespace Pinyon.Cluster;
 internal sealed class ClusterEventLogger(NodeContext node) : ILinkObserver, IViewObserver
 {
     public void OnLinkOpened(MemberLink link, PeerHello hello) =>
-        NodeLog.LinkOpened(node.Logger, link.Member.Name, link.Member.Address.ToString());
+        NodeLog.LinkOpened(node.Logger, link.Member.Name, link.Member.ConnectAddress.ToString());
 
     public void OnLinkDown(MemberLink link, PeerException reason)
     {
         bool isFirstStart = reason.IsStarting && link.RunId == 0 && !node.IsClient;
         if (isFirstStart || IsPartOfALeave(link, reason)) return;
         string name = link.Member.Name;
-        string address = link.Member.Address.ToString();
+        string address = link.Member.ConnectAddress.ToString();
         // Strip the member's name and address from the start of the error message, because the log line already
         // contains them.
         string prefix = $"{name} ({address}) ";

@@ -139,7 +139,8 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
     /// the link can be reused in the next view.
     /// </summary>
     public bool Matches(Member member) =>
-        Member.Name == member.Name && Member.Address == member.Address && Member.RunId == member.RunId;
+        Member.Name == member.Name && Member.Address == member.Address && Member.RunId == member.RunId
+        && Member.ForwardedAddress == member.ForwardedAddress;
 
     /// <summary>
     /// Returns the ring checksum (the hash of the member list) from the member's latest reply, and resets it. Returns 0
@@ -418,7 +419,8 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
     }
 
     private PeerException CreateNotJoinedException() => new(
-        PeerFailure.Unreachable, $"{Member.Name} ({Member.Address}) is starting and has not joined the cluster yet")
+        PeerFailure.Unreachable,
+        $"{Member.Name} ({Member.ConnectAddress}) is starting and has not joined the cluster yet")
     {
         IsStarting = true,
     };

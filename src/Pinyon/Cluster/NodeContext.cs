@@ -150,6 +150,9 @@ internal interface IClusterConnector
     /// </summary>
     Task RefreshAsync();
 
+    /// <summary>Returns a member with the <see cref="Member.ForwardedAddress"/> that the client uses, if any.</summary>
+    Member ApplyForward(Member member);
+
     /// <summary>Makes a member's heartbeat due, because its connection has closed.</summary>
     void OnDisconnected(MemberLink link);
 }

@@ -214,7 +214,8 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
     /// <summary>
     /// Opens a temporary connection to a member that is not in the current view. The caller must dispose it.
     /// </summary>
-    public IPeer Connect(Member unknownMember) => _transport.Connect(unknownMember, new TemporaryPeerObserver(_node));
+    public IPeer Connect(Member unknownMember) => _transport.Connect(
+        _node.Connector?.ApplyForward(unknownMember) ?? unknownMember, new TemporaryPeerObserver(_node));
 
     /// <summary>
     /// Waits until a request may be sent to all members. A client that reaches none first looks for new members.
@@ -514,9 +515,10 @@ internal sealed class TemporaryPeerObserver(NodeContext node) : IPeerObserver
 
     public TimeSpan GracePeriod => node.LocalHealth.GracePeriod;
 
-    public void OnConnected(PeerHello hello)
-    {
-    }
+    /// <summary>The hello message of the process that has answered.</summary>
+    public PeerHello RemoteHello { get; private set; } = PeerHello.Unknown;
+
+    public void OnConnected(PeerHello hello) => RemoteHello = hello;
 
     public void OnReply(PeerReply reply)
     {

@@ -40,7 +40,13 @@ internal static partial class NodeLog
         "This client is connected to its cluster. Servers: {Count}. EnableLocalCache: {LocalCache}.")]
     public static partial void ClientConnected(ILogger logger, int count, string localCache);
 
-    [LoggerMessage(67, LogLevel.Warning, "This client cannot use the server {Member} at {Address}: it {Reason}.")]
+    [LoggerMessage(110, LogLevel.Information,
+        "The server {Member} advertises {Address}, where this client cannot reach it, so the client uses {Forward}.")]
+    public static partial void ServerForwarded(ILogger logger, string member, HostPort address, HostPort forward);
+
+    [LoggerMessage(67, LogLevel.Warning,
+        "This client cannot use the server {Member} at {Address}: it {Reason}. If the server is behind NAT or in a "
+        + "container, add a forwarded port for it to Servers, or set its --advertise to a reachable address.")]
     public static partial void ServerDown(ILogger logger, string member, string address, string reason);
 
     [LoggerMessage(66, LogLevel.Warning,

@@ -90,7 +90,8 @@ internal sealed class NodeHealth(
             if (node.IsClient)
             {
                 message = $"This client cannot reach {count} of its servers, and its log says why. Requests for their "
-                    + "keys fail as long as the other servers reach them.";
+                    + "keys fail as long as the other servers reach them. Behind NAT or in containers, each server "
+                    + "needs its own forwarded port in Servers, or a reachable --advertise address.";
             }
 
             yield return new(HealthProblem.UnreachableMembers, message);

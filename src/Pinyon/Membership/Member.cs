@@ -100,6 +100,14 @@ public sealed record Member
     /// <summary>Whether this record stands for any member that answers at the address, whatever its name.</summary>
     internal bool IsAnonymous { get; init; }
 
+    /// <summary>
+    /// The address of a port forward that this client uses because it cannot reach <see cref="Address"/>, or null.
+    /// </summary>
+    internal HostPort? ForwardedAddress { get; init; }
+
+    /// <summary>The address to which this node opens its connections to the member.</summary>
+    internal HostPort ConnectAddress => ForwardedAddress ?? Address;
+
     /// <summary>Whether the member is alive or suspect, as opposed to dead or departed.</summary>
     internal bool IsLive => State is MemberState.Alive or MemberState.Suspect;
 
@@ -107,7 +115,8 @@ public sealed record Member
     public bool Equals(Member? other) =>
         other is not null
         && Name == other.Name && Address == other.Address && Weight == other.Weight && RunId == other.RunId
-        && State == other.State && Zone == other.Zone && ProtocolVersion == other.ProtocolVersion;
+        && State == other.State && Zone == other.Zone && ProtocolVersion == other.ProtocolVersion
+        && ForwardedAddress == other.ForwardedAddress;
 
     /// <inheritdoc/>
     public override int GetHashCode() => HashCode.Combine(Name, Address, Weight, RunId);

@@ -18,8 +18,11 @@ internal sealed class PeerException(PeerFailure failure, string message, Excepti
     /// Whether the connection was refused. Nothing listens at the peer's address, or another node does, so the peer's
     /// process has exited and cannot apply any request that was sent earlier.
     /// </summary>
-    public bool IsConnectionRefused =>
-        InnerException is SocketException { SocketErrorCode: SocketError.ConnectionRefused } or ForeignNodeException;
+    public bool IsConnectionRefused => !IsForwarded
+        && InnerException is SocketException { SocketErrorCode: SocketError.ConnectionRefused } or ForeignNodeException;
+
+    /// <summary>Whether the connection went to a port forward, which can end while the peer keeps running.</summary>
+    public bool IsForwarded { get; init; }
 
     /// <summary>
     /// Whether the failure is only a broken connection. That does not prove that the peer is down; an attempt to

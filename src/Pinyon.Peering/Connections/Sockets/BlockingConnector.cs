@@ -42,8 +42,8 @@ internal static class BlockingConnector
         {
             using (options.Time.CreateTimer(_ => OnStep(), null, step, step))
             {
-                Task<IPAddress[]> lookup = options.Resolver.ResolveAsync(member.Address.Host, timeout.Token);
-                socket.Connect(lookup.GetAwaiter().GetResult(), member.Address.Port);
+                Task<IPAddress[]> lookup = options.Resolver.ResolveAsync(member.ConnectAddress.Host, timeout.Token);
+                socket.Connect(lookup.GetAwaiter().GetResult(), member.ConnectAddress.Port);
                 Interlocked.Add(ref steps, -(int)(options.HandshakeGracePeriod / step));
                 return handshake(new PeerSocketStream(socket));
             }
