@@ -201,6 +201,9 @@ public sealed class PinyonOptions
     /// <inheritdoc cref="PinyonNodeOptions.MemoryPlan"/>
     internal MemoryPlan MemoryPlan { get; set; } = MemoryPlan.Embedded;
 
+    /// <inheritdoc cref="PinyonNodeOptions.ClientGroupDefaults"/>
+    internal GroupOptions? ClientGroupDefaults { get; set; }
+
     /// <inheritdoc cref="PeeringOptions.CoalescesRequests"/>
     internal bool CoalescesPeerRequests { get; set; }
 
@@ -356,6 +359,7 @@ public sealed class PinyonOptions
         RequestTimeout = RequestTimeout,
         MigrationBytesPerSecond = MigrationBytesPerSecond,
         KeyPatterns = KeyPatterns,
+        ClientGroupDefaults = ClientGroupDefaults,
         Groups = [.. Groups.Count > 0 ? Groups : NodeDefaults.Groups],
     };
 }

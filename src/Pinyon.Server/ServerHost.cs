@@ -159,7 +159,10 @@ internal static class ServerHost
         services.AddSingleton<OpenApiEndpoints>();
         services.AddSingleton(provider => new RestApi(
             [.. provider.GetServices<IRestEndpoints>(), provider.GetRequiredService<OpenApiEndpoints>()],
-            provider.GetRequiredService<ServedGroupDirectory>()));
+            provider.GetRequiredService<ServedGroupDirectory>())
+        {
+            HasOpenAccess = options.HasOpenAccess,
+        });
         services.AddSingleton<AdminRoutes>();
         services.AddSingleton<HttpRouteTable>();
         if (options.Grpc is { } grpc) services.AddGrpcPort(grpc.ToEndPoint(), options.Node.MemoryPlan.GrpcCalls);

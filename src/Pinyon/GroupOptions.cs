@@ -7,6 +7,7 @@ namespace Pinyon;
 /// A node copies the options when it is created, so later changes have no effect. Members may declare different groups,
 /// and every member that owns slots stores its share of all of them. If members have different options for the same
 /// group, each entry follows the options of its owner, and the log and the health check report the difference.
+/// A client's group takes the replica count and the eviction options that it does not set from the servers' flags.
 /// </remarks>
 /// <example>
 /// <code>
@@ -117,7 +118,11 @@ public sealed class GroupOptions
     /// unresponsive replica, and is then acknowledged without it and counted in
     /// <see cref="ReplicaStatistics.Skipped"/>. A cluster with too few members uses all of them.
     /// </remarks>
-    public int ReplicaCount { get; set; }
+    public int ReplicaCount
+    {
+        get;
+        set => field = MarkSet(InheritableOptions.ReplicaCount, value);
+    }
 
     /// <summary>
     /// Whether a write is acknowledged only after the replicas have stored it. The default is true. False saves a round
@@ -166,14 +171,22 @@ public sealed class GroupOptions
     public int? RedisDatabase { get; set; }
 
     /// <summary>The policy that selects entries to evict when the group is full. The default is W-TinyLFU.</summary>
-    public EvictionPolicyKind Eviction { get; set; } = EvictionPolicyKind.WTinyLfu;
+    public EvictionPolicyKind Eviction
+    {
+        get;
+        set => field = MarkSet(InheritableOptions.Eviction, value);
+    } = EvictionPolicyKind.WTinyLfu;
 
     /// <summary>The entries that may be evicted when the group is full. The default is all entries.</summary>
     /// <remarks>
     /// The other entries, including their replicas, may use three quarters of the group's guaranteed share of a node's
     /// memory (<see cref="CapacityShare"/>). A write that would exceed that limit fails as out of memory.
     /// </remarks>
-    public EvictionScope EvictionScope { get; set; }
+    public EvictionScope EvictionScope
+    {
+        get;
+        set => field = MarkSet(InheritableOptions.EvictionScope, value);
+    }
 
     /// <summary>
     /// The maximum number of the group's entries on this node, including replicated and negative cache entries, but not
@@ -185,13 +198,21 @@ public sealed class GroupOptions
     /// For <see cref="EvictionPolicyKind.MidpointLru"/>: the size of the old segment, where new entries are inserted,
     /// as a percentage of the list. The range is 5 to 95, and the default is 37.
     /// </summary>
-    public int MidpointOldPercent { get; set; } = 37;
+    public int MidpointOldPercent
+    {
+        get;
+        set => field = MarkSet(InheritableOptions.MidpointOldPercent, value);
+    } = 37;
 
     /// <summary>
     /// For <see cref="EvictionPolicyKind.MidpointLru"/>: the minimum age at which a hit promotes an entry from the old
     /// segment to the young segment. The range is zero to one day, and the default is 1 second.
     /// </summary>
-    public TimeSpan MidpointOldTime { get; set; } = TimeSpan.FromSeconds(1);
+    public TimeSpan MidpointOldTime
+    {
+        get;
+        set => field = MarkSet(InheritableOptions.MidpointOldTime, value);
+    } = TimeSpan.FromSeconds(1);
 
     /// <summary>
     /// The scheduler that runs loader calls, or null for dedicated threads. Simulations set it to stay deterministic.
@@ -200,6 +221,9 @@ public sealed class GroupOptions
 
     /// <summary>The name of the loader's origin in health messages, or null. It must contain no credentials.</summary>
     internal string? OriginName { get; set; }
+
+    /// <summary>The options that the application has not set, so that a server's defaults apply.</summary>
+    internal InheritableOptions Unset { get; set; } = InheritableOptions.All;
 
     internal bool HasLoader => Loader is not null || BatchLoader is not null;
 
@@ -264,5 +288,11 @@ public sealed class GroupOptions
             object shown = value is TimeSpan duration ? Quantity.FormatDuration(duration) : value;
             errors.Add(new(option, $"must be {requirement}, not {shown}"));
         }
+    }
+
+    private T MarkSet<T>(InheritableOptions option, T value)
+    {
+        Unset &= ~option;
+        return value;
     }
 }

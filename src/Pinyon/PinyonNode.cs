@@ -133,7 +133,10 @@ public sealed class PinyonNode : IAsyncDisposable, IDisposable
                 group => CreateLocalGroup(group, hasShare: !DatabaseNames.IsNumbered(group.Name), options),
                 hasJoined: isClient || !options.WaitForJoin,
                 Views,
-                Context));
+                Context)
+            {
+                ClientGroupDefaults = options.ClientGroupDefaults,
+            });
             var databases = new DatabaseTable(options.Groups, LocalGroups);
             Context.Groups = LocalGroups;
             _memory.RemoveInvalidatedEntries = LocalGroups.RemoveInvalidatedEntries;

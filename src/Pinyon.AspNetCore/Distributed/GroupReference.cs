@@ -1,6 +1,7 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Options;
 using Pinyon.AspNetCore.Hosting;
+using Pinyon.FrontEnds;
 
 namespace Pinyon.AspNetCore.Distributed;
 
@@ -22,7 +23,13 @@ internal sealed class GroupReference(string? nodeKey, string groupName)
     {
         ArgumentException.ThrowIfNullOrWhiteSpace(groupName);
         services.Insert(0, ServiceDescriptor.Singleton<IConfigureOptions<PinyonOptions>>(
-            new ConfigureNamedOptions<PinyonOptions>(OptionsName, options => options.AddGroup(groupName, defaults))));
+            new ConfigureNamedOptions<PinyonOptions>(OptionsName, options => options.AddGroup(groupName, Apply))));
+
+        void Apply(GroupOptions group)
+        {
+            defaults(group);
+            group.Unset = InheritableOptions.All; // The application has not chosen these values.
+        }
     }
 
     public PinyonNode GetNode(IServiceProvider services) => services.GetPinyonNode(nodeKey);

@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.Buffers.Binary;
 using System.Runtime.InteropServices;
+using Pinyon.FrontEnds;
 using Pinyon.Messages;
 
 namespace Pinyon.Peering.Codecs;
@@ -11,13 +12,14 @@ internal static class AnnouncementCodec
     // Wire format:
     //   header    run ID u64 | sequence u64 | joined at u64 | is client u8 | fields of newer versions …
     //   metadata  member name | number of groups u32 | groups …
-    //   group     name | is declared u8 | is for clients u8 | number of settings u32 | for each setting: i64
+    //   group     name | is declared u8 | is for clients u8 | unset options u8 | number of settings u32
+    //             | for each setting: i64
 
     private const int SequenceOffset = sizeof(ulong);
     private const int JoinedAtOffset = SequenceOffset + sizeof(ulong);
     private const int ClientOffset = JoinedAtOffset + sizeof(ulong);
     private const int HeaderLength = ClientOffset + sizeof(byte);
-    private const int DefinitionPrefixLength = (2 * sizeof(byte)) + sizeof(uint);
+    private const int DefinitionPrefixLength = (3 * sizeof(byte)) + sizeof(uint);
 
     public static void Write(GroupAnnouncement announcement, IBufferWriter<byte> writer)
     {
@@ -37,6 +39,7 @@ internal static class AnnouncementCodec
             message.Write(name);
             message.Write(definition.IsDeclared ? (byte)1 : (byte)0);
             message.Write(definition.IsForClients);
+            message.Write((byte)definition.Unset);
             message.Write((uint)definition.Settings.Length);
             foreach (long setting in definition.Settings) message.Write(setting);
         }
@@ -76,6 +79,7 @@ internal static class AnnouncementCodec
         string name = reader.ReadName();
         bool isDeclared = reader.ReadByte() != 0;
         bool isForClients = reader.ReadByte() != 0;
+        var unset = (InheritableOptions)reader.ReadByte();
         ProtocolError error = reader.ReadCount(GroupDefinition.MaxSettings, sizeof(long), out int count);
         if (error is not ProtocolError.None) return error;
         if (string.IsNullOrWhiteSpace(name) || name.Length > GroupOptions.MaxNameLength) return ProtocolError.BadGroup;
@@ -85,6 +89,7 @@ internal static class AnnouncementCodec
         groups[name] = new GroupDefinition(isDeclared, ImmutableCollectionsMarshal.AsImmutableArray(settings))
         {
             IsForClients = isForClients,
+            Unset = unset,
         };
         return ProtocolError.None;
     }

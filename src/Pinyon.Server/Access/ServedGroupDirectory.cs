@@ -47,6 +47,9 @@ internal sealed class ServedGroupDirectory(PinyonNode node, CancellationToken sh
     public ServedGroup? FindUndeclared(string group) =>
         node.Api.Groups.OpenUndeclared(group) is { } found ? new ServedGroup(found, shutdown) : null;
 
+    /// <inheritdoc cref="CacheGroupTable.IsForClients"/>
+    public bool IsForClients(string group) => node.Api.Groups.IsForClients(group);
+
     private ServedGroup? Find(ReadOnlySpan<char> group)
     {
         if (_groups.TryGetValue(group, out ServedGroup? declared)) return declared;

@@ -87,7 +87,7 @@ internal sealed partial class TokenAuthenticator : IDisposable
         string[] unknown = [.. tokens.Groups.Except(known, StringComparer.Ordinal).Take(MaxListedGroups)];
         if (unknown.Length == 0) return null;
         return $"The token file names cache groups that this node does not have: '{string.Join("', '", unknown)}'. "
-            + "Correct the names, which are case-sensitive, or add the groups.";
+            + "Unless .NET clients declare them, correct the names, which are case-sensitive, or add the groups.";
     }
 
     [LoggerMessage(1, LogLevel.Warning, "{Warning}")]

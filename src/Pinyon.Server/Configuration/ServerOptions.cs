@@ -63,8 +63,11 @@ internal sealed class ServerOptions
     public BindAddress? ExposedEndpoint => Array.Find(
         [Http, ApiPort, Grpc, Resp, RespCluster], each => each is { } used && !IPAddress.IsLoopback(used.Address));
 
-    /// <summary>The warning for a server that accepts clients from a network without tokens, or null.</summary>
-    public string? OpenAccessWarning => ExposedEndpoint is not null && HttpSecurity.TokensFile is null
+    /// <summary>Whether the server accepts clients from a network without tokens.</summary>
+    public bool HasOpenAccess => ExposedEndpoint is not null && HttpSecurity.TokensFile is null;
+
+    /// <summary>The warning about <see cref="HasOpenAccess"/>, or null.</summary>
+    public string? OpenAccessWarning => HasOpenAccess
         ? "Anyone who reaches this node can read, change and clear the cache, because it listens on a network "
             + "address without --tokens."
         : null;

@@ -104,6 +104,8 @@ internal sealed class ServerOptionsReader
             _groups.Add(new ConfiguredGroup(reader, group));
         });
         AddBuiltInGroups();
+        _node.ClientGroupDefaults = new GroupOptions { Name = PinyonNodeOptions.DefaultGroup };
+        ApplyGroupDefaults(_node.ClientGroupDefaults);
         ValidateMidpointSettings();
         ApplyMemoryPlan();
 

@@ -24,6 +24,9 @@ internal sealed class RestApi(IEnumerable<IRestEndpoints> endpoints, ServedGroup
 
     private readonly RestOperation[] _operations = [.. endpoints.SelectMany(part => part.Operations)];
 
+    /// <summary>Whether the server accepts clients from a network without tokens.</summary>
+    public bool HasOpenAccess { get; init; }
+
     /// <inheritdoc cref="Http.HttpHandler"/>
     public Task HandleAsync(HttpContext context, ReadOnlySpan<char> path, ClientGrant grant)
     {
@@ -57,7 +60,7 @@ internal sealed class RestApi(IEnumerable<IRestEndpoints> endpoints, ServedGroup
             return HttpResponses.WriteErrorAsync(context, RequestError.Denied(denial));
         }
 
-        if (operation.ServesUndeclaredGroups) served ??= groups.FindUndeclared(group.ToString());
+        if (operation.Template.HasGroup) served ??= FindUndeclared(operation, group.ToString());
         if (operation.Template.HasGroup && served is null)
         {
             throw new ApiException(ApiError.GroupNotFound, $"The node has no group '{group}'. /v1/groups lists them.");
@@ -81,6 +84,19 @@ internal sealed class RestApi(IEnumerable<IRestEndpoints> endpoints, ServedGroup
         served = null;
         if (operation.IsAnonymous) return null;
         return operation.IsPerGroup ? grant.CheckAnyGroup(operation.Permission) : grant.CheckNode(operation.Permission);
+    }
+
+    // The groups of .NET clients can contain sessions, and the server's operator has not chosen to serve them.
+    private ServedGroup? FindUndeclared(RestOperation operation, string group)
+    {
+        if (operation.ServesUndeclaredGroups) return groups.FindUndeclared(group);
+        if (!groups.IsForClients(group)) return null;
+        if (operation.ServesClientGroups && !HasOpenAccess) return groups.FindUndeclared(group);
+
+        string fix = operation.ServesClientGroups
+            ? "To read or delete its entries, start the server with --tokens, or let it listen only on loopback."
+            : "To store or change its entries, declare the group with --groups.";
+        throw new ApiException(ApiError.PermissionDenied, $"The group '{group}' belongs to .NET clients. {fix}");
     }
 
     private static void ThrowIfHasBody(HttpRequest request)

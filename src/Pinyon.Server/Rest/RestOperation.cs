@@ -28,6 +28,11 @@ internal sealed record RestOperation(
     /// <summary>Whether the operation also serves groups that only other members or clients declare.</summary>
     public bool ServesUndeclaredGroups { get; init; }
 
+    /// <summary>
+    /// Whether the operation also serves groups that only .NET clients declare, unless the server is open to a network.
+    /// </summary>
+    public bool ServesClientGroups { get; init; }
+
     /// <summary>Whether the operation needs no token.</summary>
     public bool IsAnonymous => Permission is ClientPermissions.None && !Template.HasGroup && !IsPerGroup;
 

@@ -39,6 +39,9 @@ public sealed class PinyonNodeOptions
     /// <summary>Whether the node keeps copies of entries in a near cache or L1, and takes read leases.</summary>
     internal bool HasLocalCache { get; set; } = true;
 
+    /// <summary>A server's values for the <see cref="InheritableOptions"/>. Null in an application.</summary>
+    internal GroupOptions? ClientGroupDefaults { get; set; }
+
     /// <summary>The transport that connects to other members. A node that is the only member needs none.</summary>
     internal IPeerTransport Transport { get; set; } = new NullPeerTransport();
 

@@ -43,6 +43,9 @@ internal sealed class CacheGroupTable(
         ? _undeclaredGroups.GetOrAdd(group, create)
         : null;
 
+    /// <inheritdoc cref="GroupRegistry.IsForClients"/>
+    public bool IsForClients(string name) => localGroups.IsForClients(name);
+
     /// <summary>Returns whether this node's own options name a group.</summary>
     public bool IsDeclared(string group) => _groups.ContainsKey(group);
 }

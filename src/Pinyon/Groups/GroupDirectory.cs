@@ -52,6 +52,10 @@ internal sealed class GroupDirectory
     /// <summary>Returns whether another member stores or declares a group.</summary>
     public bool Contains(string group) => _entries.Values.Any(entry => entry.Announcement.Groups.ContainsKey(group));
 
+    /// <summary>Returns whether a client declares a group, or another member stores it for clients.</summary>
+    public bool IsForClients(string group) =>
+        GetDefinitions(group).Any(other => other.Sender.IsClient || other.Definition.IsForClients);
+
     /// <summary>Returns every other member's definition of a group, ordered by member name.</summary>
     public IEnumerable<AnnouncedGroup> GetDefinitions(string group) => _entries.Values
         .Where(entry => entry.Announcement.Groups.ContainsKey(group))

@@ -25,6 +25,7 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
     //   restarts without g ─────────────────────► drops g a minute later, unless another member declares it
     //
     // A group that a client has declared is dropped only when it is empty too, because clients may scale to zero.
+    // Each server applies its own defaults to the options that the client has not set.
     //
     // Members may also have different options for one group. Most options affect only the member that has them. Two
     // concern other members as well. Owners must follow the replica count of each receiver (see ReplicaCounts). And
@@ -109,6 +110,9 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
     /// </summary>
     public Action<string[]>? OnReplicaCountsChanged { get; set; }
 
+    /// <inheritdoc cref="PinyonNodeOptions.ClientGroupDefaults"/>
+    public GroupOptions? ClientGroupDefaults { get; init; }
+
     /// <inheritdoc/>
     public GroupAnnouncement Announcement => _announcement;
 
@@ -165,6 +169,12 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
     {
         if (_groups.ContainsKey(name)) return true;
         lock (_lock) return _directory.Contains(name);
+    }
+
+    /// <summary>Returns whether a client declares a group, or has left entries in it.</summary>
+    public bool IsForClients(string name)
+    {
+        lock (_lock) return _clientGroups.Contains(name) || _directory.IsForClients(name);
     }
 
     /// <inheritdoc/>
@@ -304,7 +314,7 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
     // Returns the options for the storage of an undeclared group, or null if the group is unknown.
     private GroupOptions? ChooseOptionsLocked(string name)
     {
-        GroupDefinition? definition = _directory.ChooseDefinition(name);
+        GroupDefinition? definition = _directory.ChooseDefinition(name)?.WithDefaults(ClientGroupDefaults);
         GroupOptions? announced = definition is null ? null : GroupSettings.ToOptions(name, definition);
         return FindLatestOptionsLocked(name, announced?.UseHashTags ?? true) ?? announced;
     }
@@ -315,7 +325,7 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
     {
         if (_directory.FindDeclaration(name, usesHashTags) is { } latest)
         {
-            return GroupSettings.ToOptions(name, latest.Definition);
+            return GroupSettings.ToOptions(name, latest.Definition.WithDefaults(ClientGroupDefaults));
         }
 
         if (!DatabaseNames.IsNumbered(name) || FindDefaultOptionsLocked() is not { } defaults) return null;
@@ -339,9 +349,10 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
             if (FindLatestOptionsLocked(group.Name, group.Options.UseHashTags) is not { } next) continue;
             GroupSetting[] changed =
                 [.. GroupSettings.All.Where(each => !each.IsFixed && each.Get(next) != each.Get(group.Options))];
-            if (changed.Length == 0) continue;
+            if (changed.Length == 0 && next.Unset == group.Options.Unset) continue;
 
             foreach (GroupSetting setting in changed) setting.Set(group.Options, setting.Get(next));
+            group.Options.Unset = next.Unset;
             group.Expiration.SetDefaults(group.Options);
             group.SlotDropper.SetStoredSlots(_storedSlots[group.Options.ReplicaCount]);
             PublishLocked(All);
@@ -355,9 +366,8 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
     }
 
     // Returns true if this node has just learned that clients use the group.
-    private bool TryMarkForClientsLocked(LocalGroup group) => !_node.IsClient
-        && _directory.GetDefinitions(group.Name).Any(other => other.Sender.IsClient || other.Definition.IsForClients)
-        && _clientGroups.Add(group.Name);
+    private bool TryMarkForClientsLocked(LocalGroup group) =>
+        !_node.IsClient && _directory.IsForClients(group.Name) && _clientGroups.Add(group.Name);
 
     private void UpdateReplicaCountsLocked(LocalGroup group)
     {
@@ -439,6 +449,7 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
             group => GroupSettings.ToDefinition(group.Options, _declared.ContainsKey(group.Name)) with
             {
                 IsForClients = _clientGroups.Contains(group.Name),
+                Unset = _node.IsClient || !IsDeclared(group.Name) ? group.Options.Unset : InheritableOptions.None,
             },
             StringComparer.Ordinal);
         Member self = _views.Current.Self;
@@ -457,7 +468,7 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
         ClusterView view = _views.Current;
         IEnumerable<string?> differences = All.Select(group => _declared.ContainsKey(group.Name)
             ? SettingsComparer.CompareDeclared(group.Options, _directory, view, _node.IsClient)
-            : SettingsComparer.CompareUndeclared(group.Options, _directory));
+            : SettingsComparer.CompareUndeclared(group.Options, _directory, ClientGroupDefaults));
         List<string> problems = [.. GetConflicts(), .. differences.OfType<string>()];
         if (now - _limitExceededAt < RetentionTime)
         {

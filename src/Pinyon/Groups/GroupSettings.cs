@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using Pinyon.FrontEnds;
 using Pinyon.Messages;
 using Pinyon.Store.Eviction;
 using static System.Globalization.CultureInfo;
@@ -149,7 +150,25 @@ internal static class GroupSettings
             setting.Set(options, GetDefault(setting));
         }
 
+        options.Unset = definition.Unset;
         return options;
+    }
+
+    /// <summary>Returns a definition whose unset options have a server's defaults, unless those are null.</summary>
+    public static GroupDefinition WithDefaults(this GroupDefinition definition, GroupOptions? defaults)
+    {
+        if (defaults is null || definition.Unset is InheritableOptions.None) return definition;
+        return definition with { Settings = [.. All.Select(Resolve)] };
+
+        long Resolve(GroupSetting setting)
+        {
+            long announced = definition.GetValue(setting);
+            bool isInheritable = Enum.TryParse(setting.Name, out InheritableOptions option);
+            if (!isInheritable || !definition.Unset.HasFlag(option)) return announced;
+
+            // Sessions and FusionCache have a replica by default, even on servers without --replicas.
+            return setting == ReplicaCount ? Math.Max(announced, setting.Get(defaults)) : setting.Get(defaults);
+        }
     }
 
     /// <summary>Returns a setting's value in a definition, or its default if an older version omitted it.</summary>

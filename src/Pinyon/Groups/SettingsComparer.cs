@@ -33,11 +33,12 @@ internal static class SettingsComparer
     /// Compares a group that this node stores for other members with its latest declaration, and describes the changes
     /// that cannot be applied to existing storage. Returns null if there are none.
     /// </summary>
-    public static string? CompareUndeclared(GroupOptions options, GroupDirectory directory)
+    public static string? CompareUndeclared(GroupOptions options, GroupDirectory directory, GroupOptions? defaults)
     {
         if (directory.FindDeclaration(options.Name, options.UseHashTags) is not { } latest) return null;
         IEnumerable<GroupSetting> settings = GroupSettings.All.Where(setting => setting.IsFixed);
-        if (Describe(options, latest.Definition, settings) is not { } differences) return null;
+        GroupDefinition wanted = latest.Definition.WithDefaults(defaults);
+        if (Describe(options, wanted, settings) is not { } differences) return null;
         return $"The group '{options.Name}' has different settings on {latest.Sender.Member}: {differences}. "
             + "This node stores the group without declaring it. Restart this node to apply the new settings.";
     }

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using Pinyon.FrontEnds;
 
 namespace Pinyon.Messages;
 
@@ -43,4 +44,7 @@ internal sealed record GroupDefinition(bool IsDeclared, ImmutableArray<long> Set
 
     /// <summary>Whether a client has declared the group. Members then retain it while it has entries.</summary>
     public bool IsForClients { get; init; }
+
+    /// <summary>The options that the declaring client leaves to each server's defaults.</summary>
+    public InheritableOptions Unset { get; init; }
 }

@@ -24,7 +24,7 @@ internal sealed class KeyExplainer(RequestRouter router, ViewPublisher views, No
         ClusterView view = views.Current;
         int slot = GetSlot(key);
         Member owner = GetServingMember(view, slot);
-        int replicaCount = router.LocalGroup.Replicas.ReplicaCount;
+        int replicaCount = router.LocalGroup.Replicas.Sender.Counts.GetCount(owner.Name);
         IEnumerable<Member> successors = view.Slots.Replicas(slot, ClusterView.MaxFallbackNodes)
             .Prepend(view.Slots.OwnerOf(slot))
             .Select(index => view.Members[index])

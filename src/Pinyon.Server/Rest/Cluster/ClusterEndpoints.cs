@@ -47,6 +47,7 @@ internal sealed class ClusterEndpoints(
             Summary = "Returns a group's settings, and its statistics and hot keys if the token has admin.",
             Parameters = [Statistics],
             Responses = [new(200, "The group.", typeof(GroupInfo))],
+            ServesClientGroups = true,
         },
         new("Analyze", "GET", "/v1/analysis", Admin, AnalyzeAsync)
         {

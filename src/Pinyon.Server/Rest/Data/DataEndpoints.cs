@@ -50,6 +50,7 @@ internal sealed class DataEndpoints(
                 },
             ],
             Errors = [ApiError.ConditionFailed, ApiError.RangeNotSatisfiable, ApiError.LoadFailed, ApiError.WrongType],
+            ServesClientGroups = true,
         },
         new("Set", "PUT", Key, Write, _writes.SetAsync)
         {
@@ -70,6 +71,7 @@ internal sealed class DataEndpoints(
             Parameters = [Load, RestKey.Encoding, IfMatch, IfNoneMatch],
             Responses = [new(200, "The key has an entry.") { Headers = [ETag, RemainingTime] }, NotModified],
             Errors = [ApiError.KeyNotFound, ApiError.ConditionFailed, ApiError.LoadFailed, ApiError.WrongType],
+            ServesClientGroups = true,
         },
         new("Delete", "DELETE", Key, Write, KeyWriteHandler.DeleteAsync)
         {
@@ -77,6 +79,7 @@ internal sealed class DataEndpoints(
             Parameters = [RestKey.Encoding, IfMatch, IfNoneMatch],
             Responses = [new(204, "The entry is removed.")],
             Errors = [ApiError.KeyNotFound, ApiError.ConditionFailed, ApiError.OutcomeUnknown],
+            ServesClientGroups = true,
         },
         new("ChangeExpiration", "PATCH", Key, Write, KeyWriteHandler.ChangeExpirationAsync)
         {
@@ -91,6 +94,7 @@ internal sealed class DataEndpoints(
             Parameters = [RestKey.Encoding, LeaseToken],
             Responses = [new(204, "The lease has ended.")],
             Errors = [ApiError.LeaseRefused],
+            ServesClientGroups = true,
         },
         new("Increment", "POST", Group + "/increment/{key}", Write, KeyWriteHandler.IncrementAsync)
         {
@@ -108,6 +112,7 @@ internal sealed class DataEndpoints(
             Summary = "Reads up to 1000 keys. Loads missing keys if the group has an origin.",
             RequestType = typeof(BatchGetRequest),
             Responses = [new(200, "A result for each key. Some can be errors.", typeof(BatchGetResponse))],
+            ServesClientGroups = true,
         },
         new("BatchSet", "POST", Group + "/batch/set", Write, _batches.SetAsync)
         {
@@ -120,29 +125,34 @@ internal sealed class DataEndpoints(
             Summary = "Removes up to 1000 entries. The batch is not atomic.",
             RequestType = typeof(BatchDeleteRequest),
             Responses = [new(200, "A result for each key. Some can be errors.", typeof(BatchDeleteResponse))],
+            ServesClientGroups = true,
         },
         new("ScanKeys", "GET", Group + "/keys", Read, _groups.ScanKeysAsync)
         {
             Summary = "Lists one page of the group's keys. Repeat the request until the cursor is null.",
             Parameters = [Cursor, Count, Prefix, Match],
             Responses = [new(200, "A page of keys.", typeof(ScanKeysResponse))],
+            ServesClientGroups = true,
         },
         new("ScanEntries", "GET", Group + "/entries", Read, _groups.ScanEntriesAsync)
         {
             Summary = "Lists one page of the group's entries, with their values and metadata.",
             Parameters = [Cursor, Count, Prefix, Match, Collections],
             Responses = [new(200, "A page of entries.", typeof(ScanEntriesResponse)) { Headers = [NextCursor] }],
+            ServesClientGroups = true,
         },
         new("Invalidate", "POST", Group + "/invalidate", Write, GroupHandler.InvalidateAsync)
         {
             Summary = "Removes the entries with a tag, or those whose keys start with a prefix.",
             Parameters = [Tag, Prefix],
             Responses = [new(204, "Every member that is up has removed the entries.")],
+            ServesClientGroups = true,
         },
         new("Clear", "POST", Group + "/clear", Write, GroupHandler.ClearAsync)
         {
             Summary = "Removes all entries of the group.",
             Responses = [new(204, "Every member that is up has removed the entries.")],
+            ServesClientGroups = true,
         },
         new("Explain", "GET", Group + "/explain/{key}", ClientPermissions.Admin, KeyReadHandler.ExplainAsync)
         {
