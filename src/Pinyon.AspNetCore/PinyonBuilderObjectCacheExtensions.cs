@@ -92,7 +92,9 @@ public static class PinyonBuilderObjectCacheExtensions
                 GetGroup(services, builder, name),
                 services.GetRequiredService<ValueCodecProvider>().GetCodec<T>(),
                 new TypeMismatchReporter(
-                    name, services.GetRequiredService<IMeterFactory>(), services.GetRequiredService<ILoggerFactory>()),
+                    GetGroup(services, builder, name).Api.Options.Name,
+                    services.GetRequiredService<IMeterFactory>(),
+                    services.GetRequiredService<ILoggerFactory>()),
                 services.GetKeyedService<LocalLoader<T>>(key)));
         builder.Services.TryAddSingleton(services => services.GetRequiredKeyedService<ITypedGroup<T>>(key));
         return builder.AddGroup(name, configure);

@@ -55,6 +55,17 @@ public sealed class PinyonOptions
     public bool? EnableLocalCache { get; set; }
 
     /// <summary>
+    /// Gives this application its own groups in a cluster that other applications use too. With <c>shop</c>, the group
+    /// <c>users</c> is <c>shop.users</c> in the cluster, in logs and in metrics, while the application's code and
+    /// configuration keep the name <c>users</c>. It consists of ASCII letters, digits, hyphens and underscores.
+    /// </summary>
+    /// <remarks>
+    /// Applications with the same value share their groups. The default, null, and the empty string both add no prefix,
+    /// but null logs a warning if an application with another name declares the same group.
+    /// </remarks>
+    public string? GroupPrefix { get; set; }
+
+    /// <summary>
     /// A static list of all members, including this node. Every member must have the same list. The default is empty.
     /// </summary>
     public IList<Member> Members { get; } = [];
@@ -200,6 +211,9 @@ public sealed class PinyonOptions
 
     /// <inheritdoc cref="PinyonNodeOptions.MemoryPlan"/>
     internal MemoryPlan MemoryPlan { get; set; } = MemoryPlan.Embedded;
+
+    /// <summary>Replaces the host's name as <see cref="PinyonNodeOptions.ApplicationName"/> unless null.</summary>
+    internal string? ApplicationName { get; set; }
 
     /// <inheritdoc cref="PinyonNodeOptions.ClientGroupDefaults"/>
     internal GroupOptions? ClientGroupDefaults { get; set; }
@@ -359,6 +373,7 @@ public sealed class PinyonOptions
         RequestTimeout = RequestTimeout,
         MigrationBytesPerSecond = MigrationBytesPerSecond,
         KeyPatterns = KeyPatterns,
+        GroupPrefix = GroupPrefix,
         ClientGroupDefaults = ClientGroupDefaults,
         Groups = [.. Groups.Count > 0 ? Groups : NodeDefaults.Groups],
     };

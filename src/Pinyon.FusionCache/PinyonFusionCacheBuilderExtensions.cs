@@ -57,7 +57,7 @@ public static class PinyonFusionCacheBuilderExtensions
                 services, services.GetTimeProvider(), CreateKeyPrefix(builder.CacheName)))
             .WithBackplane(services => new ClusterBackplane(
                 groupReference.GetNode(services).Api.Channels,
-                CreateKeyPrefix(group),
+                CreateKeyPrefix(groupReference.GetGroup(services).Api.Options.Name),
                 groupReference.GetRequestTimeout(services),
                 services.GetTimeProvider()))
             .WithDistributedLocker(services => new ClusterLocker(

@@ -71,7 +71,7 @@ public sealed class CacheGroup : ICacheGroup
     public static TimeSpan MaxLeaseDuration => LoadLeaseRequester.MaxDuration;
 
     /// <inheritdoc/>
-    public string Name => _router.LocalGroup.Name;
+    public string Name => _router.LocalGroup.Options.ShortName;
 
     /// <summary>A snapshot of this node's counters and memory usage for the group.</summary>
     public GroupStatistics Statistics => _router.LocalGroup.Statistics;

@@ -222,6 +222,13 @@ public sealed class GroupOptions
     /// <summary>The name of the loader's origin in health messages, or null. It must contain no credentials.</summary>
     internal string? OriginName { get; set; }
 
+    /// <summary>The name that the application uses: <see cref="Name"/> without the node's group prefix.</summary>
+    internal string ShortName
+    {
+        get => field ?? Name;
+        set;
+    }
+
     /// <summary>The options that the application has not set, so that a server's defaults apply.</summary>
     internal InheritableOptions Unset { get; set; } = InheritableOptions.All;
 

@@ -75,6 +75,7 @@ public sealed class PinyonNode : IAsyncDisposable, IDisposable
         List<string> errors = Validate(options);
         if (errors.Count > 0) throw new ArgumentException(string.Join(' ', errors), nameof(options));
         ThrowIfMemoryNotAvailable(options.MemoryBytes);
+        options.ApplyGroupPrefix();
         _memory = new SharedBudget(
             options.MemoryBytes,
             LocalGroup.GetTableBytes(options.MemoryBytes),
@@ -108,6 +109,7 @@ public sealed class PinyonNode : IAsyncDisposable, IDisposable
                 IsClient = isClient,
                 HasLocalCache = options.HasLocalCache,
                 DescribeOption = options.DescribeOption,
+                Application = new(options.ApplicationName, HasGroupPrefix: options.GroupPrefix is not null),
             };
             _components.Add(Context.Workers);
             var unixClock = new UnixClock(Context.EntryTime!, options.TimeProvider);

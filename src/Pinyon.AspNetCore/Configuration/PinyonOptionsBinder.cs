@@ -29,6 +29,8 @@ internal static class PinyonOptionsBinder
         var reader = new SettingReader([root], options.ConfigurationErrors);
         Bind(reader, options, beforeGroup: null);
         reader.Bind(nameof(options.JoinLocal), Switch, value => options.JoinLocal = value);
+        reader.Bind(nameof(options.GroupPrefix), Parsed<string>.Valid, value => options.GroupPrefix = value);
+        if (section[nameof(options.GroupPrefix)] is "") options.GroupPrefix ??= ""; // The reader skips empty values.
         reader.FlattenList(nameof(options.Servers));
         reader.Bind(nameof(options.Servers), Parsed<string>.Valid, value => options.Servers = value);
         reader.Bind(nameof(options.EnableLocalCache), Switch, value => options.EnableLocalCache = value);

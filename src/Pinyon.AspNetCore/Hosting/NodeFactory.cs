@@ -68,6 +68,8 @@ internal static class NodeFactory
             node.Start = () => services.GetRequiredKeyedService<NodeHostedService>(key).JoinAsync();
         }
 
+        string application = options.ApplicationName ?? services.GetService<IHostEnvironment>()?.ApplicationName ?? "";
+        if (Member.IsValidName(application)) node.ApplicationName = application;
         node.DescribeOption = option => options.Describe(option);
         node.TimeProvider = services.GetApplicationClock();
         node.LoggerFactory = services.GetRequiredService<ILoggerFactory>();

@@ -11,7 +11,8 @@ internal static class AnnouncementCodec
 {
     // Wire format:
     //   header    run ID u64 | sequence u64 | joined at u64 | is client u8 | fields of newer versions …
-    //   metadata  member name | number of groups u32 | groups …
+    //   metadata  member name | number of groups u32 | groups … | application name | has group prefix u8
+    //             | number of shared groups u32 | for each: group name, two application names
     //   group     name | is declared u8 | is for clients u8 | unset options u8 | number of settings u32
     //             | for each setting: i64
 
@@ -25,7 +26,9 @@ internal static class AnnouncementCodec
     {
         long groupsLength = announcement.Groups.Sum(static group =>
             MessageWriter.SizeOf(group.Key) + DefinitionPrefixLength + group.Value.Settings.Length * sizeof(long));
-        long metadataLength = MessageWriter.SizeOf(announcement.Member) + sizeof(uint) + groupsLength;
+        long sharedLength = announcement.SharedGroups.SelectMany(GetNames).Sum(name => MessageWriter.SizeOf(name));
+        long metadataLength = MessageWriter.SizeOf(announcement.Member) + sizeof(uint) + groupsLength
+            + MessageWriter.SizeOf(announcement.Application.Name) + sizeof(byte) + sizeof(uint) + sharedLength;
         var message = new MessageWriter(writer, HeaderLength, metadataLength, payloadLength: 0);
         message.Write(announcement.RunId);
         message.Write(announcement.Sequence);
@@ -44,6 +47,10 @@ internal static class AnnouncementCodec
             foreach (long setting in definition.Settings) message.Write(setting);
         }
 
+        message.Write(announcement.Application.Name);
+        message.Write(announcement.Application.HasGroupPrefix);
+        message.Write((uint)announcement.SharedGroups.Length);
+        foreach (string name in announcement.SharedGroups.SelectMany(GetNames)) message.Write(name);
         message.Commit();
     }
 
@@ -60,6 +67,13 @@ internal static class AnnouncementCodec
             reader.ReadCount(GroupAnnouncement.MaxGroups, sizeof(ushort) + DefinitionPrefixLength, out int count);
         for (int i = 0; i < count && error is ProtocolError.None; i++) error = ReadGroup(ref reader, groups);
         if (error is not ProtocolError.None) return error;
+
+        var application = new ApplicationIdentity(reader.ReadName(), reader.ReadBoolean());
+        if (application.Name.Length > Member.MaxNameLength) return ProtocolError.Malformed;
+        error = reader.ReadCount(GroupAnnouncement.MaxSharedGroups, 3 * sizeof(ushort), out count);
+        if (error is not ProtocolError.None) return error;
+        var shared = new SharedGroup[count];
+        for (int i = 0; i < count; i++) shared[i] = new(reader.ReadName(), reader.ReadName(), reader.ReadName());
         if (!reader.IsFullyRead || !Member.IsValidName(member)) return ProtocolError.Malformed;
 
         announcement = new GroupAnnouncement(
@@ -70,9 +84,13 @@ internal static class AnnouncementCodec
         {
             JoinedAt = BinaryPrimitives.ReadUInt64LittleEndian(fields[JoinedAtOffset..]),
             IsClient = fields[ClientOffset] != 0,
+            Application = application,
+            SharedGroups = [.. shared],
         };
         return ProtocolError.None;
     }
+
+    private static string[] GetNames(SharedGroup shared) => [shared.Group, shared.Application, shared.OtherApplication];
 
     private static ProtocolError ReadGroup(ref MessageReader reader, Dictionary<string, GroupDefinition> groups)
     {

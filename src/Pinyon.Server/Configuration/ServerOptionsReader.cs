@@ -36,7 +36,7 @@ internal sealed class ServerOptionsReader
 
         // Turn off the startup check that the other members have all of this node's cache groups. During a rolling
         // update that adds a group, this node may be the first to have it.
-        _node = new PinyonOptions { Etcd = new EtcdDiscoveryOptions([]) };
+        _node = new PinyonOptions { Etcd = new EtcdDiscoveryOptions([]), ApplicationName = "" };
         _errors = _node.ConfigurationErrors;
         _errors.AddRange(errors);
         _settings = new SettingSources(flags, input, _errors);

@@ -39,6 +39,12 @@ public sealed class PinyonNodeOptions
     /// <summary>Whether the node keeps copies of entries in a near cache or L1, and takes read leases.</summary>
     internal bool HasLocalCache { get; set; } = true;
 
+    /// <summary>The prefix of the groups' names in the cluster, or null if the application has set none.</summary>
+    internal string? GroupPrefix { get; set; }
+
+    /// <summary>The application's name in warnings about shared groups. Empty for a server, or if unknown.</summary>
+    internal string ApplicationName { get; set; } = "";
+
     /// <summary>A server's values for the <see cref="InheritableOptions"/>. Null in an application.</summary>
     internal GroupOptions? ClientGroupDefaults { get; set; }
 
@@ -131,6 +137,17 @@ public sealed class PinyonNodeOptions
     /// <returns>One sentence per error, beginning with the option's name. Empty if the options are valid.</returns>
     public IReadOnlyList<string> Validate() => [.. FindErrors().Select(error => error.ToString())];
 
+    /// <summary>Renames the groups to their names in the cluster. Call this method once, on a valid copy.</summary>
+    internal void ApplyGroupPrefix()
+    {
+        if (string.IsNullOrEmpty(GroupPrefix)) return;
+        foreach (GroupOptions group in Groups)
+        {
+            group.ShortName = group.Name;
+            group.Name = $"{GroupPrefix}.{group.Name}";
+        }
+    }
+
     internal List<OptionError> FindErrors()
     {
         List<OptionError> errors = [];
@@ -158,8 +175,22 @@ public sealed class PinyonNodeOptions
         }
     }
 
+    private string? FindPrefixError()
+    {
+        if (string.IsNullOrEmpty(GroupPrefix)) return null;
+        if (!GroupPrefix.All(character => char.IsAsciiLetterOrDigit(character) || character is '-' or '_'))
+        {
+            return "must consist of ASCII letters, digits, hyphens and underscores";
+        }
+
+        return Groups.Any(group => GroupPrefix.Length + group.Name?.Length >= GroupOptions.MaxNameLength)
+            ? $"is too long; with a dot and a group's name, it may have {GroupOptions.MaxNameLength} characters"
+            : null;
+    }
+
     private void AddGroupErrors(List<OptionError> errors)
     {
+        if (FindPrefixError() is { } prefixError) errors.Add(new(nameof(GroupPrefix), prefixError));
         errors.AddRange(Groups.CountBy(group => group.Name ?? "", StringComparer.Ordinal)
             .Where(count => count.Value > 1)
             .Select(count => new OptionError(nameof(Groups), $"names the group '{count.Key}' twice")));

@@ -45,6 +45,9 @@ internal sealed record NodeContext(TimeProvider TimeProvider, NodeMeter Meter, I
     /// <inheritdoc cref="PinyonNodeOptions.DescribeOption"/>
     public Func<string, string> DescribeOption { get; init; } = static option => option;
 
+    /// <summary>The application in which this node runs.</summary>
+    public ApplicationIdentity Application { get; init; } = ApplicationIdentity.None;
+
     /// <summary>Whether this node uses its cluster without being a member. It then stores no slots.</summary>
     public bool IsClient { get; init; }
 

@@ -146,6 +146,11 @@ internal static partial class NodeLog
         "No member has declared the group {Group} for a minute, so this node has dropped the group's entries.")]
     public static partial void UndeclaredGroupDropped(ILogger logger, string group);
 
+    [LoggerMessage(111, LogLevel.Warning,
+        "The applications {Application} and {OtherApplication} share the group {Group}, with its entries, clears and "
+        + "options. Give each its own GroupPrefix. To share on purpose, give both the same one, which may be empty.")]
+    public static partial void GroupShared(ILogger logger, string application, string otherApplication, string group);
+
     [LoggerMessage(42, LogLevel.Warning, "The members' groups do not match. {Problem}")]
     public static partial void GroupsDiffer(ILogger logger, string problem);
 

@@ -23,6 +23,8 @@ internal sealed class GroupDirectory
 
     private readonly SortedDictionary<string, Entry> _entries = new(StringComparer.Ordinal);
 
+    public IEnumerable<GroupAnnouncement> Announcements => _entries.Values.Select(entry => entry.Announcement);
+
     /// <summary>Records an announcement, and returns true unless the same or a later one is already known.</summary>
     public bool Add(GroupAnnouncement announcement, ViewPublisher views, long now)
     {

@@ -56,6 +56,7 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
     private readonly NodeContext _node;
     private readonly Lock _lock = new();
     private readonly GroupDirectory _directory = new();
+    private readonly SharedGroupDetector _sharing;
 
     /// <summary>For each undeclared group, the latest time at which some member declared it.</summary>
     private readonly Dictionary<LocalGroup, long> _lastDeclaredAt = [];
@@ -94,6 +95,7 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
         _createGroup = createGroup;
         _views = views;
         _node = node;
+        _sharing = new SharedGroupDetector(node);
         _joinedAt = hasJoined ? node.Clock.Now : 0;
         _repeatedAt = node.Time.Now;
         _announcement = CreateAnnouncement(sequence: 1, All);
@@ -141,6 +143,9 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
 
     /// <summary>Returns the group with the given name, or null if this node does not store it.</summary>
     public LocalGroup? Find(string name) => _groups.GetValueOrDefault(name);
+
+    /// <summary>Returns a group of this node's own configuration, or null.</summary>
+    public LocalGroup? FindDeclared(string name) => _declared.GetValueOrDefault(name);
 
     /// <summary>Returns whether this node's own configuration has a group with the given name.</summary>
     public bool IsDeclared(string name) => _declared.ContainsKey(name);
@@ -363,6 +368,8 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
             UpdateReplicaCountsLocked(group);
             if (TryMarkForClientsLocked(group)) PublishLocked(All);
         }
+
+        if (_sharing.Update(_announcement, _directory.Announcements)) PublishLocked(All);
     }
 
     // Returns true if this node has just learned that clients use the group.
@@ -457,6 +464,8 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
         {
             JoinedAt = _joinedAt,
             IsClient = _node.IsClient,
+            Application = _node.Application,
+            SharedGroups = _sharing.Detected,
         };
     }
 

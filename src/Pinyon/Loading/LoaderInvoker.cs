@@ -10,8 +10,8 @@ namespace Pinyon.Loading;
 internal sealed class LoaderInvoker(
     GroupOptions options, RequestLog log, LoadFailureLog failures, BackgroundTasks tasks)
 {
-    private readonly LoadContext _loadContext = new(options.Name, isRefresh: false);
-    private readonly LoadContext _refreshContext = new(options.Name, isRefresh: true);
+    private readonly LoadContext _loadContext = new(options.ShortName, isRefresh: false);
+    private readonly LoadContext _refreshContext = new(options.ShortName, isRefresh: true);
 
     /// <summary>The scheduler on which the loader, its continuations and its cancellation callbacks run.</summary>
     /// <remarks>Each load can need two threads: one for the loader, and one for its cancellation.</remarks>

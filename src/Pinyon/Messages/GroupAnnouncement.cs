@@ -14,6 +14,15 @@ internal sealed record GroupAnnouncement(
     /// <summary>The maximum number of groups in an announcement, which must fit into one frame.</summary>
     public const int MaxGroups = 1_000;
 
+    /// <summary>The maximum length of <see cref="SharedGroups"/>.</summary>
+    public const int MaxSharedGroups = 16;
+
+    /// <summary>The application in which the sender runs.</summary>
+    public ApplicationIdentity Application { get; init; } = ApplicationIdentity.None;
+
+    /// <summary>The shared groups that a member has detected. Its clients cannot see each other.</summary>
+    public ImmutableArray<SharedGroup> SharedGroups { get; init; } = [];
+
     /// <summary>The sender's hybrid logical clock when it joined the cluster, or 0 while it is starting.</summary>
     public ulong JoinedAt { get; init; }
 
@@ -31,6 +40,17 @@ internal sealed record GroupAnnouncement(
         return JoinedAt != 0 && (other.JoinedAt == 0 || JoinedAt < other.JoinedAt);
     }
 }
+
+/// <summary>Identifies the application in which a node runs.</summary>
+/// <param name="Name">The application's name, or empty for a server or an unknown name.</param>
+/// <param name="HasGroupPrefix">Whether the application has set a group prefix, and thus shares on purpose.</param>
+internal sealed record ApplicationIdentity(string Name, bool HasGroupPrefix)
+{
+    public static ApplicationIdentity None { get; } = new("", HasGroupPrefix: false);
+}
+
+/// <summary>A group that two applications declare, although the first of them has set no group prefix.</summary>
+internal sealed record SharedGroup(string Group, string Application, string OtherApplication);
 
 /// <summary>The options of one group on one member, in the form in which members exchange them.</summary>
 /// <param name="IsDeclared">

@@ -42,7 +42,7 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
         Meter meter = services.GetRequiredService<IMeterFactory>().Create(NodeApi.MeterName);
         ILogger logger = services.GetRequiredService<ILoggerFactory>().CreateLogger("Pinyon.HybridCache");
         _events = new HybridEventReporter(
-            group.Name, l2.Counters, l2.Analyzer, options, meter, new NonThrowingLogger(logger), l2.Time);
+            group.Api.Options.Name, l2.Counters, l2.Analyzer, options, meter, new NonThrowingLogger(logger), l2.Time);
         _l1 = new L1Cache(options, _events, l2.AllowsL1);
         _callFactory = new HybridCallFactory(options, _events);
         _clock = new CoarseClock(l2.Time, l2.TimeProvider);
