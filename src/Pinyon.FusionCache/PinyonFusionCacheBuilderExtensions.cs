@@ -63,7 +63,7 @@ public static class PinyonFusionCacheBuilderExtensions
             })
             .WithBackplane(services => new ClusterBackplane(
                 groupReference.GetNode(services).Api.Channels,
-                CreateKeyPrefix(group),
+                CreateKeyPrefix(groupReference.GetGroup(services).Api.Options.Name),
                 groupReference.GetRequestTimeout(services),
                 services.GetTimeProvider()))
             .WithDistributedLocker(services => new ClusterLocker(

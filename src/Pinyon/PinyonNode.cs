@@ -75,6 +75,7 @@ public sealed class PinyonNode : IAsyncDisposable, IDisposable
         List<string> errors = Validate(options);
         if (errors.Count > 0) throw new ArgumentException(string.Join(' ', errors), nameof(options));
         ThrowIfMemoryNotAvailable(options.MemoryBytes);
+        options.ApplyGroupPrefix();
         _memory = new SharedBudget(
             options.MemoryBytes,
             LocalGroup.GetTableBytes(options.MemoryBytes),
@@ -111,6 +112,7 @@ public sealed class PinyonNode : IAsyncDisposable, IDisposable
                 IsClient = isClient,
                 HasLocalCache = options.HasLocalCache,
                 DescribeOption = options.DescribeOption,
+                Application = new(options.ApplicationName, HasGroupPrefix: options.GroupPrefix is not null),
             };
             _components.Add(Context.Workers);
             var unixClock = new UnixClock(Context.EntryTime!, options.TimeProvider);
@@ -136,7 +138,10 @@ public sealed class PinyonNode : IAsyncDisposable, IDisposable
                 group => CreateLocalGroup(group, hasShare: !DatabaseNames.IsNumbered(group.Name), options),
                 hasJoined: isClient || !options.WaitForJoin,
                 Views,
-                Context));
+                Context)
+            {
+                ClientGroupDefaults = options.ClientGroupDefaults,
+            });
             var databases = new DatabaseTable(options.Groups, LocalGroups);
             Context.Groups = LocalGroups;
             _memory.RemoveInvalidatedEntries = LocalGroups.RemoveInvalidatedEntries;
@@ -176,7 +181,7 @@ public sealed class PinyonNode : IAsyncDisposable, IDisposable
                 Reporter = Reporter,
                 Confirmer = confirmer,
             };
-            if (options.Client is { } client) Context.Connector = _connector = CreateConnector(client, channels);
+            if (isClient) Context.Connector = _connector = CreateConnector(options, channels);
             Api = new NodeApi(Reporter, Views, Context)
             {
                 Groups = groups,
@@ -399,9 +404,9 @@ public sealed class PinyonNode : IAsyncDisposable, IDisposable
         await _connector!.CatchUpAsync();
     }
 
-    private ClusterConnector CreateConnector(ClientNodeOptions options, PubSubService channels)
+    private ClusterConnector CreateConnector(PinyonNodeOptions options, PubSubService channels)
     {
-        var discovery = new ServerDiscovery(options, Views, Context);
+        var discovery = new ServerDiscovery(options.Client!, options.Transport, Context);
         var connector = new ClusterConnector(discovery, (MutableMembership)Views.Membership, Views, Context);
         connector.Handler = new ClientNodeRequestHandler(connector, LocalGroups, channels, Context)
         {

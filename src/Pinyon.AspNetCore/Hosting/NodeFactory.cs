@@ -73,6 +73,8 @@ internal static class NodeFactory
             node.Application = new() { Started = lifetime.ApplicationStarted, Stopping = lifetime.ApplicationStopping };
         }
 
+        string application = services.GetService<IHostEnvironment>()?.ApplicationName ?? "";
+        if (!options.IsServer && Member.IsValidName(application)) node.ApplicationName = application;
         node.DescribeOption = option => options.Describe(option);
         node.TimeProvider = services.GetApplicationClock();
         node.LoggerFactory = services.GetRequiredService<ILoggerFactory>();

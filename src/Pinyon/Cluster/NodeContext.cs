@@ -45,6 +45,9 @@ internal sealed record NodeContext(TimeProvider TimeProvider, NodeMeter Meter, I
     /// <inheritdoc cref="PinyonNodeOptions.DescribeOption"/>
     public Func<string, string> DescribeOption { get; init; } = static option => option;
 
+    /// <summary>The application in which this node runs.</summary>
+    public ApplicationIdentity Application { get; init; } = ApplicationIdentity.None;
+
     /// <summary>Whether this node uses its cluster without being a member. It then stores no slots.</summary>
     public bool IsClient { get; init; }
 
@@ -149,6 +152,9 @@ internal interface IClusterConnector
     /// <see cref="StartGate"/> refuses requests. Concurrent callers share one attempt.
     /// </summary>
     Task RefreshAsync();
+
+    /// <summary>Returns a member with the <see cref="Member.ForwardedAddress"/> that the client uses, if any.</summary>
+    Member ApplyForward(Member member);
 
     /// <summary>Makes a member's heartbeat due, because its connection has closed.</summary>
     void OnDisconnected(MemberLink link);

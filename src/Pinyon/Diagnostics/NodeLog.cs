@@ -50,7 +50,13 @@ internal static partial class NodeLog
         "This client is connected to its cluster. Servers: {Count}. EnableLocalCache: {LocalCache}.")]
     public static partial void ClientConnected(ILogger logger, int count, string localCache);
 
-    [LoggerMessage(67, LogLevel.Warning, "This client cannot use the server {Member} at {Address}: it {Reason}.")]
+    [LoggerMessage(110, LogLevel.Information,
+        "The server {Member} advertises {Address}, where this client cannot reach it, so the client uses {Forward}.")]
+    public static partial void ServerForwarded(ILogger logger, string member, HostPort address, HostPort forward);
+
+    [LoggerMessage(67, LogLevel.Warning,
+        "This client cannot use the server {Member} at {Address}: it {Reason}. If the server is behind NAT or in a "
+        + "container, add a forwarded port for it to Servers, or set its --advertise to a reachable address.")]
     public static partial void ServerDown(ILogger logger, string member, string address, string reason);
 
     [LoggerMessage(66, LogLevel.Warning,
@@ -149,6 +155,11 @@ internal static partial class NodeLog
     [LoggerMessage(41, LogLevel.Information,
         "No member has declared the group {Group} for a minute, so this node has dropped the group's entries.")]
     public static partial void UndeclaredGroupDropped(ILogger logger, string group);
+
+    [LoggerMessage(111, LogLevel.Warning,
+        "The applications {Application} and {OtherApplication} share the group {Group}, with its entries, clears and "
+        + "options. Give each its own GroupPrefix. To share on purpose, give both the same one, which may be empty.")]
+    public static partial void GroupShared(ILogger logger, string application, string otherApplication, string group);
 
     [LoggerMessage(42, LogLevel.Warning, "The members' groups do not match. {Problem}")]
     public static partial void GroupsDiffer(ILogger logger, string problem);

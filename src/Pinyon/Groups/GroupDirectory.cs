@@ -23,6 +23,8 @@ internal sealed class GroupDirectory
 
     private readonly SortedDictionary<string, Entry> _entries = new(StringComparer.Ordinal);
 
+    public IEnumerable<GroupAnnouncement> Announcements => _entries.Values.Select(entry => entry.Announcement);
+
     /// <summary>Records an announcement, and returns true unless the same or a later one is already known.</summary>
     public bool Add(GroupAnnouncement announcement, ViewPublisher views, long now)
     {
@@ -51,6 +53,10 @@ internal sealed class GroupDirectory
 
     /// <summary>Returns whether another member stores or declares a group.</summary>
     public bool Contains(string group) => _entries.Values.Any(entry => entry.Announcement.Groups.ContainsKey(group));
+
+    /// <summary>Returns whether a client declares a group, or another member stores it for clients.</summary>
+    public bool IsForClients(string group) =>
+        GetDefinitions(group).Any(other => other.Sender.IsClient || other.Definition.IsForClients);
 
     /// <summary>Returns every other member's definition of a group, ordered by member name.</summary>
     public IEnumerable<AnnouncedGroup> GetDefinitions(string group) => _entries.Values
