@@ -60,6 +60,20 @@ public sealed class LocalOnlyTests
     });
 
     [Fact]
+    public void An_immutable_value_that_JSON_would_damage_is_cached_locally() => Trio.Run(async trio =>
+    {
+        var date = new NodaTime.LocalDate(2026, 12, 31);
+        foreach (PinyonHybridCache cache in trio.All.Concat(trio.All))
+        {
+            (await cache.GetOrCreateAsync(Key, _ => ValueTask.FromResult(date))).ShouldBe(date);
+        }
+
+        trio.Loads.ShouldBe(3);
+        await trio.B.RemoveAsync(Key);
+        (await trio.A.TryGetAsync<NodaTime.LocalDate>(Key)).Found.ShouldBeFalse();
+    });
+
+    [Fact]
     public void Instances_may_give_their_objects_different_tags() => Trio.Run(async trio =>
     {
         await GetAsync(trio.A, "a");

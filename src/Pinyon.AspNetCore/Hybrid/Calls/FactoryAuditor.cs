@@ -24,7 +24,7 @@ internal sealed class FactoryAuditor(
         Func<PinyonEntryContext, CancellationToken, ValueTask<T>> factory,
         CancellationToken cancellationToken)
     {
-        if (entry.LocalOnly is not null || entry.Size > IStalenessAuditor.MaxValueBytes) return;
+        if (entry.Private is not null || entry.IsLocalOnly || entry.Size > IStalenessAuditor.MaxValueBytes) return;
         if (call.Options.HasFlag(HybridCacheEntryFlags.DisableUnderlyingData) || !entry.TryRead(out T cached)) return;
 
         long maxTime = EntryLifetime.ToMilliseconds(components.MaxFactoryTime, 0);

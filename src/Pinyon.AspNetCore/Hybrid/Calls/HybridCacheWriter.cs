@@ -30,7 +30,7 @@ internal sealed class HybridCacheWriter(HybridCacheComponents components)
         if (item is not null && !call.WritesCluster)
         {
             components.Flights.DetachAndWrite(
-                call.KeyText, () => _tiers.StoreLocalOnly(call, entry!, lifetime, _tiers.L2.NextVersion()));
+                call.KeyText, () => _tiers.StorePrivate(call, entry!, lifetime, _tiers.L2.NextVersion()));
         }
         else if (item is { } payload && await TrySetAsync(call, payload, cancellationToken) is { } version)
         {

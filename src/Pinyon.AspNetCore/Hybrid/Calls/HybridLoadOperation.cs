@@ -110,7 +110,7 @@ internal sealed class HybridLoadOperation<T>(
     // load, it reports whether it has an entry. That is the same entry only if the lookup read it from the cluster,
     // because only then has the owner compared the two versions.
     private bool OwnerHasLastEntry =>
-        Lease.HasEntry && _call.ReadsCluster && _lastLookup.Entry is { LocalOnly: null };
+        Lease.HasEntry && _call.ReadsCluster && _lastLookup.Entry is { Private: null };
 
     /// <summary>
     /// Asks the key's owner for permission to run the factory (the load lease), and waits until it is granted or
@@ -245,7 +245,7 @@ internal sealed class HybridLoadOperation<T>(
         if (isCurrent && item is not null && writesL1Only)
         {
             isCurrent =
-                components.Flights.TryStore(flight, () => _tiers.StoreLocalOnly(call, entry!, lifetime, version));
+                components.Flights.TryStore(flight, () => _tiers.StorePrivate(call, entry!, lifetime, version));
         }
 
         _tiers.L1.ReportEvictions();

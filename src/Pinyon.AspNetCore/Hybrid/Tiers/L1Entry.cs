@@ -91,7 +91,7 @@ internal abstract class L1Entry
     /// For an entry that exists only in this instance's L1 cache, the object that checks whether the entry's tags or
     /// the whole cache have been invalidated. Null if the entry was written to the cluster.
     /// </summary>
-    public LocalOnlyEntryValidator? LocalOnly { get; set; }
+    public PrivateEntryValidator? Private { get; set; }
 
     /// <summary>
     /// This entry's node in the L1 cache's eviction list. Guarded by the lock of <see cref="L1Cache"/>.
@@ -120,10 +120,10 @@ internal abstract class L1Entry
     /// <param name="now">The current time on the clock by which entries expire.</param>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public bool IsCurrent(long nodeTime, long now) =>
-        _changeToken?.IsValid(nodeTime, now) ?? LocalOnly?.IsValid(this) ?? false;
+        _changeToken?.IsValid(nodeTime, now) ?? Private?.IsValid(this) ?? false;
 
     /// <summary>Checks the entry against the removals by tag or prefix, and returns false if any applies.</summary>
-    public bool CheckRemovals() => _changeToken?.CheckRemovals() ?? LocalOnly?.IsValid(this) ?? true;
+    public bool CheckRemovals() => _changeToken?.CheckRemovals() ?? Private?.IsValid(this) ?? true;
 
     /// <summary>Updates the entry after the key's owner has confirmed that its version is the latest.</summary>
     /// <param name="changeToken">

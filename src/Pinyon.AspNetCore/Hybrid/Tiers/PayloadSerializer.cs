@@ -75,7 +75,9 @@ internal sealed class PayloadSerializer(
     public (TypedL1Entry<T>? Entry, CacheValue? Item, T Value) Serialize<T>(
         HybridCall call, T value, in EntryLifetime lifetime, long now)
     {
-        if (call.IsLocalOnly) return CreateLocalOnly(call, value, EntryMarker.AnyType, lifetime, now);
+        if (call.IsLocalOnly) return CreateLocalOnly(call, value, EntryMarker.AnyType, size: 0, lifetime, now);
+
+        var buffer = new ArrayBufferWriter<byte>();
         try
         {
             // Callers share the original object only if it is immutable, and no other instance can deserialize a
@@ -86,7 +88,6 @@ internal sealed class PayloadSerializer(
             bool isShared = value is null || (isSameEverywhere && codec.IsImmutable(value));
             bool needsSerialization =
                 value is not null && (!isShared || call.WritesCluster || call.Options.LocalSize is null);
-            var buffer = new ArrayBufferWriter<byte>();
             int schemaVersion = call.Options.SchemaVersion ?? 0;
             PayloadHeader header = new(codec.FormatId, codec.TypeId, schemaVersion, value is null, lifetime.ReloadInfo);
             header.Write(buffer);
@@ -122,7 +123,9 @@ internal sealed class PayloadSerializer(
         catch (Exception error)
         {
             events.Report(HybridCacheEventKind.SerializationFailed, call.KeyText, call.Tags, error);
-            return (null, null, value);
+            return error is LossyValueException && codecs.GetCodec<T>() is var codec && codec.IsImmutable(value)
+                ? CreateLocalOnly(call, value, codec.TypeId, buffer.WrittenCount, lifetime, now)
+                : (null, null, value);
         }
     }
 
@@ -131,9 +134,9 @@ internal sealed class PayloadSerializer(
         call.IsLocalOnly || marker.Header.TypeId == codecs.GetCodec<T>().TypeId;
 
     private static (TypedL1Entry<T>? Entry, CacheValue? Item, T Value) CreateLocalOnly<T>(
-        HybridCall call, T value, uint typeId, in EntryLifetime lifetime, long now)
+        HybridCall call, T value, uint typeId, long size, in EntryLifetime lifetime, long now)
     {
-        long size = lifetime.Tags.Sum(Encoding.UTF8.GetByteCount);
+        size += lifetime.Tags.Sum(Encoding.UTF8.GetByteCount);
         var entry = new TypedL1Entry<T>(call, lifetime.ReloadInfo, size, now, lifetime.TimeToLive);
         entry.SetSharedValue(value);
         return (entry, lifetime.TimeToLive > 0 ? EntryMarker.CreateValue(typeId, lifetime) : null, value);

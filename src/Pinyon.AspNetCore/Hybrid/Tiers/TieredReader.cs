@@ -48,7 +48,7 @@ internal sealed class TieredReader(L1Cache l1, L2Cache l2, PayloadSerializer ser
         TypedL1Entry<T>? l1Entry = FindInL1<T>(call, now);
         if (l1Entry?.IsCurrent(nodeTime, now) == true
             && ReadEntry(l1Entry, HybridCacheEventKind.LocalHit, now) is { Entry: not null } l1Result
-            && (l1Result.IsHit || l1Entry.LocalOnly is null || !call.ReadsCluster))
+            && (l1Result.IsHit || l1Entry.Private is null || !call.ReadsCluster))
         {
             return l1Result;
         }
@@ -61,7 +61,7 @@ internal sealed class TieredReader(L1Cache l1, L2Cache l2, PayloadSerializer ser
 
         // 2. Send a read to the key's owner. Even if the call disables cluster reads, the owner has to confirm that an
         //    existing L1 entry is still up to date.
-        TypedL1Entry<T>? clusterEntry = l1Entry?.LocalOnly is null ? l1Entry : null;
+        TypedL1Entry<T>? clusterEntry = l1Entry?.Private is null ? l1Entry : null;
         if (clusterEntry is null && !call.ReadsCluster) return Miss<T>(version: 0);
         var request = new L2Request(call.Key, IsForL1: (clusterEntry is not null || call.WritesL1) && l1.CanStore(0))
         {
@@ -107,9 +107,9 @@ internal sealed class TieredReader(L1Cache l1, L2Cache l2, PayloadSerializer ser
     /// Stores an entry only in the in-process (L1) cache, without writing it to the cluster. The entry's tags are
     /// recorded, so that removing one of the tags still invalidates the entry.
     /// </summary>
-    public void StoreLocalOnly(HybridCall call, L1Entry entry, in EntryLifetime lifetime, ulong version)
+    public void StorePrivate(HybridCall call, L1Entry entry, in EntryLifetime lifetime, ulong version)
     {
-        entry.LocalOnly = new LocalOnlyEntryValidator(call.Key.Bytes, TagList.Encode(lifetime.Tags), l2.Watermarks);
+        entry.Private = new PrivateEntryValidator(call.Key.Bytes, TagList.Encode(lifetime.Tags), l2.Watermarks);
         StoreInL1(call, entry, version, changeToken: null);
     }
 
@@ -141,7 +141,7 @@ internal sealed class TieredReader(L1Cache l1, L2Cache l2, PayloadSerializer ser
     private bool HasOtherTypeInL1<T>(HybridCall call, long nodeTime, long now)
     {
         if (!call.ReadsL1 || l1.Find(call.KeyText) is not { } entry || entry is TypedL1Entry<T>) return false;
-        return entry.LocalOnly is null ? !call.ReadsCluster && now < entry.ExpiresAt : entry.IsHit(nodeTime, now);
+        return entry.Private is null ? !call.ReadsCluster && now < entry.ExpiresAt : entry.IsHit(nodeTime, now);
     }
 
     /// <summary>Updates the L1 cache from the owner's reply to a read, and returns the result of the lookup.</summary>
@@ -152,7 +152,7 @@ internal sealed class TieredReader(L1Cache l1, L2Cache l2, PayloadSerializer ser
         // Check L1 again: a concurrent caller may already have stored this version, in which case it need not be
         // deserialized again.
         if (result.HasValue) l1Entry = FindInL1<T>(call, now);
-        if (result.Entry is not null && l1Entry is { LocalOnly: null }
+        if (result.Entry is not null && l1Entry is { Private: null }
             && (l1Entry.Version, l1Entry.Checksum) == (found.Version, found.Flags))
         {
             l1Entry.Confirm(result.ChangeToken, result.IsExpired);
@@ -161,10 +161,10 @@ internal sealed class TieredReader(L1Cache l1, L2Cache l2, PayloadSerializer ser
 
         // Prefer an unexpired value that exists only in this instance's L1 cache over the value from the cluster. Such
         // a value may have been stored while the owner's reply was in transit.
-        bool hasLocalOnlyEntry = l1Entry is { LocalOnly: not null } && l1Entry.IsCurrent(NodeTime, now);
+        bool hasPrivateEntry = l1Entry is { Private: not null } && l1Entry.IsCurrent(NodeTime, now);
         EntryMarker? marker = call.ReadsCluster ? EntryMarker.TryRead(result, now) : null;
         bool hasClusterValue = result.HasValue && call.ReadsCluster && marker is null;
-        bool prefersLocalValue = hasLocalOnlyEntry && now < l1Entry!.ExpiresAt;
+        bool prefersLocalValue = hasPrivateEntry && now < l1Entry!.ExpiresAt;
         if (hasClusterValue
             && !prefersLocalValue
             && serializer.Deserialize(call, found, result.Size, now, out T value) is { } entry)
@@ -175,7 +175,7 @@ internal sealed class TieredReader(L1Cache l1, L2Cache l2, PayloadSerializer ser
             return ToResult(entry, value, HybridCacheEventKind.Hit, now);
         }
 
-        if (hasLocalOnlyEntry)
+        if (hasPrivateEntry)
         {
             return ReadEntry(l1Entry!, HybridCacheEventKind.LocalHit, now) with { Version = found.Version };
         }

@@ -12,7 +12,7 @@ namespace Pinyon.AspNetCore.Hybrid.Tiers;
 /// <param name="watermarks">
 /// The versions up to which the cache group and each of its tags have been invalidated.
 /// </param>
-internal sealed class LocalOnlyEntryValidator(ReadOnlyMemory<byte> key, byte[] tags, IWatermarks watermarks)
+internal sealed class PrivateEntryValidator(ReadOnlyMemory<byte> key, byte[] tags, IWatermarks watermarks)
 {
     private long _checkedRaiseCount = -1;
 
