@@ -107,7 +107,7 @@ public sealed class SharedServerTests
     [Fact]
     public async Task FusionCache_notifies_only_the_instances_with_the_same_prefix()
     {
-        await using var instances = new Instances(1, 0, 0);
+        await using var instances = new Instances(1, 0, 1);
         var prefixes = new Queue<string>(["shop", "shop", "blog"]);
         await instances.StartAsync(pinyon => Bind(pinyon, $"Pinyon:GroupPrefix={prefixes.Dequeue()}").Services
             .AddFusionCache()
