@@ -1,4 +1,3 @@
-using Microsoft.Extensions.DependencyInjection;
 using Pinyon.Testing;
 
 namespace Pinyon.Simulation.Tests;

@@ -1,7 +1,6 @@
 using System.Collections.Concurrent;
 using Pinyon.Cluster;
 using Pinyon.FrontEnds;
-using Pinyon.Messages;
 using Pinyon.Operations;
 using Pinyon.Requests;
 

@@ -11,12 +11,12 @@ public sealed partial class LossySerializationTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void A_value_that_JSON_would_corrupt_is_returned_intact_and_not_cached(bool isGenerated) => Trio.Run(
+    public void A_value_that_JSON_would_corrupt_is_returned_intact_and_not_distributed(bool isGenerated) => Trio.Run(
         async trio =>
         {
-            await ShouldReturnFiveAsync(trio, Account.Of(5), account => account.Balance);
-            await ShouldReturnFiveAsync(trio, new Amount(5), amount => amount.Cents);
-            await ShouldReturnFiveAsync<Amount?>(trio, new Amount(5), amount => amount!.Value.Cents);
+            await ShouldReturnFiveAsync(trio, Account.Of(5), account => account.Balance, isLocal: true);
+            await ShouldReturnFiveAsync(trio, new Amount(5), amount => amount.Cents, isLocal: true);
+            await ShouldReturnFiveAsync<Amount?>(trio, new Amount(5), amount => amount!.Value.Cents, isLocal: true);
             await ShouldReturnFiveAsync(trio, new Basket { Items = { 5 } }, basket => basket.Items.Sum());
             await ShouldReturnFiveAsync(trio, new Order().Add(5), order => order.Lines.Sum());
             await ShouldReturnFiveAsync(trio, new Meter().Add(5), meter => meter.Reading);
@@ -58,7 +58,8 @@ public sealed partial class LossySerializationTests
         log.Count(line => line.Contains("Account.Balance") && line.Contains("[JsonInclude]")).ShouldBe(3);
     }
 
-    private static async Task ShouldReturnFiveAsync<T>(Trio trio, T value, Func<T, int> read, bool isCached = false)
+    private static async Task ShouldReturnFiveAsync<T>(
+        Trio trio, T value, Func<T, int> read, bool isCached = false, bool isLocal = false)
     {
         string key = $"{typeof(T)}";
         T[] results = await Task.WhenAll(trio.All.Concat(trio.All)
@@ -66,7 +67,10 @@ public sealed partial class LossySerializationTests
         results.Select(read).ShouldAllBe(number => number == 5, key);
 
         await trio.A.SetAsync(key, value);
-        foreach (PinyonHybridCache cache in trio.All) (await cache.TryGetAsync<T>(key)).Found.ShouldBe(isCached, key);
+        foreach (PinyonHybridCache cache in trio.All)
+        {
+            (await cache.TryGetAsync<T>(key)).Found.ShouldBe(isCached || (isLocal && cache == trio.A), key);
+        }
     }
 
     [ImmutableObject(true)]

@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Diagnostics.CodeAnalysis;
 using System.Text;
 using Microsoft.Extensions.Primitives;
 using Pinyon.AspNetCore.Hybrid.Tiers;
@@ -127,9 +128,9 @@ internal sealed class EntryWatcher(HybridCacheComponents components, int maxWatc
         if (_watches.TryRemove(new(watch.Request.Key, watch))) watch.End();
     }
 
+    [SuppressMessage("Design", "CA1001", Justification = "The source has no timer, and callers keep using its token.")]
     private sealed class Watch(L2Request request, EntryChangeToken? changeToken, TieredReader tiers) : IChangeToken
     {
-        // Never disposed, because it has no timer, and callers may register callbacks at any time.
         private readonly CancellationTokenSource _callbacks = new();
         private volatile bool _hasChanged = changeToken is null;
 
