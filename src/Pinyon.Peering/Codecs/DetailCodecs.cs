@@ -1,4 +1,3 @@
-using System.Collections.Frozen;
 using Pinyon.Messages;
 
 namespace Pinyon.Peering.Codecs;
@@ -9,7 +8,7 @@ internal static class DetailCodecs
     // Wire format of a detail: code u8 | the fields that its codec writes
 
     /// <summary>The codec for each code. The codes are part of the wire format.</summary>
-    public static readonly FrozenDictionary<byte, DetailCodec> Table = new Dictionary<byte, DetailCodec>
+    public static readonly Dictionary<int, DetailCodec> Table = new()
     {
         // Details of items.
         [1] = new EntryStateCodec(),
@@ -49,10 +48,11 @@ internal static class DetailCodecs
         [74] = new WatchLeaseGrantCodec(),
         [75] = new EntryTagsCodec(),
         [76] = new ReplicaConfirmationCodec(),
-    }.ToFrozenDictionary();
+    };
 
-    private static readonly FrozenDictionary<nint, KeyValuePair<byte, DetailCodec>> RowsByTypeHandle =
-        Table.ToFrozenDictionary(static row => row.Value.DetailType.TypeHandle.Value);
+    // Frozen dictionaries with these keys are not precompiled, and would delay the first connection.
+    private static readonly Dictionary<nint, Row> RowsByTypeHandle =
+        Table.ToDictionary(row => row.Value.DetailType.TypeHandle.Value, row => new Row((byte)row.Key, row.Value));
 
     /// <summary>Returns the encoded size of a detail in bytes, or zero for null.</summary>
     public static int SizeOf(PeerDetail? detail)
@@ -78,4 +78,6 @@ internal static class DetailCodecs
         detail = codec.Read(ref message);
         return detail is null ? ProtocolError.BadDetail : ProtocolError.None;
     }
+
+    private sealed record Row(byte Code, DetailCodec Codec);
 }

@@ -361,7 +361,7 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
     }
 
     /// <summary>A member on which a broadcast failed, and the error.</summary>
-    public readonly record struct MemberFailure(MemberLink Link, CacheException Error);
+    public sealed record MemberFailure(MemberLink Link, CacheException Error);
 }
 
 /// <summary>Collects the members' outcomes in one round of a <see cref="Broadcaster"/>. Thread-safe.</summary>

@@ -35,6 +35,8 @@ internal sealed class HotKeyTracker(EntryStore store, double minReadsPerSecond)
     {
         if (now - _measuredAt < UpdateInterval) return;
         _measuredAt = now;
+        if (_measured.Count == 0 && store.Statistics.Entries == 0) return;
+
         _measured = store.GetHotKeys(MaxMeasured, now)
             .TakeWhile(key => key.ReadsPerSecond >= minReadsPerSecond)
             .Select(key => new EntryKey(key.Key.Span).Hash)

@@ -43,7 +43,13 @@ internal sealed class OversizedSlotDetector(GroupOptions options, EntryStore sto
         if (node.Time.Now < _nextSampleAt) return;
         _nextSampleAt = node.Time.Now + IntervalMilliseconds;
         long storedEntries = store.Statistics.Entries;
-        List<int> sample = storedEntries < MinKeysInSlot ? [] : SampleSlots();
+        if (storedEntries < MinKeysInSlot)
+        {
+            Volatile.Write(ref _entries, 0);
+            return;
+        }
+
+        List<int> sample = SampleSlots();
         (int slot, int keys) = sample.CountBy(static each => each).DefaultIfEmpty().MaxBy(static each => each.Value);
         bool isOversized =
             keys >= MinKeysInSlot && (long)keys * view.AssignedSlots.Count >= (long)MinShareFactor * sample.Count;

@@ -55,7 +55,8 @@ internal sealed class NonThrowingLogger(ILogger logger) : ILogger
         {
             try
             {
-                logger.Log(logLevel, eventId, state, exception, formatter);
+                // Box the state, so that the JIT compiler need not compile every provider for each type of state.
+                logger.Log<object?>(logLevel, eventId, state, exception, (_, error) => formatter(state, error));
             }
             catch (Exception)
             {
