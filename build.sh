@@ -8,7 +8,7 @@ readonly output=artifacts/native
 
 usage() {
     cat <<TEXT
-Usage: ./build.sh native [-p:PinyonSql=false] | native-cli | restore-native | pack | docs
+Usage: ./build.sh native [-p:PinyonSql=false] | native-cli | restore-native | pack [FOLDER] | precompile [RID] | docs
 
   native          pinyon-server and pinyon as executables that need no .NET, in
                   $output, and the library liblua54 for the server's
@@ -16,7 +16,9 @@ Usage: ./build.sh native [-p:PinyonSql=false] | native-cli | restore-native | pa
                   -p:PinyonSql=false omits the database drivers.
   native-cli      only pinyon, the command-line client
   restore-native  downloads the packages for "native", for a later offline build
-  pack            the NuGet packages, in artifacts/packages
+  pack            the NuGet packages, by default in artifacts/packages
+  precompile      a step of "pack": the libraries as ReadyToRun code for one
+                  platform, by default this machine's, in artifacts/precompiled
   docs            the guides and the API reference, in artifacts/docs/site
 TEXT
 }
@@ -54,11 +56,22 @@ restore_native() {
     done
 }
 
+precompile() {
+    local platform=${1-current}
+    dotnet publish deploy/precompile -p:PrecompileFor="$platform" -v quiet --disable-build-servers \
+        -o "artifacts/precompiled/$platform"
+}
+
 pack() {
+    local packages=${1-artifacts/packages} platform
+    for platform in linux-x64 linux-arm64 win-x64; do
+        echo "Precompiling the libraries for $platform"
+        precompile $platform
+    done
     echo "Packing the libraries and the pinyon tool"
-    dotnet pack src/Libraries.slnf -v quiet -o artifacts/packages
-    dotnet pack src/Pinyon.Cli -v quiet -o artifacts/packages
-    ls artifacts/packages/*.nupkg
+    dotnet pack src/Libraries.slnf -v quiet -o "$packages" -p:PrecompiledFolder="$PWD/artifacts/precompiled"
+    dotnet pack src/Pinyon.Cli -v quiet -o "$packages"
+    ls "$packages"/*.nupkg
 }
 
 # DocFX reads the compiled assemblies and their XML comments, and needs all referenced assemblies beside them.
@@ -76,7 +89,8 @@ case ${1-} in
     native) native "${@:2}" ;;
     native-cli) native_cli "${@:2}" ;;
     restore-native) restore_native ;;
-    pack) pack ;;
+    pack) pack "${@:2}" ;;
+    precompile) precompile "${@:2}" ;;
     docs) docs ;;
     -h | --help) usage ;;
     *) usage >&2 && exit 2 ;;

@@ -10,7 +10,7 @@ namespace Pinyon.Cluster.Tests.Applications;
 /// <remarks>
 /// The application has its own package cache and uses no registry. Other packages come from this build's cache.
 /// </remarks>
-public sealed class NewApplication : IAsyncLifetime
+public class NewApplication : IAsyncLifetime
 {
     private readonly DirectoryInfo _root = Directory.CreateTempSubdirectory("pinyon-new-");
     private readonly List<RunningProcess> _started = [];
@@ -18,6 +18,10 @@ public sealed class NewApplication : IAsyncLifetime
     public string Folder => Path.Combine(_root.FullName, "Shop");
 
     public string Feed => Path.Combine(_root.FullName, "packages");
+
+    /// <summary>The folder of the packages that the repository's build has restored.</summary>
+    protected static string PackageCache => typeof(NewApplication).Assembly
+        .GetCustomAttributes<AssemblyMetadataAttribute>().Single(item => item.Key == "NuGetPackageRoot").Value!;
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
@@ -31,6 +35,8 @@ public sealed class NewApplication : IAsyncLifetime
     public async ValueTask InitializeAsync()
     {
         Directory.CreateDirectory(Folder);
+        string[] commands = BlocksOf("start/dotnet.md", "sh")[0].Split('\n', 2);
+        await PackAsync(commands[0]);
         LinkOtherPackages();
         await File.WriteAllTextAsync(
             Path.Combine(_root.FullName, "nuget.config"),
@@ -42,8 +48,7 @@ public sealed class NewApplication : IAsyncLifetime
             </configuration>
             """,
             Token);
-        string built = $"'{RunScript.Root}' --no-build -m:1 -c {SamplesTests.Configuration}";
-        await RunAsync(BlocksOf("start/dotnet.md", "sh")[0].Replace("../pinyon", built));
+        await RunAsync(commands[1]);
     }
 
     /// <summary>Runs commands in the application's folder, and returns their output.</summary>
@@ -64,6 +69,7 @@ public sealed class NewApplication : IAsyncLifetime
         }
 
         _root.Delete(recursive: true);
+        GC.SuppressFinalize(this);
     }
 
     internal RunningProcess Start(string commands)
@@ -72,18 +78,20 @@ public sealed class NewApplication : IAsyncLifetime
             "env", "--chdir", Folder, "--unset", "NUGET_PACKAGES", $"XDG_DATA_HOME={_root}", "DOTNET_NOLOGO=1",
             "UseSharedCompilation=false", "MSBUILDDISABLENODEREUSE=1", "Pinyon__RequestTimeout=30s",
             "bash", "-ec", commands);
-        shell.WaitTimeout = TimeSpan.FromMinutes(5);
+        shell.WaitTimeout = TimeSpan.FromMinutes(10);
         _started.Add(shell);
         return shell;
     }
+
+    /// <summary>Writes Pinyon's packages to <see cref="Feed"/>.</summary>
+    protected virtual Task PackAsync(string documentedCommand) => RunAsync(
+        documentedCommand.Replace("../pinyon", $"'{RunScript.Root}' --no-build -m:1 -c {SamplesTests.Configuration}"));
 
     // Does not link the whole cache, which may contain older Pinyon packages with the same version.
     private void LinkOtherPackages()
     {
         string others = _root.CreateSubdirectory("others").FullName;
-        string cache = typeof(NewApplication).Assembly.GetCustomAttributes<AssemblyMetadataAttribute>()
-            .Single(item => item.Key == "NuGetPackageRoot").Value!;
-        foreach (DirectoryInfo package in new DirectoryInfo(cache).GetDirectories())
+        foreach (DirectoryInfo package in new DirectoryInfo(PackageCache).GetDirectories())
         {
             if (package.Name.StartsWith("pinyon", StringComparison.Ordinal)) continue;
             Directory.CreateSymbolicLink(Path.Combine(others, package.Name), package.FullName);
