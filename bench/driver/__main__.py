@@ -21,6 +21,7 @@ import idle
 import isolation
 import join
 import memory
+import outages
 import page
 import paired
 import proxy
@@ -31,6 +32,7 @@ import scale
 import scripts
 import shop
 import speed
+import startup
 from builds import ARTIFACTS, ROOT
 from rounds import Plan, progress
 
@@ -51,6 +53,8 @@ SECTIONS = {
     "idle": (idle.measure, []),
     "hybrid": (speed.measure_hybrid, []),
     "clients": (clients.measure, ["redis-server"]),
+    "startup": (startup.measure, ["redis-server"]),
+    "outages": (outages.measure, ["redis-server"]),
     "analysis": (analysis.measure, ["redis-benchmark", "taskset"]),
     "local": (speed.measure_local, ["go"]),
     "eviction": (eviction.measure, []),
@@ -105,6 +109,8 @@ def measure(names, plan, results_directory, build):
         names = [name for name in names if name != "eviction"]
     if build:
         builds.build_current()
+        if {"outages", "scale", "shop", "startup"} & set(names):
+            builds.build_precompiled()
         if {"analysis", "clients", "join", "proxy", "scale", "scripts", "shop"} & set(names):
             builds.build_native()
         elif {"command", "dump"} & set(names):

@@ -1,5 +1,6 @@
 """Builds the programs under test, and knows where they are."""
 
+import functools
 import os
 import shutil
 import subprocess
@@ -15,6 +16,7 @@ RELEASE = "bin/Release/net10.0"
 COMMAND = ROOT / "artifacts" / "native" / "pinyon"
 GROUPCACHE = ARTIFACTS / "groupcache"
 HIT_RATES = ROOT / "bench/Pinyon.HitRates" / RELEASE / "Pinyon.HitRates.dll"
+MINIMAL_APP = ROOT / "bench/Pinyon.MinimalApp" / RELEASE / "Pinyon.MinimalApp.dll"
 
 
 @dataclass(frozen=True)
@@ -46,9 +48,28 @@ NATIVE = NativeBuild(CURRENT.checkout, CURRENT.worker)
 
 
 def build_current():
-    for project in ("src/Pinyon.Server", "bench/Pinyon.Benchmarks", "bench/Pinyon.HitRates", "samples/Shop"):
+    for project in ("src/Pinyon.Server", "bench/Pinyon.Benchmarks", "bench/Pinyon.HitRates",
+                    "bench/Pinyon.MinimalApp", "samples/Shop"):
         progress(f"Building {project}")
         dotnet_build(project)
+
+
+def build_precompiled():
+    progress("Precompiling the libraries")
+    run(["./build.sh", "precompile"])
+
+
+@functools.cache
+def precompiled(application):
+    """Returns a copy of an application in which Pinyon's libraries are precompiled, as in the release packages."""
+    copy = ARTIFACTS / "precompiled" / application.stem
+    shutil.copytree(application.parent, copy, dirs_exist_ok=True)
+    for name in ("Pinyon.dll", "Pinyon.AspNetCore.dll", "Pinyon.Peering.dll", "Pinyon.Store.dll"):
+        library = ROOT / "artifacts/precompiled/current" / name
+        if not library.exists() or library.stat().st_mtime < (copy / name).stat().st_mtime:
+            raise RuntimeError(f"{library} is missing or outdated. Run: ./build.sh precompile")
+        shutil.copy(library, copy)
+    return copy / application.name
 
 
 def build_command():

@@ -13,6 +13,7 @@ import command
 import failover
 import isolation
 import join
+import outages
 import page_update
 import proxy
 import resp
@@ -23,6 +24,7 @@ import scripts
 import shop
 import shop_traffic
 import speed
+import startup
 from comparison import LOSS, MIN_DIFFERENCE, MIN_PAIRED_ROUNDS, TIE, WIN, pair_rounds, spread, verdict
 from eviction import DEFAULT_POLICY, LRU, OPTIMUM, TUNING_TRACES
 from markup import duration, number, percent, rate, size, table
@@ -107,7 +109,10 @@ def render_shop(page, data):
         persistence: a native Pinyon server, or Redis. Microsoft's HybridCache expires L1 after ten seconds. FusionCache
         uses its backplane and distributed lock, and its L1 counts every page at the mean size. `CacheSetup.cs` in the
         sample has all settings. Because the processes share cores, all run with workstation GC, and without
-        profile-guided compilation or thread-pool spinning.
+        profile-guided compilation or thread-pool spinning. Pinyon's libraries are precompiled, as in its packages.
+
+        A relay adds a round trip of {shop.ROUND_TRIP_MS} ms between the instances, the cache server and PostgreSQL. Its
+        CPU time and memory are not counted.
 
         A response is stale if it shows an older price than the last one that was acknowledged before the request
         began. A stale response can save a query. PostgreSQL counts the queries, which include one per price change. CPU
@@ -275,6 +280,44 @@ def render_clients(page, data):
     page.table(["Transport", "Server memory per client", "Added threads", "Median write", "Slowest", "Stale reads"],
                [[name, size(row["bytes"]), whole(row["threads"]), duration(row["p50"]), duration(row["max"]),
                  whole(row["stale"])] for name, row in data["many"].items()])
+
+
+def render_startup(page, data):
+    page.prose(f"""
+        A minimal web application starts, makes {startup.READS:,} tagged reads of {startup.KEYS} new keys, removes
+        {startup.TAG_REMOVALS} tags, waits {startup.IDLE_SECONDS} seconds and stops. The embedded node joins one other
+        instance, and leaves again. Only the application's own process is measured. Pinyon's libraries are precompiled,
+        as in its packages. Pinyon connects before the application is ready, and Microsoft's HybridCache at the first
+        read.""")
+    measures = [("CPU time", "cpu"), ("time to ready", "ready"), ("time to the first value", "first_read")]
+    page.comparisons("Measure", [compare(f"{setup}: {title}", data["runs"], field, pinyon=cache)
+                                 for setup, cache in (("Client", shop.CLIENT), ("Embedded", shop.EMBEDDED))
+                                 for title, field in measures])
+    page.prose(f"""
+        In one further run, the application reads {KEY_COUNT:,} warm keys (Zipf, exponent 1) {startup.READS_PER_SECOND}
+        times a second, without writes. A read counts as waiting if it does not complete synchronously. Round trips are
+        derived from the time of repeated reads of a new key over a link of {startup.SLOW_ROUND_TRIP_MS} ms. Neither
+        figure includes background traffic, such as Pinyon's lease renewals or Microsoft's write to Redis.""")
+    page.table(["Cache", "Reads that wait for the network", "Round trips from a miss to the first local hit"],
+               [[cache, percent(use["share"]), whole(use["round_trips"])] for cache, use in data["network"].items()])
+
+
+def render_outages(page, data):
+    page.prose(f"""
+        Instances of a minimal web application reach one server through a relay, which either resets all connections or
+        silently holds back all data. The figures are counts from one run, and lower is better. Pinyon is a client with
+        default settings. FusionCache has Redis as L2 and backplane, auto-recovery, and the timeouts that its guide
+        recommends. Microsoft's HybridCache has no backplane, so its L1 expires after {outages.MICROSOFT_L1_SECONDS}
+        seconds. Both store sessions with Microsoft's Redis cache.
+
+        One instance removes a key and a tag at the start of a cut, and two instances read the entries
+        {outages.RECOVERY_SECONDS} seconds after its end. A restart switches to an empty server that is already running,
+        so it takes equally long for every cache. When the database fails too, fail-safe is on, except in Microsoft's
+        HybridCache, which has none. In the last table, nothing is cut: Pinyon is embedded with `MinMembers` set to 2,
+        and the second instance starts {outages.SECOND_INSTANCE_SECONDS} seconds after the first.""")
+    for title, caches in data.items():
+        page.table([title, *(PINYON if cache == shop.CLIENT else cache for cache in caches)],
+                   [[row, *(whole(counts[row]) for counts in caches.values())] for row in caches[shop.CLIENT]])
 
 
 def render_analysis(page, data):
@@ -454,7 +497,7 @@ def render_join(page, data):
     page.prose(f"""
         Two nodes store {counts}, and a third node joins. A Python client reads {join.READS_PER_SECOND:,} keys per
         second on schedule, and every read must hit. The table shows the p99 latency. An unrelated server starts first,
-        which shows the cost of sharing the cores with a starting process. JIT nodes, like embedded ones, compile their
+        which shows the cost of sharing the cores with a starting process. JIT nodes compile their
         code while they serve, and the mixed rows show on which side that matters.""")
     phases = {"before": "At rest", "unrelated": "Unrelated start", "starting": "Node starts", "migrating": "Migration"}
     page.table(["Nodes", "Values", *phases.values(), "Entries moved"], [
@@ -498,7 +541,8 @@ def render_scale(page, data):
 
         The next changes follow each other in one cluster. Requests are never retried, and go only to nodes that are
         ready and not stopping. A failover is one node marking another as down, which is correct only after the kill.
-        Embedded nodes are JIT-compiled web applications, without profile-guided compilation or thread-pool
+        Embedded nodes are web applications with precompiled libraries,
+        without profile-guided compilation or thread-pool
         spinning.""")
     columns = {"seconds": duration, "requests": whole, "failed": whole, "missed": whole, "lost": whole,
                "failovers": whole, "slowest": duration}
@@ -523,6 +567,8 @@ SECTIONS = {
     "idle": ("An idle cluster", render_idle),
     "hybrid": ("HybridCache and FusionCache", render_hybrid),
     "clients": ("Applications as clients", render_clients),
+    "startup": ("Application startup", render_startup),
+    "outages": ("Outages", render_outages),
     "analysis": ("Analysis", render_analysis),
     "local": ("Local operations", render_local),
     "eviction": ("Eviction policies", render_eviction),

@@ -26,7 +26,6 @@ class Postgres:
         self.programs = find_programs()
         self.directory = tempfile.TemporaryDirectory()
         [self.port] = free_ports(1)
-        self.connection_string = f"Host=127.0.0.1;Port={self.port};Username=shop;Database=postgres"
 
         options = {"cwd": self.directory.name, "stdout": subprocess.DEVNULL, "stderr": subprocess.DEVNULL}
         if os.geteuid() == 0:  # PostgreSQL refuses to run as root.
@@ -47,6 +46,9 @@ class Postgres:
         self.process.send_signal(signal.SIGQUIT)
         self.process.wait()
         self.directory.cleanup()
+
+    def connection_string(self, relay):
+        return f"Host=127.0.0.1;Port={relay.add(self, self.port)};Username=shop;Database=postgres"
 
     def execute(self, statement):
         command = [self.programs / "psql", "-XAtc", statement, f"postgresql://shop@127.0.0.1:{self.port}/postgres"]

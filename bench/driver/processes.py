@@ -1,6 +1,7 @@
 """Starts, observes and stops the processes under test. All of them listen on the loopback interface only."""
 
 import base64
+import itertools
 import json
 import os
 import select
@@ -10,7 +11,7 @@ import sys
 import tempfile
 import time
 import urllib.request
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 
 TIMEOUT_SECONDS = 120
@@ -19,6 +20,9 @@ KEY_FORMAT = "user:%015d"
 VALUE = "x" * 100
 GROUP_PATH = "/v1/groups/default"
 KEYS_PATH = GROUP_PATH + "/keys/"
+
+# Thousands of connections would take a port from the ephemeral range between its choice and its use.
+PORTS = itertools.cycle(range(12_000, 20_000))
 
 HTTP = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
@@ -139,6 +143,9 @@ class Relay:
         for name in names:
             self.send(command, self.ports[name])
 
+    def redirect(self, name, target_port):
+        self.send("redirect", self.ports[name], target_port)
+
     def send(self, *words):
         print(*words, file=self.process.stdin, flush=True)
         return int(self.process.stdout.readline())
@@ -193,6 +200,12 @@ def free_ports(count):
     for listener in listeners:
         listener.close()
     return ports
+
+
+def next_port():
+    for port in PORTS:
+        with suppress(OSError), socket.create_server(("127.0.0.1", port)):
+            return port
 
 
 def wait_until_ready(process, probe):

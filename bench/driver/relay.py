@@ -6,6 +6,7 @@ Each line on standard input is a command, which the relay answers with the link'
     cut PORT                        silently delivers nothing; the data arrives after "heal", as if retransmitted
     reset PORT                      resets all open and new connections
     heal PORT                       ends "cut" or "reset"
+    redirect PORT TARGET_PORT       forwards new connections to another port
 
 The relay exits when its standard input closes. Unlike on a real network, the TCP handshake always succeeds at once,
 so a target that does not listen appears as a reset connection instead of a refused one.
@@ -195,10 +196,13 @@ def main():
     loop = EventLoop()
     links = {}
     for line in sys.stdin.buffer.raw:  # Unbuffered, so that select sees the next command.
-        command, port, *round_trip_ms = line.decode().split()
+        command, port, *arguments = line.decode().split()
         if command == "add":
-            link = Link(loop, int(port), float(*round_trip_ms))
+            link = Link(loop, int(port), float(*arguments))
             links[link.port] = link
+        elif command == "redirect":
+            link = links[int(port)]
+            link.target = ("127.0.0.1", int(*arguments))
         else:
             link = links[int(port)]
             link.change(command)

@@ -6,10 +6,10 @@ import subprocess
 import time
 from pathlib import Path
 
-from processes import KEY_COUNT, KEY_FORMAT, VALUE, Processes, cpu_seconds, http_request, wait_until_ready
+from processes import KEY_COUNT, KEY_FORMAT, VALUE, Processes, cpu_seconds, http_request, next_port, wait_until_ready
 from resp_servers import latest_programs, read_name
 from rounds import progress
-from scale_cluster import SETTLE_TIMEOUT_SECONDS, Cluster, loopback_bytes, next_port
+from scale_cluster import SETTLE_TIMEOUT_SECONDS, Cluster, loopback_bytes
 from shop import SHARED_CORES
 
 SIZES = (3, 24, 48, 96)

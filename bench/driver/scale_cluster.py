@@ -4,29 +4,19 @@ import asyncio
 import itertools
 import json
 import random
-import socket
 import time
 from collections import Counter
 from contextlib import asynccontextmanager, suppress
 from pathlib import Path
 
-from builds import NATIVE
+from builds import NATIVE, precompiled
 from failover import Client
-from processes import KEY_COUNT, KEY_FORMAT, KEYS_PATH, VALUE, cpu_seconds, http_request
+from processes import KEY_COUNT, KEY_FORMAT, KEYS_PATH, VALUE, cpu_seconds, http_request, next_port
 
 REQUESTS_PER_SECOND = 200
 WRITE_SHARE = 0.2
 SETTLE_TIMEOUT_SECONDS = 300
 SEED_COUNT = 3
-
-# Thousands of connections would take a port from the ephemeral range between its choice and its use.
-PORTS = itertools.cycle(range(12_000, 20_000))
-
-
-def next_port():
-    for port in PORTS:
-        with suppress(OSError), socket.create_server(("127.0.0.1", port)):
-            return port
 
 
 def loopback_bytes():
@@ -91,7 +81,7 @@ class Cluster:
     def start(self, node, seeds):
         if self.is_embedded:
             return self.processes.start(
-                "dotnet", NATIVE.worker, "embedded", f"--urls=http://127.0.0.1:{node.http_port}",
+                "dotnet", precompiled(NATIVE.worker), "embedded", f"--urls=http://127.0.0.1:{node.http_port}",
                 f"--Pinyon:Name={node.name}", f"--Pinyon:PeerEndpoint=127.0.0.1:{node.peer_port}",
                 f"--Pinyon:Seeds={seeds}")
         discovery = {"gossip": ("--join", seeds), None: ()}.get(self.discovery, ("--etcd", self.discovery))

@@ -6,9 +6,9 @@ import socket
 import time
 from pathlib import Path
 
-from builds import NATIVE, RELEASE, ROOT
+from builds import NATIVE, RELEASE, ROOT, precompiled
 from postgres import Postgres
-from processes import TIMEOUT_SECONDS, Processes, free_ports, http_request, wait_until_ready
+from processes import TIMEOUT_SECONDS, Processes, cpu_seconds, http_request, next_port, wait_until_ready
 from rounds import progress
 from shop_traffic import INITIAL_CENTS, Instance, Traffic
 
@@ -18,6 +18,7 @@ EMBEDDED, CLIENT, MICROSOFT, FUSION = CACHES = (
 INSTANCES = 3
 L2_MEGABYTES = 192
 RESTART_SECONDS = 2
+ROUND_TRIP_MS = 1
 # The JIT compiler needs most of the warm-up to optimize the code of an embedded node.
 PHASE_SECONDS = {"cold": 10, "warmup": 60, "steady": 15, "deployment": 30, "kill": 15}
 
@@ -51,7 +52,7 @@ def measure_cache(plan, database, cache, seed):
         with Traffic([shop.wait_for(instance) for instance in instances], seed) as traffic:
             for phase, seconds in PHASE_SECONDS.items():
                 start = time.monotonic()
-                queries, cpu = database.count_queries("Products"), total_cpu_seconds()
+                queries, cpu = database.count_queries("Products"), shop.cpu_seconds()
                 if phase == "deployment":
                     shop.replace_instances(traffic)
                 elif phase == "kill":
@@ -60,9 +61,9 @@ def measure_cache(plan, database, cache, seed):
                 periods[phase] = start, time.monotonic()
                 samples[phase] = {
                     "seconds": time.monotonic() - start,
-                    "cpu": total_cpu_seconds() - cpu,
+                    "cpu": shop.cpu_seconds() - cpu,
                     "queries": database.count_queries("Products") - queries,
-                    "memory": sum(proportional_bytes(child) for child in processes.children if child.poll() is None),
+                    "memory": shop.memory_bytes(),
                 }
 
     for phase, sample in samples.items():
@@ -78,16 +79,29 @@ class Deployment:
     """The shop's instances, and the one cache server that all caches except the embedded one need."""
 
     def __init__(self, processes, database, cache):
-        self.processes, self.database, self.cache = processes, database, cache
-        self.ports = free_ports(20)
-        self.server_port, self.server_http_port = self.ports.pop(), self.ports.pop()
+        self.processes, self.cache = processes, cache
+        self.relay = processes.start_relay(ROUND_TRIP_MS)
+        self.connection_string = database.connection_string(self.relay)
+        self.server_port, self.server_http_port = next_port(), next_port()
+        self.server_address = self.relayed(self.server_port)
         self.applications, self.peer_addresses = {}, {}
         self.server = None if cache == EMBEDDED else self.start_server()
+
+    def relayed(self, port):
+        return f"127.0.0.1:{self.relay.add(port, port)}"
+
+    def cpu_seconds(self):
+        return total_cpu_seconds() - cpu_seconds([self.relay.process])
+
+    def memory_bytes(self):
+        return sum(proportional_bytes(child) for child in self.processes.children
+                   if child.poll() is None and child is not self.relay.process)
 
     def start_server(self):
         if self.cache == CLIENT:
             server = self.processes.start_node(
-                NATIVE, "cache", self.server_http_port, self.server_port, "--memory", f"{L2_MEGABYTES}MB")
+                NATIVE, "cache", self.server_http_port, self.server_port, "--memory", f"{L2_MEGABYTES}MB",
+                "--advertise", self.server_address)
         else:
             server = self.processes.start(
                 "redis-server", "--bind", "127.0.0.1", "--port", self.server_port, "--save", "",
@@ -96,27 +110,30 @@ class Deployment:
         return server
 
     def start_instance(self):
-        instance = Instance(self.ports.pop())
+        instance = Instance(next_port())
         settings = self.cache_settings(instance) | {
             "urls": f"http://127.0.0.1:{instance.port}",
             "contentRoot": SAMPLE,
-            "ConnectionStrings:PostgreSql": f"{self.database.connection_string};Maximum Pool Size=20",
+            "ConnectionStrings:PostgreSql": f"{self.connection_string};Maximum Pool Size=20",
         }
         self.applications[instance] = self.processes.start(
-            "dotnet", SAMPLE / RELEASE / "Shop.dll", *(f"--{key}={value}" for key, value in settings.items()))
+            "dotnet", precompiled(SAMPLE / RELEASE / "Shop.dll"),
+            *(f"--{key}={value}" for key, value in settings.items()))
         return instance
 
     def cache_settings(self, instance):
-        server = f"127.0.0.1:{self.server_port}"
+        server = self.server_address
         if self.cache == CLIENT:
             return {"Pinyon:Servers": server}
         if self.cache != EMBEDDED:
             return {"Cache": "FusionCache" if self.cache == FUSION else "Microsoft", "ConnectionStrings:Redis": server}
 
-        self.peer_addresses[instance] = f"127.0.0.1:{self.ports.pop()}"
+        peer_port = next_port()
+        self.peer_addresses[instance] = self.relayed(peer_port)
         return {
             "Pinyon:Name": f"shop{len(self.applications)}",
-            "Pinyon:PeerEndpoint": self.peer_addresses[instance],
+            "Pinyon:PeerEndpoint": f"127.0.0.1:{peer_port}",
+            "Pinyon:AdvertisedEndpoint": self.peer_addresses[instance],
             "Pinyon:Seeds": ",".join(self.peer_addresses.values()),
             "Pinyon:MinMembers": 2,
             "Pinyon:MemoryBytes": f"{L2_MEGABYTES // INSTANCES}MB",
