@@ -42,7 +42,7 @@ public sealed class PinyonEntryOptions
     /// <summary>
     /// The maximum time for which an application instance retains the object in its in-process (L1) cache. The default,
     /// and the upper limit, is the lifetime of the entry. A lower value saves memory, but is not needed for freshness
-    /// because writes invalidate the L1 caches of all instances.
+    /// because writes invalidate the L1 caches of all instances. Fail-safe retains the object longer, for outages.
     /// </summary>
     public TimeSpan? LocalCacheExpiration { get; init; }
 

@@ -60,7 +60,7 @@ internal sealed class RestApi(IEnumerable<IRestEndpoints> endpoints, ServedGroup
             return HttpResponses.WriteErrorAsync(context, RequestError.Denied(denial));
         }
 
-        if (operation.Template.HasGroup) served ??= FindUndeclared(operation, group.ToString());
+        if (operation.Template.HasGroup) served ??= FindUndeclared(context.Request, operation, group.ToString());
         if (operation.Template.HasGroup && served is null)
         {
             throw new ApiException(ApiError.GroupNotFound, $"The node has no group '{group}'. /v1/groups lists them.");
@@ -87,13 +87,16 @@ internal sealed class RestApi(IEnumerable<IRestEndpoints> endpoints, ServedGroup
     }
 
     // The groups of .NET clients can contain sessions, and the server's operator has not chosen to serve them.
-    private ServedGroup? FindUndeclared(RestOperation operation, string group)
+    private ServedGroup? FindUndeclared(HttpRequest request, RestOperation operation, string group)
     {
         if (operation.ServesUndeclaredGroups) return groups.FindUndeclared(group);
         if (!groups.IsForClients(group)) return null;
-        if (operation.ServesClientGroups && !HasOpenAccess) return groups.FindUndeclared(group);
 
-        string fix = operation.ServesClientGroups
+        // The holder of a lease could not store its value, and would only delay the application's loads.
+        bool isServed = operation.ServesClientGroups && !request.Query.ContainsKey("lease");
+        if (isServed && !HasOpenAccess) return groups.FindUndeclared(group);
+
+        string fix = isServed
             ? "To read or delete its entries, start the server with --tokens, or let it listen only on loopback."
             : "To store or change its entries, declare the group with --groups.";
         throw new ApiException(ApiError.PermissionDenied, $"The group '{group}' belongs to .NET clients. {fix}");

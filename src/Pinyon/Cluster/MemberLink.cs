@@ -300,8 +300,9 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
                 if ((hasTimedOut ? wasPaused : exception.IsBrokenConnection) && ++attempts < MaxAttempts) continue;
 
                 // Keep trying during a grace period, and until the connection's keep-alive decides about its silence.
-                // A member that has sent a status meanwhile is running, and may be slow because it has just started.
-                TimeSpan grace = GracePeriod + (_status == initialStatus ? TimeSpan.Zero : FirstContactGracePeriod);
+                // A new member that has sent a status meanwhile is running, and may be slow because it is starting.
+                bool isStarting = _status != initialStatus && (initialStatus is null || State is LinkState.New);
+                TimeSpan grace = GracePeriod + (isStarting ? FirstContactGracePeriod : TimeSpan.Zero);
                 bool hasGraceLeft = State is not LinkState.Down && time.GetElapsedTime(startedAt) < grace;
                 if (hasTimedOut && (hasGraceLeft || _peer.IsSilenceInconclusive)) continue;
 

@@ -93,7 +93,7 @@ internal sealed class RemovalReplayer(RequestRouter router, Broadcaster broadcas
             {
                 _isReplaying = true;
                 _replayingSince = node.TimeProvider.GetTimestamp();
-                node.Tasks.Run(ReplayAsync);
+                node.Tasks.RunWithoutContext(ReplayAsync);
             }
         }
 

@@ -66,6 +66,9 @@ internal sealed class LeasedLoader(
     {
         for (int attempt = 0; attempt < MaxAttempts && missing.Length > 0; attempt++)
         {
+            // Keys that no load has tried must not make their owners suspect the origin.
+            if (call.Deadline.Remaining == TimeSpan.Zero) break;
+
             // 1. Load each key, or wait for the caller that is loading it.
             var loads = missing.Zip(CreateLeases(call, missing, isRefresh: false))
                 .ToDictionary(each => each.First, each => _runner.LoadAsync(each.Second, cancellationToken));

@@ -122,9 +122,8 @@ internal sealed class DiscoveredMemberList(
         {
             if (skipped >= CountProbesToSkip())
             {
-                // More members may have become suspect during the probe.
-                if (!await IsAliveAsync(suspect) && skipped >= CountProbesToSkip()) break;
-                skipped = 0;
+                if (await IsAliveAsync(suspect)) skipped = 0;
+                else if (skipped >= CountProbesToSkip()) break; // More members may have become suspect meanwhile.
             }
 
             await Task.Delay(probeInterval, time, _tasks.Stopping);

@@ -19,7 +19,10 @@ internal sealed partial class BackgroundTasks(ILogger logger) : IDisposable
     /// Starts <paramref name="work"/> off the caller's stack and outside the caller's trace, and logs its failure. The
     /// caller may hold a lock.
     /// </summary>
-    public void Run(Func<Task> work)
+    public void Run(Func<Task> work) => Observe(RunDetachedAsync(work));
+
+    /// <summary>Works like <see cref="Run"/>, but without the caller's async-local values, such as its user.</summary>
+    public void RunWithoutContext(Func<Task> work)
     {
         using AsyncFlowControl suppressedFlow = ExecutionContext.SuppressFlow();
         Observe(RunDetachedAsync(work));

@@ -73,6 +73,16 @@ public sealed class LocalOnlyTests
         (await trio.A.TryGetAsync<NodaTime.LocalDate>(Key)).Found.ShouldBeFalse();
     });
 
+    [Theory]
+    [InlineData(1_000, true)]
+    [InlineData(3_000_000, false)]
+    public void Data_that_JSON_omits_counts_towards_the_size_limit(int length, bool isCached) => Trio.Run(async trio =>
+    {
+        await trio.A.SetAsync(Key, new Opaque(new string('x', length)));
+
+        (await trio.A.TryGetAsync<Opaque>(Key)).Found.ShouldBe(isCached);
+    });
+
     [Fact]
     public void Instances_may_give_their_objects_different_tags() => Trio.Run(async trio =>
     {
@@ -142,6 +152,13 @@ public sealed class LocalOnlyTests
 
     private static ValueTask InvalidateAsync(PinyonHybridCache cache, string how) =>
         how is "set" ? cache.SetAsync(Key, new Cycle(), LocalOnly, ["tree"]) : Trio.InvalidateAsync(cache, how);
+
+    private sealed class Opaque(string text)
+    {
+        private readonly string _text = text;
+
+        public override string ToString() => _text;
+    }
 
     private sealed class Cycle
     {

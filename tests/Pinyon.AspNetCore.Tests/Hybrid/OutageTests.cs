@@ -12,6 +12,7 @@ public sealed class OutageTests
     {
         IsFailSafeEnabled = true,
         Expiration = TimeSpan.FromSeconds(10),
+        LocalCacheExpiration = TimeSpan.FromSeconds(10),
     };
 
     [Theory]
@@ -39,15 +40,20 @@ public sealed class OutageTests
         stalenessSeconds: 60);
 
     [Theory]
-    [InlineData(true)]
-    [InlineData(false)]
-    public void A_removal_is_applied_even_if_its_request_has_been_aborted(bool isByTag) => Run(async (trio, _, cache) =>
+    [InlineData("key")]
+    [InlineData("tag")]
+    [InlineData("set")]
+    public void The_old_value_is_removed_even_if_the_request_was_aborted(string how) => Run(async (trio, _, cache) =>
     {
         await trio.WarmAsync("old");
         var aborted = new CancellationToken(canceled: true);
 
-        await Assert.ThrowsAnyAsync<OperationCanceledException>(async () =>
-            await (isByTag ? cache.RemoveByTagAsync("tree", aborted) : cache.RemoveAsync(Trio.Key, aborted)));
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(async () => await (how switch
+        {
+            "key" => cache.RemoveAsync(Trio.Key, aborted),
+            "tag" => cache.RemoveByTagAsync("tree", aborted),
+            _ => cache.SetAsync(Trio.Key, "new", cancellationToken: aborted),
+        }));
 
         await trio.PassAsync(0.1);
         await trio.ShouldAllHaveAsync(null);

@@ -48,6 +48,7 @@ public sealed class ClientGroupTests : IAsyncDisposable
         (await SendAsync("GET", Key, 200)).ShouldContain("Ada");
         (await SendAsync("GET", "/v1/groups/hybrid/keys", 200)).ShouldContain("user:7");
         (await SendAsync("PUT", Key, 403)).ShouldContain("--groups");
+        await SendAsync("GET", $"{Key}?lease=60s", 403);
         await SendAsync("DELETE", Key, 204);
         (await GetOrCreateAsync("Bob")).ShouldBe("Bob");
         await SendAsync("POST", "/v1/groups/hybrid/clear", 204);

@@ -167,7 +167,7 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
         HybridCacheEntryOptions? options = null,
         IEnumerable<string>? tags = null,
         CancellationToken cancellationToken = default) =>
-        TryCreateCall(key, options, tags, cancellationToken) is { } call
+        TryCreateCall(key, options, tags, CancellationToken.None) is { } call
             ? _writer.SetAsync(call, value, cancellationToken)
             : default;
 
@@ -249,9 +249,11 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
     private async Task RemoveInBatchesAsync(string[] names, Func<string, CancellationToken, ValueTask> remove)
     {
         Task? firstFailure = null;
+        Deadline deadline = _components.Group.Api.CreateDeadline();
         foreach (string[] batch in names.Chunk(MaxConcurrentRemovals))
         {
-            var stopWaiting = new CancellationToken(firstFailure is not null && _components.Tiers.L2.IsDisconnected);
+            bool isOverdue = _components.Tiers.L2.IsDisconnected || deadline.Remaining == TimeSpan.Zero;
+            var stopWaiting = new CancellationToken(canceled: firstFailure is not null && isOverdue);
             var removals = Task.WhenAll(batch.Select(async name => await remove(name, stopWaiting)));
             await removals.CompletesWithinAsync(Timeout.InfiniteTimeSpan, _components.Time, CancellationToken.None);
             if (!removals.IsCompletedSuccessfully) firstFailure ??= removals;

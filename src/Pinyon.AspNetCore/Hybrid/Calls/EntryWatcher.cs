@@ -37,7 +37,7 @@ internal sealed class EntryWatcher(HybridCacheComponents components, int maxWatc
 
     public async Task<IChangeToken> WatchAsync(CacheKey key, string[] tags, CancellationToken cancellationToken)
     {
-        if (!Interlocked.Exchange(ref _isChecking, true)) _tiers.L2.Tasks.Run(CheckPeriodicallyAsync);
+        if (!Interlocked.Exchange(ref _isChecking, true)) _tiers.L2.Tasks.RunWithoutContext(CheckPeriodicallyAsync);
         IEnumerable<Task<IChangeToken>> tagWatches = tags.Select(KeyNormalizer.ToTag).Select(tag =>
             WatchEntryAsync(new((byte[])[TagKeyPrefix, .. Encoding.UTF8.GetBytes(tag)]), [tag], cancellationToken));
         IChangeToken[] tokens = await Task.WhenAll(tagWatches.Append(WatchEntryAsync(key, [], cancellationToken)));
@@ -161,6 +161,7 @@ internal sealed class EntryWatcher(HybridCacheComponents components, int maxWatc
         public void End()
         {
             _hasChanged = true;
+            using AsyncFlowControl suppressedFlow = ExecutionContext.SuppressFlow();
             tiers.L2.Tasks.Defer(_callbacks.Cancel);
         }
     }

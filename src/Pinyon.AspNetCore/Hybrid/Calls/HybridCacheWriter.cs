@@ -97,6 +97,7 @@ internal sealed class HybridCacheWriter(HybridCacheComponents components)
     {
         try
         {
+            cancellationToken.ThrowIfCancellationRequested();
             return (await _group.TrySetAsync(call.Key, item, condition: default, cancellationToken)).Version;
         }
         catch (CacheException exception) when (exception.Failure is CacheFailure.TooLarge)

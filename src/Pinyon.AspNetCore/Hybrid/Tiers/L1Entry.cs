@@ -42,9 +42,8 @@ internal abstract class L1Entry
         FailSafeEndsAt = now
             + (timeToLive == 0 ? EntryLifetime.MaxMilliseconds : Math.Min(timeToLive, EntryLifetime.MaxMilliseconds));
         ExpiresAt = FailSafeEndsAt - (reloadInfo?.FailSafePeriod ?? 0);
-        RetainedUntil = Math.Min(
-            FailSafeEndsAt,
-            now + EntryLifetime.ToMilliseconds(call.Options.LocalCacheExpiration, defaultValue: FailSafeEndsAt));
+        long localLifetime = EntryLifetime.ToMilliseconds(call.Options.LocalCacheExpiration, FailSafeEndsAt);
+        RetainedUntil = Math.Min(FailSafeEndsAt, now + localLifetime + (reloadInfo?.FailSafePeriod ?? 0));
         _refreshAt = ExpiresAt - (reloadInfo?.RefreshPeriod ?? 0);
     }
 

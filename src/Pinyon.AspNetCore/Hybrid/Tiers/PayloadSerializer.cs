@@ -76,8 +76,6 @@ internal sealed class PayloadSerializer(
         HybridCall call, T value, in EntryLifetime lifetime, long now)
     {
         if (call.IsLocalOnly) return CreateLocalOnly(call, value, EntryMarker.AnyType, size: 0, lifetime, now);
-
-        var buffer = new ArrayBufferWriter<byte>();
         try
         {
             // Callers share the original object only if it is immutable, and no other instance can deserialize a
@@ -88,6 +86,7 @@ internal sealed class PayloadSerializer(
             bool isShared = value is null || (isSameEverywhere && codec.IsImmutable(value));
             bool needsSerialization =
                 value is not null && (!isShared || call.WritesCluster || call.Options.LocalSize is null);
+            var buffer = new ArrayBufferWriter<byte>();
             int schemaVersion = call.Options.SchemaVersion ?? 0;
             PayloadHeader header = new(codec.FormatId, codec.TypeId, schemaVersion, value is null, lifetime.ReloadInfo);
             header.Write(buffer);
@@ -123,8 +122,12 @@ internal sealed class PayloadSerializer(
         catch (Exception error)
         {
             events.Report(HybridCacheEventKind.SerializationFailed, call.KeyText, call.Tags, error);
-            return error is LossyValueException && codecs.GetCodec<T>() is var codec && codec.IsImmutable(value)
-                ? CreateLocalOnly(call, value, codec.TypeId, buffer.WrittenCount, lifetime, now)
+            bool canShare = error is LossyValueException && codecs.GetCodec<T>().IsImmutable(value);
+            if (!canShare) return (null, null, value);
+
+            long size = call.Options.LocalSize ?? ObjectSizeEstimator.Estimate(value, maxPayloadBytes);
+            return size <= maxPayloadBytes
+                ? CreateLocalOnly(call, value, codecs.GetCodec<T>().TypeId, size, lifetime, now)
                 : (null, null, value);
         }
     }

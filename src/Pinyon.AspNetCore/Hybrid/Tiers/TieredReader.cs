@@ -109,6 +109,7 @@ internal sealed class TieredReader(L1Cache l1, L2Cache l2, PayloadSerializer ser
     /// </summary>
     public void StorePrivate(HybridCall call, L1Entry entry, in EntryLifetime lifetime, ulong version)
     {
+        entry.ExpiresAt = Math.Min(entry.ExpiresAt, entry.RetainedUntil - (entry.ReloadInfo?.FailSafePeriod ?? 0));
         entry.Private = new PrivateEntryValidator(call.Key.Bytes, TagList.Encode(lifetime.Tags), l2.Watermarks);
         StoreInL1(call, entry, version, changeToken: null);
     }

@@ -94,7 +94,6 @@ internal sealed class DataEndpoints(
             Parameters = [RestKey.Encoding, LeaseToken],
             Responses = [new(204, "The lease has ended.")],
             Errors = [ApiError.LeaseRefused],
-            ServesClientGroups = true,
         },
         new("Increment", "POST", Group + "/increment/{key}", Write, KeyWriteHandler.IncrementAsync)
         {
