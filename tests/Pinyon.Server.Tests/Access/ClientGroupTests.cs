@@ -101,6 +101,7 @@ public sealed class ClientGroupTests : IAsyncDisposable
         var context = new DefaultHttpContext { RequestServices = _server.Services, Response = { Body = body } };
         context.Connection.RemoteIpAddress = IPAddress.Loopback;
         context.Request.Method = method;
+        context.Request.QueryString = new QueryString(new Uri($"http://localhost{path}").Query);
         context.Request.Headers.Authorization = $"Bearer {_token}";
         context.Features.GetRequiredFeature<IHttpRequestFeature>().RawTarget = path;
 
