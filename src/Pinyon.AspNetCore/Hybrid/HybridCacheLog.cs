@@ -67,7 +67,7 @@ internal static partial class HybridCacheLog
 
     [LoggerMessage(EventId = Id, Message =
         "HybridCache could not serialize the value for the key '{Key}', and did not cache it. To cache such values, "
-        + "change their type as the exception describes, or register a serializer that supports it." + Total)]
+        + "change their type as the exception describes, register another serializer, or set IsLocalOnly." + Total)]
     private static partial void SerializationFailed(
         ILogger logger, LogLevel level, HybridCacheEventKind kind, string key, long count, Exception? exception);
 

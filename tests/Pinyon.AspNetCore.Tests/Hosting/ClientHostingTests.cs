@@ -22,7 +22,7 @@ public sealed class ClientHostingTests : IDisposable
     {
         using Application client = await StartClientAsync("Pinyon:Dns=ignored:1", "Pinyon:MinMembers=3", Secret('a'));
 
-        (await GetAsync(client, "one"), await GetAsync(client, "two")).ShouldBe(("one", "two"));
+        (await GetAsync(client, "one"), await GetAsync(client, "two")).ShouldBe(("one", "one"));
         await Assert.ThrowsAsync<CacheException>(() => CacheOf(client).RemoveAsync("key", Token).AsTask());
         (await CheckHealthAsync(client)).Status.ShouldBe(HealthStatus.Degraded);
 

@@ -135,7 +135,7 @@ internal static class EfCorePage
             }
             catch (CacheException exception)
             {
-                logger.LogError(exception, "Entries with the tags {Tags} may be stale until they expire.", tags);
+                logger.LogError(exception, "Entries with the tags {Tags} may be stale until the replay.", tags);
             }
         }
     }

@@ -123,6 +123,18 @@ public sealed class LocalOnlyTests
     });
 
     [Fact]
+    public void A_subscription_with_OnChange_continues_after_a_token_that_had_changed() => Trio.Run(async trio =>
+    {
+        Queue<IChangeToken?> tokens = new([await trio.A.GetChangeTokenAsync(Key, ["tree"]), null]);
+        await trio.B.RemoveAsync(Key);
+
+        using IDisposable subscription = ChangeToken.OnChange(tokens.Dequeue, () => { });
+
+        await trio.PassAsync(1.1);
+        tokens.ShouldBeEmpty();
+    });
+
+    [Fact]
     public void A_watched_key_is_still_loaded_once() => Trio.Run(async trio =>
     {
         await trio.A.GetChangeTokenAsync(Key);

@@ -153,7 +153,8 @@ internal sealed class EntryWatcher(HybridCacheComponents components, int maxWatc
             }
         }
 
-        public bool ActiveChangeCallbacks => true;
+        // Callbacks run after the change. If this stayed true, ChangeToken.OnChange would drop them as already run.
+        public bool ActiveChangeCallbacks => !HasChanged;
 
         public IDisposable RegisterChangeCallback(Action<object?> callback, object? state) =>
             _callbacks.Token.UnsafeRegister(callback, state);
@@ -174,7 +175,7 @@ internal sealed class EntryWatcher(HybridCacheComponents components, int maxWatc
     {
         public bool HasChanged => Array.Exists(tokens, static token => token.HasChanged);
 
-        public bool ActiveChangeCallbacks => true;
+        public bool ActiveChangeCallbacks => !HasChanged;
 
         public IDisposable RegisterChangeCallback(Action<object?> callback, object? state)
         {
