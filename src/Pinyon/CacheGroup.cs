@@ -60,7 +60,7 @@ public sealed class CacheGroup : ICacheGroup
         Api = new GroupApi(router, _scanner, _leases, node)
         {
             L2 = new L2Cache(router, _leases, views, node) { Auditor = audits?.Auditor },
-            Removals = new RemovalReplayer(router, _broadcaster, node),
+            Removals = new RemovalReplayer(router, _broadcaster, views, node),
             Lister = new KeyLister(_scanner, views),
         };
     }

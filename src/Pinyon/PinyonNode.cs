@@ -350,8 +350,18 @@ public sealed class PinyonNode : IAsyncDisposable, IDisposable
     internal Task LeaveUntilStalledAsync(TimeSpan timeout, CancellationToken cancellationToken)
     {
         using var scope = CallerContext.Leave();
-        Task migration = _connector?.LeaveAsync() ?? MigrateAsync();
+        Task migration = Task.WhenAll(_connector?.LeaveAsync() ?? MigrateAsync(), WaitForReplaysAsync());
         return Api.OnLeaving is null ? migration : Task.WhenAll(migration, Api.OnLeaving(cancellationToken));
+
+        async Task WaitForReplaysAsync()
+        {
+            var deadline = Deadline.After(Views.OldViewTimeout, Context.TimeProvider);
+            while (LocalGroups.All.Any(group => group.Invalidator.PendingRemovals.Count > 0))
+            {
+                if (deadline.Remaining == TimeSpan.Zero) return;
+                await Task.Delay(TickInterval, Context.TimeProvider, cancellationToken);
+            }
+        }
 
         async Task MigrateAsync()
         {

@@ -60,7 +60,7 @@ public sealed class PeerConnectionTests(ITestOutputHelper output) : IDisposable
         string[] tcp = counters.Last(line => line.StartsWith("Tcp:", StringComparison.Ordinal)).Split(' ');
         int connections = int.Parse(tcp[5]) + int.Parse(tcp[6]);
         output.WriteLine($"{connections} connections");
-        connections.ShouldBeLessThanOrEqualTo(6 * Members);
+        connections.ShouldBeLessThanOrEqualTo(4 * Members);
         CountFailovers(cluster).ShouldBe(failovers);
     }
 

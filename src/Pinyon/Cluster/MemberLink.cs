@@ -29,6 +29,7 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
     private readonly LinkProber _prober;
     private PeerException? _lastFailure;
     private long _cutOffUntil;
+    private long _downSince;
     private int _state;
     private PeerHello _hello = PeerHello.Unknown;
     private ulong _lastRingChecksum;
@@ -123,6 +124,9 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
 
     /// <summary>Whether this client has recently failed to reach the member although other members reach it.</summary>
     public bool IsCutOff => State is LinkState.Down && _node.Time.Now < Volatile.Read(ref _cutOffUntil);
+
+    /// <summary>The time since the member was last marked as down.</summary>
+    public TimeSpan Downtime => TimeSpan.FromMilliseconds(_node.Time.Now - Volatile.Read(ref _downSince));
 
     /// <summary>Whether the member is down only because it has not started or joined yet.</summary>
     public bool IsStarting => State is LinkState.Down
@@ -431,6 +435,7 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
 
     private void MarkDown(PeerException reason)
     {
+        if (State is not LinkState.Down) Volatile.Write(ref _downSince, _node.Time.Now);
         Volatile.Write(ref _lastFailure, reason);
         if (Interlocked.Exchange(ref _state, (int)LinkState.Down) != (int)LinkState.Down && !_isClosed)
         {

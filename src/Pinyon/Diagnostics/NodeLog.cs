@@ -38,6 +38,11 @@ internal static partial class NodeLog
         + "when it reaches the cluster, so keep it running.")]
     public static partial void PendingRemovalsOverflowed(ILogger logger, string group);
 
+    [LoggerMessage(97, LogLevel.Warning,
+        "This instance stops without having replayed {Count} failed removals in the group {Group}. Other instances can "
+        + "serve those entries until they expire, unless you clear the group.")]
+    public static partial void PendingRemovalsLost(ILogger logger, int count, string group);
+
     [LoggerMessage(68, LogLevel.Information, "This node does not found a cluster yet. {Obstacle}")]
     public static partial void FoundingDelayed(ILogger logger, string obstacle);
 

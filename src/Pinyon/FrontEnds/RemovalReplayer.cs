@@ -11,7 +11,8 @@ namespace Pinyon.FrontEnds;
 /// A replay can also remove a later write, so use this class only for entries that can be computed again. A removal
 /// that throws has been applied to this node's own copies. The model is FusionCache's auto-recovery.
 /// </remarks>
-internal sealed class RemovalReplayer(RequestRouter router, Broadcaster broadcaster, NodeContext node)
+internal sealed class RemovalReplayer(
+    RequestRouter router, Broadcaster broadcaster, ViewPublisher views, NodeContext node)
 {
     private const int MaxConcurrentReplays = 256;
 
@@ -116,10 +117,22 @@ internal sealed class RemovalReplayer(RequestRouter router, Broadcaster broadcas
                 if (!areReplayed.Contains(false)) continue;
 
                 // Back off, because the cause may be an overload, and each partial broadcast removes more entries.
-                await Task.Delay(pause, node.TimeProvider, node.Tasks.Stopping);
+                await PauseAsync(pause);
                 pause = 2 * pause < MaxRetryInterval ? 2 * pause : MaxRetryInterval;
             }
         }
+    }
+
+    // Ends early when a member becomes reachable, or this node is about to stop.
+    private async Task PauseAsync(TimeSpan pause)
+    {
+        var end = Deadline.After(pause, node.TimeProvider);
+        MemberLink[] down = [.. views.Current.Links.Where(link => link.State is LinkState.Down)];
+        do
+        {
+            await Task.Delay(RetryInterval, node.TimeProvider, node.Tasks.Stopping);
+        }
+        while (end.Remaining > TimeSpan.Zero && !node.IsLeaving && down.All(link => link.State is LinkState.Down));
     }
 
     private bool ContinuesReplay()

@@ -82,7 +82,9 @@ internal sealed class LeasedLoadRunner(RequestRouter router, LoadLeaseRequester 
         }
         catch (CacheException exception)
         {
-            return new ItemOutcome(default, exception);
+            // A connected client shares no load without a lease, which may precede an acknowledged write.
+            bool isCutOff = node.IsClient && exception.Failure is CacheFailure.OwnerUnreachable;
+            return isCutOff ? ToOutcome(await load()) : new ItemOutcome(default, exception);
         }
         finally
         {

@@ -1,5 +1,6 @@
 using Pinyon.Analysis;
 using Pinyon.Cluster;
+using Pinyon.Diagnostics;
 using Pinyon.Entries;
 using Pinyon.Entries.LargeValues;
 using Pinyon.FrontEnds;
@@ -334,6 +335,8 @@ internal sealed class LocalGroup : IAsyncDisposable
         using EntryStore store = _store;
         await using NearCacheCoordinator? nearCache = NearCache;
         using GroupReplicator replicas = Replicas;
+        int lost = Invalidator.PendingRemovals.Count;
+        if (lost > 0) NodeLog.PendingRemovalsLost(_node.Logger, lost, Name);
         _memoryProfiler.Stop();
         Participants.Dispose();
         if (Loader is not null) await Loader.DisposeAsync();

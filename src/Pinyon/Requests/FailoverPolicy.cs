@@ -46,6 +46,8 @@ internal sealed class FailoverPolicy(ViewPublisher views, NodeContext node)
     /// <summary>The longest time for which one attempt of a write stays valid after its upload.</summary>
     public static readonly TimeSpan WriteAttemptTimeout = TimeSpan.FromSeconds(1.5);
 
+    private int _recoveryWaiters;
+
     /// <summary>
     /// Returns how long a write attempt stays valid after it is sent. The receiving member rejects the attempt after
     /// this time, so that a frozen member cannot wake up and apply it over the writes that a fallback node accepted.
@@ -86,9 +88,10 @@ internal sealed class FailoverPolicy(ViewPublisher views, NodeContext node)
             (outcome.WasUnresponsive ? unresponsive : broken).Add(link);
         }
 
-        // A client that is cut off from a healthy owner fails at once, so that its caller can go to the origin.
+        // A client that is cut off from a healthy owner fails at once if its caller can go to the origin.
         bool isCutOff = possiblyRecovered.Count > 0 && possiblyRecovered.All(link => link.IsCutOff);
-        if (isCutOff) return [];
+        if (isCutOff && !waitsForCluster) return [];
+        if (isCutOff && !await WaitForRecoveryAsync(possiblyRecovered, call.Deadline, cancellationToken)) return [];
 
         await FallbackProber.ProbeAsync(call, views.Current, node, cancellationToken);
         var probes = Task.WhenAll([
@@ -122,6 +125,28 @@ internal sealed class FailoverPolicy(ViewPublisher views, NodeContext node)
         bool mustPause = refused.Any(batch => batch.Target.Rank > 0 || !isFirstRetry);
         if (mustPause) await Task.Delay(RefusalRetryDelay, node.TimeProvider, cancellationToken);
         return call.Deadline.Remaining > TimeSpan.Zero ? next : [];
+    }
+
+    // Waits for the links to single servers within the same limits as StartGate waits for all of them.
+    private async Task<bool> WaitForRecoveryAsync(
+        HashSet<MemberLink> links, Deadline deadline, CancellationToken cancellationToken)
+    {
+        try
+        {
+            if (Interlocked.Increment(ref _recoveryWaiters) > StartGate.MaxWaiters) return false;
+            if (links.All(link => link.Downtime >= StartGate.BriefOutageDuration)) return false;
+            while (links.All(link => link is { State: LinkState.Down, IsClosed: false }))
+            {
+                if (deadline.Remaining < 2 * RefusalRetryDelay) return false;
+                await Task.Delay(RefusalRetryDelay, node.TimeProvider, cancellationToken);
+            }
+
+            return true;
+        }
+        finally
+        {
+            Interlocked.Decrement(ref _recoveryWaiters);
+        }
     }
 
     /// <summary>

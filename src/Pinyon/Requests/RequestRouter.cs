@@ -439,9 +439,21 @@ internal sealed class RequestRouter(
 
         // 2e. Run this node's loader for the keys that are missing or due for a refresh, if their owners have none.
         bool mayLoad = LocalGroup.HasLoader && !call.LoadsOnlyAtOwner;
+        if (mayLoad && node.IsClient) TreatUnreachableAsMissing(call);
         if (mayLoad && Array.Exists(call.Outcomes, static outcome => outcome.Result.IsNotLoaded))
         {
             await LoadMissingAsync(call, cancellationToken);
+        }
+    }
+
+    // Lets a client load the keys of a server that only this client cannot reach.
+    private static void TreatUnreachableAsMissing(RoutedRequest call)
+    {
+        if (call.Operation is not PeerOperation.Load) return;
+        foreach (ref ItemOutcome outcome in call.Outcomes.AsSpan())
+        {
+            if (outcome.Error?.Failure is not CacheFailure.OwnerUnreachable) continue;
+            outcome = new ItemOutcome(new PeerResult(PeerStatus.NotFound) { IsNotLoaded = true });
         }
     }
 

@@ -190,10 +190,12 @@ public sealed class ClientTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void Requests_fail_fast_when_only_the_client_cannot_reach_the_owner(bool isSilent) => Run(async cluster =>
+    public void Requests_fail_fast_in_a_long_cut_between_client_and_owner(bool isSilent) => Run(async cluster =>
     {
         await cluster.SetAsync('b', Key, "one");
         cluster.SetLinks("X", "a", isSilent ? InProcessLinkState.Silent : InProcessLinkState.Refused);
+        await FailAsync();
+        await cluster.PassAsync(StartGate.BriefOutageDuration.TotalMilliseconds);
         await FailAsync();
 
         (await TimeAsync(cluster, FailAsync)).ShouldBe(0);
@@ -220,12 +222,13 @@ public sealed class ClientTests
         });
 
     [Theory]
-    [InlineData(300)]
-    [InlineData(2_000)]
-    public void Calls_wait_for_the_end_of_a_brief_outage(int milliseconds) => Run(async cluster =>
+    [InlineData(300, "abc")]
+    [InlineData(2_000, "abc")]
+    [InlineData(300, "a")]
+    public void Calls_wait_for_the_end_of_a_brief_outage(int milliseconds, string lost) => Run(async cluster =>
     {
         List<Task> calls = [];
-        cluster.SetLinks("X", "abc", InProcessLinkState.Refused);
+        cluster.SetLinks("X", lost, InProcessLinkState.Refused);
         for (int elapsed = 0; elapsed < milliseconds; elapsed += 20)
         {
             calls.AddRange(cluster.GetAsync('X', Key), cluster.SetAsync('X', $"key{elapsed}", "one"));
@@ -250,6 +253,22 @@ public sealed class ClientTests
         await cluster.PassAsync(300);
         cluster.SetLinks("X", "abc", InProcessLinkState.Up);
         await removal;
+
+        (await cluster.GetAsync('a', Key)).ShouldBeNull();
+    });
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void A_removal_is_replayed_soon_after_its_owner_returns_and_before_a_stop(bool stops) => Run(async cluster =>
+    {
+        await cluster.SetAsync('X', Key, "one");
+        cluster.SetLinks("X", "a", InProcessLinkState.Refused);
+        cluster.On('X').Api.Removals.RemoveLater(Key);
+        await cluster.PassAsync(30_000);
+        cluster.SetLinks("X", "a", InProcessLinkState.Up);
+
+        await (stops ? cluster['X'].LeaveAsync() : cluster.PassAsync(1_200));
 
         (await cluster.GetAsync('a', Key)).ShouldBeNull();
     });
@@ -361,13 +380,15 @@ public sealed class ClientTests
         (await cluster.GetAsync('a', Key)).ShouldBeNull();
     });
 
-    [Fact]
-    public void A_client_that_reaches_no_server_runs_its_loader_without_caching() => Run(async cluster =>
+    [Theory]
+    [InlineData("abc")]
+    [InlineData("a")]
+    public void A_client_that_cannot_reach_the_owner_runs_its_loader_uncached(string lost) => Run(async cluster =>
     {
         int loads = 0;
         await cluster.StartAsync('Y', "abc", Deployment.UsersWith(
             group => group.Loader = (_, _, _) => new(LoadResult.Found(new byte[++loads]))));
-        cluster.SetLinks("Y", "abc", InProcessLinkState.Refused);
+        cluster.SetLinks("Y", lost, InProcessLinkState.Refused);
 
         for (int i = 0; i < 3; i++) (await cluster.UsersOn('Y').GetAsync(Key)).ShouldNotBeNull();
 

@@ -33,6 +33,21 @@ public sealed class GrantedLeaseTests
     }
 
     [Fact]
+    public void A_client_does_not_escape_its_cooldown_by_reconnecting()
+    {
+        var time = new ManualTimeProvider();
+        var grantor = new ReadLeaseGrantor(new HybridClock(time), new MonotonicTime(time));
+        GrantedLease first = grantor.Add("X", isClient: true);
+        first.GrantOrRenew(now: 5000, newNumber: 7);
+        GrantedLease second = grantor.Add("X", isClient: true);
+
+        first.StopRenewing();
+
+        second.GrantOrRenew(now: 7000, newNumber: 8).ShouldBe(default);
+        second.GrantOrRenew(now: 17_000, newNumber: 9).Number.ShouldBe(9UL);
+    }
+
+    [Fact]
     public void A_request_before_expiration_renews_the_lease_under_the_same_number()
     {
         _lease.GrantOrRenew(now: 5000, newNumber: 7).ShouldBe(new ReadLeaseGrant(7, 1000));

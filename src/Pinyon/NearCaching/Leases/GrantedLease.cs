@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using Pinyon.Messages;
 
 namespace Pinyon.NearCaching.Leases;
@@ -24,6 +25,9 @@ internal sealed class GrantedLease
     private long _expiresAt;
     private bool _isRenewalStopped;
     private bool _isRetired;
+
+    /// <summary>The end of the cooldown, which the leases of a client's successive connections share.</summary>
+    private StrongBox<long> _refusedUntil = new();
 
     /// <summary>Creates the record for a member that has not been granted a read lease yet.</summary>
     /// <param name="holderName">The name of the member that holds the lease.</param>
@@ -72,7 +76,7 @@ internal sealed class GrantedLease
         {
             bool isActive = now < _expiresAt;
             if (_isRetired) return default;
-            if (_isRenewalStopped && now < _expiresAt + ReadLeaseTimes.Cooldown) return default;
+            if (IsInCooldown(now)) return default;
 
             _number = isActive ? _number : newNumber;
             _isRenewalStopped = false;
@@ -99,6 +103,12 @@ internal sealed class GrantedLease
     {
         lock (_lock) return now < _expiresAt;
     }
+
+    /// <summary>Returns true if the holder gets no lease, because a write has recently had to wait for it.</summary>
+    public bool IsInCooldown(long now) => now < Volatile.Read(ref _refusedUntil.Value);
+
+    /// <summary>Keeps a holder from escaping its cooldown by reconnecting. Call this before the first grant.</summary>
+    public void ShareCooldownWith(GrantedLease previous) => _refusedUntil = previous._refusedUntil;
 
     /// <summary>
     /// Changes the lease number, so that the lease holder invalidates its near-cache entries when it receives the next
@@ -141,6 +151,7 @@ internal sealed class GrantedLease
         lock (_lock)
         {
             _isRenewalStopped = true;
+            Atomic.Raise(ref _refusedUntil.Value, _expiresAt + ReadLeaseTimes.Cooldown);
             return _expiresAt;
         }
     }

@@ -25,15 +25,18 @@ internal sealed class ReadLeaseGrantor(HybridClock clock, MonotonicTime time)
     /// Creates the read lease record for a newly linked member, with the lowest free index. Also removes the expired
     /// leases of members whose links are closed.
     /// </summary>
-    public GrantedLease Add(string holderName)
+    public GrantedLease Add(string holderName, bool isClient = false)
     {
         lock (_lock)
         {
             long now = time.Now;
-            GrantedLease[] retained =
-                [.. _leases.Where(lease => lease.Link is not { IsClosed: true } || lease.IsActive(now))];
+            GrantedLease[] retained = Array.FindAll(_leases, lease => lease.Link is not { IsClosed: true }
+                || lease.IsActive(now)
+                || (lease.IsInCooldown(now) && lease.HolderName != holderName));
             int index = Enumerable.Range(0, retained.Length + 1).Except(retained.Select(each => each.Index)).First();
             var lease = new GrantedLease(holderName, index);
+            GrantedLease? previous = Array.FindLast(_leases, each => each.HolderName == holderName);
+            if (isClient && previous is not null) lease.ShareCooldownWith(previous);
             Volatile.Write(ref _leases, [.. retained, lease]);
             return lease;
         }
