@@ -45,6 +45,9 @@ internal sealed class RemovalReplayer(
     public Task ClearAsync(CancellationToken cancellationToken) =>
         RunAsync(new PendingRemoval(PeerOperation.Clear, name: default), cancellationToken);
 
+    /// <inheritdoc cref="TagRemovalBatcher.StartTogether"/>
+    public Task StartTogether(Func<Task> start) => router.LocalGroup.Invalidator.TagBatcher.StartTogether(start);
+
     /// <summary>Removes a key in the background, because a failed write may have left its old value.</summary>
     public void RemoveLater(CacheKey key) => Enqueue(new PendingRemoval(PeerOperation.Delete, key));
 

@@ -48,6 +48,25 @@ internal sealed class TagRemovalBatcher(TimeProvider time)
         return true;
     }
 
+    /// <summary>Calls a function that starts several removals, and delays the first until it has returned.</summary>
+    public Task StartTogether(Func<Task> start)
+    {
+        var started = new TaskCompletionSource();
+        lock (_lock)
+        {
+            if (_latestBroadcast.IsCompleted) _latestBroadcast = started.Task;
+        }
+
+        try
+        {
+            return start();
+        }
+        finally
+        {
+            started.SetResult();
+        }
+    }
+
     private async Task RunAsync(Batch batch, Func<ulong[], Task> broadcast)
     {
         await batch.PreviousBroadcast.CompletesWithinAsync(Timeout.InfiniteTimeSpan, time, CancellationToken.None);

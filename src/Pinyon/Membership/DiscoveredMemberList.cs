@@ -9,8 +9,8 @@ namespace Pinyon.Membership;
 /// <remarks>
 /// Disappearing from service discovery is weak evidence of a failure: a stalled etcd leader has been seen to expire
 /// five of six healthy members at once. So a member that disappears without announcing its leave becomes suspect, and
-/// is probed. It retains its slots for as long as it replies. The more members are suspect, the likelier the cause is an
-/// overload that probes would add to, so the longer they get to register again before they are probed.
+/// is probed. It retains its slots for as long as it replies. The more members are suspect, the likelier the cause is
+/// an overload that probes would add to, so the longer they get to register again before they are probed.
 /// </remarks>
 /// <param name="self">This node, which is a member even if service discovery does not list it.</param>
 /// <param name="probe">Checks whether members that disappeared from service discovery are still alive.</param>

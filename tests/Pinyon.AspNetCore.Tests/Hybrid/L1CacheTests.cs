@@ -157,6 +157,16 @@ public sealed class L1CacheTests
     });
 
     [Fact]
+    public void The_tags_of_one_call_share_their_three_round_trips() => Trio.Run(async trio =>
+    {
+        trio.Cluster.Delay(trio.Nodes[1], TimeSpan.FromMilliseconds(5));
+
+        await trio.A.RemoveByTagAsync(["tree", "bush"]);
+
+        trio.Seconds.ShouldBe(0.03);
+    });
+
+    [Fact]
     public void A_cancelled_read_releases_the_load_lease_of_its_miss() => Trio.Run(async trio =>
     {
         trio.Cluster.Delay(trio.Nodes[1], TimeSpan.FromMilliseconds(10));

@@ -254,7 +254,8 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
         {
             bool isOverdue = _components.Tiers.L2.IsDisconnected || deadline.Remaining == TimeSpan.Zero;
             var stopWaiting = new CancellationToken(canceled: firstFailure is not null && isOverdue);
-            var removals = Task.WhenAll(batch.Select(async name => await remove(name, stopWaiting)));
+            Task removals = _components.Group.Api.Removals.StartTogether(
+                () => Task.WhenAll(batch.Select(async name => await remove(name, stopWaiting))));
             await removals.CompletesWithinAsync(Timeout.InfiniteTimeSpan, _components.Time, CancellationToken.None);
             if (!removals.IsCompletedSuccessfully) firstFailure ??= removals;
         }

@@ -53,8 +53,8 @@ internal sealed class HybridCacheReader(HybridCacheComponents components, Factor
                 //    before its call began. A miss also takes the load lease, which saves a round trip.
                 long lookupSequence = _flights.LastSequence;
                 bool wantsLoadLease = flight is null && !isNested && call.WritesCluster;
-                TieredLookupResult<T> lookup =
-                    await _tiers.LookupAsync<T>(call, isRepeated: flight is not null, wantsLoadLease, cancellationToken);
+                TieredLookupResult<T> lookup = await _tiers.LookupAsync<T>(
+                    call, isRepeated: flight is not null, wantsLoadLease, cancellationToken);
                 if (flight is null) ReportLookup(call, lookup);
                 if (lookup.IsHit)
                 {
