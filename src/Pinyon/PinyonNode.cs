@@ -350,7 +350,7 @@ public sealed class PinyonNode : IAsyncDisposable, IDisposable
     internal Task LeaveUntilStalledAsync(TimeSpan timeout, CancellationToken cancellationToken)
     {
         using var scope = CallerContext.Leave();
-        Task migration = Task.WhenAll(_connector?.LeaveAsync() ?? MigrateAsync(), WaitForReplaysAsync());
+        var migration = Task.WhenAll(_connector?.LeaveAsync() ?? MigrateAsync(), WaitForReplaysAsync());
         return Api.OnLeaving is null ? migration : Task.WhenAll(migration, Api.OnLeaving(cancellationToken));
 
         async Task WaitForReplaysAsync()

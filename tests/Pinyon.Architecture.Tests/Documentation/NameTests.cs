@@ -11,7 +11,8 @@ public sealed partial class NameTests
         // .NET
         "ConfigureAwait", "HttpClient", "Random", "Socket.ReceiveAsync", "SocketsHttpHandler", "SslStream",
         "TimeProvider", "appsettings.json", "ServiceCollection", "WebApplicationFactory", "FakeTimeProvider",
-        "IBufferWriter",
+        "IBufferWriter", "IHostEnvironment.ApplicationName", "IMemoryCache", "IChangeToken", "ImmutableArray",
+        "JsonElement",
 
         // Lua
         "KeraLua", "liblua54.so", "encode_max_depth", "decode_max_depth", "encode_invalid_numbers",
