@@ -176,7 +176,8 @@ internal sealed class JoinCondition(ViewPublisher views, int minMembers, IAddres
         string obstacle = $"No member that answers has joined a cluster, and {cause}. A cluster may be running there, "
             + $"so this node waits up to {FoundingTimeout.TotalSeconds:0} s before it founds a new one. If the wait "
             + "lasts, check that the peer ports are reachable.";
-        if (_foundingDeadline is null) NodeLog.FoundingDelayed(node.Logger, obstacle);
+        string state = awaited.State is AddressState.Silent ? "is silent" : "is not a member";
+        if (_foundingDeadline is null) NodeLog.FoundingDelayed(node.Logger, awaited.Address, state);
         _foundingDeadline ??= node.Time.Now + (long)FoundingTimeout.TotalMilliseconds;
         if (node.Time.Now < _foundingDeadline) return obstacle;
 

@@ -43,8 +43,8 @@ internal static partial class NodeLog
         + "serve those entries until they expire, unless you clear the group.")]
     public static partial void PendingRemovalsLost(ILogger logger, int count, string group);
 
-    [LoggerMessage(68, LogLevel.Information, "This node does not found a cluster yet. {Obstacle}")]
-    public static partial void FoundingDelayed(ILogger logger, string obstacle);
+    [LoggerMessage(68, LogLevel.Information, "Not founding a cluster yet: {Address} {State}.")]
+    public static partial void FoundingDelayed(ILogger logger, HostPort address, string state);
 
     [LoggerMessage(69, LogLevel.Warning,
         "This node stops waiting and founds a new cluster, although {Cause}. If a cluster is running there, the two "

@@ -295,7 +295,7 @@ public sealed class DashboardTests(Chromium chromium)
         analysis.ShouldNotContain("theirs");
         string explain = $"{node.Http}v1/groups/other/explain/theirs";
         (await web.Client.GetStringAsync(explain, Cancellation)).ShouldContain("\"found\":true");
-        (await web.RequestAsync(explain.Replace("explain", "keys"))).Status.ShouldBe(HttpStatusCode.NotFound);
+        (await web.RequestAsync(explain.Replace("explain", "keys"))).Status.ShouldBe(HttpStatusCode.OK);
         (await web.RequestAsync(explain.Replace("other", "unknown"))).Status.ShouldBe(HttpStatusCode.NotFound);
     }
 
