@@ -33,7 +33,7 @@ public sealed class FoundingTests
     public void The_wait_for_a_silent_address_is_bounded_and_logged() => Run("", AddressState.Silent, async cluster =>
     {
         await StartPairAsync(cluster, "axy");
-        cluster.Log.Texts.ShouldContain(line => line.Contains("waits up to 60 s"));
+        cluster.Log.Texts.ShouldContain(line => line.Contains("Not founding a cluster yet"));
 
         await cluster['x'].Context.StartGate.Opened;
 
