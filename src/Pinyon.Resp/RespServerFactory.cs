@@ -10,6 +10,7 @@ using Pinyon.Resp.Monitoring;
 using Pinyon.Resp.PubSub;
 using Pinyon.Resp.Scripting;
 using Pinyon.Resp.Tracking;
+using Pinyon.Resp.Transactions;
 
 namespace Pinyon.Resp;
 
@@ -57,6 +58,9 @@ internal static class RespServerFactory
         var server = new RespServer(node, options, time, logger, Commands, session => new CommandExecutor(session));
         server.Features.Set(RegisterProcedure(node));
         server.Features.Set(new ClientTracker(node));
+        node.Api.Procedures.RegisterGroupProcedure(
+            GroupCall.ProcedureName,
+            (transaction, argument) => GroupCommandRunner.RunAsync(server, transaction, argument));
 
         // If this node has no procedure for scripts, other members run theirs themselves.
         if (options.RunsScripts) AddScripting(server);

@@ -88,7 +88,7 @@ public sealed class VirtualCluster
     /// Returns the node that currently owns a key. A killed node remains the owner of its keys for five more seconds.
     /// </summary>
     /// <param name="key">The key.</param>
-    /// <param name="group">The key's group, which matters only with <see cref="GroupOptions.UseHashTags"/>.</param>
+    /// <param name="group">The key's group, which matters only if it has hash tags or a single owner.</param>
     public VirtualNode GetOwner(CacheKey key, string? group = null)
     {
         string owner = (group is null ? Nodes[0].Node.GetOwner(key) : Nodes[0].GetGroup(group).GetOwner(key)).Name;

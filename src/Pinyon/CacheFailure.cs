@@ -33,7 +33,7 @@ public enum CacheFailure
 
     /// <summary>
     /// The key's owner cannot store the group: it stores too many groups that it does not declare, or the members
-    /// disagree on <see cref="GroupOptions.UseHashTags"/>.
+    /// disagree on <see cref="GroupOptions.UseHashTags"/> or <see cref="GroupOptions.Placement"/>.
     /// </summary>
     NoSuchGroup,
 

@@ -16,7 +16,7 @@ public readonly struct CacheKey : IEquatable<CacheKey>
     public const int MaxLength = EntryKey.MaxLength;
 
     private readonly ushort _slot;
-    private readonly bool _usesHashTags;
+    private readonly SlotSource _slotSource;
 
     /// <summary>
     /// Creates a key from <paramref name="bytes"/> without copying. Do not modify the bytes afterwards.
@@ -48,12 +48,12 @@ public readonly struct CacheKey : IEquatable<CacheKey>
         if (IsEmpty) throw new ArgumentException("A key must not be empty.", nameof(text));
     }
 
-    private CacheKey(ReadOnlyMemory<byte> bytes, ulong hash, int slot, bool usesHashTags)
+    private CacheKey(ReadOnlyMemory<byte> bytes, ulong hash, int slot, SlotSource slotSource)
     {
         Bytes = bytes;
         Hash = hash;
         _slot = (ushort)slot;
-        _usesHashTags = usesHashTags;
+        _slotSource = slotSource;
     }
 
     /// <summary>The bytes of the key.</summary>
@@ -67,7 +67,7 @@ public readonly struct CacheKey : IEquatable<CacheKey>
 
     /// <summary>
     /// The key's hash slot, which determines the key's owner. A new key has the slot of its whole bytes; see
-    /// <see cref="WithHashTags"/>.
+    /// <see cref="WithSlot"/>.
     /// </summary>
     internal int Slot => _slot;
 
@@ -102,16 +102,16 @@ public readonly struct CacheKey : IEquatable<CacheKey>
     public override string ToString() => Encoding.UTF8.GetString(Bytes.Span);
 
     /// <summary>
-    /// Returns this key with the <see cref="Slot"/> that it has in a group with the given
-    /// <see cref="GroupOptions.UseHashTags"/>. Call it wherever a key enters a group: from a caller, from another
-    /// member or from the store.
+    /// Returns this key with the <see cref="Slot"/> that it has in a group. Call it wherever a key enters a group: from
+    /// a caller, from another member or from the store.
     /// </summary>
-    internal CacheKey WithHashTags(bool useHashTags) =>
-        useHashTags == _usesHashTags ? this : new(Bytes, Hash, KeySlot.Of(Bytes.Span, useHashTags), useHashTags);
+    internal CacheKey WithSlot(SlotMapping mapping) => mapping.Source == _slotSource && !mapping.HasOneSlot
+        ? this
+        : new(Bytes, Hash, mapping.GetSlot(Bytes.Span), mapping.Source);
 
     /// <summary>
     /// Returns this key with its own copy of the bytes and the same <see cref="Slot"/>. The copy does not retain the
     /// message that the key came from.
     /// </summary>
-    internal CacheKey Copy() => new(Bytes.ToArray(), Hash, _slot, _usesHashTags);
+    internal CacheKey Copy() => new(Bytes.ToArray(), Hash, _slot, _slotSource);
 }

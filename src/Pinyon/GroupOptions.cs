@@ -1,4 +1,5 @@
 using Pinyon.FrontEnds;
+using Pinyon.Placement;
 
 namespace Pinyon;
 
@@ -162,6 +163,16 @@ public sealed class GroupOptions
     public bool UseHashTags { get; set; }
 
     /// <summary>
+    /// Whether the keys are divided among all members (the default), or have one owner. Replication, failover and
+    /// migration work in both cases.
+    /// </summary>
+    /// <remarks>
+    /// Every member must use the same value for the group. A group with one owner ignores <see cref="UseHashTags"/>,
+    /// and has no near-cache entries. The name of the group determines its owner.
+    /// </remarks>
+    public GroupPlacement Placement { get; set; }
+
+    /// <summary>
     /// The database number, from 1 to 15, with which Redis clients select this group on this node. The default is null.
     /// </summary>
     /// <remarks>
@@ -234,12 +245,20 @@ public sealed class GroupOptions
 
     internal bool HasLoader => Loader is not null || BatchLoader is not null;
 
+    internal SlotSource SlotSource => GetSlotSource(Placement, UseHashTags);
+
     /// <summary>Returns a copy of these options. The copy shares the loader delegates.</summary>
     public GroupOptions Clone() => (GroupOptions)MemberwiseClone();
 
     /// <summary>Validates the options.</summary>
     /// <returns>One sentence per error, beginning with the option's name. Empty if the options are valid.</returns>
     public IReadOnlyList<string> Validate() => [.. FindErrors().Select(error => error.ToString())];
+
+    internal static SlotSource GetSlotSource(GroupPlacement placement, bool usesHashTags)
+    {
+        if (placement is GroupPlacement.SingleOwner) return SlotSource.GroupName;
+        return usesHashTags ? SlotSource.HashTag : SlotSource.WholeKey;
+    }
 
     internal List<OptionError> FindErrors()
     {
@@ -280,6 +299,7 @@ public sealed class GroupOptions
             errors.Add(new(nameof(RedisDatabase), $"must not be set, because this group is always database {own}"));
         }
 
+        Require(nameof(Placement), Placement, Enum.IsDefined(Placement), "a defined placement");
         Require(nameof(Eviction), Eviction, Enum.IsDefined(Eviction), "a defined eviction policy");
         Require(nameof(EvictionScope), EvictionScope, Enum.IsDefined(EvictionScope), "a defined eviction scope");
         Require(nameof(MaxEntries), MaxEntries, MaxEntries >= 0, "zero or more");

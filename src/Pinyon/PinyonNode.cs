@@ -271,10 +271,10 @@ public sealed class PinyonNode : IAsyncDisposable, IDisposable
 
     /// <summary>Returns the member that owns <paramref name="key"/> according to this node's slot table.</summary>
     /// <remarks>
-    /// The owner is the same in all groups without <see cref="GroupOptions.UseHashTags"/>. For a group with hash tags,
+    /// The owner is the same in all sharded groups without <see cref="GroupOptions.UseHashTags"/>. For any other group,
     /// use <see cref="CacheGroup.GetOwner"/>.
     /// </remarks>
-    public Member GetOwner(CacheKey key) => Views.Current.GetAssignedOwner(key.WithHashTags(useHashTags: false).Slot);
+    public Member GetOwner(CacheKey key) => Views.Current.GetAssignedOwner(key.WithSlot(mapping: default).Slot);
 
     /// <summary>
     /// Pings a member and updates request routing at once: requests return to a member that has recovered, and go to
@@ -302,7 +302,8 @@ public sealed class PinyonNode : IAsyncDisposable, IDisposable
     /// Another node with this node's name is already running at the address in the member list.
     /// </exception>
     /// <exception cref="InvalidOperationException">
-    /// A running member has one of this node's groups with a different <see cref="GroupOptions.UseHashTags"/>.
+    /// A running member has one of this node's groups with a different <see cref="GroupOptions.UseHashTags"/> or
+    /// <see cref="GroupOptions.Placement"/>.
     /// </exception>
     public async Task JoinAsync(CancellationToken cancellationToken = default)
     {

@@ -159,7 +159,7 @@ internal static class PinyonOptionsBinder
     {
         bool isBound = TryBind(Switch) || TryBind(Duration) || TryBind(Number)
             || TryBind<int>(setting.Name.EndsWith("Percent", StringComparison.Ordinal) ? Percent : WholeNumber)
-            || TryBind(EvictionPolicy) || TryBind(EnumName<EvictionScope>);
+            || TryBind(EvictionPolicy) || TryBind(EnumName<EvictionScope>) || TryBind(EnumName<GroupPlacement>);
         if (!isBound) throw new NotSupportedException($"The type of the group option {setting.Name} has no parser.");
 
         // Returns false if the setting has another type than the parser.

@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using System.Globalization;
 using System.Net;
 using System.Net.Sockets;
+using System.Text.Json;
 using Pinyon.Store.Eviction;
 
 namespace Pinyon.AspNetCore.Configuration;
@@ -49,8 +50,13 @@ internal static class ValueParsers
     public static Parsed<T> EnumName<T>(string text)
         where T : struct, Enum
     {
-        Parsed<string> name = OneOf(text, [.. Enum.GetNames<T>().Select(each => each.ToLowerInvariant())]);
-        return new(name.IsValid ? Enum.Parse<T>(text, ignoreCase: true) : default, name.Errors);
+        foreach (T value in Enum.GetValues<T>())
+        {
+            if ($"{value}".Equals(text.Replace("-", ""), StringComparison.OrdinalIgnoreCase)) return new(value, []);
+        }
+
+        string[] names = [.. Enum.GetNames<T>().Select(JsonNamingPolicy.KebabCaseLower.ConvertName)];
+        return new(default, OneOf(text, names).Errors);
     }
 
     public static Parsed<string> FileName(string text)

@@ -13,7 +13,7 @@ internal sealed class InvalidationRoundCodec : DetailCodec<InvalidationRound>
         var round = new InvalidationRound(message.ReadUInt64(), (RelayMode)message.ReadByte());
         if (!Enum.IsDefined(round.Relay)) return null;
         if (HashListCodec.Read(ref message, InvalidationRound.MaxFurtherTags) is not { } tags) return null;
-        round = round with { FurtherTags = tags };
+        round = round with { FurtherTags = tags, ClearId = message.ReadUInt64() };
         if (!message.ReadBoolean()) return round;
 
         if (HashListCodec.Read(ref message, RequestCodec.MaxItems) is not { } members) return null;
@@ -25,6 +25,7 @@ internal sealed class InvalidationRoundCodec : DetailCodec<InvalidationRound>
         message.Write(detail.Watermark);
         message.Write((byte)detail.Relay);
         HashListCodec.Write(detail.FurtherTags, ref message);
+        message.Write(detail.ClearId);
         message.Write(detail.Announcement is not null);
         if (detail.Announcement is not { } announcement) return;
 

@@ -1,13 +1,16 @@
 using Pinyon.Messages;
+using Pinyon.Placement;
 
 namespace Pinyon.Peering.Codecs;
 
 /// <summary>Wire format: uses hash tags u8.</summary>
 internal sealed class KeyWatchCodec : DetailCodec<KeyWatch>
 {
-    public override KeyWatch? Read(ref MessageReader message) => new(message.ReadBoolean());
+    public override KeyWatch? Read(ref MessageReader message) =>
+        (SlotSource)message.ReadByte() is <= SlotSource.GroupName and var source ? new(source) : null;
 
-    protected override void Write(KeyWatch detail, ref MessageWriter message) => message.Write(detail.UsesHashTags);
+    protected override void Write(KeyWatch detail, ref MessageWriter message) =>
+        message.Write((byte)detail.SlotSource);
 }
 
 /// <summary>Wire format: lease number u64.</summary>

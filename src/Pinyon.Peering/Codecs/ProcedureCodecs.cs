@@ -17,7 +17,9 @@ internal sealed class ProcedureCodec : DetailCodec<PeerProcedure>
         int maxCopiedBytes = message.ReadClampedInt32();
         ulong origin = message.ReadUInt64();
         TransactionTicket? ticket = message.ReadByte() == 0 ? null : ReadTicket(ref message);
-        if (ticket is { Mode: > TransactionMode.Irrevocable }) return null;
+        var kind = (ProcedureKind)message.ReadByte();
+        int? maxEarlierBytes = message.ReadBoolean() ? message.ReadClampedInt32() : null;
+        if (ticket is { Mode: > TransactionMode.Shared } || kind > ProcedureKind.Update) return null;
         ProtocolError error = message.ReadCount(PeerProcedure.MaxKeys - 1, sizeof(ushort), out int furtherKeys);
         if (error is not ProtocolError.None) return null;
         if (procedure.Length is 0 or > PeerProcedure.MaxProcedureLength) return null;
@@ -34,6 +36,8 @@ internal sealed class ProcedureCodec : DetailCodec<PeerProcedure>
             MaxCopiedBytes = maxCopiedBytes,
             Origin = origin,
             Ticket = ticket,
+            Kind = kind,
+            MaxEarlierBytes = maxEarlierBytes,
         };
     }
 
@@ -44,6 +48,9 @@ internal sealed class ProcedureCodec : DetailCodec<PeerProcedure>
         message.Write(detail.Origin);
         message.Write(Convert.ToByte(detail.Ticket is not null));
         if (detail.Ticket is { } ticket) WriteTicket(ticket, ref message);
+        message.Write((byte)detail.Kind);
+        message.Write(detail.MaxEarlierBytes is not null);
+        if (detail.MaxEarlierBytes is { } maxEarlierBytes) message.Write((uint)maxEarlierBytes);
         message.Write((uint)(detail.Keys.Length - 1));
         foreach (CacheKey key in detail.Keys.AsSpan(1))
         {
@@ -56,9 +63,7 @@ internal sealed class ProcedureCodec : DetailCodec<PeerProcedure>
         Id: message.ReadUInt64(),
         Timestamp: message.ReadUInt64(),
         Mode: (TransactionMode)message.ReadByte(),
-        MayWaitForOlder: message.ReadByte() != 0,
-        KeepsLocks: message.ReadByte() != 0,
-        PublishesWrites: message.ReadByte() != 0);
+        MayWaitForOlder: message.ReadByte() != 0);
 
     private static void WriteTicket(TransactionTicket ticket, ref MessageWriter message)
     {
@@ -66,8 +71,6 @@ internal sealed class ProcedureCodec : DetailCodec<PeerProcedure>
         message.Write(ticket.Timestamp);
         message.Write((byte)ticket.Mode);
         message.Write(Convert.ToByte(ticket.MayWaitForOlder));
-        message.Write(Convert.ToByte(ticket.KeepsLocks));
-        message.Write(Convert.ToByte(ticket.PublishesWrites));
     }
 }
 

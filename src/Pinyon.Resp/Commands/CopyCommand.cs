@@ -76,9 +76,8 @@ internal static class CopyCommand
         CacheGroup group = node.GetGroup(targetGroup);
         bool isCopied = false;
         session.Writes.Add(targetGroup, session.Server.Time.GetTimestamp());
-        await SessionTransaction.RunAsync(session, async transaction =>
+        await SessionTransaction.RunAsync(session, isReadOnly: false, async transaction =>
         {
-            transaction.Coordinator.KeepsLocks = true;
             var sources = new SnapshotTransfer(node.GetGroup(session.GroupName), session);
             KeySnapshot source = await sources.ReadAsync(keys[0], readsValue: true);
             isCopied = source.Entry is not null && await TryStoreAsync(session, group, keys[1], source, replaces);
@@ -87,8 +86,8 @@ internal static class CopyCommand
             byte[] target = keys[1].Bytes.ToArray();
             List<(KeyspaceEvent, byte[])> events = [(KeyspaceEvent.CopyTo, target)];
             if (source.Entry?.Attributes.Type is EntryType.Hash) events.Add((KeyspaceEvent.FieldsExpire(0), target));
-            await session.Server.Features.GetRequired<RespProcedure>().NotifyAfterCommitAsync(
-                transaction.Coordinator, group, events);
+            session.Server.Features.GetRequired<RespProcedure>()
+                .NotifyAfterCommit(transaction.Coordinator, group, events);
             return true;
         });
         reply.WriteInteger(isCopied ? 1 : 0);
@@ -101,8 +100,9 @@ internal static class CopyCommand
         var targets = new SnapshotTransfer(group, session);
         if (!replaces && (await targets.ReadAsync(key, readsValue: false)).Entry is not null) return false;
 
-        await targets.WriteAsync(
-            [new KeySnapshot(key) { Entry = source.Entry, Value = source.Value, Change = SnapshotChange.Set }]);
+        var copy = new KeySnapshot(key) { Entry = source.Entry, Value = source.Value, LockTime = source.LockTime };
+        copy.Change = SnapshotChange.Set;
+        await targets.WriteAsync([copy]);
         return true;
     }
 

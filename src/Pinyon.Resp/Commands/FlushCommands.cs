@@ -2,6 +2,7 @@ using Pinyon.FrontEnds;
 using Pinyon.Resp.Cluster;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
+using Pinyon.Resp.Transactions;
 using static Pinyon.Resp.Connections.CommandFlags;
 
 namespace Pinyon.Resp.Commands;
@@ -11,8 +12,8 @@ internal static class FlushCommands
 {
     public static Command[] Rows { get; } =
     [
-        new AsyncSessionCommand("dbsize", 1, ReadOnly, "Counts the keys of the selected database.", CountAsync),
-        new AsyncSessionCommand("flushdb", -1, Write, "Removes all keys of the selected database.", FlushAsync),
+        new DatabaseCommand("dbsize", 1, ReadOnly, "Counts the keys of the selected database.", CountAsync),
+        new DatabaseCommand("flushdb", -1, Write, "Removes all keys of the selected database.", FlushAsync),
         new AsyncSessionCommand("flushall", -1, Write, "Removes all keys of all databases.", FlushAllAsync)
         {
             IsNodeWide = true,
@@ -20,28 +21,33 @@ internal static class FlushCommands
         new SessionCommand("function|flush", -2, Write | NoScript, "Does nothing: there are no functions.", FlushNone),
     ];
 
-    private static async ValueTask CountAsync(RespSession session, StoredCommand command, RespWriter reply)
+    private static async ValueTask CountAsync(DatabaseView database, StoredCommand command, RespWriter reply)
     {
         // A cluster-aware client adds up the counts of all nodes.
-        SlotMap? map = session.IsClusterMode ? await ClusterCommands.GetMapAsync(session) : null;
-        CacheGroup group = session.Server.Node.GetGroup(session.GroupName);
-        Func<int, bool> slots = slot => map is null || map.IsAnnouncedHere(slot);
-        reply.WriteInteger(await group.Api.CountInSlotsAsync(slots, session.Closed));
+        SlotMap? map = database.Session is { IsClusterMode: true } session
+            ? await ClusterCommands.GetMapAsync(session)
+            : null;
+        reply.WriteInteger(await database.CountAsync(slot => map is null || map.IsAnnouncedHere(slot)));
     }
 
-    private static ValueTask FlushAsync(RespSession session, StoredCommand command, RespWriter reply) =>
-        ClearAsync(session, command, [session.GroupName], reply);
+    private static ValueTask FlushAsync(DatabaseView database, StoredCommand command, RespWriter reply) =>
+        ClearAsync(command, database.ClearAsync, reply);
 
-    private static async ValueTask FlushAllAsync(RespSession session, StoredCommand command, RespWriter reply)
+    private static ValueTask FlushAllAsync(RespSession session, StoredCommand command, RespWriter reply)
     {
-        DatabaseTable databases = session.Server.Node.Api.Databases;
-        int[] inUse = await databases.FindInUseAsync();
-        await ClearAsync(session, command, inUse.Select(databases.GetGroupName), reply);
+        return ClearAsync(command, ClearAllAsync, reply);
+
+        async ValueTask ClearAllAsync()
+        {
+            PinyonNode node = session.Server.Node;
+            DatabaseTable databases = node.Api.Databases;
+            IEnumerable<string> names = (await databases.FindInUseAsync()).Select(databases.GetGroupName);
+            await Task.WhenAll(names.Select(name => node.GetGroup(name).ClearAsync(CancellationToken.None).AsTask()));
+        }
     }
 
     // A clear takes effect at once and frees the memory in the background, so SYNC and ASYNC mean the same.
-    private static async ValueTask ClearAsync(
-        RespSession session, StoredCommand command, IEnumerable<string> groups, RespWriter reply)
+    private static async ValueTask ClearAsync(StoredCommand command, Func<ValueTask> clearAsync, RespWriter reply)
     {
         if (!HasOnlyFlushMode(command.Arguments, index: 1))
         {
@@ -49,8 +55,7 @@ internal static class FlushCommands
             return;
         }
 
-        PinyonNode node = session.Server.Node;
-        await Task.WhenAll(groups.Select(name => node.GetGroup(name).ClearAsync(CancellationToken.None).AsTask()));
+        await clearAsync();
         reply.WriteOk();
     }
 

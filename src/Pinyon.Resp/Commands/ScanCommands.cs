@@ -1,7 +1,7 @@
-using Pinyon.FrontEnds;
 using Pinyon.Resp.Cluster;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
+using Pinyon.Resp.Transactions;
 
 namespace Pinyon.Resp.Commands;
 
@@ -21,13 +21,10 @@ internal static class ScanCommands
         Row("randomkey", 1, "Returns a random key.", RandomKeyAsync),
     ];
 
-    private static AsyncSessionCommand Row(string name, int arity, string summary, AsyncSessionHandler handler) =>
+    private static DatabaseCommand Row(string name, int arity, string summary, DatabaseHandler handler) =>
         new(name, arity, CommandFlags.ReadOnly, summary, handler);
 
-    private static IKeyLister GetLister(RespSession session) =>
-        session.Server.Node.GetGroup(session.GroupName).Api.Lister;
-
-    private static async ValueTask ScanAsync(RespSession session, StoredCommand command, RespWriter reply)
+    private static async ValueTask ScanAsync(DatabaseView database, StoredCommand command, RespWriter reply)
     {
         string? optionError = ScanOptions.Parse(command.Arguments, collectionType: null, out ScanOptions options);
         string? error = ScanOptions.ParseCursor(command[1].Span, out ulong cursor) ?? optionError;
@@ -39,14 +36,14 @@ internal static class ScanCommands
 
         (List<ReadOnlyMemory<byte>> keys, ulong next, _) = options.HasUnknownType
             ? ([], 0, false)
-            : await ListAsync(session, cursor, options);
+            : await ListAsync(database, cursor, options);
         reply.WriteArrayHeader(2);
         reply.WriteBulkString((long)next);
         reply.WriteArrayHeader(keys.Count);
         foreach (ReadOnlyMemory<byte> key in keys) reply.WriteBulkString(key.Span);
     }
 
-    private static async ValueTask KeysAsync(RespSession session, StoredCommand command, RespWriter reply)
+    private static async ValueTask KeysAsync(DatabaseView database, StoredCommand command, RespWriter reply)
     {
         if (command[1].Length > KeyPattern.MaxLength)
         {
@@ -55,14 +52,14 @@ internal static class ScanCommands
         }
 
         // The array's header needs the number of keys, so the keys are collected first.
-        long maxBytes = session.Server.Buffers.MaxBytes / KeysBudgetDivisor;
-        using var collected = new RespWriter(reply.Protocol, session.Server.Buffers);
+        long maxBytes = database.Server.Buffers.MaxBytes / KeysBudgetDivisor;
+        using var collected = new RespWriter(reply.Protocol, database.Server.Buffers);
         int count = 0;
         ulong cursor = 0;
         while (true)
         {
             (List<ReadOnlyMemory<byte>> keys, cursor, bool repeatsKeys) =
-                await ListAsync(session, cursor, new ScanOptions(ScanOptions.MaxCount, command[1]));
+                await ListAsync(database, cursor, new ScanOptions(ScanOptions.MaxCount, command[1]));
             if (repeatsKeys)
             {
                 // Slots have moved. Start again, because KEYS must not return a key twice.
@@ -87,23 +84,24 @@ internal static class ScanCommands
         reply.WriteRaw(collected.WrittenSpan);
     }
 
-    private static async ValueTask RandomKeyAsync(RespSession session, StoredCommand command, RespWriter reply)
+    private static async ValueTask RandomKeyAsync(DatabaseView database, StoredCommand command, RespWriter reply)
     {
-        if (await GetLister(session).FindRandomAsync(session.Closed) is { } key) reply.WriteBulkString(key.Span);
+        if (await database.FindRandomAsync() is { } key) reply.WriteBulkString(key.Span);
         else reply.WriteNull();
     }
 
     private static async Task<(List<ReadOnlyMemory<byte>> Keys, ulong Next, bool RepeatsKeys)> ListAsync(
-        RespSession session, ulong cursor, ScanOptions options)
+        DatabaseView database, ulong cursor, ScanOptions options)
     {
-        await session.Memory.ReserveKeysAsync(options.Count / ListedKeysPerRoutedKey);
+        RespSession? session = database.Session;
+        if (session is not null) await session.Memory.ReserveKeysAsync(options.Count / ListedKeysPerRoutedKey);
         var pattern = new KeyPattern(options.Pattern.GetValueOrDefault());
         (List<ReadOnlyMemory<byte>> keys, ulong next, bool repeatsKeys) =
-            await GetLister(session).ListAsync(cursor, options.Count, pattern, options.Type, session.Closed);
+            await database.ListAsync(cursor, options.Count, pattern, options.Type);
 
         // In Redis, an empty pattern matches only the empty key, and the only other pattern that matches it is "*".
         if (options.Pattern is { Span: not [(byte)'*'] } text) keys.RemoveAll(key => key.IsEmpty != text.IsEmpty);
-        if (session.IsClusterMode)
+        if (session is { IsClusterMode: true })
         {
             // A cluster-aware client lists the keys of every node, and would otherwise get each key several times.
             SlotMap map = await ClusterCommands.GetMapAsync(session);

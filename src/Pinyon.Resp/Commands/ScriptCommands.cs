@@ -1,7 +1,6 @@
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Execution;
-using Pinyon.Resp.Keyspaces;
 using Pinyon.Resp.Scripting;
 using Pinyon.Resp.Scripting.Lua;
 using Pinyon.Resp.Tracking;
@@ -17,10 +16,10 @@ internal static class ScriptCommands
 
     public static Command[] Rows { get; } =
     [
-        DefineEval("eval", Write, isSha: false, "Runs a Lua script."),
-        DefineEval("evalsha", Write, isSha: true, "Runs a loaded script."),
-        DefineEval("eval_ro", ReadOnly, isSha: false, "Runs a Lua script that may not write."),
-        DefineEval("evalsha_ro", ReadOnly, isSha: true, "Runs a loaded script that may not write."),
+        DefineEval("eval", Write, "Runs a Lua script."),
+        DefineEval("evalsha", Write, "Runs a loaded script."),
+        DefineEval("eval_ro", ReadOnly, "Runs a Lua script that may not write."),
+        DefineEval("evalsha_ro", ReadOnly, "Runs a loaded script that may not write."),
         new AsyncSessionCommand("script|load", 3, NoScript | Stale, "Loads a script on all nodes.", LoadAsync)
         {
             Permissions = RespPermissions.Read,
@@ -37,32 +36,52 @@ internal static class ScriptCommands
         new AsyncSessionCommand("script|kill", 2, NoScript | Admin, "Stops the scripts of all nodes.", KillAsync),
     ];
 
-    private static ForwardableCommand DefineEval(string name, CommandFlags access, bool isSha, string summary) =>
-        new(name, -3, access | NoScript | Stale, summary, (session, command, reply) =>
-            EvalAsync(session, command, reply, isSha, isReadOnly: access is ReadOnly))
+    private static ForwardableCommand DefineEval(string name, CommandFlags access, string summary)
+    {
+        ForwardableCommand row = null!;
+        return row = new(name, -3, access | NoScript | Stale, summary, EvalAsync)
         {
             Keys = KeyPositions.Counted(KeyCountIndex),
             Permissions = RespPermissions.Read,
             TryComplete = (session, arguments, reply) =>
-                FindShortCall(session, arguments, isSha, isReadOnly: access is ReadOnly) is { } call
-                && TryEvalLocally(session, call, arguments, reply),
-            Forward = (session, row, arguments) =>
-                FindShortCall(session, arguments, isSha, isReadOnly: access is ReadOnly) is { Keys.Length: > 0 } call
-                    ? new ForwardedScript(row, session.Store(arguments), call)
-                    : null,
+                FindShortCall(session, row, arguments) is { } call && TryEvalLocally(session, call, arguments, reply),
+            Forward = Forward,
         };
 
+        async ValueTask EvalAsync(RespSession session, StoredCommand command, RespWriter reply)
+        {
+            try
+            {
+                Script script = await GetExchange(session).ResolveAsync(row, command, session.TokenId);
+                ScriptCall call = CreateCall(session, script, row, command.Arguments);
+                await new ScriptExecutor(session, call, command).WriteReplyAsync(reply);
+            }
+            catch (ScriptException exception)
+            {
+                reply.WriteError(exception.Message);
+            }
+        }
+    }
+
+    private static ForwardedScript? Forward(RespSession session, Command row, CommandArguments arguments)
+    {
+        if (FindShortCall(session, row, arguments) is not { } call) return null;
+        CacheGroup group = session.Server.Node.GetGroup(session.GroupName);
+        bool hasOwner = call.Keys.Length > 0 || group.Api.Local.HasSingleOwner;
+        return hasOwner ? new ForwardedScript(row, session.Store(arguments), call) : null;
+    }
+
     // Returns the call of a small script that this node knows, or null if the call needs preparation or is invalid.
-    private static ScriptCall? FindShortCall(
-        RespSession session, CommandArguments arguments, bool isSha, bool isReadOnly)
+    private static ScriptCall? FindShortCall(RespSession session, Command row, CommandArguments arguments)
     {
         if (arguments.Encoded.Length > ScriptProcedure.MaxCallBytes) return null;
-        if (FindKeyError(arguments, session.Server.Options) is not null) return null;
+        if (ScriptCall.FindKeyError(arguments, session.Server.Options) is not null) return null;
         if (session.Features.Get<TrackingClient>() is not null || SessionTransaction.IsOpen(session)) return null;
-        ScriptCache cache = GetExchange(session).Cache;
-        if ((isSha ? cache.Find(arguments[1]) : cache.FindBySource(arguments[1])) is not { } script) return null;
 
-        ScriptCall call = CreateCall(session, script, arguments, isReadOnly);
+        ScriptCache cache = GetExchange(session).Cache;
+        Script? script = ScriptCall.HasSha(row) ? cache.Find(arguments[1]) : cache.FindBySource(arguments[1]);
+        if (script is null) return null;
+        ScriptCall call = CreateCall(session, script, row, arguments);
         return ScriptProcedure.IsTooLarge(call, arguments) ? null : call;
     }
 
@@ -71,85 +90,27 @@ internal static class ScriptCommands
     {
         ScriptProcedure procedure = session.Server.Features.GetRequired<ScriptProcedure>();
         CacheGroup group = session.Server.Node.GetGroup(session.GroupName);
-        if (procedure.TryRunLocally(group, call, arguments) is not (ScriptOutcome.Completed, var result)) return false;
+        if (procedure.TryRunLocally(group, call, arguments) is not { IsEmpty: false } result) return false;
         ScriptExecutor.WriteResult(result.Span, reply);
         return true;
     }
 
-    private static async ValueTask EvalAsync(
-        RespSession session, StoredCommand command, RespWriter reply, bool isSha, bool isReadOnly)
+    private static ScriptCall CreateCall(RespSession session, Script script, Command row, CommandArguments arguments)
     {
-        try
-        {
-            if (FindKeyError(command.Arguments, session.Server.Options) is { } error) throw new ScriptException(error);
-            Script script = isSha
-                ? await GetExchange(session).FindAsync(command[1], session.TokenId)
-                    ?? throw new ScriptException("NOSCRIPT No matching script. Please use EVAL.")
-                : await CompileAsync(session, command[1]);
-            ScriptCall call = CreateCall(session, script, command.Arguments, isReadOnly);
-            await new ScriptExecutor(session, call, command).WriteReplyAsync(reply);
-        }
-        catch (ScriptException exception)
-        {
-            reply.WriteError(exception.Message);
-        }
-    }
-
-    private static ScriptCall CreateCall(
-        RespSession session, Script script, CommandArguments arguments, bool isReadOnly)
-    {
-        bool mayWrite = SessionTransaction.MayWrite(session);
-        return new ScriptCall(
-            script,
-            ScriptProcedure.GetKeys(arguments),
-            mayWrite ? RespPermissions.Read | RespPermissions.Write : RespPermissions.Read,
-            isReadOnly || script.IsReadOnly,
-            session.Protocol)
+        RespPermissions permissions = RespPermissions.Read;
+        if (SessionTransaction.MayWrite(session)) permissions |= RespPermissions.Write;
+        return ScriptCall.Create(script, row, arguments, permissions, session.Protocol) with
         {
             IsTracked = session.Features.Get<TrackingClient>() is not null,
             TokenId = session.TokenId,
         };
     }
 
-    private static string? FindKeyError(CommandArguments arguments, RespOptions options)
-    {
-        if (!arguments.TryGetInt64(KeyCountIndex, out long count)) return RespErrors.NotInteger;
-        if (count < 0) return "ERR Number of keys can't be negative";
-        if (count > arguments.Count - ScriptCall.FirstKeyIndex)
-        {
-            return "ERR Number of keys can't be greater than number of args";
-        }
-
-        if (count > options.MaxTransactionKeys) return KeyspaceErrors.TooManyKeys(options.MaxTransactionKeys);
-        for (int i = ScriptCall.FirstKeyIndex; i < ScriptCall.FirstKeyIndex + count; i++)
-        {
-            if (arguments[i].Length > CacheKey.MaxLength) return KeyspaceErrors.KeyTooLong;
-        }
-
-        return null;
-    }
-
-    // Adds a valid script to this node's cache.
-    private static async ValueTask<Script> CompileAsync(RespSession session, ReadOnlyMemory<byte> source)
-    {
-        if (source.Length > Script.MaxBytes)
-        {
-            throw new ScriptException($"ERR a script can have at most {Script.MaxBytes} bytes");
-        }
-
-        ScriptCache cache = GetExchange(session).Cache;
-        if (cache.FindBySource(source.Span) is { } known) return known;
-        var script = new Script(source.ToArray());
-        ScriptEngine engine = session.Server.Features.GetRequired<ScriptEngine>();
-        string? error = await engine.FindSyntaxErrorAsync(script, session.TokenId);
-        return error is null ? cache.Add(script, session.TokenId) : throw new ScriptException(error);
-    }
-
     private static async ValueTask LoadAsync(RespSession session, StoredCommand command, RespWriter reply)
     {
         try
         {
-            Script script = await CompileAsync(session, command[2]);
+            Script script = await GetExchange(session).CompileAsync(command[2], session.TokenId);
             await GetExchange(session).AddAsync(script, session.TokenId);
             reply.WriteBulkString(script.Sha);
         }

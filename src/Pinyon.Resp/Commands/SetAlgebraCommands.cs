@@ -29,7 +29,7 @@ internal static class SetAlgebraCommands
         StoreRow("sdiffstore", "Stores the members of a set that no other given set has.", Subtract),
         new DataCommand("sintercard", -3, ReadOnly, "Counts the members of an intersection.", Handle(CountCommon))
         {
-            Keys = KeyPositions.Counted(1), AccessesValue = true,
+            Keys = KeyPositions.Counted(1), AccessesValue = true, IsIntersection = true,
         },
     ];
 
@@ -39,6 +39,7 @@ internal static class SetAlgebraCommands
         {
             Keys = KeyPositions.All,
             ReturnedItems = static _ => long.MaxValue,
+            IsIntersection = operation == Intersect,
         };
 
         void Read(CommandArguments arguments, Keyspace keyspace, RespWriter reply)
@@ -57,6 +58,7 @@ internal static class SetAlgebraCommands
         {
             Keys = KeyPositions.All,
             Target = TargetKey.First,
+            IsIntersection = operation == Intersect,
             Permissions = RespPermissions.Read | RespPermissions.Write,
             AccessesValue = true,
             CopiedLength = static (_, length) => length,

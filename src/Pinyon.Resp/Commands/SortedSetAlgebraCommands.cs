@@ -27,6 +27,7 @@ internal static class SortedSetAlgebraCommands
         {
             Keys = KeyPositions.Counted(1),
             ReturnsValue = true,
+            IsIntersection = true,
         },
     ];
 
@@ -36,6 +37,7 @@ internal static class SortedSetAlgebraCommands
         {
             Keys = KeyPositions.Counted(1),
             ReturnedItems = static _ => long.MaxValue,
+            IsIntersection = operation is SetOperation.Intersection,
         };
 
         string? Read(CommandArguments arguments, Keyspace keyspace, RespWriter reply)
@@ -57,6 +59,7 @@ internal static class SortedSetAlgebraCommands
         {
             Keys = KeyPositions.OneThenCounted,
             Target = TargetKey.First,
+            IsIntersection = operation is SetOperation.Intersection,
             ReturnsValue = true,
             Permissions = RespPermissions.Read | RespPermissions.Write,
         };

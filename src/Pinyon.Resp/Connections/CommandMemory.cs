@@ -50,14 +50,13 @@ internal sealed class CommandMemory(RespSession session)
     /// a caller that has to wait must drop its values and the retained replies.
     /// </summary>
     /// <exception cref="CacheException">The memory did not become free in time.</exception>
-    public async ValueTask ReserveValuesAsync(long bytes, bool mayOverdraw = false)
+    public async ValueTask ReserveValuesAsync(long bytes)
     {
         if (bytes <= ValueBytes) return;
         FairShare share = ValueShare;
         long total = RetainedBytes + bytes;
         long added = total - _values.Bytes;
-        if (mayOverdraw) share.Reserve(added);
-        if (mayOverdraw || (!share.HasWaiters && share.TryReserve(added, _values.Bytes)))
+        if (!share.HasWaiters && share.TryReserve(added, _values.Bytes))
         {
             _values = new Reservation(share, total);
             return;

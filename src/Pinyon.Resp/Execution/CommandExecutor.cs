@@ -15,7 +15,7 @@ internal sealed class CommandExecutor(RespSession session) : ICommandExecutor
 {
     // A data command whose keys this node can serve without waiting runs at once. Any other data command starts a
     // Pipeline, which also takes the data commands that follow it, so that they share requests to other members.
-    // Consecutive calls of one script share a pipeline too, and so do consecutive MULTI blocks on one key each.
+    // Short scripts join a pipeline too, and so do MULTI blocks that have one owner (see PipelineOrder).
     // Any other command is a barrier: it starts after all earlier commands, and ends before the next one starts.
     // The exception is PUBLISH, of which consecutive calls run together in a PublishPipeline.
 
@@ -122,11 +122,7 @@ internal sealed class CommandExecutor(RespSession session) : ICommandExecutor
     }
 
     // Returns the writer for the replies to MULTI and to queued commands, or null if these must wait.
-    private RespWriter? FindQueueOutput(RespWriter output)
-    {
-        if (_pipeline is null) return output;
-        return typeof(MultiState).Equals(_pipeline.OverlapGroup) ? _pipeline.EarlyReplies : null;
-    }
+    private RespWriter? FindQueueOutput(RespWriter output) => _pipeline is null ? output : _pipeline.EarlyReplies;
 
     private bool TryExecuteOtherCommand(Command command, CommandArguments arguments, RespWriter output)
     {
@@ -182,6 +178,7 @@ internal sealed class CommandExecutor(RespSession session) : ICommandExecutor
 
         if (command.CountKeys(arguments) == 0) return TryExecuteWithoutKeys(command, arguments, output);
         if (_pipeline?.CanAdd(command, arguments) is false) return false;
+        _pipeline?.RecordKeys(command, arguments);
 
         long startedAt = session.NextCommandStartsAt;
         ValueTask tracking = command.Has(CommandFlags.ReadOnly)

@@ -16,8 +16,16 @@ internal abstract class ForwardedCommand(Command row, StoredCommand stored)
     /// <summary>The length that <see cref="Pipeline.EarlyReplies"/> had when the command arrived.</summary>
     public int EarlyRepliesEnd { get; set; }
 
-    /// <summary>Only commands with the same value can share a pipeline. It is null for all data commands.</summary>
-    public virtual object? OverlapGroup => null;
+    /// <summary>The command's position among the commands that its pipeline has seen.</summary>
+    public int Position { get; set; }
+
+    /// <summary>
+    /// Null if the command may overtake any command on other keys. Otherwise it overtakes only those of its series.
+    /// </summary>
+    public virtual object? Series => PipelineOrder.GetSeries(row, stored.Arguments);
+
+    /// <summary>Whether later commands outside the <see cref="Series"/> may take effect first.</summary>
+    public virtual bool CanBeOvertaken => true;
 
     public virtual int KeyCount => row.Keys.Count(stored.Arguments);
 

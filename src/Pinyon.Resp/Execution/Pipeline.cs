@@ -3,6 +3,7 @@ using Pinyon.FrontEnds;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Keyspaces;
+using Pinyon.Store;
 
 namespace Pinyon.Resp.Execution;
 
@@ -46,15 +47,17 @@ internal sealed class Pipeline(RespSession session, CacheGroup group, RespProced
     private RespWriter? _earlyReplies;
     private SlotFilter _pendingSlots;
     private PipelineOrder _order;
+    private int _position;
+
+    /// <summary>The position of the last plain command on each key, or null until a script has joined.</summary>
+    private Dictionary<ulong, int>? _lastUses;
+
     private long _reservedBytes;
     private bool _isFullSized;
 
     public RespSession Session => session;
 
     public CacheGroup Group => group;
-
-    /// <summary>The <see cref="ForwardedCommand.OverlapGroup"/> of the pipeline's commands.</summary>
-    public object? OverlapGroup { get; private set; }
 
     /// <summary>Whether a GET that misses waits for another client to write the key.</summary>
     public bool WaitsForMissingKeys { get; } = StampedeGuard.GetTimeout(group) is not null;
@@ -76,18 +79,24 @@ internal sealed class Pipeline(RespSession session, CacheGroup group, RespProced
     /// <summary>The time at which all GETs of this pipeline stop waiting for other clients' values.</summary>
     public Deadline StampedeDeadline { get; private set; }
 
+    /// <summary>Whether all commands take effect in order, which costs nothing if they have one owner.</summary>
+    private bool IsSequential { get; } = group.Api.Local.HasSingleOwner;
+
+    /// <summary>Whether GET and MGET can wait for a value, which a procedure cannot.</summary>
+    private bool WaitsForValues => WaitsForMissingKeys || group.Api.Options.HasLoader;
+
     /// <summary>Returns whether a data command may join the pending commands.</summary>
     public bool CanAdd(DataCommand command, CommandArguments arguments)
     {
         // In a cluster of one node, the other commands wait instead, because they then run in order and atomically.
         if (command.Route is not DataRoute.Get && group.Api.Local.IsOnlyMember) return false;
-        if (OverlapGroup is not null || !_order.MayOverlap(command, arguments)) return false;
+        if (!IsSequential && !_order.MayJoin(command, arguments)) return false;
         return HasRoom(command.CountKeys(arguments), arguments.Encoded.Length);
     }
 
     /// <summary>Returns whether a script or a transaction may join the pending commands.</summary>
     public bool CanAdd(ForwardedCommand command) =>
-        OverlapGroup == command.OverlapGroup && HasRoom(command.KeyCount, command.Bytes);
+        (IsSequential || _order.MayJoin(command)) && HasRoom(command.KeyCount, command.Bytes);
 
     /// <summary>
     /// Returns whether a data command may run at once, because it has one key, which this node serves and no pending
@@ -95,10 +104,26 @@ internal sealed class Pipeline(RespSession session, CacheGroup group, RespProced
     /// </summary>
     public bool CanOvertake(DataCommand command, CommandArguments arguments)
     {
-        if (command.Keys != KeyPositions.One || WaitsForMissingKeys) return false;
+        if (IsSequential || command.Keys != KeyPositions.One || WaitsForMissingKeys) return false;
+        if (!_order.MayOvertake(command, arguments)) return false;
         int slot = group.Api.Local.GetSlot(arguments[1]);
         return group.Api.Local.Serves(slot) && !_pendingSlots.MayContain(slot);
     }
+
+    /// <summary>Records the keys of a data command that is about to run or to be added.</summary>
+    public void RecordKeys(DataCommand command, CommandArguments arguments)
+    {
+        if (_lastUses is null || PipelineOrder.GetSeries(command, arguments) is not null) return;
+        _position++;
+        for (int i = command.CountKeys(arguments) - 1; i >= 0; i--)
+        {
+            _lastUses[new EntryKey(command.GetKey(arguments, i)).Hash] = _position;
+        }
+    }
+
+    /// <summary>Returns a test for the keys of the commands that may overtake a script, or null if none may.</summary>
+    public Predicate<CacheKey>? FindOvertakingKeys(ForwardedCommand script) =>
+        _position == script.Position ? null : key => _lastUses!.GetValueOrDefault(key.Hash) > script.Position;
 
     /// <summary>Copies a command into the pipeline.</summary>
     /// <param name="command">The command's row.</param>
@@ -108,36 +133,36 @@ internal sealed class Pipeline(RespSession session, CacheGroup group, RespProced
     public void Add(DataCommand command, CommandArguments arguments, long startedAt, bool isMissing)
     {
         StoredCommand stored = IsLargeSet(command, arguments) ? session.Borrow(arguments) : session.Store(arguments);
-        ForwardedCommand forwarded = GetRoute(command, arguments) switch
-        {
-            DataRoute.Get => new ForwardedGet(command, stored, isMissing),
-            DataRoute.Set when SetOptions.TryParsePlain(command, arguments, out int valueIndex, out long timeToLive) =>
-                new ForwardedSet(command, stored, valueIndex, timeToLive),
-            DataRoute.MultiGet => new SplitRead(command, stored),
-            DataRoute.MultiSet when arguments.Count % 2 == 1 => new SplitCount(command, stored),
-            DataRoute.Delete or DataRoute.Count => new SplitCount(command, stored),
-            _ => new ForwardedProcedure(command, stored, _commands is [.., ForwardedProcedure last] ? last : null),
-        };
-        Add(forwarded, startedAt);
-        _order.Add(command, arguments);
-
-        // No further command joins a pipeline with more keys.
-        for (int i = Math.Min(command.CountKeys(arguments), MaxKeys) - 1; i >= 0; i--)
-        {
-            _pendingSlots.Add(group.Api.Local.GetSlot(command.GetKey(arguments, i)));
-        }
+        Add(CreateCommand(command, stored, isMissing), startedAt);
     }
 
     /// <summary>Appends a command that arrived at the timestamp <paramref name="startedAt"/>.</summary>
     public void Add(ForwardedCommand command, long startedAt)
     {
+        // A lone GET or SET is cheaper as a typed operation, but only procedures can share an ordered request.
+        if (IsSequential && _commands is [{ Row: DataCommand first } lone] && CanBeProcedure(first, lone.Stored))
+        {
+            _commands[0] = new ForwardedProcedure(first, lone.Stored) { StartedAt = lone.StartedAt };
+        }
+
         command.StartedAt = startedAt;
         command.EarlyRepliesEnd = _earlyReplies?.Length ?? 0;
+        command.Position = _position;
         _commands.Add(command);
         _keyCount += command.KeyCount;
         _commandBytes += command.Bytes;
-        OverlapGroup = command.OverlapGroup;
         command.OnAdded(session);
+        if (IsSequential) return;
+
+        _order.Add(command);
+        if (command.Row is not DataCommand && command.CanBeOvertaken) _lastUses ??= [];
+
+        // No further command joins a pipeline with more keys.
+        CommandArguments arguments = command.Stored.Arguments;
+        for (int i = Math.Min(command.Row.Keys.Count(arguments), MaxKeys) - 1; i >= 0; i--)
+        {
+            _pendingSlots.Add(group.Api.Local.GetSlot(command.Row.Keys.GetKey(arguments, i)));
+        }
     }
 
     /// <summary>Delays all commands of the pipeline until <paramref name="task"/> has completed.</summary>
@@ -160,7 +185,12 @@ internal sealed class Pipeline(RespSession session, CacheGroup group, RespProced
 
         int copied = 0;
         ReadOnlyMemory<byte> early = _earlyReplies?.Buffer.Memory ?? default;
-        foreach (ForwardedCommand command in _commands) command.AddTo(this);
+        foreach (ForwardedCommand command in _commands)
+        {
+            if (_commands.Count > 1) Batch.Series = command.Series;
+            command.AddTo(this);
+        }
+
         foreach (ForwardedCommand command in _commands)
         {
             await ValueReplies.CopyAsync(session, early[copied..command.EarlyRepliesEnd], output);
@@ -216,12 +246,52 @@ internal sealed class Pipeline(RespSession session, CacheGroup group, RespProced
         && command.Route is DataRoute.Set
         && SetOptions.TryParsePlain(command, arguments, out _, out _);
 
-    // On a single node, a command such as MSET stays atomic when it is too long to run at once.
-    private DataRoute GetRoute(DataCommand command, CommandArguments arguments)
+    private ForwardedCommand CreateCommand(DataCommand command, StoredCommand stored, bool isMissing)
     {
-        if (command.Route is not (DataRoute.MultiSet or DataRoute.Delete or DataRoute.Count)) return command.Route;
-        bool fitsOneCall = command.CountKeys(arguments) <= session.Server.Options.MaxTransactionKeys;
-        return group.Api.Local.IsOnlyMember && fitsOneCall ? DataRoute.Procedure : command.Route;
+        CommandArguments arguments = stored.Arguments;
+        bool isProcedure = NeedsProcedure(command, arguments) && CanBeProcedure(command, stored);
+        return (isProcedure ? DataRoute.Procedure : command.Route) switch
+        {
+            DataRoute.Get => new ForwardedGet(command, stored, isMissing),
+            DataRoute.Set when SetOptions.TryParsePlain(command, arguments, out int valueIndex, out long timeToLive) =>
+                new ForwardedSet(command, stored, valueIndex, timeToLive),
+            DataRoute.MultiGet => new SplitRead(command, stored),
+            DataRoute.MultiSet when arguments.Count % 2 == 1 => new SplitCount(command, stored),
+            DataRoute.Delete or DataRoute.Count => new SplitCount(command, stored),
+            _ => new ForwardedProcedure(command, stored),
+        };
+    }
+
+    private bool CanBeProcedure(DataCommand command, StoredCommand stored)
+    {
+        if (WaitsForValues && command.Route is DataRoute.Get or DataRoute.MultiGet) return false;
+        return command.CountKeys(stored.Arguments) <= session.Server.Options.MaxTransactionKeys;
+    }
+
+    // Returns whether a command that has a typed operation needs the atomicity or the order of a procedure.
+    private bool NeedsProcedure(DataCommand command, CommandArguments arguments)
+    {
+        bool hasOneKey = command.Route is DataRoute.Get or DataRoute.Set;
+        if (IsSequential) return !hasOneKey || _commands.Count > 0;
+        if (command.Route is DataRoute.Procedure or DataRoute.MultiGet) return false;
+
+        // On a single node, a command such as MSET stays atomic when it is too long to run at once.
+        return hasOneKey ? FollowsOtherCommand(command, arguments[1]) : group.Api.Local.IsOnlyMember;
+    }
+
+    // Gets share a round trip with gets of the same key, and sets with sets. Any other sequence needs procedures.
+    private bool FollowsOtherCommand(DataCommand command, ReadOnlySpan<byte> key)
+    {
+        if (!_pendingSlots.MayContain(group.Api.Local.GetSlot(key))) return false;
+        for (int i = _commands.Count - 1; i >= 0; i--)
+        {
+            ForwardedCommand earlier = _commands[i];
+            if (earlier.Row.Keys == KeyPositions.None) continue;
+            if (!earlier.Row.Keys.GetKey(earlier.Stored.Arguments, 0).SequenceEqual(key)) continue;
+            return command.Route is DataRoute.Get ? earlier is not ForwardedGet : earlier is not ForwardedSet;
+        }
+
+        return false;
     }
 
     private bool HasRoom(int keys, long bytes)

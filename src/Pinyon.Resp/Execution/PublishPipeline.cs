@@ -23,7 +23,8 @@ internal sealed class PublishPipeline(RespSession session, CommandRecorder recor
     {
         _commandBytes += arguments.Encoded.Length;
         StoredCommand call = session.Store(arguments);
-        _calls.Add((command, call, recorder.GetTimestamp(), command.StartAsync(session, call)));
+        long startedAt = recorder.GetTimestamp();
+        _calls.Add((command, call, startedAt, command.StartAsync(session.Server, session.GroupName, call)));
     }
 
     public async ValueTask RunAsync(RespWriter output)

@@ -71,7 +71,7 @@ internal abstract class SplitCommand(DataCommand row, StoredCommand stored) : Fo
     private int GetPosition(int keyNumber) => 1 + (keyNumber * Row.Keys.Step);
 
     private CacheKey GetKey(CacheGroup group, int keyNumber) =>
-        new CacheKey(Stored[GetPosition(keyNumber)]).WithHashTags(group.Api.Options.UseHashTags);
+        group.Api.AssignSlot(new CacheKey(Stored[GetPosition(keyNumber)]));
 
     private bool HasOneSlot(CacheGroup group)
     {

@@ -41,9 +41,10 @@ internal struct CopyEstimate(IProcedureView view)
         bool copies = command.CopiesValues(arguments);
         long written = 0;
         Range sources = command.GetSourceKeys(arguments);
+        long maxLength = command.IsIntersection ? GetShortestLength(command, arguments, sources) : long.MaxValue;
         for (int i = sources.Start.Value; i < sources.End.Value; i++)
         {
-            long length = GetLength(command.GetKey(arguments, i));
+            long length = Math.Min(GetLength(command.GetKey(arguments, i)), maxLength);
             long copied = copies ? GetCopiedLength(command, arguments, length) : 0;
             Bytes += copied;
             if (command.ReturnedItems is null) length = Math.Max(length, copied);
@@ -67,6 +68,17 @@ internal struct CopyEstimate(IProcedureView view)
         long bound = Math.Min(length, view.MaxResultLength) * Math.Max(-items, FramingFactor);
         if (_writtenLengths is null) bound = Math.Min(bound, Math.Abs(items) * TypicalItemBytes);
         return Math.Min(bound, view.MaxResultLength);
+    }
+
+    private readonly long GetShortestLength(DataCommand command, CommandArguments arguments, Range sources)
+    {
+        long shortest = long.MaxValue;
+        for (int i = sources.Start.Value; i < sources.End.Value; i++)
+        {
+            shortest = Math.Min(shortest, GetLength(command.GetKey(arguments, i)));
+        }
+
+        return shortest;
     }
 
     private readonly long GetLength(ReadOnlySpan<byte> key)

@@ -21,6 +21,9 @@ internal sealed class DataCommand : Command
 
     public TargetKey Target { get; init; }
 
+    /// <summary>Whether the command needs only those members of its sources that the smallest source has.</summary>
+    public bool IsIntersection { get; init; }
+
     /// <summary>Whether the reply can contain a stored value, and can therefore be large.</summary>
     public bool ReturnsValue
     {

@@ -137,7 +137,10 @@ internal readonly struct Keyspace(
         // Eviction does not wait for key locks, so the source can have disappeared since the caller looked it up.
         WriteStatus status = view.Copy(source, target, attributes);
         if (status is WriteStatus.NotFound) return KeyspaceErrors.NoSuchKey;
-        if (attributes.Type is EntryType.Hash) Notify(KeyspaceEvent.FieldsExpire(Now), target);
+        if (attributes.Type is not EntryType.Hash) return KeyspaceErrors.ForStatus(status, attributes.Type);
+
+        view.SetLockTime(target, view.GetLockTime(source));
+        Notify(KeyspaceEvent.FieldsExpire(Now), target);
         return KeyspaceErrors.ForStatus(status, attributes.Type);
     }
 

@@ -149,18 +149,23 @@ internal sealed class RespProcedure(CommandTable commands, UnixClock clock, Memo
     }
 
     /// <summary>Reports the events of commands that have run on a snapshot, once their writes are visible.</summary>
-    public Task NotifyAfterCommitAsync(
+    public void NotifyAfterCommit(
         ITransaction transaction, CacheGroup group, List<(KeyspaceEvent Event, byte[] Key)> events) =>
-        transaction.DeferAsync(() =>
+        transaction.Effects.Add(() =>
         {
             foreach ((KeyspaceEvent change, byte[] key) in events) Observer?.OnEvent(group.Name, change, key);
             return Task.CompletedTask;
         });
 
-    private void RunHandler(IProcedureView view, DataCommand command, CommandArguments arguments, RespWriter reply)
+    /// <summary>Returns the keyspace of a command that appends its reply to <paramref name="reply"/>.</summary>
+    public Keyspace CreateKeyspace(IProcedureView view, RespWriter reply) =>
+        new(view, clock, Observer, (long)reply.Length + view.MaxResultLength, budget);
+
+    /// <summary>Runs a command on a view of its keys, and writes its reply.</summary>
+    public void RunHandler(IProcedureView view, DataCommand command, CommandArguments arguments, RespWriter reply)
     {
         int start = reply.Length;
-        var keyspace = new Keyspace(view, clock, Observer, (long)start + view.MaxResultLength, budget);
+        Keyspace keyspace = CreateKeyspace(view, reply);
         try
         {
             command.Handler(arguments, keyspace with { IsRepeatable = command.ReturnedItems is not null }, reply);
@@ -181,9 +186,8 @@ internal sealed class RespProcedure(CommandTable commands, UnixClock clock, Memo
         if (needsNoLock) return await RunOnSnapshotAsync(session, group, call, writer: null);
 
         ReadOnlyMemory<byte> replies = default;
-        await SessionTransaction.RunAsync(session, async transaction =>
+        await SessionTransaction.RunAsync(session, isReadOnly: call.Kind is ProcedureKind.ReadOnly, async transaction =>
         {
-            transaction.Coordinator.KeepsLocks |= call.Kind is ProcedureKind.Update;
             replies = await TryMoveAsync(session, group, call);
             if (replies.IsEmpty) replies = await RunOnSnapshotAsync(session, group, call, transaction.Coordinator);
             return true;
@@ -213,7 +217,7 @@ internal sealed class RespProcedure(CommandTable commands, UnixClock clock, Memo
         var transfer = new SnapshotTransfer(group, session);
         while (true)
         {
-            KeySnapshot[] snapshots = await transfer.ReadAsync(call.Keys, GetAccessedKeys(call.Argument.Span));
+            KeySnapshot[] snapshots = await ReadSnapshotsAsync(session, group, call, transfer);
             long maxCopiedBytes = session.Memory.ValueBytes / SnapshotTransfer.CopiesPerValue;
             (SnapshotView view, ReadOnlyMemory<byte> replies) = await ComputeAsync(session, group, call, meter =>
             {
@@ -230,9 +234,33 @@ internal sealed class RespProcedure(CommandTable commands, UnixClock clock, Memo
 
             if (writer is null) return replies;
             await transfer.WriteAsync([.. view.Snapshots]);
-            await NotifyAfterCommitAsync(writer, group, view.Events);
+            NotifyAfterCommit(writer, group, view.Events);
             return replies;
         }
+    }
+
+    private Task<KeySnapshot[]> ReadSnapshotsAsync(
+        RespSession session, CacheGroup group, ProcedureCall call, SnapshotTransfer transfer)
+    {
+        CommandArguments arguments = Parse(call.Argument.Span, out int length);
+        bool isAlone = length == call.Argument.Length;
+        if (!isAlone || commands.Resolve(arguments, out _) is not DataCommand { IsIntersection: true } command)
+        {
+            return transfer.ReadAsync(call.Keys, GetAccessedKeys(call.Argument.Span));
+        }
+
+        Range sources = command.GetSourceKeys(arguments);
+        if (call.Keys[sources].Length == 0) return transfer.ReadAsync(call.Keys, valueKeys: []);
+        return new IntersectionReader(transfer, query => SendAsync(session, group, query), BuildAsync)
+            .ReadAsync(call.Keys, sources, acceptsSortedSets: command.Family is "sorted-set");
+
+        ValueTask<KeySnapshot> BuildAsync(ProcedureCall adding) => ComputeAsync(session, group, call, meter =>
+        {
+            var snapshot = new KeySnapshot(adding.Keys[0]);
+            var view = new SnapshotView(group, [snapshot], clock.EntryTime, int.MaxValue) { Meter = meter };
+            bool isRefused = ItemMover.IsError(Run(view, adding.Argument.Span, RespProtocol.Resp2, observer: null));
+            return isRefused ? throw CopyLimit.CreateError(group) : snapshot;
+        });
     }
 
     // Runs a call's commands on this node's copies of their keys, on a worker if they take long.

@@ -55,17 +55,9 @@ internal sealed class SnapshotTransfer(CacheGroup group, RespSession session)
     /// <exception cref="TransactionAbortedException">A value does not fit, so no change may be committed.</exception>
     public async Task WriteAsync(KeySnapshot[] snapshots)
     {
-        // An irrevocable transaction cannot withdraw a removal, so it removes keys only after storing their values.
-        bool removesLast = session.Features.GetRequired<SessionTransaction>().Coordinator.IsIrrevocable;
-        var phases = snapshots.Where(static snapshot => snapshot.Change is not SnapshotChange.None)
-            .GroupBy(snapshot => removesLast && snapshot.Change is SnapshotChange.Remove)
-            .OrderBy(static phase => phase.Key);
-        foreach (IGrouping<bool, KeySnapshot> phase in phases)
-        {
-            Array.ForEach(
-                await CallAsync(_ => SnapshotProcedures.WriteChanges, ProcedureKind.Update, GroupBySlot(phase)),
-                ThrowIfRefused);
-        }
+        KeySnapshot[][] changed = GroupBySlot(snapshots.Where(static each => each.Change is not SnapshotChange.None));
+        ItemOutcome[] outcomes = await CallAsync(_ => SnapshotProcedures.WriteChanges, ProcedureKind.Update, changed);
+        Array.ForEach(outcomes, ThrowIfRefused);
     }
 
     private static void ThrowIfRefused(ItemOutcome outcome)

@@ -57,6 +57,10 @@ internal sealed class SnapshotView : IProcedureView, IKeyspaceObserver
 
     public IWriteBuffer? CreateBuffer() => null;
 
+    public long GetLockTime(ReadOnlySpan<byte> key) => Find(key).LockTime ?? Now;
+
+    public void SetLockTime(ReadOnlySpan<byte> key, long time) => Find(key).LockTime = time;
+
     public bool TryPeek(ReadOnlySpan<byte> key, out ProcedureEntry entry)
     {
         ProcedureEntry? found = Find(key).Entry;

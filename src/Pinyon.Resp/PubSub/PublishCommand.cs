@@ -12,9 +12,13 @@ internal sealed class PublishCommand(string name, SubscriptionKind kind, string 
     : Command(name, 3, CommandFlags.PubSub | CommandFlags.Loading | CommandFlags.Stale | CommandFlags.Fast, summary)
 {
     /// <summary>Returns the error reply if the message may not be published.</summary>
-    public static string? FindError(RespSession session, CommandArguments arguments)
+    public static string? FindError(RespSession session, CommandArguments arguments) =>
+        FindError(session.Server, arguments, mayWriteNode: session.Grant?.AllowsNode(RespPermissions.Write) is true);
+
+    /// <inheritdoc cref="FindError(RespSession, CommandArguments)"/>
+    public static string? FindError(RespServer server, CommandArguments arguments, bool mayWriteNode)
     {
-        if (session.Server.Node.Api.Health.JoinObstacle is not null) return RespErrors.NotJoined;
+        if (server.Node.Api.Health.JoinObstacle is not null) return RespErrors.NotJoined;
         if (arguments[1].Length > IPubSub.MaxChannelLength)
         {
             return $"ERR a channel's name must not be longer than {IPubSub.MaxChannelLength} bytes";
@@ -28,23 +32,23 @@ internal sealed class PublishCommand(string name, SubscriptionKind kind, string 
 
         // A token for some groups must not be able to forge the notifications or invalidations of other groups.
         bool isReserved = arguments[1].StartsWith("__key"u8) || arguments[1].StartsWith("__redis__"u8);
-        return isReserved && session.Grant?.AllowsNode(RespPermissions.Write) is not true
+        return isReserved && !mayWriteNode
             ? "NOPERM publishing on a channel that starts with __key or __redis__ needs 'write' for the whole node"
             : null;
     }
 
     /// <summary>Returns the number of subscriptions in the cluster that would receive a valid call's message.</summary>
-    public async Task<long> CountReceiversAsync(RespSession session, StoredCommand call)
+    public async Task<long> CountReceiversAsync(RespServer server, StoredCommand call)
     {
         SubscriptionKind[] kinds = kind is SubscriptionKind.Channel ? [kind, SubscriptionKind.Pattern] : [kind];
-        ISubscriptionCollector collector = session.Server.Node.Api.Channels.Collector;
+        ISubscriptionCollector collector = server.Node.Api.Channels.Collector;
         long[][] counts = await Task.WhenAll(
             kinds.Select(each => collector.CountAsync(each, [new CacheKey(call[1])], CancellationToken.None)));
         return counts.Sum(static count => count[0]);
     }
 
     /// <summary>Publishes the message of a valid call, and returns the number of receivers in the cluster.</summary>
-    public Task<long> StartAsync(RespSession session, StoredCommand call) => session.Server.Node.Api.Channels
-        .PublishAsync(new ChannelMessage(kind, session.GroupName, new CacheKey(call[1]), call[2]))
+    public Task<long> StartAsync(RespServer server, string group, StoredCommand call) => server.Node.Api.Channels
+        .PublishAsync(new ChannelMessage(kind, group, new CacheKey(call[1]), call[2]))
         .AsTask();
 }

@@ -5,28 +5,34 @@ using Pinyon.Resp.Execution;
 
 namespace Pinyon.Resp.Scripting;
 
-/// <summary>A script whose first attempt shares a request with the neighboring calls of the same script.</summary>
-/// <remarks>Its keys stay blocked in the batch until the script has ended, in case the attempt gives up.</remarks>
-internal sealed class ForwardedScript(Command row, StoredCommand stored, ScriptCall call)
+/// <summary>A script whose first attempt at the owner of its keys is a part of a pipeline.</summary>
+/// <remarks>If that attempt gives up, the script's keys stay blocked in the batch until the script has ended.</remarks>
+internal sealed class ForwardedScript(Command row, StoredCommand stored, ScriptCall script)
     : ForwardedCommand(row, stored)
 {
+    private ScriptCall _call = script;
     private int _index;
 
-    public override object OverlapGroup => call.Script;
+    public override object Series => _call.Script;
 
-    public override int KeyCount => call.Keys.Length;
+    public override bool CanBeOvertaken => _call.Script.UsesOnlyDeclaredKeys;
 
-    public override long Bytes => base.Bytes + call.Script.Source.Length;
+    public override int KeyCount => Math.Max(_call.Keys.Length, 1);
 
-    public override void AddTo(Pipeline pipeline) =>
-        _index = pipeline.Batch.AddCall(ScriptProcedure.Encode(call, Stored), returnsValues: true, isHeld: true);
+    public override long Bytes => base.Bytes + _call.Script.Source.Length;
+
+    public override void AddTo(Pipeline pipeline)
+    {
+        if (pipeline.FindOvertakingKeys(this) is { } isUsed) _call = _call with { WasOvertakenBy = isUsed };
+        _index = pipeline.Batch.AddCall(ScriptProcedure.Encode(_call, Stored), returnsValues: true);
+    }
 
     public override async ValueTask WriteReplyAsync(Pipeline pipeline, RespWriter output)
     {
         try
         {
             ItemOutcome attempt = await pipeline.GetOutcomeAsync(_index);
-            await new ScriptExecutor(pipeline.Session, call, Stored).WriteReplyAsync(output, attempt);
+            await new ScriptExecutor(pipeline.Session, _call, Stored).WriteReplyAsync(output, attempt);
         }
         finally
         {

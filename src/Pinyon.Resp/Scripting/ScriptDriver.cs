@@ -14,101 +14,84 @@ namespace Pinyon.Resp.Scripting;
 /// Runs a script on the client's node in one attempt of a distributed transaction. It gives the script time slices, and
 /// sends each command to the owner of its keys, which locks them at their first use.
 /// </summary>
-internal sealed class ScriptDriver(RespSession session, SessionTransaction transaction)
+internal sealed class ScriptDriver(RespSession session, SessionTransaction transaction, ScriptCall call) : IDisposable
 {
-    /// <summary>The multiple of the script timeout for which a script can run if it keeps writing.</summary>
-    public const int MaxTimeouts = 12;
-
-    /// <summary>The number of undeclared keys beyond which a script publishes its writes early.</summary>
+    /// <summary>The number of undeclared keys beyond which a script in a sharded database fails.</summary>
     public const int MaxUndeclaredKeys = 5_000;
-
-    /// <summary>The total size of the unsent publications beyond which a script becomes irrevocable.</summary>
-    public const int MaxDeferredBytes = 64 << 10;
-
-    /// <summary>The number of time slices after which a script leaves its processor idle for a millisecond.</summary>
-    private const int SlicesPerPause = 16;
-
-    /// <summary>The same for a script whose commands end its slices early.</summary>
-    private const int StepsPerPause = 1024;
 
     /// <summary>The number of used-up time slices after which a script needs a permit to compute further.</summary>
     private const int MaxSlicesWithoutPermit = 50;
+
+    /// <summary>The number of keys in its commands from which a script is reported to the analysis.</summary>
+    private const int MinReportedKeys = 10;
+
+    private const string Advice = "Nothing was written. Use a database with placement=single-owner, or split the work";
 
     private readonly RespServer _server = session.Server;
     private readonly ScriptEngine _engine = session.Server.Features.GetRequired<ScriptEngine>();
     private readonly CacheGroup _group = session.Server.Node.GetGroup(session.GroupName);
     private readonly ITransaction _coordinator = transaction.Coordinator;
     private readonly TransactionPermits _permits = transaction.Permits;
+    private readonly ScriptSupervisor _supervisor = new(session.Server);
     private readonly HashSet<ulong> _undeclaredKeys = [];
-    private TimeSpan _timeLimit = session.Server.Options.ScriptTimeout;
-    private long _startedAt;
-    private int _usedSlices;
-    private int _deferredBytes;
-    private volatile Progress _progress;
+    private CacheKey _firstKey;
+    private int _usedKeys;
 
-    /// <summary>A script leaves <see cref="Running"/> only once, so that a killed script never writes.</summary>
-    private enum Progress
-    {
-        Running,
-        Killed,
-        HasAppliedWrites,
-    }
-
-    private TimeSpan RemainingTime => _timeLimit - _server.Time.GetElapsedTime(_startedAt);
-
-    /// <summary>Stops the script after its current time slice, unless it is irrevocable and has written.</summary>
-    public bool TryKill() => TryEnter(Progress.Killed);
+    private bool IsSharded => !_group.Api.Local.HasSingleOwner;
 
     /// <summary>Returns the script's encoded reply.</summary>
     /// <exception cref="ScriptException">The script is invalid, or has exceeded a limit.</exception>
-    public async ValueTask<ReadOnlyMemory<byte>> RunAsync(ScriptCall call, StoredCommand command)
+    public async ValueTask<ReadOnlyMemory<byte>> RunAsync(StoredCommand command)
     {
-        _coordinator.MayBecomeIrrevocable = true;
-        session.Features.Set(this);
+        // Lock first, so that scripts that wait for one key leave the permits to others.
+        await _supervisor.WaitAsync(_group.Api.LockAsync(_coordinator, call.Keys));
+        FairShare runPermits = _engine.Permits.GetShare(call.TokenId);
+        await _supervisor.WaitAsync(_permits.TakeAsync(runPermits, _server.Options.ScriptTimeout));
+
+        _permits.BeginUse();
+        using ScriptRun run = await _engine.RunInTurnAsync(
+            call.TokenId, () => new ScriptRun(_engine, call, command.Arguments, store: null));
+        if (!_permits.Holds(runPermits)) run.ContinueWithoutPermit();
         try
         {
-            // Lock first, so that scripts that wait for one key leave the permits to others. Then the time starts.
-            await _group.Api.LockAsync(_coordinator, call.Keys);
-            FairShare runPermits = _engine.Permits.GetShare(call.TokenId);
-            await _permits.TakeAsync(runPermits, _timeLimit);
-            _startedAt = _server.Time.GetTimestamp();
-
-            _permits.BeginUse();
-            using ScriptRun run = await _engine.RunInTurnAsync(
-                call.TokenId, () => new ScriptRun(_engine, call, command.Arguments, store: null));
-            Action? onIdle = _coordinator.IsIrrevocable ? null : run.ContinueWithoutPermit;
-            if (!_permits.Holds(runPermits)) onIdle?.Invoke();
-            return await RunStepsAsync(call, run, onIdle);
-        }
-        finally
-        {
-            _coordinator.KeepsLocks = true;
-            session.Features.Remove<ScriptDriver>();
-        }
-    }
-
-    private async ValueTask<ReadOnlyMemory<byte>> RunStepsAsync(ScriptCall call, ScriptRun run, Action? onIdle)
-    {
-        Func<LuaStep> runSlice = () => run.RunSlice(RemainingTime);
-        try
-        {
-            for (int steps = 1; ; steps++)
-            {
-                _permits.BeginUse();
-                ThrowIfStopped();
-                if (run.IsDiscarded) Restart();
-                LuaStep step = await _engine.RunInTurnAsync(call.TokenId, runSlice);
-                if (step is LuaStep.Ended) return run.Result;
-
-                _permits.EndUse(onIdle);
-                if (step is LuaStep.Paused) await PauseAsync(call);
-                else await ExecuteAsync(call, run.Pending.Row, run.Pending.Call, run.Reply);
-                if (steps % StepsPerPause == 0) await SleepAsync();
-            }
+            await RunStepsAsync(run);
+            call.Script.RecordRun(hasUsedUndeclaredKeys: false);
+            return run.Result;
         }
         finally
         {
             _permits.EndUse(onIdle: null);
+        }
+    }
+
+    public void Dispose()
+    {
+        _supervisor.Dispose();
+        if (_usedKeys < MinReportedKeys || !IsSharded) return;
+        _group.Api.Analyzer.RecordDistributedScript(_firstKey.Bytes.Span, _usedKeys);
+    }
+
+    private async ValueTask RunStepsAsync(ScriptRun run)
+    {
+        Func<LuaStep> runSlice = () => run.RunSlice(_supervisor.RemainingTime);
+        Action onIdle = run.ContinueWithoutPermit;
+        while (true)
+        {
+            _permits.BeginUse();
+            _supervisor.ThrowIfStopped();
+            _coordinator.ThrowIfAborted();
+            if (run.IsDiscarded) Restart();
+            LuaStep step = await _engine.RunInTurnAsync(call.TokenId, runSlice);
+            if (step is LuaStep.Ended) return;
+
+            _permits.EndUse(onIdle);
+            if (step is LuaStep.Called) await ExecuteAsync(run);
+            await _supervisor.PaceAsync(step);
+            if (step is LuaStep.Paused && _supervisor.UsedSlices == MaxSlicesWithoutPermit)
+            {
+                FairShare computePermits = _engine.GetComputePermits(call.TokenId);
+                await _supervisor.WaitAsync(_permits.TakeAsync(computePermits, _supervisor.RemainingTime));
+            }
         }
     }
 
@@ -119,84 +102,75 @@ internal sealed class ScriptDriver(RespSession session, SessionTransaction trans
         throw new TransactionAbortedException();
     }
 
-    private bool TryEnter(Progress next)
+    private async ValueTask ExecuteAsync(ScriptRun run)
     {
-        Interlocked.CompareExchange(ref _progress, next, Progress.Running);
-        return _progress == next;
-    }
-
-    private void ThrowIfStopped()
-    {
-        if (_progress is Progress.Killed) throw new ScriptException("ERR Script killed by user with SCRIPT KILL...");
-        _coordinator.ThrowIfAborted();
-        if (RemainingTime > TimeSpan.Zero) return;
-
-        string writes = _progress is Progress.HasAppliedWrites ? ". Its writes so far have been applied" : "";
-        throw new ScriptException($"ERR Script killed: it has exceeded {_timeLimit.TotalMilliseconds:F0} ms{writes}");
-    }
-
-    private async ValueTask PauseAsync(ScriptCall call)
-    {
-        // A script that has published writes must not fail for lack of a permit.
-        if (++_usedSlices == MaxSlicesWithoutPermit && _progress is Progress.Running)
-        {
-            long waitStartedAt = _server.Time.GetTimestamp();
-            await _permits.TakeAsync(_engine.GetComputePermits(call.TokenId), RemainingTime);
-            _startedAt += _server.Time.GetTimestamp() - waitStartedAt;
-        }
-
-        if (_usedSlices % SlicesPerPause == 0) await SleepAsync();
-    }
-
-    private Task SleepAsync() => Task.Delay(TimeSpan.FromMilliseconds(1), _server.Time, CancellationToken.None);
-
-    private async ValueTask ExecuteAsync(ScriptCall call, Command row, StoredCommand inner, RespWriter reply)
-    {
+        (Command row, StoredCommand inner) = run.Pending;
         string? error = session.FindAccessError(row, inner.Arguments);
         if (row is PublishCommand) error ??= PublishCommand.FindError(session, inner.Arguments);
         if (error is not null)
         {
-            reply.WriteError(error);
+            run.Reply.WriteError(error);
             return;
         }
 
-        bool isWrite = row.Has(CommandFlags.Write);
-        if (isWrite && _coordinator.IsIrrevocable) TryEnter(Progress.HasAppliedWrites);
-        ThrowIfStopped();
-        if (isWrite && _undeclaredKeys.Count > 0) ExtendTimeLimit();
-        switch (row)
+        if (IsSharded && run.CommandCount > ScriptRun.MaxShardedCommands)
         {
-            case DataCommand data when CanSend(data, inner.Arguments):
-                await SendAsync(call, data, inner, reply);
-                break;
-            case PublishCommand publish:
-                await PublishAfterCommitAsync(publish, inner, reply);
-                break;
-            default:
-                await ExecuteHereAsync(row, inner, reply);
-                break;
+            throw new ScriptException(
+                $"ERR Script killed: it has exceeded {ScriptRun.MaxShardedCommands} commands in a sharded database. "
+                    + Advice);
         }
 
-        static bool CanSend(DataCommand row, CommandArguments arguments) =>
-            row.CountKeys(arguments) > 0 && row.FindSessionHandler(arguments) is null;
+        switch (row)
+        {
+            case DataCommand data when data.CountKeys(inner.Arguments) > 0:
+                await SendAsync(data, inner, run.Reply);
+                break;
+            case PublishCommand publish:
+                await _supervisor.PublishAfterCommitAsync(publish, inner, _group.Name, _coordinator.Effects, run.Reply);
+                break;
+            case not DataCommand when row.Has(CommandFlags.Write):
+                string advice = row is DatabaseCommand && IsSharded ? Advice : "Nothing was written";
+                throw new ScriptException($"ERR Script killed: '{row.Name}' could not be undone here. {advice}");
+            default:
+                if (row is DatabaseCommand) OnUndeclaredUse(isOvertaken: call.WasOvertakenBy is not null);
+                _usedKeys++;
+                await ExecuteHereAsync(row, inner, run.Reply);
+                break;
+        }
     }
 
-    // A script that finds its own keys, such as those of a large tag, gets more time as long as it keeps writing.
-    private void ExtendTimeLimit()
+    // A pipeline lets later commands overtake a script that has never used undeclared keys.
+    private void OnUndeclaredUse(bool isOvertaken)
     {
-        TimeSpan timeout = _server.Options.ScriptTimeout;
-        TimeSpan extended = _server.Time.GetElapsedTime(_startedAt) + timeout;
-        _timeLimit = extended < MaxTimeouts * timeout ? extended : MaxTimeouts * timeout;
+        call.Script.RecordRun(hasUsedUndeclaredKeys: true);
+        if (!isOvertaken) return;
+        throw new ScriptException(
+            "TRYAGAIN A later command of the pipeline has already used a key that the script does not declare. "
+                + "Nothing was written. List all keys in KEYS");
     }
 
-    private async ValueTask SendAsync(ScriptCall call, DataCommand row, StoredCommand inner, RespWriter reply)
+    private void CountKeys(CacheKey[] keys)
+    {
+        if (_firstKey.IsEmpty) _firstKey = keys[0];
+        _usedKeys += keys.Length;
+        foreach (CacheKey key in keys.Where(key => !call.Declares(key.Bytes.Span)))
+        {
+            OnUndeclaredUse(isOvertaken: call.WasOvertakenBy?.Invoke(key) is true);
+            if (!IsSharded || !_undeclaredKeys.Add(key.Hash) || _undeclaredKeys.Count <= MaxUndeclaredKeys) continue;
+            throw new ScriptException(
+                $"ERR Script killed: it has exceeded {MaxUndeclaredKeys} undeclared keys in a sharded database. "
+                    + Advice);
+        }
+    }
+
+    private async ValueTask SendAsync(DataCommand row, StoredCommand inner, RespWriter reply)
     {
         ProcedureCall procedure = RespProcedure.CreateCall(row, inner, reply.Protocol);
-        if (_undeclaredKeys.Count <= MaxUndeclaredKeys)
+        CountKeys(procedure.Keys);
+        if (row.FindSessionHandler(inner.Arguments) is not null)
         {
-            IEnumerable<CacheKey> undeclared = procedure.Keys.Where(key => !call.Declares(key.Bytes.Span));
-            _undeclaredKeys.UnionWith(undeclared.Select(static key => key.Hash));
-            if (_undeclaredKeys.Count > MaxUndeclaredKeys) _coordinator.PublishWrites();
+            await ExecuteHereAsync(row, inner, reply);
+            return;
         }
 
         if (session.Features.Get<TrackingClient>() is { } tracker && row.Has(CommandFlags.ReadOnly))
@@ -206,9 +180,6 @@ internal sealed class ScriptDriver(RespSession session, SessionTransaction trans
 
         try
         {
-            bool readsKeys = procedure.Kind is not ProcedureKind.PlainWrite;
-            bool isWithinBound = _undeclaredKeys.Count <= MaxUndeclaredKeys;
-            _coordinator.KeepsLocks = isWithinBound ? readsKeys : row.ReturnedItems is not null;
             ReadOnlyMemory<byte> encoded =
                 await _server.Features.GetRequired<RespProcedure>().SendAsync(session, _group, procedure);
             if (ReplyFrames.GetLength(encoded.Span) == encoded.Length) reply.WriteRaw(encoded.Span);
@@ -220,21 +191,8 @@ internal sealed class ScriptDriver(RespSession session, SessionTransaction trans
         }
     }
 
-    // The script may still restart, and a subscriber must find its writes. It therefore gets only the receivers' count.
-    private async ValueTask PublishAfterCommitAsync(PublishCommand row, StoredCommand inner, RespWriter reply)
-    {
-        _deferredBytes += inner.Encoded.Length;
-        if (_deferredBytes > MaxDeferredBytes) _coordinator.EnsureIrrevocable();
-        reply.WriteInteger(await row.CountReceiversAsync(session, inner));
-        await _coordinator.DeferAsync(() => row.StartAsync(session, inner));
-    }
-
     private async ValueTask ExecuteHereAsync(Command row, StoredCommand inner, RespWriter reply)
     {
-        // A command on the whole database, such as SCAN or FLUSHDB, sees no buffered writes and cannot be undone.
-        _coordinator.HasWritten |= row.Has(CommandFlags.Write);
-        if (row is not DataCommand && _coordinator.HasWritten) _coordinator.EnsureIrrevocable();
-
         using var executor = new CommandExecutor(session);
         executor.TryExecute(row, inner.Arguments, reply);
         await executor.CompleteAsync(reply);

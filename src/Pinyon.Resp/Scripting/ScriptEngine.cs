@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using Microsoft.Extensions.Logging;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Keyspaces;
@@ -29,6 +30,9 @@ internal sealed partial class ScriptEngine(RespServer server) : IDisposable
     private bool _isDisposed;
 
     public RespServer Server => server;
+
+    /// <summary>The scripts that SCRIPT KILL can stop. The values are unused.</summary>
+    public ConcurrentDictionary<ScriptSupervisor, bool> Running { get; } = [];
 
     public IKeyspaceObserver? Observer { get; } = server.Features.GetRequired<RespProcedure>().Observer;
 

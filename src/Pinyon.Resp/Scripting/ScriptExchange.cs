@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using System.Text;
+using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Scripting.Lua;
 
@@ -20,7 +21,6 @@ internal sealed class ScriptExchange : IDisposable
     private readonly PinyonNode _node;
     private readonly IDisposable _subscription;
     private int _killedAnswers;
-    private int _unkillableAnswers;
 
     public ScriptExchange(RespServer server, ScriptCache cache)
     {
@@ -46,9 +46,6 @@ internal sealed class ScriptExchange : IDisposable
 
         /// <summary>Answers <see cref="Kill"/>: a script was stopped.</summary>
         Killed,
-
-        /// <summary>Answers <see cref="Kill"/>: all running scripts have already written.</summary>
-        Unkillable,
     }
 
     public ScriptCache Cache { get; }
@@ -67,17 +64,38 @@ internal sealed class ScriptExchange : IDisposable
         return Cache.Find(sha.Span);
     }
 
+    /// <summary>Returns the script that a call of EVAL or one of its variants runs.</summary>
+    /// <exception cref="ScriptException">The script is unknown or invalid, or the call's keys are invalid.</exception>
+    public async ValueTask<Script> ResolveAsync(Command row, StoredCommand command, ulong tokenId)
+    {
+        if (ScriptCall.FindKeyError(command.Arguments, _server.Options) is { } error) throw new ScriptException(error);
+        if (!ScriptCall.HasSha(row)) return await CompileAsync(command[1], tokenId);
+        return await FindAsync(command[1], tokenId)
+            ?? throw new ScriptException("NOSCRIPT No matching script. Please use EVAL.");
+    }
+
+    /// <summary>Adds a valid script to this node's cache.</summary>
+    /// <exception cref="ScriptException">The script is invalid.</exception>
+    public async ValueTask<Script> CompileAsync(ReadOnlyMemory<byte> source, ulong tokenId)
+    {
+        if (source.Length > Script.MaxBytes)
+        {
+            throw new ScriptException($"ERR a script can have at most {Script.MaxBytes} bytes");
+        }
+
+        if (Cache.FindBySource(source.Span) is { } known) return known;
+        var script = new Script(source.ToArray());
+        string? error = await _server.Features.GetRequired<ScriptEngine>().FindSyntaxErrorAsync(script, tokenId);
+        return error is null ? Cache.Add(script, tokenId) : throw new ScriptException(error);
+    }
+
     /// <summary>Stops the scripts of all reachable members. Returns an error reply if none was stopped.</summary>
     public async ValueTask<string?> KillAsync()
     {
         // A member answers before it confirms the broadcast. Concurrent calls see each other's answers.
         int killed = Volatile.Read(ref _killedAnswers);
-        int unkillable = Volatile.Read(ref _unkillableAnswers);
         await BroadcastAsync([(byte)Kind.Kill, .. Encoding.UTF8.GetBytes(_node.Self.Name)]);
-        if (Volatile.Read(ref _killedAnswers) != killed) return null;
-        return Volatile.Read(ref _unkillableAnswers) == unkillable
-            ? "NOTBUSY No scripts in execution right now."
-            : "UNKILLABLE The script has already written. It ends at its time limit.";
+        return Volatile.Read(ref _killedAnswers) == killed ? "NOTBUSY No scripts in execution right now." : null;
     }
 
     /// <summary>Empties the caches of all reachable members.</summary>
@@ -123,27 +141,22 @@ internal sealed class ScriptExchange : IDisposable
             case [(byte)Kind.Flush]:
                 Cache.Clear();
                 break;
-            case [(byte)Kind.Kill, .. var member] when KillOwnScripts() is { } answer:
-                return AnswerAsync(member, [(byte)answer]);
+            case [(byte)Kind.Kill, .. var member] when KillOwnScripts():
+                return AnswerAsync(member, [(byte)Kind.Killed]);
             case [(byte)Kind.Killed]:
                 Interlocked.Increment(ref _killedAnswers);
-                break;
-            case [(byte)Kind.Unkillable]:
-                Interlocked.Increment(ref _unkillableAnswers);
                 break;
         }
 
         return Task.CompletedTask;
     }
 
-    // Returns null if no client of this node is running a script.
-    private Kind? KillOwnScripts()
+    // Returns false if this node is running no script.
+    private bool KillOwnScripts()
     {
-        ScriptDriver[] running =
-            [.. _server.Sessions.Select(static each => each.Features.Get<ScriptDriver>()).OfType<ScriptDriver>()];
-        if (running.Length == 0) return null;
-        int killed = running.Count(static script => script.TryKill());
-        return killed > 0 ? Kind.Killed : Kind.Unkillable;
+        ScriptSupervisor[] running = [.. _server.Features.GetRequired<ScriptEngine>().Running.Keys];
+        Array.ForEach(running, static script => script.Kill());
+        return running.Length > 0;
     }
 
     private Task AnswerAsync(ReadOnlySpan<byte> memberName, byte[] answer)

@@ -9,16 +9,10 @@ using Pinyon.Resp.Transactions;
 
 namespace Pinyon.Resp.Scripting;
 
-/// <summary>Runs one script for a client: at the owner of its keys, or else in a distributed transaction.</summary>
+/// <summary>Runs one script for a client: at the owner of its keys if possible, and else on this node.</summary>
 /// <remarks>An attempt that gives up has changed nothing, so the next one starts the script again.</remarks>
 internal sealed class ScriptExecutor(RespSession session, ScriptCall call, StoredCommand command)
 {
-    /// <summary>
-    /// The maximum number of retries at the keys' owner for a script that exceeded the time limit of a slice, but not
-    /// the instruction limit. The usual cause is that the operating system has preempted the script.
-    /// </summary>
-    private const int MaxOwnerRetries = 3;
-
     /// <summary>A row with the keys of EVAL, for client tracking.</summary>
     private static readonly DataCommand DeclaredKeys = new("eval", -3, CommandFlags.ReadOnly, "", (_, _, _) => { })
     {
@@ -44,7 +38,7 @@ internal sealed class ScriptExecutor(RespSession session, ScriptCall call, Store
         {
             result = await RunAsync(attempt, isInExec);
         }
-        catch (Exception exception) when (exception is ScriptException or BufferLimitException)
+        catch (Exception exception) when (exception is ScriptException or GroupCallException or BufferLimitException)
         {
             // Committing the EXEC would commit the writes of a script that was stopped halfway.
             if (isInExec) throw new TransactionAbortedException(new(CacheFailure.InvalidReply, exception.Message));
@@ -74,29 +68,30 @@ internal sealed class ScriptExecutor(RespSession session, ScriptCall call, Store
         ReadOnlyMemory<byte> reply = isInExec ? default : await RunAtOwnerAsync(attempt);
         if (!reply.IsEmpty) return reply;
 
-        // 2. Run any other script on this node, and each of its commands at the owner of that command's keys.
-        await SessionTransaction.RunAsync(session, async transaction =>
+        // 2. In a database with a single owner, run any other script there too, while it blocks the database.
+        bool mayBlock = !isInExec && !call.IsTracked && GroupCall.IsAvailable(session);
+        if (mayBlock && await GroupCall.SendAsync(session, command.Encoded, call.IsReadOnly) is { } result)
         {
-            reply = await new ScriptDriver(session, transaction).RunAsync(call, command);
+            return !result.IsEmpty && ReplyFrames.GetLength(result.Span) == result.Length
+                ? result
+                : throw new CacheException(CacheFailure.InvalidReply, "The database's owner sent a malformed reply.");
+        }
+
+        // 3. Otherwise run the script on this node, and each of its commands at the owner of that command's keys.
+        await SessionTransaction.RunAsync(session, call.IsReadOnly, async transaction =>
+        {
+            using var driver = new ScriptDriver(session, transaction, call);
+            reply = await driver.RunAsync(command);
             return true;
         });
         return reply;
     }
 
-    // Returns an empty reply if the script needs a distributed transaction.
-    private async ValueTask<ReadOnlyMemory<byte>> RunAtOwnerAsync(ItemOutcome? attempt)
+    // Returns an empty reply if the script needs a transaction.
+    private ValueTask<ReadOnlyMemory<byte>> RunAtOwnerAsync(ItemOutcome? attempt)
     {
-        ScriptProcedure procedure = session.Server.Features.GetRequired<ScriptProcedure>();
+        if (attempt is { NeedsMemory: false } answered) return new(ScriptProcedure.Decode(call, answered));
         CacheGroup group = session.Server.Node.GetGroup(session.GroupName);
-        (ScriptOutcome outcome, ReadOnlyMemory<byte> reply) = attempt is { NeedsMemory: false } answered
-            ? ScriptProcedure.Decode(answered)
-            : await procedure.RunAsync(group, call, command);
-        for (int retry = 0; outcome is ScriptOutcome.OutOfTime && retry < MaxOwnerRetries; retry++)
-        {
-            await Task.Yield();
-            (outcome, reply) = await procedure.RunAsync(group, call, command);
-        }
-
-        return reply;
+        return session.Server.Features.GetRequired<ScriptProcedure>().RunAsync(group, call, command);
     }
 }

@@ -10,8 +10,9 @@ namespace Pinyon.Resp.Scripting;
 
 /// <summary>Runs a script for one time slice at the owner of its keys, and writes only if the script ends.</summary>
 /// <remarks>
-/// The argument is a header (the protocol, the permissions, is read-only, is tracked, the token ID), the script's
-/// SHA-1, the client's command, and the script's source. The result is a <see cref="ScriptOutcome"/> and the reply.
+/// The argument is a header (the protocol, the permissions, is read-only, is confined, the token ID), the script's
+/// SHA-1, the client's command, and the script's source. The result is whether the script has
+/// ever used undeclared keys, and the reply.
 /// </remarks>
 internal sealed class ScriptProcedure(ScriptEngine engine, ScriptCache cache)
 {
@@ -20,28 +21,32 @@ internal sealed class ScriptProcedure(ScriptEngine engine, ScriptCache cache)
     /// <summary>The maximum size of a command and its script for an attempt at the owner.</summary>
     public const int MaxCallBytes = 48 << 10;
 
+    private const int MaxAttempts = 3;
     private const int HeaderBytes = 4 + sizeof(ulong);
     private const int ShaBytes = ScriptCache.ShaLength;
 
-    /// <summary>Makes the attempt on this node. Returns null if this node cannot lock the keys at once.</summary>
-    public (ScriptOutcome Outcome, ReadOnlyMemory<byte> Reply)? TryRunLocally(
-        CacheGroup group, ScriptCall call, CommandArguments arguments)
+    /// <summary>Makes the attempt on this node.</summary>
+    /// <returns>
+    /// The reply; nothing if the script needs a transaction; or null if this node cannot lock the keys at once.
+    /// </returns>
+    public ReadOnlyMemory<byte>? TryRunLocally(CacheGroup group, ScriptCall call, CommandArguments arguments)
     {
         using IProcedureContext context = group.Api.CreateProcedureContext(call.Kind);
         foreach (CacheKey key in call.Keys) context.Declare(key);
-        return context.TryBegin() ? Run(context, call, arguments) : null;
+        if (!context.TryBegin()) return null;
+        return Run(context, call, arguments);
     }
 
     /// <summary>Makes the attempt on this node or at another owner.</summary>
+    /// <returns>The reply, or nothing if the script needs a transaction.</returns>
     /// <exception cref="CacheException">The owner could not be reached, or its reply was lost.</exception>
-    public async ValueTask<(ScriptOutcome Outcome, ReadOnlyMemory<byte> Reply)> RunAsync(
-        CacheGroup group, ScriptCall call, StoredCommand command)
+    public async ValueTask<ReadOnlyMemory<byte>> RunAsync(CacheGroup group, ScriptCall call, StoredCommand command)
     {
-        if (IsTooLarge(call, command.Arguments)) return (ScriptOutcome.NeedsLocks, default);
-        if (TryRunLocally(group, call, command.Arguments) is { } result) return result;
+        if (IsTooLarge(call, command.Arguments)) return default;
+        if (TryRunLocally(group, call, command.Arguments) is { } reply) return reply;
         return call.Keys.Length > 0 && group.Api.Local.HasOneOwner(call.Keys)
-            ? Decode(await group.Api.CallAsync(Encode(call, command)))
-            : (ScriptOutcome.NeedsLocks, default);
+            ? Decode(call, await group.Api.CallAsync(Encode(call, command)))
+            : default;
     }
 
     /// <summary>Makes the attempt for another member.</summary>
@@ -58,22 +63,15 @@ internal sealed class ScriptProcedure(ScriptEngine engine, ScriptCache cache)
 
         ulong tokenId = BinaryPrimitives.ReadUInt64LittleEndian(header[4..]);
         Script script = cache.Find(sha) ?? cache.Add(rest[length..], tokenId);
-        var call = new ScriptCall(
-            script, GetKeys(arguments), (RespPermissions)header[1], header[2] != 0, (RespProtocol)header[0])
+        CacheKey[] keys = ScriptCall.GetKeys(arguments);
+        var call = new ScriptCall(script, keys, (RespPermissions)header[1], header[2] != 0, (RespProtocol)header[0])
         {
             IsTracked = header[3] != 0,
             TokenId = tokenId,
         };
-        (ScriptOutcome outcome, ReadOnlyMemory<byte> reply) = Run(store, call, arguments);
-        return (byte[])[(byte)outcome, .. reply.Span];
-    }
-
-    /// <summary>Returns copies of the declared keys of EVAL or one of its variants.</summary>
-    public static CacheKey[] GetKeys(CommandArguments arguments)
-    {
-        var keys = new CacheKey[KeyPositions.Counted(ScriptCall.FirstKeyIndex - 1).Count(arguments)];
-        for (int i = 0; i < keys.Length; i++) keys[i] = new(arguments[ScriptCall.FirstKeyIndex + i].ToArray());
-        return keys;
+        ReadOnlyMemory<byte> reply = Run(store, call, arguments);
+        if (reply.IsEmpty && store.RefusedBytes == 0) throw new WriteBufferFullException();
+        return (byte[])[Convert.ToByte(script.HasUsedUndeclaredKeys), .. reply.Span];
     }
 
     public static bool IsTooLarge(ScriptCall call, CommandArguments arguments) =>
@@ -85,72 +83,64 @@ internal sealed class ScriptProcedure(ScriptEngine engine, ScriptCache cache)
         byte[] argument =
         [
             (byte)call.Protocol, (byte)call.Permissions,
-            Convert.ToByte(call.IsReadOnly), Convert.ToByte(call.IsTracked), .. ScriptCall.EncodeTokenId(call.TokenId),
+            Convert.ToByte(call.IsReadOnly), Convert.ToByte(call.IsConfined),
+            .. ScriptCall.EncodeTokenId(call.TokenId),
             .. Encoding.ASCII.GetBytes(call.Script.Sha), .. command.Encoded.Span, .. call.Script.Source,
         ];
-        return new ProcedureCall(Name, call.Kind, [.. call.Keys], argument);
+        return new ProcedureCall(Name, call.Kind, call.Keys.Length > 0 ? [.. call.Keys] : [default], argument);
     }
 
     /// <summary>Interprets the outcome of a procedure call from <see cref="Encode"/>.</summary>
+    /// <returns>The reply, or nothing if the script needs a transaction.</returns>
     /// <exception cref="CacheException">The owner could not be reached, or its reply was lost.</exception>
-    public static (ScriptOutcome Outcome, ReadOnlyMemory<byte> Reply) Decode(in ItemOutcome outcome)
+    public static ReadOnlyMemory<byte> Decode(ScriptCall call, in ItemOutcome outcome)
     {
-        if (outcome.CannotRunAtOwner || outcome.IsLocked) return (ScriptOutcome.NeedsLocks, default);
+        if (outcome.CannotRunAtOwner || outcome.IsLocked) return default;
 
+        // The reply is copied to the client, whose later replies would be misread after an incomplete one.
         ReadOnlyMemory<byte> result = outcome.GetProcedureResult();
-        return IsValidResult(result.Span)
-            ? ((ScriptOutcome)result.Span[0], result[1..])
-            : throw new CacheException(CacheFailure.InvalidReply, "The key's owner sent a malformed reply.");
+        if (result.Length < 2 || ReplyFrames.GetLength(result.Span[1..]) != result.Length - 1)
+        {
+            throw new CacheException(CacheFailure.InvalidReply, "The key's owner sent a malformed reply.");
+        }
+
+        call.Script.RecordRun(hasUsedUndeclaredKeys: result.Span[0] != 0);
+        return result[1..];
     }
 
     private static InvalidDataException Malformed() => new("The request to run a script is malformed.");
 
-    // The reply is copied to the client, whose later replies would be misread after an incomplete one.
-    private static bool IsValidResult(ReadOnlySpan<byte> result) => result switch
-    {
-        [(byte)ScriptOutcome.Completed, .. var reply] => !reply.IsEmpty && ReplyFrames.GetLength(reply) == reply.Length,
-        [var outcome] => Enum.IsDefined((ScriptOutcome)outcome),
-        _ => false,
-    };
-
-    private (ScriptOutcome, ReadOnlyMemory<byte>) Run(
-        IProcedureContext store, ScriptCall call, CommandArguments arguments)
+    // Returns nothing, and has written nothing, if the script is too long or too large, or would have to wait.
+    private ReadOnlyMemory<byte> Run(IProcedureContext store, ScriptCall call, CommandArguments arguments)
     {
         try
         {
-            using var run = new ScriptRun(engine, call, arguments, store);
-            LuaStep step = run.RunSlice();
-            if (step is LuaStep.Paused && run.HasInstructionsLeft) return (ScriptOutcome.OutOfTime, default);
+            for (int attempt = 1; ; attempt++)
+            {
+                using var run = new ScriptRun(engine, call, arguments, store);
+                LuaStep step = run.RunSlice();
+                if (step is LuaStep.Ended) return Commit(run, store, call.Script);
 
-            // The sender of a pipeline may have less memory for the reply. It is then told the length, and tries again.
-            if (step is not LuaStep.Ended || !store.MayCopy(run.Result.Length)) return (ScriptOutcome.NeedsLocks, null);
-            if (!run.Writes!.TryCommitAtOnce()) return (ScriptOutcome.NeedsLocks, default);
-            return (ScriptOutcome.Completed, run.Result);
+                // If only the clock has ended the slice, the operating system has probably preempted the script.
+                if (step is LuaStep.Called || !run.HasInstructionsLeft || attempt == MaxAttempts) return default;
+            }
         }
         catch (Exception error)
             when (error is ScriptException or BufferLimitException or WriteBufferFullException
                 or WorkInterruptedException)
         {
-            return (ScriptOutcome.NeedsLocks, default);
+            return default;
         }
         catch (CacheException failure)
         {
-            return (ScriptOutcome.Completed, Encoding.UTF8.GetBytes($"-{FailureErrors.ToError(failure)}\r\n"));
+            return Encoding.UTF8.GetBytes($"-{FailureErrors.ToError(failure)}\r\n");
         }
     }
-}
 
-/// <summary>The result of a script's attempt at the owner of its keys. It is sent between members.</summary>
-internal enum ScriptOutcome : byte
-{
-    Completed,
-
-    /// <summary>
-    /// The script needs a distributed transaction: it is too long or too large, its keys have several owners, or
-    /// it would have to wait for an undeclared key. Nothing was written.
-    /// </summary>
-    NeedsLocks,
-
-    /// <summary>Only the clock has ended the time slice, perhaps after a preemption. Nothing was written.</summary>
-    OutOfTime,
+    // The sender of a pipeline may have less memory for the reply. It is then told the length, and tries again.
+    private static ReadOnlyMemory<byte> Commit(ScriptRun run, IProcedureContext store, Script script)
+    {
+        script.RecordRun(run.HasUsedUndeclaredKeys);
+        return store.MayCopy(run.Result.Length) && run.Writes!.TryCommitAtOnce() ? run.Result : default;
+    }
 }

@@ -9,6 +9,12 @@ namespace Pinyon.Resp.Scripting;
 /// <summary>One attempt to run a script. It checks all commands, and executes those on local keys.</summary>
 internal sealed class ScriptRun : IDisposable
 {
+    /// <summary>
+    /// The number of commands beyond which a script in a sharded database fails. Each can be a round trip, and a single
+    /// node has the same limit, so that no script breaks when a second node joins.
+    /// </summary>
+    public const int MaxShardedCommands = 2_000;
+
     private const string NotAllowed = "ERR This Redis command is not allowed from script";
 
     /// <summary>Allows only buffers that need no reservation.</summary>
@@ -76,6 +82,12 @@ internal sealed class ScriptRun : IDisposable
 
     public bool HasInstructionsLeft => _state.HasInstructionsLeft;
 
+    /// <summary>The number of valid commands so far, without those that the run answers itself.</summary>
+    public int CommandCount { get; private set; }
+
+    /// <summary>Whether a run at the owner has used a key that the script does not declare.</summary>
+    public bool HasUsedUndeclaredKeys { get; private set; }
+
     /// <summary>Whether <see cref="ContinueWithoutPermit"/> has freed the interpreter.</summary>
     public bool IsDiscarded => _state.IsDisposed;
 
@@ -95,6 +107,13 @@ internal sealed class ScriptRun : IDisposable
     public LuaStep RunSlice(TimeSpan? remainingTime = null)
     {
         _state.StartSlice(remainingTime);
+        return ContinueSlice();
+    }
+
+    /// <summary>Uses the rest of the time slice, after the caller has executed the pending command at once.</summary>
+    /// <inheritdoc cref="RunSlice" path="/exception"/>
+    public LuaStep ContinueSlice()
+    {
         while (true)
         {
             if (Reply.Length > 0)
@@ -156,6 +175,7 @@ internal sealed class ScriptRun : IDisposable
         }
         else if (Writes is not null && command is DataCommand data && TryLockKeys(data, arguments))
         {
+            CommandCount++;
             Execute(data, arguments, Writes);
         }
         else if (command!.Name is "time")
@@ -169,6 +189,7 @@ internal sealed class ScriptRun : IDisposable
         }
         else
         {
+            CommandCount++;
             Pending = (command, arguments.Store(_command.Buffer));
             return false;
         }
@@ -205,10 +226,12 @@ internal sealed class ScriptRun : IDisposable
         for (int i = command.CountKeys(arguments) - 1; i >= 0; i--)
         {
             ReadOnlySpan<byte> key = command.GetKey(arguments, i);
-            if (_call.IsTracked ? !_call.Declares(key) : !_store!.TryUse(key)) return false;
+            if (_call.Declares(key)) continue;
+            HasUsedUndeclaredKeys = true;
+            if (_call.IsConfined || !_store!.TryUse(key)) return false;
         }
 
-        return command.FindSessionHandler(arguments) is null;
+        return CommandCount < MaxShardedCommands && command.FindSessionHandler(arguments) is null;
     }
 
     private void Execute(DataCommand command, CommandArguments arguments, IWriteBuffer view)

@@ -28,23 +28,22 @@ internal sealed class DistributedExec(RespSession session, List<QueuedCommand> q
     public async ValueTask<bool> RunAsync(int[] indexes, KeyValuePair<WatchedKey, ulong>[] watches)
     {
         bool isUnchanged = false;
-        await SessionTransaction.RunAsync(session, async transaction =>
+        bool isReadOnly = !Array.Exists(indexes, index => queue[index].Row.Has(CommandFlags.Write));
+        await SessionTransaction.RunAsync(session, isReadOnly, async transaction =>
         {
             transaction.DropReplies = () => DropReplies(indexes);
-            isUnchanged = await RunAttemptAsync(transaction.Coordinator.Mode, indexes, watches);
+            isUnchanged = await RunAttemptAsync(indexes, watches);
             return isUnchanged;
         });
         return isUnchanged;
     }
 
-    private async ValueTask<bool> RunAttemptAsync(
-        TransactionMode mode, int[] indexes, KeyValuePair<WatchedKey, ulong>[] watches)
+    private async ValueTask<bool> RunAttemptAsync(int[] indexes, KeyValuePair<WatchedKey, ulong>[] watches)
     {
         DropReplies(indexes);
-        _groupsBySlot |= mode is TransactionMode.Irrevocable;
 
-        // Check a watched key together with the first commands, if it is in their group and they can be undone.
-        var checks = watches.ToLookup(watch => watch.Key.Group == _group && mode is not TransactionMode.Irrevocable);
+        // Check a watched key together with the first commands, if it is in their group.
+        var checks = watches.ToLookup(watch => watch.Key.Group == _group);
         foreach (var ofGroup in checks[false].GroupBy(static watch => watch.Key.Group))
         {
             if (!await RunRoundAsync(ofGroup.Key, [.. ofGroup], parts: [])) return false;

@@ -7,15 +7,17 @@ using Pinyon.Resp.Tracking;
 
 namespace Pinyon.Resp.Transactions;
 
-/// <summary>An EXEC whose commands all use the same key, and which shares a request with its neighbors.</summary>
+/// <summary>An EXEC on one key, or in a database with a single owner, which shares a request with others.</summary>
 internal sealed class ForwardedExec(Command row, StoredCommand stored, MultiState state) : ForwardedCommand(row, stored)
 {
     private TransactionPart _part = null!;
     private int _index;
 
-    public override object OverlapGroup => typeof(MultiState);
+    public override object Series => typeof(MultiState);
 
-    public override int KeyCount => 1;
+    public override bool CanBeOvertaken => false;
+
+    public override int KeyCount => state.QueuedKeys;
 
     public override long Bytes { get; } = state.Commands.Sum(static queued => (long)queued.Call.Encoded.Length);
 
@@ -26,10 +28,11 @@ internal sealed class ForwardedExec(Command row, StoredCommand stored, MultiStat
         if (open is not { IsOpen: true, IsDirty: false, HasFailedWatch: false, Watches.Count: 0 }) return null;
         if (session.Features.Get<TrackingClient>() is not null || session.ReservedQueueBytes > 0) return null;
 
+        bool hasSingleOwner = session.Server.Node.GetGroup(session.GroupName).Api.Local.HasSingleOwner;
         foreach ((Command queued, StoredCommand call) in open.Commands)
         {
-            if (queued is not DataCommand data || data.CountKeys(call.Arguments) != 1) return null;
-            if (data.Keys.First != 1 || !call[1].Span.SequenceEqual(open.Commands[0].Call[1].Span)) return null;
+            if (queued is not DataCommand data || data.CountKeys(call.Arguments) == 0) return null;
+            if (!hasSingleOwner && !UsesOnly(data, call, open.Commands[0].Call[1].Span)) return null;
             if (data.FindSessionHandler(call.Arguments) is not null) return null;
             if (session.FindAccessError(data, call.Arguments) is not null) return null;
         }
@@ -64,4 +67,7 @@ internal sealed class ForwardedExec(Command row, StoredCommand stored, MultiStat
             pipeline.Session.Memory.Release();
         }
     }
+
+    private static bool UsesOnly(DataCommand command, StoredCommand call, ReadOnlySpan<byte> key) =>
+        command.Keys.First == 1 && command.CountKeys(call.Arguments) == 1 && call[1].Span.SequenceEqual(key);
 }

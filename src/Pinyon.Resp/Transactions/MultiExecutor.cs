@@ -16,15 +16,12 @@ internal sealed class MultiExecutor(RespSession session, MultiState state, RespW
     //
     //   SET a   PUBLISH   INCR b  │ SELECT 1 │  SET c          runs as   (SET a, INCR b)  PUBLISH  SELECT 1  (SET c)
     //
-    // If one server owns all keys, the transaction is a single call. Otherwise DistributedExec runs it. The watched
+    // If one server owns all keys, the transaction is a single call. In a database with a single owner, that holds for
+    // scripts and commands such as SCAN and FLUSHDB too (see GroupCall). Otherwise DistributedExec runs it. The watched
     // keys are checked within the first transaction.
     //
-    // If several segments use keys, they share one distributed transaction. It is irrevocable if the queue has a
-    // command that cannot be undone, or sees no buffered writes.
-
-    private const string NeedsLocks =
-        "EXECABORT A command such as SELECT or DBSIZE between the keys of a transaction needs write permission. "
-        + "Send that command before MULTI or after EXEC.";
+    // If several segments use keys, they share one distributed transaction, which can restart. The barriers between
+    // them must therefore be repeatable.
 
     private readonly List<QueuedCommand> _queue = state.Commands;
     private readonly QueuedReplies _replies = new(state.Commands.Count, session.Server.Options.MaxCommandBytes);
@@ -34,22 +31,24 @@ internal sealed class MultiExecutor(RespSession session, MultiState state, RespW
 
     private bool _hasWatchedKeyChanged;
 
+    /// <summary>The positions of the first and the last use of a key, if there is a barrier between them.</summary>
+    private (int First, int Last)? _sharedRange;
+
     private CacheGroup Group => session.Server.Node.GetGroup(session.GroupName);
 
     /// <exception cref="CacheException">The first transaction failed.</exception>
     public async ValueTask RunAsync()
     {
         await session.Memory.ReserveKeysAsync(Math.Max(_queue.Count, state.QueuedKeys) + _watches.Length);
-        if (!HasKeysAroundBarrier()) await RunSegmentsAsync();
-        else if (!SessionTransaction.MayWrite(session)) reply.WriteError(NeedsLocks);
-        else if (CanRestart()) await RunAcrossDatabasesAsync();
-        else await SessionTransaction.RunAsync(session, RunIrrevocablyAsync, TransactionMode.Irrevocable);
+        if (_queue.Exists(IsBarrier) && !await TryRunAllAtOwnerAsync()) _sharedRange = FindKeysAroundBarrier();
+        if (FindUnrepeatableBarrier() is { } barrier) reply.WriteError(DescribeRefusal(barrier));
+        else await RunSegmentsAsync();
     }
 
     /// <summary>Writes the reply for a queue that a pipeline has sent as one transaction.</summary>
     public async ValueTask WriteReplyAsync(TransactionPart whole, ItemOutcome outcome)
     {
-        if (!await TryCompleteAsync(whole, outcome))
+        if (!await TryCompleteAsync(whole, outcome) && !await TryRunInGroupAsync(whole.Indexes))
         {
             await new DistributedExec(session, _queue, _replies).RunAsync(whole.Indexes, watches: []);
         }
@@ -73,50 +72,96 @@ internal sealed class MultiExecutor(RespSession session, MultiState state, RespW
         command.Name is "select" or "hello" or "auth" or "client|tracking" or "client|caching"
             or "script|load" or "script|flush";
 
-    private bool HasKeysAroundBarrier()
+    private static bool IsUnrepeatable(Command barrier) =>
+        barrier.Name is not ("select" or "script|load") && !barrier.Has(CommandFlags.ReadOnly);
+
+    private static string DescribeRefusal(Command barrier)
     {
-        if (!_queue.Exists(IsBarrier) || GetPending(0, _queue.Count) is not [.., int last] pending) return false;
-        return _queue[(_watches.Length > 0 ? 0 : pending[0])..last].Exists(IsBarrier);
+        string option = barrier is DatabaseCommand ? ", or use a database with placement=single-owner" : "";
+        return $"EXECABORT '{barrier.Name}' cannot run between the keys of a distributed transaction. Nothing was "
+            + $"written. Send it before MULTI or after EXEC{option}.";
     }
 
-    private bool CanRestart() =>
-        _queue.TrueForAll(static queued => queued.Row is DataCommand or ForwardableCommand or { Name: "select" });
+    private (int First, int Last)? FindKeysAroundBarrier()
+    {
+        if (GetPending(0, _queue.Count) is not [.., int last] pending) return null;
+        int first = _watches.Length > 0 ? 0 : pending[0];
+        return FindBarrier(first) < last ? (first, last) : null;
+    }
 
-    private async ValueTask RunAcrossDatabasesAsync()
+    private Command? FindUnrepeatableBarrier() => _sharedRange is var (first, last)
+        ? _queue[first..last].Where(IsBarrier).Select(static queued => queued.Row).FirstOrDefault(IsUnrepeatable)
+        : null;
+
+    private int FindBarrier(int start) =>
+        _queue.FindIndex(start, IsBarrier) is >= 0 and var barrier ? barrier : _queue.Count;
+
+    // Runs the commands on keys and on the whole database as one transaction at the database's single owner.
+    private async ValueTask<bool> TryRunAllAtOwnerAsync()
+    {
+        if (!GroupCall.IsAvailable(session) || _queue.Exists(static queued => ChangesSession(queued.Row))) return false;
+        if (_queue.Exists(static queued => IsBarrier(queued) && queued.Row is not DatabaseCommand)) return false;
+
+        await PrepareAsync(0, _queue.Count);
+        int[] indexes = [.. Enumerable.Range(0, _queue.Count).Where(i => IsPending(i) || IsBarrier(_queue[i]))];
+        if (!await TryRunInGroupAsync(indexes)) return false;
+        _watches = [];
+        if (!_hasWatchedKeyChanged) Record(indexes);
+        return true;
+    }
+
+    // Runs the segments up to the last key as one transaction, and stores the replies of their barriers too. SELECT
+    // runs again when the replies are written, so that the commands without keys get the right database.
+    private async ValueTask RunAcrossBarriersAsync(int start, int last)
     {
         int database = session.Database;
         string groupName = session.GroupName;
-        int replyStart = reply.Length;
+        KeyValuePair<WatchedKey, ulong>[] watches = _watches;
+        bool isReadOnly = !_queue.Exists(static queued => queued.Row.Has(CommandFlags.Write));
         try
         {
-            await SessionTransaction.RunAsync(session, async _ =>
+            await SessionTransaction.RunAsync(session, isReadOnly, async _ =>
             {
                 Rewind();
-                await RunSegmentsAsync();
+                int barrier = await RunSegmentAsync(start);
+                for (; barrier < last && !_hasWatchedKeyChanged; barrier = await RunSegmentAsync(barrier + 1))
+                {
+                    await RunBarrierAsync(barrier);
+                }
+
                 return !_hasWatchedKeyChanged;
             });
         }
-        catch (CacheException)
+        catch (CacheException exception) when (start > 0)
         {
             Rewind();
-            throw;
+            _replies.SetError(GetPending(start, last + 1), FailureErrors.ToError(exception));
+        }
+        finally
+        {
+            SelectFirstDatabase();
         }
 
         void Rewind()
         {
+            SelectFirstDatabase();
+            _watches = watches;
+            for (int i = start; i <= last; i++) _replies.Take(i);
+        }
+
+        void SelectFirstDatabase()
+        {
             session.Database = database;
             session.GroupName = groupName;
-            reply.Truncate(replyStart);
-            _watches = [.. state.Watches];
-            for (int i = 0; i < _queue.Count; i++) _replies.Take(i);
         }
     }
 
-    private async ValueTask<bool> RunIrrevocablyAsync(SessionTransaction transaction)
+    private async ValueTask RunBarrierAsync(int index)
     {
-        transaction.Coordinator.HasWritten = true;
-        await RunSegmentsAsync();
-        return true;
+        using var executor = new CommandExecutor(session);
+        using var output = new RespWriter(session.Protocol, session.Server.Buffers);
+        if (StartAlone(executor, _queue[index], output)) await executor.CompleteAsync(output);
+        if (_queue[index].Row.Name is not "select") _replies.Set([index], output.Detach());
     }
 
     private async ValueTask RunSegmentsAsync()
@@ -126,7 +171,12 @@ internal sealed class MultiExecutor(RespSession session, MultiState state, RespW
         do
         {
             // 1. Run the data commands up to the next barrier. The first round also checks the watched keys.
-            int barrier = await RunSegmentAsync(next);
+            if (_sharedRange is var (first, last) && next <= first && first <= FindBarrier(next))
+            {
+                await RunAcrossBarriersAsync(next, last);
+            }
+
+            int barrier = _hasWatchedKeyChanged ? next : await RunSegmentAsync(next);
             if (_hasWatchedKeyChanged)
             {
                 reply.WriteNullArray();
@@ -140,7 +190,7 @@ internal sealed class MultiExecutor(RespSession session, MultiState state, RespW
             {
                 bool hasRun = _replies.Contains(next);
                 await WriteAsync(_replies.Take(next));
-                if (!hasRun && StartAlone(executor, _queue[next])) await CompleteAloneAsync(executor);
+                if (!hasRun && StartAlone(executor, _queue[next], reply)) await CompleteAloneAsync(executor);
             }
 
             ShrinkReservation();
@@ -151,19 +201,19 @@ internal sealed class MultiExecutor(RespSession session, MultiState state, RespW
     // Runs the data commands and scripts up to the next barrier, and returns the barrier's position.
     private async ValueTask<int> RunSegmentAsync(int start)
     {
-        int end = _queue.FindIndex(start, IsBarrier) is >= 0 and var barrier ? barrier : _queue.Count;
+        int end = FindBarrier(start);
         await PrepareAsync(start, end);
         int[] indexes = GetPending(start, end);
         if (indexes.Length == 0 && _watches.Length == 0) return end;
         try
         {
-            if (!await TryRunAtOwnerAsync(indexes))
+            if (!await TryRunAtOwnerAsync(indexes) && !await TryRunInGroupAsync(indexes))
             {
                 var distributed = new DistributedExec(session, _queue, _replies);
                 _hasWatchedKeyChanged = !await distributed.RunAsync(indexes, _watches);
             }
         }
-        catch (CacheException exception) when (start > 0 && !(session.HoldsLocks && CanRestart()))
+        catch (CacheException exception) when (start > 0 && !session.HoldsLocks)
         {
             // The reply has begun, so the failure cannot be reported for EXEC as a whole.
             _replies.SetError(indexes, FailureErrors.ToError(exception));
@@ -206,14 +256,44 @@ internal sealed class MultiExecutor(RespSession session, MultiState state, RespW
             && await TryCompleteAsync(part, await group.Api.CallAsync(part.StandaloneCall, session.Disconnected));
     }
 
+    // Returns false if nothing has run, because the commands need a distributed transaction.
+    private async ValueTask<bool> TryRunInGroupAsync(int[] indexes)
+    {
+        if (indexes.Length == 0 || !GroupCall.IsAvailable(session)) return false;
+        if (_watches.Any(watch => watch.Key.Group != Group)) return false;
+
+        // Only the client's node can track the keys that a script reads.
+        bool isTracked = session.Features.Get<TrackingClient>() is not null;
+        if (isTracked && indexes.Any(index => IsScript(_queue[index].Row))) return false;
+
+        using var commands = new RespWriter();
+        foreach ((WatchedKey watched, ulong stamp) in _watches) WatchProtocol.WriteCheck(commands, watched.Key, stamp);
+        foreach (int index in indexes) commands.WriteRaw(_queue[index].Call.Encoded.Span);
+        bool isReadOnly = !indexes.Any(index => _queue[index].Row.Has(CommandFlags.Write));
+        try
+        {
+            if (await GroupCall.SendAsync(session, commands.Detach(), isReadOnly) is not { } result) return false;
+            StoreReplies(indexes, result);
+            return true;
+        }
+        catch (GroupCallException stopped)
+        {
+            throw new CacheException(CacheFailure.InvalidReply, stopped.Message);
+        }
+    }
+
+    private void StoreReplies(int[] indexes, ReadOnlyMemory<byte> result)
+    {
+        _hasWatchedKeyChanged = _watches.Length > 0 && result.IsEmpty;
+        if (!_hasWatchedKeyChanged) _replies.Set(indexes, result);
+    }
+
     private async ValueTask<bool> TryCompleteAsync(TransactionPart part, ItemOutcome outcome)
     {
         outcome = await RespProcedure.RepeatWithMemoryAsync(session, Group, part.StandaloneCall, outcome);
         if (outcome.CannotRunAtOwner || outcome.IsLocked) return false;
 
-        ReadOnlyMemory<byte> result = outcome.GetProcedureResult();
-        _hasWatchedKeyChanged = _watches.Length > 0 && result.IsEmpty;
-        if (!_hasWatchedKeyChanged) _replies.Set(part.Indexes, result);
+        StoreReplies(part.Indexes, outcome.GetProcedureResult());
         return true;
     }
 
@@ -236,12 +316,6 @@ internal sealed class MultiExecutor(RespSession session, MultiState state, RespW
     // Writes a reply as fast as the client reads. If the client has gone, the remaining commands still run.
     private async ValueTask WriteAsync(ReadOnlyMemory<byte> encoded)
     {
-        if (session.HoldsLocks)
-        {
-            if (!reply.Buffer.TryAppend(encoded.Span)) reply.WriteError(KeyspaceErrors.RepliesTooLarge);
-            return;
-        }
-
         try
         {
             if (reply.Length >= RespConnection.FlushBytes) await session.FlushAsync();
@@ -254,23 +328,23 @@ internal sealed class MultiExecutor(RespSession session, MultiState state, RespW
     }
 
     // Starts a command that is not part of a transaction, and returns whether it is still pending.
-    private bool StartAlone(CommandExecutor executor, QueuedCommand queued)
+    private bool StartAlone(CommandExecutor executor, QueuedCommand queued, RespWriter output)
     {
         if (session.FindAccessError(queued.Row, queued.Call.Arguments) is { } error)
         {
-            reply.WriteError(error);
+            output.WriteError(error);
             return false;
         }
 
-        int start = reply.Length;
+        int start = output.Length;
         try
         {
-            executor.TryExecute(queued.Row, queued.Call.Arguments, reply);
+            executor.TryExecute(queued.Row, queued.Call.Arguments, output);
         }
         catch (BufferLimitException exception)
         {
-            reply.Truncate(start);
-            reply.WriteError(exception.Message);
+            output.Truncate(start);
+            output.WriteError(exception.Message);
         }
 
         return executor.HasPending;

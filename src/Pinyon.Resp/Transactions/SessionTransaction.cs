@@ -7,9 +7,10 @@ namespace Pinyon.Resp.Transactions;
 /// The distributed transaction in which a session runs an <c>EXEC</c>, a script, or a command whose keys have several
 /// owners. While it is open, all of the session's procedure calls belong to it.
 /// </summary>
-/// <remarks>The one irrevocable transaction cannot release its locks in order to wait, so it overdraws.</remarks>
 internal sealed class SessionTransaction(ITransaction coordinator, TransactionPermits permits)
 {
+    private readonly Dictionary<CacheGroup, WrittenKeySet> _writes = [];
+
     public ITransaction Coordinator => coordinator;
 
     public TransactionPermits Permits => permits;
@@ -24,13 +25,11 @@ internal sealed class SessionTransaction(ITransaction coordinator, TransactionPe
 
     /// <summary>Runs <paramref name="body"/> in the session's open transaction, or else in a new one.</summary>
     /// <param name="session">The session.</param>
+    /// <param name="isReadOnly">Whether the body only reads, so that a new transaction can share its locks.</param>
     /// <param name="body">Returns false to abort a new transaction. It runs again after each conflict.</param>
-    /// <param name="mode">The mode of a new transaction, if the client may write.</param>
     /// <inheritdoc cref="ITransaction.RunAsync" path="/exception"/>
     public static async ValueTask RunAsync(
-        RespSession session,
-        Func<SessionTransaction, ValueTask<bool>> body,
-        TransactionMode mode = TransactionMode.Locking)
+        RespSession session, bool isReadOnly, Func<SessionTransaction, ValueTask<bool>> body)
     {
         if (session.Features.Get<SessionTransaction>() is { } open)
         {
@@ -39,11 +38,10 @@ internal sealed class SessionTransaction(ITransaction coordinator, TransactionPe
         }
 
         // A client that may not write gets no locks, with which it could stall the clients that may.
+        TransactionMode mode = isReadOnly ? TransactionMode.Shared : TransactionMode.Locking;
         if (!MayWrite(session)) mode = TransactionMode.Optimistic;
 
-        // A transaction can span databases, so all irrevocable ones must exclude each other in the same group.
-        CacheGroup group = session.Server.Node.GetGroup(session.Server.Node.Api.Databases.GetGroupName(0));
-        ITransaction created = group.Api.CreateTransaction(mode);
+        ITransaction created = session.Server.Node.GetGroup(session.GroupName).Api.CreateTransaction(mode);
         using var permits = new TransactionPermits(created, session.Server.Time);
         SessionTransaction transaction = session.Features.Set(new SessionTransaction(created, permits));
         try
@@ -51,7 +49,11 @@ internal sealed class SessionTransaction(ITransaction coordinator, TransactionPe
             session.HoldsLocks = true;
             transaction.Coordinator.OnConflict = permits.Reset;
             transaction.Coordinator.CancellationToken = session.Disconnected;
-            await transaction.Coordinator.RunAsync(() => body(transaction));
+            await transaction.Coordinator.RunAsync(() =>
+            {
+                transaction._writes.Clear();
+                return body(transaction);
+            });
         }
         catch (OperationCanceledException) when (session.Disconnected.IsCancellationRequested)
         {
@@ -65,10 +67,24 @@ internal sealed class SessionTransaction(ITransaction coordinator, TransactionPe
     }
 
     /// <summary>Runs procedures in the session's open transaction, or else each as a transaction by itself.</summary>
-    public static ValueTask<ItemOutcome[]> CallAsync(RespSession session, CacheGroup group, ProcedureCall[] calls) =>
-        session.Features.Get<SessionTransaction>() is { } open
-            ? group.Api.CallAsync(open.Coordinator, calls)
-            : group.Api.CallAsync(calls, session.Disconnected);
+    public static ValueTask<ItemOutcome[]> CallAsync(RespSession session, CacheGroup group, ProcedureCall[] calls)
+    {
+        if (session.Features.Get<SessionTransaction>() is not { } open)
+        {
+            return group.Api.CallAsync(calls, session.Disconnected);
+        }
+
+        foreach (ProcedureCall call in calls.Where(static each => each.Kind is not ProcedureKind.ReadOnly))
+        {
+            if (!open._writes.TryGetValue(group, out WrittenKeySet? written)) open._writes[group] = written = new();
+            written.MarkChanged(call.Keys);
+        }
+
+        return group.Api.CallAsync(open.Coordinator, calls);
+    }
+
+    /// <summary>Returns the keys that the current attempt has written in a group, or null if there are none.</summary>
+    public WrittenKeySet? FindWrittenKeys(CacheGroup group) => _writes.GetValueOrDefault(group);
 
     /// <summary>
     /// Waits like <see cref="CommandMemory.ReserveValuesAsync"/>, but restarts the transaction instead of holding locks
@@ -77,7 +93,7 @@ internal sealed class SessionTransaction(ITransaction coordinator, TransactionPe
     public static async ValueTask ReserveValuesAsync(RespSession session, long bytes)
     {
         SessionTransaction? open = session.Features.Get<SessionTransaction>();
-        ValueTask wait = session.Memory.ReserveValuesAsync(bytes, open?.Coordinator.IsIrrevocable is true);
+        ValueTask wait = session.Memory.ReserveValuesAsync(bytes);
         bool dropsReplies = !wait.IsCompleted && session.Memory.RetainedBytes > 0 && open?.DropReplies is not null;
         if (dropsReplies) open!.DropReplies!();
         await (open?.Coordinator.WaitForResourceAsync(wait) ?? wait);

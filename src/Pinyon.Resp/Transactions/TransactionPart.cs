@@ -42,7 +42,7 @@ internal sealed class TransactionPart
         // A read among plain writes makes an update, because the read would see those writes if the part were resent.
         ProcedureKind combined = writes > 0 ? ProcedureKind.Update : ProcedureKind.ReadOnly;
         if (isPlain) combined = ProcedureKind.PlainWrite;
-        Call = RespProcedure.CreateCall(combined, [.. keys], commands.Detach(), protocol);
+        Call = RespProcedure.CreateCall(combined, [.. keys.Distinct()], commands.Detach(), protocol);
 
         // A single write other than MSET is refused as a whole anyway.
         StandaloneCall = writes > 1 ? Call with { Name = Call.Name + RespProcedure.AtomicSuffix } : Call;

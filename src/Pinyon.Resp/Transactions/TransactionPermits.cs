@@ -5,8 +5,7 @@ namespace Pinyon.Resp.Transactions;
 /// <summary>The permits that the scripts of one transaction need in order to run.</summary>
 /// <remarks>
 /// A transaction that waits, for example for a lock, gives its permits back after <see cref="MaxIdleTime"/>. It then
-/// continues without them, because waiting for a permit would cost it its locks. The one irrevocable transaction cannot
-/// release its locks at all, so it overdraws.
+/// continues without them, because waiting for a permit would cost it its locks.
 /// </remarks>
 internal sealed class TransactionPermits(ITransaction coordinator, TimeProvider time) : IDisposable
 {
@@ -36,11 +35,7 @@ internal sealed class TransactionPermits(ITransaction coordinator, TimeProvider 
 
         async ValueTask WaitAsync()
         {
-            if (coordinator.IsIrrevocable)
-            {
-                limiter.Reserve(1);
-            }
-            else if (!await limiter.WaitAsync(1, timeout))
+            if (!await limiter.WaitAsync(1, timeout))
             {
                 throw new CacheException(CacheFailure.Busy, "The node is busy with long scripts. Nothing was written.");
             }

@@ -270,6 +270,7 @@ internal sealed class ServerOptionsReader
         // the --midpoint-* flags would cause further, misleading errors.
         group.Eviction = _settings.Read("--eviction", EvictionPolicy, Midpoint);
         group.EvictionScope = _settings.Read("--eviction-scope", EnumName<EvictionScope>);
+        group.Placement = _settings.Read("--placement", EnumName<GroupPlacement>);
         group.MidpointOldPercent = _settings.Read("--midpoint-old-percent", Percent, group.MidpointOldPercent);
         group.MidpointOldTime = _settings.Read("--midpoint-old-time", Duration, group.MidpointOldTime);
 
@@ -336,7 +337,15 @@ internal sealed class ServerOptionsReader
     /// <summary>Reports an error if the default group assigns keys to other slots than Redis Cluster does.</summary>
     private void RequireHashTags()
     {
-        if (_node.Groups.Any(group => group is { Name: PinyonNodeOptions.DefaultGroup, UseHashTags: true })) return;
+        GroupOptions? database = _node.Groups.FirstOrDefault(group => group.Name is PinyonNodeOptions.DefaultGroup);
+        if (database?.Placement is GroupPlacement.SingleOwner)
+        {
+            _errors.Add($"{_settings.Describe("--resp-cluster")} needs the group default to be sharded. Remove "
+                + "placement=single-owner, or connect clients to --resp.");
+            return;
+        }
+
+        if (database is { UseHashTags: true }) return;
         _errors.Add($"{_settings.Describe("--resp-cluster")} needs hash tags in the group default, because Redis "
             + "Cluster clients compute slots with them. Set --groups 'default;hash-tags=on' on every member.");
     }

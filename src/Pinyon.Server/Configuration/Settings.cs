@@ -243,6 +243,11 @@ internal static class Settings
             + "groups that do not set replicas themselves. With the Python cache's --address, the flag is ignored.",
             "With a replica, entries survive the crash of their owner, but use twice the memory, and writes wait for "
             + "another member.") { DefaultText = "0" },
+        new("--placement NAME", "The default placement of groups, and thus of all Redis databases: sharded divides a "
+            + "group's keys among all members, and single-owner keeps each group on one member.",
+            "With one owner, scripts and transactions on many keys take one round trip, but the group must fit on one "
+            + "node. Every member needs the same value, so a rolling restart cannot change it.")
+            { Default = "sharded" },
         new("--eviction NAME", $"The default eviction policy of groups: {string.Join(", ", EvictionPolicies.Names)}.",
             "w-tinylfu adapts to the workload. lru is the most predictable, but a scan of many keys evicts its popular "
             + "entries. midpoint-lru is the scan-resistant LRU of MySQL's buffer pool.")

@@ -97,6 +97,12 @@ internal sealed class GroupAnalyzer(string group, KeyHistory history, Configured
         }
     }
 
+    /// <inheritdoc/>
+    public void RecordDistributedScript(ReadOnlySpan<byte> firstKey, int usedKeys)
+    {
+        lock (_lock) Current.Table.GetRow(firstKey)[Tally.ScriptedKeys] += usedKeys;
+    }
+
     /// <summary>Records the duration of a request that had to wait, from the start of its deadline.</summary>
     public void RecordRequest(in Deadline deadline)
     {

@@ -72,4 +72,7 @@ internal enum Tally
     /// <summary>The examined entries for which <see cref="KeyHistory"/> knows whether they were read.</summary>
     TrackedEntries,
     UnreadTrackedEntries,
+
+    /// <summary>The keys that long scripts have used in distributed transactions, once for each command.</summary>
+    ScriptedKeys,
 }

@@ -29,7 +29,7 @@ internal static class ReportBuilder
             MissingMembers = [],
             DotnetClients = nodes.Sum(node => node.Clients),
             MissingDotnetClients = nodes.Sum(node => node.MissingClients),
-            Findings = [.. groups.SelectMany(group => new WorkloadAdvisor(group, history, now).Advise())],
+            Findings = Rank(groups.SelectMany(group => new WorkloadAdvisor(group, history, now).Advise())),
             Traffic = Summarize(
                 [.. groups.SelectMany(group => group.Rows)], groups.Any(group => group.AreReadsEstimated)),
             RequestLatency = DurationHistogram.Sum(groups.Select(group => group.RequestDurations)).Summarize(),
@@ -38,6 +38,10 @@ internal static class ReportBuilder
             Clients = [],
         };
     }
+
+    /// <summary>Moves the findings about stale values to the front, because only they mean wrong results.</summary>
+    public static AnalysisFinding[] Rank(IEnumerable<AnalysisFinding> findings) =>
+        [.. findings.OrderByDescending(static finding => finding.Code is WorkloadAdvisor.StaleValues)];
 
     /// <summary>Returns the share of a pattern's entries that had no hit, or null if it is unknown.</summary>
     public static double? GetNeverReadRatio(PatternRow row) => row[Tally.TrackedEntries] < MinTrackedEntries

@@ -11,6 +11,8 @@ namespace Pinyon.Analysis;
 /// <param name="now">The wall clock.</param>
 internal sealed partial class WorkloadAdvisor(GroupSnapshot group, uint historySeconds, DateTimeOffset now)
 {
+    public const string StaleValues = "stale_values";
+
     // Fewer misses than this, in one to two minutes, cost too little to be worth a finding.
     private const int MinMisses = 50;
 
@@ -30,6 +32,9 @@ internal sealed partial class WorkloadAdvisor(GroupSnapshot group, uint historyS
     // All keys are new to a member that has been running for less than this time.
     private const int WarmUpSeconds = 30;
 
+    // A tenth of the round trips that one script may make.
+    private const int MinScriptedKeys = 200;
+
     private readonly long _reads = group.Rows.Sum(row => row.Reads);
 
     public IEnumerable<AnalysisFinding> Advise()
@@ -41,7 +46,8 @@ internal sealed partial class WorkloadAdvisor(GroupSnapshot group, uint historyS
         [
             .. rows.Select(FindStaleValues),
             .. absentKeys.Select(DescribeAbsentKey),
-            .. rows.Select(FindUniqueKeys),
+            .. rows.Select(row => FindMisspelledKeys(row, rows) ?? FindUniqueKeys(row)),
+            FindLongScripts(rows),
             FindLowMemory(rows),
             .. rows.Select(FindShortLifetime),
             .. rows.Select(FindFrequentRemovals),
@@ -76,7 +82,7 @@ internal sealed partial class WorkloadAdvisor(GroupSnapshot group, uint historyS
     }
 
     private AnalysisFinding? FindStaleValues(PatternRow row) => row[Tally.StaleAudits] == 0 ? null : Create(
-        "stale_values",
+        StaleValues,
         row.Pattern,
         $"{row[Tally.StaleAudits]} of {row[Tally.Audits]} audited hits of {Name(row)} differed from the origin, for "
             + $"example '{row.StaleKey}'.",
@@ -89,8 +95,41 @@ internal sealed partial class WorkloadAdvisor(GroupSnapshot group, uint historyS
         "If these misses reach the origin, cache the key's absence as an empty value or with the group's not-found "
             + "time to live. If it should exist, find out why it is not stored. An empty queue needs no change.");
 
+    private AnalysisFinding? FindMisspelledKeys(PatternRow row, PatternRow[] rows)
+    {
+        if (row.Hits > 0 || row[Tally.NoRecord] < MinMisses) return null;
+        PatternRow? written = Array.Find(rows, other =>
+            other is { Reads: 0 } && other[Tally.Entries] > 0 && Normalize(other.Pattern) == Normalize(row.Pattern));
+        return written is null ? null : Create(
+            "mismatched_keys",
+            row.Pattern,
+            $"No read of {Name(row)} hits, and {Name(written)} is written but never read.",
+            "The two patterns differ only in case or punctuation. Build the keys of readers and writers in one place.");
+
+        static string Normalize(string pattern) =>
+            string.Concat(pattern.Where(static each => char.IsLetterOrDigit(each) || each is '*')).ToUpperInvariant();
+    }
+
+    private AnalysisFinding? FindLongScripts(PatternRow[] rows)
+    {
+        long keys = rows.Sum(row => row[Tally.ScriptedKeys]);
+        if (keys < MinScriptedKeys) return null;
+
+        PatternRow most = rows.MaxBy(row => row[Tally.ScriptedKeys])!;
+        return Create(
+            "distributed_scripts",
+            most.Pattern,
+            $"Lua scripts on {Name(most)} and others have used {keys} keys under locks, with a round trip for each "
+                + "command. A script fails if it grows much further.",
+            "If the group fits on one node, start the cluster with --placement single-owner, or give the group the "
+                + "option placement=single-owner. Scripts then run at that owner, in one round trip.");
+    }
+
     private AnalysisFinding? FindUniqueKeys(PatternRow row)
     {
+        // Such keys are meant to be new: the miss is the answer, and nothing is loaded.
+        if (row[Tally.Loads] == 0 && NamesBookkeeping().IsMatch(row.Pattern)) return null;
+
         long misses = row[Tally.NoRecord];
         bool hasTimestamp = row.NewKey is { } key && HasTimestamp(key);
         if (!IsCostly(misses, row.Reads, hasTimestamp ? MinTimestampedShare : MinNewShare)) return null;
@@ -155,6 +194,14 @@ internal sealed partial class WorkloadAdvisor(GroupSnapshot group, uint historyS
 
     [GeneratedRegex(@"\d[T _]\d\d?[:.-]\d\d\b", RegexOptions.None, matchTimeoutMilliseconds: 60_000)]
     private static partial Regex TimeAfterDate();
+
+    // Matches the usual names of rate limits, idempotency keys and locks.
+    [GeneratedRegex(
+        "ratelimit|limiter|throttl|idempoten|dedup"
+            + "|(?<![a-z])(rl|rlflx|rate|limits?|quota|idemp?|nonce|seen|lock)(?![a-z])",
+        RegexOptions.IgnoreCase | RegexOptions.CultureInvariant | RegexOptions.ExplicitCapture,
+        matchTimeoutMilliseconds: 60_000)]
+    private static partial Regex NamesBookkeeping();
 
     // Looks for this year with a time of day, or for the leading digits of the current time in three numeric formats.
     private bool HasTimestamp(string key)

@@ -11,18 +11,6 @@ internal interface ISlotCoordinator
     /// </summary>
     bool IsResuming();
 
-    /// <summary>
-    /// Keeps this node from sealing slots. Returns false while a migration waits for another transaction, because
-    /// overlapping pauses would starve it.
-    /// </summary>
-    bool TryPauseHandOver(ulong transactionId);
-
-    /// <summary>Ends one pause.</summary>
-    void ResumeHandOver();
-
-    /// <summary>Returns whether this node still owns a slot, which the published view shows only later.</summary>
-    bool Owns(int slot);
-
     /// <summary>Asks a member for its slots again, because a request suggests that they have changed.</summary>
     void Recheck(Member member);
 

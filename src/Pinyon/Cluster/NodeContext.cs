@@ -1,4 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
+using System.Text;
 using Microsoft.Extensions.Logging;
 using Pinyon.Analysis;
 using Pinyon.Diagnostics;
@@ -136,6 +137,9 @@ internal sealed record NodeContext(TimeProvider TimeProvider, NodeMeter Meter, I
 
     /// <summary>The record of contacts with nodes of other clusters, or null while the node has no peer port.</summary>
     public ForeignNodeLog? ForeignNodes { get; set; }
+
+    /// <summary>Returns a number that no other call in the cluster is likely to return.</summary>
+    public ulong CreateId() => Clock.Next() ^ StableHash.Of(Encoding.UTF8.GetBytes(Self!.Name));
 }
 
 /// <summary>Keeps a client connected to the members of its cluster.</summary>

@@ -28,5 +28,9 @@ internal sealed class NodeCounters
 
     public StripedCounter LeaseWaits { get; } = new();
 
+    public StripedCounter LockWaits { get; } = new();
+
+    public StripedCounter TransactionRestarts { get; } = new();
+
     public StripedCounter MembershipErrors { get; } = new();
 }

@@ -63,6 +63,12 @@ internal sealed class NodeInstruments : IDisposable
         AddCounter("pinyon.leases.waits", "{wait}",
             "Writes that waited for an unresponsive member's read lease to expire.",
             node => node.LeaseWaits);
+        AddCounter("pinyon.transactions.lock_waits", "{wait}",
+            "Requests that waited for keys that a transaction, a script or a slow command had locked.",
+            node => node.LockWaits);
+        AddCounter("pinyon.transactions.restarts", "{restart}",
+            "Attempts of distributed transactions that were abandoned and repeated, usually after a lock conflict.",
+            node => node.TransactionRestarts);
         AddCounter("pinyon.clocks.ahead", "{clock}",
             "Times that another member's clock was more than a minute ahead of this node's.",
             node => node.ClocksAhead);

@@ -20,8 +20,7 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
     /// <summary>A maximum length that every value exceeds, for reads that need only an entry's metadata.</summary>
     private const int NoValue = -1;
 
-    /// <inheritdoc cref="GroupOptions.UseHashTags"/>
-    public bool UsesHashTags { get; init; }
+    public SlotMapping SlotMapping { get; init; }
 
     /// <summary>The failures of the group's origin, or null if stale entries are never served.</summary>
     public OriginHealth? Origin { get; init; }
@@ -30,10 +29,10 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
     public KeyLockTable KeyLocks { get; } = new(time);
 
     /// <summary>Returns the slot that a stored key has in this group.</summary>
-    public int GetSlot(ReadOnlySpan<byte> key) => KeySlot.Of(key, UsesHashTags);
+    public int GetSlot(ReadOnlySpan<byte> key) => SlotMapping.GetSlot(key);
 
     /// <summary>Copies a stored key into a <see cref="CacheKey"/> with the slot that it has in this group.</summary>
-    public CacheKey CreateKey(ReadOnlySpan<byte> key) => new CacheKey(key.ToArray()).WithHashTags(UsesHashTags);
+    public CacheKey CreateKey(ReadOnlySpan<byte> key) => new CacheKey(key.ToArray()).WithSlot(SlotMapping);
 
     /// <summary>Looks up a key and copies its value out of the store.</summary>
     /// <param name="key">The key to look up.</param>

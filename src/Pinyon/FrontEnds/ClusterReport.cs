@@ -11,6 +11,9 @@ internal sealed record ClusterReport(string Self, IReadOnlyList<MemberStatus> Me
     /// <summary>The number of clients that an analysis names.</summary>
     public const int MaxClients = 10;
 
+    /// <summary>The share of the smallest member's memory up to which a group with a single owner fits.</summary>
+    private const double MaxSingleOwnerUsage = 0.8;
+
     /// <summary>Builds the analysis from the members' observations.</summary>
     public AnalysisReport Analyze(Func<string, bool> seesGroup, bool seesNodes, DateTimeOffset now)
     {
@@ -20,9 +23,11 @@ internal sealed record ClusterReport(string Self, IReadOnlyList<MemberStatus> Me
             MissingMembers = [.. Members.Where(member => member.Report is null).Select(member => member.Member.Name)],
         };
         if (!seesNodes) return report with { DotnetClients = 0, MissingDotnetClients = 0 };
+
+        AnalysisFinding[] findings = [.. FindClusterProblems(), .. FindMemberProblems(), .. report.Findings];
         return report with
         {
-            Findings = [.. FindCrashLoops(), .. FindMemberProblems(), .. report.Findings],
+            Findings = ReportBuilder.Rank(findings),
             Clients = ClientLoadTable.Merge(Members.SelectMany(member => member.Report?.ClientLoads ?? []), MaxClients),
         };
     }
@@ -39,20 +44,38 @@ internal sealed record ClusterReport(string Self, IReadOnlyList<MemberStatus> Me
             [.. missing.Select(member => member.Member.Name)]);
     }
 
-    /// <summary>
-    /// Adds the crash loops to the problems of the collecting node, because a crashing member may have no report.
-    /// </summary>
-    public ClusterReport WithCrashLoopProblems()
+    /// <summary>Adds the problems that no single member can report to those of the collecting node.</summary>
+    public ClusterReport WithClusterProblems()
     {
-        HealthProblem[] loops = [.. FindCrashLoops().Select(loop => new HealthProblem(loop.Code, loop.Message))];
-        return this with { Members = [.. Members.Select(row => row.Member.Name == Self ? AddLoops(row) : row)] };
+        HealthProblem[] problems =
+            [.. FindClusterProblems().Select(each => new HealthProblem(each.Code, each.Message))];
+        return this with { Members = [.. Members.Select(row => row.Member.Name == Self ? Add(row) : row)] };
 
-        MemberStatus AddLoops(MemberStatus row) =>
-            row with { Report = row.Report! with { Problems = [.. loops, .. row.Report.Problems] } };
+        MemberStatus Add(MemberStatus row) =>
+            row with { Report = row.Report! with { Problems = [.. problems, .. row.Report.Problems] } };
     }
 
     private static AnalysisFinding CreateFinding(string code, string? member, string message) =>
         new() { Code = code, Subject = member, Message = message, NextStep = HealthProblem.GetFix(code) };
+
+    private IEnumerable<AnalysisFinding> FindClusterProblems() => FindCrashLoops().Concat(FindOversizedGroups());
+
+    // Any member can become the owner of a group with a single owner, so the group must fit on the smallest one.
+    private IEnumerable<AnalysisFinding> FindOversizedGroups()
+    {
+        MemberReport[] owners =
+            [.. Members.Where(row => row.AssignedSlots > 0).Select(row => row.Report).OfType<MemberReport>()];
+        if (owners.MinBy(owner => owner.BudgetBytes) is not { } smallest) return [];
+        return owners
+            .SelectMany(owner => owner.Groups)
+            .Where(group => group.HasSingleOwner && group.Totals.UsedBytes > MaxSingleOwnerUsage * smallest.BudgetBytes)
+            .DistinctBy(group => group.Name, StringComparer.Ordinal)
+            .Select(group => CreateFinding(
+                HealthProblem.OversizedGroup,
+                smallest.Name,
+                $"The group '{group.Name}' has a single owner and uses {Quantity.FormatSize(group.Totals.UsedBytes)}, "
+                    + $"but {smallest.Name} has only {Quantity.FormatSize(smallest.BudgetBytes)} for all its groups."));
+    }
 
     // Uses the highest count for each crashing member, because a member that started later has seen fewer crashes.
     private IEnumerable<AnalysisFinding> FindCrashLoops() => Members

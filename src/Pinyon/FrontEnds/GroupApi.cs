@@ -106,6 +106,7 @@ internal sealed class GroupApi(
         MaxValueBytes = maxValueBytes,
         MaxValueLength = PeerResult.MaxInlineValueLength,
         HoldsMisses = holdsMisses,
+        IsSequential = Local.HasSingleOwner,
     };
 
     /// <summary>
@@ -176,6 +177,17 @@ internal sealed class GroupApi(
     public async ValueTask<ItemOutcome> CallAsync(ProcedureCall call, CancellationToken disconnected = default) =>
         (await CallAsync([call], disconnected))[0];
 
+    /// <summary>Runs a registered <see cref="GroupProcedure"/> at the group's single owner.</summary>
+    /// <param name="call">The call. Its keys only route it.</param>
+    /// <param name="runTime">How long the procedure may take once it has locked the group.</param>
+    public async ValueTask<ItemOutcome> CallGroupProcedureAsync(ProcedureCall call, TimeSpan runTime)
+    {
+        RoutedRequest request = router.CreateRequest(PeerOperation.UpdateProcedure, [call.ToItem()]);
+        TimeSpan timeout = request.Deadline.Remaining + TransactionCoordinator.Timeout + runTime;
+        request.Deadline = Deadline.After(timeout, node.TimeProvider);
+        return (await router.ExecuteBatchAsync(request, CancellationToken.None))[0];
+    }
+
     /// <summary>Returns the deadline of a request that starts now.</summary>
     public Deadline CreateDeadline() => router.CreateDeadline();
 
@@ -184,7 +196,7 @@ internal sealed class GroupApi(
         ((TransactionCoordinator)transaction).CallAsync(router, calls);
 
     /// <summary>Creates a transaction that spans several calls, and can use the keys of any owners.</summary>
-    public ITransaction CreateTransaction(TransactionMode mode) => new TransactionCoordinator(router, mode, node);
+    public ITransaction CreateTransaction(TransactionMode mode) => new TransactionCoordinator(mode, node);
 
     /// <inheritdoc cref="TransactionCoordinator.LockAsync"/>
     public ValueTask LockAsync(ITransaction transaction, CacheKey[] keys) =>
@@ -195,7 +207,10 @@ internal sealed class GroupApi(
         router.LoadAtOwnerAsync(key, isRepeated, token);
 
     /// <summary>Returns the slot that <paramref name="key"/> has in this group.</summary>
-    public int GetSlot(in CacheKey key) => key.WithHashTags(router.LocalGroup.UsesHashTags).Slot;
+    public int GetSlot(in CacheKey key) => AssignSlot(key).Slot;
+
+    /// <summary>Returns <paramref name="key"/> with the slot that it has in this group.</summary>
+    public CacheKey AssignSlot(in CacheKey key) => key.WithSlot(router.LocalGroup.SlotMapping);
 
     /// <summary>Returns the default attributes of an entry that is created at <paramref name="now"/>.</summary>
     public EntryAttributes CreateAttributes(long now) => router.LocalGroup.Procedures.Entries.CreateAttributes(now);

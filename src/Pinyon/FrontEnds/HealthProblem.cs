@@ -28,6 +28,9 @@ internal sealed record HealthProblem(string Code, string Message)
     /// <summary>The member that the message names keeps crashing. Only a diagnosis or analysis reports this.</summary>
     public const string CrashLoop = "crash_loop";
 
+    /// <summary>A group with a single owner hardly fits on a member. Reported like <see cref="CrashLoop"/>.</summary>
+    public const string OversizedGroup = "oversized_group";
+
     /// <summary>Some slots that the member serves have fewer replicas than a group asks for.</summary>
     public const string MissingReplicas = "missing_replicas";
 
@@ -66,6 +69,9 @@ internal sealed record HealthProblem(string Code, string Message)
         LostMembers =>
             "Check why they failed, and restart or replace them. Their entries without a replica are missing. This "
             + "warning ends after ten minutes.",
+        OversizedGroup =>
+            "More members do not help a group with a single owner. Raise --memory on every member, cache less, or use "
+            + "a sharded group.",
         CrashLoop =>
             "Read the exit code and the log of its previous run. Look for an out-of-memory kill, a failed liveness "
             + "probe, or a deployment that kills it without SIGTERM. Each crash loses its entries without a replica.",

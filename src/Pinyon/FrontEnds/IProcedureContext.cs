@@ -13,6 +13,9 @@ internal interface IProcedureContext : IProcedureView, IDisposable
     /// <inheritdoc cref="PeerProcedure.MaxCopiedBytes"/>
     int MaxCopiedBytes { get; set; }
 
+    /// <summary>The length that <see cref="IProcedureView.MayCopy"/> has refused, or 0.</summary>
+    int RefusedBytes { get; }
+
     /// <summary>Declares a key that the procedure may use, and copies its bytes.</summary>
     void Declare(ReadOnlySpan<byte> key);
 
@@ -56,5 +59,14 @@ internal interface IWriteBuffer : IProcedureView, IDisposable
     bool TryCommitAtOnce();
 }
 
-/// <summary>Ends a procedure whose <see cref="BufferedView"/> has exhausted its memory.</summary>
-internal sealed class WriteBufferFullException() : Exception("The procedure's writes do not fit in its buffer.");
+/// <summary>
+/// Ends a procedure whose <see cref="BufferedView"/> has exhausted its memory, or that needs a transaction for another
+/// reason. The procedure has written nothing.
+/// </summary>
+internal sealed class WriteBufferFullException() : Exception("The procedure's writes do not fit in its buffer.")
+{
+    /// <summary>Returns the error for a transaction whose writes cannot be buffered either.</summary>
+    public static CacheException CreateError() => new(
+        CacheFailure.TooLarge,
+        "The writes are too large for the memory of a key's owner. Nothing was written. Write less at a time.");
+}

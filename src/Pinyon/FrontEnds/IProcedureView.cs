@@ -55,8 +55,14 @@ internal interface IProcedureView
     /// </summary>
     IWriteBuffer? CreateBuffer();
 
-    /// <summary>Returns the time until which others could read a key: <see cref="Now"/> or later.</summary>
+    /// <summary>Returns the time until which others could read a key's value, and at which its fields stay.</summary>
     long GetLockTime(ReadOnlySpan<byte> key) => Now;
+
+    /// <summary>Gives a key that has just been written the lock time of the key from which its value came.</summary>
+    void SetLockTime(ReadOnlySpan<byte> key, long time);
+
+    /// <summary>Returns whether a key has an entry apart from the buffered writes of a transaction.</summary>
+    bool IsStored(ReadOnlySpan<byte> key) => TryPeek(key, out _);
 
     /// <summary>Reads an entry's metadata without counting as an access. Returns false if the key is missing.</summary>
     bool TryPeek(ReadOnlySpan<byte> key, out ProcedureEntry entry);

@@ -8,15 +8,6 @@ internal interface ITransaction
 {
     TransactionMode Mode { get; }
 
-    /// <summary>Whether a transaction that outgrows an owner's memory becomes irrevocable instead of failing.</summary>
-    bool MayBecomeIrrevocable { get; set; }
-
-    /// <summary>Whether the keys of the next calls stay locked even after <see cref="PublishWrites"/>.</summary>
-    bool KeepsLocks { get; set; }
-
-    /// <summary>Whether the current attempt has made a call that can write.</summary>
-    bool HasWritten { get; set; }
-
     /// <summary>Called before a restart that will wait for a lock, so that the caller can release resources.</summary>
     Action? OnConflict { get; set; }
 
@@ -25,8 +16,6 @@ internal interface ITransaction
     /// <see cref="RunAsync"/>.
     /// </summary>
     CancellationToken CancellationToken { get; set; }
-
-    bool IsIrrevocable { get; }
 
     /// <summary>Runs <paramref name="body"/> until an attempt commits, or the body returns false to abort.</summary>
     /// <exception cref="CacheException">
@@ -41,17 +30,8 @@ internal interface ITransaction
     /// </summary>
     ValueTask WaitForResourceAsync(ValueTask wait);
 
-    /// <summary>Runs an effect, such as a publication, as soon as the preceding writes are visible.</summary>
-    Task DeferAsync(Func<Task> effect);
-
-    /// <summary>Restarts a locking transaction as an irrevocable one. Does nothing in the other modes.</summary>
-    void EnsureIrrevocable();
-
-    /// <summary>
-    /// Makes a transaction that has too many keys irrevocable, lets others read its writes, and releases the locks of
-    /// the calls that were made without <see cref="KeepsLocks"/>.
-    /// </summary>
-    void PublishWrites();
+    /// <summary>The effects of the current attempt that others must not see before its commit.</summary>
+    DeferredEffects Effects { get; }
 
     /// <inheritdoc cref="TransactionAttempt.ThrowIfAborted"/>
     void ThrowIfAborted();
@@ -68,11 +48,8 @@ internal enum TransactionMode : byte
     /// </summary>
     Optimistic,
 
-    /// <summary>
-    /// Each write is applied at once, so the transaction needs no buffer, and cannot restart. A cluster has one such
-    /// transaction at a time, which wins every conflict.
-    /// </summary>
-    Irrevocable,
+    /// <summary>The transaction only reads, and shares its locks with other such transactions.</summary>
+    Shared,
 }
 
 /// <summary>

@@ -8,6 +8,12 @@ internal sealed class KeySnapshot(CacheKey key)
     /// <summary>The key's <see cref="IProcedureView.GetChangeStamp">change stamp</see> when it was read.</summary>
     public ulong Stamp { get; set; }
 
+    /// <inheritdoc cref="IProcedureView.IsStored" path="/summary"/>
+    public bool IsStored { get; set; }
+
+    /// <summary>The entry's <see cref="IProcedureView.GetLockTime">lock time</see>, on this node's clock.</summary>
+    public long? LockTime { get; set; }
+
     /// <summary>The entry's metadata, with times on this node's clock, or null if the key has no entry.</summary>
     public ProcedureEntry? Entry { get; set; }
 

@@ -67,7 +67,7 @@ internal sealed class L2Cache(RequestRouter router, ILoadLeases leases, ViewPubl
     /// </summary>
     public EntryChangeToken? CreateChangeToken(in CacheKey key, ulong version, string[] tags, long readAt)
     {
-        CacheKey slotted = key.WithHashTags(router.LocalGroup.UsesHashTags);
+        CacheKey slotted = key.WithSlot(router.LocalGroup.SlotMapping);
         EntryChangeToken? changeToken = router.LocalGroup.NearCache?.CreateChangeToken(slotted);
         changeToken?.Describe(version, tags, readAt);
         return changeToken;
@@ -125,7 +125,7 @@ internal sealed class L2Cache(RequestRouter router, ILoadLeases leases, ViewPubl
         // after the check increments the key's change counter before it is applied, which invalidates the token.
         router.LocalGroup.Counters.Gets.Add(1);
         NearCacheCoordinator? nearCache = item.IsForL1 ? router.LocalGroup.NearCache : null;
-        CacheKey key = item.Key.WithHashTags(router.LocalGroup.UsesHashTags);
+        CacheKey key = item.Key.WithSlot(router.LocalGroup.SlotMapping);
         EntryChangeToken? changeToken = nearCache?.CreateChangeToken(key);
         RoutedRequest call = router.CreateRequest(PeerOperation.Get, [item]);
         bool isStableLocalKey = call.View.IsServing(key.Slot) && nearCache?.IsWriteInProgress(key) == false;
@@ -154,7 +154,7 @@ internal sealed class L2Cache(RequestRouter router, ILoadLeases leases, ViewPubl
     {
         // As in ReadOneAsync, create the change tokens before checking for writes.
         router.LocalGroup.Counters.Gets.Add(items.Length);
-        PeerItem.AssignSlots(items, router.LocalGroup.UsesHashTags);
+        PeerItem.AssignSlots(items, router.LocalGroup.SlotMapping);
         NearCacheCoordinator? nearCache = router.LocalGroup.NearCache;
         EntryChangeToken?[] changeTokens =
             Array.ConvertAll(items, item => item.IsForL1 ? nearCache?.CreateChangeToken(item.Key) : null);

@@ -36,13 +36,16 @@ internal sealed class LocalAccessor(LocalGroup group, ViewPublisher views, NodeC
     /// <summary>Whether the cluster has no other member.</summary>
     public bool IsOnlyMember => views.Current.Links.IsEmpty;
 
+    /// <summary>Whether the group has the placement <see cref="GroupPlacement.SingleOwner"/>.</summary>
+    public bool HasSingleOwner => group.SlotMapping.HasOneSlot;
+
     /// <summary>The number of replicas that an entry can have with the present members.</summary>
     public int MaxReplicas => Math.Min(group.Replicas.ReplicaCount, views.Current.Links.Length);
 
     private bool AcceptsWrites => node.StartGate.IsOpen && group.DisabledReason is null;
 
     /// <summary>Returns the slot that a key has in this group.</summary>
-    public int GetSlot(ReadOnlySpan<byte> key) => KeySlot.Of(key, group.UsesHashTags);
+    public int GetSlot(ReadOnlySpan<byte> key) => group.SlotMapping.GetSlot(key);
 
     /// <summary>Returns whether this node serves a slot at present.</summary>
     public bool Serves(int slot) => views.Current.IsServing(slot);
@@ -52,7 +55,9 @@ internal sealed class LocalAccessor(LocalGroup group, ViewPublisher views, NodeC
 
     /// <summary>Returns whether one member serves all of the keys at present, as far as this node knows.</summary>
     public bool HasOneOwner(IEnumerable<CacheKey> keys) =>
-        IsOnlyMember || !keys.DistinctBy(key => GetOwner(GetSlot(key.Bytes.Span)).Name).Skip(1).Any();
+        IsOnlyMember
+        || HasSingleOwner
+        || !keys.DistinctBy(key => GetOwner(GetSlot(key.Bytes.Span)).Name).Skip(1).Any();
 
     /// <summary>Returns whether a distributed transaction has locked a key on this node at the moment.</summary>
     public bool IsLocked(CacheKey key) => group.TransactionLocks.BlocksWrite(key.Hash);
@@ -111,7 +116,7 @@ internal sealed class LocalAccessor(LocalGroup group, ViewPublisher views, NodeC
         byte[] keyBytes = ArrayPool<byte>.Shared.Rent(key.Length);
         key.CopyTo(keyBytes);
         var cacheKey = new CacheKey(keyBytes.AsMemory(0, key.Length));
-        var item = new PeerItem(cacheKey.WithHashTags(group.UsesHashTags), TimeToLive: timeToLive);
+        var item = new PeerItem(cacheKey.WithSlot(group.SlotMapping), TimeToLive: timeToLive);
         var write = new KeyWrite(PeerOperation.Set, item, value);
         bool isDone = group.Executor.TryWrite(write, mayWait: false, out ValueTask<PeerResult> completed);
         if (completed.IsCompleted) outcome = new ItemOutcome(completed.Result);
@@ -127,7 +132,7 @@ internal sealed class LocalAccessor(LocalGroup group, ViewPublisher views, NodeC
         write = default;
         if (!CanWrite(operation, item)) return false;
 
-        PeerItem slotted = item with { Key = item.Key.WithHashTags(group.UsesHashTags) };
+        PeerItem slotted = item with { Key = item.Key.WithSlot(group.SlotMapping) };
         return group.Executor.TryWrite(new KeyWrite(operation, slotted, item.Value.Span), mayWait: true, out write);
     }
 

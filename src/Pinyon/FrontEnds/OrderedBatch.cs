@@ -20,9 +20,15 @@ internal sealed class OrderedBatch(RequestRouter router, int capacity)
     //   round 1   SET a   GET b                   SET c
     //   round 2                   GET a   DEL b
     //
-    // A round ends when all its operations have been redirected, retried or failed over to their final outcomes. No
-    // two operations of a round conflict, so the router may send and resend them in any order. The price is one round
-    // trip for each conflict on the same key. Consecutive plain sets of a key avoid it: only the last value is sent.
+    // A round ends when all its operations have been redirected, retried or failed over to their final outcomes. The
+    // router may send and resend them in any order. Conflicts would therefore cost a round trip each, but:
+    //
+    // * Of consecutive plain sets of a key, only the last value is sent.
+    // * A procedure follows the procedures with which it conflicts in the same request. The owner skips it unless all
+    //   earlier items have been executed, and the next round sends it again.
+    //
+    // In a sequential batch, all operations count as using the same key. An operation of a series also waits for all
+    // earlier operations outside its series, whatever their keys.
     //
     // A round sends one request for each owner and kind of operation, because the kinds differ in their deadlines and
     // retry rules. The requests for one owner share a socket write.
@@ -42,7 +48,7 @@ internal sealed class OrderedBatch(RequestRouter router, int capacity)
     private int _firstUnfinished;
     private int _unsentReads;
     private long _valueBytes;
-    private bool _hasWrites;
+    private bool _hasOrder;
 
     private enum State : byte
     {
@@ -58,6 +64,17 @@ internal sealed class OrderedBatch(RequestRouter router, int capacity)
         Finished,
     }
 
+    /// <summary>How an operation depends on the earlier unfinished operations.</summary>
+    private enum Conflict : byte
+    {
+        None,
+
+        /// <summary>The operation can be sent behind them, in the same request.</summary>
+        Follows,
+
+        Blocked,
+    }
+
     /// <summary>The maximum total length of the values that have been read and not yet released.</summary>
     public long MaxValueBytes { get; init; } = long.MaxValue;
 
@@ -66,6 +83,14 @@ internal sealed class OrderedBatch(RequestRouter router, int capacity)
 
     /// <summary>Whether a read that misses is held, so that the caller can wait for a value and read again.</summary>
     public bool HoldsMisses { get; init; }
+
+    /// <summary>Whether all operations take effect in order, apart from consecutive gets and loads.</summary>
+    public bool IsSequential { get; init; }
+
+    /// <summary>
+    /// The series of the operations that are added next, or null. They overtake only operations of the same series.
+    /// </summary>
+    public object? Series { get; set; }
 
     /// <summary>Ends the read-only procedures with an error, when the caller's client has disconnected.</summary>
     public CancellationToken Disconnected { get; set; }
@@ -108,9 +133,10 @@ internal sealed class OrderedBatch(RequestRouter router, int capacity)
         entry.Operation = operation;
         entry.Item = item;
         entry.SentAs = index;
+        entry.Series = IsSequential ? null : Series;
         entry.IsWrite = operation.IsWrite();
         entry.ReturnsValues = returnsValues || !entry.IsWrite;
-        _hasWrites |= entry.IsWrite;
+        _hasOrder |= entry.IsWrite || IsSequential;
         if (entry.ReturnsValues) _unsentReads++;
         return index;
     }
@@ -189,70 +215,106 @@ internal sealed class OrderedBatch(RequestRouter router, int capacity)
 
         int remaining = entries.Length - _firstUnfinished;
         int expected = Math.Min(remaining, MaxLookahead);
-        Dictionary<ulong, int>? lastUseByKey = _hasWrites && remaining > 1 ? new(expected) : null;
+        Dictionary<ulong, KeyUse>? uses = _hasOrder && remaining > 1 ? new(IsSequential ? 1 : expected) : null;
         List<Lane> round = [];
         long freeBytes = MaxValueBytes - _valueBytes;
         int repeatedReads = 0;
         int blocked = 0;
+        bool hasFollowers = false;
+        bool isOneSeries = true;
         for (int i = _firstUnfinished; i < entries.Length && blocked < MaxLookahead; i++)
         {
             ref Entry entry = ref entries[i];
             if (entry.State is State.Finished) continue;
-            if (lastUseByKey is not null && TryMergeSet(i, lastUseByKey)) continue;
+            if (uses is not null && TryMergeSet(i, uses)) continue;
 
-            entry.IsBlocked = lastUseByKey is not null && RegisterKeys(i, lastUseByKey);
-            if (entry.IsBlocked) blocked++;
-            if (entry.IsBlocked || !CanSend(entry, freeBytes)) continue;
+            isOneSeries &= entry.Series == entries[_firstUnfinished].Series;
+            Conflict conflict = uses is null ? Conflict.None : FindConflict(entry, uses);
+            if (entry.Series is not null && !isOneSeries) conflict = Conflict.Blocked;
+            bool isSent = conflict is not Conflict.Blocked && CanSend(entry, freeBytes);
+            if (uses is not null) RegisterKeys(i, isSent, uses);
+            if (conflict is Conflict.Blocked) blocked++;
+            if (!isSent) continue;
 
+            entry.IsFollower = conflict is Conflict.Follows;
+            hasFollowers |= entry.IsFollower;
             if (entry.State is State.Omitted) repeatedReads++;
             freeBytes -= entry.OmittedLength;
             FindLane(round, entry, expected).Indexes.Add(i);
         }
 
-        // A repeated read gets a share too, in case its value has grown in the meantime.
-        long share = Math.Max(freeBytes, 0) / Math.Max(_unsentReads + repeatedReads, 1);
+        // A repeated read gets a share too, in case its value has grown in the meantime. In one ordered request, the
+        // owner stops when the results have filled one half of the memory, so each item can get the other half.
+        int shares = Math.Max(_unsentReads + repeatedReads, 1);
+        if (IsSequential && hasFollowers) shares = 2;
+        long share = Math.Max(freeBytes, 0) / shares;
+        if (hasFollowers) MergeProcedureLanes(round);
         foreach (Lane lane in round) lane.Items = CreateItems(lane, share);
         return round;
     }
 
     // If a plain set directly follows another on the same key, gives its value to the earlier set, and lets both share
     // one outcome.
-    private bool TryMergeSet(int index, Dictionary<ulong, int> lastUseByKey)
+    private bool TryMergeSet(int index, Dictionary<ulong, KeyUse> uses)
     {
         ref Entry entry = ref Entries[index];
-        if (!entry.IsPlainSet || !lastUseByKey.TryGetValue(entry.Item.Key.Hash, out int previousIndex)) return false;
+        if (!entry.IsPlainSet || !uses.TryGetValue(GetConflictHash(entry.Item.Key), out KeyUse use)) return false;
 
-        ref Entry previous = ref Entries[previousIndex];
+        ref Entry previous = ref Entries[use.LastIndex];
         if (!previous.IsPlainSet || previous.Item.Key != entry.Item.Key) return false;
-
         previous.Item = entry.Item;
-        entry.SentAs = previousIndex;
+        entry.SentAs = use.LastIndex;
         entry.State = State.Finished;
         return true;
     }
 
-    // Records an operation as the last user of its keys. Returns whether it must wait for an earlier operation.
-    private bool RegisterKeys(int index, Dictionary<ulong, int> lastUseByKey)
-    {
-        ref Entry entry = ref Entries[index];
-        CacheKey onlyKey = entry.Item.Key;
-        ReadOnlySpan<CacheKey> keys = entry.Item.Procedure is { } procedure
-            ? procedure.Keys.AsSpan()
-            : new ReadOnlySpan<CacheKey>(in onlyKey);
-        bool isBlocked = false;
-        foreach (CacheKey key in keys)
-        {
-            ref int lastUse = ref CollectionsMarshal.GetValueRefOrAddDefault(lastUseByKey, key.Hash, out bool isUsed);
-            if (isUsed && lastUse != index)
-            {
-                ref Entry previous = ref Entries[lastUse];
-                isBlocked |= entry.IsWrite || previous.IsWrite || previous.IsBlocked;
-            }
+    private ulong GetConflictHash(in CacheKey key) => IsSequential ? 0 : key.Hash;
 
-            lastUse = index;
+    private bool IsExclusive(in Entry entry) => entry.IsWrite || (IsSequential && entry.Item.Procedure is not null);
+
+    private ReadOnlySpan<CacheKey> GetKeys(in Entry entry, in CacheKey firstKey) =>
+        entry.Item.Procedure is { } procedure && !IsSequential
+            ? procedure.Keys.AsSpan()
+            : new ReadOnlySpan<CacheKey>(in firstKey);
+
+    // Only procedures on one key each are certain to travel in the same request, unless the group has one owner.
+    private bool CanShareRequest(in Entry entry) =>
+        entry.Item.Procedure is { } procedure && (IsSequential || procedure.Keys.Length == 1) && !entry.IsHeld;
+
+    private Conflict FindConflict(in Entry entry, Dictionary<ulong, KeyUse> uses)
+    {
+        CacheKey firstKey = entry.Item.Key;
+        foreach (ref readonly CacheKey key in GetKeys(entry, firstKey))
+        {
+            if (!uses.TryGetValue(GetConflictHash(key), out KeyUse use)) continue;
+            if (!use.IsExclusive && !IsExclusive(entry)) continue;
+            return use.CanBeFollowed && CanShareRequest(entry) ? Conflict.Follows : Conflict.Blocked;
         }
 
-        return isBlocked;
+        return Conflict.None;
+    }
+
+    private void RegisterKeys(int index, bool isSent, Dictionary<ulong, KeyUse> uses)
+    {
+        ref Entry entry = ref Entries[index];
+        CacheKey firstKey = entry.Item.Key;
+        bool canBeFollowed = isSent && CanShareRequest(entry);
+        foreach (ref readonly CacheKey key in GetKeys(entry, firstKey))
+        {
+            ulong hash = GetConflictHash(key);
+            ref KeyUse use = ref CollectionsMarshal.GetValueRefOrAddDefault(uses, hash, out bool isUsed);
+            bool canAllBeFollowed = canBeFollowed && (!isUsed || use.CanBeFollowed);
+            use = new KeyUse(index, use.IsExclusive || IsExclusive(entry), canAllBeFollowed);
+        }
+    }
+
+    // Puts all procedures of a round into one lane, in their order.
+    private static void MergeProcedureLanes(List<Lane> round)
+    {
+        List<Lane> lanes = round.FindAll(static lane => lane.Operation.IsProcedure());
+        if (lanes.Count == 1) return;
+        round.RemoveAll(lanes.Contains);
+        round.Add(new Lane(PeerOperation.UpdateProcedure, [.. lanes.SelectMany(static lane => lane.Indexes).Order()]));
     }
 
     private static Lane FindLane(List<Lane> round, in Entry entry, int capacity)
@@ -273,17 +335,23 @@ internal sealed class OrderedBatch(RequestRouter router, int capacity)
         for (int i = 0; i < items.Length; i++)
         {
             ref Entry entry = ref Entries[lane.Indexes[i]];
-            if (!entry.ReturnsValues || MaxValueBytes == long.MaxValue)
+            bool isLimited = entry.ReturnsValues && MaxValueBytes != long.MaxValue;
+            int maxLength = isLimited ? (int)Math.Min(entry.OmittedLength + share, MaxValueLength) : int.MaxValue;
+            if (!isLimited && !entry.IsFollower)
             {
                 items[i] = entry.Item;
                 continue;
             }
 
-            int maxLength = (int)Math.Min(entry.OmittedLength + share, MaxValueLength);
             if (entry.Item.Procedure is { } procedure)
             {
-                int maxCopiedBytes = Math.Min(maxLength, procedure.MaxCopiedBytes);
-                items[i] = entry.Item with { Procedure = procedure with { MaxCopiedBytes = maxCopiedBytes } };
+                int maxEarlierBytes = IsSequential ? int.CreateSaturating(share) : int.MaxValue;
+                procedure = procedure with
+                {
+                    MaxCopiedBytes = Math.Min(maxLength, procedure.MaxCopiedBytes),
+                    MaxEarlierBytes = entry.IsFollower ? maxEarlierBytes : null,
+                };
+                items[i] = entry.Item with { Procedure = procedure };
                 continue;
             }
 
@@ -291,7 +359,27 @@ internal sealed class OrderedBatch(RequestRouter router, int capacity)
             items[i] = entry.Item with { ReadOptions = options, IsRepeated = entry.OmittedLength > 0 };
         }
 
+        if (lane.Operation is PeerOperation.UpdateProcedure) ForbidRepeatingOvertakenReads(items);
         return items;
+    }
+
+    // The router repeats a read whose reply was lost, but the read would then see the later writes of its request.
+    private static void ForbidRepeatingOvertakenReads(PeerItem[] items)
+    {
+        if (!Array.Exists(items, static item => item.Procedure!.Kind is ProcedureKind.ReadOnly)) return;
+        HashSet<ulong> writtenLater = [];
+        for (int i = items.Length - 1; i >= 0; i--)
+        {
+            PeerProcedure call = items[i].Procedure!;
+            if (call.Kind is not ProcedureKind.ReadOnly)
+            {
+                writtenLater.UnionWith(call.Keys.Select(static key => key.Hash));
+            }
+            else if (Array.Exists(call.Keys, key => writtenLater.Contains(key.Hash)))
+            {
+                items[i] = items[i] with { Procedure = call with { Kind = ProcedureKind.Update } };
+            }
+        }
     }
 
     private async ValueTask RunRoundAsync(List<Lane> round, Deadline deadline, CancellationToken cancellationToken)
@@ -352,6 +440,7 @@ internal sealed class OrderedBatch(RequestRouter router, int capacity)
         {
             ref Entry entry = ref Entries[lane.Indexes[i]];
             Invariant.Assert(entry.State is State.Waiting or State.Omitted, "A batch never repeats an answered write.");
+            if (outcomes[i].Result.Status is PeerStatus.Skipped) continue;
             entry.Outcomes = outcomes;
             entry.OutcomeIndex = i;
             if (entry.ReturnsValues)
@@ -407,8 +496,11 @@ internal sealed class OrderedBatch(RequestRouter router, int capacity)
         /// <summary>The length of the value that the last attempt of a read omitted, or 0.</summary>
         public int OmittedLength;
 
-        /// <summary>Whether the round that is being planned must leave this operation for a later round.</summary>
-        public bool IsBlocked;
+        /// <inheritdoc cref="OrderedBatch.Series"/>
+        public object? Series;
+
+        /// <summary>Whether the round that is being planned sends this operation behind a conflicting one.</summary>
+        public bool IsFollower;
 
         public readonly ref readonly ItemOutcome Outcome =>
             ref Outcomes is null ? ref NoOutcome : ref Outcomes[OutcomeIndex];
@@ -419,6 +511,13 @@ internal sealed class OrderedBatch(RequestRouter router, int capacity)
 
         public readonly bool IsPlainSet => Operation is PeerOperation.Set && Item.When is Condition.Always;
     }
+
+    /// <summary>The unfinished operations on one key, as far as the planning of a round has come.</summary>
+    /// <param name="LastIndex">The last of the operations.</param>
+    /// <param name="IsExclusive">Whether any of them conflicts with reads.</param>
+    /// <param name="CanBeFollowed">Whether the round sends them all in one request.</param>
+    [StructLayout(LayoutKind.Auto)]
+    private readonly record struct KeyUse(int LastIndex, bool IsExclusive, bool CanBeFollowed);
 
     /// <summary>The operations of one kind in a round, which the router sends as one request for each owner.</summary>
     private sealed record Lane(PeerOperation Operation, List<int> Indexes)

@@ -11,11 +11,17 @@ internal sealed class ProcedureTable
     private readonly ConcurrentDictionary<string, Procedure> _procedures =
         new(StringComparer.Ordinal) { [Empty] = static (_, _) => default };
 
+    private readonly ConcurrentDictionary<string, GroupProcedure> _groupProcedures = new(StringComparer.Ordinal);
+
     /// <summary>Registers a procedure for all groups, and replaces any earlier procedure of the same name.</summary>
     public void Register(string name, Procedure procedure) => _procedures[name] = procedure;
 
     /// <summary>Returns the procedure with the given name, or null if none is registered.</summary>
     public Procedure? Find(string name) => _procedures.GetValueOrDefault(name);
+
+    public void RegisterGroupProcedure(string name, GroupProcedure procedure) => _groupProcedures[name] = procedure;
+
+    public GroupProcedure? FindGroupProcedure(string name) => _groupProcedures.GetValueOrDefault(name);
 }
 
 /// <summary>

@@ -11,9 +11,9 @@ internal static class SnapshotCodec
 {
     // A list is a sequence of snapshots. Numbers are little-endian, and "bytes" are preceded by a 32-bit length.
     //
-    //   snapshot:  key (bytes)   stamp (8)   change (1)   has entry (1)   [ entry ]
+    //   snapshot:  key (bytes)   stamp (8)   change (1)   is stored (1)   has entry (1)   [ entry ]
     //   entry:     length (8)   version (8)   time to live (8)   expiration date (8)   time to idle (8)   flags (4)
-    //              type (1)   content type (bytes)   tags (bytes)   value (bytes)
+    //              type (1)   content type (bytes)   tags (bytes)   lock date (8)   value (bytes)
     //
     // The remaining time to live decides when the entry expires, because the members' clocks may differ. If the date
     // agrees with it, the receiver uses the date, so that a client reads back exactly the date that it has set.
@@ -42,7 +42,7 @@ internal static class SnapshotCodec
         {
             WriteBytes(output, snapshot.Key.Bytes.Span);
             WriteNumber(output, (long)snapshot.Stamp);
-            output.Write([(byte)snapshot.Change, ToByte(snapshot.Entry is not null)]);
+            output.Write([(byte)snapshot.Change, ToByte(snapshot.IsStored), ToByte(snapshot.Entry is not null)]);
             if (snapshot.Entry is not { Attributes: var attributes } entry) continue;
 
             WriteNumber(output, entry.Length);
@@ -54,6 +54,7 @@ internal static class SnapshotCodec
             WriteNumber(output, (byte)attributes.Type, sizeof(byte));
             WriteBytes(output, Encoding.Latin1.GetBytes(attributes.ContentType ?? ""));
             WriteBytes(output, attributes.Tags.Span);
+            WriteNumber(output, (snapshot.LockTime ?? now) + clock.GetOffset(now));
             bool hasValue = !valuesOfChangesOnly || snapshot.Change is SnapshotChange.Set;
             WriteBytes(output, hasValue ? snapshot.Value.Span : default);
         }
@@ -77,6 +78,7 @@ internal static class SnapshotCodec
             {
                 Stamp = (ulong)reader.ReadNumber(),
                 Change = (SnapshotChange)reader.ReadNumber(sizeof(byte)),
+                IsStored = reader.ReadNumber(sizeof(byte)) != 0,
             };
             bool hasEntry = reader.ReadNumber(sizeof(byte)) != 0;
             if (hasEntry && !TryReadEntry(ref reader, clock, snapshot)) return false;
@@ -107,6 +109,7 @@ internal static class SnapshotCodec
             Tags = reader.ReadBytes(),
         };
         snapshot.Entry = new ProcedureEntry(length, version, attributes);
+        snapshot.LockTime = reader.ReadNumber() - clock.GetOffset(clock.EntryTime);
         snapshot.Value = reader.ReadBytes();
         bool hasValidContentType = attributes.ContentType is null || ContentTypes.IsValid(attributes.ContentType);
         return hasValidContentType && Enum.IsDefined(attributes.Type) && AreValidTags(attributes.Tags.Span);

@@ -49,6 +49,8 @@ internal static class SnapshotProcedures
     {
         ReadOnlySpan<byte> key = snapshot.Key.Bytes.Span;
         snapshot.Stamp = view.GetChangeStamp(key);
+        snapshot.IsStored = view.IsStored(key);
+        snapshot.LockTime = view.GetLockTime(key);
         while (readsValue ? view.TryTouch(key, out ProcedureEntry entry) : view.TryPeek(key, out entry))
         {
             byte[] value = readsValue ? GC.AllocateUninitializedArray<byte>((int)entry.Length) : [];
@@ -78,7 +80,9 @@ internal static class SnapshotProcedures
         switch (snapshot.Change)
         {
             case SnapshotChange.Set:
-                return view.Set(key, snapshot.Value.Span, attributes);
+                WriteStatus stored = view.Set(key, snapshot.Value.Span, attributes);
+                view.SetLockTime(key, snapshot.LockTime ?? view.Now);
+                return stored;
             case SnapshotChange.Expiration:
                 WriteStatus status = view.SetExpiration(key, attributes.ExpiresAt, attributes.TimeToIdle);
                 return status is WriteStatus.NotFound ? WriteStatus.Stored : status;

@@ -1,5 +1,6 @@
 using Pinyon.Cluster;
 using Pinyon.Messages;
+using Pinyon.Placement;
 using Pinyon.Replication;
 
 namespace Pinyon.Groups;
@@ -65,7 +66,7 @@ internal sealed class GroupDirectory
 
     /// <summary>
     /// Returns the definition from which this node creates storage for a group that it does not declare, or null if no
-    /// member has the group. The member that joined first determines whether the group uses hash tags.
+    /// member has the group. The member that joined first determines how the group computes slots.
     /// </summary>
     public GroupDefinition? ChooseDefinition(string group)
     {
@@ -75,15 +76,15 @@ internal sealed class GroupDirectory
             if (first is null || other.Sender.JoinedBefore(first.Sender)) first = other;
         }
 
-        return first is null ? null : (FindDeclaration(group, first.UsesHashTags) ?? first).Definition;
+        return first is null ? null : (FindDeclaration(group, first.SlotSource) ?? first).Definition;
     }
 
     /// <summary>
     /// Returns the declaration of a group by the member that joined last, and thus runs the latest deployment. Returns
-    /// null if no member declares the group with the given use of hash tags. Members take precedence over clients.
+    /// null if no member declares the group with the given source of slots. Members take precedence over clients.
     /// </summary>
-    public AnnouncedGroup? FindDeclaration(string group, bool usesHashTags) => GetDefinitions(group)
-        .Where(other => other.Definition.IsDeclared && other.UsesHashTags == usesHashTags)
+    public AnnouncedGroup? FindDeclaration(string group, SlotSource slotSource) => GetDefinitions(group)
+        .Where(other => other.Definition.IsDeclared && other.SlotSource == slotSource)
         .MaxBy(other => (!other.Sender.IsClient, other.Sender.JoinedAt));
 
     /// <summary>Returns the replica counts of the group that has <paramref name="options"/> on this node.</summary>

@@ -29,8 +29,8 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
     //
     // Members may also have different options for one group. Most options affect only the member that has them. Two
     // concern other members as well. Owners must follow the replica count of each receiver (see ReplicaCounts). And
-    // members that disagree on hash tags would assign one key to two owners, so the member that joined later gives up
-    // the group.
+    // members that disagree on hash tags or placement would assign one key to two owners, so the member that joined
+    // later gives up the group.
     //
     // The Redis databases db1 to db15 are undeclared groups that need no declaration. A node creates one at its first
     // use, derives its options from those of the group "default" unless a member declares it, and never drops it.
@@ -321,21 +321,23 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
     {
         GroupDefinition? definition = _directory.ChooseDefinition(name)?.WithDefaults(ClientGroupDefaults);
         GroupOptions? announced = definition is null ? null : GroupSettings.ToOptions(name, definition);
-        return FindLatestOptionsLocked(name, announced?.UseHashTags ?? true) ?? announced;
+        return FindLatestOptionsLocked(name, announced) ?? announced;
     }
 
     // Returns the options that an undeclared group should have: those of its latest declaration, or for a database
-    // without a declaration, those that it inherits. Returns null if there are neither.
-    private GroupOptions? FindLatestOptionsLocked(string name, bool usesHashTags)
+    // without a declaration, those that it inherits. Returns null if there are neither. A group that is in use retains
+    // the slots that its current options give its keys.
+    private GroupOptions? FindLatestOptionsLocked(string name, GroupOptions? current)
     {
-        if (_directory.FindDeclaration(name, usesHashTags) is { } latest)
+        if (current is not null && _directory.FindDeclaration(name, current.SlotSource) is { } latest)
         {
             return GroupSettings.ToOptions(name, latest.Definition.WithDefaults(ClientGroupDefaults));
         }
 
         if (!DatabaseNames.IsNumbered(name) || FindDefaultOptionsLocked() is not { } defaults) return null;
         GroupOptions inherited = CreateDatabaseOptions(name, defaults);
-        inherited.UseHashTags = usesHashTags;
+        inherited.UseHashTags = current?.UseHashTags ?? true;
+        inherited.Placement = (current ?? defaults).Placement;
         return inherited;
     }
 
@@ -351,7 +353,7 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
     {
         foreach (LocalGroup group in _lastDeclaredAt.Keys)
         {
-            if (FindLatestOptionsLocked(group.Name, group.Options.UseHashTags) is not { } next) continue;
+            if (FindLatestOptionsLocked(group.Name, group.Options) is not { } next) continue;
             GroupSetting[] changed =
                 [.. GroupSettings.All.Where(each => !each.IsFixed && each.Get(next) != each.Get(group.Options))];
             if (changed.Length == 0 && next.Unset == group.Options.Unset) continue;
@@ -391,15 +393,17 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
         foreach (LocalGroup group in All)
         {
             if (!earlier.Groups.TryGetValue(group.Name, out GroupDefinition? definition)) continue;
-            if (new AnnouncedGroup(earlier, definition).UsesHashTags == group.Options.UseHashTags) continue;
+            if (new AnnouncedGroup(earlier, definition).SlotSource == group.Options.SlotSource) continue;
 
             RemoveLocked(group);
             bool isDeclared = _declared.ContainsKey(group.Name);
             if (!isDeclared && !IsDatabase(group)) continue;
+            GroupSetting differing = new[] { GroupSettings.Placement, GroupSettings.UseHashTags }
+                .First(setting => setting.Get(group.Options) != definition.GetValue(setting));
             group.Disable(
-                $"The group '{group.Name}' has {nameof(GroupOptions.UseHashTags)} "
-                + $"{(group.Options.UseHashTags ? "on here but off" : "off here but on")} at {earlier.Member}, which "
-                + "would give a key two owners: use the same setting, or give the changed group a new name.");
+                $"The group '{group.Name}' has {differing.Name} {differing.Format(differing.Get(group.Options))} here "
+                + $"but {differing.Format(definition.GetValue(differing))} at {earlier.Member}, which would give a key "
+                + "two owners: use the same setting, or give the changed group a new name.");
 
             // A starting node will be refused, so it must not accept slots from other members in the meantime.
             if (isDeclared && _joinedAt == 0) _node.IsLeaving = true;
@@ -411,7 +415,7 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
         foreach ((LocalGroup group, long declaredAt) in _lastDeclaredAt.ToArray())
         {
             bool isRetained = IsDatabase(group) || (_clientGroups.Contains(group.Name) && group.Statistics.Entries > 0);
-            if (isRetained || _directory.FindDeclaration(group.Name, group.Options.UseHashTags) is not null)
+            if (isRetained || _directory.FindDeclaration(group.Name, group.Options.SlotSource) is not null)
             {
                 _lastDeclaredAt[group] = now;
             }
@@ -517,7 +521,6 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
     private static GroupOptions CreateDatabaseOptions(string name, GroupOptions defaults) => new()
     {
         Name = name,
-        UseHashTags = true,
         ReplicaCount = defaults.ReplicaCount,
         WaitForReplicas = defaults.WaitForReplicas,
         CapacityShare = defaults.CapacityShare,

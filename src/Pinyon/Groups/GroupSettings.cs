@@ -32,6 +32,11 @@ internal static class GroupSettings
     private static readonly SettingType<EvictionScope> Scope =
         new(value => (long)value, number => (EvictionScope)number, value => value.ToString().ToLowerInvariant());
 
+    private static readonly SettingType<GroupPlacement> PlacementType = new(
+        value => (long)value,
+        number => (GroupPlacement)number,
+        value => value is GroupPlacement.SingleOwner ? "single-owner" : "sharded");
+
     // A valid optional value is never zero, so zero can stand for null.
     private static readonly SettingType<int?> OptionalInteger = new(
         value => value ?? 0,
@@ -51,6 +56,11 @@ internal static class GroupSettings
         group => group.UseHashTags, (group, value) => group.UseHashTags = value,
         "Whether keys with the same text in their first braces, such as `{user:42}:cart`, have the same "
         + "owner. Every member must use the same value. The default is on for `db1` to `db15`."));
+
+    public static GroupSetting Placement { get; } = Fixed(PlacementType.Bind(nameof(GroupOptions.Placement),
+        group => group.Placement, (group, value) => group.Placement = value,
+        "`sharded` divides the keys among all members, and `single-owner` keeps the whole group on one. Every member "
+        + "must use the same value."));
 
     /// <summary>Whether the group has a loader. The loader itself is code, and stays on its member.</summary>
     public static GroupSetting Loader { get; } =
@@ -127,6 +137,7 @@ internal static class GroupSettings
             group => group.AuditRatio, (group, value) => group.AuditRatio = value,
             "The share of hits that are compared with the origin to find stale values: 0 to 1. Each node audits "
             + "at most two hits per second."),
+        Placement,
     ];
 
     /// <summary>The settings that have a configuration key.</summary>

@@ -35,7 +35,7 @@ internal static class SettingsComparer
     /// </summary>
     public static string? CompareUndeclared(GroupOptions options, GroupDirectory directory, GroupOptions? defaults)
     {
-        if (directory.FindDeclaration(options.Name, options.UseHashTags) is not { } latest) return null;
+        if (directory.FindDeclaration(options.Name, options.SlotSource) is not { } latest) return null;
         IEnumerable<GroupSetting> settings = GroupSettings.All.Where(setting => setting.IsFixed);
         GroupDefinition wanted = latest.Definition.WithDefaults(defaults);
         if (Describe(options, wanted, settings) is not { } differences) return null;

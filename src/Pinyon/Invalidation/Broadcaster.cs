@@ -117,6 +117,7 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
         var announcer = new RemovalAnnouncer(localGroup, views, node);
         var detail = new InvalidationRound
         {
+            ClearId = operation is PeerOperation.Clear ? node.CreateId() : 0,
             FurtherTags = furtherTags,
             Announcement = await announcer.AnnounceAsync(operation, item.Key, furtherTags, deadline, cancellationToken),
         };
@@ -179,9 +180,12 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
     /// <summary>Executes one round of a broadcast on this node, and tells its clients the new watermark.</summary>
     public async Task<PeerResult[]> ExecuteLocallyAsync(PeerRequest request, CancellationToken cancellationToken)
     {
-        PeerResult[] results = await localGroup.Executor.ExecuteAsync(request, cancellationToken);
         PeerItem item = request.Items[0];
         var round = InvalidationRound.Of(item);
+        bool isClear = round.ClearId != 0;
+        if (isClear && !IsSecondRound(request)) await localGroup.Participants.BeginClearAsync(round.ClearId);
+        PeerResult[] results = await localGroup.Executor.ExecuteAsync(request, cancellationToken);
+        if (isClear && IsSecondRound(request)) localGroup.Participants.EndClear(round.ClearId);
 
         // A watermark ends the announcement of its removal, so only the final one may follow an announcement.
         bool isDue = IsSecondRound(request) || round.Announcement is null;

@@ -49,7 +49,7 @@ internal sealed class KeyWatcher(GroupRegistry groups, ViewPublisher views, Node
     public async ValueTask<bool> WatchAsync(string groupName, CacheKey key)
     {
         if (groups.Find(groupName) is not { } group) return false;
-        int slot = key.WithHashTags(group.UsesHashTags).Slot;
+        int slot = key.WithSlot(group.SlotMapping).Slot;
         ClusterView view = views.Current;
         if (view.IsServing(slot)) return true;
         bool isOwnerChosen = view.ChooseTarget(slot, out MemberLink? link) == 0;
@@ -62,7 +62,7 @@ internal sealed class KeyWatcher(GroupRegistry groups, ViewPublisher views, Node
             lease = GetLeaseLocked(link);
             if (lease.Requests.IsFull) return false;
             if (lease.Number == 0 && lease.Renewal.IsCompleted) RenewLocked(lease);
-            var watch = new PeerItem(key) { Detail = new KeyWatch(group.UsesHashTags) };
+            var watch = new PeerItem(key) { Detail = new KeyWatch(group.SlotMapping.Source) };
             ticket = lease.Requests.Enqueue(group.Name, watch);
         }
 

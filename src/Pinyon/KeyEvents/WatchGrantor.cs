@@ -2,6 +2,7 @@ using Pinyon.Cluster;
 using Pinyon.FrontEnds;
 using Pinyon.Messages;
 using Pinyon.NearCaching.Leases;
+using Pinyon.Placement;
 
 namespace Pinyon.KeyEvents;
 
@@ -114,7 +115,8 @@ internal sealed class WatchGrantor(Func<string, bool> isDatabase, ViewPublisher 
 
         // Only a renewal starts a lease, because a lease without the holder's prefixes would miss their changes.
         if (lease is null) return new PeerResult(PeerStatus.NotFound);
-        bool isServed = item.Detail is KeyWatch watch && view.IsServing(item.Key.WithHashTags(watch.UsesHashTags).Slot);
+        bool isServed = item.Detail is KeyWatch watch
+            && view.IsServing(item.Key.WithSlot(SlotMapping.Create(watch.SlotSource, request.Group)).Slot);
         if (!isServed) return new PeerResult(PeerStatus.NotFound) { Detail = lease.Grant };
 
         while (WatchedBytes > node.MemoryPlan.WatchedKeyBytes) EvictLocked(_leases.MaxBy(each => each.Keys.Bytes)!);

@@ -193,7 +193,7 @@ internal sealed class LoadLeaseRequester(RequestRouter router, LeaseWaiterLimite
 
         async ValueTask<bool> ShouldRetryAsync(bool hasEntry)
         {
-            var item = new PeerItem(key.WithHashTags(router.LocalGroup.UsesHashTags)) { IsRepeated = true };
+            var item = new PeerItem(key.WithSlot(router.LocalGroup.SlotMapping)) { IsRepeated = true };
             if (hasEntry)
             {
                 entry = await router.RequestEntryAsync(item, load: false, streamLargeValue, cancellationToken);

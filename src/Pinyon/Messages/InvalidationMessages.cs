@@ -13,6 +13,9 @@ internal sealed record InvalidationRound(ulong Watermark = 0, RelayMode Relay = 
     /// <summary>The maximum length of <see cref="FurtherTags"/>.</summary>
     public const int MaxFurtherTags = 63;
 
+    /// <summary>Identifies a clear, between whose rounds transactions wait. Zero for any other removal.</summary>
+    public ulong ClearId { get; init; }
+
     /// <summary>The hashes of the tags that are removed together with the item's tag.</summary>
     public ulong[] FurtherTags { get; init; } = [];
 

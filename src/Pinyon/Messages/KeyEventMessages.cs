@@ -1,8 +1,10 @@
+using Pinyon.Placement;
+
 namespace Pinyon.Messages;
 
 /// <summary>Asks the owner of an item's key to report the key's next change.</summary>
-/// <param name="UsesHashTags">Whether the key's group computes slots from hash tags.</param>
-internal sealed record KeyWatch(bool UsesHashTags) : PeerDetail;
+/// <param name="SlotSource">How the key's group computes slots.</param>
+internal sealed record KeyWatch(SlotSource SlotSource) : PeerDetail;
 
 /// <summary>The sender's watch lease, in each result of <see cref="PeerOperation.WatchKeys"/>.</summary>
 /// <param name="Number">Identifies the lease. While it stays the same, the owner reports every watched change.</param>

@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using System.Runtime.InteropServices;
 using Pinyon.FrontEnds;
+using Pinyon.Placement;
 using Pinyon.Store;
 
 namespace Pinyon.Messages;
@@ -130,15 +131,15 @@ internal readonly record struct PeerItem(
     /// <summary>Whether this read continues one that the analysis has counted, for example after a load.</summary>
     public bool IsRepeated { get; init; }
 
-    /// <summary>Gives every key of the items the slot that it has in a group with or without hash tags.</summary>
-    public static void AssignSlots(PeerItem[] items, bool useHashTags)
+    /// <summary>Gives every key of the items the slot that it has in a group.</summary>
+    public static void AssignSlots(PeerItem[] items, SlotMapping mapping)
     {
         foreach (ref PeerItem item in items.AsSpan())
         {
-            CacheKey key = item.Key.WithHashTags(useHashTags);
+            CacheKey key = item.Key.WithSlot(mapping);
             if (key.Slot != item.Key.Slot) item = item with { Key = key };
             if (item.Procedure is not { Keys: var keys }) continue;
-            for (int i = 0; i < keys.Length; i++) keys[i] = keys[i].WithHashTags(useHashTags);
+            for (int i = 0; i < keys.Length; i++) keys[i] = keys[i].WithSlot(mapping);
         }
     }
 }

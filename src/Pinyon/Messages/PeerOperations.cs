@@ -1,3 +1,4 @@
+using Pinyon.FrontEnds;
 using Pinyon.Store;
 using static Pinyon.Messages.OperationTraits;
 using static Pinyon.Messages.PeerStatus;
@@ -19,7 +20,7 @@ internal static class PeerOperations
     private static readonly PeerStatus[] ProcedureStatuses =
     [
         Executed, SeveralOwners, NoSuchProcedure, ResultTooLarge, ProcedureFailed, NeedsMemory, NotSent, Busy,
-        TookTooLong,
+        TookTooLong, Skipped,
     ];
 
     /// <summary>One row for each operation, in the order of their numbers.</summary>
@@ -224,7 +225,9 @@ internal static class PeerOperations
     /// writes.
     /// </summary>
     public static bool DependsOnEntry(this PeerOperation operation, in PeerItem item) =>
-        operation.Has(NotRepeatable) || (item.When is not Condition.Always && operation.IsWrite());
+        operation.Has(NotRepeatable)
+            ? item.Procedure is null or { Kind: ProcedureKind.Update }
+            : item.When is not Condition.Always && operation.IsWrite();
 
     /// <summary>
     /// Returns whether <paramref name="status"/> means that a write took effect: the key was stored, updated or
@@ -252,6 +255,7 @@ internal static class PeerOperations
             NotFound => item.Update is null or { ChangesExpiration: true },
             Stored => item.Update is null or { ChangesExpiration: false },
             Unchanged => item.Detail is CachedCopy,
+            Skipped => item.Procedure!.MaxEarlierBytes is not null,
             _ => true,
         };
 

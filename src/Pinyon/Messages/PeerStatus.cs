@@ -155,4 +155,7 @@ internal enum PeerStatus : byte
 
     /// <summary>The procedure did not finish in the time that it was given, and has written nothing.</summary>
     TookTooLong,
+
+    /// <summary>The procedure did not run, because of its <see cref="PeerProcedure.MaxEarlierBytes"/>.</summary>
+    Skipped,
 }

@@ -1,3 +1,5 @@
+using Pinyon.FrontEnds;
+
 namespace Pinyon.Messages;
 
 /// <summary>
@@ -28,6 +30,18 @@ internal sealed record PeerProcedure(string Name, CacheKey[] Keys) : PeerDetail
     /// The distributed transaction that this call belongs to, or null if the call is a whole transaction.
     /// </summary>
     public TransactionTicket? Ticket { get; init; }
+
+    /// <summary>
+    /// What the call does. A request of the operation <see cref="PeerOperation.UpdateProcedure"/> can mix all kinds.
+    /// </summary>
+    public ProcedureKind Kind { get; init; } = ProcedureKind.Update;
+
+    /// <summary>
+    /// Null, unless the call must not overtake the earlier calls of its request. It then runs only if they all have
+    /// been executed, and their results have at most this total length. Otherwise the status is
+    /// <see cref="PeerStatus.Skipped"/>.
+    /// </summary>
+    public int? MaxEarlierBytes { get; init; }
 
     /// <summary>The encoded size in bytes of the keys after the first, which is the item's own key.</summary>
     public override long Bytes

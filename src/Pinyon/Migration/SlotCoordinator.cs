@@ -60,7 +60,6 @@ internal sealed class SlotCoordinator(
     private readonly ConcurrentDictionary<string, PeerSession> _sessions = new(StringComparer.Ordinal);
     private volatile SlotStateMachine? _machine;
     private TaskCompletionSource _published = new();
-    private ulong _pausedBy;
     private volatile bool _hasChanged;
     private bool _hasDeferredStatuses;
     private ulong _sequence = node.Clock.Now;
@@ -189,14 +188,11 @@ internal sealed class SlotCoordinator(
         try
         {
             TimeSpan remaining = timeout;
-            ulong? awaitedTransaction = FindPausingTransaction();
             while (!await handOver.CompletesWithinAsync(remaining, node.TimeProvider, cancellationToken))
             {
                 if (timeout == TimeSpan.Zero || scans.AcceptedKeys > maxAcceptedKeys) return;
 
-                // Waiting for the running irrevocable transaction, a low rate limit or processor time is not a stall.
-                if (awaitedTransaction is not null) scans.RestartIdleTime();
-                if (awaitedTransaction != FindPausingTransaction()) awaitedTransaction = null;
+                // Waiting for a low rate limit or for processor time is not a stall.
                 TimeSpan expectedDelay = node.MigrationRateLimiter.LongestDelay + node.LocalHealth.GracePeriod;
                 remaining = timeout + expectedDelay - scans.IdleTime;
                 if (remaining <= TimeSpan.Zero) return;
@@ -274,34 +270,6 @@ internal sealed class SlotCoordinator(
             machine.OnReplicaCountsChanged(GetReplicaCounts());
             Array.ForEach(membersWithMoreReplicas, machine.OnResyncNeeded);
         });
-    }
-
-    /// <inheritdoc/>
-    public bool Owns(int slot)
-    {
-        lock (_lock) return _machine!.Owned.Contains(slot);
-    }
-
-    /// <inheritdoc/>
-    public bool TryPauseHandOver(ulong transactionId)
-    {
-        lock (_lock)
-        {
-            if (_machine!.HandOverPauses > 0 && _pausedBy != transactionId && _machine.IsHandingOver) return false;
-            _machine.HandOverPauses++;
-            _pausedBy = transactionId;
-            return true;
-        }
-    }
-
-    /// <inheritdoc/>
-    public void ResumeHandOver()
-    {
-        lock (_lock)
-        {
-            _machine!.HandOverPauses--;
-            if (_machine is { HandOverPauses: 0, IsHandingOver: true }) Apply(machine => machine.OnHandOverResumed());
-        }
     }
 
     /// <inheritdoc/>
@@ -593,11 +561,6 @@ internal sealed class SlotCoordinator(
         long pause = now - Volatile.Read(ref _runningAt);
         if (pause >= MinPause.TotalMilliseconds) BeginResuming(now);
         else if (pause > 0) Volatile.Write(ref _runningAt, now);
-    }
-
-    private ulong? FindPausingTransaction()
-    {
-        lock (_lock) return _machine!.HandOverPauses > 0 ? _pausedBy : null;
     }
 
     private void BeginResuming(long now) => Apply(machine =>

@@ -151,11 +151,6 @@ internal sealed class SlotStateMachine
     /// <summary>How many slots fit on this node. The driver sets it before it reads a status.</summary>
     public SlotCapacity Capacity { get; set; }
 
-    /// <summary>The number of running transactions that cannot restart. No slot is sealed while there is one.</summary>
-    public int HandOverPauses { get; set; }
-
-    public bool IsHandingOver => Peers.Any(static peer => !peer.Migrating.IsEmpty);
-
     /// <summary>
     /// The other members, and the processes that are not in the member list but may still have slots.
     /// </summary>
@@ -234,9 +229,6 @@ internal sealed class SlotStateMachine
         IsLeaving = true;
         OnRoundRequested();
     }
-
-    /// <summary>Seals the slots that are due, after <see cref="HandOverPauses"/> has returned to 0.</summary>
-    public void OnHandOverResumed() => Step();
 
     /// <summary>Asks every member for a fresh status. This is also the first event of a node that joins.</summary>
     public void OnRoundRequested()
@@ -534,7 +526,6 @@ internal sealed class SlotStateMachine
         {
             SlotSet candidates = Owned | peer.Sealed;
             SlotSet confirmed = due & peer.Synced & GetComplete(peer.Name);
-            if (HandOverPauses > 0) confirmed &= peer.Sealed;
             peer.Sealed = candidates & confirmed & peer.Replicated[_replicaCounts.Min];
             Owned = candidates - peer.Sealed;
         }

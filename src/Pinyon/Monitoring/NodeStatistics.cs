@@ -48,6 +48,12 @@ public readonly record struct NodeStatistics
     /// </summary>
     public long LeaseWaits { get; init; }
 
+    /// <summary>The number of times that a request waited on this node for keys that a transaction locked.</summary>
+    public long LockWaits { get; init; }
+
+    /// <summary>The number of times that a distributed transaction of this node's clients started again.</summary>
+    public long TransactionRestarts { get; init; }
+
     /// <summary>
     /// The statistics of the gossip membership protocol. All values are zero if the node does not use gossip.
     /// </summary>

@@ -25,10 +25,13 @@ internal sealed class HotKeyTracker(EntryStore store, double minReadsPerSecond)
     private long _markSequence;
     private long _measuredAt = long.MinValue / 2;
 
+    /// <summary>Whether no key counts as hot.</summary>
+    public bool IsDisabled { get; init; }
+
     /// <summary>Returns whether a key is hot, either by its read rate or because its writer marked it.</summary>
     /// <param name="key">The hash of the key.</param>
     public bool Contains(ulong key) =>
-        minReadsPerSecond <= 0 || _measured.Contains(key) || _marked.ContainsKey(key);
+        !IsDisabled && (minReadsPerSecond <= 0 || _measured.Contains(key) || _marked.ContainsKey(key));
 
     /// <summary>Updates the set of hot keys from the store's read rates, at most once per second.</summary>
     public void Tick(long now)

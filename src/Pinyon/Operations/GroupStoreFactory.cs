@@ -29,6 +29,7 @@ internal static class GroupStoreFactory
         // watermarks mean that fewer unrelated keys are affected.
         bytes = Math.Max(bytes, StoreOptions.MinBudgetBytes);
         var watermarkCount = (int)Math.Clamp(bytes / BytesPerWatermark, 1, KeySlot.Count);
+        var mapping = SlotMapping.Create(options.SlotSource, options.Name);
         var storeOptions = new StoreOptions
         {
             BudgetBytes = bytes,
@@ -40,7 +41,7 @@ internal static class GroupStoreFactory
             MidpointOldPercent = options.MidpointOldPercent,
             MidpointOldTime = options.MidpointOldTime,
             WatermarkCount = watermarkCount,
-            WatermarkSelector = key => KeySlot.Of(key, options.UseHashTags) % watermarkCount,
+            WatermarkSelector = key => mapping.GetSlot(key) % watermarkCount,
         };
         return new EntryStore(storeOptions, share, fraction);
     }

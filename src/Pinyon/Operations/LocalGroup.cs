@@ -7,6 +7,7 @@ using Pinyon.FrontEnds;
 using Pinyon.Invalidation;
 using Pinyon.Loading;
 using Pinyon.NearCaching;
+using Pinyon.Placement;
 using Pinyon.Procedures;
 using Pinyon.Replication;
 using Pinyon.Scans;
@@ -48,7 +49,7 @@ internal sealed class LocalGroup : IAsyncDisposable
     {
         Name = options.Name;
         Options = options;
-        UsesHashTags = options.UseHashTags;
+        SlotMapping = SlotMapping.Create(options.SlotSource, options.Name);
         _node = node;
         Analyzer = new GroupAnalyzer(Name, node.KeyHistory, node.KeyPatterns, node.Clock);
 
@@ -63,11 +64,11 @@ internal sealed class LocalGroup : IAsyncDisposable
         Origin = new OriginHealth(node.Time, options.MaxConcurrentLoads);
         var reader = new EntryReader(_store, Watermarks, node.EntryTime)
         {
-            UsesHashTags = UsesHashTags,
+            SlotMapping = SlotMapping,
             Origin = Origin,
         };
         KeyLocks = reader.KeyLocks;
-        TransactionLocks = new TransactionLockManager(node.Clock, node.TimeProvider);
+        TransactionLocks = new TransactionLockManager(node.Clock, node.TimeProvider, node.Counters.LockWaits);
         _store.RetainsExpired = (hash, expiredAt) => KeyLocks.IsLiveInProcedure(hash, expiredAt)
             || TransactionLocks.Retains(hash, expiredAt);
         OversizedSlots = new OversizedSlotDetector(options, _store, node);
@@ -75,7 +76,11 @@ internal sealed class LocalGroup : IAsyncDisposable
             new LargeValueReader(reader, node.TimeProvider),
             new LargeValueWriter(_store, node.EntryTime, node.TimeProvider, node.Tasks));
         var sweeper = new InvalidationSweeper(_store, reader, Watermarks, node.EntryTime) { Analyzer = Analyzer };
-        var hotKeys = new HotKeyTracker(_store, options.NearCacheMinReadsPerSecond);
+        var hotKeys = new HotKeyTracker(_store, options.NearCacheMinReadsPerSecond)
+        {
+            // A script that writes a copied key would have to wait for an invalidation. Only L1 caches get copies.
+            IsDisabled = SlotMapping.HasOneSlot,
+        };
         var writer = new EntryWriter(_store, KeyLocks)
         {
             MaxValueBytes = GroupStoreFactory.GetMaxValueBytes(memory.Bytes),
@@ -190,8 +195,7 @@ internal sealed class LocalGroup : IAsyncDisposable
     /// <summary>The reason why callers on this node cannot use the group, or null if they can.</summary>
     public string? DisabledReason { get; private set; }
 
-    /// <inheritdoc cref="GroupOptions.UseHashTags"/>
-    public bool UsesHashTags { get; }
+    public SlotMapping SlotMapping { get; }
 
     public GroupCounters Counters { get; } = new();
 

@@ -2,9 +2,11 @@ using System.Runtime.CompilerServices;
 using Pinyon.Cluster;
 using Pinyon.Entries;
 using Pinyon.FrontEnds;
+using Pinyon.Invalidation;
 using Pinyon.Loading;
 using Pinyon.Messages;
 using Pinyon.Replication;
+using Pinyon.Transactions;
 
 namespace Pinyon.Operations;
 
@@ -108,19 +110,23 @@ internal sealed class OperationExecutor(
         var turn = new BatchYield(request, node.TimeProvider);
         Deadline? deadline = null;
         long replyBytes = 0;
+        bool areExecuted = true;
         bool isCancelled = false;
         for (int i = 0; i < results.Length && !isCancelled; i++)
         {
             group.Prefetcher.Advance(request.Items, i);
-            if (isRefused?[i] is true) continue;
-            results[i] = replyBytes < maxReplyBytes ? Apply(request, i, sequence, received) : new(PeerStatus.NotSent);
+            bool hasRoom = replyBytes < maxReplyBytes;
+            WriteSequence? writes = IsReadOnly(request.Items[i]) ? null : sequence;
+            if (MustSkip(request.Items[i], areExecuted, replyBytes)) results[i] = new(PeerStatus.Skipped);
+            else if (isRefused?[i] is not true) results[i] = Run(request, i, writes, received, hasRoom);
             if (results[i].Status is PeerStatus.Locked or PeerStatus.TookTooLong)
             {
                 deadline ??= group.TransactionLocks.CreateDeadline(request.Header);
-                var retry = new Retry(request, i, deadline.Value, sequence, received);
+                var retry = new Retry(request, i, deadline.Value, writes, received);
                 results[i] = await RetryAsync(retry, results[i], CancellationToken.None);
             }
 
+            areExecuted &= results[i].Status is PeerStatus.Executed;
             replyBytes += results[i].Value.Length;
             if (turn.IsDueAfter(i)) isCancelled = await BatchYield.YieldAsync(cancellationToken);
         }
@@ -137,6 +143,11 @@ internal sealed class OperationExecutor(
 
     private static long CountBytes(in PeerResult result) =>
         result.Value.Length + (result.Detail?.Bytes ?? 0) + (result.ContentType?.Length ?? 0);
+
+    private static bool IsReadOnly(in PeerItem item) => item.Procedure is { Kind: ProcedureKind.ReadOnly };
+
+    private static bool MustSkip(in PeerItem item, bool areEarlierExecuted, long earlierBytes) =>
+        item.Procedure?.MaxEarlierBytes is { } maxBytes && (!areEarlierExecuted || earlierBytes > maxBytes);
 
     // Replaces the results for which the message budget has no space. A write must not be reported as not applied.
     private static BudgetReservation DropValues(PeerOperation operation, PeerResult[] results)
@@ -216,6 +227,8 @@ internal sealed class OperationExecutor(
                 [await group.Scans.HandleAsync(request, group.TransactionLocks.CreateDeadline(request.Header), token)],
             PeerOperation.UpdateProcedure when request.Items[0].Procedure!.Ticket is { } ticket =>
                 await group.Participants.CallAsync(request, ticket, caller.MaxReplyBytes),
+            PeerOperation.UpdateProcedure when FindGroupProcedure(request) is { } procedure =>
+                [await RunGroupProcedureAsync(request, procedure)],
             _ when request.Operation.IsWrite() => await WriteAsync(request, caller.MaxReplyBytes, token),
             _ => await InspectAsync(request, caller.MaxReplyBytes, token),
         };
@@ -232,6 +245,42 @@ internal sealed class OperationExecutor(
         return new(results, larger ?? DropValues(request.Operation, results));
     }
 
+    private GroupProcedure? FindGroupProcedure(PeerRequest request) =>
+        group.SlotMapping.HasOneSlot && request.Items is [{ Procedure: { } call }]
+            ? node.Procedures.FindGroupProcedure(call.Name)
+            : null;
+
+    // Repeats the procedure after a clear has overtaken it, and redirects it after a migration has.
+    private async ValueTask<PeerResult> RunGroupProcedureAsync(PeerRequest request, GroupProcedure procedure)
+    {
+        if (request.Header.FallbackRank > 0) await FallbackWritePolicy.ProbePredecessorsAsync(views.Current, request);
+        var deadline = Deadline.After(TransactionCoordinator.Timeout, node.TimeProvider);
+        var host = new GroupTransactionHost(group.Procedures, group.Watermarks, ClearAsync);
+        PeerItem write = request.Items[0] with { Procedure = null };
+        while (deadline.Remaining > TimeSpan.Zero)
+        {
+            if (FallbackWritePolicy.FindRefusal(views.Current, request, write) is { } refusal) return refusal;
+            using var transaction = new GroupTransaction(host, node);
+            try
+            {
+                return await transaction.RunAsync(request, procedure, deadline);
+            }
+            catch (TransactionAbortedException)
+            {
+                node.Counters.TransactionRestarts.Add(1);
+            }
+            catch (Exception exception) when (exception is CacheException or InvalidDataException)
+            {
+                return new PeerResult(PeerStatus.ProcedureFailed) { Detail = new PeerError(exception.Message) };
+            }
+        }
+
+        return new PeerResult(PeerStatus.Locked);
+
+        ValueTask ClearAsync() => new Broadcaster(group, views, node).BroadcastAsync(
+            PeerOperation.Clear, item: default, Deadline.After(views.OldViewTimeout, node.TimeProvider), default);
+    }
+
     // Runs read-only procedures, or reads the metadata of keys.
     private async ValueTask<PeerResult[]> InspectAsync(PeerRequest request, long maxReplyBytes, CancellationToken token)
     {
@@ -239,9 +288,12 @@ internal sealed class OperationExecutor(
         long replyBytes = 0;
         var turn = new BatchYield(request, node.TimeProvider);
         Deadline? deadline = null;
+        bool areExecuted = true;
         for (int i = 0; i < results.Length; i++)
         {
-            results[i] = replyBytes < maxReplyBytes ? Inspect(request, request.Items[i]) : new(PeerStatus.NotSent);
+            results[i] = MustSkip(request.Items[i], areExecuted, replyBytes)
+                ? new(PeerStatus.Skipped)
+                : Run(request, i, sequence: null, received: null, hasRoom: replyBytes < maxReplyBytes);
             if (results[i].Status is PeerStatus.Locked or PeerStatus.TookTooLong)
             {
                 deadline ??= group.TransactionLocks.CreateDeadline(request.Header);
@@ -249,6 +301,7 @@ internal sealed class OperationExecutor(
             }
 
             Count(results[i].Status);
+            areExecuted &= results[i].Status is PeerStatus.Executed;
             replyBytes += CountBytes(results[i]);
             if (turn.IsDueAfter(i) && await BatchYield.YieldAsync(token)) token.ThrowIfCancellationRequested();
         }
@@ -263,7 +316,7 @@ internal sealed class OperationExecutor(
         PeerItem item = request.Items[index];
         if (result.Status is PeerStatus.Locked && !DelaysMigration())
         {
-            result = await group.TransactionLocks.RunInTurnAsync(item, deadline, Run, DelaysMigration);
+            result = await group.TransactionLocks.RunInTurnAsync(item, deadline, RunAgain, DelaysMigration);
         }
 
         if (result.Status is PeerStatus.TookTooLong)
@@ -278,7 +331,15 @@ internal sealed class OperationExecutor(
 
         bool DelaysMigration() => sequence?.HasLostSlot is true;
 
-        PeerResult Run() => sequence is null ? Inspect(request, item) : Apply(request, index, sequence, received);
+        PeerResult RunAgain() => Run(request, index, sequence, received, hasRoom: true);
+    }
+
+    // Only a write has a sequence. An item for whose result the reply has no room does not run.
+    private PeerResult Run(
+        PeerRequest request, int index, WriteSequence? sequence, ReceivedValue? received, bool hasRoom)
+    {
+        if (!hasRoom) return new PeerResult(PeerStatus.NotSent);
+        return sequence is null ? Inspect(request, request.Items[index]) : Apply(request, index, sequence, received);
     }
 
     private PeerResult Inspect(PeerRequest request, in PeerItem item)
@@ -298,6 +359,7 @@ internal sealed class OperationExecutor(
         for (int i = 0; i < results.Length && !request.Operation.IsBroadcast(); i++)
         {
             ref readonly PeerItem item = ref request.Items[i];
+            if (IsReadOnly(item)) continue;
             CacheKey key = item.Key;
             ReadOnlySpan<CacheKey> keys = item.Procedure?.Keys ?? new ReadOnlySpan<CacheKey>(in key);
             if (request.Operation is PeerOperation.Replicate)

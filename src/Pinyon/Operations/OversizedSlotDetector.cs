@@ -40,7 +40,7 @@ internal sealed class OversizedSlotDetector(GroupOptions options, EntryStore sto
     /// <summary>Samples the store if that is due, and logs the first oversized slot. Not thread-safe.</summary>
     public void Tick(ClusterView view)
     {
-        if (node.Time.Now < _nextSampleAt) return;
+        if (node.Time.Now < _nextSampleAt || options.Placement is GroupPlacement.SingleOwner) return;
         _nextSampleAt = node.Time.Now + IntervalMilliseconds;
         long storedEntries = store.Statistics.Entries;
         if (storedEntries < MinKeysInSlot)

@@ -70,7 +70,7 @@ internal sealed class PeerRequestHandler(
         ClusterView view = views.Current;
         LocalGroup? group = groups.Find(request.Group)
             ?? (request.Operation.NeedsStorage() ? groups.FindOrCreate(request.Group) : null);
-        if (group is not null) PeerItem.AssignSlots(request.Items, group.UsesHashTags);
+        if (group is not null) PeerItem.AssignSlots(request.Items, group.SlotMapping);
         node.Counters.PeerRequests.Add(1);
         using RequestMeasurement? watch = node.Meter.StartPeerRequest(
             request.Operation, group?.Name ?? UnknownGroup, request.Header.TraceParent);

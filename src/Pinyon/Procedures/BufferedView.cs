@@ -22,6 +22,7 @@ internal sealed class BufferedView(int maxBytes, Func<long, bool>? tryReserve = 
     private Action<long>? _reserve;
     private IProcedureView _store = null!;
     private bool _hasWrittenSinceAttach;
+    private bool _hidesStore;
     private long _bytes;
 
     /// <summary>The budget of a buffer from <see cref="CreateFor"/>, and its reservation there.</summary>
@@ -78,6 +79,13 @@ internal sealed class BufferedView(int maxBytes, Func<long, bool>? tryReserve = 
         _bytes = 0;
     }
 
+    /// <summary>Discards the writes so far, and treats all stored entries as missing from now on.</summary>
+    public void HideStore()
+    {
+        _writes.Clear();
+        _hidesStore = true;
+    }
+
     /// <summary>Returns the buffered state of a key, or null if the key has not been written.</summary>
     public BufferedWrite? Find(ReadOnlySpan<byte> key) =>
         _writes.Count == 0 ? null : _writes.GetValueOrDefault(new EntryKey(key).Hash);
@@ -117,6 +125,7 @@ internal sealed class BufferedView(int maxBytes, Func<long, bool>? tryReserve = 
         foreach (BufferedWrite write in _writes.Values)
         {
             if (write.Entry is not null && write.ApplyTo(target) is not WriteStatus.Stored) return false;
+            if (write.LockTime is { } time) target.SetLockTime(write.Key.Bytes.Span, time);
         }
 
         foreach (BufferedWrite write in _writes.Values)
@@ -144,7 +153,11 @@ internal sealed class BufferedView(int maxBytes, Func<long, bool>? tryReserve = 
 
     public bool MayCopy(long bytes) => _hasWrittenSinceAttach || _store.MayCopy(bytes);
 
-    public long GetLockTime(ReadOnlySpan<byte> key) => _store.GetLockTime(key);
+    public long GetLockTime(ReadOnlySpan<byte> key) => Find(key)?.LockTime ?? _store.GetLockTime(key);
+
+    public void SetLockTime(ReadOnlySpan<byte> key, long time) => Find(key)?.LockTime = time;
+
+    public bool IsStored(ReadOnlySpan<byte> key) => TryPeekStored(key, out _);
 
     public void CountRead(ReadOnlySpan<byte> key, bool isHit) => _store.CountRead(key, isHit);
 
@@ -153,10 +166,10 @@ internal sealed class BufferedView(int maxBytes, Func<long, bool>? tryReserve = 
     public ulong GetChangeStamp(ReadOnlySpan<byte> key) => _store.GetChangeStamp(key);
 
     public bool TryPeek(ReadOnlySpan<byte> key, out ProcedureEntry entry) =>
-        Find(key) is { } write ? TryGetEntry(write, out entry) : _store.TryPeek(key, out entry);
+        Find(key) is { } write ? TryGetEntry(write, out entry) : TryPeekStored(key, out entry);
 
     public bool TryTouch(ReadOnlySpan<byte> key, out ProcedureEntry entry) =>
-        Find(key) is { } write ? TryGetEntry(write, out entry) : _store.TryTouch(key, out entry);
+        Find(key) is null && !_hidesStore ? _store.TryTouch(key, out entry) : TryPeek(key, out entry);
 
     public bool TryRead(
         scoped ReadOnlySpan<byte> key,
@@ -167,7 +180,7 @@ internal sealed class BufferedView(int maxBytes, Func<long, bool>? tryReserve = 
     {
         // Reading one byte too many shows whether the range exceeds the limit.
         int limit = Math.Min(maxBytes, MaxResultLength);
-        if (limit < MaxResultLength && Find(key) is null)
+        if (limit < MaxResultLength && Find(key) is null && !_hidesStore)
         {
             bool exists = _store.TryRead(key, out entry, out value, offset, Math.Min(maxLength, limit + 1));
             return value.Length <= limit ? exists : throw new WriteBufferFullException();
@@ -250,6 +263,12 @@ internal sealed class BufferedView(int maxBytes, Func<long, bool>? tryReserve = 
         return write.Entry is not null;
     }
 
+    private bool TryPeekStored(ReadOnlySpan<byte> key, out ProcedureEntry entry)
+    {
+        entry = default;
+        return !_hidesStore && _store.TryPeek(key, out entry);
+    }
+
     // Keys are told apart by a 64-bit hash with a secret seed, as in the near cache's TrackingTable.
     private BufferedWrite GetOrAdd(ReadOnlySpan<byte> key)
     {
@@ -258,7 +277,7 @@ internal sealed class BufferedView(int maxBytes, Func<long, bool>? tryReserve = 
         if (Find(key) is { } existing) return existing;
 
         Reserve(BytesPerObject + key.Length);
-        ProcedureEntry? stored = _store.TryPeek(key, out ProcedureEntry entry) ? entry : null;
+        ProcedureEntry? stored = TryPeekStored(key, out ProcedureEntry entry) ? entry : null;
         var write = new BufferedWrite(new CacheKey(key.ToArray()), stored, _reserve ??= Reserve);
         _writes.Add(write.Key.Hash, write);
         return write;

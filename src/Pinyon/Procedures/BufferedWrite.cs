@@ -29,6 +29,9 @@ internal sealed class BufferedWrite(CacheKey key, ProcedureEntry? stored, Action
 
     public bool HasNewExpiration { get; set; }
 
+    /// <summary>The result of <see cref="IProcedureView.GetLockTime"/> for a value from another key, or null.</summary>
+    public long? LockTime { get; set; }
+
     /// <summary>The store memory that has been reserved for committing this write.</summary>
     public long ReservedStoreBytes { get; set; }
 

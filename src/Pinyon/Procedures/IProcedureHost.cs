@@ -1,6 +1,7 @@
 using Pinyon.Analysis;
 using Pinyon.Entries;
 using Pinyon.FrontEnds;
+using Pinyon.Placement;
 using Pinyon.Store;
 
 namespace Pinyon.Procedures;
@@ -10,8 +11,7 @@ internal interface IProcedureHost
 {
     string GroupName { get; }
 
-    /// <inheritdoc cref="GroupOptions.UseHashTags"/>
-    bool UsesHashTags { get; }
+    SlotMapping SlotMapping { get; }
 
     /// <inheritdoc cref="IProcedureView.MaxResultLength"/>
     int MaxResultLength { get; }

@@ -84,7 +84,7 @@ internal sealed class ProcedureContext : IProcedureContext
     /// <inheritdoc cref="WriteOptions.IsReserved"/>
     public bool HasReservedMemory { get; set; }
 
-    /// <summary>The length that <see cref="MayCopy"/> has refused, or 0.</summary>
+    /// <inheritdoc/>
     public int RefusedBytes { get; private set; }
 
     /// <summary>The declared keys, each with the procedure's last write to it.</summary>
@@ -132,7 +132,7 @@ internal sealed class ProcedureContext : IProcedureContext
     public void Declare(in CacheKey key)
     {
         if (_isOpen) throw new InvalidOperationException("Declare all keys before the procedure begins.");
-        _keys.Add(key.WithHashTags(Host.UsesHashTags));
+        _keys.Add(key.WithSlot(Host.SlotMapping));
     }
 
     /// <inheritdoc/>
@@ -176,7 +176,7 @@ internal sealed class ProcedureContext : IProcedureContext
 
         // Replication can outlast the procedure, and with it the buffer of the key set.
         CacheKey copy = IsSynchronous ? _keys.Copy(key) : new CacheKey(key.ToArray());
-        return Host.TryExtend(this, copy.WithHashTags(Host.UsesHashTags));
+        return Host.TryExtend(this, copy.WithSlot(Host.SlotMapping));
     }
 
     /// <summary>Adds a key that the host has locked after the procedure began.</summary>
@@ -195,6 +195,7 @@ internal sealed class ProcedureContext : IProcedureContext
     /// <inheritdoc/>
     public long GetLockTime(ReadOnlySpan<byte> key) => GetKey(key).LockTime ?? Now;
 
+    /// <inheritdoc/>
     public void SetLockTime(ReadOnlySpan<byte> key, long time) => GetKey(key).LockTime = time;
 
     /// <inheritdoc/>

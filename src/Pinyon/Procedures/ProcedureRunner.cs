@@ -5,6 +5,7 @@ using Pinyon.FrontEnds;
 using Pinyon.Messages;
 using Pinyon.NearCaching;
 using Pinyon.Operations;
+using Pinyon.Placement;
 using Pinyon.Replication;
 using Pinyon.Store;
 using Pinyon.Transactions;
@@ -39,7 +40,7 @@ internal sealed class ProcedureRunner(
     public required string GroupName { get; init; }
 
     /// <inheritdoc/>
-    public bool UsesHashTags => entries.Reader.UsesHashTags;
+    public SlotMapping SlotMapping => entries.Reader.SlotMapping;
 
     /// <inheritdoc/>
     public int MaxResultLength { get; } = node.MemoryPlan.MaxProcedureResultBytes;
@@ -124,7 +125,7 @@ internal sealed class ProcedureRunner(
     {
         var work = new Step(keys, sequence, step) { Time = holder.EntryTime };
         if (keys.Length <= MaxInlineKeys && TryRunInline(work) is { } result) return new(result);
-        return holder.Keys.Count > 0
+        return holder.Keys.Count > 0 || holder.LocksGroup
             ? RunLockedOnWorkerAsync(work, deadline, cancellationToken)
             : LockAndRunOnWorkerAsync(work, deadline ?? TransactionLocks.CreateDeadline(default), cancellationToken);
     }
@@ -397,9 +398,11 @@ internal sealed class ProcedureRunner(
         }
     }
 
-    // Returns whether a procedure must wait for a distributed transaction.
+    // Returns whether a procedure must wait for a transaction or a clear. The second round of a clear can remove a
+    // write that follows its first round, and another procedure might have built on a part of that write by then.
     private bool IsBlocked(ProcedureContext context)
     {
+        if (TransactionLocks.IsPaused && context is { IsReadOnly: false, Keys.Length: > 1 }) return true;
         if (TransactionLocks.IsEmpty) return false;
         foreach (ref readonly DeclaredKey declared in context.Keys)
         {

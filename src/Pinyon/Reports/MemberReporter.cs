@@ -200,6 +200,7 @@ internal sealed class MemberReporter(
             diagnose ? GroupReport.DescribeSettings(group.Options) : null)
         {
             UnevictableUsage = group.SlotScanner.UnevictableUsage,
+            HasSingleOwner = group.SlotMapping.HasOneSlot,
         });
     }
 

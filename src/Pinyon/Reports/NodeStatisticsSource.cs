@@ -35,6 +35,8 @@ internal sealed class NodeStatisticsSource(
         WritesPastDeadline = node.Counters.WritesPastDeadline.Value,
         LeasesLost = views.LeasesLost,
         LeaseWaits = node.Counters.LeaseWaits.Value,
+        LockWaits = node.Counters.LockWaits.Value,
+        TransactionRestarts = node.Counters.TransactionRestarts.Value,
         ClocksAhead = node.Clock.TimesAhead,
         LinksOpen = views.Current.CountLinks(LinkState.Open),
         LinksDown = views.Current.CountLinks(LinkState.Down),

@@ -99,7 +99,7 @@ internal sealed class ReportCollector(MemberReporter reporter, ViewPublisher vie
             };
             MemberStatus[] all = [.. otherRows.Append(ownRow).OrderBy(row => row.Member.Name, StringComparer.Ordinal)];
             var cluster = new ClusterReport(view.Self.Name, SlowMemberJudge.Combine(all));
-            return kind is ReportKind.Diagnosis ? cluster.WithCrashLoopProblems() : cluster;
+            return kind is ReportKind.Diagnosis ? cluster.WithClusterProblems() : cluster;
         }
         finally
         {

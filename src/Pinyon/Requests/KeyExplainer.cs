@@ -65,5 +65,5 @@ internal sealed class KeyExplainer(RequestRouter router, ViewPublisher views, No
         return target?.Member ?? view.Self;
     }
 
-    private int GetSlot(CacheKey key) => key.WithHashTags(router.LocalGroup.UsesHashTags).Slot;
+    private int GetSlot(CacheKey key) => key.WithSlot(router.LocalGroup.SlotMapping).Slot;
 }

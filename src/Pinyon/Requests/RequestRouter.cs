@@ -65,7 +65,7 @@ internal sealed class RequestRouter(
     /// <summary>Creates a request that starts now, and gives each item's key its slot in this group.</summary>
     public RoutedRequest CreateRequest(PeerOperation operation, PeerItem[] items)
     {
-        PeerItem.AssignSlots(items, LocalGroup.UsesHashTags);
+        PeerItem.AssignSlots(items, LocalGroup.SlotMapping);
         return new RoutedRequest(views.Current, operation, items, CreateDeadline());
     }
 
@@ -89,7 +89,7 @@ internal sealed class RequestRouter(
         CacheKey key, bool load, bool streamLargeValue, PeerReadOptions? options, CancellationToken cancellationToken)
     {
         ItemMapper.ThrowIfEmpty(key);
-        key = key.WithHashTags(LocalGroup.UsesHashTags);
+        key = key.WithSlot(LocalGroup.SlotMapping);
         return node.Meter.StartRequest(load ? "get" : "get_if_present", LocalGroup.Name) is { } watch
             ? watch.CompleteAsync(
                 ReadCoreAsync(key, load, streamLargeValue, options, cancellationToken), ResultTags.ForEntry)
@@ -104,7 +104,7 @@ internal sealed class RequestRouter(
     public ValueTask<bool> ReadAsync(CacheKey key, IBufferWriter<byte> destination, CancellationToken cancellationToken)
     {
         ItemMapper.ThrowIfEmpty(key);
-        key = key.WithHashTags(LocalGroup.UsesHashTags);
+        key = key.WithSlot(LocalGroup.SlotMapping);
         return node.Meter.StartRequest("get", LocalGroup.Name) is { } watch
             ? watch.CompleteAsync(ReadCoreAsync(key, destination, cancellationToken), ResultTags.ForPresence)
             : ReadCoreAsync(key, destination, cancellationToken);
@@ -156,7 +156,7 @@ internal sealed class RequestRouter(
     /// <summary>Reads an entry of any type without loading it. A large value is returned as a stream.</summary>
     public ValueTask<CacheEntry?> ReadAnyTypeAsync(CacheKey key, CancellationToken cancellationToken)
     {
-        PeerItem[] items = [ItemMapper.ToItem(key.WithHashTags(LocalGroup.UsesHashTags))];
+        PeerItem[] items = [ItemMapper.ToItem(key.WithSlot(LocalGroup.SlotMapping))];
         var call = new RoutedRequest(views.Current, PeerOperation.Get, items, CreateDeadline())
         {
             StreamsLargeValue = true,
@@ -172,7 +172,7 @@ internal sealed class RequestRouter(
     public ValueTask<ItemOutcome> LoadAtOwnerAsync(CacheKey key, bool isRepeated, CancellationToken cancellationToken)
     {
         LocalGroup.Counters.Gets.Add(1);
-        PeerItem[] items = [new PeerItem(key.WithHashTags(LocalGroup.UsesHashTags)) { IsRepeated = isRepeated }];
+        PeerItem[] items = [new PeerItem(key.WithSlot(LocalGroup.SlotMapping)) { IsRepeated = isRepeated }];
         var call = new RoutedRequest(views.Current, PeerOperation.Load, items, CreateDeadline())
         {
             StreamsLargeValue = true,

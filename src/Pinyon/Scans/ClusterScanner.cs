@@ -31,6 +31,9 @@ internal sealed class ClusterScanner(RequestRouter router, ScanPassCache passes,
     /// <summary>Requests only the end of a pass, to learn its ownership hash and the slots that remain.</summary>
     private static readonly PeerScan EndOfPass = new(Cursor: ulong.MaxValue, Count: 1, CountOnly: true);
 
+    /// <summary>The pass with which a scan starts. It has all slots that the group's keys can have.</summary>
+    public ScanPass FirstPass => field ??= new(router.LocalGroup.SlotMapping.Slots);
+
     /// <summary>Returns the next page of keys from the member that <paramref name="cursor"/> points to.</summary>
     /// <exception cref="CacheException">No member returned the page in time.</exception>
     public async ValueTask<ScanPage> ListAsync(
@@ -65,9 +68,9 @@ internal sealed class ClusterScanner(RequestRouter router, ScanPassCache passes,
         ScanCursor cursor, PeerScan scan, CancellationToken cancellationToken)
     {
         ScanPass? known = cursor == default
-            ? ScanPass.First
+            ? FirstPass
             : passes.Find(cursor.PassId) ?? await DiscoverPassAsync(cursor.PassId, cancellationToken);
-        ScanPass pass = known ?? ScanPass.First;
+        ScanPass pass = known ?? FirstPass;
         scan = scan with { Cursor = known is null ? 0 : cursor.Position };
 
         PeerScanPage page = await FetchPageAsync(pass, scan, cancellationToken);
@@ -100,6 +103,7 @@ internal sealed class ClusterScanner(RequestRouter router, ScanPassCache passes,
     public async ValueTask<long> CountAsync(SlotSet slots, CancellationToken cancellationToken)
     {
         ClusterView view = views.Current;
+        slots &= FirstPass.Slots;
         long[] counts = await Task.WhenAll(view.Members.Select((_, member) =>
             CountSequentiallyAsync(slots & view.Slots.SlotsAtRank(member, rank: 0), cancellationToken)));
         return counts.Sum();
@@ -128,7 +132,7 @@ internal sealed class ClusterScanner(RequestRouter router, ScanPassCache passes,
     private async Task<ScanPass?> DiscoverPassAsync(uint id, CancellationToken cancellationToken)
     {
         ScanPass? found = null;
-        ScanPass pass = ScanPass.First;
+        ScanPass pass = FirstPass;
         while (!pass.Slots.IsEmpty)
         {
             PeerScanPage page = await FetchPageAsync(pass, EndOfPass, cancellationToken);

@@ -53,7 +53,8 @@ internal sealed class KeyLister(ClusterScanner scanner, ViewPublisher views) : I
         {
             // The first page does not contain all keys. Keep it only if no key follows the random position.
             ClusterView view = views.Current;
-            SlotSet slots = view.Slots.SlotsAtRank(RandomNumberGenerator.GetInt32(view.Members.Length), rank: 0);
+            SlotSet slots = scanner.FirstPass.Slots;
+            if (slots.Count > 1) slots = view.Slots.SlotsAtRank(RandomNumberGenerator.GetInt32(view.Members.Length), 0);
             ulong position = (ulong)RandomNumberGenerator.GetInt32(1 << PositionBits) << DroppedPositionBits;
             ScanCursor start = scanner.CreateCursor(new ScanPass(slots), position);
             var later = await FindPageAsync(Encode(start), cancellationToken);

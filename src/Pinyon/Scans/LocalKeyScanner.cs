@@ -55,7 +55,7 @@ internal sealed class LocalKeyScanner(EntryStore store, EntryReader reader, Entr
     // the entries are therefore read in hash order.
     private PeerScanPage Export(List<ReadOnlyMemory<byte>> collectedKeys, ulong nextPosition)
     {
-        CacheKey[] keys = [.. collectedKeys.Select(key => new CacheKey(key).WithHashTags(reader.UsesHashTags))];
+        CacheKey[] keys = [.. collectedKeys.Select(key => new CacheKey(key).WithSlot(reader.SlotMapping))];
         Array.Sort(Array.ConvertAll(keys, static key => key.Hash), keys);
         var entries = new List<PeerScanEntry>(keys.Length);
         long bytes = 0;

@@ -12,8 +12,6 @@ internal sealed class ScanPass(SlotSet slots)
 
     private const uint MaxId = (1 << IdBits) - 1;
 
-    public static ScanPass First { get; } = new(SlotSet.All);
-
     /// <summary>The slots to request from the owner of the first of them. Empty at the end of the scan.</summary>
     public SlotSet Slots => slots;
 

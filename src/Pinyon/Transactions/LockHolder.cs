@@ -11,6 +11,12 @@ internal sealed class LockHolder(ulong timestamp, ulong? transactionId)
 
     public bool IsTransaction { get; } = transactionId is not null;
 
+    /// <summary>Whether the holder only reads, so that other such holders can have the same locks.</summary>
+    public bool IsShared { get; init; }
+
+    /// <summary>Whether the holder locks all keys of the group at once.</summary>
+    public bool LocksGroup { get; init; }
+
     /// <summary>The hashes of the locked keys. Only the table uses them.</summary>
     public HashSet<ulong> Keys { get; } = [];
 
@@ -41,4 +47,6 @@ internal sealed class LockHolder(ulong timestamp, ulong? transactionId)
     public static LockHolder CreateBrief() => new(timestamp: 0, transactionId: null);
 
     public bool IsOlderThan(LockHolder other) => _age.CompareTo(other._age) < 0;
+
+    public bool ConflictsWith(LockHolder other) => other != this && !(IsShared && other.IsShared);
 }

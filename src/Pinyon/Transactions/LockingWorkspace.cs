@@ -8,7 +8,7 @@ using Pinyon.Store;
 
 namespace Pinyon.Transactions;
 
-/// <summary>Buffers the writes of a <see cref="TransactionMode.Locking"/> transaction until its commit.</summary>
+/// <summary>Locks the keys of a transaction, and buffers its writes until the commit.</summary>
 [SuppressMessage("Design", "CA1001", Justification = "Release returns the memory that the buffer has reserved.")]
 internal sealed class LockingWorkspace : TransactionWorkspace
 {
@@ -37,7 +37,8 @@ internal sealed class LockingWorkspace : TransactionWorkspace
 
     public override async ValueTask<PeerStatus> CommitAsync()
     {
-        if (_buffer.Writes.Count == 0) return PeerStatus.Executed;
+        // A reader's buffer only hides the entries that had expired when they were locked.
+        if (_buffer.Writes.Count == 0 || Holder.IsShared) return PeerStatus.Executed;
         CacheKey[] keys = [.. _buffer.Writes.Select(static write => write.Key)];
         PeerResult result =
             await Runner.RunAtAsync(Holder, keys, _sequences[0], Apply, deadline: null, CancellationToken.None);
@@ -92,7 +93,7 @@ internal sealed class LockingWorkspace : TransactionWorkspace
         // After the removal of an expired entry, the step could no longer move a slow procedure to a worker.
         if (store.Meter.IsSealed) return new PeerResult(PeerStatus.NotSent);
 
-        // Evictions, clears and loads do not wait for locks.
+        // Evictions, loads and removals by tag or prefix do not wait for locks.
         ulong[] versions = Array.ConvertAll(keys, key => store.TryPeek(key.Bytes.Span, out var it) ? it.Version : 0);
         if (!AreUnchanged(keys, versions)) return new PeerResult(PeerStatus.Conflict);
         PeerResult result = Runner.Invoke(item, store, _buffer);
@@ -127,7 +128,7 @@ internal sealed class LockingWorkspace : TransactionWorkspace
         if (store.Meter.IsInline) _buffer.AddCommitCost(store.Meter);
         store.Meter.Seal();
 
-        // An eviction or a clear since the call counts as a later delete, so that no invalidated data returns.
+        // An eviction or a removal by tag since the call counts as a later delete, so that no old data returns.
         foreach (BufferedWrite write in _buffer.Writes)
         {
             if (write.Stored is not null && !store.TryPeek(write.Key.Bytes.Span, out _)) write.Entry = null;

@@ -27,7 +27,7 @@ internal sealed class OptimisticWorkspace(
         ParticipantCall call, PeerItem item, CancellationToken abort) =>
         ReadAsync(item.Procedure!.Keys, store => Runner.Invoke(item, store, view: store), call.Deadline, abort);
 
-    // Runs a read, unless a key has changed or another transaction may be about to commit it.
+    // Runs a read, unless a key has changed, or a transaction or a clear may have changed it at another owner.
     private ValueTask<PeerResult> ReadAsync(
         CacheKey[] keys, Func<ProcedureContext, PeerResult> read, Deadline? deadline, CancellationToken abort)
     {
@@ -35,7 +35,8 @@ internal sealed class OptimisticWorkspace(
 
         PeerResult ValidateAndRead(ProcedureContext store)
         {
-            if (keys.Any(key => Runner.TransactionLocks.BlocksRead(key.Hash))) return new(PeerStatus.Conflict);
+            TransactionLockManager locks = Runner.TransactionLocks;
+            if (locks.IsPaused || keys.Any(key => locks.BlocksRead(key.Hash))) return new(PeerStatus.Conflict);
             ulong[] stamps = Array.ConvertAll(keys, key => store.GetChangeStamp(key.Bytes.Span));
             if (!AreUnchanged(keys, stamps)) return new(PeerStatus.Conflict);
 

@@ -12,8 +12,8 @@ internal sealed class ParticipantStateMachine(long createdAt)
     //         ▼      call         │      locks granted       │
     //        Idle ───────────► Locking ─────────────────► Running
     //        │  │                 │ expired                  │
-    //        │  │ slot lost       └────────────┬─────────────┘
-    //        │  ▼                              │ abort, commit, slot lost
+    //        │  │ seal            └────────────┬─────────────┘
+    //        │  ▼                              │ abort, commit, seal
     //        │ Sealed                          ▼
     //        │  │                          Aborting      the driver cancels the call
     //        ▼  ▼ commit                       │ call finished
@@ -27,7 +27,7 @@ internal sealed class ParticipantStateMachine(long createdAt)
     // * The coordinator cannot be committing while it waits for a call. The participant may then abort on its own,
     //   provided that the call reports the abort.
     // * Between calls, other owners may already have committed. Only the coordinator or the lease then ends the
-    //   transaction, even if a migration waits for it.
+    //   transaction, even if a migration or a clear waits for it.
 
     /// <summary>The time after the coordinator's last message, or the last call, at which the locks end.</summary>
     public static readonly TimeSpan LeaseDuration = TimeSpan.FromSeconds(1.8);
@@ -123,8 +123,8 @@ internal sealed class ParticipantStateMachine(long createdAt)
         else if (IsBetweenCalls) State = ParticipantState.Ended;
     }
 
-    /// <summary>Ends the transaction, because this node has stopped serving one of the transaction's keys.</summary>
-    public void OnSlotLost()
+    /// <summary>Ends the transaction as soon as possible, because a migration or a clear waits for it.</summary>
+    public void OnSeal()
     {
         if (IsInCall) State = ParticipantState.Aborting;
         else if (IsBetweenCalls) State = ParticipantState.Sealed;
@@ -150,7 +150,7 @@ internal enum ParticipantState : byte
     /// <summary>A call runs its procedures.</summary>
     Running,
 
-    /// <summary>A migration waits for the transaction, which can only commit or abort.</summary>
+    /// <summary>A migration or a clear waits for the transaction, which can only commit or abort.</summary>
     Sealed,
 
     /// <summary>The transaction is aborted, but its call has not returned yet.</summary>

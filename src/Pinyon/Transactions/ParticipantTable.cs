@@ -10,6 +10,9 @@ namespace Pinyon.Transactions;
 /// <summary>Finds this node's part of each of a group's distributed transactions, and ends abandoned parts.</summary>
 internal sealed class ParticipantTable(ProcedureRunner runner, ViewPublisher views, NodeContext node) : IDisposable
 {
+    /// <summary>How long transactions wait for the second round of a clear, whose sender may have failed.</summary>
+    public static readonly TimeSpan ClearTimeout = TimeSpan.FromSeconds(2);
+
     private readonly ConcurrentDictionary<ulong, TransactionParticipant> _participants = new();
 
     /// <summary>Runs the calls of a request, which all belong to the same distributed transaction.</summary>
@@ -48,14 +51,29 @@ internal sealed class ParticipantTable(ProcedureRunner runner, ViewPublisher vie
             bool isRenewed = _participants.GetValueOrDefault(control.Id)?.TryRenew(control.CallCount) is true;
             if (isRenewed) status = PeerStatus.Executed;
         }
-        else if (_participants.TryRemove(control.Id, out TransactionParticipant? participant))
+        else if (_participants.TryGetValue(control.Id, out TransactionParticipant? participant))
         {
             if (control.Action is TransactionAction.Commit) status = await participant.CommitAsync(control.CallCount);
             else participant.Abort();
+            if (participant.Tick()) _participants.TryRemove(control.Id, out _);
         }
 
         return new(new PeerResult(status));
     }
+
+    /// <summary>
+    /// Lets a clear take effect between transactions: ends the open ones, and delays new ones until
+    /// <see cref="EndClear"/>. Every member does so from the clear's first round to its second, so a transaction
+    /// commits at all its owners either before or after the clear.
+    /// </summary>
+    public async Task BeginClearAsync(ulong id)
+    {
+        runner.TransactionLocks.Pause(id, ClearTimeout);
+        await Task.WhenAll(_participants.Values.Select(static participant => participant.SealAsync()))
+            .CompletesWithinAsync(ClearTimeout, node.TimeProvider, CancellationToken.None);
+    }
+
+    public void EndClear(ulong id) => runner.TransactionLocks.Resume(id);
 
     /// <summary>Aborts the transactions whose coordinators have stopped renewing their leases.</summary>
     public void Tick()
@@ -75,7 +93,6 @@ internal sealed class ParticipantTable(ProcedureRunner runner, ViewPublisher vie
     private TransactionWorkspace CreateWorkspace(TransactionTicket ticket) => ticket.Mode switch
     {
         TransactionMode.Optimistic => new OptimisticWorkspace(ticket, runner, views, node),
-        TransactionMode.Irrevocable => new IrrevocableWorkspace(ticket, runner, views, node),
         _ => new LockingWorkspace(ticket, runner, views, node),
     };
 

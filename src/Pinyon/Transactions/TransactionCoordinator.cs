@@ -1,5 +1,4 @@
 using System.Diagnostics.CodeAnalysis;
-using System.Text;
 using Pinyon.Cluster;
 using Pinyon.FrontEnds;
 using Pinyon.Messages;
@@ -11,11 +10,10 @@ namespace Pinyon.Transactions;
 /// Runs a series of procedure calls at any owners as one serializable transaction, and restarts it after a conflict.
 /// See docs/internals/transactions.md. Not thread-safe.
 /// </summary>
-/// <param name="home">The group of the lock with which an irrevocable transaction excludes all others.</param>
-/// <param name="mode">The mode of the first attempt.</param>
+/// <param name="mode">How the transaction is isolated.</param>
 /// <param name="node">The node's shared clocks.</param>
 [SuppressMessage("Design", "CA1001", Justification = "RunAttemptAsync disposes each attempt.")]
-internal sealed class TransactionCoordinator(RequestRouter home, TransactionMode mode, NodeContext node) : ITransaction
+internal sealed class TransactionCoordinator(TransactionMode mode, NodeContext node) : ITransaction
 {
     /// <summary>How long a call waits for locks, and for how long a transaction is restarted after conflicts.</summary>
     public static readonly TimeSpan Timeout = TimeSpan.FromSeconds(10);
@@ -36,40 +34,25 @@ internal sealed class TransactionCoordinator(RequestRouter home, TransactionMode
 
     private static readonly TimeSpan ResendDelay = TimeSpan.FromMilliseconds(1);
 
-    /// <summary>The key that the irrevocable transaction has locked. It never has an entry.</summary>
-    private static readonly CacheKey IrrevocableKey = new("\0irrevocable transaction");
-
     private readonly ulong _timestamp = node.Clock.Next();
-    private readonly List<Func<Task>> _deferred = [];
     private Deadline _deadline = Deadline.After(Timeout, node.TimeProvider);
     private (RequestRouter Group, CacheKey[] Keys)? _conflict;
     private TransactionAttempt _attempt = null!;
     private TransactionMode _attemptMode;
+    private bool _hasWritten;
     private int _failovers;
 
     /// <inheritdoc/>
-    public TransactionMode Mode { get; private set; } = mode;
+    public TransactionMode Mode => mode;
 
     /// <inheritdoc/>
-    public bool MayBecomeIrrevocable { get; set; }
-
-    /// <summary>Whether <see cref="PublishWrites"/> has been called.</summary>
-    public bool PublishesWrites { get; private set; }
-
-    /// <inheritdoc/>
-    public bool KeepsLocks { get; set; }
-
-    /// <inheritdoc/>
-    public bool HasWritten { get; set; }
+    public DeferredEffects Effects { get; private set; } = new();
 
     /// <inheritdoc/>
     public Action? OnConflict { get; set; }
 
     /// <inheritdoc/>
     public CancellationToken CancellationToken { get; set; }
-
-    /// <inheritdoc/>
-    public bool IsIrrevocable => Mode is TransactionMode.Irrevocable;
 
     private CancellationToken ReadCancellation => Mode is TransactionMode.Optimistic ? CancellationToken : default;
 
@@ -87,10 +70,7 @@ internal sealed class TransactionCoordinator(RequestRouter home, TransactionMode
             {
                 ReadCancellation.ThrowIfCancellationRequested();
                 PrepareRestart(abort, restarts);
-            }
-            catch (CacheException failure) when (IsIrrevocable && HasWritten)
-            {
-                throw CreatePartialWriteError(failure);
+                node.Counters.TransactionRestarts.Add(1);
             }
 
             // The next attempt waits for a conflicting lock, but nothing tells it when memory becomes free.
@@ -104,7 +84,8 @@ internal sealed class TransactionCoordinator(RequestRouter home, TransactionMode
     /// <exception cref="TransactionAbortedException">The attempt has ended.</exception>
     public async ValueTask<ItemOutcome[]> CallAsync(RequestRouter group, ProcedureCall[] calls)
     {
-        HasWritten |= calls.Any(static call => call.Kind is not ProcedureKind.ReadOnly);
+        _hasWritten |= calls.Any(static call => call.Kind is not ProcedureKind.ReadOnly);
+        Invariant.Assert(!_hasWritten || mode is TransactionMode.Locking, "Only a locking transaction writes.");
         var deadline = Deadline.After(Timeout, node.TimeProvider);
         var outcomes = new ItemOutcome[calls.Length];
         for (int[] pending = [.. Enumerable.Range(0, calls.Length)]; pending.Length > 0;)
@@ -140,7 +121,7 @@ internal sealed class TransactionCoordinator(RequestRouter home, TransactionMode
     /// <inheritdoc/>
     public async ValueTask WaitForResourceAsync(ValueTask wait)
     {
-        bool mustRestart = !wait.IsCompleted && _attempt.HoldsLocks && Mode is TransactionMode.Locking;
+        bool mustRestart = !wait.IsCompleted && _attempt.HoldsLocks && Mode is not TransactionMode.Optimistic;
         if (mustRestart) await _attempt.AbortAsync();
         await wait;
         if (!mustRestart) return;
@@ -150,72 +131,37 @@ internal sealed class TransactionCoordinator(RequestRouter home, TransactionMode
     }
 
     /// <inheritdoc/>
-    public Task DeferAsync(Func<Task> effect)
-    {
-        if (IsIrrevocable) return effect();
-        _deferred.Add(effect);
-        return Task.CompletedTask;
-    }
-
-    /// <inheritdoc/>
-    public void EnsureIrrevocable()
-    {
-        if (Mode is not TransactionMode.Locking) return;
-        throw new TransactionAbortedException(new(CacheFailure.TooLarge, "The transaction cannot be buffered."));
-    }
-
-    /// <inheritdoc/>
-    public void PublishWrites()
-    {
-        EnsureIrrevocable();
-        PublishesWrites = IsIrrevocable;
-    }
-
-    /// <inheritdoc/>
     public void ThrowIfAborted() => _attempt.ThrowIfAborted();
 
     private static CacheException CreateContentionError() =>
         new(CacheFailure.NotAppliedInTime, "Other clients kept using the keys. The transaction was not committed.");
 
-    private static CacheException CreatePartialWriteError(CacheException? failure) => new(
-        CacheFailure.OutcomeUnknown,
-        $"Only some of the writes may have been applied. {failure?.Message ?? "The locks were lost."}");
-
     private async ValueTask RunAttemptAsync(Func<ValueTask<bool>> body, int restarts)
     {
-        ulong id = node.Clock.Next() ^ StableHash.Of(Encoding.UTF8.GetBytes(node.Self!.Name));
-        await using TransactionAttempt attempt = _attempt = new TransactionAttempt(id, node);
+        await using TransactionAttempt attempt = _attempt = new TransactionAttempt(node.CreateId(), node);
         using CancellationTokenRegistration abortOnCancellation =
             ReadCancellation.Register(() => node.Tasks.Observe(attempt.AbortAsync()));
         bool isStarving = Mode is TransactionMode.Optimistic && restarts >= MinRestarts;
         using IDisposable? turn = isStarving ? node.ReaderTurns.TryTake(attempt.AbortAsync) : null;
-        _attemptMode = turn is null ? Mode : TransactionMode.Locking;
-        _deferred.Clear();
-        HasWritten = false;
-        KeepsLocks = true;
+        _attemptMode = turn is null ? Mode : TransactionMode.Shared;
+        _hasWritten = false;
+        Effects = new DeferredEffects();
 
         // 1. Wait for the contended keys first, because a transaction without locks may wait for any other.
-        if (IsIrrevocable) await LockAsync(home, [IrrevocableKey]);
-        else if (_conflict is { } conflict) await LockAsync(conflict.Group, conflict.Keys);
+        if (_conflict is { } conflict) await LockAsync(conflict.Group, conflict.Keys);
 
         // 2. Make the calls, which lock their keys and buffer their writes at the owners.
         if (!await body()) return;
 
         // 3. Commit, and then run the effects that others must not see earlier.
-        await attempt.CommitAsync(HasWritten);
-        await Task.WhenAll(_deferred.Select(static effect => effect()));
+        await attempt.CommitAsync(_hasWritten);
+        await Effects.RunAsync();
     }
 
     private ValueTask<ItemOutcome[]> SendAsync(RequestRouter group, ProcedureCall[] calls)
     {
-        // Halving its timestamp makes an irrevocable transaction older than all others.
         var ticket = new TransactionTicket(
-            _attempt.Id,
-            IsIrrevocable ? _timestamp / 2 : _timestamp,
-            _attemptMode,
-            MayWaitForOlder: IsIrrevocable || (!_attempt.HoldsLocks && calls.Length == 1),
-            KeepsLocks: KeepsLocks || !IsIrrevocable,
-            PublishesWrites);
+            _attempt.Id, _timestamp, _attemptMode, MayWaitForOlder: !_attempt.HoldsLocks && calls.Length == 1);
         PeerItem[] items = Array.ConvertAll(calls, call => call.ToItem(ticket));
         RoutedRequest request = group.CreateRequest(PeerOperation.UpdateProcedure, items);
         request.MaxRedirects = MaxRedirects;
@@ -241,6 +187,7 @@ internal sealed class TransactionCoordinator(RequestRouter home, TransactionMode
         throw new TransactionAbortedException(outcome.Result.Status switch
         {
             PeerStatus.Conflict => null,
+            _ when outcome.Error?.Failure is CacheFailure.TooLarge => WriteBufferFullException.CreateError(),
             PeerStatus.ResultTooLarge => new(CacheFailure.Busy, "The key's owner has no memory for the reply."),
             _ => outcome.Error ?? new(CacheFailure.InvalidReply, $"A call failed: {outcome.Result.ErrorMessage}"),
         });
@@ -250,13 +197,9 @@ internal sealed class TransactionCoordinator(RequestRouter home, TransactionMode
     private void PrepareRestart(TransactionAbortedException abort, int restarts)
     {
         CacheException? failure = abort.Failure;
-        if (IsIrrevocable && HasWritten) throw CreatePartialWriteError(failure);
         if (abort.IsFinal) throw failure!;
         switch (failure?.Failure)
         {
-            case CacheFailure.TooLarge when MayBecomeIrrevocable && Mode is TransactionMode.Locking:
-                Mode = TransactionMode.Irrevocable;
-                return;
             case null when _deadline.Remaining > TimeSpan.Zero || restarts < MinRestarts:
                 return;
             case null:

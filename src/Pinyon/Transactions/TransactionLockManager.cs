@@ -17,11 +17,16 @@ internal sealed class TransactionLockManager
     private readonly TransactionLockTable _table;
     private readonly HybridClock _clock;
     private readonly TimeProvider _time;
+    private readonly StripedCounter _waits;
 
-    public TransactionLockManager(HybridClock clock, TimeProvider time)
+    /// <summary>The timers that end the pauses, by the ID of the pause.</summary>
+    private readonly Dictionary<ulong, ITimer> _pauses = [];
+
+    public TransactionLockManager(HybridClock clock, TimeProvider time, StripedCounter waits)
     {
         _clock = clock;
         _time = time;
+        _waits = waits;
         _table = new TransactionLockTable(request =>
         {
             if (_waiters.Remove(request, out TaskCompletionSource? waiter)) waiter.SetResult();
@@ -30,17 +35,50 @@ internal sealed class TransactionLockManager
 
     public bool IsEmpty => _table.IsEmpty;
 
+    /// <summary>Whether a clear is in progress, for which new transactions wait. See <see cref="Pause"/>.</summary>
+    public bool IsPaused => _table.IsPaused;
+
     /// <summary>Returns whether a read of a key must wait, because the stored value may have been replaced.</summary>
-    public bool BlocksRead(ulong keyHash) => _table.FindHolder(keyHash) is { BlocksReads: true };
+    public bool BlocksRead(ulong keyHash) =>
+        !IsEmpty && Array.Exists(_table.FindHolders(keyHash), static holder => holder.BlocksReads);
 
     /// <summary>
     /// Returns whether a transaction or a long procedure has locked a key. Call this method under the key's lock in the
     /// <c>KeyLockTable</c>, so that no transaction reads the key before the write is applied.
     /// </summary>
-    public bool BlocksWrite(ulong keyHash) => _table.FindHolder(keyHash) is { IsTransaction: true };
+    public bool BlocksWrite(ulong keyHash) => _table.FindHolders(keyHash) is [{ IsTransaction: true }, ..];
 
     /// <summary>Returns whether a transaction has locked a key, and began before the key's entry expired.</summary>
-    public bool Retains(ulong keyHash, long expirationTime) => _table.FindHolder(keyHash)?.EntryTime < expirationTime;
+    public bool Retains(ulong keyHash, long expirationTime)
+    {
+        foreach (LockHolder holder in _table.FindHolders(keyHash))
+        {
+            if (holder.EntryTime < expirationTime) return true;
+        }
+
+        return false;
+    }
+
+    /// <summary>Grants no lock to a new holder until <see cref="Resume"/>, or until the timeout has passed.</summary>
+    public void Pause(ulong id, TimeSpan timeout)
+    {
+        lock (_lock)
+        {
+            if (_pauses.ContainsKey(id)) return;
+            _pauses[id] = _time.CreateTimer(_ => Resume(id), state: null, timeout, Timeout.InfiniteTimeSpan);
+            _table.IsPaused = true;
+        }
+    }
+
+    /// <summary>Ends one <see cref="Pause"/>.</summary>
+    public void Resume(ulong id)
+    {
+        lock (_lock)
+        {
+            if (_pauses.Remove(id, out ITimer? timer)) timer.Dispose();
+            _table.IsPaused = _pauses.Count > 0;
+        }
+    }
 
     /// <summary>Waits until a request is decided, and cancels it after the timeout.</summary>
     public async ValueTask<LockState> AcquireAsync(LockRequest request, TimeSpan timeout)
@@ -53,6 +91,7 @@ internal sealed class TransactionLockManager
             _waiters[request] = waiter = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         }
 
+        _waits.Add(1);
         await using (_time.CreateTimer(_ => Cancel(request), state: null, timeout, Timeout.InfiniteTimeSpan))
         {
             await waiter.Task;
@@ -81,15 +120,21 @@ internal sealed class TransactionLockManager
     {
         CacheKey[] keys = item.Procedure?.Keys ?? [item.Key];
         LockHolder holder = keys.Length == 1 ? LockHolder.CreateBrief() : new(_clock.Next(), transactionId: null);
-        if (!await TryLockAsync(holder, keys, deadline, mustStop)) return new(PeerStatus.Locked);
-        try
+        while (await TryLockAsync(holder, keys, deadline, mustStop))
         {
-            return run();
+            try
+            {
+                // A clear can begin between the grant and the run.
+                PeerResult result = run();
+                if (result.Status is not PeerStatus.Locked || deadline.Remaining == TimeSpan.Zero) return result;
+            }
+            finally
+            {
+                Release(holder);
+            }
         }
-        finally
-        {
-            Release(holder);
-        }
+
+        return new(PeerStatus.Locked);
     }
 
     /// <summary>Locks keys for a holder that has no other locks, and may therefore wait for anybody.</summary>

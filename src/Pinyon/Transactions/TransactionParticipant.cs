@@ -16,6 +16,7 @@ internal sealed class TransactionParticipant(TransactionWorkspace workspace, Nod
     private readonly ParticipantStateMachine _machine = new(node.Time.Now);
     private readonly CancellationTokenSource _abort = new();
     private readonly SemaphoreSlim _turn = new(initialCount: 1);
+    private readonly TaskCompletionSource _ended = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     /// <summary>Runs calls whose keys this node has just been found to own.</summary>
     public async ValueTask<PeerResult[]> CallAsync(PeerRequest request, TransactionTicket ticket, long maxReplyBytes)
@@ -56,6 +57,13 @@ internal sealed class TransactionParticipant(TransactionWorkspace workspace, Nod
     /// <summary>Discards the writes and releases the locks, as soon as no call is in progress.</summary>
     public void Abort() => Handle(_ => _machine.OnAbort());
 
+    /// <summary>Stops further calls, and completes when the transaction has committed or aborted.</summary>
+    public Task SealAsync()
+    {
+        Handle(_ => _machine.OnSeal());
+        return _ended.Task;
+    }
+
     /// <summary>Checks the slots and the lease, and returns whether the transaction has ended.</summary>
     public bool Tick()
     {
@@ -67,7 +75,7 @@ internal sealed class TransactionParticipant(TransactionWorkspace workspace, Nod
     public bool DetectLostSlot()
     {
         if (!workspace.HasLostSlot()) return false;
-        Handle(_ => _machine.OnSlotLost());
+        Handle(_ => _machine.OnSeal());
         return true;
     }
 
@@ -128,7 +136,9 @@ internal sealed class TransactionParticipant(TransactionWorkspace workspace, Nod
         }
 
         if (entered is ParticipantState.Aborting) _abort.Cancel();
-        if (entered is ParticipantState.Ended) workspace.Release();
+        if (entered is not ParticipantState.Ended) return answer;
+        workspace.Release();
+        _ended.SetResult();
         return answer;
     }
 }

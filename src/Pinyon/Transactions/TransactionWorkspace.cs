@@ -6,8 +6,8 @@ using Pinyon.Procedures;
 namespace Pinyon.Transactions;
 
 /// <summary>
-/// The keys, locks and memory of a distributed transaction at one owner. Each <see cref="TransactionMode"/> has a
-/// subclass. Only <see cref="HasLostSlot"/> may be called while another method is in progress.
+/// The keys, locks and memory of a distributed transaction at one owner. A subclass decides how they are
+/// isolated. Only <see cref="HasLostSlot"/> may be called while another method is in progress.
 /// </summary>
 internal abstract class TransactionWorkspace(
     TransactionTicket ticket, ProcedureRunner runner, ViewPublisher views, NodeContext node)
@@ -31,7 +31,8 @@ internal abstract class TransactionWorkspace(
     /// <summary>The answer when the heap budget refuses: a restart helps if other transactions use it.</summary>
     private PeerStatus _heapRefusal = PeerStatus.TooLarge;
 
-    protected LockHolder Holder { get; } = new(ticket.Timestamp, ticket.Id);
+    protected LockHolder Holder { get; } =
+        new(ticket.Timestamp, ticket.Id) { IsShared = ticket.Mode is TransactionMode.Shared };
 
     protected ProcedureRunner Runner => runner;
 
@@ -70,7 +71,7 @@ internal abstract class TransactionWorkspace(
             return ParticipantCall.AnswerAll(call.Request, PeerStatus.Locked);
         }
 
-        await call.Sequence.InvalidateAsync(call.Request);
+        if (!Holder.IsShared) await call.Sequence.InvalidateAsync(call.Request);
         return null;
     }
 
@@ -148,29 +149,14 @@ internal abstract class TransactionWorkspace(
         }
     }
 
-    /// <summary>Unlocks keys before the end of the transaction, and releases their memory.</summary>
-    protected void RemoveKeys(CacheKey[] keys)
-    {
-        lock (_keysLock)
-        {
-            foreach (CacheKey key in keys) _stamps.Remove(key);
-        }
-
-        node.TransactionMemory.Release(GetHeapBytes(keys));
-        _heapBytes -= GetHeapBytes(keys);
-        Unlock(keys);
-    }
-
     protected bool TryReserveHeap(long bytes)
     {
-        bool isReserved = TryReserve(node.TransactionMemory, bytes, _heapBytes);
+        MemoryBudget budget = node.TransactionMemory;
+        bool isReserved = budget.TryReserve(bytes) || budget.TryReserveAlone(bytes, _heapBytes);
         if (isReserved) _heapBytes += bytes;
-        else if (_heapBytes + bytes <= node.TransactionMemory.MaxBytes) _heapRefusal = PeerStatus.Conflict;
+        else if (_heapBytes + bytes <= budget.MaxBytes) _heapRefusal = PeerStatus.Conflict;
         return isReserved;
     }
-
-    protected virtual bool TryReserve(MemoryBudget budget, long bytes, long heldBytes) =>
-        budget.TryReserve(bytes) || budget.TryReserveAlone(bytes, heldBytes);
 
     private static long GetHeapBytes(CacheKey[] keys) => keys.Sum(static key => (long)BytesPerKey + key.Bytes.Length);
 

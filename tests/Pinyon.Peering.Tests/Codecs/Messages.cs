@@ -143,6 +143,7 @@ internal static class Messages
         PeerOperation.Clear or PeerOperation.RemoveTag or PeerOperation.RemovePrefix when IsYes(random) =>
             new InvalidationRound(AnyNumber(random), AnyOf<RelayMode>(random))
             {
+                ClearId = AnyNumber(random),
                 FurtherTags = IsYes(random) ? [] : [AnyNumber(random), 5],
                 Announcement = IsYes(random) ? null : new(AnyNumber(random), AnyNumber(random), [AnyNumber(random), 7]),
             },
@@ -165,7 +166,7 @@ internal static class Messages
             new LoadLeaseWrite(AnyNumber(random), IsYes(random), new(AnyTime(random), AnyTime(random), IsYes(random))),
         PeerOperation.Publish or PeerOperation.CountSubscribers or PeerOperation.ListSubscriptions =>
             new ChannelScope(AnyOf<SubscriptionKind>(random)),
-        PeerOperation.WatchKeys when IsYes(random) => new KeyWatch(IsYes(random)),
+        PeerOperation.WatchKeys when IsYes(random) => new KeyWatch(AnyOf<SlotSource>(random)),
         PeerOperation.WatchKeys => new WatchLeaseRenewal(AnyNames(random)),
         PeerOperation.ReportChanges => new ChangeReport(AnyNumber(random), IsYes(random)),
         PeerOperation.ReportReads =>
@@ -292,8 +293,9 @@ internal static class Messages
         {
             MaxCopiedBytes = random.Next(),
             Ticket = IsYes(random) ? null : new TransactionTicket(
-                AnyNumber(random), AnyNumber(random), AnyOf<TransactionMode>(random),
-                IsYes(random), IsYes(random), IsYes(random)),
+                AnyNumber(random), AnyNumber(random), AnyOf<TransactionMode>(random), IsYes(random)),
+            Kind = AnyOf<ProcedureKind>(random),
+            MaxEarlierBytes = IsYes(random) ? null : random.Next(),
             Origin = AnyNumber(random),
         };
     }

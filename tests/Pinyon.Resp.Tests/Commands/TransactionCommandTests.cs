@@ -21,11 +21,12 @@ public sealed class TransactionCommandTests
         DBSIZE => QUEUED
         SELECT 1 => QUEUED
         SETNX a y => QUEUED
-        FLUSHDB => QUEUED
+        DEL a => QUEUED
         UNWATCH => QUEUED
         INCR a => QUEUED
-        EXEC => [OK, PONG, -ERR no such key, :1, OK, :6, OK, [x, (nil), 6], :4, OK, :1, OK, OK, :1]
-        GET a => 1
+        FLUSHDB => QUEUED
+        EXEC => [OK, PONG, -ERR no such key, :1, OK, :6, OK, [x, (nil), 6], :4, OK, :1, :1, OK, :1, OK]
+        GET a => (nil)
         """);
 
     [Fact]
@@ -176,7 +177,7 @@ public sealed class TransactionCommandTests
             """));
 
     [Fact]
-    public void EXEC_applies_all_writes_even_if_the_connection_closes_midway() => RespCluster.Run(2, async cluster =>
+    public void EXEC_applies_none_of_its_writes_if_the_connection_closes_midway() => RespCluster.Run(2, async cluster =>
     {
         string key = cluster.KeyOwnedBy(1);
         TestClient client = cluster.Connect();
@@ -188,7 +189,7 @@ public sealed class TransactionCommandTests
         client.Session.Close();
 
         await client.WaitForCloseAsync();
-        (await cluster.Connect().CallAsync("GET", key)).ShouldBe("2");
+        (await cluster.Connect().CallAsync("GET", key)).ShouldBe("(nil)");
     });
 
     [Fact]

@@ -41,8 +41,8 @@ public sealed class PipelineTests
     [Theory]
     [InlineData("SET k 1|SET k 2|SET k 3|GET k", "OK|OK|OK|3", 2)]
     [InlineData("INCR k|EXPIRE k 100|INCRBY k x|INCR k", ":1|:1|-ERR value is not an integer or out of range|:2", 1)]
-    [InlineData("GET k|SET k 1|GET k|DEL k|GET k", "(nil)|OK|1|:1|(nil)", 5)]
-    [InlineData("SET k 1 NX|SET k 2 NX|APPEND k 3|STRLEN k|GET k", "OK|(nil)|:2|:2|13", 3)]
+    [InlineData("GET k|SET k 1|GET k|DEL k|GET k", "(nil)|OK|1|:1|(nil)", 4)]
+    [InlineData("SET k 1 NX|SET k 2 NX|APPEND k 3|STRLEN k|GET k", "OK|(nil)|:2|:2|13", 2)]
     public void A_pipeline_on_one_key_runs_in_order_with_few_round_trips(
         string commands, string expected, int roundTrips) =>
         Run(_ => { }, async cluster =>

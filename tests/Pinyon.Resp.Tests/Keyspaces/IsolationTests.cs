@@ -171,7 +171,7 @@ public sealed class IsolationTests
 
     [Theory]
     [InlineData(50)]
-    [InlineData(ScriptDriver.MaxUndeclaredKeys + 1_000)]
+    [InlineData(ScriptDriver.MaxUndeclaredKeys - 1_000)]
     [Trait("Tier", "integration")]
     public void A_tag_purge_script_orphans_no_key_during_concurrent_writes_and_a_join(int pages) =>
         Run(3, async cluster =>
@@ -277,11 +277,9 @@ public sealed class IsolationTests
         (await client.PipelineAsync(["MULTI", increment, .. writes[..3], "EXEC"]))[^1].ShouldStartWith("[:1,");
     });
 
-    [Theory]
-    [InlineData("SET other 1")]
-    [InlineData("ECHO OK")] // makes the transactions irrevocable
+    [Fact]
     [Trait("Tier", "integration")]
-    public void Transactions_across_databases_stay_atomic_while_nodes_restart(string last) => Run(3, async cluster =>
+    public void Transactions_across_databases_stay_atomic_while_nodes_restart() => Run(3, async cluster =>
     {
         string[] increments = [.. Enumerable.Range(0, 12).Select(static i => $"INCR n{i}")];
         Task restarts = RestartAsync();
@@ -292,7 +290,7 @@ public sealed class IsolationTests
             await client.CallAsync("SELECT", number % 2);
             for (int i = number + 1; !restarts.IsCompleted; i++)
             {
-                await client.PipelineAsync(["MULTI", .. increments, $"SELECT {i % 2}", .. increments, last]);
+                await client.PipelineAsync(["MULTI", .. increments, $"SELECT {i % 2}", .. increments, "SET other 1"]);
                 RespReply reply = await client.RequestAsync("EXEC");
                 reply.Items.DistinctBy(static item => item.Text).Count().ShouldBe(2, $"{reply}");
                 i.ShouldBeLessThan(200, "The transactions starve the migration.");
@@ -309,23 +307,6 @@ public sealed class IsolationTests
                 await cluster.AddAsync();
             }
         }
-    });
-
-    [Fact]
-    public void An_irrevocable_EXEC_waits_neither_for_script_permits_nor_for_its_client() => Run(1, async cluster =>
-    {
-        cluster.Servers[0].Features.GetRequired<ScriptEngine>().Permits.Reserve(ScriptEngine.MaxRunning);
-        await cluster.Connect().CallAsync("SUBSCRIBE news");
-        TestClient client = cluster.Connect();
-        await client.PipelineAsync(
-            "SETRANGE large 500000 x", "MULTI", "SET k 1", "GET large", "PUBSUB CHANNELS", "DBSIZE",
-            "EVAL redis.call('incr','k') 0");
-
-        client.IsReading = false;
-        client.Send("EXEC");
-        await cluster.Virtual.AdvanceAsync(Delay);
-
-        await cluster.Connect().ExpectAsync("INCR k => :3");
     });
 
     [Theory]
@@ -373,7 +354,7 @@ public sealed class IsolationTests
     [Theory]
     [InlineData("MULTI|INCR {0}|DBSIZE|INCR {1}|EXEC")]
     [InlineData("EVAL redis.call('set','{0}',1)redis.call('dbsize')redis.call('set','{1}',1) 0")]
-    public void A_transaction_whose_writes_cannot_be_buffered_is_never_partly_visible(string commands) =>
+    public void A_transaction_that_counts_the_database_is_never_partly_visible(string commands) =>
         Run(2, async cluster =>
         {
             string first = cluster.KeyOwnedBy(1, "a");
@@ -515,24 +496,6 @@ public sealed class IsolationTests
         (await writes).ShouldAllBe(reply => reply == ":1");
     });
 
-    [Fact]
-    public void A_script_that_deletes_keys_one_by_one_is_batched_and_stays_in_order() => Run(3, async cluster =>
-    {
-        const string Script = """
-            for i = 1, 600 do redis.call('del', i .. '') end
-            local count = -- nothing to do
-                redis.call('del', '600', '601')
-            if count == 1 then redis.call('del', '602') end
-            error('stop')
-            """;
-        TestClient client = cluster.Connect();
-        await client.CallAsync(["MSET", .. Enumerable.Range(1, 602).SelectMany(static i => new object[] { i, i })]);
-
-        (await TimeAsync(cluster, client.CallAsync("EVAL", Script, 0))).ShouldBeLessThan(100 * Delay);
-
-        await client.ExpectAsync("DBSIZE => :0");
-    });
-
     [Theory]
     [InlineData("reader")]
     [InlineData("writer")]
@@ -567,29 +530,15 @@ public sealed class IsolationTests
     });
 
     [Fact]
-    public void A_read_only_transaction_that_cannot_be_isolated_is_refused() => RunWithTokens(async cluster =>
-    {
-        TestClient reader = await LogInAsync(cluster, "reader");
-        await reader.CallAsync("MULTI");
-        await reader.CallAsync("GET", "a");
-        await reader.CallAsync("DBSIZE");
-        await reader.CallAsync("GET", "b");
+    public void A_read_only_token_may_count_the_database_between_the_keys_of_a_transaction() =>
+        RunWithTokens(async cluster =>
+        {
+            TestClient reader = await LogInAsync(cluster, "reader");
 
-        (await reader.CallAsync("EXEC")).ShouldContain("EXECABORT");
-        (await reader.CallAsync("SINTER", "a", "b")).ShouldBe("[]");
-    });
+            string[] replies = await reader.PipelineAsync("MULTI", "GET a", "DBSIZE", "GET b", "EXEC");
 
-    [Fact]
-    public void A_leaving_node_waits_past_its_timeout_for_an_irrevocable_script() => Run(2, async cluster =>
-    {
-        const string Script = "redis.call('set', KEYS[1], 1) redis.call('dbsize')" + Wait;
-        Task<string> script = cluster.Connect().CallAsync("EVAL", Script, 1, cluster.KeyOwnedBy(1), 150);
-        await cluster.Virtual.AdvanceAsync(100 * Delay);
-
-        await cluster.Virtual.Nodes[1].Node.LeaveUntilStalledAsync(TimeSpan.FromSeconds(1), Cancellation);
-
-        script.IsCompleted.ShouldBeTrue();
-    });
+            replies[^1].ShouldBe("[(nil), :0, (nil)]");
+        });
 
     private static void RunWithTokens(Func<RespCluster, Task> test)
     {

@@ -190,10 +190,10 @@ public sealed class TrackingTests
         RespCluster.Run(2, async cluster =>
         {
             TestClient client = cluster.Connect();
-            await client.PipelineAsync("HELLO 3", "MULTI", "GET a", "CLIENT TRACKING ON OPTIN", "GET b");
-            await client.PipelineAsync("CLIENT CACHING yes", "GET c", "PING", "FLUSHDB now", "GET d", "EXEC", "GET e");
+            await client.PipelineAsync("HELLO 3", "GET a", "MULTI", "CLIENT TRACKING ON OPTIN", "CLIENT CACHING yes");
+            await client.PipelineAsync("GET c", "PING", "DBSIZE", "GET d", "EXEC", "GET e");
 
-            foreach (char key in "abcde") await cluster.Connect().CallAsync($"SET {key} 1");
+            foreach (char key in "acde") await cluster.Connect().CallAsync($"SET {key} 1");
 
             (await client.ReadAsync()).ShouldBe(Invalidation("c"));
             (await client.ReadAsync()).ShouldBe(Invalidation("d"));

@@ -206,14 +206,17 @@ public sealed class ScriptCommandTests
         node => node.Configure(options => options.MemoryBytes = 256 << 20));
 
     [Fact]
-    public void SCRIPT_KILL_refuses_to_kill_a_script_whose_writes_are_already_applied() =>
+    public void SCRIPT_KILL_discards_the_writes_of_a_script_that_has_read_the_whole_database() =>
         RespCluster.Run(2, async cluster =>
         {
             TestClient running = cluster.Connect();
-            running.Send("EVAL", "redis.call('set', 'k', 1) redis.call('dbsize') for i = 1, 4e7 do end return 1", 0);
+            running.Send("EVAL", "redis.call('set', 'k', 1) redis.call('dbsize') while true do end", 0);
             (await running.IsSilentAsync(TimeSpan.FromMilliseconds(10))).ShouldBeTrue();
-            await cluster.Connect(1).ExpectAsync("SCRIPT KILL => -UNKILLABLE…");
-            (await running.ReadAsync()).ShouldBe(":1");
+
+            await cluster.Connect(1).ExpectAsync("SCRIPT KILL => OK");
+
+            (await running.ReadAsync()).ShouldContain("killed");
+            await running.ExpectAsync("GET k => (nil)");
         });
 
     [Fact]

@@ -135,7 +135,7 @@ public sealed class ParticipantStateMachineTests
         {
             _hasLostSlot = true;
             if (IsInCall) ExpectAbort();
-            _machine.OnSlotLost();
+            _machine.OnSeal();
         }
 
         private void Call()

@@ -18,7 +18,7 @@ public sealed class WatchGrantorTests
         foreach (Member member in members) cluster.Start(member.Name, members);
         PinyonNode owner = cluster["a"];
         PeerItem[] items = [.. Enumerable.Range(0, int.MaxValue)
-            .Select(i => new PeerItem($"{i}".PadLeft(KeyLength)) { Detail = new KeyWatch(UsesHashTags: false) })
+            .Select(i => new PeerItem($"{i}".PadLeft(KeyLength)) { Detail = new KeyWatch(SlotSource: default) })
             .Where(item => owner.GetOwner(item.Key).Name is "a")
             .Take((int)(plan.WatchedKeyBytes / KeyLength * 3 / 4))];
 

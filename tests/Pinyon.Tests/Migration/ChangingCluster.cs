@@ -256,7 +256,7 @@ internal sealed class ChangingCluster : IAsyncDisposable
     /// </summary>
     public string? StoredAt(char name, CacheKey key) =>
         this[name].GetLocalGroup(PinyonNodeOptions.DefaultGroup).KeyReader
-            .Lookup(key.WithHashTags(Groups[0].UseHashTags))
+            .Lookup(key.WithSlot(SlotMapping.Create(Groups[0].SlotSource, Groups[0].Name)))
             is { State: EntryState.Found } found
             ? Encoding.ASCII.GetString(found.Value.Span)
             : null;

@@ -8,9 +8,13 @@ public sealed class TransactionLockTableTests
     /// <summary>The program of a single operation.</summary>
     private const string Brief = "a";
 
+    /// <summary>Locks all keys of the first owner at once.</summary>
+    private const string WholeGroup = "ab*";
+
     // Spaces separate a transaction's rounds, and commas the concurrent requests of a round. The keys a and b have
-    // one owner, and c has another.
-    private static readonly string[] Programs = ["a c", "c a", "a,c", "ab", "b a", "c ab", Brief];
+    // one owner, and c has another. A transaction in capitals only reads.
+    private static readonly string[] Programs =
+        ["a c", "c a", "a,c", "ab", "b a", "c ab", "A C", "C,AB", WholeGroup, Brief];
 
     [Fact]
     [Trait("Tier", "integration")]
@@ -35,6 +39,24 @@ public sealed class TransactionLockTableTests
         granted.ShouldBe([requests[0], requests[2], requests[3], requests[1]]);
     }
 
+    [Fact]
+    public void Readers_share_a_lock_but_do_not_overtake_a_waiting_writer()
+    {
+        var table = new TransactionLockTable(_ => { });
+        LockRequest[] requests = [.. "rrwrr".Select((kind, age) =>
+            new LockRequest(new((ulong)age + 1, 1) { IsShared = kind is 'r' }, keys: [7], mayWaitForOlder: true))];
+
+        Array.ForEach(requests, table.Acquire);
+        CountGranted().ShouldBe(2);
+        table.Release(requests[0].Holder);
+        table.Release(requests[1].Holder);
+        CountGranted().ShouldBe(3);
+        table.Release(requests[2].Holder);
+        CountGranted().ShouldBe(5);
+
+        int CountGranted() => requests.Count(request => request.State is LockState.Granted);
+    }
+
     private static int Explore(params string[] programs)
     {
         HashSet<string> seen = [];
@@ -47,8 +69,13 @@ public sealed class TransactionLockTableTests
             string state = string.Join<Model>(" | ", models);
             if (!seen.Add(state)) continue;
 
-            models.SelectMany(model => model.GrantedKeys).ShouldBeUnique(state);
-            models[0].IsRefused.ShouldBeFalse($"the oldest transaction never restarts: {state}");
+            IEnumerable<char> read = models.Where(model => model.IsReader).SelectMany(model => model.GrantedKeys);
+            IEnumerable<char> written = models.Where(model => !model.IsReader).SelectMany(model => model.GrantedKeys);
+            written.Concat(read.Distinct()).ShouldBeUnique(state);
+
+            // Holders that never restart count as older: the whole group for everybody, and a brief one for readers.
+            bool isOldest = !programs.Contains(WholeGroup) && !(models[0].IsReader && programs.Contains(Brief));
+            (isOldest && models[0].IsRefused).ShouldBeFalse($"the oldest transaction never restarts: {state}");
             int eventCount = models.Sum(model => model.GetEvents().Count());
             bool hasEnded = models.All(model => model.IsCommitted) && owners.All(owner => owner.IsEmpty);
             (eventCount == 0).ShouldBe(hasEnded, state);
@@ -61,12 +88,15 @@ public sealed class TransactionLockTableTests
     /// <summary>A coordinator, which sends its rounds and then commits, or aborts and starts again.</summary>
     private sealed class Model(string program, int age, TransactionLockTable[] owners)
     {
-        private readonly string[][] _rounds = [.. program.Split(' ').Select(round => round.Split(','))];
+        private readonly string[][] _rounds =
+            [.. program.ToLowerInvariant().TrimEnd('*').Split(' ').Select(round => round.Split(','))];
         private readonly LockHolder[] _holders =
-            program is Brief ? [LockHolder.CreateBrief()] : [new((ulong)age + 1, 1), new((ulong)age + 1, 1)];
+            program is Brief ? [LockHolder.CreateBrief()] : [Create(program, age), Create(program, age)];
 
         private readonly SortedDictionary<string, LockRequest> _sent = [];
         private readonly SortedSet<int> _released = [];
+
+        public bool IsReader => _holders[0].IsShared;
 
         public bool IsCommitted { get; private set; }
 
@@ -87,6 +117,9 @@ public sealed class TransactionLockTableTests
         public override string ToString() =>
             $"{program}: {string.Join(' ', _sent.Select(each => each.Key + each.Value.State))} "
             + string.Concat(_released);
+
+        private static LockHolder Create(string program, int age) =>
+            new((ulong)age + 1, 1) { IsShared = char.IsUpper(program[0]), LocksGroup = program is WholeGroup };
 
         private static int GetOwner(string keys) => keys is "c" ? 1 : 0;
 

@@ -9,7 +9,9 @@ internal static unsafe partial class LuaApi
     public const string Library = "lua54";
     public const int Yielded = 1; // LUA_YIELD
     public const int CountHook = 8; // LUA_MASKCOUNT
+    public const int NilType = 0;
     public const int BooleanType = 1;
+    public const int LightUserdataType = 2;
     public const int NumberType = 3;
     public const int StringType = 4;
     public const int TableType = 5;

@@ -89,6 +89,8 @@ internal sealed unsafe class LuaState : IDisposable
         lua_pushcclosure(_main, (nint)(delegate* unmanaged<nint, int>)&OnMatch, 0);
         lua_pushcclosure(_main, (nint)(delegate* unmanaged<nint, int>)&OnHash, 0);
         lua_pushcclosure(_main, (nint)(delegate* unmanaged<nint, int>)&OnLog, 0);
+        lua_pushcclosure(_main, (nint)(delegate* unmanaged<nint, int>)&OnEncodeJson, 0);
+        lua_pushcclosure(_main, (nint)(delegate* unmanaged<nint, int>)&OnDecodeJson, 0);
         lua_pushinteger(_main, BitConverter.ToInt64(RandomNumberGenerator.GetBytes(sizeof(long))));
         lua_pushlightuserdata(_main, 0);
         foreach (string name in (string[])["base", "string", "table", "math", "debug", "coroutine"])
@@ -189,6 +191,27 @@ internal sealed unsafe class LuaState : IDisposable
         return results == 0 ? LuaStep.Paused : LuaStep.Called;
     }
 
+    /// <summary>Returns whether the script may use that much more memory than it does now.</summary>
+    public bool TryReserve(long bytes)
+    {
+        long missingBytes = _usedBytes + bytes - UnreservedBytes - _reservedBytes;
+        if (missingBytes <= 0) return true;
+        missingBytes += UnreservedBytes / 4;
+        if (_isBrief && _reservedBytes + missingBytes > MaxBriefBytes)
+        {
+            Interrupt();
+            return false;
+        }
+
+        bool isReserved = _share.TryReserve(missingBytes, _reservedBytes);
+
+        // Lua answers each refusal with a full collection, which is slow and therefore ends the slice.
+        if (isReserved) _reservedBytes += missingBytes;
+        else _instructions += SliceInstructions;
+        SetHook(isReserved ? null : 1);
+        return isReserved;
+    }
+
     public void Dispose()
     {
         if (IsDisposed) return;
@@ -230,6 +253,14 @@ internal sealed unsafe class LuaState : IDisposable
 
     [UnmanagedCallersOnly]
     private static int OnLog(nint thread) => RunCallback(thread, static (state, caller) => state.Log(caller));
+
+    [UnmanagedCallersOnly]
+    private static int OnEncodeJson(nint thread) =>
+        RunCallback(thread, static (state, caller) => state.ConvertJson(caller, LuaJsonEncoder.Encode));
+
+    [UnmanagedCallersOnly]
+    private static int OnDecodeJson(nint thread) =>
+        RunCallback(thread, static (state, caller) => state.ConvertJson(caller, LuaJsonDecoder.Decode));
 
     // A callback returns the number of results that it has pushed.
     private static int RunCallback(nint thread, Func<LuaState, nint, int> callback)
@@ -332,6 +363,32 @@ internal sealed unsafe class LuaState : IDisposable
         return 1;
     }
 
+    // Returns the converted value, or nil and an error message. The conversion cannot pause, so it is interrupted.
+    private int ConvertJson(nint thread, Action<nint, LuaJsonLimits> convert)
+    {
+        int top = lua_gettop(thread);
+        double requestedDepth = lua_tonumberx(thread, 2, 0);
+        _isRunningLua = false;
+        try
+        {
+            convert(thread, new LuaJsonLimits(this, requestedDepth));
+            return 1;
+        }
+        catch (LuaJsonException failure)
+        {
+            if (HasOverrun) Interrupt();
+            lua_settop(thread, top);
+            lua_pushnil(thread);
+            PushBytes(thread, Encoding.UTF8.GetBytes(failure.Message));
+            return 2;
+        }
+        finally
+        {
+            _isRunningLua = true;
+            if (IsSliceOver) SetHook(interval: 1);
+        }
+    }
+
     private int Log(nint thread)
     {
         ReadOnlySpan<byte> message = GetBytes(thread, 2);
@@ -364,26 +421,6 @@ internal sealed unsafe class LuaState : IDisposable
         lua_copy(_main, -1, -2);
         lua_settop(_main, -2);
         _isSuspended = false;
-    }
-
-    private bool TryReserve(long bytes)
-    {
-        long missingBytes = _usedBytes + bytes - UnreservedBytes - _reservedBytes;
-        if (missingBytes <= 0) return true;
-        missingBytes += UnreservedBytes / 4;
-        if (_isBrief && _reservedBytes + missingBytes > MaxBriefBytes)
-        {
-            Interrupt();
-            return false;
-        }
-
-        bool isReserved = _share.TryReserve(missingBytes, _reservedBytes);
-
-        // Lua answers each refusal with a full collection, which is slow and therefore ends the slice.
-        if (isReserved) _reservedBytes += missingBytes;
-        else _instructions += SliceInstructions;
-        SetHook(isReserved ? null : 1);
-        return isReserved;
     }
 
     private void OnStringAllocated(int bytes)

@@ -41,7 +41,7 @@ internal sealed class LuaValues(LuaState state)
             CountStep();
             int type = lua_type(_thread, index);
             if (type == StringType) command.WriteBulkString(GetBytes(_thread, index));
-            else if (type == NumberType) command.WriteBulkString(FormatArgument(index));
+            else if (type == NumberType) command.WriteBulkString(FormatNumber(index));
             else error = "ERR Lua redis lib command arguments must be strings or integers";
         }
 
@@ -90,23 +90,9 @@ internal sealed class LuaValues(LuaState state)
         return Encoding.UTF8.GetString(bytes[..Math.Min(bytes.Length, ByteBuffer.MaxUncountedBytes)]);
     }
 
-    // Like Redis 8, formats a whole float up to 2^62 as an integer, because INCRBY would reject "-0" or "1e+17".
-    private string FormatArgument(int index)
-    {
-        const double MaxMagnitude = 1L << 62;
-        double number = lua_tonumberx(_thread, index, 0);
-        bool isWholeFloat = lua_isinteger(_thread, index) == 0 && double.IsInteger(number);
-        return isWholeFloat && Math.Abs(number) <= MaxMagnitude ? $"{(long)number:D}" : FormatNumber(index);
-    }
-
-    private string FormatNumber(int index)
-    {
-        if (lua_isinteger(_thread, index) != 0) return $"{lua_tointegerx(_thread, index, 0):D}";
-        double number = lua_tonumberx(_thread, index, 0);
-        if (double.IsFinite(number)) return number.ToString("g17", CultureInfo.InvariantCulture);
-        if (double.IsNaN(number)) return "nan";
-        return number > 0 ? "inf" : "-inf";
-    }
+    private string FormatNumber(int index) => lua_isinteger(_thread, index) != 0
+        ? $"{lua_tointegerx(_thread, index, 0):D}"
+        : LuaNumbers.Format(lua_tonumberx(_thread, index, 0));
 
     private void Push(ref ReadOnlySpan<byte> rest)
     {

@@ -17,11 +17,17 @@ internal sealed partial class Script(byte[] source)
     /// </summary>
     public const int MaxJumps = 4096;
 
+    /// <summary>The number of runs from which <see cref="UsesOnlyDeclaredKeys"/> may become true.</summary>
+    public const int MinObservedRuns = 32;
+
     private static readonly string[] JumpTokens = ["and", "or", "elseif", "break", "goto", "::"];
     private static readonly string[] Flags =
         ["no-writes", "allow-oom", "allow-stale", "no-cluster", "allow-cross-slot-keys"];
 
     private static long _lastId;
+
+    private int _observedRuns;
+    private volatile bool _hasUsedUndeclaredKeys;
 
     /// <summary>The key of the compiled script in each <see cref="LuaState"/>.</summary>
     public long Id { get; } = Interlocked.Increment(ref _lastId);
@@ -34,21 +40,20 @@ internal sealed partial class Script(byte[] source)
     public bool IsReadOnly { get; } =
         source.AsSpan(0, GetHeaderLength(source)).IndexOf("no-writes"u8) >= 0;
 
-    /// <summary>
-    /// The source with the sandbox's joiner in each concatenation, which formats numbers as Lua 5.1, and with the
-    /// sandbox's batching for each delete whose result is unused.
-    /// </summary>
+    /// <summary>Whether this node has seen the script use a key outside KEYS.</summary>
+    public bool HasUsedUndeclaredKeys => _hasUsedUndeclaredKeys;
+
+    /// <summary>Whether this node has seen many runs of the script, and none of them used a key outside KEYS.</summary>
+    public bool UsesOnlyDeclaredKeys => _observedRuns >= MinObservedRuns && !_hasUsedUndeclaredKeys;
+
+    /// <summary>The source with the sandbox's joiner in each concatenation, which formats numbers as Lua 5.1.</summary>
     public byte[] Code
     {
         get
         {
-            string text = Tokens().Replace(Body, static token => token.Value switch
-            {
-                ".." => " .. __joiner .. ",
-                _ when token.Groups["block"] is { Success: true } block => $"{block.Value}__batched(redis.call)",
-                _ => token.Value,
-            });
-            return Encoding.Latin1.GetBytes($"local _ENV, __joiner, __batched = ...; {text}");
+            string text =
+                Tokens().Replace(Body, static token => token.Value is ".." ? " .. __joiner .. " : token.Value);
+            return Encoding.Latin1.GetBytes($"local _ENV, __joiner = ...; {text}");
         }
     }
 
@@ -56,6 +61,13 @@ internal sealed partial class Script(byte[] source)
 
     [SuppressMessage("Security", "CA5350", Justification = "The Redis protocol names scripts by their SHA-1.")]
     public static string ComputeSha(ReadOnlySpan<byte> bytes) => Convert.ToHexStringLower(SHA1.HashData(bytes));
+
+    /// <summary>Updates <see cref="UsesOnlyDeclaredKeys"/>.</summary>
+    public void RecordRun(bool hasUsedUndeclaredKeys)
+    {
+        if (hasUsedUndeclaredKeys) _hasUsedUndeclaredKeys = true;
+        else if (_observedRuns < MinObservedRuns) Interlocked.Increment(ref _observedRuns);
+    }
 
     /// <summary>Returns the error reply if the script must not be passed to the compiler.</summary>
     public string? FindError()
@@ -96,12 +108,11 @@ internal sealed partial class Script(byte[] source)
     private static int GetHeaderLength(ReadOnlySpan<byte> text) =>
         text.StartsWith("#!"u8) ? Math.Max(text.IndexOf((byte)'\n'), 0) : 0;
 
-    // Matches long strings and comments, line comments, quoted strings, dots, jump tokens, and a delete that starts a
-    // block. An unfinished token extends to the end, so the search takes linear time.
+    // Matches long strings and comments, line comments, quoted strings, dots and jump tokens. An unfinished token
+    // extends to the end, so the search takes linear time.
     [GeneratedRegex(
         """(?:--)?\[(?<level>=*)\[.*?(?:\]\k<level>\]|\z)|--[^\r\n]*|"(?>[^"\\]+|\\.)*"?|'(?>[^'\\]+|\\.)*'?"""
-            + @"|\.\.\.?|\b(?:and|or|elseif|break|goto)\b|::"
-            + """|\b(?<block>(?:do|then)\s+)redis\.call(?=\s*\(\s*["'](?i:del|unlink)["']\s*,)""",
+            + @"|\.\.\.?|\b(?:and|or|elseif|break|goto)\b|::",
         RegexOptions.Singleline | RegexOptions.ExplicitCapture,
         matchTimeoutMilliseconds: 10_000)]
     private static partial Regex Tokens();

@@ -2,7 +2,8 @@
 --
 -- Scripts of all clients share this environment, so nothing in it may be changed. The host can interrupt only Lua code,
 -- so every library function whose running time is not bounded by the memory limit is replaced here.
-local host_match, host_sha1, host_log, seed, null, base, string, table, math, debug, coroutine, create_cjson = ...
+local host_match, host_sha1, host_log, host_encode, host_decode, seed, null = ...
+local base, string, table, math, debug, coroutine, create_cjson = select(8, ...)
 
 local error, next, pcall, xpcall, select = base.error, base.next, base.pcall, base.xpcall, base.select
 local rawequal = base.rawequal
@@ -41,8 +42,14 @@ protect({}, hidden_metatable)
 
 -- Numbers. Lua 5.1 has only floats, prints whole ones without a fraction, and truncates where it needs an integer.
 
+-- Lua 5.1 prints 14 digits. Pinyon's scan cursors have up to 16, so whole numbers retain all their exact digits.
+local function format_float(value)
+    local is_exact = value >= 1e14 and value <= 2 ^ 53 and value % 1 == 0
+    return format(is_exact and "%.0f" or "%.14g", value)
+end
+
 local function to_text(value)
-    if math_type(value) == "float" then return format("%.14g", value) end
+    if math_type(value) == "float" then return format_float(value) end
     return tostring(value)
 end
 
@@ -89,8 +96,8 @@ raw_setmetatable(joiner, {
             return joiner
         end
         right, right_operand = right_operand, nil
-        if math_type(left) == "float" then left = format("%.14g", left) end
-        if math_type(right) == "float" then right = format("%.14g", right) end
+        if math_type(left) == "float" then left = format_float(left) end
+        if math_type(right) == "float" then right = format_float(right) end
         return left .. right
     end,
 })
@@ -397,41 +404,13 @@ local protocol = 2
 
 local function fail(message) error({ err = "ERR " .. message }) end
 
--- A purge often deletes one key per call, which would take one round trip each. Deletes whose results are unused are
--- therefore collected, and sent before the script's next command or its end. The first one is sent at once, so that a
--- missing permission fails at the right line.
-local MAX_BATCHED_KEYS, MAX_BATCHED_BYTES = 500, 16384
-local batch, batch_bytes, may_delete
-
-local function send_batch()
-    local keys = batch
-    batch, batch_bytes = nil, 0
-    redis.call("del", unpack(keys))
-end
-
-local function delete_later(name, ...)
-    local key = ...
-    if not may_delete or select("#", ...) ~= 1 or type(key) ~= "string" or #key > MAX_BATCHED_BYTES then
-        redis.call(name, ...)
-        may_delete = true
-        return
-    end
-    batch, batch_bytes = batch or {}, batch_bytes + #key
-    batch[#batch + 1] = key
-    if #batch == MAX_BATCHED_KEYS or batch_bytes >= MAX_BATCHED_BYTES then send_batch() end
-end
-
-local function batched(call) return rawequal(call, redis.call) and delete_later or call end
-
 function redis.call(...)
-    if batch then send_batch() end
     local succeeded, reply = yield(protocol, ...)
     if not succeeded then error(reply) end
     return reply
 end
 
 function redis.pcall(...)
-    if batch then send_batch() end
     local _, reply = yield(protocol, ...)
     return reply
 end
@@ -470,7 +449,7 @@ function redis.set_repl() end
 -- Globals
 
 local globals = copy(base, "assert error getmetatable ipairs next rawequal rawget select type")
-local cjson, reset_cjson = create_cjson(base, string, table, math, null, ordered_pairs)
+local cjson, reset_cjson = create_cjson(base, null, host_encode, host_decode)
 globals._VERSION, globals.tostring, globals.unpack = "Lua 5.1", to_text, tables.unpack
 globals.tonumber, globals.pairs = to_float, ordered_pairs
 globals.string, globals.table, globals.math = protect(strings), protect(tables), protect(maths)
@@ -555,12 +534,7 @@ return function(script, keys, arguments)
     if seed then math.randomseed(seed) end
     reset_cjson()
     globals.KEYS, globals.ARGV, protocol, error_line, seed, right_operand = keys, arguments, 2, 0, nil, nil
-    batch, batch_bytes, may_delete = nil, 0, false
-    local succeeded, result = xpcall(script, record_line, environment, joiner, batched)
-    if batch then
-        local is_sent, problem = pcall(send_batch)
-        if not is_sent then succeeded, result = false, problem end
-    end
+    local succeeded, result = xpcall(script, record_line, environment, joiner)
     globals.KEYS, globals.ARGV, right_operand = false, false, nil
     if succeeded then return result end
 

@@ -1,0 +1,86 @@
+using Pinyon.FrontEnds;
+using Pinyon.Resp.Codec;
+using Pinyon.Resp.Connections;
+using Pinyon.Resp.PubSub;
+using Pinyon.Resp.Scripting.Lua;
+
+namespace Pinyon.Resp.Scripting;
+
+/// <summary>
+/// Watches a script that runs for several time slices: stops it at its time limit or after SCRIPT KILL, and lets it
+/// pause now and then.
+/// </summary>
+internal sealed class ScriptSupervisor : IDisposable
+{
+    /// <summary>The number of time slices after which a script leaves its processor idle for a millisecond.</summary>
+    private const int SlicesPerPause = 16;
+
+    /// <summary>The same for a script whose commands end its slices early.</summary>
+    private const int StepsPerPause = 1024;
+
+    private readonly RespServer _server;
+    private readonly ScriptEngine? _engine;
+    private long _startedAt;
+    private int _steps;
+    private volatile bool _isKilled;
+
+    public ScriptSupervisor(RespServer server)
+    {
+        _server = server;
+        _startedAt = server.Time.GetTimestamp();
+        _engine = server.Features.Get<ScriptEngine>();
+        _engine?.Running.TryAdd(this, true);
+    }
+
+    public TimeSpan RemainingTime => _server.Options.ScriptTimeout - _server.Time.GetElapsedTime(_startedAt);
+
+    /// <summary>The number of time slices that the script has used up.</summary>
+    public int UsedSlices { get; private set; }
+
+    /// <summary>
+    /// Defers a script's publication until its commit, and writes the number of receivers. The script may still
+    /// restart, and a subscriber must find its writes.
+    /// </summary>
+    /// <exception cref="ScriptException">The transaction's publications are too large.</exception>
+    public async ValueTask PublishAfterCommitAsync(
+        PublishCommand row, StoredCommand call, string group, DeferredEffects effects, RespWriter reply)
+    {
+        if (!effects.TryAdd(() => row.StartAsync(_server, group, call), call.Encoded.Length))
+        {
+            throw new ScriptException(
+                $"ERR Script killed: its publications exceed {DeferredEffects.MaxBytes} bytes. Nothing was written. "
+                    + "Store the data under a key, and publish the key");
+        }
+
+        reply.WriteInteger(await row.CountReceiversAsync(_server, call));
+    }
+
+    /// <summary>Stops the script after its current time slice.</summary>
+    public void Kill() => _isKilled = true;
+
+    /// <summary>Waits for a lock or a permit. The wait does not count against the time limit.</summary>
+    public async ValueTask WaitAsync(ValueTask wait)
+    {
+        long waitStartedAt = _server.Time.GetTimestamp();
+        await wait;
+        _startedAt += _server.Time.GetTimestamp() - waitStartedAt;
+    }
+
+    /// <exception cref="ScriptException">The script was killed, or has reached its time limit.</exception>
+    public void ThrowIfStopped()
+    {
+        if (_isKilled) throw new ScriptException("ERR Script killed by user with SCRIPT KILL...");
+        if (RemainingTime > TimeSpan.Zero) return;
+        double limit = _server.Options.ScriptTimeout.TotalMilliseconds;
+        throw new ScriptException($"ERR Script killed: it has exceeded {limit:F0} ms");
+    }
+
+    /// <summary>Counts the end of a time slice, and pauses if that is due.</summary>
+    public Task PaceAsync(LuaStep step)
+    {
+        bool isDue = step is LuaStep.Paused ? ++UsedSlices % SlicesPerPause == 0 : ++_steps % StepsPerPause == 0;
+        return isDue ? Task.Delay(TimeSpan.FromMilliseconds(1), _server.Time, default) : Task.CompletedTask;
+    }
+
+    public void Dispose() => _engine?.Running.TryRemove(this, out _);
+}

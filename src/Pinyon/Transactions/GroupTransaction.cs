@@ -1,0 +1,194 @@
+using Pinyon.Cluster;
+using Pinyon.Entries;
+using Pinyon.FrontEnds;
+using Pinyon.Messages;
+using Pinyon.Operations;
+using Pinyon.Procedures;
+
+namespace Pinyon.Transactions;
+
+/// <summary>
+/// Runs one attempt of a <see cref="GroupProcedure"/> at the single owner of a group. It takes one local lock for all
+/// keys, so it needs no coordinator, lease or message, and never conflicts with another transaction.
+/// </summary>
+internal sealed class GroupTransaction : IGroupTransaction, IDisposable
+{
+    private readonly GroupTransactionHost _host;
+    private readonly ProcedureRunner _procedures;
+    private readonly NodeContext _node;
+    private readonly LockHolder _holder;
+    private readonly BufferedView _buffer;
+
+    /// <summary>Keeps the group from migrating until the transaction has noticed that it must end.</summary>
+    private readonly WriteSequence _admission;
+
+    /// <summary>The version of all writes. A later clear therefore removes either all of them or none.</summary>
+    private ulong _version;
+
+    private ulong _clearedUpTo;
+    private long _heapBytes;
+    private bool _isRolledBack;
+
+    public GroupTransaction(GroupTransactionHost host, NodeContext node)
+    {
+        _host = host;
+        _procedures = host.Procedures;
+        _node = node;
+        ulong timestamp = node.Clock.Next();
+        _holder = new LockHolder(timestamp, transactionId: timestamp) { LocksGroup = true, BlocksReads = true };
+        _buffer = new BufferedView(int.MaxValue, TryReserveHeap);
+        _admission = _procedures.BeginWrite();
+    }
+
+    /// <inheritdoc/>
+    public string GroupName => _procedures.GroupName;
+
+    /// <inheritdoc/>
+    public DeferredEffects Effects { get; private set; } = new();
+
+    /// <inheritdoc/>
+    public bool IsCleared { get; private set; }
+
+    /// <inheritdoc/>
+    public IEnumerable<UncommittedKey> WrittenKeys => _buffer.Writes.Select(Describe);
+
+    /// <summary>Runs the procedure of a request's only item.</summary>
+    /// <exception cref="TransactionAbortedException">The procedure has had no effect, and must run again.</exception>
+    public async ValueTask<PeerResult> RunAsync(PeerRequest request, GroupProcedure procedure, Deadline lockDeadline)
+    {
+        PeerItem item = request.Items[0];
+
+        // 1. Lock the group, and wait for the writes that have already passed the check for locks.
+        if (!await _procedures.TransactionLocks.TryLockAsync(_holder, keys: [], lockDeadline, mustStop: null))
+        {
+            return new PeerResult(PeerStatus.Locked);
+        }
+
+        if (!_admission.TryAdmit([item.Key], dependsOnEntry: true, out _)) throw new TransactionAbortedException();
+        KeyLockTable stripes = _procedures.Entries.Reader.KeyLocks;
+        _holder.EntryTime = stripes.Enter(KeyLockTable.AllStripes);
+        _clearedUpTo = _host.Watermarks.Group;
+        _version = _node.Clock.Next();
+        stripes.Exit(KeyLockTable.AllStripes);
+        if (_version > request.Header.NotAfter) return WriteRules.DeadlineExceeded(_version);
+
+        // 2. Run the procedure, whose writes are buffered.
+        ReadOnlyMemory<byte> result = await procedure(this, item.Value);
+        ThrowIfAborted();
+        if (result.Length > item.Procedure!.MaxCopiedBytes)
+        {
+            return new PeerResult(PeerStatus.NeedsMemory) { Detail = new ProcedureSize(result.Length) };
+        }
+
+        // 3. Commit, and then run the effects that others must not see earlier.
+        PeerStatus status = _isRolledBack ? PeerStatus.Executed : await CommitAsync(request);
+        if (status is not PeerStatus.Executed) return new PeerResult(status);
+        _procedures.TransactionLocks.Release(_holder);
+        await Effects.RunAsync();
+        return new PeerResult(status, result);
+    }
+
+    /// <inheritdoc/>
+    public async ValueTask RunAsync(CacheKey[] keys, Action<IProcedureView> command, Deadline deadline)
+    {
+        PeerResult result = await _procedures.RunAtAsync(_holder, keys, sequence: null, Run, deadline, default);
+        if (result.Status is PeerStatus.TookTooLong) throw ItemOutcome.CreateTookTooLongError();
+        if (result.Status is PeerStatus.TooLarge) throw WriteBufferFullException.CreateError();
+
+        PeerResult Run(ProcedureContext store)
+        {
+            try
+            {
+                _buffer.Attach(store);
+                command(_buffer);
+                return new PeerResult(PeerStatus.Executed);
+            }
+            catch (WriteBufferFullException)
+            {
+                return new PeerResult(PeerStatus.TooLarge);
+            }
+        }
+    }
+
+    /// <inheritdoc/>
+    public UncommittedKey? FindWritten(ReadOnlyMemory<byte> key) =>
+        _buffer.Find(key.Span) is { } write ? Describe(write) : null;
+
+    /// <inheritdoc/>
+    public void Clear()
+    {
+        IsCleared = true;
+        _buffer.HideStore();
+    }
+
+    /// <inheritdoc/>
+    public void Rollback()
+    {
+        _isRolledBack = true;
+        Effects = new DeferredEffects();
+    }
+
+    /// <inheritdoc/>
+    public void ThrowIfAborted()
+    {
+        if (_admission.HasLostSlot || _host.Watermarks.Group != _clearedUpTo) throw new TransactionAbortedException();
+    }
+
+    public void Dispose()
+    {
+        _procedures.TransactionLocks.Release(_holder);
+        _admission.Dispose();
+        _node.TransactionMemory.Release(_heapBytes);
+    }
+
+    private static UncommittedKey Describe(BufferedWrite write) =>
+        new(write.Key, IsStored: write.Stored is not null, write.Entry?.Attributes.Type);
+
+    // Takes the steps of a WriteSequence for the written keys.
+    private async ValueTask<PeerStatus> CommitAsync(PeerRequest request)
+    {
+        CacheKey[] keys = [.. _buffer.Writes.Select(write => write.Key.WithSlot(_procedures.SlotMapping))];
+        using WriteSequence sequence = _procedures.BeginWrite();
+        if (!sequence.TryAdmit(keys, dependsOnEntry: true, out _)) throw new TransactionAbortedException();
+        await sequence.InvalidateAsync(request);
+        if (IsCleared)
+        {
+            await _host.ClearAsync();
+            _version = _node.Clock.Next();
+        }
+
+        if (keys.Length == 0) return PeerStatus.Executed;
+        PeerResult result = await _procedures.RunAtAsync(_holder, keys, sequence, Apply, deadline: null, default);
+
+        // The next holder of the lock need not wait for the replicas.
+        _procedures.TransactionLocks.Release(_holder);
+        await sequence.ReplicateAsync([default]);
+        return result.Status;
+    }
+
+    private PeerResult Apply(ProcedureContext store)
+    {
+        // A large commit moves to a worker, where nothing interrupts it.
+        if (store.Meter.IsInline) _buffer.AddCommitCost(store.Meter);
+        store.Meter.Seal();
+        store.Open(store.Now, _version);
+        _buffer.Attach(store);
+        return new PeerResult(_buffer.TryCommitAtOnce() ? PeerStatus.Executed : PeerStatus.OutOfMemory);
+    }
+
+    // The transaction cannot wait for memory while it blocks the group, so it may overdraw the budget.
+    private bool TryReserveHeap(long bytes)
+    {
+        MemoryBudget budget = _node.TransactionMemory;
+        bool isReserved = budget.TryReserveUpTo(bytes, 2 * budget.MaxBytes);
+        if (isReserved) _heapBytes += bytes;
+        return isReserved;
+    }
+}
+
+/// <summary>The parts of a group that a <see cref="GroupTransaction"/> uses.</summary>
+/// <param name="Procedures">Opens the group's keys.</param>
+/// <param name="Watermarks">The group's invalidation watermarks.</param>
+/// <param name="ClearAsync">Clears the group on all members.</param>
+internal sealed record GroupTransactionHost(
+    ProcedureRunner Procedures, InvalidationWatermarks Watermarks, Func<ValueTask> ClearAsync);
