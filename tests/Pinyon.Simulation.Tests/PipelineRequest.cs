@@ -61,9 +61,12 @@ internal sealed class PipelineRequest(
         string[] declared = world.Random.NextDouble() < SeveralSlotsShare
             ? [.. twins.Union(Twins.WithTwin(keys[world.Random.Next(keys.Count)]), StringComparer.Ordinal)]
             : twins;
-        var transaction = new PeerProcedure(SimulatedProcedure.Name, [.. declared.Select(key => new CacheKey(key))]);
+        var transaction = new PeerProcedure(SimulatedProcedure.Name, [.. declared.Select(key => new CacheKey(key))])
+        {
+            Kind = GetProcedureKind(operation),
+        };
         PeerItem item = transaction.ToItem(SimulatedProcedure.CreateArgument(operation, declared));
-        return new Command(operation, declared, GetProcedureKind(operation).ToOperation(), item);
+        return new Command(operation, declared, transaction.Kind.ToOperation(), item);
     }
 
     private Operation BeginOperation()

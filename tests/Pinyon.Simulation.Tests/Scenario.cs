@@ -18,6 +18,9 @@ internal sealed record Scenario(string Name)
     /// <summary>Whether each process chooses its own replica count, and whether it has a near cache.</summary>
     public bool HasMixedSettings { get; init; }
 
+    /// <summary>Whether each group keeps all of its keys on one member.</summary>
+    public bool HasSingleOwners { get; init; }
+
     /// <summary>The number of replicas that <see cref="Configure"/> gives the default group.</summary>
     public int Replicas { get; init; }
 

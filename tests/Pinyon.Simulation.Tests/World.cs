@@ -309,7 +309,11 @@ internal sealed class World : IAsyncDisposable
             WaitForJoin = joins,
         };
         Scenario.Configure(options);
-        foreach (GroupOptions group in options.Groups) group.UseHashTags = Scenario.HasPipelines;
+        foreach (GroupOptions group in options.Groups)
+        {
+            group.UseHashTags = Scenario.HasPipelines;
+            group.Placement = Scenario.HasSingleOwners ? GroupPlacement.SingleOwner : GroupPlacement.Sharded;
+        }
         foreach (GroupOptions group in options.Groups.Where(_ => Scenario.HasMixedSettings))
         {
             group.ReplicaCount = Random.Next(3);

@@ -17,6 +17,9 @@ internal static class Worlds
     /// <summary>One in this many seeds is a storm.</summary>
     private const int StormPeriod = 5;
 
+    /// <summary>In one of this many seeds, each group has a single owner.</summary>
+    private const int SingleOwnerPeriod = 7;
+
     private static readonly Origin Origin = new()
     {
         Throws = 0.1,
@@ -151,6 +154,7 @@ internal static class Worlds
             LargeValueShare = 0.05,
             Faults = random.Next(2) == 0 ? [Faults.AnyAsync] : [Faults.AnyAsync, Faults.AnyAsync],
             HasFewSlowMessages = random.Next(4) == 0,
+            HasSingleOwners = seed % SingleOwnerPeriod == 0,
         };
         return kind.Make(basis);
     }

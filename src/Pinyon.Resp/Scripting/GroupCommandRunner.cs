@@ -24,8 +24,8 @@ internal sealed class GroupCommandRunner : IDisposable
     private readonly GroupCallHeader _client;
     private readonly CacheGroup _group;
     private readonly RespProcedure _procedure;
-    private readonly ScriptSupervisor _supervisor;
     private readonly Deadline _deadline;
+    private ScriptSupervisor? _supervisor;
 
     private GroupCommandRunner(RespServer server, IGroupTransaction transaction, GroupCallHeader client)
     {
@@ -35,9 +35,11 @@ internal sealed class GroupCommandRunner : IDisposable
         CacheGroupTable groups = server.Node.Api.Groups;
         _group = groups.Find(transaction.GroupName) ?? groups.OpenUndeclared(transaction.GroupName)!;
         _procedure = server.Features.GetRequired<RespProcedure>();
-        _supervisor = new ScriptSupervisor(server);
         _deadline = Deadline.After(server.Options.ScriptTimeout, server.Time);
     }
+
+    /// <summary>Exists from the first script on, so that SCRIPT KILL leaves other transactions alone.</summary>
+    private ScriptSupervisor Supervisor => _supervisor ??= new ScriptSupervisor(_server);
 
     /// <summary>The <see cref="GroupProcedure"/> of a <see cref="GroupCall"/>.</summary>
     public static async ValueTask<ReadOnlyMemory<byte>> RunAsync(
@@ -61,7 +63,7 @@ internal sealed class GroupCommandRunner : IDisposable
         }
     }
 
-    public void Dispose() => _supervisor.Dispose();
+    public void Dispose() => _supervisor?.Dispose();
 
     private static StoredCommand Take(CommandParser parser, ref ReadOnlyMemory<byte> rest)
     {
@@ -100,7 +102,7 @@ internal sealed class GroupCommandRunner : IDisposable
 
     private void ThrowIfStopped()
     {
-        _supervisor.ThrowIfStopped();
+        _supervisor?.ThrowIfStopped();
         _transaction.ThrowIfAborted();
     }
 
@@ -150,7 +152,7 @@ internal sealed class GroupCommandRunner : IDisposable
             (LuaStep step, Task execution) = await engine.RunInTurnAsync(call.TokenId, runSlice);
             if (step is LuaStep.Ended) break;
             await execution;
-            await _supervisor.PaceAsync(step);
+            await Supervisor.PaceAsync(step);
         }
 
         replies.WriteRaw(run.Result.Span);
@@ -159,7 +161,7 @@ internal sealed class GroupCommandRunner : IDisposable
     // Runs a script for one time slice, or until one of its commands has to wait.
     private (LuaStep Step, Task Execution) RunSlice(ScriptRun run)
     {
-        LuaStep step = run.RunSlice(_supervisor.RemainingTime);
+        LuaStep step = run.RunSlice(Supervisor.RemainingTime);
         for (; step is LuaStep.Called; step = run.ContinueSlice())
         {
             Task execution = ExecuteAsync(run.Pending.Row, run.Pending.Call, run.Reply).AsTask();
@@ -194,6 +196,6 @@ internal sealed class GroupCommandRunner : IDisposable
     {
         string? error = PublishCommand.FindError(_server, command.Arguments, _client.MayWriteNode);
         if (error is not null) reply.WriteError(error);
-        else await _supervisor.PublishAfterCommitAsync(row, command, _group.Name, _transaction.Effects, reply);
+        else await Supervisor.PublishAfterCommitAsync(row, command, _group.Name, _transaction.Effects, reply);
     }
 }

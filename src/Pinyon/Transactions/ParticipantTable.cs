@@ -69,8 +69,13 @@ internal sealed class ParticipantTable(ProcedureRunner runner, ViewPublisher vie
     public async Task BeginClearAsync(ulong id)
     {
         runner.TransactionLocks.Pause(id, ClearTimeout);
-        await Task.WhenAll(_participants.Values.Select(static participant => participant.SealAsync()))
-            .CompletesWithinAsync(ClearTimeout, node.TimeProvider, CancellationToken.None);
+        await SealAllAsync().CompletesWithinAsync(ClearTimeout, node.TimeProvider, CancellationToken.None);
+
+        async Task SealAllAsync()
+        {
+            Task[] ends = [.. _participants.Values.Select(static participant => participant.SealAsync())];
+            foreach (Task end in ends) await end;
+        }
     }
 
     public void EndClear(ulong id) => runner.TransactionLocks.Resume(id);

@@ -32,6 +32,16 @@ public sealed class CollectionHeapTests
 
     [Fact]
     [Trait("Tier", "integration")]
+    public void An_intersection_reads_only_its_smallest_set() => Run(async client =>
+    {
+        await AddAsync(client, "SADD", "large", 16_000, i => [Pad(i, 1_000)]);
+        await client.PipelineAsync("SADD large x", "SADD small x y");
+
+        (await MeasureAsync(client, "[x]", "SINTER large small")).ShouldBeLessThan(Megabyte);
+    });
+
+    [Fact]
+    [Trait("Tier", "integration")]
     public void SINTERCARD_succeeds_on_a_set_larger_than_the_heap_limit() => Run(async client =>
     {
         await AddAsync(client, "SADD", "large", 16_000, i => [Pad(i, 1_000)]);

@@ -1,3 +1,4 @@
+using Pinyon.Resp.Scripting.Lua;
 using Pinyon.Testing;
 using static Pinyon.Resp.Tests.Execution.ExecutionCluster;
 
@@ -107,6 +108,37 @@ public sealed class PipelineTests
 
         replies.ShouldBe([":1", ":2", ":3", ":4", ":5", ":6", "2", "aabcbd"]);
     });
+
+    [Theory]
+    [InlineData("EVAL return(redis.call('incr',KEYS[1])) 1 rate@|GET page@|EXPIRE session@ 60")]
+    [InlineData("GET a@|SET b@ 1|DEL c@")]
+    public void A_mix_on_distinct_keys_takes_a_constant_number_of_round_trips(string commands) =>
+        Run(_ => { }, async cluster =>
+        {
+            await cluster.Connect().PipelineAsync(Repeat(commands, CreateKeys(2 * Script.MinObservedRuns)));
+
+            (string[] replies, int roundTrips) = await cluster.CountRoundTripsAsync(Repeat(commands, CreateKeys(40)));
+
+            replies.ShouldAllBe(reply => !reply.StartsWith('-'));
+            roundTrips.ShouldBeLessThanOrEqualTo(3);
+        });
+
+    [Fact]
+    public void A_script_that_first_uses_an_undeclared_key_after_being_overtaken_writes_nothing() =>
+        Run(_ => { }, async cluster =>
+        {
+            string call = $"EVAL return(redis.call('incr',ARGV[1]or(KEYS[1]))) 1 {cluster.KeyOwnedBy(1)}";
+            string[] pipeline = [$"{call} undeclared", "GET undeclared"];
+            TestClient client = cluster.Connect();
+            for (int i = 0; i < Script.MinObservedRuns; i++) await client.CallAsync(call);
+
+            string[] first = await client.PipelineAsync(pipeline);
+            string[] second = await client.PipelineAsync(pipeline);
+
+            first[0].ShouldStartWith("-TRYAGAIN");
+            first[1].ShouldBe("(nil)");
+            second.ShouldBe([":1", "1"]);
+        });
 
     [Fact]
     public void Pipelined_scripts_hold_no_value_memory_while_waiting_for_a_lock() =>

@@ -72,6 +72,9 @@ internal sealed class RespCluster
         .Select(number => $"{prefix}{number}")
         .First(key => Virtual.GetOwner(key) == _members[node].Node);
 
+    /// <summary>Returns the owner of database 0, which must have the placement single-owner.</summary>
+    public VirtualNode GetSingleOwner() => Virtual.GetOwner("any", PinyonNodeOptions.DefaultGroup);
+
     /// <summary>
     /// Cuts the link between nodes 0 and 2, and returns a key that node 0 can then not write: node 2 owns the key, and
     /// its fallback node, node 1, still reaches node 2.

@@ -20,8 +20,8 @@ internal static class Transcript
     }
 
     /// <summary>
-    /// Checks a transcript in each place where commands can run: on a single node, at other owners with replicas, and
-    /// on snapshots, because the other members do not speak the Redis protocol.
+    /// Checks a transcript in each place where commands can run: on a single node, at other owners with replicas, at
+    /// a single owner, and on snapshots, because the other members do not speak the Redis protocol.
     /// </summary>
     public static void ExpectEverywhere(string transcript)
     {
@@ -30,6 +30,12 @@ internal static class Transcript
             3,
             cluster => cluster.Connect().ExpectAsync(transcript),
             pinyon => pinyon.AddGroup(PinyonNodeOptions.DefaultGroup, group => group.ReplicaCount = 1));
+        RespCluster.Run(
+            2,
+            cluster => cluster.Connect(cluster.Virtual.Nodes.First(node => node != cluster.GetSingleOwner()))
+                .ExpectAsync(transcript),
+            pinyon => pinyon.AddGroup(
+                PinyonNodeOptions.DefaultGroup, group => group.Placement = GroupPlacement.SingleOwner));
         RespCluster.Run(1, async cluster =>
         {
             for (int i = 0; i < 3; i++) await cluster.Virtual.AddAsync();

@@ -54,6 +54,26 @@ public sealed class DistributedTimeTests
         });
 
     [Fact]
+    public void A_field_that_expires_while_its_hash_is_renamed_keeps_its_time_to_live() => Run(3, async cluster =>
+    {
+        const string Script = $$"""
+            redis.call('hlen', KEYS[1])
+            {{Pause}}
+            redis.call('rename', KEYS[1], ARGV[1])
+            return redis.call('hincrby', ARGV[1], 'f', 1)
+            """;
+        string source = cluster.KeyOwnedBy(1, "a");
+        string target = cluster.KeyOwnedBy(2, "b");
+        TestClient client = cluster.Connect();
+        await client.PipelineAsync($"HSET {source} f 1 other 1", $"HPEXPIRE {source} 1 FIELDS 1 f");
+
+        (await client.CallAsync("EVAL", Script, 1, source, target)).ShouldBe(":2");
+
+        await cluster.Virtual.AdvanceAsync(TimeSpan.FromSeconds(1));
+        await client.ExpectAsync($"HKEYS {target} => [other]");
+    });
+
+    [Fact]
     public void An_EXEC_that_waits_for_a_slow_client_does_not_delay_key_expiration() => Run(2, async cluster =>
     {
         string a = cluster.KeyOwnedBy(0, "a");

@@ -20,34 +20,116 @@ public sealed class IsolationTests
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Theory]
-    [InlineData(1, false)]
-    [InlineData(3, false)]
-    [InlineData(2, true)]
-    public void Transactions_are_serializable_in_a_stable_cluster(int servers, bool hasEmbeddedOwner) =>
-        Run(servers, async cluster =>
-        {
-            if (hasEmbeddedOwner) await cluster.Virtual.AddAsync();
-            await CheckAsync(cluster, seed: 1, servers, () => Task.CompletedTask);
-        });
+    [InlineData(1, false, GroupPlacement.Sharded)]
+    [InlineData(3, false, GroupPlacement.Sharded)]
+    [InlineData(2, true, GroupPlacement.Sharded)]
+    [InlineData(3, false, GroupPlacement.SingleOwner)]
+    public void Transactions_are_serializable_in_a_stable_cluster(
+        int servers, bool hasEmbeddedOwner, GroupPlacement placement) =>
+        RespCluster.Run(
+            servers,
+            async cluster =>
+            {
+                if (hasEmbeddedOwner) await cluster.Virtual.AddAsync();
+                await CheckAsync(cluster, seed: 1, servers, () => Task.CompletedTask);
+            },
+            node => node.AddGroup(PinyonNodeOptions.DefaultGroup, group => group.Placement = placement));
 
     [Theory]
-    [InlineData(1, 0)]
-    [InlineData(2, 1)]
-    [InlineData(3, 0)]
-    [InlineData(4, 1)]
+    [InlineData(1, 0, GroupPlacement.Sharded)]
+    [InlineData(2, 1, GroupPlacement.Sharded)]
+    [InlineData(3, 0, GroupPlacement.Sharded)]
+    [InlineData(4, 1, GroupPlacement.Sharded)]
+    [InlineData(1, 0, GroupPlacement.SingleOwner)]
+    [InlineData(2, 1, GroupPlacement.SingleOwner)]
     [Trait("Tier", "integration")]
-    public void Transactions_are_serializable_while_nodes_leave_and_join(int seed, int replicas) => RespCluster.Run(
-        3,
-        cluster => CheckAsync(cluster, seed, servers: 2, async () =>
-        {
-            for (int i = 0; i < 4; i++)
+    public void Transactions_are_serializable_while_nodes_leave_and_join(
+        int seed, int replicas, GroupPlacement placement) =>
+        RespCluster.Run(
+            3,
+            async cluster =>
             {
-                await cluster.Virtual.AdvanceAsync(seed * 10 * Delay);
-                await cluster.Virtual.StopAsync(cluster.Virtual.Nodes[^1]);
-                await cluster.AddAsync();
-            }
-        }),
-        node => node.AddGroup(PinyonNodeOptions.DefaultGroup, group => group.ReplicaCount = replicas));
+                // The clients stay on the first two nodes, so a single owner must be another one to leave.
+                int attempts = 0;
+                while (placement is GroupPlacement.SingleOwner && cluster.Virtual.Nodes[^1] != cluster.GetSingleOwner())
+                {
+                    attempts++.ShouldBeLessThan(30);
+                    await cluster.AddAsync();
+                }
+
+                await CheckAsync(cluster, seed, servers: 2, async () =>
+                {
+                    for (int i = 0; i < 4; i++)
+                    {
+                        await cluster.Virtual.AdvanceAsync(seed * 10 * Delay);
+                        await cluster.Virtual.StopAsync(cluster.Virtual.Nodes[^1]);
+                        await cluster.AddAsync();
+                    }
+                });
+            },
+            node => node.AddGroup(PinyonNodeOptions.DefaultGroup, group =>
+            {
+                group.ReplicaCount = replicas;
+                group.Placement = placement;
+            }));
+
+    [Theory]
+    [InlineData(GroupPlacement.Sharded, 0)]
+    [InlineData(GroupPlacement.Sharded, 1)]
+    [InlineData(GroupPlacement.SingleOwner, 1)]
+    public void A_flush_comes_before_or_after_a_whole_transaction(GroupPlacement placement, int replicas) =>
+        RespCluster.Run(
+            3,
+            async cluster =>
+            {
+                DelayAll(cluster);
+                TestClient[] clients = [cluster.Connect(0), cluster.Connect(1), cluster.Connect(2)];
+                string[] keys = [.. Enumerable.Range(0, 6).Select(static i => $"page{i}")];
+                for (int offset = -12; offset <= 12; offset++)
+                {
+                    Task flush = SendLaterAsync(clients[0], offset, "FLUSHDB");
+                    await SendLaterAsync(
+                        clients[1], -offset, ["MULTI", .. keys.Select(key => $"SET {key} 1"), "SADD tag 1", "EXEC"]);
+                    await flush;
+
+                    (await clients[2].CallAsync("DBSIZE")).ShouldBeOneOf(":0", $":{keys.Length + 1}");
+                    await clients[2].CallAsync("FLUSHDB");
+                }
+
+                async Task SendLaterAsync(TestClient client, int halfDelays, params string[] commands)
+                {
+                    await cluster.Virtual.AdvanceAsync(Math.Max(halfDelays, 0) * Delay / 2);
+                    (await client.PipelineAsync(commands))[^1].ShouldNotStartWith("-");
+                }
+            },
+            node => node.AddGroup(PinyonNodeOptions.DefaultGroup, group =>
+            {
+                group.ReplicaCount = replicas;
+                group.Placement = placement;
+            }));
+
+    [Fact]
+    public void Read_only_transactions_on_a_common_key_do_not_wait_for_each_other() => Run(3, async cluster =>
+    {
+        string[] reads = ["MULTI", $"GET {cluster.KeyOwnedBy(1)}", $"GET {cluster.KeyOwnedBy(2)}", "EXEC"];
+        TimeSpan alone = await TimeAsync(cluster, cluster.Connect().PipelineAsync(reads));
+
+        Task all = Task.WhenAll(Enumerable.Range(0, 20).Select(_ => cluster.Connect().PipelineAsync(reads)));
+
+        (await TimeAsync(cluster, all)).ShouldBe(alone);
+        cluster.Virtual.Nodes.Sum(node => node.Node.Statistics.LockWaits).ShouldBe(0);
+    });
+
+    [Fact]
+    public void Lock_waits_and_restarts_are_counted() => Run(3, async cluster =>
+    {
+        string[] writes = ["MULTI", $"INCR {cluster.KeyOwnedBy(1)}", $"INCR {cluster.KeyOwnedBy(2)}", "EXEC"];
+
+        await Task.WhenAll(Enumerable.Range(0, 12).Select(i => cluster.Connect(i % 3).PipelineAsync(writes)));
+
+        cluster.Virtual.Nodes.Sum(node => node.Node.Statistics.LockWaits).ShouldBePositive();
+        cluster.Virtual.Nodes.Sum(node => node.Node.Statistics.TransactionRestarts).ShouldBePositive();
+    });
 
     [Fact]
     public void An_EXEC_across_two_owners_takes_two_round_trips() => Run(3, async cluster =>

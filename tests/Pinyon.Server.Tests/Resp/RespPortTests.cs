@@ -30,6 +30,7 @@ public sealed class RespPortTests : IDisposable
     [Theory]
     [InlineData("--resp-cluster 7000", "Set --groups 'default;hash-tags=on' on every member.")]
     [InlineData("--resp-cluster-advertise cache:7000", "needs --resp-cluster too")]
+    [InlineData("--resp-cluster 7000 --placement single-owner", "sharded")]
     [InlineData("--resp-cluster 7000 --resp 7000 --groups default;hash-tags=on", "both use port 7000")]
     public void Redis_Cluster_flags_are_refused_without_their_required_settings(string flags, string expected) =>
         _machine.ErrorsOf(flags.Split(' ')).ShouldHaveSingleItem().ShouldContain(expected);

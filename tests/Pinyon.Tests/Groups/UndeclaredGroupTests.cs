@@ -180,6 +180,19 @@ public sealed class UndeclaredGroupTests
         });
 
     [Fact]
+    public void A_node_with_a_different_placement_cannot_join() =>
+        ChangingCluster.Run("abc", UsersWith(), async cluster =>
+        {
+            await FillAsync(cluster, new CheckedClient(seed: 1), 'a');
+            GroupOptions changed = UsersWith(group => group.Placement = GroupPlacement.SingleOwner);
+
+            InvalidOperationException refusal =
+                await Assert.ThrowsAsync<InvalidOperationException>(() => cluster.StartAsync('d', "abcd", changed));
+
+            refusal.Message.ShouldContain("single-owner");
+        });
+
+    [Fact]
     public void A_hash_tag_setting_conflict_disables_the_group_on_the_newer_member() =>
         ChangingCluster.Run("a", UsersWith(), async cluster =>
         {

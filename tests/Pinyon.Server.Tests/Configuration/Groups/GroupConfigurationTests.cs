@@ -111,6 +111,12 @@ public sealed class GroupConfigurationTests
             .ShouldBe(["default False ", "db1 True ", "users False 2"]);
 
     [Fact]
+    public void The_placement_flag_applies_to_groups_without_their_own_placement() =>
+        new TestMachine().OptionsOf("--placement", "single-owner", "--groups", "a;placement=sharded,b").Node.Groups
+            .Select(group => group.Placement)
+            .ShouldBe([GroupPlacement.SingleOwner, GroupPlacement.Sharded, GroupPlacement.SingleOwner]);
+
+    [Fact]
     public void The_eviction_scope_flag_applies_to_groups_without_their_own_scope() =>
         new TestMachine().OptionsOf("--eviction-scope", "none", "--groups", "a;eviction-scope=volatile,b").Node.Groups
             .Select(group => group.EvictionScope)

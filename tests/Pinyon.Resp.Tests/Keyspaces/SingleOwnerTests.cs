@@ -1,0 +1,211 @@
+using Pinyon.Resp.Scripting;
+using Pinyon.Resp.Tests.Execution;
+using Pinyon.Testing;
+
+namespace Pinyon.Resp.Tests.Keyspaces;
+
+/// <summary>Tests databases whose keys all have one owner.</summary>
+public sealed class SingleOwnerTests
+{
+    private const string EndlessScript = "redis.call('set', 'k', 1) while true do end";
+
+    private static readonly TimeSpan Delay = TimeSpan.FromMilliseconds(10);
+
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
+
+    [Fact]
+    public void All_keys_have_one_owner_and_every_node_lists_them() => Run(async cluster =>
+    {
+        string[] keys = ExecutionCluster.CreateKeys(100);
+        await ConnectElsewhere(cluster).PipelineAsync([.. keys.Select(key => $"SET {key} 1")]);
+
+        keys.Select(key => cluster.Virtual.GetOwner(key, "default")).Distinct().ShouldHaveSingleItem();
+        for (int node = 0; node < 3; node++)
+        {
+            (await cluster.Connect(node).RequestAsync("KEYS *")).Items.Count.ShouldBe(100);
+            await cluster.Connect(node).ExpectAsync("DBSIZE => :100");
+        }
+    });
+
+    [Fact]
+    public void Different_databases_spread_over_the_members() => Run(async cluster =>
+    {
+        TestClient client = cluster.Connect();
+        for (int i = 1; i < 16; i++) await client.PipelineAsync($"SELECT {i}", "SET a 1", "SET b 1");
+
+        Enumerable.Range(1, 15).Select(i => cluster.Virtual.GetOwner("a", $"db{i}")).Distinct().Count().ShouldBe(3);
+        for (int i = 1; i < 16; i++)
+        {
+            cluster.Virtual.GetOwner("b", $"db{i}").ShouldBe(cluster.Virtual.GetOwner("a", $"db{i}"));
+        }
+    });
+
+    [Fact]
+    public void A_pipeline_keeps_its_exact_order_in_one_round_trip() => Run(async cluster =>
+    {
+        (string[] replies, int roundTrips) = await CountRoundTripsAsync(
+            cluster,
+            "GET a", "SET a 1 NX", "EVAL return(redis.call('incr','a')) 0", "GET a", "RENAME a b", "MGET a b",
+            "MULTI", "INCR b", "SADD s x", "EXEC", "DEL a b s", "SET b 9", "GET b");
+
+        replies.ShouldBe(
+            ["(nil)", "OK", ":2", "2", "OK", "[(nil), 2]", "OK", "QUEUED", "QUEUED", "[:3, :1]", ":2", "OK", "9"]);
+        roundTrips.ShouldBe(1);
+    });
+
+    [Fact]
+    public void A_pipeline_stays_in_order_around_a_script_that_needs_the_whole_database() => Run(async cluster =>
+    {
+        string[] replies = await ConnectElsewhere(cluster).PipelineAsync(
+            "SET a 1", "EVAL return(redis.call('dbsize')) 0", "SET b 1", "EVAL return(redis.call('flushdb')) 0",
+            "SET c 1", "MGET a b c");
+
+        replies.ShouldBe(["OK", ":1", "OK", "OK", "OK", "[(nil), (nil), 1]"]);
+    });
+
+    [Fact]
+    public void A_script_beyond_the_sharded_bounds_takes_a_constant_number_of_round_trips() => Run(async cluster =>
+    {
+        const int Keys = ScriptDriver.MaxUndeclaredKeys + 1;
+        string fill = $"for\ti=1,{Keys}\tdo\tredis.call('set','k'..i,i)end\treturn(redis.call('dbsize'))";
+
+        (string[] replies, int roundTrips) = await CountRoundTripsAsync(cluster, $"EVAL {fill} 0");
+
+        replies.ShouldBe([$":{Keys + 1}"]);
+        roundTrips.ShouldBeLessThanOrEqualTo(3);
+    });
+
+    [Fact]
+    public void A_script_scans_and_deletes_keys_and_sees_its_own_writes() => Run(async cluster =>
+    {
+        const string Script = """
+            redis.call('set', 'key-new', 1)
+            local cursor, deleted = 0, 0
+            repeat
+                local page = redis.call('scan', cursor, 'match', 'key*', 'count', 10)
+                cursor = tonumber(page[1])
+                for _, key in ipairs(page[2]) do deleted = deleted + redis.call('del', key) end
+            until cursor == 0
+            return {deleted, redis.call('keys', '*')}
+            """;
+        TestClient client = ConnectElsewhere(cluster);
+        await client.PipelineAsync(["SET other 1", .. ExecutionCluster.CreateKeys(200).Select(key => $"SET {key} 1")]);
+
+        (await client.CallAsync("EVAL", Script, 0)).ShouldBe("[:201, [other]]");
+    });
+
+    [Fact]
+    public void A_flush_inside_a_transaction_removes_only_the_earlier_writes() => Run(async cluster =>
+    {
+        TestClient client = ConnectElsewhere(cluster);
+
+        string[] replies = await client.PipelineAsync(
+            "SET old 1", "MULTI", "SET a 1", "FLUSHDB", "SET b 1", "DBSIZE", "EXEC", "KEYS *");
+
+        replies[^2..].ShouldBe(["[OK, OK, OK, :1]", "[b]"]);
+    });
+
+    [Fact]
+    public void A_running_script_blocks_only_its_own_database_and_can_be_killed() => Run(async cluster =>
+    {
+        VirtualNode owner = cluster.GetSingleOwner();
+        TestClient other = cluster.Connect(owner);
+        TestClient running = ConnectElsewhere(cluster);
+        TestClient blocked = ConnectElsewhere(cluster);
+        running.Send("EVAL", EndlessScript, 0);
+        (await running.IsSilentAsync(Delay)).ShouldBeTrue();
+
+        blocked.Send("INCR unrelated");
+        (await blocked.IsSilentAsync(Delay)).ShouldBeTrue();
+        for (int i = 1; i < 16; i++) await other.ExpectAsync($"SELECT {i} => OK\nINCR k => :1");
+        await ConnectElsewhere(cluster).ExpectAsync("SCRIPT KILL => OK");
+
+        (await running.ReadAsync()).ShouldContain("killed");
+        (await blocked.ReadAsync()).ShouldBe(":1");
+        await blocked.ExpectAsync("GET k => (nil)");
+    });
+
+    [Fact]
+    public void Replacing_all_nodes_loses_no_write() => Run(async cluster =>
+    {
+        await cluster.Connect().PipelineAsync([.. ExecutionCluster.CreateKeys(300).Select(key => $"SET {key} 1")]);
+
+        for (int i = 0; i < 3; i++)
+        {
+            await cluster.AddAsync();
+            await cluster.Virtual.StopAsync(cluster.Virtual.Nodes[0]);
+            await cluster.Connect(3 + i).ExpectAsync($"INCR key0 => :{i + 2}\nDBSIZE => :300");
+        }
+    });
+
+    [Fact]
+    public void Killing_the_owner_loses_no_acknowledged_write_if_there_is_a_replica() => Run(
+        async cluster =>
+        {
+            TestClient client = ConnectElsewhere(cluster);
+            await client.PipelineAsync("SET a 1", "MULTI", "HSET h f 1", "DBSIZE", "SET b 1", "EXEC");
+            await client.CallAsync("EVAL", "for i = 1, 3000 do redis.call('set', 'k' .. i, i) end", 0);
+
+            cluster.Virtual.Kill(cluster.GetSingleOwner());
+            await cluster.Virtual.AdvanceAsync(TimeSpan.FromSeconds(30));
+
+            await client.ExpectAsync("MGET a b k1 k3000 => [1, 1, 1, 3000]\nHGET h f => 1\nDBSIZE => :3003");
+        },
+        replicas: 1);
+
+    [Fact]
+    public void A_script_at_the_owner_invalidates_the_copies_of_tracking_clients() => Run(async cluster =>
+    {
+        TestClient tracker = ConnectElsewhere(cluster);
+        await tracker.PipelineAsync("HELLO 3", "SET k 1", "CLIENT TRACKING ON", "GET k");
+
+        await ConnectElsewhere(cluster).CallAsync("EVAL", "redis.call('set', 'k', redis.call('dbsize') + 1)", 0);
+
+        (await tracker.ReadAsync()).ShouldContain("invalidate");
+    });
+
+    [Fact]
+    public void A_script_at_the_owner_invalidates_the_near_cache_of_a_dotnet_client() => Run(async cluster =>
+    {
+        CacheGroup group = (await cluster.Virtual.AddClientAsync()).GetGroup();
+        TestClient client = ConnectElsewhere(cluster);
+        await client.CallAsync("SET k 1");
+        for (int i = 0; i < 200; i++) await group.GetAsync("k", Cancellation);
+
+        await client.CallAsync("EVAL", "redis.call('set', 'k', redis.call('dbsize') + 1)", 0);
+
+        (await group.GetAsync("k", Cancellation)).ShouldNotBeNull().Bytes.ToArray().ShouldBe("2"u8.ToArray());
+    });
+
+    [Fact]
+    public void A_transaction_across_two_databases_is_still_atomic() => Run(async cluster =>
+    {
+        string[] replies = await cluster.Connect().PipelineAsync(
+            "MULTI", "SET a 1", "SELECT 1", "SET a 2", "EVAL return(redis.call('incr','a')) 0", "EXEC",
+            "SELECT 0", "GET a");
+
+        replies[^3..].ShouldBe(["[OK, OK, OK, :3]", "OK", "1"]);
+    });
+
+    private static void Run(Func<RespCluster, Task> test, int replicas = 0) => ExecutionCluster.Run(
+        group =>
+        {
+            group.Placement = GroupPlacement.SingleOwner;
+            group.ReplicaCount = replicas;
+        },
+        test);
+
+    private static TestClient ConnectElsewhere(RespCluster cluster) =>
+        cluster.Connect(cluster.Virtual.Nodes.First(node => node != cluster.GetSingleOwner()));
+
+    private static async Task<(string[] Replies, int RoundTrips)> CountRoundTripsAsync(
+        RespCluster cluster, params string[] commands)
+    {
+        TestClient client = ConnectElsewhere(cluster);
+        cluster.Virtual.Delay(cluster.GetSingleOwner(), Delay);
+        TimeSpan one = await cluster.MeasureAsync(() => client.CallAsync("SET probe 1"));
+        string[] replies = [];
+        TimeSpan all = await cluster.MeasureAsync(async () => replies = await client.PipelineAsync(commands));
+        return (replies, (int)Math.Round(all / one));
+    }
+}
