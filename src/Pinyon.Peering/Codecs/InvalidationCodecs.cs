@@ -3,8 +3,8 @@ using Pinyon.Messages;
 namespace Pinyon.Peering.Codecs;
 
 /// <summary>
-/// Wire format: watermark u64 | relay mode u8 | further tags | is announced u8, and if so: members | ID u64 | valid
-/// until u64. <see cref="HashListCodec"/> encodes the tags and the members.
+/// Wire format: watermark u64 | relay mode u8 | further tags | clear ID u64 | is announced u8, and if so: members |
+/// ID u64 | valid until u64. <see cref="HashListCodec"/> encodes the tags and the members.
 /// </summary>
 internal sealed class InvalidationRoundCodec : DetailCodec<InvalidationRound>
 {

@@ -3,7 +3,7 @@ using Pinyon.Placement;
 
 namespace Pinyon.Peering.Codecs;
 
-/// <summary>Wire format: uses hash tags u8.</summary>
+/// <summary>Wire format: slot source u8.</summary>
 internal sealed class KeyWatchCodec : DetailCodec<KeyWatch>
 {
     public override KeyWatch? Read(ref MessageReader message) =>

@@ -5,8 +5,8 @@ namespace Pinyon.Peering.Codecs;
 
 /// <summary>
 /// Wire format: procedure (string) | maximum copied bytes u32 | origin u64 | has ticket u8 | ticket, if any
-/// | number of further keys u32 | for each further key: length u16 | key. A ticket is: ID u64 | timestamp u64 |
-/// mode u8 | may wait for older u8 | keeps locks u8 | publishes writes u8.
+/// | kind u8 | is follower u8, and if so: maximum earlier bytes u32 | number of further keys u32 | for each further
+/// key: length u16 | key. A ticket is: ID u64 | timestamp u64 | mode u8 | may wait for older u8.
 /// </summary>
 /// <remarks>The procedure's first key is the key of the item, and <see cref="ItemCodec"/> fills it in.</remarks>
 internal sealed class ProcedureCodec : DetailCodec<PeerProcedure>

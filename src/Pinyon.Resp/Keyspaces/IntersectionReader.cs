@@ -57,7 +57,12 @@ internal sealed class IntersectionReader(
     private static EntryType? GetEntryType(KeySnapshot snapshot) => snapshot.Entry?.Attributes.Type;
 
     private static ReadOnlyMemory<byte> GetContent(ReadOnlyMemory<byte> bulkString) =>
-        bulkString[(bulkString.Span.IndexOf((byte)'\n') + 1)..^2];
+        bulkString.Span is [(byte)'$', not (byte)'-', ..]
+            ? bulkString[(bulkString.Span.IndexOf((byte)'\n') + 1)..^2]
+            : throw Malformed();
+
+    private static CacheException Malformed() =>
+        new(CacheFailure.InvalidReply, "The key's owner sent a malformed reply.");
 
     private static ProcedureCall CreateCall(string name, CacheKey key, List<ReadOnlyMemory<byte>> arguments)
     {
@@ -76,6 +81,8 @@ internal sealed class IntersectionReader(
         bool hasScores = GetEntryType(source) is EntryType.SortedSet;
         string query = hasScores ? "zmscore" : "smismember";
         List<ReadOnlyMemory<byte>> answers = await QueryAsync(query, source.Key, members);
+        if (answers.Count != members.Count) throw Malformed();
+
         List<ReadOnlyMemory<byte>> common = [];
         foreach ((ReadOnlyMemory<byte> member, ReadOnlyMemory<byte> answer) in members.Zip(answers))
         {
@@ -95,11 +102,12 @@ internal sealed class IntersectionReader(
         string name, CacheKey key, List<ReadOnlyMemory<byte>> arguments)
     {
         ReadOnlyMemory<byte> rest = await send(CreateCall(name, key, arguments));
-        if (rest.Span is not [(byte)'*', ..] || ReplyFrames.GetLength(rest.Span) != rest.Length)
+        if (rest.Span is [(byte)'-', ..])
         {
-            throw new CacheException(
-                CacheFailure.TooLarge, "The intersection's smallest set is too large to copy.");
+            throw new CacheException(CacheFailure.TooLarge, "The intersection's smallest set is too large to copy.");
         }
+
+        if (rest.Span is not [(byte)'*', ..] || ReplyFrames.GetLength(rest.Span) != rest.Length) throw Malformed();
 
         List<ReadOnlyMemory<byte>> elements = [];
         for (rest = rest[(rest.Span.IndexOf((byte)'\n') + 1)..]; !rest.IsEmpty; rest = rest[elements[^1].Length..])

@@ -15,7 +15,7 @@ internal sealed class ForwardedScript(Command row, StoredCommand stored, ScriptC
 
     public override object Series => _call.Script;
 
-    public override bool CanBeOvertaken => _call.Script.UsesOnlyDeclaredKeys;
+    public override bool CanBeOvertaken { get; } = script.Script.UsesOnlyDeclaredKeys;
 
     public override int KeyCount => Math.Max(_call.Keys.Length, 1);
 

@@ -66,7 +66,7 @@ internal sealed class ScriptProcedure(ScriptEngine engine, ScriptCache cache)
         CacheKey[] keys = ScriptCall.GetKeys(arguments);
         var call = new ScriptCall(script, keys, (RespPermissions)header[1], header[2] != 0, (RespProtocol)header[0])
         {
-            IsTracked = header[3] != 0,
+            IsTracked = header[3] != 0, // confines the script, for whichever reason
             TokenId = tokenId,
         };
         ReadOnlyMemory<byte> reply = Run(store, call, arguments);

@@ -23,6 +23,9 @@ internal sealed class MultiExecutor(RespSession session, MultiState state, RespW
     // If several segments use keys, they share one distributed transaction, which can restart. The barriers between
     // them must therefore be repeatable.
 
+    private const string NoLocksError = "EXECABORT A transaction that writes must start in a database that the token "
+        + "may write. Nothing was written. Select that database before MULTI.";
+
     private readonly List<QueuedCommand> _queue = state.Commands;
     private readonly QueuedReplies _replies = new(state.Commands.Count, session.Server.Options.MaxCommandBytes);
 
@@ -42,6 +45,7 @@ internal sealed class MultiExecutor(RespSession session, MultiState state, RespW
         await session.Memory.ReserveKeysAsync(Math.Max(_queue.Count, state.QueuedKeys) + _watches.Length);
         if (_queue.Exists(IsBarrier) && !await TryRunAllAtOwnerAsync()) _sharedRange = FindKeysAroundBarrier();
         if (FindUnrepeatableBarrier() is { } barrier) reply.WriteError(DescribeRefusal(barrier));
+        else if (StartsWithoutWriteAccess()) reply.WriteError(NoLocksError);
         else await RunSegmentsAsync();
     }
 
@@ -60,6 +64,8 @@ internal sealed class MultiExecutor(RespSession session, MultiState state, RespW
     }
 
     private static bool IsScript(Command command) => command is ForwardableCommand;
+
+    private static bool MayWrite(QueuedCommand queued) => queued.Row.Has(CommandFlags.Write);
 
     private static bool IsBarrier(QueuedCommand queued)
     {
@@ -89,6 +95,10 @@ internal sealed class MultiExecutor(RespSession session, MultiState state, RespW
         return FindBarrier(first) < last ? (first, last) : null;
     }
 
+    // The first database decides whether a transaction gets locks.
+    private bool StartsWithoutWriteAccess() =>
+        _sharedRange is not null && _queue.Exists(MayWrite) && !SessionTransaction.MayWrite(session);
+
     private Command? FindUnrepeatableBarrier() => _sharedRange is var (first, last)
         ? _queue[first..last].Where(IsBarrier).Select(static queued => queued.Row).FirstOrDefault(IsUnrepeatable)
         : null;
@@ -117,7 +127,7 @@ internal sealed class MultiExecutor(RespSession session, MultiState state, RespW
         int database = session.Database;
         string groupName = session.GroupName;
         KeyValuePair<WatchedKey, ulong>[] watches = _watches;
-        bool isReadOnly = !_queue.Exists(static queued => queued.Row.Has(CommandFlags.Write));
+        bool isReadOnly = !_queue.Exists(MayWrite);
         try
         {
             await SessionTransaction.RunAsync(session, isReadOnly, async _ =>

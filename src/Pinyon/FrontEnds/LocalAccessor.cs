@@ -59,7 +59,7 @@ internal sealed class LocalAccessor(LocalGroup group, ViewPublisher views, NodeC
         || HasSingleOwner
         || !keys.DistinctBy(key => GetOwner(GetSlot(key.Bytes.Span)).Name).Skip(1).Any();
 
-    /// <summary>Returns whether a distributed transaction has locked a key on this node at the moment.</summary>
+    /// <summary>Returns whether a transaction has locked a key on this node at the moment.</summary>
     public bool IsLocked(CacheKey key) => group.TransactionLocks.BlocksWrite(key.Hash);
 
     /// <inheritdoc cref="ScanHandler.ListKeys"/>

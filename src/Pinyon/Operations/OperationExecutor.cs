@@ -122,7 +122,7 @@ internal sealed class OperationExecutor(
             if (results[i].Status is PeerStatus.Locked or PeerStatus.TookTooLong)
             {
                 deadline ??= group.TransactionLocks.CreateDeadline(request.Header);
-                var retry = new Retry(request, i, deadline.Value, writes, received);
+                var retry = new Retry(request, i, deadline.Value, sequence, received);
                 results[i] = await RetryAsync(retry, results[i], CancellationToken.None);
             }
 
@@ -256,6 +256,8 @@ internal sealed class OperationExecutor(
         if (request.Header.FallbackRank > 0) await FallbackWritePolicy.ProbePredecessorsAsync(views.Current, request);
         var deadline = Deadline.After(TransactionCoordinator.Timeout, node.TimeProvider);
         var host = new GroupTransactionHost(group.Procedures, group.Watermarks, ClearAsync);
+
+        // Even a read locks the group, so it is refused wherever an update would be.
         PeerItem write = request.Items[0] with { Procedure = null };
         while (deadline.Remaining > TimeSpan.Zero)
         {
@@ -314,6 +316,7 @@ internal sealed class OperationExecutor(
     {
         (PeerRequest request, int index, Deadline deadline, WriteSequence? sequence, ReceivedValue? received) = retry;
         PeerItem item = request.Items[index];
+        WriteSequence? writes = IsReadOnly(item) ? null : sequence;
         if (result.Status is PeerStatus.Locked && !DelaysMigration())
         {
             result = await group.TransactionLocks.RunInTurnAsync(item, deadline, RunAgain, DelaysMigration);
@@ -321,17 +324,17 @@ internal sealed class OperationExecutor(
 
         if (result.Status is PeerStatus.TookTooLong)
         {
-            result = await group.Procedures.RunOnWorkerAsync(request, item, sequence, deadline, token);
+            result = await group.Procedures.RunOnWorkerAsync(request, item, writes, deadline, token);
         }
 
-        // A waiting write delays the migration of all keys of its request, for which the lock's holder may be waiting
-        // too. The write is then redirected to this node, so that it comes back in a new request.
+        // A waiting item delays the migration of all keys that its request writes, for which the lock's holder may be
+        // waiting too. The item is then redirected to this node, so that it comes back in a new request.
         bool mustReturn = result.Status is PeerStatus.Locked && DelaysMigration();
         return mustReturn ? new(PeerStatus.Moved, Owner: views.Current.Self) : result;
 
         bool DelaysMigration() => sequence?.HasLostSlot is true;
 
-        PeerResult RunAgain() => Run(request, index, sequence, received, hasRoom: true);
+        PeerResult RunAgain() => Run(request, index, writes, received, hasRoom: true);
     }
 
     // Only a write has a sequence. An item for whose result the reply has no room does not run.

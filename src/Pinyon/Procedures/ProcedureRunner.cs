@@ -106,7 +106,7 @@ internal sealed class ProcedureRunner(
     public PeerResult ReadBeforeJoin(in PeerItem item) => RunInline(item, notAfter: 0, sequence: null);
 
     /// <summary>
-    /// Opens keys for one step of a distributed transaction, at the time when that began. The step runs inline, and
+    /// Opens keys for one step of a transaction, at the time when that began. The step runs inline, and
     /// again on a worker if it is interrupted.
     /// </summary>
     /// <param name="holder">The transaction, which has locked the keys unless it is optimistic.</param>

@@ -13,6 +13,12 @@ namespace Pinyon.Transactions;
 /// </summary>
 internal sealed class GroupTransaction : IGroupTransaction, IDisposable
 {
+    /// <summary>The memory of an entry in <see cref="_seenVersions"/>, in bytes.</summary>
+    private const int BytesPerSeenKey = 64;
+
+    /// <summary>The multiple of the budget that a transaction may use, because it cannot wait for memory.</summary>
+    private const int OverdraftFactor = 2;
+
     private readonly GroupTransactionHost _host;
     private readonly ProcedureRunner _procedures;
     private readonly NodeContext _node;
@@ -21,6 +27,9 @@ internal sealed class GroupTransaction : IGroupTransaction, IDisposable
 
     /// <summary>Keeps the group from migrating until the transaction has noticed that it must end.</summary>
     private readonly WriteSequence _admission;
+
+    /// <summary>The stored version of each used key, by its hash, or 0 if the key was missing.</summary>
+    private readonly Dictionary<ulong, ulong> _seenVersions = [];
 
     /// <summary>The version of all writes. A later clear therefore removes either all of them or none.</summary>
     private ulong _version;
@@ -44,7 +53,7 @@ internal sealed class GroupTransaction : IGroupTransaction, IDisposable
     public string GroupName => _procedures.GroupName;
 
     /// <inheritdoc/>
-    public DeferredEffects Effects { get; private set; } = new();
+    public DeferredEffects Effects { get; } = new();
 
     /// <inheritdoc/>
     public bool IsCleared { get; private set; }
@@ -80,18 +89,16 @@ internal sealed class GroupTransaction : IGroupTransaction, IDisposable
             return new PeerResult(PeerStatus.NeedsMemory) { Detail = new ProcedureSize(result.Length) };
         }
 
-        // 3. Commit, and then run the effects that others must not see earlier.
+        // 3. Commit.
         PeerStatus status = _isRolledBack ? PeerStatus.Executed : await CommitAsync(request);
-        if (status is not PeerStatus.Executed) return new PeerResult(status);
-        _procedures.TransactionLocks.Release(_holder);
-        await Effects.RunAsync();
-        return new PeerResult(status, result);
+        return status is PeerStatus.Executed ? new PeerResult(status, result) : new PeerResult(status);
     }
 
     /// <inheritdoc/>
     public async ValueTask RunAsync(CacheKey[] keys, Action<IProcedureView> command, Deadline deadline)
     {
         PeerResult result = await _procedures.RunAtAsync(_holder, keys, sequence: null, Run, deadline, default);
+        if (result.Status is PeerStatus.Conflict) throw new TransactionAbortedException();
         if (result.Status is PeerStatus.TookTooLong) throw ItemOutcome.CreateTookTooLongError();
         if (result.Status is PeerStatus.TooLarge) throw WriteBufferFullException.CreateError();
 
@@ -101,7 +108,7 @@ internal sealed class GroupTransaction : IGroupTransaction, IDisposable
             {
                 _buffer.Attach(store);
                 command(_buffer);
-                return new PeerResult(PeerStatus.Executed);
+                return new PeerResult(AreUnchanged(store, keys) ? PeerStatus.Executed : PeerStatus.Conflict);
             }
             catch (WriteBufferFullException)
             {
@@ -122,11 +129,7 @@ internal sealed class GroupTransaction : IGroupTransaction, IDisposable
     }
 
     /// <inheritdoc/>
-    public void Rollback()
-    {
-        _isRolledBack = true;
-        Effects = new DeferredEffects();
-    }
+    public void Rollback() => _isRolledBack = true;
 
     /// <inheritdoc/>
     public void ThrowIfAborted()
@@ -151,19 +154,61 @@ internal sealed class GroupTransaction : IGroupTransaction, IDisposable
         using WriteSequence sequence = _procedures.BeginWrite();
         if (!sequence.TryAdmit(keys, dependsOnEntry: true, out _)) throw new TransactionAbortedException();
         await sequence.InvalidateAsync(request);
-        if (IsCleared)
+        CacheException? clearFailure = IsCleared ? await ClearAsync() : null;
+        PeerStatus status = keys.Length == 0
+            ? PeerStatus.Executed
+            : (await _procedures.RunAtAsync(_holder, keys, sequence, ApplyIfUnchanged, deadline: null, default)).Status;
+        if (status is PeerStatus.Conflict) throw new TransactionAbortedException();
+
+        // The effects start under the lock, so that they keep the order of the commits. The next holder of the lock
+        // need not wait for them, nor for the replicas.
+        Task effects = status is PeerStatus.Executed ? Effects.RunAsync() : Task.CompletedTask;
+        _procedures.TransactionLocks.Release(_holder);
+        if (keys.Length > 0) await sequence.ReplicateAsync([default]);
+        await effects;
+        if (clearFailure is null && (status is PeerStatus.Executed || !IsCleared)) return status;
+        string detail = status is PeerStatus.Executed ? clearFailure!.Message : "The later writes ran out of memory.";
+        throw new CacheException(CacheFailure.OutcomeUnknown, $"The outcome is partial after a clear. {detail}");
+
+        PeerResult ApplyIfUnchanged(ProcedureContext store) =>
+            AreUnchanged(store, keys) ? Apply(store) : new PeerResult(PeerStatus.Conflict);
+    }
+
+    // Returns the failure of another member. The entries are then gone here, so the later writes must still be applied.
+    private async ValueTask<CacheException?> ClearAsync()
+    {
+        CacheException? failure = null;
+        try
         {
             await _host.ClearAsync();
-            _version = _node.Clock.Next();
+        }
+        catch (CacheException exception) when (_host.Watermarks.Group != _clearedUpTo)
+        {
+            failure = exception;
         }
 
-        if (keys.Length == 0) return PeerStatus.Executed;
-        PeerResult result = await _procedures.RunAtAsync(_holder, keys, sequence, Apply, deadline: null, default);
+        _version = _node.Clock.Next();
+        return failure;
+    }
 
-        // The next holder of the lock need not wait for the replicas.
-        _procedures.TransactionLocks.Release(_holder);
-        await sequence.ReplicateAsync([default]);
-        return result.Status;
+    // Evictions, loads and removals by tag or prefix do not wait for the lock.
+    private bool AreUnchanged(ProcedureContext store, CacheKey[] keys)
+    {
+        if (IsCleared) return true;
+        foreach (CacheKey key in keys)
+        {
+            ulong version = store.TryPeek(key.Bytes.Span, out ProcedureEntry entry) ? entry.Version : 0;
+            if (_seenVersions.TryAdd(key.Hash, version))
+            {
+                if (!TryReserveHeap(BytesPerSeenKey)) throw new WriteBufferFullException();
+            }
+            else if (_seenVersions[key.Hash] != version)
+            {
+                return false;
+            }
+        }
+
+        return true;
     }
 
     private PeerResult Apply(ProcedureContext store)
@@ -176,11 +221,10 @@ internal sealed class GroupTransaction : IGroupTransaction, IDisposable
         return new PeerResult(_buffer.TryCommitAtOnce() ? PeerStatus.Executed : PeerStatus.OutOfMemory);
     }
 
-    // The transaction cannot wait for memory while it blocks the group, so it may overdraw the budget.
     private bool TryReserveHeap(long bytes)
     {
         MemoryBudget budget = _node.TransactionMemory;
-        bool isReserved = budget.TryReserveUpTo(bytes, 2 * budget.MaxBytes);
+        bool isReserved = budget.TryReserveUpTo(bytes, OverdraftFactor * budget.MaxBytes);
         if (isReserved) _heapBytes += bytes;
         return isReserved;
     }

@@ -10,7 +10,7 @@ namespace Pinyon.Transactions;
 /// <summary>Finds this node's part of each of a group's distributed transactions, and ends abandoned parts.</summary>
 internal sealed class ParticipantTable(ProcedureRunner runner, ViewPublisher views, NodeContext node) : IDisposable
 {
-    /// <summary>How long transactions wait for the second round of a clear, whose sender may have failed.</summary>
+    /// <summary>How long the first round of a clear waits for the transactions that are committing.</summary>
     public static readonly TimeSpan ClearTimeout = TimeSpan.FromSeconds(2);
 
     private readonly ConcurrentDictionary<ulong, TransactionParticipant> _participants = new();
@@ -68,7 +68,8 @@ internal sealed class ParticipantTable(ProcedureRunner runner, ViewPublisher vie
     /// </summary>
     public async Task BeginClearAsync(ulong id)
     {
-        runner.TransactionLocks.Pause(id, ClearTimeout);
+        // The pause outlasts the first round at the slowest member, but ends if the sender has failed.
+        runner.TransactionLocks.Pause(id, views.OldViewTimeout + ClearTimeout);
         await SealAllAsync().CompletesWithinAsync(ClearTimeout, node.TimeProvider, CancellationToken.None);
 
         async Task SealAllAsync()

@@ -612,6 +612,16 @@ public sealed class IsolationTests
     });
 
     [Fact]
+    public void A_writing_transaction_across_databases_must_start_in_a_writable_one() => RunWithTokens(async cluster =>
+    {
+        TestClient reader = await LogInAsync(cluster, "reader");
+
+        string[] replies = await reader.PipelineAsync("MULTI", "GET a", "SELECT 1", "EVAL return(1) 1 b", "EXEC");
+
+        replies[^1].ShouldStartWith("-EXECABORT");
+    });
+
+    [Fact]
     public void A_read_only_token_may_count_the_database_between_the_keys_of_a_transaction() =>
         RunWithTokens(async cluster =>
         {

@@ -43,9 +43,11 @@ public sealed class SingleOwnerTests
     [Fact]
     public void A_pipeline_keeps_its_exact_order_in_one_round_trip() => Run(async cluster =>
     {
+        string sha = await ConnectElsewhere(cluster).CallAsync("SCRIPT", "LOAD", "return redis.call('incr', 'a')");
+
         (string[] replies, int roundTrips) = await CountRoundTripsAsync(
             cluster,
-            "GET a", "SET a 1 NX", "EVAL return(redis.call('incr','a')) 0", "GET a", "RENAME a b", "MGET a b",
+            "GET a", "SET a 1 NX", $"EVALSHA {sha} 0", "GET a", "RENAME a b", "MGET a b",
             "MULTI", "INCR b", "SADD s x", "EXEC", "DEL a b s", "SET b 9", "GET b");
 
         replies.ShouldBe(
@@ -124,6 +126,53 @@ public sealed class SingleOwnerTests
         (await blocked.ReadAsync()).ShouldBe(":1");
         await blocked.ExpectAsync("GET k => (nil)");
     });
+
+    [Fact]
+    public void A_script_restarts_if_a_key_that_it_has_read_is_removed_without_the_lock() => Run(async cluster =>
+    {
+        const string Script = "local n = redis.call('exists', 'page') for i = 1, 3e7 do end "
+            + "return {n, redis.call('exists', 'page')}";
+        TestClient client = ConnectElsewhere(cluster);
+        await client.CallAsync("SET page 1");
+        client.Send("EVAL", Script, 0);
+        (await client.IsSilentAsync(TimeSpan.FromMilliseconds(3))).ShouldBeTrue();
+
+        await cluster.GetSingleOwner().GetGroup().RemoveByPrefixAsync("page", Cancellation);
+
+        (await client.ReadAsync()).ShouldBe("[:0, :0]");
+    });
+
+    [Fact]
+    public void The_writes_after_a_flush_are_applied_although_another_member_misses_it() => Run(async cluster =>
+    {
+        VirtualNode owner = cluster.GetSingleOwner();
+        TestClient client = cluster.Connect(owner);
+        await client.CallAsync("SET old 1");
+        cluster.Virtual.Freeze(cluster.Virtual.Nodes.First(node => node != owner));
+
+        await client.PipelineAsync("MULTI", "FLUSHDB", "SET new 1", "DBSIZE", "EXEC");
+
+        await client.ExpectAsync("MGET old new => [(nil), 1]");
+    });
+
+    [Fact]
+    public void Scripts_publish_in_the_order_of_their_commits() => Run(
+        async cluster =>
+        {
+            const string Script = "if ARGV[1] == 'a' then redis.call('set', 'k', 1) end "
+                + "redis.call('dbsize') redis.call('publish', 'news', ARGV[1])";
+            VirtualNode owner = cluster.GetSingleOwner();
+            TestClient subscriber = cluster.Connect(owner);
+            await subscriber.CallAsync("SUBSCRIBE news");
+            await cluster.Connect(owner).CallAsync("SCRIPT", "LOAD", Script);
+            cluster.Virtual.Delay(owner, Delay);
+
+            cluster.Connect(owner).Send("EVAL", Script, 0, "a");
+            await cluster.Connect(owner).CallAsync("EVAL", Script, 0, "b");
+
+            (await subscriber.ReadAsync()).ShouldEndWith("a]");
+        },
+        replicas: 1);
 
     [Fact]
     public void Replacing_all_nodes_loses_no_write() => Run(async cluster =>

@@ -254,22 +254,21 @@ public sealed class ScriptCommandTests
 
     [Fact]
     [Trait("Tier", "integration")]
-    public void A_script_that_keeps_writing_holds_its_locks_until_an_extended_timeout() => RespCluster.Run(
+    public void A_script_that_keeps_writing_holds_its_locks_only_until_the_timeout() => RespCluster.Run(
         1,
         async cluster =>
         {
             const string Script = "while true do redis.call('incr', 'undeclared') " + Delay + "end";
             TestClient writing = cluster.Connect();
             writing.Send("EVAL", Script, 1, "k");
-            (await writing.IsSilentAsync(TimeSpan.FromMilliseconds(50))).ShouldBeTrue();
+            (await writing.IsSilentAsync(TimeSpan.FromMilliseconds(3))).ShouldBeTrue();
             TestClient waiting = cluster.Connect();
             waiting.Send("EVAL", "return 1", 1, "k");
-            (await waiting.IsSilentAsync(TimeSpan.FromMilliseconds(50))).ShouldBeTrue();
-            (await writing.ReadAsync()).ShouldContain("it has exceeded 120 ms");
+            (await waiting.IsSilentAsync(TimeSpan.FromMilliseconds(3))).ShouldBeTrue();
+            (await writing.ReadAsync()).ShouldContain("it has exceeded 10 ms");
             (await waiting.ReadAsync()).ShouldBe(":1");
 
-            string reply = await writing.CallAsync("EVAL", "redis.call('del', 'undeclared') while true do end", 0);
-            reply.ShouldContain("it has exceeded 10 ms");
+            await writing.ExpectAsync("EXISTS undeclared => :0");
         },
         options: new RespOptions { ScriptTimeout = TimeSpan.FromMilliseconds(10) });
 
