@@ -30,6 +30,15 @@ internal sealed class CommandExecutor(RespSession session) : ICommandExecutor
 
     public bool HasPending => _pipeline is not null || _publishes is not null || _barrier is not null;
 
+    /// <summary>
+    /// Whether the commands come from a script. They are never queued, although a MULTI that follows the script in a
+    /// pipeline can already have opened a transaction.
+    /// </summary>
+    public bool IsForScript { get; init; }
+
+    private MultiState? OpenMulti =>
+        session.Features.Get<MultiState>() is { IsOpen: true } multi && !IsForScript ? multi : null;
+
     private CacheGroup Group => _group is { } group && group.Name == session.GroupName
         ? group
         : _group = session.Server.Node.GetGroup(session.GroupName);
@@ -59,7 +68,7 @@ internal sealed class CommandExecutor(RespSession session) : ICommandExecutor
         }
 
         // 2. Queue the command if a transaction is open. Otherwise execute it, or make it pending.
-        if (session.Features.Get<MultiState>() is { IsOpen: true } multi && !command.Has(CommandFlags.NotQueued))
+        if (OpenMulti is { } multi && !command.Has(CommandFlags.NotQueued))
         {
             if (FindQueueOutput(output) is not { } queueOutput) return false;
             multi.Queue(command, arguments, queueOutput);
@@ -81,7 +90,7 @@ internal sealed class CommandExecutor(RespSession session) : ICommandExecutor
             session.Features.Remove<MultiState>();
             error = MultiState.ToAbortError(error);
         }
-        else if (session.Features.Get<MultiState>() is { IsOpen: true } multi)
+        else if (OpenMulti is { } multi)
         {
             multi.MarkDirty();
         }

@@ -23,6 +23,9 @@ internal static class FailureErrors
         CacheFailure.TimedOut => $"ERR The command timed out. {exception.Message}",
         CacheFailure.OutcomeUnknown => $"ERR Read the key before you repeat the command. {exception.Message}",
         CacheFailure.LoadFailed => $"ERR The key could not be loaded from its origin: {exception.Message}",
+
+        // The failure of an EXEC can carry the error reply of a script that was stopped.
+        _ when exception.Message.StartsWith("ERR ", StringComparison.Ordinal) => exception.Message,
         _ => $"ERR {exception.Message}",
     };
 }

@@ -193,7 +193,7 @@ internal sealed class ScriptDriver(RespSession session, SessionTransaction trans
 
     private async ValueTask ExecuteHereAsync(Command row, StoredCommand inner, RespWriter reply)
     {
-        using var executor = new CommandExecutor(session);
+        using var executor = new CommandExecutor(session) { IsForScript = true };
         executor.TryExecute(row, inner.Arguments, reply);
         await executor.CompleteAsync(reply);
     }

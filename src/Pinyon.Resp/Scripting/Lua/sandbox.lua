@@ -59,7 +59,7 @@ local infinities = { inf = math.huge, ["+inf"] = math.huge, ["-inf"] = -math.hug
 local function to_float(value, radix)
     local number
     if radix then number = tonumber(to_text(value), radix) else number = tonumber(value) end
-    return number and number + 0.0 or infinities[value]
+    return number and number * 1.0 or infinities[value]
 end
 
 for name in string.gmatch("__add __sub __mul __div __mod __pow __unm", "%S+") do
