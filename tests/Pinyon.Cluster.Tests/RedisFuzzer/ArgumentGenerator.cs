@@ -85,6 +85,11 @@ internal sealed class ArgumentGenerator(Random random)
         "<value>" => GenerateValue(),
         "<integer>" => GenerateInteger(),
         "<float>" => GenerateFloat(),
+        "<decimal>" => GenerateDecimal(),
+        "<json>" => new JsonGenerator(random, GenerateDecimal).Generate(maxProperties: 4),
+
+        // Redis encodes the properties of an object in an undefined order.
+        "<ordered-json>" => new JsonGenerator(random, GenerateDecimal).Generate(maxProperties: 1),
         "<pattern>" => GeneratePattern(),
         "<word>" => Pick(Words),
         "<seconds>" => GenerateTime(start: 0, unitsPerSecond: 1),
@@ -125,6 +130,17 @@ internal sealed class ArgumentGenerator(Random random)
         < 5 => $"{random.Next(-9, 10)}.{random.NextInt64()}e{random.Next(-25, 25)}",
         < 7 => GenerateInteger(),
         _ => Pick(UnusualFloats),
+    };
+
+    // The result is finite, and also valid in JSON.
+    private string GenerateDecimal() => random.Next(10) switch
+    {
+        < 1 => Pick("19.99", "0.1", "0.30000000000000004", "1e15", "1e21", "1e-7", "9007199254740993", "1e100"),
+        < 4 => $"{random.Next(-999, 1000)}.{random.Next(100):d2}",
+        < 6 => $"{random.Next(-12, 13)}",
+        < 7 => $"{random.NextInt64() >> random.Next(64)}",
+        < 8 => $"{random.Next(1, 1000)}e{random.Next(-25, 25)}",
+        _ => $"{random.Next(-9, 10)}.{random.NextInt64()}e{random.Next(-25, 25)}",
     };
 
     // No score is a negative zero or a whole number of 18 or 19 digits, which Redis formats by the size of the set.

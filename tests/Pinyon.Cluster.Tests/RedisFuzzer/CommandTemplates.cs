@@ -86,6 +86,32 @@ internal static class CommandTemplates
         new("<word> [<word>]", Weight: 1),
     ];
 
+    /// <summary>
+    /// The commands that replace all other tables of data commands if Redis is later than 7.0. Later versions have more
+    /// options, other error texts and shorter scores, but answer these commands alike.
+    /// </summary>
+    public static CommandTemplate[] Portable { get; } =
+    [
+        new("GET <key>", Weight: 10),
+        new("MGET <key> [<key>]"),
+        new("SET <key> <value> [NX|GET]", Weight: 15),
+        new("MSET <key> <value> [<key> <value>]"),
+        new("APPEND <key> <value>"),
+        new("INCRBY <key> <integer>"),
+        new("DEL <key> [<key>]", Weight: 15),
+        new("RENAME <key> <key>"),
+        new("TYPE <key>"),
+        new("KEYS *", Comparison.Unordered),
+        new("PUBLISH <key> <value>"),
+        new("HSET <key> <member> <value>"),
+        new("HGETALL <key>", Comparison.UnorderedPairs),
+        new("SADD <key> <member> [<member>]"),
+        new("SUNION <key> [<key>]", Comparison.Unordered),
+        new("ZINCRBY <key> 0.5 <member>"),
+        new("RPUSH <key> <member> [<member>]"),
+        new("LMOVE <key> <key> <side> <side>"),
+    ];
+
     /// <summary>The commands that iterate with a cursor. Each ends its pipeline, and none is queued.</summary>
     public static CommandTemplate[] Scans { get; } =
     [

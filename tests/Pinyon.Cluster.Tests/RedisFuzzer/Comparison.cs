@@ -32,8 +32,16 @@ internal enum Comparison
     /// <summary>The replies are times in milliseconds that differ by at most the duration of the scenario.</summary>
     Milliseconds,
 
+    /// <summary>
+    /// The replies are texts of the same double. Pinyon writes the shortest one, and Redis 7.0 writes 17 digits.
+    /// </summary>
+    Number,
+
     /// <summary>The replies to <c>HELLO</c> differ only in the server's version and the connection's ID.</summary>
     ServerProperties,
+
+    /// <summary>The replies have the same type and number of elements. Redis 8 lists modules in <c>HELLO</c>.</summary>
+    SameShape,
 
     /// <summary>Each element of the reply to <c>EXEC</c> is compared like the reply to its queued command.</summary>
     Transaction,

@@ -10,7 +10,8 @@ namespace Pinyon.Cluster.Tests.RedisFuzzer;
 /// </remarks>
 /// <param name="redisPort">The port of Redis.</param>
 /// <param name="pinyonPorts">The Redis ports of Pinyon's nodes. Each connection uses another node.</param>
-internal sealed class DifferentialFuzzer(int redisPort, int[] pinyonPorts) : IDisposable
+/// <param name="options">The options of all scenarios.</param>
+internal sealed class DifferentialFuzzer(int redisPort, int[] pinyonPorts, ScenarioOptions options) : IDisposable
 {
     private const int MaxShownCommands = 40;
 
@@ -69,7 +70,7 @@ internal sealed class DifferentialFuzzer(int redisPort, int[] pinyonPorts) : IDi
         _history.Clear();
         ReplyComparer[] comparers = [.. _redis.Select(_ => new ReplyComparer())];
         Mismatch? mismatch = null;
-        foreach (Step step in new ScenarioGenerator(seed).Generate())
+        foreach (Step step in new ScenarioGenerator(seed, options).Generate())
         {
             mismatch ??= await RunStepAsync(step, comparers[step.Connection], cancellationToken);
         }

@@ -1,3 +1,4 @@
+using System.Globalization;
 using Pinyon.Resp.Tests.Harness;
 
 namespace Pinyon.Cluster.Tests.RedisFuzzer;
@@ -52,6 +53,8 @@ internal sealed class ReplyComparer
     private static IEnumerable<string> GetFixedProperties(RespReply hello) => hello.Items.Chunk(2)
         .Select(pair => pair[0].Text is "version" or "id" ? pair[0].Raw : pair[0].Raw + pair[1].Raw);
 
+    private static double ParseDouble(RespReply reply) => double.Parse(reply.Text, CultureInfo.InvariantCulture);
+
     // The negative replies of TTL are not times.
     private static bool AreClose(RespReply expected, RespReply actual, double tolerance) =>
         Math.Min(expected.Integer, actual.Integer) >= 0 && Math.Abs(expected.Integer - actual.Integer) <= tolerance;
@@ -62,7 +65,8 @@ internal sealed class ReplyComparer
         Comparison.UnorderedWithoutArguments => command.Arguments.Length == 1 && HaveSameElements(expected, actual),
         Comparison.UnorderedPairs => GetPairs(expected).SequenceEqual(GetPairs(actual), StringComparer.Ordinal),
         Comparison.SameSize => GetTypes(expected).SequenceEqual(GetTypes(actual)),
-        Comparison.AnyString => true,
+        Comparison.AnyString or Comparison.SameShape => true,
+        Comparison.Number => ParseDouble(expected).Equals(ParseDouble(actual)),
         Comparison.Seconds => AreClose(expected, actual, Math.Ceiling(TimeTolerance.TotalSeconds)),
         Comparison.Milliseconds => AreClose(expected, actual, TimeTolerance.TotalMilliseconds),
         Comparison.ServerProperties =>

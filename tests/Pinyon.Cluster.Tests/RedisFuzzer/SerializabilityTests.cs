@@ -20,19 +20,24 @@ public sealed class SerializabilityTests
         await CheckAsync([port], () => Task.CompletedTask);
     }
 
-    [Fact]
+    [Theory]
+    [InlineData("sharded")]
+    [InlineData("single-owner")]
     [Trait("Program", "native")]
-    public Task Transactions_on_three_nodes_are_serializable() => CheckClusterAsync(nodes: 3, replicas: 0, restarts: 0);
+    public Task Transactions_on_three_nodes_are_serializable(string placement) =>
+        CheckClusterAsync(placement, nodes: 3, replicas: 0, restarts: 0);
 
     [Theory]
-    [InlineData(0)]
-    [InlineData(1)]
+    [InlineData("sharded", 0)]
+    [InlineData("sharded", 1)]
+    [InlineData("single-owner", 0)]
+    [InlineData("single-owner", 1)]
     [Trait("Tier", "full")]
     [Trait("Program", "native")]
-    public Task Transactions_stay_serializable_during_a_rolling_restart(int replicas) =>
-        CheckClusterAsync(nodes: 3, replicas, restarts: 3);
+    public Task Transactions_stay_serializable_during_a_rolling_restart(string placement, int replicas) =>
+        CheckClusterAsync(placement, nodes: 3, replicas, restarts: 3);
 
-    private static async Task CheckClusterAsync(int nodes, int replicas, int restarts)
+    private static async Task CheckClusterAsync(string placement, int nodes, int replicas, int restarts)
     {
         await using var cluster = LocalCluster.WithFreePorts(nodes);
         int[] ports = [.. cluster.Nodes.Select(_ => Ports.Next())];
@@ -55,7 +60,7 @@ public sealed class SerializabilityTests
             string seeds = string.Join(',', cluster.Nodes.Select(each => each.Peer));
             await node.StartAsync(
                 "--join", seeds, "--resp", $"{ports[index]}", "--memory", "64MB",
-                "--groups", $"default;replicas={replicas}");
+                "--placement", placement, "--groups", $"default;replicas={replicas}");
             await node.Process.LineAsync("Redis clients at", Cancellation);
             await cluster.SeesAsync(node, nodes);
         }

@@ -1,10 +1,11 @@
+using Pinyon.Cluster.Tests.RedisFuzzer;
 using Pinyon.TestKit;
 
 namespace Pinyon.Cluster.Tests.RedisSuite;
 
 /// <summary>
 /// Runs units of Redis's own test suite, which is written in Tcl, against server processes. Its tests are unchanged.
-/// It connects to the first node, and uses database 9, or else database 0, in which hash tags have no effect.
+/// It connects to one node, and uses database 9, or else database 0, in which hash tags have no effect.
 /// </summary>
 [Trait("Tier", "full")]
 [Trait("Program", "native")]
@@ -39,23 +40,30 @@ public sealed class RedisSuiteTests
         ["multi"] = 1,
     };
 
-    public static TheoryData<string, int, int> Runs =>
-        [.. TestCounts.Keys.SelectMany(unit => new[] { (unit, 1, 9), (unit, 3, 9), (unit, 3, 0) })];
+    public static TheoryData<string, string, int, int> Runs =>
+    [
+        .. TestCounts.Keys.SelectMany(unit => new[]
+        {
+            (unit, "sharded", 1, 9), (unit, "sharded", 3, 9), (unit, "sharded", 3, 0),
+            (unit, "single-owner", 1, 9), (unit, "single-owner", 3, 9),
+        }),
+    ];
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Theory]
     [MemberData(nameof(Runs))]
-    public async Task The_Redis_test_suite_passes_except_for_the_listed_tests(string unit, int nodes, int database)
+    public async Task The_Redis_test_suite_passes_except_for_the_listed_tests(
+        string unit, string placement, int nodes, int database)
     {
         string tcl = Tier.RequireProgram("tclsh");
         string sourceFile = Path.Combine(Suite, "tests", "unit", $"{unit}.tcl");
         Tier.Require(File.Exists(sourceFile), "the test suite of Redis is not installed");
-        string[] listedForDatabase = SkipList.Read($"{unit} in database {database}");
-        string[] listed = [.. SkipList.Read(unit), .. listedForDatabase];
-        int port = Ports.Next();
+        string[] listedForRun =
+            [.. SkipList.Read($"{unit} in database {database}"), .. SkipList.Read($"{unit} if {placement}")];
+        string[] listed = [.. SkipList.Read(unit), .. listedForRun];
         await using var cluster = LocalCluster.WithFreePorts(nodes);
-        await StartAsync(cluster, port);
+        int port = await StartAsync(cluster, placement, database);
 
         string file = unit is "scripting" ? await CopyWithoutFunctionsAsync(sourceFile, nodes) : $"unit/{unit}";
         string output = await RunUnitAsync(tcl, file, port, database, listed);
@@ -69,18 +77,21 @@ public sealed class RedisSuiteTests
             .Where(result => !result.EndsWith("Not supported on singledb", StringComparison.Ordinal))
             .ShouldBeEmpty("the suite has skipped these tests by itself; list them with a reason");
         int omitted = database == 0 ? MultiDatabaseCounts.GetValueOrDefault(unit) : 0;
-        GetResults(output, "ok").Count().ShouldBe(TestCounts[unit] - omitted - listedForDatabase.Length, output);
+        GetResults(output, "ok").Count().ShouldBe(TestCounts[unit] - omitted - listedForRun.Length, output);
         await cluster.ShouldAnswerAsync();
     }
 
-    private static async Task StartAsync(LocalCluster cluster, int respPort)
+    // Returns the Redis port of the first node that is not the database's single owner, if there is such a node.
+    private static async Task<int> StartAsync(LocalCluster cluster, string placement, int database)
     {
         // Some tests close a connection, and soon expect its subscriptions to be gone. With two processors, one thread
         // receives the events of all connections, so the order does not depend on the size of the machine.
-        ServerNode first = cluster.Nodes[0];
-        first.Variables = ["DOTNET_PROCESSOR_COUNT=2"];
-        await Task.WhenAll(cluster.Nodes.Select(
-            node => node.StartAsync(cluster.Nodes, "--resp", $"{(node == first ? respPort : Ports.Next())}")));
+        foreach (ServerNode node in cluster.Nodes) node.Variables = ["DOTNET_PROCESSOR_COUNT=2"];
+        int[] ports = [.. cluster.Nodes.Select(_ => Ports.Next())];
+        await Task.WhenAll(cluster.Nodes.Select((node, index) =>
+            node.StartAsync(cluster.Nodes, "--resp", $"{ports[index]}", "--placement", placement)));
+        if (placement is "sharded") return ports[0];
+        return await SingleOwner.FindAsync(cluster, ports[0], database) == 0 ? ports[^1] : ports[0];
     }
 
     // The unit runs most tests twice, first as Redis functions, and calls DEBUG between two tests. The copy, in the
