@@ -39,6 +39,8 @@ internal sealed class ScriptDriver(RespSession session, SessionTransaction trans
 
     private bool IsSharded => !_group.Api.Local.HasSingleOwner;
 
+    private bool UsesManyShardedKeys => IsSharded && _usedKeys >= MinReportedKeys;
+
     /// <summary>Returns the script's encoded reply.</summary>
     /// <exception cref="ScriptException">The script is invalid, or has exceeded a limit.</exception>
     public async ValueTask<ReadOnlyMemory<byte>> RunAsync(StoredCommand command)
@@ -67,7 +69,7 @@ internal sealed class ScriptDriver(RespSession session, SessionTransaction trans
     public void Dispose()
     {
         _supervisor.Dispose();
-        if (_usedKeys < MinReportedKeys || !IsSharded) return;
+        if (!UsesManyShardedKeys) return;
         _group.Api.Analyzer.RecordDistributedScript(_firstKey.Bytes.Span, _usedKeys);
     }
 
@@ -78,7 +80,7 @@ internal sealed class ScriptDriver(RespSession session, SessionTransaction trans
         while (true)
         {
             _permits.BeginUse();
-            _supervisor.ThrowIfStopped();
+            _supervisor.ThrowIfStopped(UsesManyShardedKeys ? Advice : null);
             _coordinator.ThrowIfAborted();
             if (run.IsDiscarded) Restart();
             LuaStep step = await _engine.RunInTurnAsync(call.TokenId, runSlice);

@@ -66,13 +66,15 @@ internal sealed class ScriptSupervisor : IDisposable
         _startedAt += _server.Time.GetTimestamp() - waitStartedAt;
     }
 
+    /// <param name="advice">What to do about the time limit, or null.</param>
     /// <exception cref="ScriptException">The script was killed, or has reached its time limit.</exception>
-    public void ThrowIfStopped()
+    public void ThrowIfStopped(string? advice = null)
     {
         if (_isKilled) throw new ScriptException("ERR Script killed by user with SCRIPT KILL...");
         if (RemainingTime > TimeSpan.Zero) return;
         double limit = _server.Options.ScriptTimeout.TotalMilliseconds;
-        throw new ScriptException($"ERR Script killed: it has exceeded {limit:F0} ms");
+        string error = $"ERR Script killed: it has exceeded {limit:F0} ms";
+        throw new ScriptException(advice is null ? error : $"{error}. {advice}");
     }
 
     /// <summary>Counts the end of a time slice, and pauses if that is due.</summary>

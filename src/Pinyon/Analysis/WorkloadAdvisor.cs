@@ -119,10 +119,10 @@ internal sealed partial class WorkloadAdvisor(GroupSnapshot group, uint historyS
         return Create(
             "distributed_scripts",
             most.Pattern,
-            $"Lua scripts on {Name(most)} and others have used {keys} keys under locks, with a round trip for each "
-                + "command. A script fails if it grows much further.",
-            "If the group fits on one node, start the cluster with --placement single-owner, or give the group the "
-                + "option placement=single-owner. Scripts then run at that owner, in one round trip.");
+            $"Lua scripts on {Name(most)} and others have together used {keys} keys under locks, with a round trip "
+                + "for each command. Such a script fails once it needs too many of them.",
+            "If the group fits on one node, stop all nodes and start them with --placement single-owner, or with the "
+                + "group option placement=single-owner. Scripts then run at that owner, in one round trip.");
     }
 
     private AnalysisFinding? FindUniqueKeys(PatternRow row)

@@ -74,7 +74,8 @@ internal sealed record ClusterReport(string Self, IReadOnlyList<MemberStatus> Me
                 HealthProblem.OversizedGroup,
                 smallest.Name,
                 $"The group '{group.Name}' has a single owner and uses {Quantity.FormatSize(group.Totals.UsedBytes)}, "
-                    + $"but {smallest.Name} has only {Quantity.FormatSize(smallest.BudgetBytes)} for all its groups."));
+                    + $"but {smallest.Name}, which is or can become that owner, has only "
+                    + $"{Quantity.FormatSize(smallest.BudgetBytes)} for all its groups."));
     }
 
     // Uses the highest count for each crashing member, because a member that started later has seen fewer crashes.

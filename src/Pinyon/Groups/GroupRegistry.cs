@@ -403,7 +403,7 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
             group.Disable(
                 $"The group '{group.Name}' has {differing.Name} {differing.Format(differing.Get(group.Options))} here "
                 + $"but {differing.Format(definition.GetValue(differing))} at {earlier.Member}, which would give a key "
-                + "two owners: use the same setting, or give the changed group a new name.");
+                + "two owners: use the same setting, stop all members first, or give the changed group a new name.");
 
             // A starting node will be refused, so it must not accept slots from other members in the meantime.
             if (isDeclared && _joinedAt == 0) _node.IsLeaving = true;

@@ -34,6 +34,17 @@ public sealed class ShardedScriptTests
         });
 
     [Fact]
+    public void A_script_that_runs_out_of_time_on_a_slow_network_names_the_option() =>
+        RespCluster.Run(2, async cluster =>
+        {
+            cluster.Virtual.Delay(cluster.Virtual.Nodes[1], TimeSpan.FromMilliseconds(50));
+
+            string reply = await cluster.Connect().CallAsync("EVAL", "for i = 1, 999 do redis.call('get', i) end", 0);
+
+            reply.ShouldContain("5000 ms. Nothing was written. Use a database with placement=single-owner");
+        });
+
+    [Fact]
     public void A_flush_between_the_keys_of_a_transaction_is_refused() => RespCluster.Run(3, async cluster =>
     {
         string[] replies = await cluster.Connect().PipelineAsync(
