@@ -34,7 +34,8 @@ public sealed class RedisFuzzerTests
     public Task Replies_to_random_scripts_match_Redis_on_three_nodes(string placement) =>
         RunAsync(placement, nodes: 3, replicas: 0, scenarios: Tier.Size(usual: 60, full: 500), hasScripts: true);
 
-    private static async Task RunAsync(string placement, int nodes, int replicas, int scenarios, bool hasScripts = false)
+    private static async Task RunAsync(
+        string placement, int nodes, int replicas, int scenarios, bool hasScripts = false)
     {
         Assert.SkipUnless(RuntimeInformation.OSArchitecture is Architecture.X64, "INCRBYFLOAT imitates Redis on x86");
         int redisPort = Ports.Next();
