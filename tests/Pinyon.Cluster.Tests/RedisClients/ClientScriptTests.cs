@@ -67,10 +67,12 @@ public sealed class ClientScriptTests(SharedClusters clusters)
     public Task The_Laravel_test_script_with_tags_and_locks_passes() =>
         RunAsync(Deployment.ThreeNodes, clusterMode: false, "php", "laravel_cache.php", "test");
 
+    // The script that invalidates a tag with 6,000 entries exceeds the limits of a sharded database.
     [Fact]
-    public async Task The_Symfony_test_script_passes_with_volatile_eviction()
+    public async Task The_Symfony_test_script_passes_with_volatile_eviction_and_a_single_owner()
     {
-        await using var cluster = new RedisCluster(3) { Flags = ["--eviction-scope", "volatile"], HasHashTags = false };
+        string[] flags = ["--eviction-scope", "volatile", "--placement", "single-owner"];
+        await using var cluster = new RedisCluster(3) { Flags = flags, HasHashTags = false };
         await cluster.StartNodeAsync(0);
         await Task.WhenAll(cluster.StartNodeAsync(1), cluster.StartNodeAsync(2));
         await cluster.SettleAsync(0, 1, 2);
