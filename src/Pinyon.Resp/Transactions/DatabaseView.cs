@@ -13,6 +13,12 @@ internal sealed class DatabaseView(RespServer server, CacheGroup group, IUncommi
 {
     private const int SampleSize = 100;
 
+    /// <summary>
+    /// The fewest entries that a page with a pattern examines while a transaction blocks the database. Each page is a
+    /// request and a switch to a worker, which cost more than the ten entries that SCAN examines by default.
+    /// </summary>
+    private const int MinBlockingPageSize = 1_000;
+
     public RespServer Server => server;
 
     /// <summary>The client's session, or null if the command runs at the database's single owner.</summary>
@@ -37,6 +43,7 @@ internal sealed class DatabaseView(RespServer server, CacheGroup group, IUncommi
     public async ValueTask<(List<ReadOnlyMemory<byte>> Keys, ulong Next, bool RepeatsKeys)> ListAsync(
         ulong cursor, int count, KeyPattern pattern, EntryType? type)
     {
+        if (writes is IGroupTransaction && !pattern.Bytes.IsEmpty) count = Math.Max(count, MinBlockingPageSize);
         (List<ReadOnlyMemory<byte>> Keys, ulong Next, bool RepeatsKeys) page = writes?.IsCleared is true
             ? ([], 0, false)
             : await group.Api.Lister.ListAsync(cursor, count, pattern, type, Closed);
