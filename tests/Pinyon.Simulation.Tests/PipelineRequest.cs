@@ -96,9 +96,12 @@ internal sealed class PipelineRequest(
     private bool TryRunLocally(Command command)
     {
         PeerItem item = command.Item;
-        ItemOutcome outcome = default;
+        SetOutcome set = default;
         bool hasRun = command.PeerOperation is PeerOperation.Set
-            && Group.Api.Local.TrySet(item.Key.Bytes.Span, item.Value.Span, timeToLive: 0, out outcome);
+            && Group.Api.Local.TrySet(item.Key.Bytes.Span, item.Value.Span, timeToLive: 0, out set);
+        ItemOutcome outcome = set.Error is { } error
+            ? ItemOutcome.FromError(error)
+            : new ItemOutcome(new PeerResult(PeerStatus.Stored, Version: set.Version));
         if (item.Procedure is not null && TryRunProcedure(command, out PeerResult result))
         {
             hasRun = true;

@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
 
 namespace Pinyon.Resp.Codec;
@@ -96,71 +97,58 @@ internal sealed class CommandParser
     private ParseStatus ScanArray(ReadOnlySpan<byte> input)
     {
         ParseStatus status = _count == 0 ? ScanArrayHeader(input) : ParseStatus.Complete;
-        while (status is ParseStatus.Complete && _parsedCount < _count) status = ScanBulkString(input);
-        return status;
+        return status is ParseStatus.Complete ? ScanBulkStrings(input) : status;
     }
 
     private ParseStatus ScanArrayHeader(ReadOnlySpan<byte> input)
     {
         ParseStatus status = ReadHeader(input, out long count, out int headerLength);
         if (status is ParseStatus.Incomplete) return status;
-        if (status is ParseStatus.Invalid || count > int.MaxValue)
-        {
-            return Fail(input.Contains((byte)'\r') ? "invalid multibulk length" : "too big mbulk count string");
-        }
-
-        if (count > Limits.MaxArguments)
-        {
-            return Fail(IsUnauthenticated
-                ? "unauthenticated multibulk length"
-                : $"invalid multibulk length; a command may have at most {Limits.MaxArguments} arguments");
-        }
+        if (status is ParseStatus.Invalid || count > int.MaxValue) return FailHeader(input, "multibulk", "mbulk");
+        if (count > Limits.MaxArguments) return FailLimit("multibulk", Limits.MaxArguments, "arguments");
 
         _count = (int)Math.Max(count, 0);
         _position = headerLength;
         return ParseStatus.Complete;
     }
 
-    private ParseStatus ScanBulkString(ReadOnlySpan<byte> input)
+    private ParseStatus ScanBulkStrings(ReadOnlySpan<byte> input)
     {
-        ReadOnlySpan<byte> rest = input[_position..];
         ExpectedBytes = 0;
-        if (rest.IsEmpty) return ParseStatus.Incomplete;
-        if (rest[0] != '$') return Fail($"expected '$', got '{(char)rest[0]}'");
-
-        ParseStatus status = ReadHeader(rest, out long length, out int headerLength);
-        if (status is ParseStatus.Incomplete) return status;
-        if (status is ParseStatus.Invalid || length is < 0 or > MaxBulkBytes)
+        for (; _parsedCount < _count; _parsedCount++)
         {
-            return Fail(rest.Contains((byte)'\r') ? "invalid bulk length" : "too big bulk count string");
+            ReadOnlySpan<byte> rest = input[_position..];
+            if (rest.IsEmpty) return ParseStatus.Incomplete;
+            if (rest[0] != '$') return FailType(rest[0]);
+
+            ParseStatus status = ReadHeader(rest, out long length, out int headerLength);
+            if (status is ParseStatus.Incomplete) return status;
+            bool isValid = status is ParseStatus.Complete && length is >= 0 and <= MaxBulkBytes;
+            if (!isValid) return FailHeader(rest, "bulk", "bulk");
+
+            int start = _position + headerLength;
+            long end = start + length + LineEndBytes;
+            if (end > Limits.MaxBytes) return FailLimit("bulk", Limits.MaxBytes, "bytes");
+            if (end > input.Length)
+            {
+                if (length > start) ExpectedBytes = (int)end;
+                return ParseStatus.Incomplete;
+            }
+
+            bool hasLineEnd = input[(int)end - LineEndBytes] == '\r' && input[(int)end - 1] == '\n';
+            if (!hasLineEnd) return Fail("a bulk string does not have its announced length");
+            if (_parsedCount < _ranges.Length) _ranges[_parsedCount] = new ArgumentRange(start, (int)length);
+            _position = (int)end;
         }
 
-        int start = _position + headerLength;
-        long end = start + length + LineEndBytes;
-        if (end > Limits.MaxBytes)
-        {
-            return Fail(IsUnauthenticated
-                ? "unauthenticated bulk length"
-                : $"invalid bulk length; a command may have at most {Limits.MaxBytes} bytes");
-        }
-
-        if (end > input.Length)
-        {
-            if (length > start) ExpectedBytes = (int)end;
-            return ParseStatus.Incomplete;
-        }
-
-        if (!input[..(int)end].EndsWith("\r\n"u8)) return Fail("a bulk string does not have its announced length");
-        if (_parsedCount < _ranges.Length) _ranges[_parsedCount] = new ArgumentRange(start, (int)length);
-        _parsedCount++;
-        _position = (int)end;
         return ParseStatus.Complete;
     }
 
     /// <summary>Reads a line that consists of a type prefix and a number.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private static ParseStatus ReadHeader(ReadOnlySpan<byte> input, out long number, out int length)
     {
-        // Most lengths have one or two digits.
+        // Most lengths have up to three digits.
         switch (input)
         {
             case [_, >= (byte)'0' and <= (byte)'9', (byte)'\r', (byte)'\n', ..]:
@@ -171,16 +159,28 @@ internal sealed class CommandParser
                 number = (10 * (input[1] - '0')) + (input[2] - '0');
                 length = 3 + LineEndBytes;
                 return ParseStatus.Complete;
+            case [_, >= (byte)'1' and <= (byte)'9', _, _, (byte)'\r', (byte)'\n', ..]
+                when char.IsAsciiDigit((char)input[2]) && char.IsAsciiDigit((char)input[3]):
+                number = (100 * (input[1] - '0')) + (10 * (input[2] - '0')) + (input[3] - '0');
+                length = 4 + LineEndBytes;
+                return ParseStatus.Complete;
+            default:
+                (ParseStatus status, number, length) = ReadLongHeader(input);
+                return status;
         }
+    }
 
-        number = 0;
+    // Has no out parameters, so that the loop over the arguments can keep their lengths in registers.
+    private static (ParseStatus Status, long Number, int Length) ReadLongHeader(ReadOnlySpan<byte> input)
+    {
         int end = 1;
         while (end < input.Length && end < MaxHeaderBytes && input[end] != '\r') end++;
-        length = end + LineEndBytes;
-        if (end == MaxHeaderBytes) return ParseStatus.Invalid;
-        if (length > input.Length) return ParseStatus.Incomplete;
-        bool isValid = input[end + 1] == '\n' && RespNumbers.TryParseInt64(input[1..end], out number);
-        return isValid ? ParseStatus.Complete : ParseStatus.Invalid;
+        int length = end + LineEndBytes;
+        if (end == MaxHeaderBytes) return (ParseStatus.Invalid, 0, length);
+        if (length > input.Length) return (ParseStatus.Incomplete, 0, length);
+
+        bool isValid = RespNumbers.TryParseInt64(input[1..end], out long number) && input[end + 1] == '\n';
+        return (isValid ? ParseStatus.Complete : ParseStatus.Invalid, number, length);
     }
 
     private ParseStatus ParseInline(ReadOnlySpan<byte> input, out CommandArguments arguments, out int consumed)
@@ -201,6 +201,19 @@ internal sealed class CommandParser
         ParseStatus status = Parse(_inline.WrittenSpan, out arguments, out _);
         return arguments.Count > MaxInlineArguments ? Fail("too big inline request") : status;
     }
+
+    // Formatting a message inside a scanning method would make that method clear a buffer on every call.
+    [MethodImpl(MethodImplOptions.NoInlining)]
+    private ParseStatus FailType(byte type) => Fail($"expected '$', got '{(char)type}'");
+
+    [MethodImpl(MethodImplOptions.NoInlining)]
+    private ParseStatus FailHeader(ReadOnlySpan<byte> header, string name, string shortName) =>
+        Fail(header.Contains((byte)'\r') ? $"invalid {name} length" : $"too big {shortName} count string");
+
+    [MethodImpl(MethodImplOptions.NoInlining)]
+    private ParseStatus FailLimit(string name, int limit, string unit) => Fail(IsUnauthenticated
+        ? $"unauthenticated {name} length"
+        : $"invalid {name} length; a command may have at most {limit} {unit}");
 
     private ParseStatus Fail(string reason)
     {

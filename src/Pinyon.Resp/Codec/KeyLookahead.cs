@@ -1,3 +1,5 @@
+using System.Runtime.CompilerServices;
+
 namespace Pinyon.Resp.Codec;
 
 /// <summary>
@@ -11,8 +13,8 @@ internal static class KeyLookahead
 {
     private const int LineEndBytes = 2;
 
-    /// <summary>Lengths with more digits end the lookahead. Prefetching gains little for such large commands.</summary>
-    private const int MaxDigits = 4;
+    /// <summary>A longer argument ends the lookahead. Prefetching gains little for such large commands.</summary>
+    private const int MaxLength = 9999;
 
     private const int MaxArguments = 8;
 
@@ -39,19 +41,20 @@ internal static class KeyLookahead
     }
 
     /// <summary>Returns the number in the header line at a position and skips the line, or returns -1.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private static int ReadLength(ReadOnlySpan<byte> bytes, ref int position)
     {
         int length = 0;
-        int end = Math.Min(bytes.Length, position + MaxDigits + 2);
-        for (int i = position + 1; i < end; i++)
+        for (int i = position + 1; (uint)i < (uint)bytes.Length && length <= MaxLength; i++)
         {
-            if (bytes[i] == '\r')
+            int digit = bytes[i] - '0';
+            if (digit < 0)
             {
                 position = i + LineEndBytes;
                 return length;
             }
 
-            length = (length * 10) + (bytes[i] & 0xF);
+            length = (length * 10) + digit;
         }
 
         return -1;

@@ -70,6 +70,8 @@ internal sealed class CollectionEditor : IDisposable
         _extents = new ExtentAllocator(this);
         Items = new ItemTree(this);
         Index = new ItemTree(this);
+        Items.Reset();
+        Index.Reset();
     }
 
     /// <summary>The collection's items, in the order of its type.</summary>
@@ -121,13 +123,13 @@ internal sealed class CollectionEditor : IDisposable
         editor.Heap.Budget = budget;
         editor.Heap.Meter = editor._unlimitedMeter;
         editor._type = type;
-        editor.Items.Reset(type switch
+        editor.Items.Order = type switch
         {
             EntryType.List => ItemOrder.Position,
             EntryType.SortedSet => ItemOrder.Score,
             _ => ItemOrder.Hash,
-        });
-        editor.Index.Reset(type is EntryType.Hash ? ItemOrder.Score : ItemOrder.Hash);
+        };
+        editor.Index.Order = type is EntryType.Hash ? ItemOrder.Score : ItemOrder.Hash;
         return editor;
     }
 
@@ -168,8 +170,8 @@ internal sealed class CollectionEditor : IDisposable
     /// <summary>Continues as if the collection had been opened with <see cref="OpenMode.Replace"/>.</summary>
     public void Clear()
     {
-        Items.Reset(Items.Order);
-        Index.Reset(Index.Order);
+        Items.Reset();
+        Index.Reset();
         _header = default;
         _entry = null;
         _mode = OpenMode.Replace;
@@ -336,7 +338,7 @@ internal sealed class CollectionEditor : IDisposable
         {
             Span<byte> items = Items.Root.Reset((int)entry.Length - 1);
             start[1..].CopyTo(items);
-            Copy(start.Length, items[(start.Length - 1)..]);
+            if (start.Length < entry.Length) Copy(start.Length, items[(start.Length - 1)..]);
             Items.Root.Count = (int)Items.Root.CountItems();
             ItemTree.CheckSize(Items.Root);
             Meter.Add((long)ItemTree.SkipCost * Items.Count);

@@ -55,8 +55,9 @@ internal readonly struct HashCollection(CollectionEditor editor, long now = 0) :
     {
         bool isStored = editor.Items.TryFind(field, out ItemPosition position);
         long previous = isStored && editor.Index.Count > 0 ? position.Item.ExpiresAt : 0;
-        if (isStored) editor.Items.Replace(position, new Item(field, value, expiresAt));
-        else editor.Items.Insert(position, new Item(field, value, expiresAt));
+        var item = new Item(field, value, expiresAt);
+        if (isStored) editor.Items.Replace(position, item);
+        else editor.Items.Insert(position, item);
         if (previous != expiresAt) Expirations.Move(field, previous, expiresAt);
         return !isStored || !IsLive(previous);
     }

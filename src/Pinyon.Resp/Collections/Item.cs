@@ -82,7 +82,7 @@ internal readonly ref struct Item(ReadOnlySpan<byte> name, ReadOnlySpan<byte> va
         return length + 1;
     }
 
-    private static int GetNumberLength(int number) => (int.Log2(number) / 7) + 1;
+    private static int GetNumberLength(int number) => number < 0x80 ? 1 : (int.Log2(number) / 7) + 1;
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private static uint ReadNumber(ReadOnlySpan<byte> bytes, ref int position)

@@ -41,7 +41,7 @@ internal sealed class ItemTree(CollectionEditor editor)
     private long _loadedLeafBytes;
     private TreeNode _reusedLeaf = new(level: 0, editor.Heap);
 
-    public ItemOrder Order { get; private set; }
+    public ItemOrder Order { get; set; }
 
     public TreeNode Root { get; set; } = new(level: 0, editor.Heap);
 
@@ -71,9 +71,8 @@ internal sealed class ItemTree(CollectionEditor editor)
     }
 
     /// <summary>Empties the tree.</summary>
-    public void Reset(ItemOrder order)
+    public void Reset()
     {
-        Order = order;
         Root = _reusedLeaf;
         Root.Reset(0);
     }
@@ -84,7 +83,7 @@ internal sealed class ItemTree(CollectionEditor editor)
         if (_reusedLeaf.Capacity > maxRetainedLength) _reusedLeaf = new TreeNode(level: 0, editor.Heap);
         _loadedLeaves.Clear();
         _loadedLeafBytes = 0;
-        Reset(Order);
+        Reset();
     }
 
     /// <summary>Returns the position of the item with a rank, or the end if the rank is <see cref="Count"/>.</summary>
@@ -192,7 +191,7 @@ internal sealed class ItemTree(CollectionEditor editor)
     }
 
     /// <summary>Replaces an item with one that has the same sort key, and is not part of this tree.</summary>
-    public void Replace(ItemPosition position, scoped Item item)
+    public void Replace(ItemPosition position, scoped in Item item)
     {
         int end = position.Offset;
         Item.Read(position.Leaf.Bytes, ref end);

@@ -102,7 +102,7 @@ internal sealed class TreeNode(int level, HeapAccount heap)
     {
         int length = Length - oldLength + newLength;
         if (length > _buffer.Length) Reallocate(length + Math.Min(length, MaxSpareBytes));
-        _buffer.AsSpan((start + oldLength)..Length).CopyTo(_buffer.AsSpan(start + newLength));
+        if (length != Length) _buffer.AsSpan((start + oldLength)..Length).CopyTo(_buffer.AsSpan(start + newLength));
         Length = length;
         MarkChanged(start, oldLength == newLength ? start + newLength : length);
         return _buffer.AsSpan(start, newLength);

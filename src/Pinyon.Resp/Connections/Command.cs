@@ -35,7 +35,7 @@ internal abstract class Command(string name, int arity, CommandFlags flags, stri
     public int Index { get; set; }
 
     /// <summary>The rows that the second argument selects. The table sets them.</summary>
-    public IReadOnlyList<Command> Subcommands { get; set; } = [];
+    public List<Command> Subcommands { get; set; } = [];
 
     /// <summary>Returns true if the command has any of the given flags.</summary>
     public bool Has(CommandFlags flag) => (Flags & flag) != CommandFlags.None;
@@ -44,7 +44,7 @@ internal abstract class Command(string name, int arity, CommandFlags flags, stri
     public bool Accepts(int argumentCount) => arity < 0 ? argumentCount >= -arity : argumentCount == arity;
 
     /// <summary>Returns the permissions for one call, which an option such as SET's GET can extend.</summary>
-    public virtual RespPermissions GetPermissions(CommandArguments arguments) => Permissions;
+    public virtual RespPermissions GetPermissions(in CommandArguments arguments) => Permissions;
 
     public override string ToString() => name;
 

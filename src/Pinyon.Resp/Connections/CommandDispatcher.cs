@@ -81,7 +81,7 @@ internal sealed class CommandDispatcher(RespSession session, ICommandExecutor ex
         || arguments.Is(0, "Host:"u8)
         || (arguments.Count == 3 && arguments[2].StartsWith("HTTP/1."u8));
 
-    private DispatchResult Dispatch(CommandArguments arguments)
+    private DispatchResult Dispatch(in CommandArguments arguments)
     {
         // A command whose reply is dropped runs alone, so that its reply can be told from the others.
         bool isMuted = session.ReplyMode is not ReplyMode.On;
@@ -118,7 +118,7 @@ internal sealed class CommandDispatcher(RespSession session, ICommandExecutor ex
             + "allowed in this context";
     }
 
-    private bool TryExecute(Command command, CommandArguments arguments)
+    private bool TryExecute(Command command, in CommandArguments arguments)
     {
         int replyStart = output.Length;
         try

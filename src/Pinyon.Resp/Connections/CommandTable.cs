@@ -53,7 +53,7 @@ internal sealed class CommandTable
     /// <summary>Returns the row for a client's command, and checks the number of its arguments.</summary>
     /// <param name="arguments">The command, with at least its name.</param>
     /// <param name="error">The error reply if the result is null; otherwise null.</param>
-    public Command? Resolve(CommandArguments arguments, out string? error)
+    public Command? Resolve(in CommandArguments arguments, out string? error)
     {
         Command? command = FindCommand(arguments[0]);
         if (command is null)

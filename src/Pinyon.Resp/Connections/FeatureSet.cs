@@ -1,3 +1,5 @@
+using System.Runtime.CompilerServices;
+
 namespace Pinyon.Resp.Connections;
 
 /// <summary>
@@ -9,6 +11,7 @@ internal sealed class FeatureSet
     private readonly Lock _lock = new();
     private volatile (Type Key, object Feature)[] _features = [];
 
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public T? Get<T>()
         where T : class
     {

@@ -36,7 +36,7 @@ internal readonly record struct KeyPositions(int First, int Last, int Step, int 
     /// follow it, and the command's handler must reply with an error.
     /// </summary>
     /// <param name="arguments">A call that fits the command's arity.</param>
-    public int Count(CommandArguments arguments)
+    public int Count(in CommandArguments arguments)
     {
         int rangeCount = CountRange(arguments);
         if (CountIndex == 0 || !arguments.TryGetInt64(CountIndex, out long count)) return rangeCount;
@@ -50,7 +50,7 @@ internal readonly record struct KeyPositions(int First, int Last, int Step, int 
         return arguments[countedNumber < 0 ? First + (number * Step) : CountIndex + 1 + countedNumber];
     }
 
-    private int CountRange(CommandArguments arguments)
+    private int CountRange(in CommandArguments arguments)
     {
         if (First == Last) return First == 0 ? 0 : 1;
         int last = Last < 0 ? arguments.Count + Last : Last;

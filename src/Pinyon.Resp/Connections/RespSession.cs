@@ -125,16 +125,20 @@ internal sealed class RespSession
     public StoredCommand Borrow(CommandArguments arguments) => arguments.Borrow(_connection.Input);
 
     /// <summary>Returns the error reply if the client may not run a command on the selected database.</summary>
-    public string? FindAccessError(Command command, CommandArguments arguments)
+    public string? FindAccessError(Command command, in CommandArguments arguments)
     {
         if (Grant is not { } grant) return command.Has(CommandFlags.NoAuth) ? null : "NOAUTH Authentication required.";
         RespPermissions required = command.GetPermissions(arguments);
         if (required is RespPermissions.None) return null;
-        if (command.IsNodeWide ? grant.AllowsNode(required) : grant.AllowsGroup(GroupName, required)) return null;
+        bool isAllowed = command.IsNodeWide ? grant.AllowsNode(required) : grant.AllowsGroup(GroupName, required);
+        return isAllowed ? null : Describe(command, required, GroupName);
 
-        string scope = command.IsNodeWide ? "the whole node" : $"the cache group '{GroupName}'";
-        return $"NOPERM this user has no permissions to run the '{command.Name}' command; its token needs "
-            + $"'{required.ToString().ToLowerInvariant()}' for {scope}";
+        static string Describe(Command refused, RespPermissions missing, string group)
+        {
+            string scope = refused.IsNodeWide ? "the whole node" : $"the cache group '{group}'";
+            return $"NOPERM this user has no permissions to run the '{refused.Name}' command; its token needs "
+                + $"'{missing.ToString().ToLowerInvariant()}' for {scope}";
+        }
     }
 
     /// <summary>Gives the session a token's permissions. An unknown token changes nothing and returns false.</summary>

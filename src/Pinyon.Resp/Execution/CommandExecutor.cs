@@ -113,7 +113,7 @@ internal sealed class CommandExecutor(RespSession session) : ICommandExecutor
             await ValueReplies.CopyReplyAsync(caller, result, reply);
         };
 
-    private string? FindError(Command command, CommandArguments arguments)
+    private string? FindError(Command command, in CommandArguments arguments)
     {
         if (!session.Server.Options.RunsScripts && command.Family is "scripting") return RespErrors.ScriptsOff;
         if (command is PublishCommand) return PublishCommand.FindError(session, arguments);
@@ -164,18 +164,12 @@ internal sealed class CommandExecutor(RespSession session) : ICommandExecutor
         _recorder.Record(command, arguments, startedAt, isError: output.ErrorCount != errorCount);
     }
 
-    private bool TryExecuteDataCommand(DataCommand command, CommandArguments arguments, RespWriter output)
+    private bool TryExecuteDataCommand(DataCommand command, in CommandArguments arguments, RespWriter output)
     {
         TrackingClient? tracker = session.Features.Get<TrackingClient>();
         AsyncSessionHandler? handler = command.FindSessionHandler(arguments);
         if (tracker?.HidesWrite(command, arguments) is true) handler ??= CreateHiddenWrite(tracker, command);
-        if (handler is not null)
-        {
-            if (HasPending) return false;
-            _barrier = new Barrier(command, handler, session.Store(arguments));
-            return true;
-        }
-
+        if (handler is not null) return TryStartBarrier(command, handler, arguments);
         if (command.CountKeys(arguments) == 0) return TryExecuteWithoutKeys(command, arguments, output);
         if (_pipeline?.CanAdd(command, arguments) is false) return false;
         _pipeline?.RecordKeys(command, arguments);
@@ -203,6 +197,13 @@ internal sealed class CommandExecutor(RespSession session) : ICommandExecutor
         return true;
     }
 
+    private bool TryStartBarrier(DataCommand command, AsyncSessionHandler handler, in CommandArguments arguments)
+    {
+        if (HasPending) return false;
+        _barrier = new Barrier(command, handler, session.Store(arguments));
+        return true;
+    }
+
     private bool TryExecuteWithoutKeys(DataCommand command, CommandArguments arguments, RespWriter output)
     {
         if (HasPending) return false;
@@ -215,7 +216,7 @@ internal sealed class CommandExecutor(RespSession session) : ICommandExecutor
 
     // isMissing is set for a GET that has missed, and now needs stampede protection.
     private bool TryExecuteLocally(
-        DataCommand command, CommandArguments arguments, RespWriter output, out bool isMissing)
+        DataCommand command, in CommandArguments arguments, RespWriter output, out bool isMissing)
     {
         CacheGroup group = Group;
         isMissing = false;

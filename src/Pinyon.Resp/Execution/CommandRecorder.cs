@@ -16,7 +16,7 @@ internal readonly struct CommandRecorder(RespSession session)
     /// <summary>Returns the timestamp of a command that starts now.</summary>
     public long GetTimestamp() => session.Server.Time.GetTimestamp();
 
-    public void Record(Command command, CommandArguments arguments, long startedAt, bool isError)
+    public void Record(Command command, in CommandArguments arguments, long startedAt, bool isError)
     {
         long now = GetTimestamp();
         session.NextCommandStartsAt = now;

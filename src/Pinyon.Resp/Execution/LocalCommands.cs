@@ -25,7 +25,7 @@ internal static class LocalCommands
     public static bool TrySet(
         CacheGroup group, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long timeToLive, RespWriter output)
     {
-        if (!group.Api.Local.TrySet(key, value, timeToLive, out ItemOutcome outcome)) return false;
+        if (!group.Api.Local.TrySet(key, value, timeToLive, out SetOutcome outcome)) return false;
 
         if (outcome.Error is { } error) output.WriteError(FailureErrors.ToError(error));
         else output.WriteOk();

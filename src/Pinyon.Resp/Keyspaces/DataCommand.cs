@@ -76,20 +76,20 @@ internal sealed class DataCommand : Command
     public Func<ItemMover, Task<ReadOnlyMemory<byte>>>? RunAcrossOwners { get; init; }
 
     /// <inheritdoc cref="SessionHandlerSelector"/>
-    public AsyncSessionHandler? FindSessionHandler(CommandArguments arguments) =>
+    public AsyncSessionHandler? FindSessionHandler(in CommandArguments arguments) =>
         SessionHandlerSelector?.Invoke(arguments);
 
-    public override RespPermissions GetPermissions(CommandArguments arguments) =>
+    public override RespPermissions GetPermissions(in CommandArguments arguments) =>
         ReadsOldValue?.Invoke(arguments) is true ? Permissions | RespPermissions.Read : Permissions;
 
-    public ProcedureKind GetKind(CommandArguments arguments)
+    public ProcedureKind GetKind(in CommandArguments arguments)
     {
         if (!Has(CommandFlags.Write)) return ProcedureKind.ReadOnly;
         return IsPlainWrite?.Invoke(arguments) is true ? ProcedureKind.PlainWrite : ProcedureKind.Update;
     }
 
     /// <summary>Returns the number of key arguments of a call, including repeated keys. It can be 0.</summary>
-    public int CountKeys(CommandArguments arguments) => Keys.Count(arguments);
+    public int CountKeys(in CommandArguments arguments) => Keys.Count(arguments);
 
     /// <summary>Returns the numbers of the keys whose values a call can use, which omits the target.</summary>
     public Range GetSourceKeys(CommandArguments arguments) => Target switch
@@ -100,11 +100,11 @@ internal sealed class DataCommand : Command
     };
 
     /// <summary>Returns whether the memory that a call needs depends on more than its own size.</summary>
-    public bool CopiesValues(CommandArguments arguments) =>
+    public bool CopiesValues(in CommandArguments arguments) =>
         ReadsOldValue?.Invoke(arguments) ?? (CopiedLength is not null || ReturnsValue);
 
     /// <summary>Returns the error for a call with too many keys or a key that is too long, or null.</summary>
-    public string? FindKeyError(CommandArguments arguments, RespOptions options)
+    public string? FindKeyError(in CommandArguments arguments, RespOptions options)
     {
         int count = CountKeys(arguments);
         if (count > options.MaxTransactionKeys && !CanSplit(arguments))

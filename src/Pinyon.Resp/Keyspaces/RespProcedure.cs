@@ -80,7 +80,7 @@ internal sealed class RespProcedure(CommandTable commands, UnixClock clock, Memo
 
     /// <summary>Runs a command at once, if this node owns its keys and nothing has to be awaited.</summary>
     /// <returns>False if nothing was changed or written, and the command must be routed.</returns>
-    public bool TryRunLocally(CacheGroup group, DataCommand command, CommandArguments arguments, RespWriter reply)
+    public bool TryRunLocally(CacheGroup group, DataCommand command, in CommandArguments arguments, RespWriter reply)
     {
         int keyCount = command.CountKeys(arguments);
         if (keyCount > MaxBriefKeys) return false;
@@ -162,7 +162,7 @@ internal sealed class RespProcedure(CommandTable commands, UnixClock clock, Memo
         new(view, clock, Observer, (long)reply.Length + view.MaxResultLength, budget);
 
     /// <summary>Runs a command on a view of its keys, and writes its reply.</summary>
-    public void RunHandler(IProcedureView view, DataCommand command, CommandArguments arguments, RespWriter reply)
+    public void RunHandler(IProcedureView view, DataCommand command, in CommandArguments arguments, RespWriter reply)
     {
         int start = reply.Length;
         Keyspace keyspace = CreateKeyspace(view, reply);

@@ -55,7 +55,7 @@ internal readonly record struct SetOptions(ExpirationOption Expiration, int Time
     /// <param name="valueIndex">The index of the value among the arguments.</param>
     /// <param name="timeToLive">The time to live in milliseconds, or 0 for the group's default.</param>
     public static bool TryParsePlain(
-        DataCommand command, CommandArguments arguments, out int valueIndex, out long timeToLive)
+        DataCommand command, in CommandArguments arguments, out int valueIndex, out long timeToLive)
     {
         valueIndex = 2;
         timeToLive = 0;

@@ -18,7 +18,7 @@ internal sealed class CommandMonitor(CommandTable commands, TimeProvider time)
     /// <see cref="TimeProvider.GetTimestamp"/>, and includes any wait for other members.
     /// </summary>
     public void Record(
-        RespSession session, Command command, CommandArguments arguments, long elapsedTimestamp, bool isError)
+        RespSession session, Command command, in CommandArguments arguments, long elapsedTimestamp, bool isError)
     {
         long nanoseconds = (long)(elapsedTimestamp * _nanosecondsPerTimestamp);
         GetCounters(command).RecordCall(nanoseconds, isError);

@@ -98,12 +98,15 @@ internal sealed class HotKeySketch
 
     private int FindSmallest()
     {
+        double[] counts = _counts;
         int smallest = 0;
-        for (int i = 1; i < Capacity; i++)
+        double smallestCount = counts[0];
+        for (int i = 1; i < counts.Length; i++)
         {
-            if (_counts[i] < _counts[smallest])
+            if (counts[i] < smallestCount)
             {
                 smallest = i;
+                smallestCount = counts[i];
             }
         }
 

@@ -254,7 +254,8 @@ internal sealed class GroupAnalyzer(string group, KeyHistory history, Configured
         row[tally] += weight;
         Current.IsSampled |= weight > 1;
 
-        string label = patterns.Texts.Contains(row.Pattern) ? row.Pattern : PatternTable.OtherKeys;
+        bool isConfigured = patterns.Texts.Count > 0 && patterns.Texts.Contains(row.Pattern);
+        string label = isConfigured ? row.Pattern : PatternTable.OtherKeys;
         if (!_totals.TryGetValue(label, out PatternRow? total)) _totals[label] = total = PatternRow.Create(label);
         total[tally] += weight;
     }

@@ -45,10 +45,10 @@ internal sealed class PatternDetector
     public ReadOnlySpan<char> Detect(scoped ReadOnlySpan<byte> key, Span<char> buffer)
     {
         key = key[..Math.Min(key.Length, MaxExaminedBytes)];
-        SearchValues<byte> separators = key.ContainsAny(Separators) ? Separators : WeakSeparators;
-        if (!key.ContainsAny(separators)) return DetectNumberedName(key, buffer);
+        bool hasSeparator = key.ContainsAny(Separators);
+        if (!hasSeparator && !key.ContainsAny(WeakSeparators)) return DetectNumberedName(key, buffer);
 
-        var variablePrefixes = _variablePrefixes.GetAlternateLookup<ReadOnlySpan<char>>();
+        SearchValues<byte> separators = hasSeparator ? Separators : WeakSeparators;
         int length = 0;
         bool hasStar = false;
         bool hasWord = false;
@@ -57,7 +57,8 @@ internal sealed class PatternDetector
             int end = number < MaxSegments ? key.IndexOfAny(separators) : -1;
             ReadOnlySpan<byte> segment = end < 0 ? key : key[..end];
             bool mayBeWord = end >= 0 || (hasStar && number < MaxSegments);
-            bool isVariable = variablePrefixes.Contains(buffer[..length]);
+            bool isVariable = _variablePrefixes.Count > 0
+                && _variablePrefixes.GetAlternateLookup<ReadOnlySpan<char>>().Contains(buffer[..length]);
             bool isWord = mayBeWord && !isVariable && IsWord(segment, isFirst: number == 1);
             ReadOnlySpan<byte> kept = isWord ? segment : GetLeadingName(isVariable ? [] : segment);
             foreach (byte letter in kept) buffer[length++] = (char)letter;
@@ -98,9 +99,12 @@ internal sealed class PatternDetector
     // A version, such as "v2", counts as a word. So does a first segment with few digits, such as "oauth2".
     private static bool IsWord(ReadOnlySpan<byte> segment, bool isFirst = false)
     {
+        if (segment.Length > MaxWordLength) return false;
+        if (!segment.ContainsAnyExcept(WordBytes)) return true;
+
         int digits = segment.CountAny(Digits);
-        if (segment.Length > MaxWordLength || segment.CountAny(WordBytes) + digits < segment.Length) return false;
-        if (digits == 0 || segment is [(byte)'v', _]) return true;
+        if (segment.CountAny(WordBytes) + digits < segment.Length) return false;
+        if (segment is [(byte)'v', _]) return true;
         return isFirst && digits <= 2 && !Digits.Contains(segment[0]) && GetLeadingName(segment).IsEmpty;
     }
 

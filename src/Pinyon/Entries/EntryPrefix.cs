@@ -143,7 +143,7 @@ internal readonly ref struct EntryPrefix
             rest = rest[(TimesLength + Validator.Length)..];
         }
 
-        ContentType.CopyTo(rest);
-        Tags.CopyTo(rest[ContentType.Length..]);
+        if (!ContentType.IsEmpty) ContentType.CopyTo(rest);
+        if (!Tags.IsEmpty) Tags.CopyTo(rest[ContentType.Length..]);
     }
 }

@@ -62,14 +62,7 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
         long now = KeyLocks.GetTime(key.Hash);
         var entry = new ValueSinkAdapter<TSink>(sink, Math.Min(maxBytes, StoreOptions.MaxValueBytesLimit));
         if (ReadStore(key, now, ref entry) is not ReadStatus.Found) return new EntryLookupResult(EntryState.Absent);
-        if (entry.IsTooLarge)
-        {
-            if (entry.Info.Length > maxBytes) return new(EntryState.TooLarge, Version: entry.Info.Version);
-
-            // Only a collection is this large. Report its type without copying it, unless it has just been replaced.
-            EntryLookupResult collection = Peek(CreateKey(key.Bytes), out _);
-            return collection.Type is EntryType.String ? new EntryLookupResult(EntryState.Absent) : collection;
-        }
+        if (entry.IsTooLarge) return DescribeUncopied(key, entry.Info, maxBytes);
 
         EntryLookupResult lookup = Evaluate(key.Bytes, slot, entry.Info, entry.Stored, now, out int valueOffset);
         if (servesStale) ApplyStaleIfError(key.Hash, ref lookup);
@@ -234,6 +227,17 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
     /// store's lock, after which the entry is either gone or retained.
     /// </remarks>
     public void Retain(in CacheKey key) => _ = GetUsage(key);
+
+    // Returns the result of a read that found an entry too large to copy.
+    [MethodImpl(MethodImplOptions.NoInlining)]
+    private EntryLookupResult DescribeUncopied(scoped EntryKey key, in EntryInfo info, int maxBytes)
+    {
+        if (info.Length > maxBytes) return new(EntryState.TooLarge, Version: info.Version);
+
+        // Only a collection is this large. Report its type without copying it, unless it has just been replaced.
+        EntryLookupResult collection = Peek(CreateKey(key.Bytes), out _);
+        return collection.Type is EntryType.String ? new EntryLookupResult(EntryState.Absent) : collection;
+    }
 
     // Reads the store only once, so that the value and the metadata belong to the same version.
     private EntryLookupResult Read(in CacheKey key, int maxLength, bool isAccess, out EntryMetadata metadata)

@@ -1,4 +1,3 @@
-using System.Buffers;
 using Pinyon.Cluster;
 using Pinyon.Entries;
 using Pinyon.Messages;
@@ -25,6 +24,10 @@ internal sealed class LocalAccessor(LocalGroup group, ViewPublisher views, NodeC
 
     /// <inheritdoc cref="EntryStore.PrefetchCount"/>
     public const int PrefetchCount = EntryStore.PrefetchCount;
+
+    /// <summary>The array for the next key that this thread sets. It is null while a write uses it.</summary>
+    [ThreadStatic]
+    private static byte[]? _spareKeyBuffer;
 
     /// <inheritdoc cref="EntryEventDispatcher.Observer"/>
     public IKeyObserver? Observer
@@ -107,22 +110,27 @@ internal sealed class LocalAccessor(LocalGroup group, ViewPublisher views, NodeC
     /// <param name="timeToLive">The time to live in milliseconds, or 0 for the group's default.</param>
     /// <param name="outcome">The outcome of the write, which can be an error.</param>
     /// <returns>False if the write must be made asynchronously.</returns>
-    public bool TrySet(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long timeToLive, out ItemOutcome outcome)
+    public bool TrySet(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long timeToLive, out SetOutcome outcome)
     {
         outcome = default;
         if (!AcceptsWrites) return false;
 
         // The tables of loads and leases are keyed by CacheKey, which cannot wrap a span. They copy what they retain.
-        byte[] keyBytes = ArrayPool<byte>.Shared.Rent(key.Length);
+        byte[] keyBytes = _spareKeyBuffer is { } spare && spare.Length >= key.Length ? spare : new byte[key.Length];
+        _spareKeyBuffer = null;
         key.CopyTo(keyBytes);
         var cacheKey = new CacheKey(keyBytes.AsMemory(0, key.Length));
         var item = new PeerItem(cacheKey.WithSlot(group.SlotMapping), TimeToLive: timeToLive);
         var write = new KeyWrite(PeerOperation.Set, item, value);
-        bool isDone = group.Executor.TryWrite(write, mayWait: false, out ValueTask<PeerResult> completed);
-        if (completed.IsCompleted) outcome = new ItemOutcome(completed.Result);
-        if (outcome.Result.Status is not PeerStatus.Stored) outcome = FailureMapper.ResolveStatus(outcome);
-        ArrayPool<byte>.Shared.Return(keyBytes);
-        return isDone;
+        bool isDone = group.Executor.TryWrite(write, mayWait: false, out PeerResult result, out _);
+        _spareKeyBuffer = keyBytes;
+        if (!isDone) return false;
+
+        outcome = new SetOutcome(result.Version, result.Status is PeerStatus.Stored ? null : ToError(result));
+        return true;
+
+        static CacheException? ToError(in PeerResult refusal) =>
+            FailureMapper.ResolveStatus(new ItemOutcome(refusal)).Error;
     }
 
     /// <summary>Starts a set, delete or update that has to await nothing but the key's replicas.</summary>
@@ -133,7 +141,11 @@ internal sealed class LocalAccessor(LocalGroup group, ViewPublisher views, NodeC
         if (!CanWrite(operation, item)) return false;
 
         PeerItem slotted = item with { Key = item.Key.WithSlot(group.SlotMapping) };
-        return group.Executor.TryWrite(new KeyWrite(operation, slotted, item.Value.Span), mayWait: true, out write);
+        var keyWrite = new KeyWrite(operation, slotted, item.Value.Span);
+        if (!group.Executor.TryWrite(keyWrite, mayWait: true, out PeerResult result, out var sequence)) return false;
+
+        write = sequence is null ? new(result) : sequence.ReplicateAndEndAsync(result);
+        return true;
     }
 
     private bool CanWrite(PeerOperation operation, in PeerItem item)

@@ -275,8 +275,9 @@ internal sealed class SlotCoordinator(
     /// <inheritdoc/>
     public bool IsResuming()
     {
-        DetectPause(node.Time.Now);
-        return DelaysUpdates;
+        long now = node.Time.Now;
+        DetectPause(now);
+        return now < Volatile.Read(ref _resumingUntil);
     }
 
     /// <summary>Returns the slots of which a member has all entries, apart from the keys in its stream.</summary>

@@ -24,15 +24,27 @@ internal sealed class EntryMutator(
     private AtomicUpdater Updater => field ??= new(Editor, clock, time);
 
     /// <summary>Applies a set, a delete, an update or a set with a load lease, and returns the result.</summary>
-    public PeerResult Apply(in KeyWrite write) => write.Operation switch
+    public PeerResult Apply(in KeyWrite write)
     {
-        PeerOperation.Update => Updater.Apply(write.Item, write.NotAfter),
-        PeerOperation.Set when IsSuperseded(write.Item) => new PeerResult(PeerStatus.ConditionFailed),
-        PeerOperation.Set => write.Item.When is Condition.Always ? Set(write) : SetIf(write),
-        PeerOperation.Delete => Delete(write.Item, write.NotAfter),
-        PeerOperation.SetWithLoadLease => SetWithLease(write),
-        _ => throw new ArgumentOutOfRangeException(nameof(write), write.Operation, "The operation is not a write."),
-    };
+        // A switch expression would copy the large result of each branch.
+        switch (write.Operation)
+        {
+            case PeerOperation.Update:
+                return Updater.Apply(write.Item, write.NotAfter);
+            case PeerOperation.Set when IsSuperseded(write.Item):
+                return new PeerResult(PeerStatus.ConditionFailed);
+            case PeerOperation.Set when write.Item.When is Condition.Always:
+                return Set(write);
+            case PeerOperation.Set:
+                return SetIf(write);
+            case PeerOperation.Delete:
+                return Delete(write.Item, write.NotAfter);
+            case PeerOperation.SetWithLoadLease:
+                return SetWithLease(write);
+            default:
+                throw new ArgumentOutOfRangeException(nameof(write), write.Operation, "The operation is not a write.");
+        }
+    }
 
     /// <summary>
     /// Returns the metadata that is stored in front of a value that a caller writes. It contains the item's data type,
@@ -148,7 +160,9 @@ internal sealed class EntryMutator(
         return writer.Write(item.Key, CreatePrefix(item, reload), write.Value, completeOptions, write.Received);
     }
 
-    private static PeerResult ToResult(WriteStatus status, ulong version) => status is WriteStatus.Stored
-        ? new PeerResult(PeerStatus.Stored, Version: version)
-        : WriteRules.Refused(status);
+    private static PeerResult ToResult(WriteStatus status, ulong version)
+    {
+        if (status is not WriteStatus.Stored) return WriteRules.Refused(status);
+        return new PeerResult(PeerStatus.Stored, Version: version);
+    }
 }

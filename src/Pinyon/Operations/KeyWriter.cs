@@ -43,21 +43,31 @@ internal sealed class KeyWriter(
     public IKeyObserver? Observer { get; set; }
 
     /// <summary>Applies one write to the local store.</summary>
-    /// <returns>
-    /// The result of the write, or a redirect if the slot migrated away after the item entered the barrier.
-    /// </returns>
-    public PeerResult Apply(in KeyWrite write)
+    /// <param name="write">The write.</param>
+    /// <param name="result">
+    /// The result of the write, or a redirect if the slot migrated away after the item entered the barrier. It is not
+    /// a return value, because every method that inspects and returns this large struct copies it.
+    /// </param>
+    public void Apply(in KeyWrite write, out PeerResult result)
     {
         ref readonly PeerItem item = ref write.Item;
-        if (write.Operation.IsBroadcast()) return invalidator.Apply(write.Operation, item, write.NotAfter);
+        if (write.Operation.IsBroadcast())
+        {
+            result = invalidator.Apply(write.Operation, item, write.NotAfter);
+            return;
+        }
 
-        if (LoadLeases.Find(item.Key) is { } lease && ApplyUnderLoadLease(write, lease) is { } applied) return applied;
-        if (write.Operation is PeerOperation.SetWithLoadLease) return new PeerResult(PeerStatus.NotFound);
-        PeerResult result;
-        lock (KeyLocks.GetLock(item.Key.Hash)) result = ApplyLocked(write);
+        if (LoadLeases.Find(item.Key) is { } lease && TryApplyUnderLoadLease(write, lease, out result)) return;
+        if (write.Operation is PeerOperation.SetWithLoadLease)
+        {
+            result = new PeerResult(PeerStatus.NotFound);
+            return;
+        }
+
+        lock (KeyLocks.GetLock(item.Key.Hash)) ApplyLocked(write, out result);
+
         // Revoke any load lease that was granted during the write, so that its holder cannot store an older value.
         if (write.Operation.IsApplied(result.Status)) LoadLeases.Revoke(item.Key);
-        return result;
     }
 
     /// <summary>
@@ -73,11 +83,11 @@ internal sealed class KeyWriter(
     /// <summary>
     /// Applies a write under the lock of the key's load lease, and revokes the lease if the write succeeds.
     /// </summary>
-    /// <returns>The result, or null if the lease has already been revoked and nothing was written.</returns>
-    private PeerResult? ApplyUnderLoadLease(in KeyWrite write, LoadLease lease)
+    /// <returns>False if the lease has already been revoked and nothing was written.</returns>
+    private bool TryApplyUnderLoadLease(in KeyWrite write, LoadLease lease, out PeerResult result)
     {
         ref readonly PeerItem item = ref write.Item;
-        PeerResult result;
+        result = new PeerResult(PeerStatus.NotFound);
         var leased = item.Detail as LoadLeaseWrite;
         TaskCompletionSource<LoadLeaseRelease?>? waiters = null;
         lock (KeyLocks.GetLock(item.Key.Hash))
@@ -86,9 +96,9 @@ internal sealed class KeyWriter(
             {
                 // If the lease was revoked before this lock was acquired, continue as if the key had no lease. The key
                 // may have a new lease by now, but this lock does not protect that one.
-                if (lease.IsRevoked) return null;
-                if (leased is not null && !lease.HasToken(leased.Token)) return new PeerResult(PeerStatus.NotFound);
-                result = ApplyLocked(write);
+                if (lease.IsRevoked) return false;
+                if (leased is not null && !lease.HasToken(leased.Token)) return true;
+                ApplyLocked(write, out result);
                 bool isWritten = result.Status is PeerStatus.Stored || write.Operation.IsApplied(result.Status);
                 if (isWritten) waiters = LoadLeases.RevokeLocked(item.Key, lease);
             }
@@ -97,7 +107,7 @@ internal sealed class KeyWriter(
         if (waiters is null)
         {
             if (leased is not null) LoadLeases.Release(item, new LoadLeaseRelease(leased.Token));
-            return result;
+            return true;
         }
 
         if (leased is not null) Observer?.OnChanged(item.Key.Bytes.Span, KeyChange.Loaded);
@@ -108,14 +118,14 @@ internal sealed class KeyWriter(
         }
 
         LoadLeases.Wake(item.Key, waiters);
-        return result;
+        return true;
     }
 
-    private PeerResult ApplyLocked(in KeyWrite write)
+    private void ApplyLocked(in KeyWrite write, out PeerResult result)
     {
         ref readonly PeerItem item = ref write.Item;
-        PeerResult result = ApplyIfStillOwner(write);
-        if (!write.Operation.IsApplied(result.Status)) return result;
+        result = ApplyIfStillOwner(write);
+        if (!write.Operation.IsApplied(result.Status)) return;
 
         OnWrittenLocked(item.Key, GetChange(write, result.Status));
 
@@ -123,7 +133,6 @@ internal sealed class KeyWriter(
         // the whole entry. Partial updates such as increment leave the mark unchanged.
         bool replacesEntry = write.Operation.IsForOwner() && item.Update is null;
         if (replacesEntry) hotKeys.Mark(item.Key.Hash, item.IsHot);
-        return result;
     }
 
     private void OnWrittenLocked(in CacheKey key, KeyChange? change)
@@ -138,9 +147,14 @@ internal sealed class KeyWriter(
         bool isLocked = TransactionLocks.BlocksWrite(write.Item.Key.Hash) && write.Operation.IsForOwner();
         if (isLocked) return new PeerResult(PeerStatus.Locked);
         if (write.Request is not { } request) return mutator.Apply(write);
-        if (write.Operation is PeerOperation.Replicate) return intake.Receive(request, write.Item, write.Received);
+        return ApplyRequested(write, request);
+    }
 
-        return FallbackWritePolicy.FindRefusal(views.Current, request, write.Item) ?? mutator.Apply(write);
+    private PeerResult ApplyRequested(in KeyWrite write, PeerRequest request)
+    {
+        if (write.Operation is PeerOperation.Replicate) return intake.Receive(request, write.Item, write.Received);
+        if (FallbackWritePolicy.FindRefusal(views.Current, request, write.Item) is { } refusal) return refusal;
+        return mutator.Apply(write);
     }
 
     // Returns the change that an applied write has made. It is null for a replica's copy, or a missing key's removal.

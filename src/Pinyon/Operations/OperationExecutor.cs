@@ -50,11 +50,16 @@ internal sealed class OperationExecutor(
     /// <summary>Executes a local caller's write of one key without a request, if steps 1 and 2 need no wait.</summary>
     /// <param name="write">A set, delete or update.</param>
     /// <param name="mayWait">Whether the write may wait for replicas. The key must then outlive the call.</param>
-    /// <param name="result">The result, which is incomplete only while an applied write waits for replicas.</param>
+    /// <param name="result">The result of applying the write on this node.</param>
+    /// <param name="unreplicated">
+    /// The sequence that the caller must finish with <see cref="WriteSequence.ReplicateAndEndAsync"/>, or null if the
+    /// write is complete.
+    /// </param>
     /// <returns>False if the write needs a request. Nothing has then changed.</returns>
-    public bool TryWrite(in KeyWrite write, bool mayWait, out ValueTask<PeerResult> result)
+    public bool TryWrite(in KeyWrite write, bool mayWait, out PeerResult result, out WriteSequence? unreplicated)
     {
         result = default;
+        unreplicated = null;
         CacheKey key = write.Item.Key;
         if (!views.Current.IsServing(key.Slot)) return false;
 
@@ -65,21 +70,20 @@ internal sealed class OperationExecutor(
             bool awaitsReplicas = sequence.AwaitsReplicas;
             if ((awaitsReplicas && !mayWait) || !sequence.TryInvalidate()) return false;
 
-            PeerResult applied = Apply(write, sequence, index: 0);
-            if (applied.Status is PeerStatus.Locked) return false;
+            Apply(write, sequence, index: 0, out result);
+            if (result.Status is PeerStatus.Locked) return false;
             if (node.RequestLog.IsEnabled)
             {
                 node.RequestLog.LogTarget(
                     write.Operation, group.Name, key.Bytes.Span, key.Slot, views.Current, node.Self!);
             }
 
-            result = awaitsReplicas ? sequence.ReplicateAndEndAsync(applied) : new(applied);
-            if (awaitsReplicas) sequence = null;
+            if (awaitsReplicas) unreplicated = sequence;
             return true;
         }
         finally
         {
-            sequence?.Dispose();
+            if (unreplicated is null) sequence.Dispose();
         }
     }
 
@@ -389,17 +393,17 @@ internal sealed class OperationExecutor(
             Received = received?.Uncommitted,
             ReceivedTimes = received?.ReloadTimes,
         };
-        PeerResult result = item.Procedure is null
-            ? Apply(write, sequence, index)
-            : group.Procedures.Run(request, item, sequence);
+        PeerResult result;
+        if (item.Procedure is null) Apply(write, sequence, index, out result);
+        else result = group.Procedures.Run(request, item, sequence);
         Count(result.Status);
         return result;
     }
 
-    private PeerResult Apply(in KeyWrite write, WriteSequence sequence, int index)
+    private void Apply(in KeyWrite write, WriteSequence sequence, int index, out PeerResult result)
     {
         ref readonly PeerItem item = ref write.Item;
-        PeerResult result = group.KeyWriter.Apply(write);
+        group.KeyWriter.Apply(write, out result);
         if (write.Operation is PeerOperation.SetWithLoadLease && result.Status is PeerStatus.Stored)
         {
             OnReplacedByLeaseHolder(item.Key, result.Version);
@@ -411,8 +415,6 @@ internal sealed class OperationExecutor(
             sequence.Record(new ReplicaWrite(item.Key, result.Version, isRemoval, index));
             if (item.Type is EntryType.Hash) node.OnHashImported?.Invoke(group.Name, item.Key);
         }
-
-        return result;
     }
 
     private void Count(PeerStatus status)

@@ -30,17 +30,18 @@ internal static class Crc16
 
     public static ushort Compute(ReadOnlySpan<byte> bytes)
     {
-        ReadOnlySpan<ushort> tables = Tables;
+        // The constant length lets the compiler omit the bounds checks of the lookups.
+        ReadOnlySpan<ushort> tables = Tables.AsSpan(0, Slices << 8);
         int crc = 0;
         while (bytes.Length >= Slices)
         {
-            crc = tables[(7 << 8) | (bytes[0] ^ (crc >> 8))]
-                ^ tables[(6 << 8) | (bytes[1] ^ (crc & 0xFF))]
-                ^ tables[(5 << 8) | bytes[2]]
-                ^ tables[(4 << 8) | bytes[3]]
-                ^ tables[(3 << 8) | bytes[4]]
-                ^ tables[(2 << 8) | bytes[5]]
-                ^ tables[(1 << 8) | bytes[6]]
+            crc = tables[(7 << 8) + (byte)(bytes[0] ^ (crc >> 8))]
+                ^ tables[(6 << 8) + (byte)(bytes[1] ^ crc)]
+                ^ tables[(5 << 8) + bytes[2]]
+                ^ tables[(4 << 8) + bytes[3]]
+                ^ tables[(3 << 8) + bytes[4]]
+                ^ tables[(2 << 8) + bytes[5]]
+                ^ tables[(1 << 8) + bytes[6]]
                 ^ tables[bytes[7]];
             bytes = bytes[Slices..];
         }
