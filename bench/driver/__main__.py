@@ -18,6 +18,7 @@ import environment
 import eviction
 import failover
 import idle
+import instructions
 import isolation
 import join
 import memory
@@ -33,6 +34,7 @@ import scripts
 import shop
 import speed
 import startup
+import workloads
 from builds import ARTIFACTS, ROOT
 from rounds import Plan, progress
 
@@ -44,9 +46,11 @@ SECTIONS = {
     "dump": (command.measure_dump, ["time"]),
     "peers": (speed.measure_peers, ["go"]),
     "resp": (resp.measure, ["redis-server", "redis-benchmark", "taskset"]),
+    "instructions": (instructions.measure, ["redis-benchmark", "taskset", "valgrind", "vgdb"]),
     "proxy": (proxy.measure, ["redis-server", "redis-benchmark", "nutcracker", "taskset"]),
     "collections": (resp_collections.measure, ["redis-server", "taskset", "ss"]),
     "scripts": (scripts.measure, ["redis-server", "redis-benchmark", "taskset"]),
+    "workloads": (workloads.measure, ["redis-benchmark", "taskset"]),
     "isolation": (isolation.measure, []),
     "redis": (speed.measure_redis, ["redis-server"]),
     "memory": (memory.measure, ["redis-server"]),
@@ -62,6 +66,7 @@ SECTIONS = {
     "join": (join.measure, []),
     "scale": (scale.measure, ["etcd", "redis-server"]),
 }
+NATIVE_SECTIONS = {"analysis", "clients", "instructions", "join", "proxy", "scale", "scripts", "shop", "workloads"}
 
 
 def parse_arguments():
@@ -111,7 +116,7 @@ def measure(names, plan, results_directory, build):
         builds.build_current()
         if {"outages", "scale", "shop", "startup"} & set(names):
             builds.build_precompiled()
-        if {"analysis", "clients", "join", "proxy", "scale", "scripts", "shop"} & set(names):
+        if NATIVE_SECTIONS & set(names):
             builds.build_native()
         elif {"command", "dump"} & set(names):
             builds.build_command()

@@ -11,6 +11,7 @@ import charts
 import clients
 import command
 import failover
+import instructions
 import isolation
 import join
 import outages
@@ -25,6 +26,7 @@ import shop
 import shop_traffic
 import speed
 import startup
+import workloads
 from comparison import LOSS, MIN_DIFFERENCE, MIN_PAIRED_ROUNDS, TIE, WIN, pair_rounds, spread, verdict
 from eviction import DEFAULT_POLICY, LRU, OPTIMUM, TUNING_TRACES
 from markup import duration, number, percent, rate, size, table
@@ -237,6 +239,18 @@ def render_resp(page, data):
             `{" ".join(resp.GARNET_FLAGS)}`. Garnet and a single Pinyon node get the same warm-up for the JIT.""")
 
 
+def render_instructions(page, data):
+    page.prose(f"""
+        Callgrind counts the instructions of one native node and of Redis, while `redis-benchmark` sends
+        {instructions.REQUESTS:,} commands for {instructions.KEYS:,} keys in pipelines of {resp.PIPELINE}. The counts
+        leave out the kernel and cache misses. They include timers, and the reads that Pinyon samples for its analysis,
+        up to 5,000 per second. Both weigh more under callgrind than at full speed, especially on a busy machine.""")
+    page.comparisons("Instructions", [
+        compare(case, subjects, "instructions", whole) for case, subjects in data["counts"].items()])
+    page.prose(f"Without callgrind, each server has one core and {resp.KEY_COUNT:,} keys.")
+    page.comparisons("Server CPU time", [compare(case, subjects, "cpu") for case, subjects in data["cpu"].items()])
+
+
 def render_proxy(page, data):
     cases = data["cases"]
     page.prose(f"""
@@ -265,6 +279,26 @@ def render_scripts(page, data):
           for name in (proxy.ONE_NODE, resp.THREE_NODES)
           for measure, field, format_value in (("throughput", "rate", rate), ("p99", "p99", duration))),
         compare("lock release, one node: CPU", data["release"], "cpu", pinyon=proxy.ONE_NODE)])
+
+
+def render_workloads(page, data):
+    page.prose(f"""
+        Three native nodes without replicas have a round trip of {workloads.ROUND_TRIP_MS} ms between them. The scripts
+        imitate those of frameworks. First, one connection starts {workloads.REQUESTS_PER_SECOND:,} requests per second
+        on schedule. Each request is a rate limiter's `EVALSHA`, a `GET` and an `EXPIRE`.
+        For comparison, `INCR` replaces the script.""")
+    page.table(["Median latency", workloads.SCRIPT, workloads.INCR, "Ratio"], [
+        [placement, *compare(placement, subjects, "time", pinyon=workloads.SCRIPT, rivals=[workloads.INCR])[2:-1]]
+        for placement, subjects in data["limiter"].items()])
+    page.prose("""
+        Next, the group has a single owner, and the clients connect to another node. Redis is as far from its clients as
+        that owner. The time of a save is the inverse of the throughput.""")
+    page.comparisons("Time", [compare(case, subjects, "time") for case, subjects in data["one_owner"].items()])
+    page.table(["Case", "Server CPU time, Pinyon", "Redis", "Errors, Pinyon"], [
+        [case, *(figure(samples, "cpu") for samples in subjects.values()),
+         whole(sum(sample["errors"] for sample in subjects[PINYON]))] for case, subjects in data["one_owner"].items()])
+    page.prose(f"On one node, a script decodes and encodes {len(workloads.DOCUMENT) / 1000:.0f} KB of JSON.")
+    page.comparisons("Server CPU time", [compare("cjson", data["cjson"], "cpu")])
 
 
 def render_clients(page, data):
@@ -559,9 +593,11 @@ SECTIONS = {
     "dump": ("Dump, load and slot migration", render_dump),
     "peers": ("Peer gets and groupcache", render_peers),
     "resp": ("The Redis protocol", render_resp),
+    "instructions": ("Instructions per command", render_instructions),
     "proxy": ("Three nodes and Redis behind a proxy", render_proxy),
     "collections": ("Collections and scripts", render_collections),
     "scripts": ("Scripts that compete", render_scripts),
+    "workloads": ("Framework workloads", render_workloads),
     "isolation": ("Beside slow commands", render_isolation),
     "redis": ("IDistributedCache and Redis", render_redis),
     "memory": ("Memory", render_memory),

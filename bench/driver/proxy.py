@@ -8,7 +8,7 @@ from builds import NATIVE
 from processes import Processes, free_ports, wait_until_ready
 from resp import CONNECTIONS, KEY_FORMAT, PIPELINE, THREE_NODES, VALUE_BYTES, redis_benchmark
 from resp_collections import Commands, encode
-from resp_servers import Server, read_name, start_other, start_pinyon
+from resp_servers import Server, latest_redis, read_name, start_other, start_pinyon
 from rounds import interleave
 
 PROXY, REDIS, ONE_NODE, REPLICATED = "Proxy", "One Redis", "Pinyon, one node", "Pinyon, three nodes, one replica"
@@ -48,7 +48,7 @@ CASES = {
 
 def measure(plan):
     cores = sorted(os.sched_getaffinity(0))
-    *_, redis = (program for program in plan.resp_servers if read_name(program).startswith("Redis"))
+    redis = latest_redis(plan.resp_servers)
     with Processes(core=cores[0]) as processes:
         def start_nodes(count, replicas):
             group = f"default;near-cache=off;replicas={replicas}"

@@ -61,6 +61,10 @@ def latest_programs(programs):
     return [program for product, program in by_product.items() if product != GARNET]
 
 
+def latest_redis(programs):
+    return [program for program in programs if read_name(program).startswith("Redis")][-1]
+
+
 def start_other(processes, program, *options):
     """Starts Redis, Valkey or Garnet without persistence."""
     name = read_name(program)

@@ -8,7 +8,7 @@ from processes import Processes
 from proxy import ONE_NODE
 from resp import CONNECTIONS, THREE_NODES, redis_benchmark
 from resp_collections import SCRIPT, Commands, encode, pipelined_cases, repeat
-from resp_servers import read_name, start_other, start_pinyon
+from resp_servers import latest_redis, start_other, start_pinyon
 from rounds import interleave
 
 CLIENTS = 32
@@ -17,9 +17,8 @@ CONTENDED = "for i = 1, 3 do redis.call('set', ARGV[1] .. i, i) end return redis
 
 def measure(plan):
     cores = sorted(os.sched_getaffinity(0))
-    *_, program = (program for program in plan.resp_servers if read_name(program).startswith("Redis"))
     with Processes(core=cores[0]) as processes, ExitStack() as stack:
-        redis = start_other(processes, program)
+        redis = start_other(processes, latest_redis(plan.resp_servers))
         single = {ONE_NODE: start_pinyon(processes, 1, build=NATIVE), redis.name: redis}
         servers = single | {THREE_NODES: start_pinyon(processes, 3, build=NATIVE)}
         command = ("eval", CONTENDED, "1", "common", "page:__rand_int__")
