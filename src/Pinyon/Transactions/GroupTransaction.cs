@@ -38,6 +38,9 @@ internal sealed class GroupTransaction : IGroupTransaction, IDisposable
     private long _heapBytes;
     private bool _isRolledBack;
 
+    /// <summary>Whether memory was refused that the transaction would have got alone.</summary>
+    private bool _isCrowdedOut;
+
     public GroupTransaction(GroupTransactionHost host, NodeContext node)
     {
         _host = host;
@@ -79,7 +82,7 @@ internal sealed class GroupTransaction : IGroupTransaction, IDisposable
         _clearedUpTo = _host.Watermarks.Group;
         _version = _node.Clock.Next();
         stripes.Exit(KeyLockTable.AllStripes);
-        if (_version > request.Header.NotAfter) return WriteRules.DeadlineExceeded(_version);
+        if (_version > request.Header.NotAfter) return new PeerResult(PeerStatus.Locked);
 
         // 2. Run the procedure, whose writes are buffered.
         ReadOnlyMemory<byte> result = await procedure(this, item.Value);
@@ -100,7 +103,10 @@ internal sealed class GroupTransaction : IGroupTransaction, IDisposable
         PeerResult result = await _procedures.RunAtAsync(_holder, keys, sequence: null, Run, deadline, default);
         if (result.Status is PeerStatus.Conflict) throw new TransactionAbortedException();
         if (result.Status is PeerStatus.TookTooLong) throw ItemOutcome.CreateTookTooLongError();
-        if (result.Status is PeerStatus.TooLarge) throw WriteBufferFullException.CreateError();
+        if (result.Status is not PeerStatus.TooLarge) return;
+        throw _isCrowdedOut
+            ? new CacheException(CacheFailure.Busy, "Other transactions use the owner's memory. Nothing was written.")
+            : WriteBufferFullException.CreateError();
 
         PeerResult Run(ProcedureContext store)
         {
@@ -191,10 +197,11 @@ internal sealed class GroupTransaction : IGroupTransaction, IDisposable
         return failure;
     }
 
-    // Evictions, loads and removals by tag or prefix do not wait for the lock.
+    // Evictions, loads, clears and removals by tag or prefix do not wait for the lock.
     private bool AreUnchanged(ProcedureContext store, CacheKey[] keys)
     {
         if (IsCleared) return true;
+        if (_host.Watermarks.Group != _clearedUpTo) return false;
         foreach (CacheKey key in keys)
         {
             ulong version = store.TryPeek(key.Bytes.Span, out ProcedureEntry entry) ? entry.Version : 0;
@@ -226,6 +233,7 @@ internal sealed class GroupTransaction : IGroupTransaction, IDisposable
         MemoryBudget budget = _node.TransactionMemory;
         bool isReserved = budget.TryReserveUpTo(bytes, OverdraftFactor * budget.MaxBytes);
         if (isReserved) _heapBytes += bytes;
+        else _isCrowdedOut = _heapBytes + bytes <= OverdraftFactor * budget.MaxBytes;
         return isReserved;
     }
 }
