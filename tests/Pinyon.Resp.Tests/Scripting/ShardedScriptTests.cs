@@ -1,6 +1,5 @@
 using Pinyon.FrontEnds;
 using Pinyon.Resp.Scripting;
-using Pinyon.Resp.Scripting.Lua;
 
 namespace Pinyon.Resp.Tests.Scripting;
 
