@@ -2,7 +2,6 @@ using Pinyon.Cluster;
 using Pinyon.Entries;
 using Pinyon.Messages;
 using Pinyon.Operations;
-using Pinyon.Placement;
 using Pinyon.Requests;
 using Pinyon.Scans;
 using Pinyon.Store;
