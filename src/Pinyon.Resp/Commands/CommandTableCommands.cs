@@ -138,7 +138,7 @@ internal static class CommandTableCommands
         foreach (string name in names) reply.WriteSimpleString(name);
     }
 
-    private static void WriteDocuments(IReadOnlyList<Command> commands, RespWriter reply)
+    private static void WriteDocuments(List<Command> commands, RespWriter reply)
     {
         reply.WriteMapHeader(commands.Count);
         foreach (Command command in commands)
