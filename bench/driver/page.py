@@ -80,6 +80,12 @@ def compare(label, subjects, field, format_value=duration, pinyon=PINYON, rivals
             spread(ratios, number) if ratios else "", RESULT_CELLS[verdicts[rival]]]
 
 
+def meets(subjects, field, aim):
+    """Returns whether the median of the first subject is at most `aim` times that of the second."""
+    ours, theirs = medians(subjects, field).values()
+    return ours <= aim * theirs
+
+
 def medians(subjects, field):
     return {name: statistics.median(per_round(samples, field)) for name, samples in subjects.items()}
 
@@ -247,6 +253,9 @@ def render_instructions(page, data):
         up to 5,000 per second. Both weigh more under callgrind than at full speed, especially on a busy machine.""")
     page.comparisons("Instructions", [
         compare(case, subjects, "instructions", whole) for case, subjects in data["counts"].items()])
+    aims = ", ".join(f"{aim} for {case}" for case, aim in instructions.AIMS.items())
+    missed = [case for case, aim in instructions.AIMS.items() if not meets(data["counts"][case], "instructions", aim)]
+    page.prose(f"We aim for ratios of at most {aims}. **Missed:** {'; '.join(missed) or 'none'}.")
     page.prose(f"Without callgrind, each server has one core and {resp.KEY_COUNT:,} keys.")
     page.comparisons("Server CPU time", [compare(case, subjects, "cpu") for case, subjects in data["cpu"].items()])
 
@@ -299,6 +308,10 @@ def render_workloads(page, data):
          whole(sum(sample["errors"] for sample in subjects[PINYON]))] for case, subjects in data["one_owner"].items()])
     page.prose(f"On one node, a script decodes and encodes {len(workloads.DOCUMENT) / 1000:.0f} KB of JSON.")
     page.comparisons("Server CPU time", [compare("cjson", data["cjson"], "cpu")])
+    cases = [*((case, subjects, "time") for case, subjects in (data["limiter"] | data["one_owner"]).items()),
+             ("cjson", data["cjson"], "cpu")]
+    missed = [case for case, subjects, field in cases if not meets(subjects, field, workloads.AIM)]
+    page.prose(f"We aim for ratios of at most {workloads.AIM}. **Missed:** {'; '.join(missed) or 'none'}.")
 
 
 def render_clients(page, data):
