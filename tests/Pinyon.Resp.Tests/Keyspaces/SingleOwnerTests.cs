@@ -97,6 +97,16 @@ public sealed class SingleOwnerTests
     });
 
     [Fact]
+    public void A_scan_with_a_pattern_uses_large_pages_while_a_script_blocks_the_database() => Run(async cluster =>
+    {
+        const string Script = "return #redis.call('scan', 0, 'match', 'key*', 'count', 10)[2]";
+        TestClient client = ConnectElsewhere(cluster);
+        await client.PipelineAsync([.. ExecutionCluster.CreateKeys(200).Select(key => $"SET {key} 1")]);
+
+        (await client.RequestAsync("EVAL", Script, 0)).Integer.ShouldBeGreaterThan(100);
+    });
+
+    [Fact]
     public void A_flush_inside_a_transaction_removes_only_the_earlier_writes() => Run(async cluster =>
     {
         TestClient client = ConnectElsewhere(cluster);
