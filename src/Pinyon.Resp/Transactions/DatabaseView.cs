@@ -92,7 +92,7 @@ internal sealed class DatabaseView(RespServer server, CacheGroup group, IUncommi
     public ValueTask ClearAsync()
     {
         if (writes is not IGroupTransaction transaction) return group.ClearAsync(CancellationToken.None);
-        transaction.Clear();
+        transaction.Clear(() => group.ClearAsync(CancellationToken.None));
         return default;
     }
 }

@@ -183,7 +183,7 @@ internal sealed class GroupApi(
     public async ValueTask<ItemOutcome> CallGroupProcedureAsync(ProcedureCall call, TimeSpan runTime)
     {
         RoutedRequest request = router.CreateRequest(PeerOperation.UpdateProcedure, [call.ToItem()]);
-        TimeSpan timeout = request.Deadline.Remaining + TransactionCoordinator.Timeout + runTime;
+        TimeSpan timeout = request.Deadline.Remaining + TransactionLockManager.RetryTimeout + runTime;
         request.Deadline = Deadline.After(timeout, node.TimeProvider);
         return (await router.ExecuteBatchAsync(request, CancellationToken.None))[0];
     }

@@ -22,7 +22,8 @@ internal interface IGroupTransaction : IUncommittedKeys
     ValueTask RunAsync(CacheKey[] keys, Action<IProcedureView> command, Deadline deadline);
 
     /// <summary>Removes all keys of the group.</summary>
-    void Clear();
+    /// <param name="clearAllMembers">Clears the group in the whole cluster. The commit calls it.</param>
+    void Clear(Func<ValueTask> clearAllMembers);
 
     /// <summary>Lets the transaction end without any write or effect.</summary>
     void Rollback();

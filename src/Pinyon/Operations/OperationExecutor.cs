@@ -2,7 +2,6 @@ using System.Runtime.CompilerServices;
 using Pinyon.Cluster;
 using Pinyon.Entries;
 using Pinyon.FrontEnds;
-using Pinyon.Invalidation;
 using Pinyon.Loading;
 using Pinyon.Messages;
 using Pinyon.Replication;
@@ -258,15 +257,14 @@ internal sealed class OperationExecutor(
     private async ValueTask<PeerResult> RunGroupProcedureAsync(PeerRequest request, GroupProcedure procedure)
     {
         if (request.Header.FallbackRank > 0) await FallbackWritePolicy.ProbePredecessorsAsync(views.Current, request);
-        var deadline = Deadline.After(TransactionCoordinator.Timeout, node.TimeProvider);
-        var host = new GroupTransactionHost(group.Procedures, group.Watermarks, ClearAsync);
+        var deadline = Deadline.After(TransactionLockManager.RetryTimeout, node.TimeProvider);
 
         // Even a read locks the group, so it is refused wherever an update would be.
         PeerItem write = request.Items[0] with { Procedure = null };
         while (deadline.Remaining > TimeSpan.Zero)
         {
             if (FallbackWritePolicy.FindRefusal(views.Current, request, write) is { } refusal) return refusal;
-            using var transaction = new GroupTransaction(host, node);
+            using var transaction = new GroupTransaction(group.Procedures, group.Watermarks, node);
             try
             {
                 return await transaction.RunAsync(request, procedure, deadline);
@@ -282,9 +280,6 @@ internal sealed class OperationExecutor(
         }
 
         return new PeerResult(PeerStatus.Locked);
-
-        ValueTask ClearAsync() => new Broadcaster(group, views, node).BroadcastAsync(
-            PeerOperation.Clear, item: default, Deadline.After(views.OldViewTimeout, node.TimeProvider), default);
     }
 
     // Runs read-only procedures, or reads the metadata of keys.

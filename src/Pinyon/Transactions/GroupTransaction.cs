@@ -19,7 +19,7 @@ internal sealed class GroupTransaction : IGroupTransaction, IDisposable
     /// <summary>The multiple of the budget that a transaction may use, because it cannot wait for memory.</summary>
     private const int OverdraftFactor = 2;
 
-    private readonly GroupTransactionHost _host;
+    private readonly InvalidationWatermarks _watermarks;
     private readonly ProcedureRunner _procedures;
     private readonly NodeContext _node;
     private readonly LockHolder _holder;
@@ -35,16 +35,17 @@ internal sealed class GroupTransaction : IGroupTransaction, IDisposable
     private ulong _version;
 
     private ulong _clearedUpTo;
+    private Func<ValueTask>? _clearAllMembers;
     private long _heapBytes;
     private bool _isRolledBack;
 
     /// <summary>Whether memory was refused that the transaction would have got alone.</summary>
     private bool _isCrowdedOut;
 
-    public GroupTransaction(GroupTransactionHost host, NodeContext node)
+    public GroupTransaction(ProcedureRunner procedures, InvalidationWatermarks watermarks, NodeContext node)
     {
-        _host = host;
-        _procedures = host.Procedures;
+        _watermarks = watermarks;
+        _procedures = procedures;
         _node = node;
         ulong timestamp = node.Clock.Next();
         _holder = new LockHolder(timestamp, transactionId: timestamp) { LocksGroup = true, BlocksReads = true };
@@ -59,7 +60,7 @@ internal sealed class GroupTransaction : IGroupTransaction, IDisposable
     public DeferredEffects Effects { get; } = new();
 
     /// <inheritdoc/>
-    public bool IsCleared { get; private set; }
+    public bool IsCleared => _clearAllMembers is not null;
 
     /// <inheritdoc/>
     public IEnumerable<UncommittedKey> WrittenKeys => _buffer.Writes.Select(Describe);
@@ -79,7 +80,7 @@ internal sealed class GroupTransaction : IGroupTransaction, IDisposable
         if (!_admission.TryAdmit([item.Key], dependsOnEntry: true, out _)) throw new TransactionAbortedException();
         KeyLockTable stripes = _procedures.Entries.Reader.KeyLocks;
         _holder.EntryTime = stripes.Enter(KeyLockTable.AllStripes);
-        _clearedUpTo = _host.Watermarks.Group;
+        _clearedUpTo = _watermarks.Group;
         _version = _node.Clock.Next();
         stripes.Exit(KeyLockTable.AllStripes);
         if (_version > request.Header.NotAfter) return new PeerResult(PeerStatus.Locked);
@@ -128,9 +129,9 @@ internal sealed class GroupTransaction : IGroupTransaction, IDisposable
         _buffer.Find(key.Span) is { } write ? Describe(write) : null;
 
     /// <inheritdoc/>
-    public void Clear()
+    public void Clear(Func<ValueTask> clearAllMembers)
     {
-        IsCleared = true;
+        _clearAllMembers = clearAllMembers;
         _buffer.HideStore();
     }
 
@@ -140,7 +141,7 @@ internal sealed class GroupTransaction : IGroupTransaction, IDisposable
     /// <inheritdoc/>
     public void ThrowIfAborted()
     {
-        if (_admission.HasLostSlot || _host.Watermarks.Group != _clearedUpTo) throw new TransactionAbortedException();
+        if (_admission.HasLostSlot || _watermarks.Group != _clearedUpTo) throw new TransactionAbortedException();
     }
 
     public void Dispose()
@@ -186,9 +187,9 @@ internal sealed class GroupTransaction : IGroupTransaction, IDisposable
         CacheException? failure = null;
         try
         {
-            await _host.ClearAsync();
+            await _clearAllMembers!();
         }
-        catch (CacheException exception) when (_host.Watermarks.Group != _clearedUpTo)
+        catch (CacheException exception) when (_watermarks.Group != _clearedUpTo)
         {
             failure = exception;
         }
@@ -201,7 +202,7 @@ internal sealed class GroupTransaction : IGroupTransaction, IDisposable
     private bool AreUnchanged(ProcedureContext store, CacheKey[] keys)
     {
         if (IsCleared) return true;
-        if (_host.Watermarks.Group != _clearedUpTo) return false;
+        if (_watermarks.Group != _clearedUpTo) return false;
         foreach (CacheKey key in keys)
         {
             ulong version = store.TryPeek(key.Bytes.Span, out ProcedureEntry entry) ? entry.Version : 0;
@@ -237,10 +238,3 @@ internal sealed class GroupTransaction : IGroupTransaction, IDisposable
         return isReserved;
     }
 }
-
-/// <summary>The parts of a group that a <see cref="GroupTransaction"/> uses.</summary>
-/// <param name="Procedures">Opens the group's keys.</param>
-/// <param name="Watermarks">The group's invalidation watermarks.</param>
-/// <param name="ClearAsync">Clears the group on all members.</param>
-internal sealed record GroupTransactionHost(
-    ProcedureRunner Procedures, InvalidationWatermarks Watermarks, Func<ValueTask> ClearAsync);

@@ -15,9 +15,6 @@ namespace Pinyon.Transactions;
 [SuppressMessage("Design", "CA1001", Justification = "RunAttemptAsync disposes each attempt.")]
 internal sealed class TransactionCoordinator(TransactionMode mode, NodeContext node) : ITransaction
 {
-    /// <summary>How long a call waits for locks, and for how long a transaction is restarted after conflicts.</summary>
-    public static readonly TimeSpan Timeout = TimeSpan.FromSeconds(10);
-
     /// <summary>The number of restarts after an owner has failed. They reach its fallback node.</summary>
     private const int MaxFailovers = 2;
 
@@ -35,7 +32,7 @@ internal sealed class TransactionCoordinator(TransactionMode mode, NodeContext n
     private static readonly TimeSpan ResendDelay = TimeSpan.FromMilliseconds(1);
 
     private readonly ulong _timestamp = node.Clock.Next();
-    private Deadline _deadline = Deadline.After(Timeout, node.TimeProvider);
+    private Deadline _deadline = Deadline.After(TransactionLockManager.RetryTimeout, node.TimeProvider);
     private (RequestRouter Group, CacheKey[] Keys)? _conflict;
     private TransactionAttempt _attempt = null!;
     private TransactionMode _attemptMode;
@@ -86,7 +83,7 @@ internal sealed class TransactionCoordinator(TransactionMode mode, NodeContext n
     {
         _hasWritten |= calls.Any(static call => call.Kind is not ProcedureKind.ReadOnly);
         Invariant.Assert(!_hasWritten || mode is TransactionMode.Locking, "Only a locking transaction writes.");
-        var deadline = Deadline.After(Timeout, node.TimeProvider);
+        var deadline = Deadline.After(TransactionLockManager.RetryTimeout, node.TimeProvider);
         var outcomes = new ItemOutcome[calls.Length];
         for (int[] pending = [.. Enumerable.Range(0, calls.Length)]; pending.Length > 0;)
         {
@@ -126,7 +123,7 @@ internal sealed class TransactionCoordinator(TransactionMode mode, NodeContext n
         await wait;
         if (!mustRestart) return;
 
-        _deadline = Deadline.After(Timeout, node.TimeProvider);
+        _deadline = Deadline.After(TransactionLockManager.RetryTimeout, node.TimeProvider);
         throw new TransactionAbortedException();
     }
 

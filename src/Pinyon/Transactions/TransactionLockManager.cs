@@ -10,6 +10,9 @@ internal sealed class TransactionLockManager
     /// <summary>How long a single operation waits for a transaction, unless its request has a timeout.</summary>
     public static readonly TimeSpan DefaultTimeout = TimeSpan.FromSeconds(2.5);
 
+    /// <summary>How long a transaction waits for locks, and for how long it is restarted after conflicts.</summary>
+    public static readonly TimeSpan RetryTimeout = TimeSpan.FromSeconds(10);
+
     private static readonly TimeSpan StopCheckInterval = TimeSpan.FromMilliseconds(50);
 
     private readonly Lock _lock = new();

@@ -41,7 +41,9 @@ public sealed class FolderDependencyTests
         new("Pinyon.Scheduling", ["Pinyon.*"], "Pinyon.Primitives.Deadline", "Pinyon.Primitives.MemoryBudget"),
         new("Pinyon.Membership",
             [Groups, Peers, Ring, "Pinyon.Loading.*", "Pinyon.Store.*"]),
-        new("Pinyon.Messages", [Ring, "Pinyon.Loading.*"], "Pinyon.Placement.SlotSet", "Pinyon.Placement.ReplicaSlots"),
+        new("Pinyon.Messages", [Ring, "Pinyon.Loading.*"],
+            "Pinyon.Placement.SlotSet", "Pinyon.Placement.ReplicaSlots",
+            "Pinyon.Placement.SlotMapping", "Pinyon.Placement.SlotSource"),
 
         // The server: a front end uses the served group, but no other front end and nothing behind the served group.
         new("Pinyon.Server.Http", ["Pinyon.Server.Resp.*", "Pinyon.Server.Admin.*", .. BehindGroup]),

@@ -219,7 +219,7 @@ public sealed class IsolationTests
             (await cluster.Connect().PipelineAsync($"GET {key}", $"GET {cluster.KeyOwnedBy(1, "b")}"))[1]
                 .ShouldBe("(nil)");
             Task rename = cluster.Connect().ExpectAsync($"RENAME {key} {cluster.KeyOwnedBy(0)} => -TRYAGAIN Other…");
-            (await TimeAsync(cluster, rename)).ShouldBeLessThan(1.5 * TransactionCoordinator.Timeout);
+            (await TimeAsync(cluster, rename)).ShouldBeLessThan(1.5 * TransactionLockManager.RetryTimeout);
             await cluster.Connect().ExpectAsync($"SCRIPT KILL => OK\nGET {key} => (nil)");
         },
         options: new RespOptions { ScriptTimeout = TimeSpan.FromMinutes(1) });
