@@ -680,6 +680,12 @@ public sealed class IsolationTests
             TestClient client = cluster.Connect(number % servers);
             return async commands =>
             {
+                // A client of the single owner needs no network, so it would never let virtual time pass.
+                if (cluster.Virtual.Nodes[0].GetGroup().Api.Local.HasSingleOwner)
+                {
+                    await cluster.Virtual.AdvanceAsync(Delay);
+                }
+
                 foreach (string command in commands) client.Send(command);
                 var replies = new RespReply[commands.Length];
                 for (int i = 0; i < replies.Length; i++) replies[i] = await client.ReadReplyAsync();
