@@ -185,6 +185,7 @@ internal static class PinyonOptionsBinder
         reader.Bind(nameof(cache.MaxLocalBytes), Size, value => cache.MaxLocalBytes = value);
         reader.Bind(nameof(cache.MaxFactoryTime), Duration, value => cache.MaxFactoryTime = value);
         reader.Bind(nameof(cache.MaxOutageStaleness), Duration, value => cache.MaxOutageStaleness = value);
+        reader.Bind(nameof(cache.TrackDependencies), Switch, value => cache.TrackDependencies = value);
         reader.Bind(nameof(cache.ReportTagMetrics), Switch, value => cache.ReportTagMetrics = value);
         reader.Bind(nameof(cache.CompressAboveBytes), Size, value => cache.CompressAboveBytes = value);
         cache.DefaultEntryOptions = new PinyonEntryOptions

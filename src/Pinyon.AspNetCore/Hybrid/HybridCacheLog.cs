@@ -36,6 +36,11 @@ internal static partial class HybridCacheLog
         + "once for each type.")]
     public static partial void LossyValue(ILogger logger, LogLevel level, string reason);
 
+    [LoggerMessage(EventId = Id, Level = LogLevel.Warning, Message =
+        "HybridCache neither cached the value for the key '{Key}' nor shared it with other callers. {Reason} This "
+        + "message appears once for each cause.")]
+    public static partial void UnshareableValue(ILogger logger, string key, string reason);
+
     [LoggerMessage(EventId = Id, Message =
         "The HybridCache factory for the key '{Key}' threw an exception, so no new value was cached." + Total)]
     private static partial void FactoryFailed(

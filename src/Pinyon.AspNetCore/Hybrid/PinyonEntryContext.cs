@@ -54,6 +54,16 @@ public sealed class PinyonEntryContext
     } = [];
 
     /// <summary>
+    /// Whether the entry takes no tags and no expiration from the entries and queries that its factory reads. Set this
+    /// property together with <see cref="Tags"/> to invalidate the entry by hand.
+    /// </summary>
+    /// <remarks>
+    /// A result that may contain uncommitted data is still not cached. This property has no effect without
+    /// <see cref="PinyonHybridCacheOptions.TrackDependencies"/>.
+    /// </remarks>
+    public bool IgnoreDependencies { get; set; }
+
+    /// <summary>
     /// The origin's ETag for the previous value, regardless of which application instance loaded that value. The
     /// factory sets this property to the ETag of the new value.
     /// </summary>
@@ -70,6 +80,9 @@ public sealed class PinyonEntryContext
     /// refresh, and when fail-safe has retained an expired value.
     /// </summary>
     public bool HasStaleValue { get; internal init; }
+
+    /// <summary>The data that the factory has read so far, or null if the cache does not track dependencies.</summary>
+    internal EntryDependencies? Dependencies { get; init; }
 
     internal object? StaleValue { get; init; }
 
@@ -110,5 +123,12 @@ public sealed class PinyonEntryContext
 
         UsesStaleValue = true;
         return (T)StaleValue!;
+    }
+
+    /// <summary>Returns the combined dependencies that apply to the factory's result.</summary>
+    internal Dependency CombineDependencies()
+    {
+        Dependency combined = Dependencies?.Combine() ?? Dependency.None;
+        return IgnoreDependencies && combined.UnshareableReason is null ? Dependency.None : combined;
     }
 }

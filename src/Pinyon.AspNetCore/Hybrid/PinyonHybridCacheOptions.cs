@@ -77,6 +77,14 @@ public sealed class PinyonHybridCacheOptions
     public TimeSpan MaxOutageStaleness { get; set; } = TimeSpan.FromSeconds(5);
 
     /// <summary>
+    /// Whether an entry inherits the tags of the entries that its factory reads from this cache, and expires no later
+    /// than they do. It is not cached if one of them was stale or could not be cached. The default is false, or true
+    /// with the package Pinyon.EntityFrameworkCore.
+    /// </summary>
+    /// <remarks>Removing or overwriting a key does not remove the entries that were built from its value.</remarks>
+    public bool TrackDependencies { get; set; }
+
+    /// <summary>
     /// Whether cache events are also counted per entry tag, in the metric <c>pinyon.hybrid.tag.events</c>. The default
     /// is false, because each tag creates its own time series.
     /// </summary>

@@ -13,6 +13,7 @@ internal ref struct TagHashEnumerator(ReadOnlySpan<byte> tags)
 {
     private ReadOnlySpan<byte> _tags = tags.IsEmpty ? default : tags[1..];
     private ReadOnlySpan<byte> _hashes;
+    private ReadOnlySpan<byte> _names;
 
     public ulong Current { get; private set; }
 
@@ -27,10 +28,19 @@ internal ref struct TagHashEnumerator(ReadOnlySpan<byte> tags)
             return true;
         }
 
+        int nameLength = _names.IndexOf((byte)0);
+        if (nameLength >= 0)
+        {
+            Current = StableHash.Of(_names[..nameLength]);
+            _names = _names[(nameLength + 1)..];
+            return true;
+        }
+
         if (_tags.IsEmpty) return false;
         ReadOnlySpan<byte> tag = TagList.ReadNext(ref _tags);
         Current = StableHash.Of(tag);
         _hashes = TagList.GetCombinedHashes(tag);
+        _names = TagList.GetCombinedNames(tag);
         return true;
     }
 

@@ -37,30 +37,54 @@ internal static class TagList
     /// <summary>The highest number of tags that <see cref="Fit"/> can represent exactly.</summary>
     public const int MaxCombinedTags = MaxTags * HashesPerCombinedTag;
 
-    private const string CombinedPrefix = "\0#";
+    private const string HashesPrefix = "\0#";
+    private const string NamesPrefix = "\0+";
     private const int HashesPerCombinedTag = (MaxTagBytes - 2) / HashLength;
 
     public static readonly ulong AnyHash = StableHash.Of(StrictUtf8.GetBytes(Any));
     public static readonly ulong ExpiredHash = StableHash.Of(StrictUtf8.GetBytes(Expired));
 
     /// <summary>
-    /// Returns tags that an entry can store in place of any number of valid tags. If there are too many, they are
-    /// replaced by reserved combined tags, each of which is <c>\0#</c> followed by the hashes of several tags. Beyond
-    /// <see cref="MaxCombinedTags"/>, they are replaced by <see cref="Any"/>. The input may contain combined tags.
+    /// Returns distinct tags that an entry can store in place of any number of valid tags. If there are too many, they
+    /// are replaced by reserved combined tags: <c>\0+</c> followed by several tags that each end in <c>\0</c> or, if
+    /// those do not fit, <c>\0#</c> followed by the hashes of several tags. Beyond <see cref="MaxCombinedTags"/>, they
+    /// are replaced by <see cref="Any"/>. The input may contain combined tags.
     /// </summary>
     public static string[] Fit(string[] tags)
     {
+        if (tags.Length <= 1) return tags;
+
+        tags = [.. tags.SelectMany(SplitNames).Distinct(StringComparer.Ordinal)];
         if (tags.Length <= MaxTags) return tags;
+        if (TryCombineNames(tags) is { } combined) return combined;
 
         string[] hashes = [.. tags.SelectMany(FormatHashes).Distinct(StringComparer.Ordinal)];
         return hashes.Length <= MaxCombinedTags
-            ? [.. hashes.Chunk(HashesPerCombinedTag).Select(chunk => CombinedPrefix + string.Concat(chunk))]
+            ? [.. hashes.Chunk(HashesPerCombinedTag).Select(chunk => HashesPrefix + string.Concat(chunk))]
             : [Any];
     }
 
     /// <summary>Returns the encoded hashes in a combined tag (see <see cref="Fit"/>), or none for other tags.</summary>
     public static ReadOnlySpan<byte> GetCombinedHashes(ReadOnlySpan<byte> tag) =>
         tag.StartsWith("\0#"u8) ? tag[2..] : default;
+
+    /// <summary>Returns the names in a combined tag (see <see cref="Fit"/>), or none for other tags.</summary>
+    public static ReadOnlySpan<byte> GetCombinedNames(ReadOnlySpan<byte> tag) =>
+        tag.StartsWith("\0+"u8) ? tag[2..] : default;
+
+    /// <summary>Returns stored tags for display. Tags whose names were not stored are described instead.</summary>
+    public static IEnumerable<string> Describe(IEnumerable<string> tags)
+    {
+        int hashCount = 0;
+        foreach (string tag in tags.SelectMany(SplitNames))
+        {
+            if (tag is Any) yield return "(all tags)";
+            else if (tag.StartsWith('\0')) hashCount += FormatHashes(tag).Count();
+            else yield return tag;
+        }
+
+        if (hashCount > 0) yield return $"({hashCount} tags stored as hashes)";
+    }
 
     public static byte[] Encode(IReadOnlyList<string> tags) =>
         Pack(tags.Count, tags.Select(tag => (ReadOnlyMemory<byte>)StrictUtf8.GetBytes(tag)));
@@ -121,10 +145,29 @@ internal static class TagList
         return StrictUtf8.GetValidationError(tag) is { } error ? $"A tag {error}." : null;
     }
 
+    private static string[] SplitNames(string tag) => tag.StartsWith(NamesPrefix, StringComparison.Ordinal)
+        ? tag[NamesPrefix.Length..].Split('\0', StringSplitOptions.RemoveEmptyEntries)
+        : [tag];
+
+    private static string[]? TryCombineNames(string[] tags)
+    {
+        if (tags.Length > MaxCombinedTags || tags.Any(tag => tag.Contains('\0', StringComparison.Ordinal))) return null;
+
+        List<string> combined = [NamesPrefix];
+        foreach (string tag in tags)
+        {
+            string extended = $"{combined[^1]}{tag}\0";
+            if (Encoding.UTF8.GetByteCount(extended) <= MaxTagBytes) combined[^1] = extended;
+            else combined.Add($"{NamesPrefix}{tag}\0");
+        }
+
+        return Validate(combined) is null ? [.. combined] : null;
+    }
+
     private static IEnumerable<string> FormatHashes(string tag) =>
-        tag.StartsWith(CombinedPrefix, StringComparison.Ordinal) && Ascii.IsValid(tag)
-            ? Enumerable.Range(0, (tag.Length - CombinedPrefix.Length) / HashLength)
-                .Select(i => tag.Substring(CombinedPrefix.Length + (i * HashLength), HashLength))
+        tag.StartsWith(HashesPrefix, StringComparison.Ordinal) && Ascii.IsValid(tag)
+            ? Enumerable.Range(0, (tag.Length - HashesPrefix.Length) / HashLength)
+                .Select(i => tag.Substring(HashesPrefix.Length + (i * HashLength), HashLength))
             : [FormatHash(tag)];
 
     private static string FormatHash(string tag)

@@ -51,7 +51,7 @@ internal sealed class KeyExplainer(RequestRouter router, ViewPublisher views, No
             MissingFor = isMissing ? TimeSpan.FromSeconds(usage.MissingSeconds) : null,
             Type = isFound ? type : null,
             Length = isFound ? usage.Length : null,
-            Tags = [.. tags.Where(tag => !tag.StartsWith('\0'))],
+            Tags = [.. TagList.Describe(tags)],
         };
     }
 

@@ -14,6 +14,7 @@ public sealed class HybridPageTests
     {
         HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(new() { EnvironmentName = "Production" });
         builder.AddPinyon().AddHybridCache();
+        builder.AddPinyon().AddHybridCache(options => options.TrackDependencies = true);
         builder.AddPinyon().AddHybridCache(options =>
         {
             options.EntryOptionsByPrefix["product:"] = new() { SchemaVersion = 2 };

@@ -57,7 +57,10 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
         {
             MaxOutageStaleness = EntryLifetime.ToMilliseconds(options.MaxOutageStaleness, 0),
         };
-        _components = new HybridCacheComponents(group, tiers, _events, options.MaxFactoryTime, _disposed.Token);
+        _components = new HybridCacheComponents(group, tiers, _events, options.MaxFactoryTime, _disposed.Token)
+        {
+            TracksDependencies = options.TrackDependencies,
+        };
         _auditor = l2.Auditor is { } auditor ? new FactoryAuditor(auditor, codecs, _components) : null;
         _reader = new HybridCacheReader(_components, _auditor);
         _writer = new HybridCacheWriter(_components);
@@ -66,6 +69,9 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
         using AsyncFlowControl suppressedFlow = ExecutionContext.SuppressFlow();
         _sweepTimer = _components.Time.CreateTimer(_ => Sweep(tiers), state: null, SweepInterval, SweepInterval);
     }
+
+    /// <inheritdoc cref="PinyonHybridCacheOptions.TrackDependencies"/>
+    public bool TracksDependencies => _components.TracksDependencies;
 
     public override ValueTask<T> GetOrCreateAsync<TState, T>(
         string key,
@@ -141,7 +147,7 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
             }
             else if (!_callFactory.ResolveOptions(key, options).HasFlag(HybridCacheEntryFlags.DisableUnderlyingData))
             {
-                batch.AddUncached(key, new PinyonEntryContext(_callFactory.ResolveOptions(key, options)));
+                batch.AddUncached(key, CreateUncachedContext(_callFactory.ResolveOptions(key, options)));
             }
         }
 
@@ -273,6 +279,7 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
     {
         value = default!;
         if (entry is not TypedL1Entry<T> typed || cancellationToken.IsCancellationRequested) return false;
+        if (FactoryScope.Dependencies is not null) return false; // The slow path records the dependency.
         long now = _clock.UpperBound;
         if (!entry.IsHit(now, _entryTime?.Now ?? now) || !_callFactory.CanReadL1(entry.Key, options)) return false;
         // For speed, count the hit before copying the value. Counting is an atomic increment, and after the copy it
@@ -296,7 +303,15 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
         options = _callFactory.ResolveOptions(key, options);
         return options.HasFlag(HybridCacheEntryFlags.DisableUnderlyingData)
             ? default
-            : factory(new PinyonEntryContext(options), cancellationToken);
+            : factory(CreateUncachedContext(options), cancellationToken);
+    }
+
+    // Returns the context for a factory whose key is invalid. An entry that is built from its result is not cached.
+    private PinyonEntryContext CreateUncachedContext(PinyonEntryOptions options)
+    {
+        EntryDependencies? outer = _components.BeginNestedRead();
+        outer?.Add(Dependency.Uncacheable);
+        return new PinyonEntryContext(options) { Dependencies = outer };
     }
 
     private HybridCall? TryCreateCall(

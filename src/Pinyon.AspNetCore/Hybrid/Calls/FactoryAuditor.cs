@@ -50,7 +50,7 @@ internal sealed class FactoryAuditor(
             using var linked =
                 CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, overdue, cancellationToken);
             linked.Token.ThrowIfCancellationRequested();
-            using var running = FactoryScope.Enter(components, call.KeyText);
+            using var running = FactoryScope.Enter(components, call.KeyText, dependencies: null);
             return Serialize(await factory(new PinyonEntryContext(call.Options), linked.Token));
         }
     }

@@ -1,12 +1,17 @@
+using System.Runtime.CompilerServices;
+
 namespace Pinyon.AspNetCore.Hybrid.Calls;
 
 /// <summary>
 /// Records in the async context that the factory for a key is running. This detects a factory that requests its own key
-/// from the cache, which would otherwise deadlock by waiting for itself.
+/// from the cache, which would otherwise deadlock by waiting for itself. It also lets nested cache reads and database
+/// queries find the dependencies of the factory that runs them.
 /// </summary>
 /// <param name="cache">The cache that called the factory.</param>
 /// <param name="keys">The keys that the factory loads.</param>
-internal sealed class FactoryScope(object cache, ICollection<string> keys) : IDisposable
+/// <param name="dependencies">Receives the factory's dependencies, or null if they are not tracked.</param>
+internal sealed class FactoryScope(object cache, ICollection<string> keys, EntryDependencies? dependencies)
+    : IDisposable
 {
     /// <summary>
     /// The maximum nesting depth of factories for the same key. Deeper nesting is treated as infinite recursion.
@@ -15,21 +20,34 @@ internal sealed class FactoryScope(object cache, ICollection<string> keys) : IDi
 
     private static readonly AsyncLocal<FactoryScope?> Current = new();
 
+    /// <summary>
+    /// The number of running factories whose dependencies are tracked. It is cheaper to read than the async context.
+    /// </summary>
+    private static readonly StrongBox<int> TrackingCount = new();
+
     private FactoryScope? _parent = Current.Value;
+    private EntryDependencies? _dependencies = dependencies;
     private volatile bool _isDisposed;
+
+    /// <summary>The dependencies of the innermost running factory, or null if none are being tracked.</summary>
+    public static EntryDependencies? Dependencies => TrackingCount.Value == 0 ? null : Current.Value?._dependencies;
 
     /// <summary>
     /// Marks the calling async method, and all work that it starts, as running inside the factory for
     /// <paramref name="key"/> until the returned scope is disposed.
     /// </summary>
     /// <exception cref="InvalidOperationException">Factories for the key are nested too deeply.</exception>
-    public static FactoryScope Enter(object cache, string key) => GetDepth(cache, key) < MaxDepth
-        ? Current.Value = new FactoryScope(cache, new[] { key })
-        : throw new InvalidOperationException($"The factory for '{key}' recursively requests the same key.");
+    public static FactoryScope Enter(object cache, string key, EntryDependencies? dependencies) =>
+        GetDepth(cache, key) < MaxDepth
+            ? Enter(cache, [key], dependencies)
+            : throw new InvalidOperationException($"The factory for '{key}' recursively requests the same key.");
 
     /// <summary>Marks the calling async method as running inside a batch factory for all of the keys.</summary>
-    public static FactoryScope Enter(object cache, ICollection<string> keys) =>
-        Current.Value = new FactoryScope(cache, keys);
+    public static FactoryScope Enter(object cache, ICollection<string> keys, EntryDependencies? dependencies)
+    {
+        if (dependencies is not null) Interlocked.Increment(ref TrackingCount.Value);
+        return Current.Value = new FactoryScope(cache, keys, dependencies);
+    }
 
     /// <summary>
     /// Returns the number of running factories for <paramref name="key"/> that enclose the current async context.
@@ -49,6 +67,7 @@ internal sealed class FactoryScope(object cache, ICollection<string> keys) : IDi
     {
         _isDisposed = true;
         _parent = null;
+        if (Interlocked.Exchange(ref _dependencies, null) is not null) Interlocked.Decrement(ref TrackingCount.Value);
     }
 
     private bool IsActiveFor(object otherCache, string otherKey) =>

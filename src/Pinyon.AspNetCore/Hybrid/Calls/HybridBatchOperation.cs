@@ -95,9 +95,19 @@ internal sealed class HybridBatchOperation<T>(
         cancellationToken.ThrowIfCancellationRequested();
         // The keys are distinct, because a caller starts at most one load of its key.
         Dictionary<string, PinyonEntryContext> contexts = loads.ToDictionary(StringComparer.Ordinal);
-        using var running = FactoryScope.Enter(components, contexts.Keys);
-        IReadOnlyDictionary<string, T> loaded = await factory([.. contexts.Keys], contexts, cancellationToken)
-            ?? throw new InvalidOperationException("The batch factory returned null instead of a dictionary.");
-        return Array.ConvertAll(loads, load => (loaded.TryGetValue(load.Key, out T? value), value));
+        EntryDependencies? dependencies = components.CreateDependencies();
+        using var running = FactoryScope.Enter(components, contexts.Keys, dependencies);
+        try
+        {
+            IReadOnlyDictionary<string, T> loaded = await factory([.. contexts.Keys], contexts, cancellationToken)
+                ?? throw new InvalidOperationException("The batch factory returned null instead of a dictionary.");
+            return Array.ConvertAll(loads, load => (loaded.TryGetValue(load.Key, out T? value), value));
+        }
+        finally
+        {
+            // Any value of the batch may depend on anything that the factory has read.
+            Dependency shared = dependencies?.Combine() ?? Dependency.None;
+            foreach (PinyonEntryContext context in contexts.Values) context.Dependencies?.Add(shared);
+        }
     }
 }

@@ -18,4 +18,25 @@ internal sealed record HybridCacheComponents(
     public LocalFlightTable Flights { get; } = new();
 
     public TimeProvider Time => Tiers.L2.TimeProvider;
+
+    /// <inheritdoc cref="PinyonHybridCacheOptions.TrackDependencies"/>
+    public bool TracksDependencies { get; init; }
+
+    /// <summary>Returns empty dependencies for one run of a factory, or null if this cache tracks none.</summary>
+    public EntryDependencies? CreateDependencies() => TracksDependencies ? new EntryDependencies(this) : null;
+
+    /// <summary>Returns the dependencies of the factory that is about to read an entry of this cache, if any.</summary>
+    public EntryDependencies? BeginNestedRead()
+    {
+        if (!TracksDependencies || FactoryScope.Dependencies is not { } outer) return null;
+
+        // Two caches remove a tag at different times. In between, one could store a result of the other's old entry.
+        if (!ReferenceEquals(outer.Cache, this))
+        {
+            outer.Add(Dependency.Unshareable(
+                "The factory read an entry of another HybridCache. Keep nested entries in the same cache."));
+        }
+
+        return outer;
+    }
 }

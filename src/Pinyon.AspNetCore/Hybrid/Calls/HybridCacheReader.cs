@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Caching.Hybrid;
 using Pinyon.AspNetCore.Hybrid.Tiers;
+using Pinyon.AspNetCore.Serialization;
 
 namespace Pinyon.AspNetCore.Hybrid.Calls;
 
@@ -21,6 +22,7 @@ internal sealed class HybridCacheReader(HybridCacheComponents components, Factor
         ReportLookup(call, lookup);
         bool canReturnValue =
             lookup.IsHit || (call.Options.AllowStaleOnReadOnly is true && lookup.HasFailSafeValue(_tiers.Now));
+        if (canReturnValue) components.BeginNestedRead()?.Add(_tiers.ToDependency(call, lookup.Entry!));
         return (canReturnValue, canReturnValue ? lookup.Value : default);
     }
 
@@ -40,6 +42,7 @@ internal sealed class HybridCacheReader(HybridCacheComponents components, Factor
         LocalFlight? flight = null;
         bool continueInBackground = false;
         bool isNested = FactoryScope.GetDepth(components, call.KeyText) > 0;
+        EntryDependencies? outer = components.BeginNestedRead();
 
         // Whether this call has just started a load. In a batch, that load then pauses the key.
         bool isNew = false;
@@ -58,6 +61,7 @@ internal sealed class HybridCacheReader(HybridCacheComponents components, Factor
                 if (flight is null) ReportLookup(call, lookup);
                 if (lookup.IsHit)
                 {
+                    outer?.Add(_tiers.ToDependency(call, lookup.Entry!));
                     if (lookup.Entry!.TryBeginRefresh(_tiers.Now)) isNew = TryStartEagerRefresh(call, factory, lookup);
                     bool isFactoryIdle = flight is null && !isNew;
                     if (audits && isFactoryIdle)
@@ -70,16 +74,9 @@ internal sealed class HybridCacheReader(HybridCacheComponents components, Factor
 
                 // 2. Join the key's in-progress load, or start one. If this call comes from inside the factory for the
                 //    same key, joining would deadlock, so run the nested factory directly, without caching.
-                if (isNested)
-                {
-                    using var nested = FactoryScope.Enter(components, call.KeyText);
-                    var context = new PinyonEntryContext(call.Options);
-                    T value = await factory(context, cancellationToken);
-                    call.Batch?.IsOmitted = context.IsOmitted;
-                    return value;
-                }
+                if (isNested) return await RunWithinOwnFactoryAsync(call, factory, outer, cancellationToken);
 
-                bool keepsFlight = flight?.IsStillValidFor(callerSequence) == true;
+                bool keepsFlight = !call.StartsOwnLoad && flight?.IsStillValidFor(callerSequence) == true;
                 if (!keepsFlight)
                 {
                     _flights.Leave(flight, continueInBackground: false);
@@ -103,27 +100,56 @@ internal sealed class HybridCacheReader(HybridCacheComponents components, Factor
                 if (!isSignaled)
                 {
                     continueInBackground = call.Options.AllowTimedOutFactoryBackgroundCompletion is not false;
+                    outer?.Add(Dependency.Uncacheable);
                     return HandleTimeout(call, lookup);
                 }
 
                 if (!flight.Completed.Task.IsCompleted || callerSequence > flight.ValidThroughSequence) continue;
                 var outcome = (LocalFlightResult<T>)await flight.Completed.Task;
+                if (outcome.Dependency.UnshareableReason is not null && !isNew)
+                {
+                    call = call with { StartsOwnLoad = true };
+                    continue;
+                }
+
                 if (outcome.IsOmitted && call.Batch is null)
                 {
                     flight = null; // A batch factory had no value for the key, so run this caller's own factory.
                     continue;
                 }
 
+                outer?.Add(outcome.Dependency);
                 call.Batch?.IsOmitted = outcome.IsOmitted;
                 bool usesFailSafe = outcome.Error is not null && HasFailSafeValue(call, lookup);
                 return usesFailSafe ? UseFailSafeValue(call, lookup) : outcome.GetValue(isNew);
             }
+        }
+        catch (Exception) when (outer is not null)
+        {
+            // The outer factory may handle the exception, and return an incomplete result.
+            outer.Add(Dependency.Uncacheable);
+            throw;
         }
         finally
         {
             if (!isNew) call.Batch?.Pause();
             _flights.Leave(flight, continueInBackground);
         }
+    }
+
+    // Runs a factory as a part of the running factory for the same key, whose entry receives its dependencies.
+    private async ValueTask<T> RunWithinOwnFactoryAsync<T>(
+        HybridCall call,
+        Func<PinyonEntryContext, CancellationToken, ValueTask<T>> factory,
+        EntryDependencies? outer,
+        CancellationToken cancellationToken)
+    {
+        using var nested = FactoryScope.Enter(components, call.KeyText, outer);
+        var context = new PinyonEntryContext(call.Options) { Dependencies = outer };
+        T value = await factory(context, cancellationToken);
+        outer?.Add(new Dependency(KeyNormalizer.ToTags([.. call.Tags ?? [], .. context.Tags])));
+        call.Batch?.IsOmitted = context.IsOmitted;
+        return value;
     }
 
     private LocalFlight JoinOrStartFlight<T>(

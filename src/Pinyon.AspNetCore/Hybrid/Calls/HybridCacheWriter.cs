@@ -25,7 +25,7 @@ internal sealed class HybridCacheWriter(HybridCacheComponents components)
     public async ValueTask SetAsync<T>(HybridCall call, T value, CancellationToken cancellationToken)
     {
         CallerContext.LeaveInAsyncMethod();
-        var lifetime = EntryLifetime.Create(call.Options, call.Tags, context: null);
+        var lifetime = EntryLifetime.Create(call, context: null, _tiers.Now);
         (TypedL1Entry<T>? entry, CacheValue? item, _) = _tiers.Serializer.Serialize(call, value, lifetime, _tiers.Now);
         if (item is not null && !call.WritesCluster)
         {

@@ -15,12 +15,14 @@ internal sealed class HybridCallFactory
     private readonly PinyonEntryOptions _defaults;
     private readonly HybridEventReporter _events;
     private readonly int _maxKeyLength;
+    private readonly bool _tracksDependencies;
     private readonly bool _anyDefaultDisablesL1Read;
 
     public HybridCallFactory(PinyonHybridCacheOptions options, HybridEventReporter events)
     {
         _events = events;
         _maxKeyLength = options.MaxKeyLength;
+        _tracksDependencies = options.TrackDependencies;
         _defaults = options.DefaultEntryOptions ?? new PinyonEntryOptions();
         _prefixes = [.. options.EntryOptionsByPrefix
             .OrderByDescending(static pair => pair.Key.Length)
@@ -53,7 +55,10 @@ internal sealed class HybridCallFactory
         if (key.Length > 0 && key.Length <= _maxKeyLength && StrictUtf8.GetValidationError(key) is null)
         {
             string[]? validTags = EntryTagValidator.CopyAndValidate(tags);
-            return new HybridCall(key, new CacheKey(key), ResolveOptions(key, callOptions), validTags);
+            return new HybridCall(key, new CacheKey(key), ResolveOptions(key, callOptions), validTags)
+            {
+                TracksDependencies = _tracksDependencies,
+            };
         }
 
         _events.Report(HybridCacheEventKind.InvalidKey, key);

@@ -28,6 +28,7 @@ internal sealed class HybridLoadOperation<T>(
     private readonly CancellationToken _cancellation = flight.Cancellation.Token;
     private readonly ulong _startVersion = components.Tiers.L2.NextVersion();
     private readonly bool _isRefresh = initialLookup.IsHit;
+    private readonly EntryDependencies? _dependencies = components.CreateDependencies();
     private TieredLookupResult<T> _lastLookup = initialLookup;
     private volatile bool _hasTimedOut;
 
@@ -60,6 +61,12 @@ internal sealed class HybridLoadOperation<T>(
             outcome = new LocalFlightResult<T>(default!, null, ExceptionDispatchInfo.Capture(reason));
         }
 
+        if (_dependencies?.Combine().UnshareableReason is { } unshareableReason)
+        {
+            components.Events.ReportUnshareable(_call.KeyText, unshareableReason);
+            outcome = outcome with { Dependency = Dependency.Unshareable(unshareableReason) };
+        }
+
         _call.Batch?.Pause();
         components.Flights.Complete(flight, outcome);
     }
@@ -68,7 +75,11 @@ internal sealed class HybridLoadOperation<T>(
     {
         // 1. Ask the key's owner for permission to run the factory (the load lease). If another caller has loaded
         //    the value in the meantime, return that value.
-        if (await FindOrAcquireLeaseAsync()) return new LocalFlightResult<T>(_lastLookup.Value, _lastLookup.Entry);
+        if (await FindOrAcquireLeaseAsync())
+        {
+            Dependency dependency = _tiers.ToDependency(_call, _lastLookup.Entry!);
+            return new LocalFlightResult<T>(_lastLookup.Value, _lastLookup.Entry) { Dependency = dependency };
+        }
 
         // 2. Run the factory, and renew the load lease while it runs.
         PinyonEntryContext context = CreateContext();
@@ -95,7 +106,7 @@ internal sealed class HybridLoadOperation<T>(
             Options = context.EffectiveOptions,
             Tags = context.Tags.Count == 0 ? _call.Tags : [.. _call.Tags ?? [], .. context.Tags],
         };
-        var lifetime = EntryLifetime.Create(call.Options, call.Tags, context);
+        var lifetime = EntryLifetime.Create(call, context, _tiers.Now);
         return _lastLookup.Marker is { } marker && !context.IsOmitted
             ? await StoreUnderMarkerAsync(call, value, lifetime, marker)
             : await StoreAsync(call, value, lifetime, context.IsOmitted);
@@ -177,16 +188,17 @@ internal sealed class HybridLoadOperation<T>(
     }
 
     private PinyonEntryContext CreateContext() =>
-        _lastLookup.Entry is { ReloadInfo: { } last } entry && entry.TryRead(out T value)
+        _lastLookup.Entry is { ReloadInfo: { OffersStaleValue: true } last } entry && entry.TryRead(out T value)
             ? new(_call.Options)
             {
+                Dependencies = _dependencies,
                 HasStaleValue = true,
                 StaleValue = value,
                 StaleTags = last.Tags,
                 ETag = last.ETag,
                 LastModified = last.LastModified,
             }
-            : new(_call.Options);
+            : new(_call.Options) { Dependencies = _dependencies };
 
     private async Task<T> CallFactoryAsync(PinyonEntryContext context)
     {
@@ -194,7 +206,7 @@ internal sealed class HybridLoadOperation<T>(
         // that must be able to time out.
         await IoThread.LeaveAsync();
         _cancellation.ThrowIfCancellationRequested();
-        using var running = FactoryScope.Enter(components, _call.KeyText);
+        using var running = FactoryScope.Enter(components, _call.KeyText, _dependencies);
         components.Events.Report(HybridCacheEventKind.Load, _call.KeyText, _call.Tags);
         _tiers.L2.LogLoad(_call.Key);
         long startedAt = components.Time.GetTimestamp();
@@ -250,7 +262,20 @@ internal sealed class HybridLoadOperation<T>(
 
         _tiers.L1.ReportEvictions();
         if (isCurrent && !_tiers.IsInvalidated(call.Key, lifetime, version)) flight.ValidThroughSequence = lastSequence;
-        return new LocalFlightResult<T>(cachedValue, entry) { IsOmitted = isOmitted };
+        bool isCacheable = (item is not null || isOmitted) && (call.WritesCluster || call.WritesL1);
+        return new LocalFlightResult<T>(cachedValue, entry)
+        {
+            IsOmitted = isOmitted,
+            Dependency = ToDependency(call, entry, lifetime, isCacheable),
+        };
+    }
+
+    private Dependency ToDependency(HybridCall call, L1Entry? entry, in EntryLifetime lifetime, bool isCacheable)
+    {
+        if (!isCacheable) return Dependency.Uncacheable with { Tags = lifetime.Tags };
+        return entry is null
+            ? new Dependency(lifetime.Tags, _tiers.Now + lifetime.FreshPeriod)
+            : _tiers.ToDependency(call, entry);
     }
 
     // Returns whether the key's owner has stored the value. In an outage, the value is still stored in L1.
@@ -279,10 +304,12 @@ internal sealed class HybridLoadOperation<T>(
         lifetime = lifetime with
         {
             TimeToLive = Math.Clamp(remaining, 0, lifetime.TimeToLive),
-            Tags = TagList.Fit([.. marker.Tags.Union(lifetime.Tags, StringComparer.Ordinal)]),
+            Tags = TagList.Fit([.. marker.Tags, .. lifetime.Tags]),
         };
         (TypedL1Entry<T>? entry, CacheValue? item, value) = _tiers.Serializer.Serialize(call, value, lifetime, now);
-        if (item is null) return new LocalFlightResult<T>(value, entry);
+        Dependency dependency = ToDependency(call, entry, lifetime, isCacheable: item is not null);
+        var result = new LocalFlightResult<T>(value, entry) { Dependency = dependency };
+        if (item is null) return result;
 
         if (lifetime.Tags.SequenceEqual(marker.Tags, StringComparer.Ordinal))
         {
@@ -297,7 +324,7 @@ internal sealed class HybridLoadOperation<T>(
             await TryReplaceAsync(marker, EntryMarker.CreateValue(marker.Header.TypeId, lifetime));
         }
 
-        return new LocalFlightResult<T>(value, entry);
+        return result;
     }
 
     private async Task TryReplaceAsync(EntryMarker marker, CacheValue value)
@@ -376,6 +403,9 @@ internal sealed record LocalFlightResult<T>(T Value, TypedL1Entry<T>? Entry, Exc
 {
     /// <summary>Whether the load was part of a batch whose factory returned no value for the key.</summary>
     public bool IsOmitted { get; init; }
+
+    /// <summary>The dependency of a factory that receives this result from a nested call.</summary>
+    public Dependency Dependency { get; init; } = Dependency.Uncacheable;
 
     public T GetValue(bool isInitiator)
     {

@@ -44,7 +44,7 @@ internal sealed class LocalFlightTable
                 _flights[call.KeyText] = keyFlights = [];
             }
 
-            LocalFlight? flight = keyFlights.Find(each => each.IsCompatibleWith(call, type));
+            LocalFlight? flight = call.StartsOwnLoad ? null : keyFlights.Find(each => each.IsCompatibleWith(call, type));
             isNew = flight is null;
             if (flight is null)
             {

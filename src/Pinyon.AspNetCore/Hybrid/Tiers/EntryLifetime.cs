@@ -13,7 +13,7 @@ namespace Pinyon.AspNetCore.Hybrid.Tiers;
 /// cached.
 /// </param>
 /// <param name="Tags">The normalized tags by which the entry can be invalidated.</param>
-/// <param name="ReloadInfo">The entry's fail-safe and eager refresh settings, or null if it uses neither.</param>
+/// <param name="ReloadInfo">The metadata that is stored with the value, or null if no reader needs it.</param>
 internal readonly record struct EntryLifetime(long TimeToLive, string[] Tags, EntryReloadInfo? ReloadInfo)
 {
     // The timeline of an entry:
@@ -31,28 +31,35 @@ internal readonly record struct EntryLifetime(long TimeToLive, string[] Tags, En
     private const long DefaultExpiration = 5 * TimeSpan.MillisecondsPerMinute;
     private const long DefaultFailSafeThrottle = 30 * TimeSpan.MillisecondsPerSecond;
 
-    public static EntryLifetime Create(
-        PinyonEntryOptions options, IEnumerable<string>? tags, PinyonEntryContext? context)
+    /// <summary>The time in milliseconds until the entry expires, which excludes its fail-safe period.</summary>
+    public long FreshPeriod => TimeToLive - (ReloadInfo?.FailSafePeriod ?? 0);
+
+    /// <summary>Returns the lifetime of a new value.</summary>
+    /// <param name="call">The call's options and tags.</param>
+    /// <param name="context">The context of the factory that has returned the value, or null for a set.</param>
+    /// <param name="now">The current time on the clock by which entries expire.</param>
+    public static EntryLifetime Create(HybridCall call, PinyonEntryContext? context, long now)
     {
-        string[] storedTags = tags is null ? [] : KeyNormalizer.ToTags(tags);
-        if (context is { UsesStaleValue: true })
-        {
-            storedTags = TagList.Fit([.. storedTags.Union(context.StaleTags, StringComparer.Ordinal)]);
-        }
+        PinyonEntryOptions options = call.Options;
+        Dependency inherited = context?.CombineDependencies() ?? Dependency.None;
+        string[] ownTags = call.Tags is null ? [] : KeyNormalizer.ToTags(call.Tags);
+        string[] staleTags = context is { UsesStaleValue: true } ? context.StaleTags : [];
+        string[] storedTags = TagList.Fit([.. ownTags, .. staleTags, .. inherited.Tags]);
 
         long defaultValue = Math.Max(DefaultExpiration, ToMilliseconds(options.LocalCacheExpiration, 0));
         long freshPeriod = ToMilliseconds(options.Expiration, defaultValue);
-        if (freshPeriod == 0) return new EntryLifetime(0, storedTags, null);
+        if (freshPeriod == 0 || inherited.ExpiresAt <= now) return new EntryLifetime(0, storedTags, null);
 
         var jitter = (int)Math.Min(ToMilliseconds(options.JitterMaxDuration, 0), int.MaxValue);
         if (jitter > 0) freshPeriod = Math.Min(MaxMilliseconds, freshPeriod + RandomNumberGenerator.GetInt32(jitter));
+        freshPeriod = Math.Min(now + freshPeriod, inherited.ExpiresAt) - now;
         long maxAge = ToMilliseconds(options.FailSafeMaxDuration, TimeSpan.MillisecondsPerDay);
         long failSafePeriod = options.IsFailSafeEnabled is true ? Math.Max(0, maxAge - freshPeriod) : 0;
         var refreshPeriod = (long)(freshPeriod * (1 - (options.EagerRefreshThreshold ?? 1)));
         return new EntryLifetime(
             freshPeriod + failSafePeriod,
             storedTags,
-            failSafePeriod + refreshPeriod == 0
+            failSafePeriod + refreshPeriod == 0 && !call.TracksDependencies
                 ? null
                 : new EntryReloadInfo(failSafePeriod, refreshPeriod, storedTags)
                 {
@@ -72,7 +79,7 @@ internal readonly record struct EntryLifetime(long TimeToLive, string[] Tags, En
         return new EntryLifetime(
             remaining,
             reloadInfo.Tags,
-            reloadInfo with { FailSafePeriod = Math.Max(0, remaining - throttle), RefreshPeriod = 0 });
+            reloadInfo with { FailSafePeriod = Math.Max(0, remaining - throttle), RefreshPeriod = 0, IsStale = true });
     }
 
     public static long ToMilliseconds(TimeSpan? time, long defaultValue) =>

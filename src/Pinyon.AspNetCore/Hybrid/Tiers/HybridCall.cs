@@ -15,6 +15,12 @@ internal sealed record HybridCall(string KeyText, CacheKey Key, PinyonEntryOptio
     /// <summary>The key's membership in a batch call, which sends the key's requests. Null for a single call.</summary>
     public BatchMember? Batch { get; init; }
 
+    /// <inheritdoc cref="PinyonHybridCacheOptions.TrackDependencies"/>
+    public bool TracksDependencies { get; init; }
+
+    /// <summary>Whether the call starts its own load, because it could not use another caller's result.</summary>
+    public bool StartsOwnLoad { get; init; }
+
     /// <summary>Whether the cluster stores only an <see cref="EntryMarker"/> instead of the value.</summary>
     public bool IsLocalOnly => Options.IsLocalOnly is true;
 

@@ -25,7 +25,7 @@ internal abstract class L1Entry
 
     /// <summary>Creates an L1 entry, and computes its size and expiration times.</summary>
     /// <param name="call">The call that read or wrote the value. It provides the key and the entry options.</param>
-    /// <param name="reloadInfo">The entry's fail-safe and eager refresh settings, or null if it uses neither.</param>
+    /// <param name="reloadInfo">The metadata that is stored with the value, or null if no reader needs it.</param>
     /// <param name="payloadSize">The size of the serialized payload in bytes.</param>
     /// <param name="now">
     /// The current time, read before the request to the cluster was sent, so that the L1 entry cannot outlive the

@@ -10,7 +10,7 @@ namespace Pinyon.AspNetCore.Hybrid.Tiers;
 /// <param name="TypeId">The ID of the type as which the value was cached.</param>
 /// <param name="SchemaVersion">The schema version that the application assigned to the value's type.</param>
 /// <param name="IsNull">True if the cached value is null, in which case no bytes follow the header.</param>
-/// <param name="ReloadInfo">The entry's fail-safe and eager refresh settings, or null if it uses neither.</param>
+/// <param name="ReloadInfo">The metadata that is stored with the value, or null if no reader needs it.</param>
 internal readonly record struct PayloadHeader(
     uint FormatId, uint TypeId, int SchemaVersion, bool IsNull, EntryReloadInfo? ReloadInfo)
 {
@@ -19,7 +19,8 @@ internal readonly record struct PayloadHeader(
     //   'H' | format u8 = 2 | flags u8 | serializer u32 | type u32 | schema i32 | length i32 | reload info | value
     //
     //   flags         1 = the value is null, 2 = reload info is present, 4 = the value is compressed with Brotli,
-    //                 8 = the payload is the marker of a local-only object, and has no value
+    //                 8 = the payload is the marker of a local-only object, and has no value,
+    //                 16 = fail-safe has stored an expired value again
     //   length        the length of the value after decompression; present only if the value is compressed
     //   reload info   fail-safe ms i64 | refresh ms i64 | last modified ticks i64 | ETag | tag count u8 | tags
     //
@@ -31,6 +32,7 @@ internal readonly record struct PayloadHeader(
     private const byte ReloadInfoFlag = 2;
     private const byte CompressedFlag = 4;
     private const byte MarkerFlag = 8;
+    private const byte StaleFlag = 16;
 
     /// <summary>The length of the value after decompression in bytes, or 0 if the value is not compressed.</summary>
     public int DecompressedLength { get; init; }
@@ -51,7 +53,7 @@ internal readonly record struct PayloadHeader(
         value = default;
         var reader = new SequenceReader<byte>(new(payload));
         if (!reader.IsNext(Signature, advancePast: true)) return false;
-        if (!reader.TryRead(out byte flags) || flags >= MarkerFlag << 1) return false;
+        if (!reader.TryRead(out byte flags) || flags >= StaleFlag << 1) return false;
         if (!reader.TryReadLittleEndian(out int formatId)) return false;
         if (!reader.TryReadLittleEndian(out int typeId)) return false;
         if (!reader.TryReadLittleEndian(out int schema)) return false;
@@ -61,7 +63,7 @@ internal readonly record struct PayloadHeader(
         if (isCompressed && (!reader.TryReadLittleEndian(out length) || length <= 0)) return false;
 
         bool hasReload = (flags & ReloadInfoFlag) != 0;
-        EntryReloadInfo? reloadInfo = hasReload ? ReadReloadInfo(ref reader) : null;
+        EntryReloadInfo? reloadInfo = hasReload ? ReadReloadInfo(ref reader, (flags & StaleFlag) != 0) : null;
         header = new((uint)formatId, (uint)typeId, schema, (flags & NullFlag) != 0, reloadInfo)
         {
             DecompressedLength = length,
@@ -75,6 +77,7 @@ internal readonly record struct PayloadHeader(
     {
         int flags = (IsNull ? NullFlag : 0)
             | (ReloadInfo is null ? 0 : ReloadInfoFlag)
+            | (ReloadInfo is { IsStale: true } ? StaleFlag : 0)
             | (IsMarker ? MarkerFlag : 0)
             | (DecompressedLength == 0 ? 0 : CompressedFlag);
         target.Write(Signature);
@@ -93,7 +96,7 @@ internal readonly record struct PayloadHeader(
         foreach (string tag in ReloadInfo.Tags) WriteString(target, tag);
     }
 
-    private static EntryReloadInfo? ReadReloadInfo(ref SequenceReader<byte> reader)
+    private static EntryReloadInfo? ReadReloadInfo(ref SequenceReader<byte> reader, bool isStale)
     {
         if (!TryRead(ref reader, EntryLifetime.MaxMilliseconds, out long failSafePeriod)) return null;
         if (!TryRead(ref reader, EntryLifetime.MaxMilliseconds, out long refreshPeriod)) return null;
@@ -106,6 +109,7 @@ internal readonly record struct PayloadHeader(
         if (TagList.Validate(tags) is not null) return null;
         return new EntryReloadInfo(failSafePeriod, refreshPeriod, tags)
         {
+            IsStale = isStale,
             ETag = etag.Length == 0 ? null : etag,
             LastModified = modified == 0 ? null : new DateTimeOffset(modified, TimeSpan.Zero),
         };

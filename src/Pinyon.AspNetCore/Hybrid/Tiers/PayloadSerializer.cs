@@ -31,6 +31,10 @@ internal sealed class PayloadSerializer(
                 PayloadHeader.TryRead(found.Bytes, out PayloadHeader header, out ReadOnlyMemory<byte> bytes)
                 && header.SchemaVersion == (call.Options.SchemaVersion ?? 0)
                 && Math.Max(bytes.Length, header.DecompressedLength) <= maxPayloadBytes;
+
+            // An entry from before dependencies were tracked has no record of them, so it is loaded again.
+            if (isReadable && call.TracksDependencies && header.ReloadInfo is null) return null;
+
             if (isReadable && header.DecompressedLength != 0)
             {
                 size += header.DecompressedLength - bytes.Length; // The L1 cache holds the decompressed value.

@@ -118,6 +118,19 @@ internal sealed class TieredReader(L1Cache l1, L2Cache l2, PayloadSerializer ser
     public bool IsInvalidated(in CacheKey key, in EntryLifetime lifetime, ulong version) =>
         version <= l2.Watermarks.Highest && l2.Watermarks.IsSuperseded(version, key, TagList.Encode(lifetime.Tags));
 
+    /// <summary>Returns the dependency of a factory that has just read <paramref name="entry"/>.</summary>
+    public Dependency ToDependency(HybridCall call, L1Entry entry)
+    {
+        if (entry.ReloadInfo is not { } info) return Dependency.Uncacheable;
+
+        // An entry that exists only in L1 is served until a removal completes. A factory that has started during the
+        // removal can be too recent to be invalidated by it.
+        bool isBeingRemoved = entry.Private is not null
+            && l2.CreateChangeToken(call.Key, entry.Version, info.Tags, NodeTime) is { IsInvalidated: true };
+        bool isStale = info.IsStale || isBeingRemoved || IsInOutage;
+        return new Dependency(info.Tags, isStale ? 0 : entry.ExpiresAt);
+    }
+
     private static TieredLookupResult<T> Miss<T>(ulong version) =>
         new(null, default!, version, HybridCacheEventKind.Miss);
 
