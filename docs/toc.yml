@@ -36,6 +36,8 @@
       href: dotnet/serialization.md
     - name: EF Core
       href: dotnet/efcore.md
+    - name: PostgreSQL changes
+      href: dotnet/postgresql.md
     - name: Sessions and output caching
       href: dotnet/aspnetcore.md
     - name: FusionCache

@@ -18,11 +18,15 @@ internal static class CacheSetup
     /// <summary>The default of both Pinyon and Microsoft's HybridCache.</summary>
     private static readonly TimeSpan Expiration = TimeSpan.FromMinutes(5);
 
-    /// <summary>Registers the cache that the setting <c>Cache</c> names.</summary>
+    /// <summary>Registers the cache that the setting <c>Cache</c> names, and the matching catalog.</summary>
     public static void AddConfiguredCache(this WebApplicationBuilder builder)
     {
         switch (builder.Configuration["Cache"])
         {
+            case "PinyonAutomatic":
+                AddPinyonWithAutomaticTags(builder);
+                builder.Services.AddSingleton<Catalog>();
+                return;
             case "Pinyon": // Embedded, or a client if the configuration has Pinyon:Servers.
                 builder.AddPinyon().AddHybridCache(options => options.MaxLocalBytes = LocalBytes).AddDistributedCache();
                 break;
@@ -40,7 +44,24 @@ internal static class CacheSetup
                     new() { Flags = HybridCacheEntryFlags.DisableLocalCache });
                 break;
             default:
-                throw new InvalidOperationException("Set Cache to Pinyon, Microsoft, FusionCache or None.");
+                throw new InvalidOperationException(
+                    "Set Cache to Pinyon, PinyonAutomatic, Microsoft, FusionCache or None.");
+        }
+
+        builder.Services.AddSingleton<Catalog, TaggedCatalog>();
+    }
+
+    private static void AddPinyonWithAutomaticTags(WebApplicationBuilder builder)
+    {
+        PinyonBuilder pinyon = builder.AddPinyon()
+            .AddHybridCache(options => options.MaxLocalBytes = LocalBytes)
+            .AddDistributedCache()
+            .AddEntityFrameworkCore<ShopDatabase>();
+        if (builder.Configuration.GetConnectionString("PostgreSql") is not null)
+        {
+            // Follows the changes of other programs. The database needs wal_level=logical, and:
+            // CREATE PUBLICATION pinyon FOR TABLE "Products", "DataProtectionKeys"
+            pinyon.AddPostgreSqlListener<ShopDatabase>();
         }
     }
 

@@ -1,6 +1,8 @@
 // A shop that runs as several instances. It knows only HybridCache and sessions: the configuration selects the cache.
 using Microsoft.AspNetCore.DataProtection;
 using Microsoft.EntityFrameworkCore;
+using Microsoft.Extensions.Caching.Hybrid;
+using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Pinyon;
 using Shop;
 
@@ -18,7 +20,6 @@ builder.Services.AddPooledDbContextFactory<ShopDatabase>(options =>
         options.UseSqlite(builder.Configuration.GetConnectionString("Sqlite"));
     }
 });
-builder.Services.AddSingleton<Catalog>();
 builder.Services.AddSession();
 
 // Every instance must be able to decrypt the session cookie.
@@ -34,7 +35,12 @@ app.MapGet("/categories/{id:int}", async (int id, Catalog catalog, CancellationT
 app.MapGet("/products/{id:int}", async (int id, Catalog catalog, CancellationToken token) =>
     Page(await catalog.GetProductPageAsync(id, token)));
 app.MapPut("/products/{id:int}/cents/{cents:int:min(1)}", async (int id, int cents, Catalog catalog) =>
-    await catalog.SetPriceAsync(id, cents) ? Results.NoContent() : Results.NotFound());
+    await catalog.SetPriceAsync(id, cents) is null ? Results.NotFound() : Results.NoContent());
+if (app.Services.GetRequiredService<Catalog>() is TaggedCatalog)
+{
+    // With hand-written tags, another program that changes the database must report its changes.
+    app.MapDelete("/tags/{tag}", (string tag, HybridCache cache) => cache.RemoveByTagAsync(tag));
+}
 
 app.UseWhen(
     context => context.Request.Path.StartsWithSegments("/cart", StringComparison.OrdinalIgnoreCase),
@@ -59,6 +65,11 @@ if (node is null)
 else
 {
     app.MapPinyonHealth();
+}
+
+if (app.Services.GetService<HealthCheckService>() is not null)
+{
+    app.MapHealthChecks("/healthz/listener"); // Only the PostgreSQL listener registers a health check.
 }
 
 app.Run();

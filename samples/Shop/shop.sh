@@ -15,8 +15,9 @@ Usage: shop.sh start [SETTING...] | visit | deploy | crash | stop
   crash   kills the third instance
   stop    stops all instances
 
-Settings: --Cache Pinyon (the default), Microsoft, FusionCache or None, and
---Pinyon:KEY VALUE. Microsoft and FusionCache need Redis on port 6379.
+Settings: --Cache Pinyon (the default), PinyonAutomatic, Microsoft, FusionCache
+or None, and --Pinyon:KEY VALUE. PinyonAutomatic uses no hand-written tags.
+Microsoft and FusionCache need Redis on port 6379.
 The database and the logs are in artifacts/shop.
 TEXT
 }

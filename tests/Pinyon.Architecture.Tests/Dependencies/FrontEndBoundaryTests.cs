@@ -27,6 +27,8 @@ public sealed class FrontEndBoundaryTests
 
     [Theory]
     [InlineData("Pinyon.AspNetCore")]
+    [InlineData("Pinyon.EntityFrameworkCore")]
+    [InlineData("Pinyon.EntityFrameworkCore.PostgreSql")]
     [InlineData("Pinyon.FusionCache")]
     [InlineData("Pinyon.Resp")]
     [InlineData("Pinyon.Server")]

@@ -15,6 +15,8 @@ public sealed class ProjectDependencyTests
             ["Pinyon.Peering", "Pinyon", "Pinyon.Store"],
             ["Microsoft.Extensions.Caching.Abstractions"],
             ["Microsoft.AspNetCore.App"]),
+        new("Pinyon.EntityFrameworkCore", ["Pinyon.AspNetCore"], ["Microsoft.EntityFrameworkCore.Relational"], []),
+        new("Pinyon.EntityFrameworkCore.PostgreSql", ["Pinyon.EntityFrameworkCore"], ["Npgsql"], []),
         new("Pinyon.FusionCache", ["Pinyon.AspNetCore"], ["ZiggyCreatures.FusionCache"], ["Microsoft.AspNetCore.App"]),
         new(
             "Pinyon.Resp",

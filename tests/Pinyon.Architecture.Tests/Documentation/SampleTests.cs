@@ -10,7 +10,8 @@ public sealed class SampleTests
     private const string Before = """
         using System; using System.Collections.Generic; using System.Net; using System.Threading;
         using System.Linq; using System.Text.RegularExpressions; using System.Threading.Tasks;
-        using Microsoft.AspNetCore.Builder; using Microsoft.Extensions.DependencyInjection;
+        using Microsoft.AspNetCore.Builder; using Microsoft.EntityFrameworkCore;
+        using Microsoft.Extensions.DependencyInjection;
         using Microsoft.Extensions.Hosting; using Microsoft.Extensions.Logging;
         using Microsoft.Extensions.Caching.Hybrid; using Microsoft.Extensions.Caching.Memory; using Pinyon;
         using Pinyon.Advanced; using Pinyon.Batching; using Pinyon.Membership; using Pinyon.Monitoring;

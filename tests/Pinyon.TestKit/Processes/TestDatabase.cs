@@ -23,6 +23,9 @@ internal sealed class TestDatabase(string kind) : IAsyncDisposable
 
     public int Port { get; } = Ports.Next();
 
+    /// <summary>Further command-line options of the PostgreSQL server.</summary>
+    public string PostgresOptions { get; init; } = "";
+
     /// <summary>The connection string, or the file of SQLite.</summary>
     public string Connection => kind == "sqlite"
         ? Path.Combine(_directory, "db")
@@ -39,7 +42,8 @@ internal sealed class TestDatabase(string kind) : IAsyncDisposable
         initdb -D data -U jay -A scram-sha-256 --pwfile <(echo {Password}) -E UTF8 --no-locale --no-sync
         echo 'CREATE DATABASE shop' | postgres --single -F -D data postgres
         postgres --single -F -D data shop <table.sql
-        exec postgres -F -D data -h 127.0.0.1 -p {Port} -k '' -l --ssl-cert-file=../cert --ssl-key-file=../key
+        exec postgres -F -D data -h 127.0.0.1 -p {Port} -k '' -l --ssl-cert-file=../cert --ssl-key-file=../key \
+            {PostgresOptions}
         """;
 
     private string MariaDbScript => $"""

@@ -1,0 +1,137 @@
+using System.Globalization;
+using Npgsql;
+
+namespace Pinyon.EntityFrameworkCore.PostgreSql;
+
+/// <summary>Runs a listener's ordinary SQL queries, none of which changes the database.</summary>
+internal sealed class DatabaseInspector(FollowedDatabase database) : IAsyncDisposable
+{
+    private const string ServerProblemQuery = """
+        SELECT CASE
+            WHEN pg_is_in_recovery() THEN
+                'The server is a standby; set the listener''s ConnectionString to the primary.'
+            WHEN current_setting('wal_level') <> 'logical' THEN
+                'The wal_level is too low; run "ALTER SYSTEM SET wal_level = logical" and restart PostgreSQL.'
+            WHEN current_setting('synchronous_standby_names') ~* '\*|\mpinyon\M' THEN
+                'The listener would count as a synchronous standby; list only the real standbys by name in '
+                || 'synchronous_standby_names.'
+            WHEN EXISTS (SELECT FROM pg_publication WHERE pubname = $1
+                AND NOT (pubinsert AND pubupdate AND pubdelete AND pubtruncate)) THEN
+                format('The publication %I omits some kinds of change; set the listener''s Publication to a new '
+                || 'name.', $1)
+        END
+        """;
+
+    // Updates of a published table fail if the table, or one of its partitions, has no replica identity. ONLY excludes
+    // the tables that inherit from a table, which may have none.
+    private const string PublicationProblemQuery = """
+        WITH publication AS (SELECT * FROM pg_publication WHERE pubname = $1),
+        model AS (
+            SELECT DISTINCT c.oid::regclass::text AS name, c.relkind, p.pubname IS NOT NULL AS is_published,
+                to_jsonb(p) ->> 'rowfilter' IS NOT NULL AS is_filtered,
+                (SELECT bool_and(part.relpersistence = 'p' AND (part.relreplident = 'f' OR EXISTS (
+                        SELECT FROM pg_index WHERE indrelid = part.oid AND indimmediate AND indisvalid
+                        AND CASE part.relreplident WHEN 'd' THEN indisprimary WHEN 'i' THEN indisreplident END)))
+                    FROM pg_class part
+                    WHERE part.oid = ANY (ARRAY(SELECT relid::oid FROM pg_partition_tree(c.oid)) || c.oid)
+                ) AS has_identity
+            FROM unnest($2, $3) AS t(schema_name, table_name)
+            JOIN pg_class c ON c.relname = table_name AND c.relkind IN ('r', 'p')
+            JOIN pg_namespace n ON n.oid = c.relnamespace AND (n.nspname = schema_name OR schema_name IS NULL
+                AND pg_table_is_visible(c.oid))
+            LEFT JOIN pg_publication_tables p ON (p.pubname, p.schemaname, p.tablename) = ($1, n.nspname, c.relname)),
+        problems AS (
+            SELECT string_agg('ONLY ' || name, ', ' ORDER BY name)
+                    FILTER (WHERE has_identity AND NOT is_published) AS missing,
+                string_agg(name, ', ' ORDER BY name) FILTER (WHERE NOT has_identity AND NOT is_published) AS unfit,
+                string_agg(name, ', ' ORDER BY name) FILTER (WHERE is_filtered) AS filtered,
+                bool_or(relkind = 'p') AS has_partitions
+            FROM model)
+        SELECT CASE
+            WHEN NOT EXISTS (SELECT FROM publication) THEN
+                format('The publication %1$I does not exist; run: CREATE PUBLICATION %1$I%2$s%3$s;', $1,
+                    ' FOR TABLE ' || missing, CASE WHEN has_partitions THEN ' WITH (publish_via_partition_root)' END)
+            WHEN has_partitions AND NOT (SELECT pubviaroot FROM publication) THEN
+                format('Partitioned tables are not followed; run: ALTER PUBLICATION %I SET '
+                    || '(publish_via_partition_root);', $1)
+            WHEN missing IS NOT NULL THEN
+                format('Some tables are not followed; run: ALTER PUBLICATION %I ADD TABLE %s;', $1, missing)
+            WHEN filtered IS NOT NULL THEN
+                format('Some rows of %s are not followed; remove the row filters from the publication %I.',
+                    filtered, $1)
+            WHEN unfit IS NOT NULL THEN
+                format('Changes to %s are not followed; a table must be logged, and have a primary key or another '
+                    || 'replica identity, before it can be published.', unfit)
+        END
+        FROM problems
+        """;
+
+    // The row versions (xmin) of the catalogs reveal even a table that was removed and added again between two checks.
+    private const string PublicationVersionQuery = """
+        SELECT md5(concat(xmin, ARRAY(SELECT xmin::text FROM pg_publication_rel WHERE prpubid = p.oid ORDER BY oid)))
+        FROM pg_publication p WHERE pubname = $1
+        """;
+
+    private const string LagQuery = """
+        SELECT ARRAY[pg_current_wal_lsn() - coalesce(confirmed_flush_lsn, restart_lsn),
+            pg_current_wal_lsn() - restart_lsn]::bigint[]
+        FROM pg_replication_slots WHERE slot_name = $1 AND restart_lsn IS NOT NULL
+        """;
+
+    private const string RunningTransactionsQuery = """
+        SELECT ARRAY(SELECT backend_xid FROM pg_stat_activity
+            WHERE backend_xid IS NOT NULL AND datname = current_database())
+        """;
+
+    private readonly NpgsqlDataSource _source = NpgsqlDataSource.Create(database.ConnectionString);
+
+    private string Publication => database.Options.Publication;
+
+    /// <summary>Returns a sentence with the fix for a setting that prevents listening, or null.</summary>
+    public Task<string?> FindServerProblemAsync(CancellationToken token) =>
+        QueryAsync<string>(ServerProblemQuery, [Publication], token);
+
+    /// <summary>Returns a sentence with the fix if the publication lacks rows of the model's tables, or null.</summary>
+    public Task<string?> FindPublicationProblemAsync(CancellationToken token)
+    {
+        string?[] schemas = Array.ConvertAll(database.Tables, table => table.Schema);
+        string[] names = Array.ConvertAll(database.Tables, table => table.Name);
+        return QueryAsync<string>(PublicationProblemQuery, [Publication, schemas, names], token);
+    }
+
+    /// <summary>Returns a text that changes when the publication is altered, or null if it does not exist.</summary>
+    public Task<string?> GetPublicationVersionAsync(CancellationToken token) =>
+        QueryAsync<string>(PublicationVersionQuery, [Publication], token);
+
+    /// <summary>Returns the bytes of log that a slot's client has not confirmed, and that the slot retains.</summary>
+    public async Task<(long Unconfirmed, long Retained)> GetLagAsync(string slot, CancellationToken token) =>
+        await QueryAsync<long[]>(LagQuery, [slot], token) is [var unconfirmed, var retained]
+            ? (unconfirmed, retained)
+            : default;
+
+    /// <summary>Returns the IDs of the transactions that have written, and that queries cannot see yet.</summary>
+    public async Task<uint[]> GetRunningTransactionsAsync(CancellationToken token) =>
+        (await QueryAsync<uint[]>(RunningTransactionsQuery, [], token))!;
+
+    /// <summary>Returns a function that tells whether all later queries see the outcome of a transaction.</summary>
+    public async Task<Func<uint, bool>> GetVisibilityAsync(CancellationToken token)
+    {
+        // A snapshot is "oldest running ID:first unfinished ID:running IDs". The log has the low 32 bits of each ID.
+        string snapshot = (await QueryAsync<string>("SELECT pg_current_snapshot()::text", [], token))!;
+        uint[] ids = [.. snapshot.Split([':', ','], StringSplitOptions.RemoveEmptyEntries)
+            .Select(id => (uint)ulong.Parse(id, CultureInfo.InvariantCulture))];
+        uint firstUnfinished = ids[1];
+        HashSet<uint> running = [.. ids[2..]];
+        return id => (int)(id - firstUnfinished) < 0 && !running.Contains(id);
+    }
+
+    public ValueTask DisposeAsync() => _source.DisposeAsync();
+
+    private async Task<T?> QueryAsync<T>(string sql, object[] arguments, CancellationToken token)
+        where T : class
+    {
+        await using NpgsqlCommand command = _source.CreateCommand(sql);
+        foreach (object argument in arguments) command.Parameters.AddWithValue(argument);
+        return await command.ExecuteScalarAsync(token) as T;
+    }
+}

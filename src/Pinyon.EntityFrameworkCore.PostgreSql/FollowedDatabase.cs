@@ -1,0 +1,63 @@
+using Microsoft.EntityFrameworkCore;
+using Microsoft.EntityFrameworkCore.Metadata;
+using Microsoft.Extensions.DependencyInjection;
+using Npgsql;
+
+namespace Pinyon.EntityFrameworkCore.PostgreSql;
+
+/// <summary>The database whose changes a listener follows.</summary>
+internal sealed class FollowedDatabase
+{
+    // The server ends a session whose client is frozen or gone, which drops its slot. Creating a slot waits for running
+    // transactions without noticing the client, so that wait has its own timeout.
+    private const string SessionSettings = "-c wal_sender_timeout=30s -c lock_timeout=10s";
+
+    /// <summary>The name by which the context knows the database, and which the tags contain.</summary>
+    public required string Name { get; init; }
+
+    /// <summary>The cache key of the lease for which the instances of the application compete.</summary>
+    public required string LeaseKey { get; init; }
+
+    public required string ConnectionString { get; init; }
+
+    /// <summary>The PostgreSQL role as which the listener connects.</summary>
+    public string Role => new NpgsqlConnectionStringBuilder(ConnectionString).Username ?? Environment.UserName;
+
+    /// <summary>The tables of the context's model.</summary>
+    public required ITable[] Tables { get; init; }
+
+    public required PostgreSqlListenerOptions Options { get; init; }
+
+    /// <exception cref="InvalidOperationException">The context uses another database provider.</exception>
+    public static FollowedDatabase Describe<TContext>(IServiceProvider services, PostgreSqlListenerOptions options)
+        where TContext : DbContext
+    {
+        using IServiceScope scope = services.CreateScope();
+        TContext context = scope.ServiceProvider.GetRequiredService<TContext>();
+        if (context.Database.GetDbConnection() is not NpgsqlConnection connection)
+        {
+            throw new InvalidOperationException(
+                $"{typeof(TContext).Name} does not use PostgreSQL. Call AddEntityFrameworkCore instead of "
+                + "AddPostgreSqlListener.");
+        }
+
+        var settings = new NpgsqlConnectionStringBuilder(
+            options.ConnectionString ?? context.Database.GetConnectionString())
+        {
+            ApplicationName = "pinyon",
+            Pooling = true,
+            MinPoolSize = 0,
+            Multiplexing = false,
+            NoResetOnClose = true,
+        };
+        settings.Options = $"{settings.Options} {SessionSettings}";
+        return new FollowedDatabase
+        {
+            Name = connection.Database,
+            LeaseKey = $"{connection.Database}/{typeof(TContext).FullName}",
+            ConnectionString = settings.ConnectionString,
+            Tables = [.. context.Model.GetRelationalModel().Tables],
+            Options = options,
+        };
+    }
+}

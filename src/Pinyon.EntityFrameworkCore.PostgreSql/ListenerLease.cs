@@ -1,0 +1,58 @@
+using System.Text.Json;
+using System.Text.Json.Serialization;
+
+namespace Pinyon.EntityFrameworkCore.PostgreSql;
+
+/// <summary>The cache entry that names the one instance that follows a database, and holds its status.</summary>
+/// <remarks>
+/// Freshness does not depend on the lease being exclusive, because a second listener only repeats removals. Unlike an
+/// advisory lock, the lease costs the waiting instances no database connection, and each side of a partition gets its
+/// own listener.
+/// </remarks>
+/// <param name="group">The group that stores the lease.</param>
+/// <param name="key">The key of the lease.</param>
+internal sealed class ListenerLease(CacheGroup group, string key)
+{
+    /// <summary>The time after its last renewal at which the lease becomes free.</summary>
+    public static readonly TimeSpan Duration = TimeSpan.FromSeconds(5);
+
+    /// <summary>Returns the holder's status, or null if the lease is free, and the condition for replacing it.</summary>
+    public async Task<(ListenerStatus? Holder, WriteCondition IfUnchanged)> ReadAsync(CancellationToken token)
+    {
+        if (await group.GetIfPresentAsync(key, token) is not { } entry) return (null, WriteCondition.IfAbsent);
+
+        var ifUnchanged = WriteCondition.IfVersion(entry.Version);
+        try
+        {
+            return (JsonSerializer.Deserialize(entry.Bytes.Span, LeaseJsonContext.Default.ListenerStatus), ifUnchanged);
+        }
+        catch (JsonException)
+        {
+            return (null, ifUnchanged); // Any client can write to the group.
+        }
+    }
+
+    public async Task<bool> TryWriteAsync(ListenerStatus status, WriteCondition condition, CancellationToken token)
+    {
+        byte[] json = JsonSerializer.SerializeToUtf8Bytes(status, LeaseJsonContext.Default.ListenerStatus);
+        return (await group.TrySetAsync(key, new CacheValue(json, timeToLive: Duration), condition, token)).IsStored;
+    }
+
+    /// <summary>Records that the tags of all commits from before the start of a slot have been removed.</summary>
+    public async Task ConfirmHandoverAsync(string slotName, CancellationToken token) =>
+        await group.TrySetAsync($"{key}/{slotName}", new CacheValue(default, timeToLive: Duration), default, token);
+
+    /// <summary>Returns whether <see cref="ConfirmHandoverAsync"/> was called for a slot.</summary>
+    public async Task<bool> IsHandoverConfirmedAsync(string slotName, CancellationToken token) =>
+        await group.GetIfPresentAsync($"{key}/{slotName}", token) is not null;
+}
+
+/// <summary>The state of the lease holder's <see cref="LogFollower"/>, which all instances can read.</summary>
+internal sealed record ListenerStatus(string SlotName, ulong StartPosition, long LagBytes, string? Problem)
+{
+    /// <summary>Whether the holder is stopping or has failed, so that another instance should take the lease.</summary>
+    public bool IsResigning { get; init; }
+}
+
+[JsonSerializable(typeof(ListenerStatus))]
+internal sealed partial class LeaseJsonContext : JsonSerializerContext;

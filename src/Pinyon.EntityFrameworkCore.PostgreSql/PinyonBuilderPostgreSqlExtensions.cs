@@ -1,0 +1,74 @@
+using System.Diagnostics.CodeAnalysis;
+using Microsoft.EntityFrameworkCore;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Diagnostics.HealthChecks;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
+using Pinyon.AspNetCore.Distributed;
+using Pinyon.EntityFrameworkCore.PostgreSql;
+using Pinyon.EntityFrameworkCore.Tags;
+using static Pinyon.PinyonBuilderEntityFrameworkCoreExtensions;
+
+namespace Pinyon;
+
+/// <summary>Extension methods for <see cref="PinyonBuilder"/> that follow the changes of PostgreSQL.</summary>
+public static class PinyonBuilderPostgreSqlExtensions
+{
+    /// <summary>
+    /// Invalidates <c>HybridCache</c> entries shortly after any program has changed the rows that they were built from.
+    /// One instance of the application follows the database's logical replication, with a temporary slot.
+    /// </summary>
+    /// <typeparam name="TContext">The context whose database is followed.</typeparam>
+    /// <param name="builder">The builder of the node.</param>
+    /// <param name="configure">Modifies the listener's options.</param>
+    /// <returns>The same builder, for chaining.</returns>
+    /// <exception cref="ArgumentException">An option is invalid.</exception>
+    /// <remarks>
+    /// This includes <c>AddEntityFrameworkCore</c>. It also adds the health check <c>pinyon/postgresql/CONTEXT</c>,
+    /// which shows the lag. If the database is not set up, the application still starts, and that check and the log
+    /// name the fix.
+    /// </remarks>
+    /// <example>
+    /// <code>
+    /// builder.AddPinyon().AddHybridCache().AddPostgreSqlListener&lt;ShopContext&gt;();
+    /// </code>
+    /// </example>
+    public static PinyonBuilder AddPostgreSqlListener<[DynamicallyAccessedMembers(ContextMembers)] TContext>(
+        this PinyonBuilder builder, Action<PostgreSqlListenerOptions>? configure = null)
+        where TContext : DbContext
+    {
+        var options = new PostgreSqlListenerOptions();
+        configure?.Invoke(options);
+        if (options.MaxLagBytes <= 0) throw new ArgumentException("MaxLagBytes must be positive.", nameof(configure));
+        if (!IsPlainIdentifier(options.Publication))
+        {
+            throw new ArgumentException(
+                "Publication must consist of lower-case letters, digits and underscores.", nameof(configure));
+        }
+
+        IServiceCollection services = builder.AddEntityFrameworkCore<TContext>().Services;
+        var leases = new GroupReference(builder.Key, "postgresql-listeners");
+        leases.AddTo(services, static group =>
+        {
+            group.CapacityShare = 0.01;
+            group.EnableNearCache = false;
+            group.ReplicaCount = 1;
+        });
+
+        services.AddKeyedSingleton(options, (provider, _) => new ListenerService(
+            FollowedDatabase.Describe<TContext>(provider, options),
+            leases.GetGroup(provider),
+            provider.GetRequiredService<ChangeInvalidator>(),
+            provider.GetRequiredService<ILoggerFactory>().CreateLogger("Pinyon.PostgreSql")));
+        services.AddSingleton<IHostedService>(GetListener);
+        services.AddHealthChecks().Add(new HealthCheckRegistration(
+            $"pinyon/postgresql/{typeof(TContext).Name}", GetListener, HealthStatus.Degraded, tags: null));
+        return builder;
+
+        ListenerService GetListener(IServiceProvider provider) =>
+            provider.GetRequiredKeyedService<ListenerService>(options);
+    }
+
+    private static bool IsPlainIdentifier(string? name) =>
+        !string.IsNullOrEmpty(name) && name.All(c => char.IsAsciiLetterLower(c) || char.IsAsciiDigit(c) || c is '_');
+}

@@ -1,0 +1,23 @@
+namespace Pinyon;
+
+/// <summary>Options for following the changes of one PostgreSQL database.</summary>
+public sealed class PostgreSqlListenerOptions
+{
+    /// <summary>
+    /// The connection string of the primary server, for a role with the <c>REPLICATION</c> attribute. The default is
+    /// the context's connection string. Set this option if the context uses a data source or a connection pooler.
+    /// </summary>
+    public string? ConnectionString { get; set; }
+
+    /// <summary>
+    /// The publication that lists the context's tables, in lower-case letters, digits and underscores. The default is
+    /// <c>pinyon</c>.
+    /// </summary>
+    public string Publication { get; set; } = "pinyon";
+
+    /// <summary>
+    /// The most bytes of write-ahead log that PostgreSQL may retain for the listener. The default is 1 GB. Beyond it,
+    /// the listener drops its replication slot, starts again, and invalidates all entries that depend on the database.
+    /// </summary>
+    public long MaxLagBytes { get; set; } = 1 << 30;
+}

@@ -1,0 +1,102 @@
+using System.Data.Common;
+using Microsoft.EntityFrameworkCore;
+using Microsoft.EntityFrameworkCore.Metadata;
+using Microsoft.EntityFrameworkCore.Storage;
+using Microsoft.EntityFrameworkCore.Update;
+using Pinyon.EntityFrameworkCore.Tags;
+
+namespace Pinyon.EntityFrameworkCore.Commits;
+
+/// <summary>Decorates the last stage of <c>SaveChanges</c>, and reports the rows that it writes.</summary>
+/// <remarks>
+/// At that stage, all interceptors have run, and entities, owned types and many-to-many links have become table rows.
+/// </remarks>
+internal sealed class SaveRecorder(IBatchExecutor inner, TransactionTracker transactions) : IBatchExecutor
+{
+    public int Execute(IEnumerable<ModificationCommandBatch> commandBatches, IRelationalConnection connection)
+    {
+        List<IReadOnlyModificationCommand> commands = [];
+        try
+        {
+            return inner.Execute(Record(commandBatches, commands), connection);
+        }
+        catch (DbUpdateException exception) when (IsRolledBack(exception, connection.Context))
+        {
+            commands.Clear();
+            throw;
+        }
+        finally
+        {
+            transactions.OnChanged(connection.Context, ToChanges(commands, connection));
+        }
+    }
+
+    public async Task<int> ExecuteAsync(
+        IEnumerable<ModificationCommandBatch> commandBatches,
+        IRelationalConnection connection,
+        CancellationToken cancellationToken = default)
+    {
+        List<IReadOnlyModificationCommand> commands = [];
+        try
+        {
+            return await inner.ExecuteAsync(Record(commandBatches, commands), connection, cancellationToken)
+                .ConfigureAwait(false);
+        }
+        catch (DbUpdateException exception) when (IsRolledBack(exception, connection.Context))
+        {
+            commands.Clear();
+            throw;
+        }
+        finally
+        {
+            await transactions.OnChangedAsync(connection.Context, ToChanges(commands, connection))
+                .ConfigureAwait(false);
+        }
+    }
+
+    // The batches must be enumerated lazily, because each one uses the keys that earlier ones have generated.
+    private static IEnumerable<ModificationCommandBatch> Record(
+        IEnumerable<ModificationCommandBatch> batches, List<IReadOnlyModificationCommand> commands)
+    {
+        foreach (ModificationCommandBatch batch in batches)
+        {
+            commands.AddRange(batch.ModificationCommands);
+            yield return batch;
+        }
+    }
+
+    // Returns whether a failed save has certainly changed nothing. After a timeout or a broken connection, it may have.
+    private static bool IsRolledBack(DbUpdateException exception, DbContext context)
+    {
+        bool isRefused = exception is DbUpdateConcurrencyException
+            || exception.InnerException is DbException { IsTransient: false, InnerException: null };
+        bool isAtomic = context.Database.AutoTransactionBehavior is not AutoTransactionBehavior.Never
+            && !TransactionTracker.IsInTransaction(context);
+        return isRefused && isAtomic;
+    }
+
+    private static ChangeSet ToChanges(List<IReadOnlyModificationCommand> commands, IRelationalConnection connection)
+    {
+        var changes = new ChangeSet(connection.DbConnection.Database);
+        foreach (IReadOnlyModificationCommand command in commands)
+        {
+            if (command is not { Table: { } table, StoreStoredProcedure: null })
+            {
+                changes.AddUnknownTables();
+                continue;
+            }
+
+            string? key = RowKey.TryFormat(table, column => FindKeyValue(command, column));
+            changes.AddStatement(table, key, cascades: command.EntityState is EntityState.Deleted);
+        }
+
+        return changes;
+    }
+
+    private static object? FindKeyValue(IReadOnlyModificationCommand command, IColumn column)
+    {
+        IColumnModification? part = command.ColumnModifications.FirstOrDefault(each => each.ColumnName == column.Name);
+        if (part is not { Entry: { } entry, Property: { } property } || entry.HasTemporaryValue(property)) return null;
+        return RowKey.ToProviderValue(entry.GetCurrentValue(property), part.TypeMapping);
+    }
+}

@@ -1,0 +1,81 @@
+using System.Diagnostics.CodeAnalysis;
+using Microsoft.EntityFrameworkCore;
+using Microsoft.EntityFrameworkCore.Infrastructure;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.DependencyInjection.Extensions;
+using Microsoft.Extensions.Options;
+using Pinyon.EntityFrameworkCore;
+using Pinyon.EntityFrameworkCore.Commits;
+using Pinyon.EntityFrameworkCore.Tags;
+
+namespace Pinyon;
+
+/// <summary>Extension methods for <see cref="PinyonBuilder"/> that invalidate entries through EF Core.</summary>
+public static class PinyonBuilderEntityFrameworkCoreExtensions
+{
+    /// <summary>The members of a context type that EF Core uses through reflection.</summary>
+    internal const DynamicallyAccessedMemberTypes ContextMembers = DynamicallyAccessedMemberTypes.PublicConstructors
+        | DynamicallyAccessedMemberTypes.NonPublicConstructors | DynamicallyAccessedMemberTypes.PublicProperties;
+
+    /// <summary>
+    /// Tags each <c>HybridCache</c> entry with the rows and tables that its factory queries through
+    /// <typeparamref name="TContext"/>, and removes the tags of a change before its commit returns.
+    /// </summary>
+    /// <typeparam name="TContext">
+    /// A context with a relational provider, which receives its options from <c>AddDbContext</c> or one of its pool and
+    /// factory variants. Call this method for every context type that reads or writes cached data.
+    /// </typeparam>
+    /// <param name="builder">The builder of the node.</param>
+    /// <returns>The same builder, for chaining.</returns>
+    /// <remarks>
+    /// This turns on <see cref="PinyonHybridCacheOptions.TrackDependencies"/> for all caches of the application. The
+    /// application fails to start if it registers no such cache, or does not register the context.
+    /// </remarks>
+    /// <example>
+    /// <code>
+    /// builder.AddPinyon().AddHybridCache().AddEntityFrameworkCore&lt;ShopContext&gt;();
+    /// </code>
+    /// </example>
+    public static PinyonBuilder AddEntityFrameworkCore<[DynamicallyAccessedMembers(ContextMembers)] TContext>(
+        this PinyonBuilder builder)
+        where TContext : DbContext
+    {
+        ArgumentNullException.ThrowIfNull(builder);
+        IServiceCollection services = builder.Services;
+        services.TryAddSingleton<ChangeInvalidator>();
+        services.TryAddSingleton<TransactionTracker>();
+        services.TryAddSingleton<CommandObserver>();
+        services.ConfigureDbContext<TContext>(Install);
+
+        // Apply the default first, so that the application can turn tracking off for one cache.
+        services.Insert(0, ServiceDescriptor.Singleton<IConfigureOptions<PinyonHybridCacheOptions>>(
+            new ConfigureNamedOptions<PinyonHybridCacheOptions>(name: null, cache => cache.TrackDependencies = true)));
+
+        string name = typeof(TContext).Name;
+        builder.Options.Validate(
+            node => node.HybridCaches.Count > 0,
+            $"AddEntityFrameworkCore<{name}> has no cache to invalidate. Call AddPinyon().AddHybridCache() too.");
+        builder.Options.Validate(
+            _ => ReceivesOptions<TContext>(services),
+            $"AddEntityFrameworkCore cannot observe {name}. Register it with AddDbContext or AddDbContextFactory, and "
+            + $"give it a constructor that passes DbContextOptions<{name}> to its base class.");
+        return builder;
+    }
+
+    private static void Install(IServiceProvider services, DbContextOptionsBuilder options)
+    {
+        if (options.Options.FindExtension<DependencyOptionsExtension>() is not null) return;
+
+        var transactions = services.GetRequiredService<TransactionTracker>();
+        options.AddInterceptors(transactions, services.GetRequiredService<CommandObserver>());
+        ((IDbContextOptionsBuilderInfrastructure)options)
+            .AddOrUpdateExtension(new DependencyOptionsExtension(transactions));
+    }
+
+    private static bool ReceivesOptions<[DynamicallyAccessedMembers(ContextMembers)] TContext>(
+        IServiceCollection services)
+        where TContext : DbContext =>
+        services.Any(service => service.ServiceType == typeof(DbContextOptions<TContext>))
+        && typeof(TContext).GetConstructors().SelectMany(constructor => constructor.GetParameters())
+            .Any(parameter => parameter.ParameterType.IsAssignableTo(typeof(DbContextOptions)));
+}

@@ -1,0 +1,179 @@
+using System.Transactions;
+using Microsoft.EntityFrameworkCore.Storage;
+using Microsoft.Extensions.Hosting;
+using Pinyon.TestKit.Processes;
+
+namespace Pinyon.EntityFrameworkCore.Tests;
+
+/// <summary>Tests which entries stay cached, and which results are not cached at all.</summary>
+[Trait("Tier", "integration")]
+public sealed class DependencyTests(PostgresServer postgres) : IClassFixture<PostgresServer>
+{
+    public static MatrixTheoryData<bool, string> RowChanges => new([false, true], ["price", "owned", "update by key"]);
+
+    [Theory]
+    [MemberData(nameof(RowChanges))]
+    public async Task A_change_to_one_row_keeps_the_entries_of_other_rows(bool usesPostgres, string change)
+    {
+        await using Shop shop = await StartWarmAsync(usesPostgres);
+
+        await ChangeAsync(shop, change, id: 1);
+
+        (await shop.HasPriceAsync(1)).ShouldBeFalse();
+        (await shop.HasPriceAsync(2)).ShouldBeTrue();
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Rollbacks_refused_saves_and_changes_to_other_tables_remove_nothing(bool usesPostgres)
+    {
+        await using Shop shop = await StartWarmAsync(usesPostgres);
+        await using ShopContext db = shop.Open();
+        await using (await db.Database.BeginTransactionAsync()) await db.Products.ExecuteDeleteAsync();
+        await using (IDbContextTransaction empty = await db.Database.BeginTransactionAsync()) await empty.CommitAsync();
+        if (usesPostgres)
+        {
+            using var ambient = new TransactionScope(TransactionScopeAsyncFlowOption.Enabled);
+            await db.Products.ExecuteDeleteAsync();
+        }
+
+        db.Add(new Product { Id = 1, CategoryId = 1 });
+        await Should.ThrowAsync<DbUpdateException>(() => db.SaveChangesAsync());
+        await ChangeAsync(shop, "delete by value", id: 1);
+
+        // SQLite repeats the previous row count for DDL, so there even a call without migrations invalidates.
+        if (usesPostgres) await db.Database.MigrateAsync();
+
+        (await shop.HasPriceAsync(1)).ShouldBeTrue();
+    }
+
+    [Fact]
+    public async Task A_raw_command_that_fails_halfway_invalidates()
+    {
+        await using Shop shop = await StartWarmAsync();
+        await using ShopContext db = shop.Open();
+
+        await Should.ThrowAsync<Exception>(() => db.Database.ExecuteSqlRawAsync("UPDATE Products SET Cents = 7; oops"));
+
+        (await shop.ReadPriceAsync(1)).ShouldBe(7);
+    }
+
+    [Theory]
+    [InlineData("Find")]
+    [InlineData("query")]
+    [InlineData("Local")]
+    public async Task A_result_from_tracked_entities_is_not_cached_and_is_logged_once(string how)
+    {
+        await using Shop shop = await Shop.StartAsync();
+        await using ShopContext db = shop.Open();
+        (await db.Products.FindAsync(1))!.Cents = 7;
+
+        for (int i = 0; i < 2; i++)
+        {
+            (await shop.Get<PinyonHybridCache>().GetOrCreateAsync("price:1", async token => how switch
+            {
+                "Find" => (await db.Products.FindAsync([1], token))!.Cents,
+                "query" => (await db.Products.SingleAsync(product => product.Id == 1, token)).Cents,
+                _ => db.Products.Local.Single().Cents,
+            })).ShouldBe(7);
+        }
+
+        (await shop.ReadPriceAsync(1)).ShouldBe(0);
+        shop.Log.Count(line => line.Contains("already tracked entities")).ShouldBe(1);
+    }
+
+    [Fact]
+    public async Task A_caller_that_waits_for_a_factory_in_a_transaction_runs_its_own_factory()
+    {
+        await using Shop shop = await Shop.StartAsync();
+        await using ShopContext db = shop.Open();
+        await using IDbContextTransaction transaction = await db.Database.BeginTransactionAsync();
+        await db.Products.ExecuteUpdateAsync(set => set.SetProperty(product => product.Cents, 7));
+        var hasJoined = new TaskCompletionSource();
+        ValueTask<int> uncommitted = shop.Get<PinyonHybridCache>().GetOrCreateAsync("price:1", async token =>
+        {
+            await hasJoined.Task;
+            return await db.Products.MaxAsync(product => product.Cents, token);
+        });
+        await Wait.UntilAsync(() => shop.Loads == 1);
+
+        Task<int> waiter = shop.ReadPriceAsync(1);
+        hasJoined.SetResult();
+
+        (await uncommitted, await waiter).ShouldBe((7, 0));
+        shop.Log.ShouldContain(line => line.Contains("open transaction"));
+    }
+
+    [Theory]
+    [InlineData(1, "db:main/categories/row:1")]
+    [InlineData(50, "db:main/categories/row:50")]
+    [InlineData(500, "db:main/categories/any-row")]
+    public async Task Explain_names_the_rows_of_an_entry_or_their_table(int rows, string tag)
+    {
+        await using Shop shop = await Shop.StartAsync();
+        await shop.ReadAsync("ranks", db => Enumerable.Range(1, rows).Sum(id => db.Categories.Find(id)?.Rank));
+
+        KeyExplanation explanation = await shop.Get<PinyonNode>().GetGroup("hybrid").ExplainAsync("ranks");
+
+        explanation.Tags.ShouldContain(tag);
+    }
+
+    [Fact]
+    public async Task A_commit_invalidates_keyed_caches_too()
+    {
+        await using Shop shop = await Shop.StartAsync(configure: pinyon => pinyon.AddKeyedHybridCache("pages"));
+        var pages = shop.Instances[0].Services.GetRequiredKeyedService<PinyonHybridCache>("pages");
+        await using ShopContext db = shop.Open();
+        await pages.GetOrCreateAsync("count", async token => await db.Products.CountAsync(token));
+        (await pages.TryGetAsync<int>("count")).Found.ShouldBeTrue();
+
+        await db.Products.ExecuteDeleteAsync();
+
+        (await pages.TryGetAsync<int>("count")).Found.ShouldBeFalse();
+    }
+
+    [Fact]
+    public async Task A_commit_succeeds_while_the_cache_is_unreachable()
+    {
+        await using Shop shop = await Shop.StartAsync(configure: pinyon => pinyon.Configure(options =>
+        {
+            options.Servers = $"127.0.0.1:{Ports.Next()}";
+            options.RequestTimeout = TimeSpan.FromMilliseconds(200);
+        }));
+        await shop.ReadPriceAsync(1);
+
+        await ChangeAsync(shop, "price", id: 1);
+
+        (await shop.ReadPriceAsync(1)).ShouldBe(7);
+        shop.Log.ShouldContain(line => line.Contains("could not remove its entries"));
+    }
+
+    [Fact]
+    public async Task A_missing_cache_or_context_stops_the_start_with_the_fix()
+    {
+        HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(new());
+        builder.AddPinyon().AddEntityFrameworkCore<ShopContext>();
+        using IHost host = builder.Build();
+
+        Exception error = await Should.ThrowAsync<Exception>(() => host.StartAsync());
+
+        error.Message.ShouldContain("AddHybridCache");
+        error.Message.ShouldContain("AddDbContext");
+    }
+
+    private static async Task ChangeAsync(Shop shop, string change, int id)
+    {
+        await using ShopContext db = shop.Open();
+        Workload.Changes[change](db, id, 7);
+        await db.SaveChangesAsync();
+    }
+
+    private async Task<Shop> StartWarmAsync(bool usesPostgres = false)
+    {
+        Shop shop = await Shop.StartAsync(usesPostgres ? await postgres.NewDatabaseAsync() : null);
+        await shop.ReadPriceAsync(1);
+        await shop.ReadPriceAsync(2);
+        return shop;
+    }
+}

@@ -1,0 +1,172 @@
+using System.Data.Common;
+using System.Transactions;
+using Microsoft.EntityFrameworkCore.Storage;
+
+namespace Pinyon.EntityFrameworkCore.Tests;
+
+/// <summary>
+/// Runs random queries and changes on three instances. After each commit, every cached result must equal a fresh query.
+/// </summary>
+[Trait("Tier", "integration")]
+[Collection(typeof(RunsAlone))]
+public sealed class FreshnessTests(PostgresServer postgres) : IClassFixture<PostgresServer>
+{
+    private static readonly (string Name, int Id)[] Reads =
+        [.. Workload.Queries.Keys.SelectMany(name => Enumerable.Range(1, 3).Select(id => (name, id)))];
+
+    private enum Ending
+    {
+        AutoCommit,
+        Commit,
+        Rollback,
+        AmbientCommit,
+        AmbientRollback,
+        AdoNetCommit,
+    }
+
+    public static MatrixTheoryData<bool, int> Runs => new([false, true], Enumerable.Range(1, Tier.Size(1, 2)));
+
+    [Theory]
+    [MemberData(nameof(Runs))]
+    public async Task Every_cached_result_is_fresh_after_each_commit(bool usesPostgres, int seed)
+    {
+        await using Shop shop = await Shop.StartAsync(usesPostgres ? await postgres.NewDatabaseAsync() : null, 3);
+        var random = new Random(seed);
+        (string Change, Ending Ending)[] steps =
+        [
+            .. from change in Workload.Changes.Keys
+               from ending in random.GetItems(Enum.GetValues<Ending>(), Tier.Size(1, 3)).Append(Ending.Commit)
+               select (change, ending),
+        ];
+        random.Shuffle(steps);
+
+        foreach ((string change, Ending ending) in steps)
+        {
+            await ChangeAsync(shop, change, ending, random);
+            await ShouldBeFreshAsync(shop, $"{change} with {ending}");
+        }
+
+        // A cache that stores nothing would also be fresh.
+        int loads = shop.Loads;
+        await ShouldBeFreshAsync(shop, "no change");
+        shop.Loads.ShouldBe(loads);
+    }
+
+    [Theory]
+    [MemberData(nameof(Runs))]
+    public async Task Every_cached_result_is_fresh_after_concurrent_commits_and_loads(bool usesPostgres, int seed)
+    {
+        await using Shop shop = await Shop.StartAsync(usesPostgres ? await postgres.NewDatabaseAsync() : null, 3);
+        Random[] randoms = [.. Enumerable.Range(0, 6).Select(i => new Random((10 * seed) + i))];
+        int commits = 0;
+
+        for (int round = 1; round <= Tier.Size(10, 25); round++)
+        {
+            Task writers = Task.WhenAll(Enumerable.Range(0, 3).Select(i => Task.Run(() => WriteAsync(i, round))));
+            await Task.WhenAll(randoms[3..].Select(random => Task.Run(async () =>
+            {
+                while (!writers.IsCompleted)
+                {
+                    await ReadPageAsync(shop, Reads[random.Next(Reads.Length)], random.Next(3));
+                    await ReadCounterAsync(random.Next(3), random.Next(3));
+                    await Task.Yield();
+                }
+            })));
+            await writers;
+            await ShouldBeFreshAsync(shop, $"round {round}");
+        }
+
+        commits.ShouldBeGreaterThan(10);
+
+        Task<int?> ReadCounterAsync(int writer, int instance) =>
+            shop.ReadAsync($"counter:{writer}", db => db.Categories.Find(10 + writer)?.Rank, instance);
+
+        async Task WriteAsync(int writer, int round)
+        {
+            // Each writer has one row to itself, which it can check while the others write.
+            await using ShopContext db = shop.Open(writer);
+            Workload.Changes["rank"](db, 10 + writer, round);
+            await db.SaveChangesAsync();
+            for (int i = 0; i < 3; i++) (await ReadCounterAsync(writer, i)).ShouldBe(round);
+
+            Random random = randoms[writer];
+            try
+            {
+                string change = Workload.Changes.Keys.ElementAt(random.Next(Workload.Changes.Count));
+                await ChangeAsync(shop, change, random.GetItems(Enum.GetValues<Ending>(), 1)[0], random);
+                Interlocked.Increment(ref commits);
+            }
+            catch (Exception exception) when (exception.GetBaseException() is DbException or DbUpdateException)
+            {
+                // The writers conflict.
+            }
+        }
+    }
+
+    private static async Task ChangeAsync(Shop shop, string change, Ending ending, Random random)
+    {
+        int instance = random.Next(3);
+        bool isAsync = random.Next(2) == 0;
+        using TransactionScope? ambient = ending is Ending.AmbientCommit or Ending.AmbientRollback
+            ? new TransactionScope(TransactionScopeAsyncFlowOption.Enabled)
+            : null;
+        await using ShopContext db = shop.Open(instance);
+        await using IDbContextTransaction? transaction = await BeginAsync(db, ending);
+
+        Workload.Changes[change](db, random.Next(1, 4), random.Next(1, 1000));
+        _ = isAsync ? await db.SaveChangesAsync() : db.SaveChanges();
+
+        // Read both the uncommitted and the old rows through the cache. Neither may be served afterwards.
+        PinyonHybridCache cache = shop.Get<PinyonHybridCache>(instance);
+        foreach ((string Name, int Id) read in random.GetItems(Reads, 10))
+        {
+            db.ChangeTracker.Clear();
+            await cache.RemoveAsync($"{read}");
+            await cache.GetOrCreateAsync($"{read}", _ => new ValueTask<string>(Run(db, read)));
+        }
+
+        using (new TransactionScope(TransactionScopeOption.Suppress, TransactionScopeAsyncFlowOption.Enabled))
+        {
+            foreach ((string Name, int Id) read in Reads) await ReadPageAsync(shop, read, random.Next(3));
+        }
+
+        if (ending is Ending.AmbientCommit) ambient!.Complete();
+        else if (ending is Ending.AdoNetCommit) await transaction!.GetDbTransaction().CommitAsync();
+        else if (ending is Ending.Commit && isAsync) await transaction!.CommitAsync();
+        else if (ending is Ending.Commit) transaction!.Commit();
+    }
+
+    private static async Task<IDbContextTransaction?> BeginAsync(ShopContext db, Ending ending)
+    {
+        if (ending is Ending.Commit or Ending.Rollback) return await db.Database.BeginTransactionAsync();
+        if (ending is not Ending.AdoNetCommit) return null;
+
+        await db.Database.OpenConnectionAsync();
+        return await db.Database.UseTransactionAsync(await db.Database.GetDbConnection().BeginTransactionAsync());
+    }
+
+    private static string Run(ShopContext db, (string Name, int Id) read) =>
+        $"{Workload.Queries[read.Name](db, read.Id)}";
+
+    private static Task<string> ReadAsync(Shop shop, (string Name, int Id) read, int instance) =>
+        shop.ReadAsync($"{read}", db => Run(db, read), instance);
+
+    // Reads an entry that is built from the query's own entry.
+    private static async Task<string> ReadPageAsync(Shop shop, (string Name, int Id) read, int instance) =>
+        await shop.Get<PinyonHybridCache>(instance)
+            .GetOrCreateAsync($"page of {read}", async _ => await ReadAsync(shop, read, instance));
+
+    private static async Task ShouldBeFreshAsync(Shop shop, string step)
+    {
+        foreach ((string Name, int Id) read in Reads)
+        {
+            await using ShopContext db = shop.Open();
+            string fresh = Run(db, read);
+            for (int instance = 0; instance < 3; instance++)
+            {
+                (await ReadPageAsync(shop, read, instance)).ShouldBe(fresh, $"the page of {read} after {step}");
+                (await ReadAsync(shop, read, instance)).ShouldBe(fresh, $"{read} after {step}");
+            }
+        }
+    }
+}

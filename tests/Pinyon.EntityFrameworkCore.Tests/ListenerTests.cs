@@ -1,0 +1,245 @@
+using Microsoft.Extensions.Diagnostics.HealthChecks;
+using Microsoft.Extensions.Hosting;
+using Pinyon.TestKit.Processes;
+
+namespace Pinyon.EntityFrameworkCore.Tests;
+
+/// <summary>Tests changes that another program makes to PostgreSQL.</summary>
+[Trait("Tier", "integration")]
+[Collection(typeof(RunsAlone))]
+public sealed class ListenerTests(PostgresServer postgres) : IClassFixture<PostgresServer>
+{
+    private const string OwnSlots = "pg_replication_slots WHERE database = current_database()";
+
+    [Theory]
+    [InlineData("DEFAULT")]
+    [InlineData("FULL")]
+    public async Task Changed_rows_are_invalidated_on_all_instances_and_other_rows_stay_cached(string identity)
+    {
+        await using Shop shop = await StartListeningAsync(instances: 3);
+        await ExecuteAsync(shop, $"""ALTER TABLE "Products" REPLICA IDENTITY {identity}""");
+        await WaitForPricesAsync(shop, 0, 0, 0, -1);
+
+        await ExecuteAsync(shop, SetPrice(1, 7));
+        await WaitForPricesAsync(shop, 7, 0, 0, -1);
+        await ExecuteAsync(shop, """UPDATE "Products" SET "Id" = 4 WHERE "Id" = 1""");
+        await WaitForPricesAsync(shop, -1, 0, 0, 7);
+        await ExecuteAsync(shop, """DELETE FROM "Categories" WHERE "Id" = 2""");
+        await WaitForPricesAsync(shop, -1, -1);
+
+        (await shop.HasPriceAsync(3)).ShouldBeTrue();
+        (await QueryAsync(shop, $"SELECT count(*) FROM {OwnSlots} AND temporary")).ShouldBe(1);
+        (await CheckAsync(shop)).Data.Keys.ShouldContain("lagBytes");
+        await ExecuteAsync(shop, """TRUNCATE "Categories" CASCADE""");
+        await WaitForPricesAsync(shop, -1, -1, -1, -1);
+    }
+
+    [Fact]
+    public async Task Every_query_becomes_fresh_after_every_kind_of_change()
+    {
+        await using Shop shop = await StartListeningAsync();
+        int number = 0;
+        foreach ((string changeName, Action<ShopContext, int, int> change) in Workload.Changes)
+        {
+            await using ShopContext other = shop.OpenUnobserved();
+            change(other, 1, ++number);
+            await other.SaveChangesAsync();
+
+            foreach ((string name, Func<ShopContext, int, object?> query) in Workload.Queries)
+            {
+                await using ShopContext direct = shop.Open();
+                string fresh = $"{query(direct, 1)}";
+                await Wait.UntilAsync(
+                    async () => await shop.ReadAsync(name, db => $"{query(db, 1)}") == fresh, $"{name}, {changeName}");
+            }
+        }
+    }
+
+    [Fact]
+    public async Task A_huge_transaction_becomes_one_change_to_its_table()
+    {
+        await using Shop shop = await StartListeningAsync();
+        int removedTags = shop.RemovedTags;
+        int rows = Tier.Size(50_000, 1_000_000);
+        await shop.ReadPriceAsync(1);
+        (await HasLastRowAsync()).ShouldBeFalse();
+
+        await ExecuteAsync(shop, $"""INSERT INTO "Payments" SELECT generate_series(1, {rows})""");
+
+        await Wait.UntilAsync(HasLastRowAsync);
+        (await shop.HasPriceAsync(1)).ShouldBeTrue();
+        await Wait.UntilAsync(() => shop.RemovedTags == removedTags + 3);
+
+        Task<bool> HasLastRowAsync() => shop.ReadAsync("last", db => db.Payments.Any(payment => payment.Id == rows));
+    }
+
+    [Fact]
+    public async Task A_reload_between_the_logging_and_the_visibility_of_a_commit_does_not_stay_cached()
+    {
+        const string Waiting = "pg_stat_activity WHERE wait_event = 'SyncRep'";
+        await using Shop shop = await StartListeningAsync();
+        await WaitForPricesAsync(shop, 0, 0);
+        Task commit = ExecuteAsync(shop, $"BEGIN; SET LOCAL synchronous_commit = on; {SetPrice(1, 7)}; COMMIT");
+        await Wait.UntilAsync(async () => await QueryAsync(shop, $"SELECT count(*) FROM {Waiting}") == 1);
+
+        // A later commit shows that the listener has decoded the first one, and is not delayed by it.
+        await ExecuteAsync(shop, SetPrice(2, 8));
+        await WaitForPricesAsync(shop, 0, 8);
+        await shop.Get<PinyonHybridCache>().RemoveAsync("price:1");
+        (await shop.ReadPriceAsync(1)).ShouldBe(0);
+        await ExecuteAsync(shop, $"SELECT pg_cancel_backend(pid) FROM {Waiting}");
+        await commit;
+
+        await WaitForPricesAsync(shop, 7, 8);
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_graceful_handover_keeps_the_cache_warm_and_misses_no_change(bool isBusy)
+    {
+        await using Shop shop = await StartListeningAsync(instances: 3);
+        await WaitForPricesAsync(shop, 0, 0);
+        await Wait.UntilAsync(() => Listeners().Length > 0);
+        int listeners = Listeners().Length;
+        int index = Listeners()[^1][1] - '0';
+        using IHost listener = shop.Instances[index];
+        shop.Instances.RemoveAt(index);
+
+        Task stopping = listener.StopAsync();
+        for (int price = 1; isBusy && !stopping.IsCompleted; price++)
+        {
+            await ExecuteAsync(shop, SetPrice(1, price));
+            await WaitForPricesAsync(shop, price);
+        }
+
+        await stopping;
+        await Wait.UntilAsync(() => Listeners().Length > listeners);
+        await ExecuteAsync(shop, SetPrice(1, -7));
+        await WaitForPricesAsync(shop, -7);
+        (await shop.HasPriceAsync(2)).ShouldBeTrue();
+        await Wait.UntilAsync(async () => await QueryAsync(shop, $"SELECT count(*) FROM {OwnSlots}") == 1);
+
+        string[] Listeners() => [.. shop.Log.Where(line => line.Contains("now follows"))];
+    }
+
+    [Theory]
+    [InlineData($"SELECT pg_terminate_backend(active_pid, 30000) FROM {OwnSlots}", "SELECT")]
+    [InlineData("ALTER PUBLICATION pinyon DROP TABLE \"Products\"", "ALTER PUBLICATION pinyon ADD TABLE \"Products\"")]
+    public async Task A_change_during_a_gap_is_invalidated_afterwards(string begin, string end)
+    {
+        await using Shop shop = await StartListeningAsync();
+        await WaitForPricesAsync(shop, 0);
+
+        await ExecuteAsync(shop, begin);
+        await ExecuteAsync(shop, SetPrice(1, 7));
+        await ExecuteAsync(shop, end);
+
+        await WaitForPricesAsync(shop, 7);
+    }
+
+    [Fact]
+    public async Task A_slot_that_retains_too_much_log_is_dropped()
+    {
+        await using Shop shop = await StartListeningAsync(configure: options => options.MaxLagBytes = 4 << 20);
+        long process = await QueryAsync(shop, $"SELECT active_pid::bigint FROM {OwnSlots}");
+        await WaitForPricesAsync(shop, 0);
+
+        await ExecuteAsync(shop, $"SELECT pg_logical_emit_message(true, 'p', repeat('x', 9999999)); {SetPrice(1, 7)}");
+
+        await Wait.UntilAsync(() => shop.Log.Any(line => line.Contains("MaxLagBytes")));
+        string countOldSlots = $"SELECT count(*) FROM {OwnSlots} AND active_pid = {process}";
+        await Wait.UntilAsync(async () => await QueryAsync(shop, countOldSlots) == 0);
+        await WaitForPricesAsync(shop, 7);
+    }
+
+    [Fact]
+    public async Task The_advice_repairs_a_role_and_a_publication_and_omits_a_table_without_a_replica_identity()
+    {
+        string database = await postgres.NewDatabaseAsync();
+        await using Shop shop = await Shop.StartAsync(database, configure: pinyon =>
+            pinyon.AddPostgreSqlListener<ShopContext>(options => options.ConnectionString = $"{database};Username=kim"));
+        await ExecuteAsync(shop, $"""
+            ALTER TABLE "Labels" REPLICA IDENTITY NOTHING; CREATE USER kim PASSWORD '{TestDatabase.Password}'
+            """);
+
+        await FollowAdviceAsync(shop, "CREATE PUBLICATION");
+        await FollowAdviceAsync(shop, "ALTER ROLE");
+        await WaitForHealthAsync(shop, "Changes to \"Labels\" are not followed");
+        await ExecuteAsync(shop, """UPDATE "Labels" SET "Color" = 1; ALTER TABLE "Labels" REPLICA IDENTITY DEFAULT""");
+        await FollowAdviceAsync(shop, "ALTER PUBLICATION");
+
+        await WaitForHealthAsync(shop, "bytes of log behind");
+    }
+
+    [Theory]
+    [InlineData("", "ALTER SYSTEM SET wal_level = logical")]
+    [InlineData("--wal_level=logical '--synchronous_standby_names=*' --synchronous_commit=local", "real standbys")]
+    public async Task An_unsuitable_server_gets_one_sentence_with_the_fix(string options, string fix)
+    {
+        await using var server = new TestDatabase("postgres") { PostgresOptions = options };
+        await server.StartAsync();
+        await using Shop shop = await Shop.StartAsync(
+            $"{server.Connection};Database=new", configure: pinyon => pinyon.AddPostgreSqlListener<ShopContext>());
+
+        await WaitForHealthAsync(shop, fix);
+
+        (await CheckAsync(shop)).Status.ShouldBe(HealthStatus.Degraded);
+        await Wait.UntilAsync(() => shop.Log.Count(line => line.Contains(fix)) == 1);
+    }
+
+    private static string SetPrice(int id, int cents) => $"""UPDATE "Products" SET "Cents" = {cents} WHERE "Id" = {id}""";
+
+    private static async Task ExecuteAsync(Shop shop, string sql)
+    {
+        await using ShopContext db = shop.OpenUnobserved();
+        await db.Database.ExecuteSqlRawAsync(sql);
+    }
+
+    private static async Task<long> QueryAsync(Shop shop, string sql)
+    {
+        await using ShopContext db = shop.OpenUnobserved();
+        return (await db.Database.SqlQueryRaw<long>(sql).ToListAsync()).Single();
+    }
+
+    // Waits until all instances serve the given prices for the products 1, 2 and so on.
+    private static async Task WaitForPricesAsync(Shop shop, params int[] prices)
+    {
+        for (int instance = 0; instance < shop.Instances.Count; instance++)
+        {
+            foreach ((int index, int price) in prices.Index())
+            {
+                await Wait.UntilAsync(async () => await shop.ReadPriceAsync(index + 1, instance) == price);
+            }
+        }
+    }
+
+    private static async Task<HealthReportEntry> CheckAsync(Shop shop) =>
+        (await shop.Get<HealthCheckService>().CheckHealthAsync()).Entries["pinyon/postgresql/ShopContext"];
+
+    private static async Task<string> WaitForHealthAsync(Shop shop, string part)
+    {
+        string description = "";
+        try
+        {
+            await Wait.UntilAsync(async () => (description = (await CheckAsync(shop)).Description!).Contains(part));
+            return description;
+        }
+        finally
+        {
+            TestContext.Current.TestOutputHelper!.WriteLine(description);
+        }
+    }
+
+    private static async Task FollowAdviceAsync(Shop shop, string command) =>
+        await ExecuteAsync(shop, (await WaitForHealthAsync(shop, command)).Split("run: ")[1]);
+
+    private async Task<Shop> StartListeningAsync(int instances = 1, Action<PostgreSqlListenerOptions>? configure = null)
+    {
+        Shop shop = await Shop.StartAsync(
+            await postgres.NewDatabaseAsync(), instances, pinyon => pinyon.AddPostgreSqlListener<ShopContext>(configure));
+        await FollowAdviceAsync(shop, "CREATE PUBLICATION");
+        await WaitForHealthAsync(shop, "bytes of log behind");
+        return shop;
+    }
+}

@@ -1,0 +1,189 @@
+using Microsoft.EntityFrameworkCore.Infrastructure;
+
+namespace Pinyon.EntityFrameworkCore.Tests;
+
+/// <summary>A model with every mapping feature that affects the rows that a query reads or a change writes.</summary>
+internal sealed class ShopContext(DbContextOptions<ShopContext> options) : DbContext(options)
+{
+    public DbSet<Category> Categories => Set<Category>();
+
+    public DbSet<Product> Products => Set<Product>();
+
+    public DbSet<Review> Reviews => Set<Review>();
+
+    public DbSet<Label> Labels => Set<Label>();
+
+    public DbSet<Coupon> Coupons => Set<Coupon>();
+
+    public DbSet<Stock> Stocks => Set<Stock>();
+
+    public DbSet<Payment> Payments => Set<Payment>();
+
+    public DbSet<Shipment> Shipments => Set<Shipment>();
+
+    public DbSet<Delivery> Deliveries => Set<Delivery>();
+
+    public DbSet<PriceRow> Prices => Set<PriceRow>();
+
+    /// <summary>A PostgreSQL function that reads the reviews.</summary>
+    public static int CountReviews(int productId) => throw new NotSupportedException();
+
+    public async Task CreateAsync()
+    {
+        await Database.EnsureCreatedAsync();
+        await Database.ExecuteSqlRawAsync("""CREATE VIEW "Prices" AS SELECT "Id", "Cents" FROM "Products" """);
+        await Database.ExecuteSqlRawAsync(Database.IsSqlite()
+            ? "CREATE TRIGGER restock AFTER INSERT ON Deliveries BEGIN UPDATE Stocks SET Count = Count + 1; END"
+            : """
+              CREATE FUNCTION "CountReviews"(id int) RETURNS int
+                  RETURN (SELECT count(*) FROM "Reviews" WHERE "ProductId" = id);
+              CREATE FUNCTION restock() RETURNS trigger LANGUAGE plpgsql
+                  AS 'BEGIN UPDATE "Stocks" SET "Count" = "Count" + 1; RETURN NULL; END';
+              CREATE TRIGGER restock AFTER INSERT ON "Deliveries" EXECUTE FUNCTION restock();
+              """);
+        for (int id = 1; id <= 3; id++)
+        {
+            AddRange(new Product { Id = id, Category = new() { Id = id } }, new Label { Id = Label.IdOf(id) });
+        }
+
+        await SaveChangesAsync();
+    }
+
+    protected override void OnModelCreating(ModelBuilder modelBuilder)
+    {
+        modelBuilder.Entity<Product>().OwnsOne(product => product.Size);
+        modelBuilder.Entity<Product>().OwnsOne(product => product.Box).ToJson();
+        modelBuilder.Entity<Product>().OwnsMany(product => product.Photos).HasKey(photo => photo.Id);
+        modelBuilder.Entity<Product>().HasMany(product => product.Labels).WithMany();
+        modelBuilder.Entity<Book>();
+        modelBuilder.Entity<Review>().HasQueryFilter(review => review.Product.Cents % 5 != 1);
+        modelBuilder.Entity<Payment>().UseTptMappingStrategy();
+        modelBuilder.Entity<CardPayment>();
+        modelBuilder.Entity<Shipment>().UseTpcMappingStrategy().Property(each => each.Id).ValueGeneratedNever();
+        modelBuilder.Entity<Parcel>();
+        modelBuilder.Entity<Stock>().HasKey(stock => new { stock.Store, stock.Item });
+        modelBuilder.Entity<Stock>().Property(stock => stock.Store).HasConversion(id => id + 10, id => id - 10);
+        modelBuilder.Entity<Delivery>().ToTable(table => table.HasTrigger("restock"));
+        modelBuilder.Entity<PriceRow>().ToView("Prices");
+        modelBuilder.HasDbFunction(() => CountReviews(0));
+
+        // Both databases ignore trailing spaces in these keys.
+        if (Database.IsSqlite()) modelBuilder.Entity<Coupon>().Property(coupon => coupon.Id).UseCollation("RTRIM");
+        else modelBuilder.Entity<Coupon>().Property(coupon => coupon.Id).HasColumnType("bpchar");
+    }
+}
+
+internal sealed class Category
+{
+    public int Id { get; set; }
+
+    public int Rank { get; set; }
+
+    public List<Product> Products { get; } = [];
+}
+
+internal class Product
+{
+    private Category? _category;
+
+    public int Id { get; set; }
+
+    public int Cents { get; set; }
+
+    public int CategoryId { get; set; }
+
+    public Category? Category
+    {
+        get => Loader.Load(this, ref _category);
+        set => _category = value;
+    }
+
+    public Size Size { get; set; } = new();
+
+    public Size Box { get; set; } = new();
+
+    public List<Photo> Photos { get; } = [];
+
+    public List<Label> Labels { get; } = [];
+
+    public List<Review> Reviews { get; } = [];
+
+    public ILazyLoader? Loader { get; set; }
+}
+
+internal sealed class Book : Product;
+
+internal sealed class Size
+{
+    public int Width { get; set; }
+}
+
+internal sealed class Photo
+{
+    public int Id { get; set; }
+}
+
+internal sealed class Review
+{
+    public long Id { get; set; }
+
+    public int ProductId { get; set; }
+
+    public Product Product { get; set; } = null!;
+}
+
+internal sealed class Label
+{
+    public Guid Id { get; set; }
+
+    public int Color { get; set; }
+
+    public static Guid IdOf(int number) => new($"abcdef00-0000-0000-0000-{number:D12}");
+}
+
+internal sealed class Coupon
+{
+    public required string Id { get; set; }
+
+    public int Cents { get; set; }
+}
+
+internal sealed class Stock
+{
+    public int Store { get; set; }
+
+    public int Item { get; set; }
+
+    public int Count { get; set; }
+}
+
+internal class Payment
+{
+    public int Id { get; set; }
+}
+
+internal sealed class CardPayment : Payment
+{
+    public int Number { get; set; }
+}
+
+internal class Shipment
+{
+    public int Id { get; set; }
+
+    public int Grams { get; set; }
+}
+
+internal sealed class Parcel : Shipment;
+
+internal sealed class Delivery
+{
+    public int Id { get; set; }
+}
+
+internal sealed class PriceRow
+{
+    public int Id { get; set; }
+
+    public int Cents { get; set; }
+}
