@@ -68,14 +68,14 @@ internal sealed class DatabaseInspector(FollowedDatabase database) : IAsyncDispo
 
     // The row versions (xmin) of the catalogs reveal even a table that was removed and added again between two checks.
     private const string PublicationVersionQuery = """
-        SELECT md5(concat(xmin, ARRAY(SELECT xmin::text FROM pg_publication_rel WHERE prpubid = p.oid ORDER BY oid)))
+        SELECT md5(concat(xmin, ARRAY(SELECT xmin::text FROM pg_publication_rel WHERE prpubid = p.oid ORDER BY oid),
+            ARRAY(SELECT relid FROM pg_get_publication_tables(pubname) ORDER BY relid)))
         FROM pg_publication p WHERE pubname = $1
         """;
 
-    private const string LagQuery = """
-        SELECT ARRAY[pg_current_wal_lsn() - coalesce(confirmed_flush_lsn, restart_lsn),
-            pg_current_wal_lsn() - restart_lsn]::bigint[]
-        FROM pg_replication_slots WHERE slot_name = $1 AND restart_lsn IS NOT NULL
+    private const string PositionsQuery = """
+        SELECT ARRAY[restart_lsn - '0/0', pg_current_wal_flush_lsn() - '0/0']
+        FROM pg_replication_slots WHERE slot_name = $1
         """;
 
     private const string RunningTransactionsQuery = """
@@ -83,7 +83,7 @@ internal sealed class DatabaseInspector(FollowedDatabase database) : IAsyncDispo
             WHERE backend_xid IS NOT NULL AND datname = current_database())
         """;
 
-    private readonly NpgsqlDataSource _source = NpgsqlDataSource.Create(database.ConnectionString);
+    private NpgsqlDataSource? _source;
 
     private string Publication => database.Options.Publication;
 
@@ -103,10 +103,10 @@ internal sealed class DatabaseInspector(FollowedDatabase database) : IAsyncDispo
     public Task<string?> GetPublicationVersionAsync(CancellationToken token) =>
         QueryAsync<string>(PublicationVersionQuery, [Publication], token);
 
-    /// <summary>Returns the bytes of log that a slot's client has not confirmed, and that the slot retains.</summary>
-    public async Task<(long Unconfirmed, long Retained)> GetLagAsync(string slot, CancellationToken token) =>
-        await QueryAsync<long[]>(LagQuery, [slot], token) is [var unconfirmed, var retained]
-            ? (unconfirmed, retained)
+    /// <summary>Returns the positions of the log that a slot retains, or zeros if the slot is gone.</summary>
+    public async Task<(ulong Start, ulong End)> GetRetainedLogAsync(string slot, CancellationToken token) =>
+        await QueryAsync<decimal[]>(PositionsQuery, [slot], token) is [var start, var end]
+            ? ((ulong)start, (ulong)end)
             : default;
 
     /// <summary>Returns the IDs of the transactions that have written, and that queries cannot see yet.</summary>
@@ -125,11 +125,12 @@ internal sealed class DatabaseInspector(FollowedDatabase database) : IAsyncDispo
         return id => (int)(id - firstUnfinished) < 0 && !running.Contains(id);
     }
 
-    public ValueTask DisposeAsync() => _source.DisposeAsync();
+    public ValueTask DisposeAsync() => _source?.DisposeAsync() ?? default;
 
     private async Task<T?> QueryAsync<T>(string sql, object[] arguments, CancellationToken token)
         where T : class
     {
+        _source ??= NpgsqlDataSource.Create(database.ConnectionString);
         await using NpgsqlCommand command = _source.CreateCommand(sql);
         foreach (object argument in arguments) command.Parameters.AddWithValue(argument);
         return await command.ExecuteScalarAsync(token) as T;

@@ -2,6 +2,7 @@ using Microsoft.EntityFrameworkCore;
 using Microsoft.EntityFrameworkCore.Metadata;
 using Microsoft.Extensions.DependencyInjection;
 using Npgsql;
+using Pinyon.EntityFrameworkCore.Tags;
 
 namespace Pinyon.EntityFrameworkCore.PostgreSql;
 
@@ -15,7 +16,9 @@ internal sealed class FollowedDatabase
     /// <summary>The name by which the context knows the database, and which the tags contain.</summary>
     public required string Name { get; init; }
 
-    /// <summary>The cache key of the lease for which the instances of the application compete.</summary>
+    public required string ContextName { get; init; }
+
+    /// <summary>The cache key of the lease, which is equal for all instances that would do the same work.</summary>
     public required string LeaseKey { get; init; }
 
     public required string ConnectionString { get; init; }
@@ -51,10 +54,12 @@ internal sealed class FollowedDatabase
             NoResetOnClose = true,
         };
         settings.Options = $"{settings.Options} {SessionSettings}";
+        string groups = string.Join(',', services.GetRequiredService<ChangeInvalidator>().GroupNames);
         return new FollowedDatabase
         {
             Name = connection.Database,
-            LeaseKey = $"{connection.Database}/{typeof(TContext).FullName}",
+            ContextName = typeof(TContext).Name,
+            LeaseKey = $"{connection.Database}/{options.Publication}/{typeof(TContext).FullName}/{groups}",
             ConnectionString = settings.ConnectionString,
             Tables = [.. context.Model.GetRelationalModel().Tables],
             Options = options,

@@ -16,7 +16,7 @@ internal sealed class ListenerLease(CacheGroup group, string key)
     /// <summary>The time after its last renewal at which the lease becomes free.</summary>
     public static readonly TimeSpan Duration = TimeSpan.FromSeconds(5);
 
-    /// <summary>Returns the holder's status, or null if the lease is free, and the condition for replacing it.</summary>
+    /// <summary>Returns the holder's status, or null for a free lease, and the condition to replace it.</summary>
     public async Task<(ListenerStatus? Holder, WriteCondition IfUnchanged)> ReadAsync(CancellationToken token)
     {
         if (await group.GetIfPresentAsync(key, token) is not { } entry) return (null, WriteCondition.IfAbsent);
@@ -38,17 +38,24 @@ internal sealed class ListenerLease(CacheGroup group, string key)
         return (await group.TrySetAsync(key, new CacheValue(json, timeToLive: Duration), condition, token)).IsStored;
     }
 
-    /// <summary>Records that the tags of all commits from before the start of a slot have been removed.</summary>
-    public async Task ConfirmHandoverAsync(string slotName, CancellationToken token) =>
-        await group.TrySetAsync($"{key}/{slotName}", new CacheValue(default, timeToLive: Duration), default, token);
+    /// <summary>
+    /// Records that the tags of all commits from before the start of a slot have been removed, for the tables of one
+    /// version of the publication.
+    /// </summary>
+    public async Task ConfirmHandoverAsync(string slotName, string? publicationVersion, CancellationToken token)
+    {
+        var empty = new CacheValue(bytes: default, timeToLive: Duration);
+        await group.TrySetAsync($"{slotName}/{publicationVersion}", empty, WriteCondition.Always, token);
+    }
 
-    /// <summary>Returns whether <see cref="ConfirmHandoverAsync"/> was called for a slot.</summary>
-    public async Task<bool> IsHandoverConfirmedAsync(string slotName, CancellationToken token) =>
-        await group.GetIfPresentAsync($"{key}/{slotName}", token) is not null;
+    /// <summary>Returns whether <see cref="ConfirmHandoverAsync"/> was called with the same arguments.</summary>
+    public async Task<bool> IsConfirmedAsync(string slotName, string? publicationVersion, CancellationToken token) =>
+        await group.GetIfPresentAsync($"{slotName}/{publicationVersion}", token) is not null;
 }
 
 /// <summary>The state of the lease holder's <see cref="LogFollower"/>, which all instances can read.</summary>
-internal sealed record ListenerStatus(string SlotName, ulong StartPosition, long LagBytes, string? Problem)
+internal sealed record ListenerStatus(
+    string SlotName, ulong StartPosition, long LagBytes, long RetainedBytes, string? Problem)
 {
     /// <summary>Whether the holder is stopping or has failed, so that another instance should take the lease.</summary>
     public bool IsResigning { get; init; }

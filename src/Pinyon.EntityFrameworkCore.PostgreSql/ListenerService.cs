@@ -6,7 +6,7 @@ using Pinyon.EntityFrameworkCore.Tags;
 namespace Pinyon.EntityFrameworkCore.PostgreSql;
 
 /// <summary>Runs a <see cref="LogFollower"/> while this instance holds the <see cref="ListenerLease"/>.</summary>
-internal sealed partial class ListenerService(
+internal sealed class ListenerService(
     FollowedDatabase database, CacheGroup group, ChangeInvalidator invalidator, ILogger logger)
     : BackgroundService, IHealthCheck
 {
@@ -19,6 +19,8 @@ internal sealed partial class ListenerService(
     /// <summary>The longest time for which either side of a handover waits for the other.</summary>
     public static readonly TimeSpan HandoverTimeout = TimeSpan.FromSeconds(3);
 
+    private const string StartProblem = "The listener is starting, which waits for running write transactions.";
+
     /// <summary>The time between two renewals of the lease, and between two checks by a waiting instance.</summary>
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(500);
 
@@ -26,7 +28,7 @@ internal sealed partial class ListenerService(
 
     private readonly ListenerLease _lease = new(group, database.LeaseKey);
     private readonly TimeProvider _time = group.Api.L2.TimeProvider;
-    private string? _loggedProblem = "";
+    private string? _loggedProblem = StartProblem;
 
     public async Task<HealthCheckResult> CheckHealthAsync(
         HealthCheckContext context, CancellationToken cancellationToken = default)
@@ -34,7 +36,11 @@ internal sealed partial class ListenerService(
         (ListenerStatus? holder, _) = await _lease.ReadAsync(cancellationToken);
         if (holder is null) return HealthCheckResult.Degraded($"No instance follows the database {database.Name} yet.");
 
-        Dictionary<string, object> data = new(StringComparer.Ordinal) { ["lagBytes"] = holder.LagBytes };
+        Dictionary<string, object> data = new(StringComparer.Ordinal)
+        {
+            ["lagBytes"] = holder.LagBytes,
+            ["retainedBytes"] = holder.RetainedBytes,
+        };
         return holder.Problem is { } problem
             ? HealthCheckResult.Degraded(problem, data: data)
             : HealthCheckResult.Healthy($"The listener is {holder.LagBytes:N0} bytes of log behind.", data);
@@ -59,15 +65,15 @@ internal sealed partial class ListenerService(
     }
 
     private static ListenerStatus GetStatus(LogFollower follower) =>
-        new(follower.SlotName, follower.StartPosition, follower.LagBytes, follower.Problem);
+        new(follower.SlotName, follower.StartPosition, follower.LagBytes, follower.RetainedBytes, follower.Problem);
 
     private async Task TryListenAsync(ListenerStatus? previous, WriteCondition ifUnchanged, CancellationToken stopping)
     {
-        // 1. Take the lease. The health check shows the previous holder's state until the new follower knows its own.
+        // 1. Take the lease.
         await using var inspector = new DatabaseInspector(database);
-        var follower = new LogFollower(database, inspector, invalidator, _time);
-        if (previous is not null) follower.Problem = previous.Problem;
-        if (!await _lease.TryWriteAsync(GetStatus(follower), ifUnchanged, stopping)) return;
+        var follower = new LogFollower(database, inspector, invalidator, _time, logger);
+        var overlap = Deadline.After(previous is null ? TimeSpan.Zero : HandoverTimeout, _time);
+        if (!await _lease.TryWriteAsync(GetCurrentStatus(), ifUnchanged, stopping)) return;
 
         using var cancellation = new CancellationTokenSource();
         bool expectsHandover = previous is { StartPosition: > 0 };
@@ -78,7 +84,7 @@ internal sealed partial class ListenerService(
             // 2. Renew the lease until the follower fails, the application stops, or another instance has the lease.
             while (!following.IsCompleted && !stopping.IsCancellationRequested)
             {
-                if (await RenewAsync(GetStatus(follower)) is not null) break;
+                if (await RenewAsync(GetCurrentStatus()) is not null) break;
                 if (follower.HasCaughtUp) LogState(follower.Problem);
                 await PauseAsync(follower.HasCaughtUp ? PollInterval : HandoverPollInterval, stopping);
             }
@@ -91,6 +97,16 @@ internal sealed partial class ListenerService(
         {
             await cancellation.CancelAsync();
             await following;
+            _loggedProblem ??= StartProblem;
+        }
+
+        // Until the new follower has caught up, the previous holder's problem or coverage persists.
+        ListenerStatus GetCurrentStatus()
+        {
+            if (follower.HasCaughtUp) return GetStatus(follower);
+
+            string? startProblem = overlap.Remaining > TimeSpan.Zero ? null : StartProblem;
+            return GetStatus(follower) with { Problem = previous?.Problem ?? startProblem };
         }
     }
 
@@ -130,7 +146,7 @@ internal sealed partial class ListenerService(
             ListenerStatus? next = await RenewAsync(GetStatus(follower) with { IsResigning = true });
             if (next is { StartPosition: > 0 } && follower.HasInvalidatedUpTo(next.StartPosition))
             {
-                await _lease.ConfirmHandoverAsync(next.SlotName, CancellationToken.None);
+                await _lease.ConfirmHandoverAsync(next.SlotName, follower.PublicationVersion, CancellationToken.None);
                 return;
             }
 
@@ -143,7 +159,7 @@ internal sealed partial class ListenerService(
         var deadline = Deadline.After(HandoverTimeout, _time);
         while (deadline.Remaining > TimeSpan.Zero)
         {
-            if (await _lease.IsHandoverConfirmedAsync(follower.SlotName, token)) return true;
+            if (await _lease.IsConfirmedAsync(follower.SlotName, follower.PublicationVersion, token)) return true;
             await Task.Delay(HandoverPollInterval, _time, token);
         }
 
@@ -158,14 +174,7 @@ internal sealed partial class ListenerService(
         if (problem == _loggedProblem) return;
 
         _loggedProblem = problem;
-        if (problem is null) LogListening(logger, database.Name);
-        else LogProblem(logger, database.Name, problem);
+        if (problem is null) ListenerLog.Listening(logger, database.Name, database.ContextName);
+        else ListenerLog.Problem(logger, database.Name, database.ContextName, problem);
     }
-
-    [LoggerMessage(810, LogLevel.Information, "This instance now follows the changes of the database {Database}.")]
-    private static partial void LogListening(ILogger logger, string database);
-
-    [LoggerMessage(811, LogLevel.Warning,
-        "The cache can miss changes that other programs make to the database {Database}. {Problem}")]
-    private static partial void LogProblem(ILogger logger, string database, string problem);
 }

@@ -1,4 +1,5 @@
 using System.Threading.Channels;
+using Microsoft.Extensions.Logging;
 using Npgsql;
 using Npgsql.Replication;
 using Npgsql.Replication.PgOutput;
@@ -11,12 +12,12 @@ namespace Pinyon.EntityFrameworkCore.PostgreSql;
 /// Follows the write-ahead log through one temporary replication slot, and removes the tags of each transaction.
 /// Positions are log sequence numbers.
 /// </summary>
-/// <param name="database">The database to follow.</param>
-/// <param name="inspector">Runs queries in that database.</param>
-/// <param name="invalidator">Removes the tags.</param>
-/// <param name="time">The clock for waits.</param>
 internal sealed class LogFollower(
-    FollowedDatabase database, DatabaseInspector inspector, ChangeInvalidator invalidator, TimeProvider time)
+    FollowedDatabase database,
+    DatabaseInspector inspector,
+    ChangeInvalidator invalidator,
+    TimeProvider time,
+    ILogger logger)
 {
     // PostgreSQL logs a commit before other connections see it. With synchronous replication, that lasts until a
     // standby replies. If the tags were removed in between, a factory could cache the old rows again. Each decoded
@@ -25,43 +26,53 @@ internal sealed class LogFollower(
     /// <summary>The most transactions in the queue, and in one removal. Others wait in the server's log.</summary>
     public const int MaxQueuedTransactions = 1024;
 
+    private const string CacheProblem = "The cache cannot remove entries; check that its members are reachable.";
+    private const string EndedProblem = "The replication connection has ended; check that PostgreSQL is running.";
+    private const string PublicationProblem = "The publication is being created; the listener starts next.";
+
     private static readonly TimeSpan MonitorInterval = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan MaxHealthyLag = TimeSpan.FromSeconds(20);
     private static readonly TimeSpan MinRetryDelay = TimeSpan.FromMilliseconds(1);
-    private static readonly TimeSpan MaxRetryDelay = TimeSpan.FromMilliseconds(200);
+    private static readonly TimeSpan MaxRetryDelay = TimeSpan.FromMilliseconds(50);
 
     private readonly Channel<Commit> _commits = Channel.CreateBounded<Commit>(MaxQueuedTransactions);
     private LogicalReplicationConnection? _connection;
     private ulong _startPosition;
     private ulong _invalidatedPosition;
-    private volatile bool _hasCaughtUp;
+    private volatile bool _isCacheFailing;
 
     /// <summary>The number of transactions that have begun to arrive, and whose tags are not removed yet.</summary>
     private int _unfinishedCount;
 
-    /// <summary>Whether no entry can be stale because of a commit from before <see cref="StartPosition"/>.</summary>
-    public bool HasCaughtUp => _hasCaughtUp;
+    /// <summary>The transactions whose commit may have been missed in a gap, and that are not visible yet.</summary>
+    private uint[] _missedTransactions = [];
+
+    /// <summary>An earlier end of the server's log, and the time by which a healthy follower reaches it.</summary>
+    private (ulong Position, Deadline Deadline) _goal;
 
     public string SlotName { get; } = $"pinyon_{Guid.NewGuid():N}";
 
     /// <summary>The position after which this follower sees every commit, or 0 until its slot exists.</summary>
     public ulong StartPosition => Volatile.Read(ref _startPosition);
 
-    /// <summary>The bytes of log that this follower had not confirmed at the last measurement.</summary>
+    /// <summary>The version of the publication that this follower has last seen.</summary>
+    public string? PublicationVersion { get; private set; }
+
+    /// <summary>Whether the commits before <see cref="StartPosition"/> were handed over or invalidated.</summary>
+    public bool HasCaughtUp { get; private set; }
+
+    /// <summary>The bytes of log whose tags were not removed yet at the last measurement.</summary>
     public long LagBytes { get; private set; }
 
-    /// <summary>A sentence that says why changes can be missed and what to do, or null.</summary>
-    public string? Problem { get; set; } = "The listener is starting.";
+    /// <summary>The bytes of log that the slot retained at the last measurement.</summary>
+    public long RetainedBytes { get; private set; }
+
+    /// <summary>A sentence that says why changes can be missed and what to do, or null if none is known.</summary>
+    public string? Problem { get; private set; }
 
     /// <summary>Returns whether the tags of all commits up to <paramref name="position"/> have been removed.</summary>
-    public bool HasInvalidatedUpTo(ulong position)
-    {
-        if (!_hasCaughtUp) return false;
-
-        // An idle server reports its position in keep-alive messages. Read that position before the count.
-        bool hasReceived = (ulong)_connection!.LastReceivedLsn >= position;
-        Interlocked.MemoryBarrier();
-        return (hasReceived && _unfinishedCount == 0) || Volatile.Read(ref _invalidatedPosition) >= position;
-    }
+    public bool HasInvalidatedUpTo(ulong position) =>
+        HasCaughtUp && _missedTransactions.Length == 0 && UpdateInvalidatedPosition() >= position;
 
     /// <summary>
     /// Follows the log until the cancellation or a failure, and then drops the slot. A failure is not thrown, but
@@ -78,12 +89,12 @@ internal sealed class LogFollower(
         try
         {
             // 1. Check the setup, and create the slot.
-            string publicationVersion = await CheckSetupAsync(token);
-            await using LogicalReplicationConnection connection = _connection = new(database.ConnectionString);
+            PublicationVersion = await CheckSetupAsync(token);
+            await using var connection = new LogicalReplicationConnection(database.ConnectionString);
+            _connection = connection;
             connection.WalReceiverStatusInterval = MonitorInterval;
             await connection.Open(token);
-            PgOutputReplicationSlot slot = await connection.CreatePgOutputReplicationSlot(
-                SlotName, temporarySlot: true, LogicalSlotSnapshotInitMode.NoExport, cancellationToken: token);
+            PgOutputReplicationSlot slot = await CreateSlotAsync(token);
             Volatile.Write(ref _startPosition, (ulong)slot.ConsistentPoint);
 
             // 2. Run the loops until one of them fails.
@@ -91,7 +102,7 @@ internal sealed class LogFollower(
             [
                 ReceiveAsync(slot, token),
                 InvalidateAsync(token),
-                MonitorAsync(publicationVersion, waitForHandover, token),
+                MonitorAsync(waitForHandover, token),
             ];
             Task failed = await Task.WhenAny(loops);
             await stopping.CancelAsync();
@@ -111,9 +122,11 @@ internal sealed class LogFollower(
             $"The role may not use replication; run: ALTER ROLE \"{database.Role}\" REPLICATION;",
         PostgresException { SqlState: PostgresErrorCodes.ConfigurationLimitExceeded } =>
             "All replication slots are in use; raise max_replication_slots and restart PostgreSQL.",
-        PostgresException { SqlState: PostgresErrorCodes.LockNotAvailable } =>
-            "The listener cannot start until a long write transaction ends; find it in pg_stat_activity.",
-        _ => $"The connection failed ({exception.Message}); check the server and the listener's ConnectionString.",
+
+        // Npgsql reports the server's orderly shutdown as a protocol error.
+        NpgsqlException and not PostgresException when StartPosition > 0 => EndedProblem,
+        _ => $"The listener failed ({exception.Message}); check the server, and set the listener's ConnectionString if "
+            + "the context uses a data source or a connection pooler.",
     };
 
     // Returns the version of the publication.
@@ -121,7 +134,24 @@ internal sealed class LogFollower(
     {
         if (await inspector.FindServerProblemAsync(token) is { } problem) throw new ListenerException(problem);
         return await inspector.GetPublicationVersionAsync(token)
-            ?? throw new ListenerException(await inspector.FindPublicationProblemAsync(token) ?? Problem);
+            ?? throw new ListenerException(await inspector.FindPublicationProblemAsync(token) ?? PublicationProblem);
+    }
+
+    private async Task<PgOutputReplicationSlot> CreateSlotAsync(CancellationToken token)
+    {
+        try
+        {
+            return await _connection!.CreatePgOutputReplicationSlot(
+                SlotName, temporarySlot: true, LogicalSlotSnapshotInitMode.NoExport, cancellationToken: token);
+        }
+        catch (PostgresException exception) when (exception.SqlState is PostgresErrorCodes.LockNotAvailable)
+        {
+            // The server is healthy, and this gap can last for hours. Limit the staleness to one attempt.
+            await InvalidateDatabaseAsync(token);
+            throw new ListenerException(
+                "The listener cannot start until a long write transaction ends, in any database of the server; find "
+                + "the oldest backend_xid in pg_stat_activity.");
+        }
     }
 
     private async Task ReceiveAsync(PgOutputReplicationSlot slot, CancellationToken token)
@@ -139,7 +169,7 @@ internal sealed class LogFollower(
                     transactionId = begin.TransactionXid;
                     break;
                 case CommitMessage end:
-                    var commit = new Commit(changes, [transactionId], (ulong)end.TransactionEndLsn);
+                    var commit = new Commit(changes, transactionId, (ulong)end.TransactionEndLsn);
                     await _commits.Writer.WriteAsync(commit, token);
                     changes = new ChangeSet(database.Name);
                     break;
@@ -149,7 +179,7 @@ internal sealed class LogFollower(
             }
         }
 
-        throw new ListenerException("The server has ended the replication; check that it is running.");
+        throw new ListenerException(EndedProblem);
     }
 
     private async Task InvalidateAsync(CancellationToken token)
@@ -158,7 +188,10 @@ internal sealed class LogFollower(
         TimeSpan delay = MinRetryDelay;
         while (pending.Count > 0 || await _commits.Reader.WaitToReadAsync(token))
         {
-            while (pending.Count < MaxQueuedTransactions && _commits.Reader.TryRead(out Commit? next)) pending.Add(next);
+            while (pending.Count < MaxQueuedTransactions && _commits.Reader.TryRead(out Commit? next))
+            {
+                pending.Add(next);
+            }
 
             if (await TryInvalidateVisibleAsync(pending, token))
             {
@@ -166,7 +199,7 @@ internal sealed class LogFollower(
                 continue;
             }
 
-            await Task.Delay(delay, time, token);
+            await Task.Delay(_isCacheFailing ? MonitorInterval : delay, time, token);
             delay = 2 * delay < MaxRetryDelay ? 2 * delay : MaxRetryDelay;
         }
     }
@@ -175,10 +208,13 @@ internal sealed class LogFollower(
     private async Task<bool> TryInvalidateVisibleAsync(List<Commit> pending, CancellationToken token)
     {
         Func<uint, bool> isVisible = await inspector.GetVisibilityAsync(token);
-        HashSet<Commit> visible = [.. pending.Where(commit => commit.TransactionIds.All(isVisible))];
+        HashSet<Commit> visible = [.. pending.Where(commit => isVisible(commit.TransactionId))];
+        if (visible.Count == 0) return false;
+
         var changes = new ChangeSet(database.Name);
         foreach (Commit commit in visible) changes.UnionWith(commit.Changes);
-        if (visible.Count == 0 || !await invalidator.InvalidateAsync(changes).WaitAsync(token)) return false;
+        _isCacheFailing = !await invalidator.InvalidateAsync(changes).WaitAsync(token);
+        if (_isCacheFailing) return false;
 
         foreach (Commit commit in pending.TakeWhile(visible.Contains))
         {
@@ -189,54 +225,83 @@ internal sealed class LogFollower(
         return true;
     }
 
-    private async Task MonitorAsync(
-        string publicationVersion, Func<CancellationToken, Task<bool>> waitForHandover, CancellationToken token)
+    private ulong UpdateInvalidatedPosition()
+    {
+        // An idle server reports its position in keep-alive messages. Read that position before the count.
+        ulong received = Math.Max(StartPosition, (ulong)_connection!.LastReceivedLsn);
+        Interlocked.MemoryBarrier();
+        Atomic.Raise(ref _invalidatedPosition, _unfinishedCount == 0 ? received : StartPosition);
+        return Volatile.Read(ref _invalidatedPosition);
+    }
+
+    private async Task MonitorAsync(Func<CancellationToken, Task<bool>> waitForHandover, CancellationToken token)
     {
         if (!await waitForHandover(token)) await InvalidateGapAsync(token);
-
         while (true)
         {
-            // A temporary slot is never resumed, so the server need not retain any log that it has sent.
-            _connection!.SetReplicationStatus(_connection.LastReceivedLsn);
-            (LagBytes, long retainedBytes) = await inspector.GetLagAsync(SlotName, token);
-            if (retainedBytes > database.Options.MaxLagBytes)
-            {
-                throw new ListenerException(
-                    "The replication slot retained more log than MaxLagBytes and was dropped; raise that option if "
-                    + "large or long transactions are usual.");
-            }
+            string? lagProblem = await CheckLagAsync(token);
 
             // Changes to a table were missed while it was not published.
-            string? problem = await inspector.FindPublicationProblemAsync(token);
+            string? publicationProblem = await inspector.FindPublicationProblemAsync(token);
             string version = await CheckSetupAsync(token);
-            if (version != publicationVersion) await InvalidateGapAsync(token);
-            publicationVersion = version;
-            Problem = problem;
-            _hasCaughtUp = true;
+            if (version != PublicationVersion) await InvalidateGapAsync(token);
+            PublicationVersion = version;
+
+            await InvalidateMissedTransactionsAsync(token);
+            Problem = lagProblem ?? publicationProblem;
+            HasCaughtUp = true;
             await Task.Delay(MonitorInterval, time, token);
         }
     }
 
-    // Invalidates the whole database after commits were missed. A missed commit may not be visible yet, so this is
-    // repeated when the transactions that are running now have ended.
+    // Returns a problem if this follower is far behind, and throws if the slot retains too much log.
+    private async Task<string?> CheckLagAsync(CancellationToken token)
+    {
+        // A temporary slot is never resumed, so the server need not retain any log that it has sent.
+        _connection!.SetReplicationStatus(_connection.LastReceivedLsn);
+        (ulong start, ulong end) = await inspector.GetRetainedLogAsync(SlotName, token);
+        ulong position = UpdateInvalidatedPosition();
+        LagBytes = Math.Max(0, (long)(end - position));
+        RetainedBytes = (long)(end - start);
+        if (RetainedBytes > database.Options.MaxLagBytes)
+        {
+            throw new ListenerException(
+                "The replication slot retained more log than MaxLagBytes and was dropped; raise that option if large "
+                + "or long transactions are usual.");
+        }
+
+        if (position >= _goal.Position) _goal = (end, Deadline.After(MaxHealthyLag, time));
+        if (_isCacheFailing) return CacheProblem;
+        return _goal.Deadline.Remaining > TimeSpan.Zero
+            ? null
+            : $"The listener is over {MaxHealthyLag.TotalSeconds} s behind; look for bulk changes or a slow standby.";
+    }
+
     private async Task InvalidateGapAsync(CancellationToken token)
+    {
+        _missedTransactions = await inspector.GetRunningTransactionsAsync(token);
+        await InvalidateDatabaseAsync(token);
+    }
+
+    private async Task InvalidateMissedTransactionsAsync(CancellationToken token)
+    {
+        if (_missedTransactions.Length == 0) return;
+
+        Func<uint, bool> isVisible = await inspector.GetVisibilityAsync(token);
+        if (_missedTransactions.Any(isVisible)) await InvalidateDatabaseAsync(token);
+        _missedTransactions = Array.FindAll(_missedTransactions, id => !isVisible(id));
+    }
+
+    private async Task InvalidateDatabaseAsync(CancellationToken token)
     {
         var everything = new ChangeSet(database.Name);
         everything.AddUnknownTables();
-        uint[] running = await inspector.GetRunningTransactionsAsync(token);
-        if (!await invalidator.InvalidateAsync(everything).WaitAsync(token))
-        {
-            throw new ListenerException("The cache cannot remove entries; check that its members are reachable.");
-        }
-
-        if (running.Length == 0) return;
-        Interlocked.Increment(ref _unfinishedCount);
-        await _commits.Writer.WriteAsync(new Commit(everything, running, Position: 0), token);
+        if (!await invalidator.InvalidateAsync(everything).WaitAsync(token)) throw new ListenerException(CacheProblem);
+        ListenerLog.InvalidatedDatabase(logger, database.Name);
     }
 
-    /// <summary>Changes whose tags are removed once all of the given transactions are visible.</summary>
-    private sealed record Commit(ChangeSet Changes, uint[] TransactionIds, ulong Position);
+    private sealed record Commit(ChangeSet Changes, uint TransactionId, ulong Position);
 
     /// <summary>A failure whose message already tells the operator what to do.</summary>
-    private sealed class ListenerException(string? message) : Exception(message);
+    private sealed class ListenerException(string message) : Exception(message);
 }

@@ -99,7 +99,10 @@ internal sealed class CommandObserver(TransactionTracker transactions) : DbComma
 
         // Migrate runs some commands at every start. Only a real migration writes a row, to its history table.
         if (eventData.CommandSource is CommandSource.Migrations && rowCount is not > 0) return null;
-        return (FootprintRecorder.Find(eventData.Command) ?? CommandFootprint.Unknown).GetChanges(eventData.Command);
+
+        CommandFootprint footprint = FootprintRecorder.Find(eventData.Command) ?? CommandFootprint.Unknown;
+        bool hasNoEffect = rowCount == 0 && footprint.Target?.Table.Triggers.Any() is false;
+        return hasNoEffect ? null : footprint.GetChanges(eventData.Command);
     }
 
     private Task ReportChangesAsync(CommandEventData eventData, int? rowCount) =>

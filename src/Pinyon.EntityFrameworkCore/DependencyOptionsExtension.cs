@@ -45,9 +45,11 @@ internal sealed class DependencyOptionsExtension(TransactionTracker transactions
             new FootprintRecorder(inner, provider.GetRequiredService<QuerySqlGeneratorDependencies>()));
 
         // All applications of a process share these services, so the tracker must come from each context's options.
-        Decorate<IBatchExecutor>(services, static (inner, provider) => new SaveRecorder(
-            inner,
-            provider.GetRequiredService<IDbContextOptions>().FindExtension<DependencyOptionsExtension>()!.Transactions));
+        Decorate<IBatchExecutor>(services, static (inner, provider) =>
+        {
+            var options = provider.GetRequiredService<IDbContextOptions>();
+            return new SaveRecorder(inner, options.FindExtension<DependencyOptionsExtension>()!.Transactions);
+        });
     }
 
     private static void Decorate<T>(IServiceCollection services, Func<T, IServiceProvider, T> decorate)

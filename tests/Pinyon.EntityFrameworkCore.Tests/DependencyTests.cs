@@ -1,7 +1,7 @@
 using System.Transactions;
 using Microsoft.EntityFrameworkCore.Storage;
 using Microsoft.Extensions.Hosting;
-using Pinyon.TestKit.Processes;
+using Pinyon.Testing;
 
 namespace Pinyon.EntityFrameworkCore.Tests;
 
@@ -40,12 +40,47 @@ public sealed class DependencyTests(PostgresServer postgres) : IClassFixture<Pos
 
         db.Add(new Product { Id = 1, CategoryId = 1 });
         await Should.ThrowAsync<DbUpdateException>(() => db.SaveChangesAsync());
-        await ChangeAsync(shop, "delete by value", id: 1);
+        await ChangeAsync(shop, "stock", id: 1);
+        await db.Stocks.ExecuteDeleteAsync();
+        await db.Products.Where(product => product.Cents < 0).ExecuteDeleteAsync();
 
         // SQLite repeats the previous row count for DDL, so there even a call without migrations invalidates.
         if (usesPostgres) await db.Database.MigrateAsync();
 
         (await shop.HasPriceAsync(1)).ShouldBeTrue();
+    }
+
+    [Fact]
+    public async Task A_transaction_from_ADO_NET_removes_nothing_after_a_rollback_and_only_its_own_changes()
+    {
+        await using Shop shop = await StartWarmAsync();
+        await using ShopContext db = shop.Open();
+        foreach (int id in new[] { 1, 2 })
+        {
+            await db.Database.OpenConnectionAsync();
+            await db.Database.UseTransactionAsync(await db.Database.GetDbConnection().BeginTransactionAsync());
+            Workload.Changes["update by key"](db, id, 7);
+            await (id == 1 ? db.Database.RollbackTransactionAsync() : db.Database.CommitTransactionAsync());
+            await db.Database.CloseConnectionAsync();
+        }
+
+        (await shop.HasPriceAsync(1), await shop.HasPriceAsync(2)).ShouldBe((true, false));
+    }
+
+    [Fact]
+    public async Task A_result_whose_query_runs_during_serialization_is_not_cached()
+    {
+        await using Shop shop = await Shop.StartAsync();
+        await using ShopContext db = shop.Open();
+        (await ReadAsync()).Value.ShouldBe(0);
+
+        await ChangeAsync(shop, "price", id: 1);
+
+        (await ReadAsync()).Value.ShouldBe(7);
+        shop.Log.ShouldContain(line => line.Contains("Serializing the value ran a query"));
+
+        ValueTask<LazyNumber> ReadAsync() => shop.Get<PinyonHybridCache>().GetOrCreateAsync(
+            "prices", _ => new ValueTask<LazyNumber>(new LazyNumber(() => db.Products.Sum(product => product.Cents))));
     }
 
     [Fact]
@@ -134,19 +169,32 @@ public sealed class DependencyTests(PostgresServer postgres) : IClassFixture<Pos
     }
 
     [Fact]
-    public async Task A_commit_succeeds_while_the_cache_is_unreachable()
+    public async Task A_commit_succeeds_while_the_cache_is_unreachable_and_its_removal_is_replayed()
     {
-        await using Shop shop = await Shop.StartAsync(configure: pinyon => pinyon.Configure(options =>
+        await using Shop shop = await Shop.StartAsync();
+        await Task.Run(() => VirtualCluster.Run(1, shop.Register, async cluster =>
         {
-            options.Servers = $"127.0.0.1:{Ports.Next()}";
-            options.RequestTimeout = TimeSpan.FromMilliseconds(200);
+            VirtualNode server = cluster.Nodes[0];
+            VirtualNode client = await cluster.AddClientAsync();
+            (await CountAsync()).ShouldBe(3);
+            cluster.Partition(client);
+
+            using ShopContext writer = client.Get<IDbContextFactory<ShopContext>>().CreateDbContext();
+            Task<int> commit = writer.Products.ExecuteDeleteAsync();
+            await cluster.AdvanceAsync(TimeSpan.FromSeconds(30));
+            await cluster.InRealTimeAsync(() => commit);
+            (await CountAsync()).ShouldBe(3);
+            await cluster.HealAsync();
+            await cluster.AdvanceAsync(TimeSpan.FromSeconds(30));
+
+            (await CountAsync()).ShouldBe(0);
+
+            ValueTask<int> CountAsync() => server.Get<PinyonHybridCache>().GetOrCreateAsync("count", _ =>
+            {
+                using ShopContext db = server.Get<IDbContextFactory<ShopContext>>().CreateDbContext();
+                return new ValueTask<int>(db.Products.Count());
+            });
         }));
-        await shop.ReadPriceAsync(1);
-
-        await ChangeAsync(shop, "price", id: 1);
-
-        (await shop.ReadPriceAsync(1)).ShouldBe(7);
-        shop.Log.ShouldContain(line => line.Contains("could not remove its entries"));
     }
 
     [Fact]
@@ -175,5 +223,20 @@ public sealed class DependencyTests(PostgresServer postgres) : IClassFixture<Pos
         await shop.ReadPriceAsync(1);
         await shop.ReadPriceAsync(2);
         return shop;
+    }
+
+    /// <summary>Behaves like an entity with a lazy navigation.</summary>
+    private sealed class LazyNumber(Func<int>? load)
+    {
+        public LazyNumber()
+            : this(load: null)
+        {
+        }
+
+        public int? Value
+        {
+            get => field ??= load?.Invoke();
+            set;
+        }
     }
 }

@@ -62,7 +62,7 @@ public sealed class FreshnessTests(PostgresServer postgres) : IClassFixture<Post
 
         for (int round = 1; round <= Tier.Size(10, 25); round++)
         {
-            Task writers = Task.WhenAll(Enumerable.Range(0, 3).Select(i => Task.Run(() => WriteAsync(i, round))));
+            var writers = Task.WhenAll(Enumerable.Range(0, 3).Select(i => Task.Run(() => WriteAsync(i, round))));
             await Task.WhenAll(randoms[3..].Select(random => Task.Run(async () =>
             {
                 while (!writers.IsCompleted)
@@ -116,11 +116,12 @@ public sealed class FreshnessTests(PostgresServer postgres) : IClassFixture<Post
         Workload.Changes[change](db, random.Next(1, 4), random.Next(1, 1000));
         _ = isAsync ? await db.SaveChangesAsync() : db.SaveChanges();
 
-        // Read both the uncommitted and the old rows through the cache. Neither may be served afterwards.
+        // Read uncommitted rows, unsaved changes and old rows through the cache. None may be served afterwards.
         PinyonHybridCache cache = shop.Get<PinyonHybridCache>(instance);
-        foreach ((string Name, int Id) read in random.GetItems(Reads, 10))
+        foreach ((string Name, int Id) read in random.GetItems(Reads, 20))
         {
             db.ChangeTracker.Clear();
+            if (read.Name is "find" or "lazy") db.Categories.Find(read.Id)?.Rank = -1;
             await cache.RemoveAsync($"{read}");
             await cache.GetOrCreateAsync($"{read}", _ => new ValueTask<string>(Run(db, read)));
         }
@@ -134,6 +135,7 @@ public sealed class FreshnessTests(PostgresServer postgres) : IClassFixture<Post
         else if (ending is Ending.AdoNetCommit) await transaction!.GetDbTransaction().CommitAsync();
         else if (ending is Ending.Commit && isAsync) await transaction!.CommitAsync();
         else if (ending is Ending.Commit) transaction!.Commit();
+        else if (ending is Ending.Rollback && isAsync) await transaction!.RollbackAsync();
     }
 
     private static async Task<IDbContextTransaction?> BeginAsync(ShopContext db, Ending ending)

@@ -29,7 +29,6 @@ public sealed class ListenerTests(PostgresServer postgres) : IClassFixture<Postg
 
         (await shop.HasPriceAsync(3)).ShouldBeTrue();
         (await QueryAsync(shop, $"SELECT count(*) FROM {OwnSlots} AND temporary")).ShouldBe(1);
-        (await CheckAsync(shop)).Data.Keys.ShouldContain("lagBytes");
         await ExecuteAsync(shop, """TRUNCATE "Categories" CASCADE""");
         await WaitForPricesAsync(shop, -1, -1, -1, -1);
     }
@@ -87,6 +86,7 @@ public sealed class ListenerTests(PostgresServer postgres) : IClassFixture<Postg
         await WaitForPricesAsync(shop, 0, 8);
         await shop.Get<PinyonHybridCache>().RemoveAsync("price:1");
         (await shop.ReadPriceAsync(1)).ShouldBe(0);
+        await Wait.UntilAsync(async () => (await CheckAsync(shop)).Data["lagBytes"] is > 0L);
         await ExecuteAsync(shop, $"SELECT pg_cancel_backend(pid) FROM {Waiting}");
         await commit;
 
@@ -100,13 +100,8 @@ public sealed class ListenerTests(PostgresServer postgres) : IClassFixture<Postg
     {
         await using Shop shop = await StartListeningAsync(instances: 3);
         await WaitForPricesAsync(shop, 0, 0);
-        await Wait.UntilAsync(() => Listeners().Length > 0);
-        int listeners = Listeners().Length;
-        int index = Listeners()[^1][1] - '0';
-        using IHost listener = shop.Instances[index];
-        shop.Instances.RemoveAt(index);
 
-        Task stopping = listener.StopAsync();
+        Task stopping = StopListenerAsync(shop);
         for (int price = 1; isBusy && !stopping.IsCompleted; price++)
         {
             await ExecuteAsync(shop, SetPrice(1, price));
@@ -114,13 +109,11 @@ public sealed class ListenerTests(PostgresServer postgres) : IClassFixture<Postg
         }
 
         await stopping;
-        await Wait.UntilAsync(() => Listeners().Length > listeners);
+        await Wait.UntilAsync(() => GetListeners(shop).Length > 1);
         await ExecuteAsync(shop, SetPrice(1, -7));
         await WaitForPricesAsync(shop, -7);
         (await shop.HasPriceAsync(2)).ShouldBeTrue();
         await Wait.UntilAsync(async () => await QueryAsync(shop, $"SELECT count(*) FROM {OwnSlots}") == 1);
-
-        string[] Listeners() => [.. shop.Log.Where(line => line.Contains("now follows"))];
     }
 
     [Theory]
@@ -136,6 +129,61 @@ public sealed class ListenerTests(PostgresServer postgres) : IClassFixture<Postg
         await ExecuteAsync(shop, end);
 
         await WaitForPricesAsync(shop, 7);
+    }
+
+    [Fact]
+    public async Task A_missed_change_that_commits_after_the_gap_is_invalidated_too()
+    {
+        await using Shop shop = await StartListeningAsync();
+        await ExecuteAsync(shop, "ALTER PUBLICATION pinyon DROP TABLE \"Products\"");
+        await using ShopContext other = shop.OpenUnobserved();
+        await other.Database.BeginTransactionAsync();
+        await other.Database.ExecuteSqlRawAsync(SetPrice(1, 7));
+        await FollowAdviceAsync(shop, "ADD TABLE");
+        await WaitForHealthAsync(shop, "bytes of log behind");
+        await WaitForPricesAsync(shop, 0);
+
+        await other.Database.CommitTransactionAsync();
+
+        await WaitForPricesAsync(shop, 7);
+    }
+
+    [Fact]
+    [Trait("Tier", "full")]
+    public async Task A_long_transaction_that_prevents_a_handover_degrades_health_and_leaves_no_entry_stale()
+    {
+        await using Shop shop = await StartListeningAsync(instances: 3);
+        await WaitForPricesAsync(shop, 0);
+        await using ShopContext other = shop.OpenUnobserved();
+        await other.Database.BeginTransactionAsync();
+        await other.Database.ExecuteSqlRawAsync(SetPrice(2, 8));
+
+        await StopListenerAsync(shop);
+        await ExecuteAsync(shop, SetPrice(1, 7));
+
+        await WaitForHealthAsync(shop, "is starting");
+        await WaitForPricesAsync(shop, 7);
+        await WaitForHealthAsync(shop, "long write transaction");
+    }
+
+    [Fact]
+    public async Task An_instance_with_other_caches_has_its_own_listener()
+    {
+        int count = 0;
+        await using Shop shop = await Shop.StartAsync(await postgres.NewDatabaseAsync(), 2, pinyon =>
+            pinyon.AddKeyedHybridCache(count++).AddPostgreSqlListener<ShopContext>());
+        await FollowAdviceAsync(shop, "CREATE PUBLICATION");
+
+        await Wait.UntilAsync(() => GetListeners(shop).Length == 2);
+    }
+
+    [Fact]
+    public async Task A_connection_string_without_a_host_does_not_stop_the_application()
+    {
+        await using Shop shop = await Shop.StartAsync(await postgres.NewDatabaseAsync(), configure: pinyon =>
+            pinyon.AddPostgreSqlListener<ShopContext>(options => options.ConnectionString = "Username=kim"));
+
+        await WaitForHealthAsync(shop, "ConnectionString");
     }
 
     [Fact]
@@ -157,8 +205,8 @@ public sealed class ListenerTests(PostgresServer postgres) : IClassFixture<Postg
     public async Task The_advice_repairs_a_role_and_a_publication_and_omits_a_table_without_a_replica_identity()
     {
         string database = await postgres.NewDatabaseAsync();
-        await using Shop shop = await Shop.StartAsync(database, configure: pinyon =>
-            pinyon.AddPostgreSqlListener<ShopContext>(options => options.ConnectionString = $"{database};Username=kim"));
+        await using Shop shop = await Shop.StartAsync(database, configure: pinyon => pinyon
+            .AddPostgreSqlListener<ShopContext>(options => options.ConnectionString = $"{database};Username=kim"));
         await ExecuteAsync(shop, $"""
             ALTER TABLE "Labels" REPLICA IDENTITY NOTHING; CREATE USER kim PASSWORD '{TestDatabase.Password}'
             """);
@@ -188,7 +236,19 @@ public sealed class ListenerTests(PostgresServer postgres) : IClassFixture<Postg
         await Wait.UntilAsync(() => shop.Log.Count(line => line.Contains(fix)) == 1);
     }
 
-    private static string SetPrice(int id, int cents) => $"""UPDATE "Products" SET "Cents" = {cents} WHERE "Id" = {id}""";
+    // Returns the numbers of the instances that have listened, in order.
+    private static int[] GetListeners(Shop shop) =>
+        [.. shop.Log.Where(line => line.Contains("now follows")).Select(line => line[1] - '0')];
+
+    private static async Task StopListenerAsync(Shop shop)
+    {
+        using IHost listener = shop.Instances[GetListeners(shop)[^1]];
+        shop.Instances.Remove(listener);
+        await listener.StopAsync();
+    }
+
+    private static string SetPrice(int id, int cents) =>
+        $"""UPDATE "Products" SET "Cents" = {cents} WHERE "Id" = {id}""";
 
     private static async Task ExecuteAsync(Shop shop, string sql)
     {
@@ -236,10 +296,11 @@ public sealed class ListenerTests(PostgresServer postgres) : IClassFixture<Postg
 
     private async Task<Shop> StartListeningAsync(int instances = 1, Action<PostgreSqlListenerOptions>? configure = null)
     {
-        Shop shop = await Shop.StartAsync(
-            await postgres.NewDatabaseAsync(), instances, pinyon => pinyon.AddPostgreSqlListener<ShopContext>(configure));
+        Shop shop = await Shop.StartAsync(await postgres.NewDatabaseAsync(), instances, pinyon =>
+            pinyon.AddPostgreSqlListener<ShopContext>(configure));
         await FollowAdviceAsync(shop, "CREATE PUBLICATION");
         await WaitForHealthAsync(shop, "bytes of log behind");
+        await Wait.UntilAsync(() => GetListeners(shop).Length > 0);
         return shop;
     }
 }

@@ -40,6 +40,14 @@ internal sealed class Shop : IAsyncDisposable
         return shop;
     }
 
+    /// <summary>Adds the cache and the database context to an instance.</summary>
+    public void Register(PinyonBuilder pinyon)
+    {
+        pinyon.AddEntityFrameworkCore<ShopContext>().AddHybridCache(options => options.OnEvent = happened =>
+            _events.AddOrUpdate(happened.Kind, 1, (_, count) => count + 1));
+        pinyon.Services.AddPooledDbContextFactory<ShopContext>(UseDatabase);
+    }
+
     public T Get<T>(int instance = 0)
         where T : notnull => Instances[instance].Services.GetRequiredService<T>();
 
@@ -101,9 +109,7 @@ internal sealed class Shop : IAsyncDisposable
             options.RequestTimeout = TimeSpan.FromSeconds(30);
             if (members.Length > 1) Array.ForEach(members, options.Members.Add);
         });
-        pinyon.AddEntityFrameworkCore<ShopContext>().AddHybridCache(options => options.OnEvent = happened =>
-            _events.AddOrUpdate(happened.Kind, 1, (_, count) => count + 1));
-        builder.Services.AddPooledDbContextFactory<ShopContext>(UseDatabase);
+        Register(pinyon);
         configure?.Invoke(pinyon);
         return builder.Build();
     }

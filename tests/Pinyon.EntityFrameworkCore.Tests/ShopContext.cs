@@ -46,6 +46,7 @@ internal sealed class ShopContext(DbContextOptions<ShopContext> options) : DbCon
             AddRange(new Product { Id = id, Category = new() { Id = id } }, new Label { Id = Label.IdOf(id) });
         }
 
+        Add(new Stock { Store = 2, Item = 1, Count = 1000 });
         await SaveChangesAsync();
     }
 

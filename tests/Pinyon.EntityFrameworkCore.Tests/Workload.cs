@@ -12,6 +12,7 @@ internal static class Workload
     public static Dictionary<string, Func<ShopContext, int, object?>> Queries { get; } = new()
     {
         ["find"] = (db, id) => db.Categories.Find(id)?.Rank,
+        ["asynchronous"] = (db, _) => db.Labels.SumAsync(label => label.Color).GetAwaiter().GetResult(),
         ["owned"] = (db, id) => db.Products.Find(id) is { } p ? (p.Size.Width, p.Box.Width, p.Photos.Count) : null,
         ["constant key"] = (db, _) => db.Products.Where(p => p.Id == 2).Sum(p => p.Cents),
         ["either key"] = (db, id) => db.Products.Where(p => p.Id == id || p.Id == id + 1).Sum(p => p.Cents),
@@ -21,10 +22,12 @@ internal static class Workload
             (from p in db.Products from other in db.Products where p.Id == id select other.Cents).Sum(),
         ["subquery"] = (db, id) =>
             db.Products.Where(p => p.Id == id).Sum(p => db.Products.Count(other => other.Cents > p.Cents)),
-        ["key after limit"] = (db, id) => db.Products.OrderBy(p => p.Cents).ThenBy(p => p.Id).Take(1).Any(p => p.Id == id),
-        ["include"] = (db, id) => db.Categories.Include(c => c.Products).SingleOrDefault(c => c.Id == id)?.Products.Count,
+        ["key after limit"] = (db, id) =>
+            db.Products.OrderBy(p => p.Cents).ThenBy(p => p.Id).Take(1).Any(p => p.Id == id),
+        ["include"] = (db, id) =>
+            db.Categories.Include(c => c.Products).SingleOrDefault(c => c.Id == id)?.Products.Count,
         ["split"] = (db, id) => db.Products.Include(p => p.Labels).Include(p => p.Reviews).AsSplitQuery()
-            .SingleOrDefault(p => p.Id == id) is { } p ? (p.Labels.Sum(label => label.Color + 1), p.Reviews.Count) : null,
+            .SingleOrDefault(p => p.Id == id) is { } p ? (p.Labels.Sum(each => each.Color + 1), p.Reviews.Count) : null,
         ["compiled"] = (db, id) => CompiledByIsSqlite[db.Database.IsSqlite()](db, id),
         ["lazy"] = (db, id) => db.Products.Find(id)?.Category?.Rank,
         ["query filter"] = (db, id) => db.Reviews.Count(review => review.ProductId == id),
@@ -36,6 +39,7 @@ internal static class Workload
         ["GUID key"] = (db, id) => db.Labels.Find(Label.IdOf(id))?.Color,
         ["text key"] = (db, id) => db.Coupons.Find($"c{id} ")?.Cents,
         ["composite key"] = (db, id) => db.Stocks.Find(1, id)?.Count,
+        ["moving key"] = (db, id) => db.Stocks.Find(2, id)?.Count,
         ["converted key"] = (db, id) => db.Stocks.Where(s => s.Store == 1 && s.Item == id).Sum(s => s.Count),
         ["partial key"] = (db, _) => db.Stocks.Where(stock => stock.Store == 1).Sum(stock => stock.Count),
         ["view"] = (db, id) => db.Prices.Find(id)?.Cents,
@@ -68,15 +72,15 @@ internal static class Workload
         ["trigger"] = (db, _, _) => db.Add(new Delivery()),
         ["delete"] = (db, id, _) => db.RemoveRange(db.Products.Where(p => p.Id == id)),
         ["cascade"] = (db, id, _) => db.RemoveRange(db.Categories.Where(c => c.Id == id)),
-        ["many rows"] = (db, _, n) => Enumerable.Range(-120, 124).ToList()
+        ["many rows"] = (db, _, n) => Enumerable.Range(-(n % 120), 124).ToList()
             .ForEach(id => GetOrAdd(db, new Stock { Store = 1, Item = id }, 1, id).Count = n),
         ["update by key"] = (db, id, n) =>
             db.Products.Where(p => p.Id == id).ExecuteUpdate(set => set.SetProperty(p => p.Cents, n)),
+        ["asynchronous update"] = (db, _, n) =>
+            db.Labels.ExecuteUpdateAsync(set => set.SetProperty(label => label.Color, n)).GetAwaiter().GetResult(),
         ["update by join"] = (db, id, n) => db.Products.Where(p => p.Category!.Id == id && p.Category.Rank >= 0)
             .ExecuteUpdate(set => set.SetProperty(p => p.Cents, n)),
-        ["update of a key"] = (db, id, _) => db.Set<Parcel>()
-            .Where(p => p.Id == id && !db.Set<Parcel>().Any(other => other.Id == id + 1))
-            .ExecuteUpdate(set => set.SetProperty(p => p.Id, id + 1)),
+        ["update of a key"] = (db, _, _) => MoveStock(db),
         ["delete by key"] = (db, id, _) => db.Categories.Where(c => c.Id == id).ExecuteDelete(),
         ["delete by value"] = (db, _, n) => db.Stocks.Where(stock => stock.Count < n).ExecuteDelete(),
         ["raw"] = (db, _, n) => db.Database.ExecuteSql($"""UPDATE "Labels" SET "Color" = {n}"""),
@@ -98,6 +102,13 @@ internal static class Workload
         created.Id = id;
         created.CategoryId = GetCategory(db, id).Id;
         return GetOrAdd(db, created, id);
+    }
+
+    private static void MoveStock(ShopContext db)
+    {
+        int item = db.Stocks.Where(stock => stock.Store == 2).Max(stock => stock.Item);
+        db.Stocks.Where(stock => stock.Store == 2 && stock.Item == item)
+            .ExecuteUpdate(set => set.SetProperty(stock => stock.Item, 1 + (item % 3)));
     }
 
     private static void ToggleLabel(ShopContext db, int id, Label label)

@@ -20,8 +20,10 @@ internal sealed class TransactionTracker(ChangeInvalidator invalidator) : DbTran
     // Explicit transactions are identified by their connection, because Npgsql reuses its transaction objects.
     private readonly ConditionalWeakTable<DbConnection, ChangeSet> _explicit = [];
 
-    /// <summary>The changes of transactions that were passed to EF Core, and can be committed without it.</summary>
-    private readonly ConditionalWeakTable<DbConnection, ChangeSet> _external = [];
+    // The open connections whose transaction was passed to EF Core. Such a transaction can be committed through
+    // ADO.NET, which raises no event. Its changes are invalidated at the next transaction, or when the connection
+    // closes.
+    private readonly ConditionalWeakTable<DbConnection, object?> _external = [];
 
     /// <summary>The changes of ambient transactions, by database name.</summary>
     private readonly ConditionalWeakTable<Transaction, Dictionary<string, ChangeSet>> _ambient = [];
@@ -43,24 +45,29 @@ internal sealed class TransactionTracker(ChangeInvalidator invalidator) : DbTran
     public override DbTransaction TransactionStarted(
         DbConnection connection, TransactionEndEventData eventData, DbTransaction result)
     {
-        // This discards the changes of a transaction that was disposed without a commit, which raises no event.
-        _explicit.AddOrUpdate(connection, new ChangeSet(connection.Database));
+        // Other remaining changes belong to a transaction that was disposed without a commit, which raises no event.
+        ChangeSet? remaining = TakeChanges(connection);
+        if (_external.TryGetValue(connection, out _)) invalidator.Invalidate(remaining);
         return result;
     }
 
     public override DbTransaction TransactionUsed(
         DbConnection connection, TransactionEventData eventData, DbTransaction result)
     {
-        // A commit through ADO.NET raises no event. The closing of the connection is the next sign of it.
-        if (_external.TryAdd(connection, new ChangeSet(connection.Database))) connection.StateChange += OnStateChange;
+        // The remaining changes are also retained, because a further context may be joining their transaction.
+        if (_external.TryAdd(connection, null)) connection.StateChange += OnStateChange;
+        else if (_explicit.TryGetValue(connection, out ChangeSet? remaining)) invalidator.Invalidate(remaining);
         return result;
     }
 
     public override void TransactionCommitted(DbTransaction transaction, TransactionEndEventData eventData) =>
-        invalidator.Invalidate(FindChanges(eventData));
+        invalidator.Invalidate(TakeChanges(GetConnection(eventData)));
+
+    public override void TransactionRolledBack(DbTransaction transaction, TransactionEndEventData eventData) =>
+        TakeChanges(GetConnection(eventData));
 
     public override void TransactionFailed(DbTransaction transaction, TransactionErrorEventData eventData) =>
-        invalidator.Invalidate(eventData.Action is "Commit" ? FindChanges(eventData) : null);
+        invalidator.Invalidate(FindChangesInDoubt(eventData));
 
     public override ValueTask<DbTransaction> TransactionStartedAsync(
         DbConnection connection,
@@ -78,13 +85,20 @@ internal sealed class TransactionTracker(ChangeInvalidator invalidator) : DbTran
 
     public override Task TransactionCommittedAsync(
         DbTransaction transaction, TransactionEndEventData eventData, CancellationToken cancellationToken = default) =>
-        invalidator.InvalidateAsync(FindChanges(eventData));
+        invalidator.InvalidateAsync(TakeChanges(GetConnection(eventData)));
+
+    public override Task TransactionRolledBackAsync(
+        DbTransaction transaction, TransactionEndEventData eventData, CancellationToken cancellationToken = default)
+    {
+        TransactionRolledBack(transaction, eventData);
+        return Task.CompletedTask;
+    }
 
     public override Task TransactionFailedAsync(
         DbTransaction transaction,
         TransactionErrorEventData eventData,
         CancellationToken cancellationToken = default) =>
-        invalidator.InvalidateAsync(eventData.Action is "Commit" ? FindChanges(eventData) : null);
+        invalidator.InvalidateAsync(FindChangesInDoubt(eventData));
 
     private static Transaction? FindAmbientTransaction(DbContext context)
     {
@@ -95,8 +109,18 @@ internal sealed class TransactionTracker(ChangeInvalidator invalidator) : DbTran
         return connection?.EnlistedTransaction ?? connection?.CurrentAmbientTransaction;
     }
 
-    private ChangeSet? FindChanges(TransactionEventData eventData) =>
-        _explicit.TryGetValue(eventData.Context!.Database.GetDbConnection(), out ChangeSet? changes) ? changes : null;
+    private static DbConnection GetConnection(TransactionEventData eventData) =>
+        eventData.Context!.Database.GetDbConnection();
+
+    private ChangeSet? TakeChanges(DbConnection connection) =>
+        _explicit.Remove(connection, out ChangeSet? changes) ? changes : null;
+
+    // The changes are retained, because the application can repeat a failed commit.
+    private ChangeSet? FindChangesInDoubt(TransactionErrorEventData eventData)
+    {
+        _explicit.TryGetValue(GetConnection(eventData), out ChangeSet? changes);
+        return eventData.Action is "Commit" ? changes : null;
+    }
 
     private bool TryRetain(DbContext context, ChangeSet changes)
     {
@@ -104,7 +128,6 @@ internal sealed class TransactionTracker(ChangeInvalidator invalidator) : DbTran
         if (context.Database.CurrentTransaction is not null)
         {
             _explicit.GetOrAdd(connection, new ChangeSet(connection.Database)).UnionWith(changes);
-            if (_external.TryGetValue(connection, out ChangeSet? external)) external.UnionWith(changes);
             return true;
         }
 
@@ -134,6 +157,7 @@ internal sealed class TransactionTracker(ChangeInvalidator invalidator) : DbTran
 
         var connection = (DbConnection)sender;
         connection.StateChange -= OnStateChange;
-        if (_external.Remove(connection, out ChangeSet? changes)) invalidator.Invalidate(changes);
+        _external.Remove(connection);
+        invalidator.Invalidate(TakeChanges(connection));
     }
 }

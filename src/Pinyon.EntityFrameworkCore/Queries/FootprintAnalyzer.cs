@@ -9,7 +9,7 @@ using Pinyon.EntityFrameworkCore.Tags;
 
 namespace Pinyon.EntityFrameworkCore.Queries;
 
-/// <summary>Finds the tables and rows of one statement in the expression tree from which its SQL is generated.</summary>
+/// <summary>Finds the tables and rows of a statement in the expression tree from which its SQL is generated.</summary>
 /// <remarks>
 /// In that tree, EF Core has already turned navigations, includes, query filters, owned types and inheritance into
 /// plain tables, so none of them needs a rule here.

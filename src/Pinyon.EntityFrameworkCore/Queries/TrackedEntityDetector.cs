@@ -66,9 +66,10 @@ internal sealed class TrackedEntityDetector(StateManagerDependencies dependencie
         bool isFirstRead = _readers.TryAdd(reader, null);
         if (!isFirstRead || Count == 0) return;
 
+        string example = Entries.First().EntityType.ShortName();
         reader.Add(Dependency.Unshareable(
-            $"The factory read through a {Context.GetType().Name} that already tracked entities, which may be old or "
-            + "have unsaved changes. Give the factory its own context from IDbContextFactory, or use AsNoTracking in "
-            + "the earlier queries."));
+            $"The factory read through a {Context.GetType().Name} that already tracked entities, such as {example}, "
+            + "which may be old or have unsaved changes. Give the factory its own context from IDbContextFactory, or "
+            + "use AsNoTracking in the earlier queries."));
     }
 }

@@ -12,6 +12,9 @@ internal sealed partial class ChangeInvalidator(IServiceProvider services, ILogg
     private readonly NonThrowingLogger _logger = new(loggers.CreateLogger("Pinyon.EntityFrameworkCore"));
     private bool _isFailing;
 
+    /// <summary>The names of the cache groups from which tags are removed, in order.</summary>
+    public IEnumerable<string> GroupNames => Caches.Select(cache => cache.GroupName).Order(StringComparer.Ordinal);
+
     // Resolved on first use, so that a tool that only inspects a database context does not create a node.
     private ClusterHybridCache[] Caches => field ??= [.. services.GetServices<PinyonHybridCache>()
         .Concat(services.GetKeyedServices<PinyonHybridCache>(KeyedService.AnyKey))

@@ -62,7 +62,7 @@ internal sealed class ChangeSet(string database)
         var names = new DatabaseTags(database);
         if (_hasUnknownTables) return [names.WholeDatabase];
 
-        List<string> tags = IsEmpty ? [] : [names.AnyTable];
+        List<string> tags = [names.AnyTable];
         foreach ((string table, HashSet<string?> keys) in _rows)
         {
             tags.Add(names.AnyRow(table));

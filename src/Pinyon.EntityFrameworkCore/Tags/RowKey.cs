@@ -13,7 +13,7 @@ internal static class RowKey
 {
     /// <summary>Returns the text of a row's primary key, or null if the row cannot be identified.</summary>
     /// <param name="table">The row's table.</param>
-    /// <param name="getValue">Returns a key column's value after any value conversion, or null if it is unknown.</param>
+    /// <param name="getValue">Returns a key column's value after any conversion, or null if it is unknown.</param>
     public static string? TryFormat(ITable table, Func<IColumn, object?> getValue)
     {
         if (table.PrimaryKey is not { } key) return null;

@@ -166,7 +166,7 @@ public sealed class NestedEntryTests
     public void An_entry_from_an_instance_without_tracking_is_loaded_again() => Trio.Run(async trio =>
     {
         var upgraded = await trio.Cluster.AddAsync(pinyon => pinyon.AddHybridCache(Track));
-        await trio.GetAsync(trio.A, "old");
+        await trio.GetAsync(trio.A, "old", options: new PinyonEntryOptions { IsFailSafeEnabled = true });
 
         (await trio.GetAsync(upgraded.Get<PinyonHybridCache>(), "new")).ShouldBe("new");
         await trio.ShouldAllHaveAsync("new");

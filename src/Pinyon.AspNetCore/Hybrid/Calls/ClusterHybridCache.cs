@@ -73,6 +73,8 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
     /// <inheritdoc cref="PinyonHybridCacheOptions.TrackDependencies"/>
     public bool TracksDependencies => _components.TracksDependencies;
 
+    public string GroupName => _components.Group.Api.Options.Name;
+
     public override ValueTask<T> GetOrCreateAsync<TState, T>(
         string key,
         TState state,

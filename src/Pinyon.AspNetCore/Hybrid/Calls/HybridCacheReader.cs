@@ -22,7 +22,7 @@ internal sealed class HybridCacheReader(HybridCacheComponents components, Factor
         ReportLookup(call, lookup);
         bool canReturnValue =
             lookup.IsHit || (call.Options.AllowStaleOnReadOnly is true && lookup.HasFailSafeValue(_tiers.Now));
-        if (canReturnValue) components.BeginNestedRead()?.Add(_tiers.ToDependency(call, lookup.Entry!));
+        if (canReturnValue) components.BeginNestedRead()?.Add(_tiers.GetDependency(call, lookup.Entry!));
         return (canReturnValue, canReturnValue ? lookup.Value : default);
     }
 
@@ -61,7 +61,7 @@ internal sealed class HybridCacheReader(HybridCacheComponents components, Factor
                 if (flight is null) ReportLookup(call, lookup);
                 if (lookup.IsHit)
                 {
-                    outer?.Add(_tiers.ToDependency(call, lookup.Entry!));
+                    outer?.Add(_tiers.GetDependency(call, lookup.Entry!));
                     if (lookup.Entry!.TryBeginRefresh(_tiers.Now)) isNew = TryStartEagerRefresh(call, factory, lookup);
                     bool isFactoryIdle = flight is null && !isNew;
                     if (audits && isFactoryIdle)

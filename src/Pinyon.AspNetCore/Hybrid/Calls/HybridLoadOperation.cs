@@ -77,7 +77,7 @@ internal sealed class HybridLoadOperation<T>(
         //    the value in the meantime, return that value.
         if (await FindOrAcquireLeaseAsync())
         {
-            Dependency dependency = _tiers.ToDependency(_call, _lastLookup.Entry!);
+            Dependency dependency = _tiers.GetDependency(_call, _lastLookup.Entry!);
             return new LocalFlightResult<T>(_lastLookup.Value, _lastLookup.Entry) { Dependency = dependency };
         }
 
@@ -237,7 +237,7 @@ internal sealed class HybridLoadOperation<T>(
         HybridCall call, T value, EntryLifetime lifetime, bool isOmitted = false)
     {
         (TypedL1Entry<T>? entry, CacheValue? item, T cachedValue) =
-            isOmitted ? (null, null, value) : _tiers.Serializer.Serialize(call, value, lifetime, _tiers.Now);
+            isOmitted ? (null, null, value) : Serialize(call, value, lifetime, _tiers.Now);
         long lastSequence = components.Flights.LastSequence;
         ulong version = Lease.Token == 0 ? _startVersion : Lease.Token;
         // Without a lease, nothing has told this load of a removed prefix that the node has forgotten since.
@@ -266,16 +266,30 @@ internal sealed class HybridLoadOperation<T>(
         return new LocalFlightResult<T>(cachedValue, entry)
         {
             IsOmitted = isOmitted,
-            Dependency = ToDependency(call, entry, lifetime, isCacheable),
+            Dependency = GetDependency(call, entry, lifetime, isCacheable),
         };
     }
 
-    private Dependency ToDependency(HybridCall call, L1Entry? entry, in EntryLifetime lifetime, bool isCacheable)
+    // A lazy navigation or a deferred query reads data during serialization, when the entry's tags are already fixed.
+    private (TypedL1Entry<T>? Entry, CacheValue? Item, T Value) Serialize(
+        HybridCall call, T value, in EntryLifetime lifetime, long now)
+    {
+        EntryDependencies? lateReads = components.CreateDependencies();
+        using FactoryScope? scope = lateReads is null ? null : FactoryScope.Enter(components, [], lateReads);
+        var serialized = _tiers.Serializer.Serialize(call, value, lifetime, now);
+        if (lateReads is not { TagCount: > 0 }) return serialized;
+
+        _dependencies!.Add(Dependency.Unshareable(
+            "Serializing the value ran a query. Load all data inside the factory, with ToList, Include or Select."));
+        return serialized with { Item = null };
+    }
+
+    private Dependency GetDependency(HybridCall call, L1Entry? entry, in EntryLifetime lifetime, bool isCacheable)
     {
         if (!isCacheable) return Dependency.Uncacheable with { Tags = lifetime.Tags };
         return entry is null
             ? new Dependency(lifetime.Tags, _tiers.Now + lifetime.FreshPeriod)
-            : _tiers.ToDependency(call, entry);
+            : _tiers.GetDependency(call, entry);
     }
 
     // Returns whether the key's owner has stored the value. In an outage, the value is still stored in L1.
@@ -306,8 +320,8 @@ internal sealed class HybridLoadOperation<T>(
             TimeToLive = Math.Clamp(remaining, 0, lifetime.TimeToLive),
             Tags = TagList.Fit([.. marker.Tags, .. lifetime.Tags]),
         };
-        (TypedL1Entry<T>? entry, CacheValue? item, value) = _tiers.Serializer.Serialize(call, value, lifetime, now);
-        Dependency dependency = ToDependency(call, entry, lifetime, isCacheable: item is not null);
+        (TypedL1Entry<T>? entry, CacheValue? item, value) = Serialize(call, value, lifetime, now);
+        Dependency dependency = GetDependency(call, entry, lifetime, isCacheable: item is not null);
         var result = new LocalFlightResult<T>(value, entry) { Dependency = dependency };
         if (item is null) return result;
 

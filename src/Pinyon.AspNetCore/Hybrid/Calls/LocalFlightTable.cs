@@ -44,7 +44,8 @@ internal sealed class LocalFlightTable
                 _flights[call.KeyText] = keyFlights = [];
             }
 
-            LocalFlight? flight = call.StartsOwnLoad ? null : keyFlights.Find(each => each.IsCompatibleWith(call, type));
+            LocalFlight? flight =
+                call.StartsOwnLoad ? null : keyFlights.Find(each => each.IsCompatibleWith(call, type));
             isNew = flight is null;
             if (flight is null)
             {

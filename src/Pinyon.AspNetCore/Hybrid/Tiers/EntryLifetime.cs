@@ -63,6 +63,7 @@ internal readonly record struct EntryLifetime(long TimeToLive, string[] Tags, En
                 ? null
                 : new EntryReloadInfo(failSafePeriod, refreshPeriod, storedTags)
                 {
+                    IsTracked = call.TracksDependencies,
                     ETag = context?.ETag,
                     LastModified = context?.LastModified,
                 });

@@ -14,6 +14,9 @@ namespace Pinyon.AspNetCore.Hybrid.Tiers;
 /// <param name="Tags">The entry's tags, which fail-safe stores again, and which dependent entries inherit.</param>
 internal sealed record EntryReloadInfo(long FailSafePeriod, long RefreshPeriod, string[] Tags)
 {
+    /// <summary>Whether the entry was written by a cache that tracks dependencies.</summary>
+    public bool IsTracked { get; init; }
+
     /// <summary>Whether the value had expired, and fail-safe has stored it again.</summary>
     public bool IsStale { get; init; }
 

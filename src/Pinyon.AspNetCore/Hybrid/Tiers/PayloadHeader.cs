@@ -20,7 +20,7 @@ internal readonly record struct PayloadHeader(
     //
     //   flags         1 = the value is null, 2 = reload info is present, 4 = the value is compressed with Brotli,
     //                 8 = the payload is the marker of a local-only object, and has no value,
-    //                 16 = fail-safe has stored an expired value again
+    //                 16 = fail-safe has stored an expired value again, 32 = the tags include the dependencies
     //   length        the length of the value after decompression; present only if the value is compressed
     //   reload info   fail-safe ms i64 | refresh ms i64 | last modified ticks i64 | ETag | tag count u8 | tags
     //
@@ -33,6 +33,7 @@ internal readonly record struct PayloadHeader(
     private const byte CompressedFlag = 4;
     private const byte MarkerFlag = 8;
     private const byte StaleFlag = 16;
+    private const byte TrackedFlag = 32;
 
     /// <summary>The length of the value after decompression in bytes, or 0 if the value is not compressed.</summary>
     public int DecompressedLength { get; init; }
@@ -53,7 +54,7 @@ internal readonly record struct PayloadHeader(
         value = default;
         var reader = new SequenceReader<byte>(new(payload));
         if (!reader.IsNext(Signature, advancePast: true)) return false;
-        if (!reader.TryRead(out byte flags) || flags >= StaleFlag << 1) return false;
+        if (!reader.TryRead(out byte flags) || flags >= TrackedFlag << 1) return false;
         if (!reader.TryReadLittleEndian(out int formatId)) return false;
         if (!reader.TryReadLittleEndian(out int typeId)) return false;
         if (!reader.TryReadLittleEndian(out int schema)) return false;
@@ -63,7 +64,7 @@ internal readonly record struct PayloadHeader(
         if (isCompressed && (!reader.TryReadLittleEndian(out length) || length <= 0)) return false;
 
         bool hasReload = (flags & ReloadInfoFlag) != 0;
-        EntryReloadInfo? reloadInfo = hasReload ? ReadReloadInfo(ref reader, (flags & StaleFlag) != 0) : null;
+        EntryReloadInfo? reloadInfo = hasReload ? ReadReloadInfo(ref reader, flags) : null;
         header = new((uint)formatId, (uint)typeId, schema, (flags & NullFlag) != 0, reloadInfo)
         {
             DecompressedLength = length,
@@ -78,6 +79,7 @@ internal readonly record struct PayloadHeader(
         int flags = (IsNull ? NullFlag : 0)
             | (ReloadInfo is null ? 0 : ReloadInfoFlag)
             | (ReloadInfo is { IsStale: true } ? StaleFlag : 0)
+            | (ReloadInfo is { IsTracked: true } ? TrackedFlag : 0)
             | (IsMarker ? MarkerFlag : 0)
             | (DecompressedLength == 0 ? 0 : CompressedFlag);
         target.Write(Signature);
@@ -96,7 +98,7 @@ internal readonly record struct PayloadHeader(
         foreach (string tag in ReloadInfo.Tags) WriteString(target, tag);
     }
 
-    private static EntryReloadInfo? ReadReloadInfo(ref SequenceReader<byte> reader, bool isStale)
+    private static EntryReloadInfo? ReadReloadInfo(ref SequenceReader<byte> reader, byte flags)
     {
         if (!TryRead(ref reader, EntryLifetime.MaxMilliseconds, out long failSafePeriod)) return null;
         if (!TryRead(ref reader, EntryLifetime.MaxMilliseconds, out long refreshPeriod)) return null;
@@ -109,7 +111,8 @@ internal readonly record struct PayloadHeader(
         if (TagList.Validate(tags) is not null) return null;
         return new EntryReloadInfo(failSafePeriod, refreshPeriod, tags)
         {
-            IsStale = isStale,
+            IsStale = (flags & StaleFlag) != 0,
+            IsTracked = (flags & TrackedFlag) != 0,
             ETag = etag.Length == 0 ? null : etag,
             LastModified = modified == 0 ? null : new DateTimeOffset(modified, TimeSpan.Zero),
         };

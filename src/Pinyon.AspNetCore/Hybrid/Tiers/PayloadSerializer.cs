@@ -33,7 +33,7 @@ internal sealed class PayloadSerializer(
                 && Math.Max(bytes.Length, header.DecompressedLength) <= maxPayloadBytes;
 
             // An entry from before dependencies were tracked has no record of them, so it is loaded again.
-            if (isReadable && call.TracksDependencies && header.ReloadInfo is null) return null;
+            if (isReadable && call.TracksDependencies && header.ReloadInfo is not { IsTracked: true }) return null;
 
             if (isReadable && header.DecompressedLength != 0)
             {

@@ -119,7 +119,7 @@ internal sealed class TieredReader(L1Cache l1, L2Cache l2, PayloadSerializer ser
         version <= l2.Watermarks.Highest && l2.Watermarks.IsSuperseded(version, key, TagList.Encode(lifetime.Tags));
 
     /// <summary>Returns the dependency of a factory that has just read <paramref name="entry"/>.</summary>
-    public Dependency ToDependency(HybridCall call, L1Entry entry)
+    public Dependency GetDependency(HybridCall call, L1Entry entry)
     {
         if (entry.ReloadInfo is not { } info) return Dependency.Uncacheable;
 
