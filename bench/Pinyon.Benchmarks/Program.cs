@@ -19,6 +19,11 @@ switch (args)
     case ["embedded", .. var settings]:
         await EmbeddedApplication.RunAsync(settings);
         return 0;
+#if !BASELINE
+    case ["efcore", var tracksDependencies, .. var postgres]:
+        await EntityFrameworkWorkloads.ServeAsync(bool.Parse(tracksDependencies), postgres.SingleOrDefault());
+        return 0;
+#endif
     case ["redis", var address]:
         var redis = new RedisCache(new RedisCacheOptions { Configuration = address });
         await Worker.ServeAsync(workload => DistributedCacheWorkloads.CreateAsync(workload, redis, Keys.All));

@@ -14,6 +14,7 @@ import analysis
 import builds
 import clients
 import command
+import dependencies
 import environment
 import eviction
 import failover
@@ -41,6 +42,7 @@ from rounds import Plan, progress
 # The function that measures each section, and the programs that it needs besides dotnet.
 SECTIONS = {
     "shop": (shop.measure, ["redis-server"]),
+    "dependencies": (dependencies.measure, ["redis-server"]),
     "http": (speed.measure_http, ["wrk"]),
     "command": (command.measure_get, ["curl"]),
     "dump": (command.measure_dump, ["time"]),
@@ -114,7 +116,7 @@ def measure(names, plan, results_directory, build):
         names = [name for name in names if name != "eviction"]
     if build:
         builds.build_current()
-        if {"outages", "scale", "shop", "startup"} & set(names):
+        if {"dependencies", "outages", "scale", "shop", "startup"} & set(names):
             builds.build_precompiled()
         if NATIVE_SECTIONS & set(names):
             builds.build_native()

@@ -10,6 +10,7 @@ import analysis
 import charts
 import clients
 import command
+import dependencies
 import failover
 import instructions
 import isolation
@@ -86,6 +87,27 @@ def meets(subjects, field, aim):
     return ours <= aim * theirs
 
 
+def list_missed(aims):
+    """Returns the sentence that names the missed aims, given {name: whether the aim is met}."""
+    return f"**Missed:** {'; '.join(name for name, is_met in aims.items() if not is_met) or 'none'}."
+
+
+def round_ratios(ours, theirs, field):
+    return [our / their for our, their in zip(per_round(ours, field), per_round(theirs, field)) if their > 0]
+
+
+def median_ratio(subjects, field):
+    """Returns the median of the first subject's figure divided by the second's, as `ratio_row` shows it."""
+    return statistics.median(round_ratios(*subjects.values(), field))
+
+
+def ratio_row(label, ours, theirs, field, format_value=duration):
+    """Returns a row with the figures of two lists of samples, and their ratio round by round."""
+    ratios = round_ratios(ours, theirs, field)
+    return [label, figure(ours, field, format_value), figure(theirs, field, format_value),
+            spread(ratios, number) if ratios else ""]
+
+
 def medians(subjects, field):
     return {name: statistics.median(per_round(samples, field)) for name, samples in subjects.items()}
 
@@ -109,7 +131,11 @@ def render_shop(page, data):
         200 KB. A Python client starts {shop_traffic.REQUESTS_PER_SECOND} requests per second on schedule:
         {mix["product"]}% product pages (Zipf, exponent {shop_traffic.ZIPF_EXPONENT}), {mix["category"]}% category
         pages, {mix["cart"]}% additions to a cart in a session, and {mix["price"]}% price changes of a random product.
-        A price change removes two tags, and is followed by a read of the product's page on the next instance.
+        A price change is followed by a read of the product's page on the next instance.
+
+        On all four caches, the shop tags its pages by hand, and a price change removes two tags. A fifth variant,
+        automatic tags, has no tag and no removal in its code. It embeds Pinyon with `AddEntityFrameworkCore` and
+        `AddPostgreSqlListener`.
 
         Every cache has 16 MB of L1 per instance and {shop.L2_MEGABYTES} MB of L2. The 38 MB of pages fit into L2 but
         not into L1. No L2 entry expires during a run, and fail-safe and eager refresh are off. The embedded cache
@@ -117,23 +143,21 @@ def render_shop(page, data):
         persistence: a native Pinyon server, or Redis. Microsoft's HybridCache expires L1 after ten seconds. FusionCache
         uses its backplane and distributed lock, and its L1 counts every page at the mean size. `CacheSetup.cs` in the
         sample has all settings. Because the processes share cores, all run with workstation GC, and without
-        profile-guided compilation or thread-pool spinning. Pinyon's libraries are precompiled, as in its packages.
+        profile-guided compilation or thread-pool spinning. Pinyon's core libraries are precompiled, as in its packages.
 
         A relay adds a round trip of {shop.ROUND_TRIP_MS} ms between the instances, the cache server and PostgreSQL. Its
         CPU time and memory are not counted.
 
         A response is stale if it shows an older price than the last one that was acknowledged before the request
-        began. A stale response can save a query. PostgreSQL counts the queries, which include one per price change. CPU
-        time covers the instances, the cache server and PostgreSQL. Memory is the proportional set size of the instances
-        and the cache server at the end of a phase. The last two columns compare Pinyon with the better alternative.""")
+        began. A stale response can save a query. PostgreSQL counts the queries for pages, without the lookup of a price
+        change. CPU time covers the instances, the cache server and PostgreSQL. Memory is the proportional set size of
+        the instances and the cache server at the end of a phase. The last three columns compare Pinyon with the better
+        alternative.""")
     totals = {cache: [add_up_healthy_phases(phases) for phases in rounds] for cache, rounds in data.items()}
     titles = {"queries": "Database queries", "stale": "Stale responses", "cpu_seconds": "CPU seconds"}
     page.chart("shop", charts.bar_chart, "A shop from its cold start to the end of a deployment (lower is better)",
                {title: medians(totals, field) for field, title in titles.items()}, whole)
 
-    measures = [("Queries", "queries", whole), ("Stale responses", "stale", whole), ("Lost carts", "lost_cart", whole),
-                ("Failed requests", "failed", whole), ("p99 latency", "p99", duration),
-                ("CPU per request", "cpu", duration), ("Memory", "memory", size)]
     descriptions = {
         "cold": "**Cold start.** New processes and empty caches",
         "steady": f"**Steady state.** After {seconds['warmup']} more seconds of warm-up",
@@ -142,25 +166,99 @@ def render_shop(page, data):
                 f"{shop.RESTART_SECONDS} seconds later",
     }
     for phase, description in descriptions.items():
-        subjects = {cache: [phases[phase] for phases in rounds] for cache, rounds in data.items()}
+        subjects = select_phase(data, phase)
         durations = [sample["seconds"] for samples in subjects.values() for sample in samples]
         page.prose(f"{description}; measured for {spread(durations, whole)} seconds.")
-        page.table(["Measure", *subjects, "Embedded", "Client"], [
-            [title, *(figure(samples, field, format_value) for samples in subjects.values()),
-             *(compare(title, subjects, field, format_value, ours)[-1] for ours in (shop.EMBEDDED, shop.CLIENT))]
-            for title, field, format_value in measures])
+        render_shop_table(page, subjects, [
+            ("Queries", "queries", whole), ("Stale responses", "stale", whole), ("Lost carts", "lost_cart", whole),
+            ("Failed requests", "failed", whole), ("p99 latency", "p99", duration),
+            ("CPU per request", "cpu", duration), ("Memory", "memory", size)])
     page.prose("""
         The kill is not equal work. The embedded cache loses a third of its entries, and the client, like a load
         balancer, skips an instance that refuses connections. The others lose all of L2, which a replicated server would
         prevent at the cost of more processes. While the server is down, the Redis client queues commands, and
         Pinyon's client lets writes and session reads wait. A price change that fails counts as a failed request,
         and later responses are not checked against its price.""")
+    page.prose(f"""
+        **Another program changes the prices.** For the last {seconds["psql"]} seconds, while the caches still refill
+        after the kill, `psql` on the database's host makes the price changes. This is not equal work either:
+        Microsoft's HybridCache, FusionCache and Pinyon with hand-written tags have no listener. They serve an old page
+        until it expires, so only the length of the phase limits their figures. The listener is asynchronous, so a read
+        directly after a commit can be stale too, and is counted. Staleness is the time from a commit to the start of a
+        request that still got the old price.""")
+    subjects = select_phase(data, "psql")
+    page.table(["Measure", *subjects], [
+        [title, *(figure(samples, field, format_value) for samples in subjects.values())]
+        for title, field, format_value in (
+            ("Queries", "queries", whole), ("Stale responses", "stale", whole), ("Failed requests", "failed", whole),
+            ("Longest staleness", "staleness", lambda value: f"{whole(value * 1000)} ms"))])
+    render_automatic_tags(page, data, totals)
+
+
+def select_phase(data, phase):
+    return {cache: [phases[phase] for phases in rounds] for cache, rounds in data.items()}
+
+
+def render_shop_table(page, subjects, measures):
+    variants = {"Automatic": shop.AUTOMATIC, "Embedded": shop.EMBEDDED, "Client": shop.CLIENT}
+    page.table(["Measure", *subjects, *variants], [
+        [title, *(figure(samples, field, format_value) for samples in subjects.values()),
+         *(compare(title, subjects, field, format_value, ours)[-1] for ours in variants.values())]
+        for title, field, format_value in measures])
+
+
+def render_automatic_tags(page, data, totals):
+    page.prose("""
+        **Automatic and hand-written tags**, both embedded. With automatic tags, a product page depends on its row. A
+        category page is a list and depends on the whole table, so a price change invalidates all lists instead of one.
+        The listener invalidates every page when it first starts, and can do so again after a kill. The traffic does not
+        wait for the listener.""")
+    periods = {"cold start to end of deployment": totals, "steady state": select_phase(data, "steady"),
+               "kill": select_phase(data, "kill")}
+    page.table(["Queries", "Automatic", "Hand-written", "Ratio"], [
+        ratio_row(f"{pages}, {period}", subjects[shop.AUTOMATIC], subjects[shop.EMBEDDED], field, whole)
+        for pages, field in (("Product pages", "product_queries"), ("Lists", "list_queries"))
+        for period, subjects in periods.items()])
+    pair = {cache: totals[cache] for cache in (shop.AUTOMATIC, shop.EMBEDDED)}
+    aims = {"product pages": median_ratio(pair, "product_queries") <= shop.PRODUCT_QUERIES_AIM,
+            "stale responses": not any(total["stale"] for total in totals[shop.AUTOMATIC])}
+    page.prose(f"""
+        From the cold start to the end of the deployment, we aim for a ratio of at most {shop.PRODUCT_QUERIES_AIM} for
+        product pages, and for no stale response in any round. {list_missed(aims)}""")
 
 
 def add_up_healthy_phases(phases):
     samples = [phases[phase] for phase in ("cold", "warmup", "steady", "deployment")]
-    counts = {field: sum(sample[field] for sample in samples) for field in ("queries", "stale")}
+    counts = {field: sum(sample[field] for sample in samples)
+              for field in ("queries", "product_queries", "list_queries", "stale")}
     return counts | {"cpu_seconds": sum(sample["cpu"] * sample["requests"] for sample in samples)}
+
+
+def render_dependencies(page, data):
+    freshness, overhead = data["freshness"], data["overhead"]
+    page.prose(f"""
+        Three otherwise idle instances of the shop embed Pinyon, with a round trip of {shop.ROUND_TRIP_MS} ms between
+        them and to PostgreSQL. All have cached a product's page when `psql` changes its price,
+        {dependencies.CHANGES_PER_ROUND} times per round. The time runs from `psql`'s acknowledgement until every
+        instance has served the new price, so it includes reloading the page. The client repeats a stale read after
+        {dependencies.POLL_MS} ms. One shop has automatic tags and the PostgreSQL listener. The other has hand-written
+        tags, and the client first makes one instance call `RemoveByTagAsync`. The links of `psql` and of the client
+        have no delay.""")
+    page.table(["From a commit to fresh pages", *freshness, "Ratio"],
+               [ratio_row(field, *freshness.values(), field) for field in ("p50", "p99")])
+    page.prose("""
+        Next, one caller works outside any factory, in a single node with or without `AddEntityFrameworkCore`. A hit
+        returns a string that a query loaded. A query reads one row by its primary key through a pooled context. SQLite
+        runs in memory, which is the worst case for the ratio, and PostgreSQL has no added delay. Two processes of the
+        same program can also differ by a few percent.""")
+    page.table(["Time", dependencies.TRACKED, dependencies.UNTRACKED, "Ratio", "Allocated with", "Allocated without"], [
+        [*ratio_row(case, *subjects.values(), "time"), *map(size, medians(subjects, "allocated").values())]
+        for case, subjects in overhead.items()])
+    aims = {"p99": median_ratio(freshness, "p99") <= dependencies.FRESHNESS_AIM}
+    aims |= {case: median_ratio(subjects, "time") <= dependencies.OVERHEAD_AIM for case, subjects in overhead.items()}
+    page.prose(f"""
+        We aim for ratios of at most {dependencies.FRESHNESS_AIM} for the p99, and {dependencies.OVERHEAD_AIM} for hits
+        and queries. {list_missed(aims)}""")
 
 
 def render_http(page, data):
@@ -601,6 +699,7 @@ def render_scale(page, data):
 
 SECTIONS = {
     "shop": ("A shop on four caches", render_shop),
+    "dependencies": ("Automatic invalidation", render_dependencies),
     "http": ("REST, gRPC and a bare Kestrel", render_http),
     "command": ("The pinyon command and curl", render_command),
     "dump": ("Dump, load and slot migration", render_dump),

@@ -6,6 +6,7 @@ import shutil
 import signal
 import subprocess
 import tempfile
+from contextlib import contextmanager
 from pathlib import Path
 
 from processes import free_ports, wait_until_ready
@@ -26,6 +27,7 @@ class Postgres:
         self.programs = find_programs()
         self.directory = tempfile.TemporaryDirectory()
         [self.port] = free_ports(1)
+        self.psql = [self.programs / "psql", "-XAt", "-d", f"postgresql://shop@127.0.0.1:{self.port}/postgres"]
 
         options = {"cwd": self.directory.name, "stdout": subprocess.DEVNULL, "stderr": subprocess.DEVNULL}
         if os.geteuid() == 0:  # PostgreSQL refuses to run as root.
@@ -34,7 +36,7 @@ class Postgres:
         subprocess.run([self.programs / "initdb", "-D", ".", "-U", "shop", "-A", "trust", "-N"], check=True, **options)
         self.process = subprocess.Popen(
             [self.programs / "postgres", "-D", ".", "-h", "127.0.0.1", "-p", str(self.port), "-k", "", "--fsync=off",
-             "--shared_preload_libraries=pg_stat_statements"], **options)
+             "--shared_preload_libraries=pg_stat_statements", "--wal_level=logical"], **options)
         try:
             wait_until_ready(self.process, lambda: self.execute("CREATE EXTENSION pg_stat_statements"))
         except BaseException:
@@ -47,17 +49,29 @@ class Postgres:
         self.process.wait()
         self.directory.cleanup()
 
-    def connection_string(self, relay):
-        return f"Host=127.0.0.1;Port={relay.add(self, self.port)};Username=shop;Database=postgres"
+    def connection_string(self, relay=None):
+        port = relay.add(self, self.port) if relay else self.port
+        return f"Host=127.0.0.1;Port={port};Username=shop;Database=postgres"
 
     def execute(self, statement):
-        command = [self.programs / "psql", "-XAtc", statement, f"postgresql://shop@127.0.0.1:{self.port}/postgres"]
-        result = subprocess.run(command, capture_output=True, text=True)
+        result = subprocess.run([*self.psql, "-c", statement], capture_output=True, text=True)
         if result.returncode != 0:
             raise OSError(result.stderr)
         return result.stdout.strip()
 
-    def count_queries(self, table):
-        """Returns how many SELECT statements on a table the server has executed."""
-        statements = f"""pg_stat_statements WHERE query LIKE 'SELECT%FROM "{table}"%'"""
-        return int(self.execute(f"SELECT coalesce(sum(calls), 0) FROM {statements}"))
+    @contextmanager
+    def session(self):
+        """Starts one psql, and yields a function that returns once psql has committed a statement without rows."""
+        command = [*self.psql, "-v", "ON_ERROR_STOP=1"]
+        with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as psql:
+            def commit(statement):
+                print(f"{statement};", file=psql.stdin, flush=True)
+                if not psql.stdout.readline():
+                    raise RuntimeError(f"psql failed: {statement}")
+
+            yield commit
+
+    def count_statements(self, *patterns):
+        """Returns how many statements the server has executed, for each of some LIKE patterns."""
+        sums = ", ".join(f"coalesce(sum(calls) FILTER (WHERE query LIKE '{pattern}'), 0)" for pattern in patterns)
+        return [int(count) for count in self.execute(f"SELECT {sums} FROM pg_stat_statements").split("|")]

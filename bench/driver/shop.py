@@ -1,4 +1,4 @@
-"""The shop section: three instances of samples/Shop on PostgreSQL, with four caches, through four phases."""
+"""The shop section: three instances of samples/Shop on PostgreSQL, in five variants, through five phases."""
 
 import os
 import re
@@ -13,14 +13,16 @@ from rounds import progress
 from shop_traffic import INITIAL_CENTS, Instance, Traffic
 
 SAMPLE = ROOT / "samples/Shop"
-EMBEDDED, CLIENT, MICROSOFT, FUSION = CACHES = (
-    "Pinyon, embedded", "Pinyon, client", "HybridCache, Redis", "FusionCache, Redis")
+AUTOMATIC, EMBEDDED, CLIENT, MICROSOFT, FUSION = CACHES = (
+    "Pinyon, automatic tags", "Pinyon, embedded", "Pinyon, client", "HybridCache, Redis", "FusionCache, Redis")
+PRODUCT_QUERIES_AIM = 1.2
 INSTANCES = 3
 L2_MEGABYTES = 192
 RESTART_SECONDS = 2
 ROUND_TRIP_MS = 1
-# The JIT compiler needs most of the warm-up to optimize the code of an embedded node.
-PHASE_SECONDS = {"cold": 10, "warmup": 60, "steady": 15, "deployment": 30, "kill": 15}
+# The JIT compiler needs most of the warm-up to optimize the code of an embedded node. The psql phase is last,
+# because it leaves stale pages in the caches without a listener.
+PHASE_SECONDS = {"cold": 10, "warmup": 60, "steady": 15, "deployment": 30, "kill": 15, "psql": 10}
 
 # With the runtime's defaults, which expect a machine per process, the instances would saturate two cores by compiling
 # and spinning. All caches run with the same settings.
@@ -32,9 +34,7 @@ def measure(plan):
     results = {cache: [] for cache in CACHES}
     order = list(CACHES)
     with Postgres() as database:
-        with Processes(SHARED_CORES) as processes:  # The first instance fills the database.
-            shop = Deployment(processes, database, MICROSOFT)
-            shop.wait_for(shop.start_instance())
+        create_tables(database)
         for seed in range(plan.slow_rounds):
             for cache in order:
                 progress(f"  {cache}")
@@ -43,31 +43,51 @@ def measure(plan):
     return results
 
 
+def create_tables(database):
+    with Processes(SHARED_CORES) as processes:  # The first instance fills the database.
+        shop = Deployment(processes, database, MICROSOFT)
+        shop.wait_for(shop.start_instance())
+    database.execute('CREATE PUBLICATION pinyon FOR TABLE "Products", "DataProtectionKeys"')
+
+
+def count_queries(database):
+    """Returns the number of queries so far for each kind of page.
+
+    PostgreSQL counts a price change's lookup together with a product page's, so one is subtracted for each update."""
+    lookups, lists, updates = database.count_statements(
+        'SELECT%FROM "Products"%WHERE%"Id" =%', 'SELECT%FROM "Products"%WHERE%"Category" =%', 'UPDATE "Products"%')
+    return {"product_queries": lookups - updates, "list_queries": lists}
+
+
 def measure_cache(plan, database, cache, seed):
-    database.execute(f'UPDATE "Products" SET "Cents" = {INITIAL_CENTS}')
+    database.execute(f'UPDATE public."Products" SET "Cents" = {INITIAL_CENTS}')
     samples, periods = {}, {}
-    with Processes(SHARED_CORES) as processes:
+    with Processes(SHARED_CORES) as processes, database.session() as psql:
         shop = Deployment(processes, database, cache)
-        instances = [shop.start_instance() for _ in range(INSTANCES)]
-        with Traffic([shop.wait_for(instance) for instance in instances], seed) as traffic:
+        with Traffic(shop.start_instances(), seed) as traffic:
             for phase, seconds in PHASE_SECONDS.items():
                 start = time.monotonic()
-                queries, cpu = database.count_queries("Products"), shop.cpu_seconds()
+                queries, cpu = count_queries(database), shop.cpu_seconds()
                 if phase == "deployment":
                     shop.replace_instances(traffic)
                 elif phase == "kill":
                     shop.kill_cache_process(traffic)
+                elif phase == "psql":
+                    traffic.psql = psql
                 time.sleep(max(0, start + plan.seconds(seconds) - time.monotonic()))
                 periods[phase] = start, time.monotonic()
                 samples[phase] = {
                     "seconds": time.monotonic() - start,
                     "cpu": shop.cpu_seconds() - cpu,
-                    "queries": database.count_queries("Products") - queries,
+                    **{kind: count - queries[kind] for kind, count in count_queries(database).items()},
                     "memory": shop.memory_bytes(),
                 }
+        if cache == AUTOMATIC:  # Fails the section, instead of reporting the figures of a misconfigured listener.
+            shop.wait_for_listener(traffic.instances[0])
 
     for phase, sample in samples.items():
         sample |= traffic.summarize(*periods[phase])
+        sample["queries"] = sample["product_queries"] + sample["list_queries"]
         sample["cpu"] /= sample["requests"]
         progress(f"    {phase}: " + ", ".join(f"{name} {value:.4g}" for name, value in sample.items()))
     for cause, count in traffic.failures.most_common():
@@ -76,7 +96,7 @@ def measure_cache(plan, database, cache, seed):
 
 
 class Deployment:
-    """The shop's instances, and the one cache server that all caches except the embedded one need."""
+    """The shop's instances, and the one cache server that all caches except the embedded ones need."""
 
     def __init__(self, processes, database, cache):
         self.processes, self.cache = processes, cache
@@ -85,7 +105,7 @@ class Deployment:
         self.server_port, self.server_http_port = next_port(), next_port()
         self.server_address = self.relayed(self.server_port)
         self.applications, self.peer_addresses = {}, {}
-        self.server = None if cache == EMBEDDED else self.start_server()
+        self.server = None if cache in (AUTOMATIC, EMBEDDED) else self.start_server()
 
     def relayed(self, port):
         return f"127.0.0.1:{self.relay.add(port, port)}"
@@ -109,6 +129,10 @@ class Deployment:
         wait_until_ready(server, lambda: socket.create_connection(("127.0.0.1", self.server_port)).close())
         return server
 
+    def start_instances(self):
+        instances = [self.start_instance() for _ in range(INSTANCES)]
+        return [self.wait_for(instance) for instance in instances]
+
     def start_instance(self):
         instance = Instance(next_port())
         settings = self.cache_settings(instance) | {
@@ -125,12 +149,13 @@ class Deployment:
         server = self.server_address
         if self.cache == CLIENT:
             return {"Pinyon:Servers": server}
-        if self.cache != EMBEDDED:
+        if self.cache in (MICROSOFT, FUSION):
             return {"Cache": "FusionCache" if self.cache == FUSION else "Microsoft", "ConnectionStrings:Redis": server}
 
         peer_port = next_port()
         self.peer_addresses[instance] = self.relayed(peer_port)
         return {
+            "Cache": "PinyonAutomatic" if self.cache == AUTOMATIC else "Pinyon",
             "Pinyon:Name": f"shop{len(self.applications)}",
             "Pinyon:PeerEndpoint": f"127.0.0.1:{peer_port}",
             "Pinyon:AdvertisedEndpoint": self.peer_addresses[instance],
@@ -142,6 +167,13 @@ class Deployment:
     def wait_for(self, instance):
         wait_until_ready(self.applications[instance], lambda: http_request(instance.port, "/healthz/ready"))
         return instance
+
+    def wait_for_listener(self, instance):
+        def probe():
+            if http_request(instance.port, "/healthz/listener") != b"Healthy":
+                raise OSError("No instance listens to PostgreSQL.")
+
+        wait_until_ready(self.applications[instance], probe)
 
     def replace_instances(self, traffic):
         """Deploys as Kubernetes does: a new instance becomes ready before an old one is drained and stopped."""

@@ -25,6 +25,23 @@ PRICES_WITHIN_BYTES = 8192
 REQUEST_ERRORS = (OSError, asyncio.IncompleteReadError, asyncio.TimeoutError)
 
 
+def format_request(method, path, headers=""):
+    return f"{method} {path} HTTP/1.1\r\nHost: shop\r\nContent-Length: 0\r\n{headers}\r\n".encode()
+
+
+def read_prices(page):
+    """Returns {product: cents} for the prices on a page."""
+    prices = PRICE.findall(page, 0, PRICES_WITHIN_BYTES)
+    if not prices:
+        raise RuntimeError(f"The page shows no price: {page[:200]}")
+    return {int(product): int(whole + cents) for product, whole, cents in prices}
+
+
+def price_update(product, cents):
+    """Returns the SQL of a price change in psql. The schema name distinguishes it from the shop's own updates."""
+    return f'UPDATE public."Products" SET "Cents" = {cents} WHERE "Id" = {product}'
+
+
 class Instance:
     """The load balancer's connections to one instance of the shop."""
 
@@ -76,7 +93,9 @@ class Traffic:
         self.chance = random.Random(seed)
         self.turns = itertools.count()
         self.next_cents = itertools.count(INITIAL_CENTS + 1)  # Prices only rise, so a lower price is a stale one.
-        self.acknowledged_cents = {}  # Replaced as a whole, so that a read can retain the prices of its start.
+        self.changes = defaultdict(list)  # For each product, the new cents and the time of their acknowledgement.
+        self.stale_reads = []  # The start of each stale read, and how long its price had been outdated by then.
+        self.psql = None  # Assign a Postgres.session to change prices there instead of through the shop.
         self.customers = [Customer() for _ in range(CUSTOMERS)]
         self.locks = defaultdict(asyncio.Lock)
         self.tasks, self.results = [], []
@@ -101,7 +120,9 @@ class Traffic:
         latencies = sorted(latency for _, latency, _ in results)
         outcomes = [outcome for _, _, outcome in results]
         counts = {outcome: outcomes.count(outcome) for outcome in ("stale", "lost_cart", "failed")}
-        return {"requests": len(results), "p99": latencies[len(latencies) * 99 // 100], **counts}
+        staleness = max((age for began, age in self.stale_reads if start <= began < end), default=0)
+        p99 = latencies[len(latencies) * 99 // 100]
+        return {"requests": len(results), "p99": p99, "staleness": staleness, **counts}
 
     def run(self):
         try:
@@ -143,19 +164,24 @@ class Traffic:
         self.results.append((scheduled, time.monotonic() - scheduled, outcome))
 
     async def read_page(self, path):
-        acknowledged = self.acknowledged_cents
+        began = time.monotonic()
         _, body = await self.send("GET", path)
-        prices = PRICE.findall(body, 0, PRICES_WITHIN_BYTES)
-        if not prices:
-            raise RuntimeError(f"{path} shows no price: {body[:200]}")
-        is_stale = any(int(whole + cents) < acknowledged.get(int(product), 0) for product, whole, cents in prices)
-        return "stale" if is_stale else "ok"
+        missed_changes = [acknowledged for product, shown in read_prices(body).items()
+                          for cents, acknowledged in self.changes[product] if cents > shown and acknowledged < began]
+        if not missed_changes:
+            return "ok"
+        self.stale_reads.append((began, began - min(missed_changes)))
+        return "stale"
 
     async def change_price_and_look(self, product):
         async with self.locks["product", product]:
             cents = next(self.next_cents)
-            await self.send("PUT", f"/products/{product}/cents/{cents}")
-            self.acknowledged_cents = self.acknowledged_cents | {product: cents}
+            if self.psql:
+                async with self.locks["psql"]:
+                    await asyncio.to_thread(self.psql, price_update(product, cents))
+            else:
+                await self.send("PUT", f"/products/{product}/cents/{cents}")
+            self.changes[product].append((cents, time.monotonic()))
         self.start(time.monotonic(), self.read_page(f"/products/{product}"))
         return "ok"
 
@@ -171,7 +197,7 @@ class Traffic:
 
     async def send(self, method, path, headers=""):
         """Sends a request to the next instance that accepts a connection. A request that was sent is not repeated."""
-        request = f"{method} {path} HTTP/1.1\r\nHost: shop\r\nContent-Length: 0\r\n{headers}\r\n".encode()
+        request = format_request(method, path, headers)
         instances, turn = self.instances, next(self.turns)
         for offset in range(len(instances)):
             try:
