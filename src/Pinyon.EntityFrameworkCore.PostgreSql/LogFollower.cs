@@ -236,7 +236,7 @@ internal sealed class LogFollower(
 
     private async Task MonitorAsync(Func<CancellationToken, Task<bool>> waitForHandover, CancellationToken token)
     {
-        if (!await waitForHandover(token)) await InvalidateGapAsync(token);
+        bool hasGap = !await waitForHandover(token);
         while (true)
         {
             string? lagProblem = await CheckLagAsync(token);
@@ -244,7 +244,8 @@ internal sealed class LogFollower(
             // Changes to a table were missed while it was not published.
             string? publicationProblem = await inspector.FindPublicationProblemAsync(token);
             string version = await CheckSetupAsync(token);
-            if (version != PublicationVersion) await InvalidateGapAsync(token);
+            if (hasGap || version != PublicationVersion) await InvalidateGapAsync(token);
+            hasGap = false;
             PublicationVersion = version;
 
             await InvalidateMissedTransactionsAsync(token);

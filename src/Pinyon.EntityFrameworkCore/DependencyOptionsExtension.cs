@@ -1,5 +1,6 @@
 using Microsoft.EntityFrameworkCore.Infrastructure;
 using Microsoft.EntityFrameworkCore.Query;
+using Microsoft.EntityFrameworkCore.Storage;
 using Microsoft.EntityFrameworkCore.Update;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
@@ -27,13 +28,14 @@ internal sealed class DependencyOptionsExtension(TransactionTracker transactions
 
         CoreOptionsExtension? core = options.FindExtension<CoreOptionsExtension>();
         IEnumerable<Type> replaced = core?.ReplacedServices?.Keys.Select(key => key.Item1) ?? [];
-        bool hasConflict = replaced.Intersect([typeof(IBatchExecutor), TrackedEntityDetector.ServiceType]).Any();
-        if (hasConflict || core?.InternalServiceProvider is not null)
+        Type[] needed =
+            [typeof(IBatchExecutor), typeof(IRelationalCommandBuilderFactory), TrackedEntityDetector.ServiceType];
+        if (replaced.Intersect(needed).FirstOrDefault() is { } conflict)
         {
-            throw new InvalidOperationException(
-                "AddEntityFrameworkCore cannot observe this context. Remove the call of UseInternalServiceProvider, or "
-                + "of ReplaceService for IBatchExecutor or IStateManager.");
+            throw CreateConflict($"it calls ReplaceService for {conflict.Name}");
         }
+
+        if (core?.InternalServiceProvider is not null) throw CreateConflict("it calls UseInternalServiceProvider");
     }
 
     public void ApplyServices(IServiceCollection services)
@@ -43,14 +45,20 @@ internal sealed class DependencyOptionsExtension(TransactionTracker transactions
         TrackedEntityDetector.AddTo(services);
         Decorate<IQuerySqlGeneratorFactory>(services, static (inner, provider) =>
             new FootprintRecorder(inner, provider.GetRequiredService<QuerySqlGeneratorDependencies>()));
+        Decorate<IBatchExecutor>(services, static (inner, provider) =>
+            new SaveRecorder(inner, provider.GetRequiredService<TransactionTracker>()));
+        Decorate<IRelationalCommandBuilderFactory>(services, static (inner, provider) =>
+            inner.Create().GetType() == typeof(RelationalCommandBuilder)
+                ? ActivatorUtilities.CreateInstance<ObservedCommand.BuilderFactory>(provider)
+                : throw CreateConflict("its provider has its own command builder"));
 
         // All applications of a process share these services, so the tracker must come from each context's options.
-        Decorate<IBatchExecutor>(services, static (inner, provider) =>
-        {
-            var options = provider.GetRequiredService<IDbContextOptions>();
-            return new SaveRecorder(inner, options.FindExtension<DependencyOptionsExtension>()!.Transactions);
-        });
+        services.AddScoped(static provider =>
+            provider.GetRequiredService<IDbContextOptions>().FindExtension<DependencyOptionsExtension>()!.Transactions);
     }
+
+    private static InvalidOperationException CreateConflict(string reason) => new(
+        $"AddEntityFrameworkCore cannot observe this context, because {reason}. Change that, or use your own tags.");
 
     private static void Decorate<T>(IServiceCollection services, Func<T, IServiceProvider, T> decorate)
         where T : class

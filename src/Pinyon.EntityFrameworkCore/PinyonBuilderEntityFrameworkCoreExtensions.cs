@@ -44,7 +44,6 @@ public static class PinyonBuilderEntityFrameworkCoreExtensions
         IServiceCollection services = builder.Services;
         services.TryAddSingleton<ChangeInvalidator>();
         services.TryAddSingleton<TransactionTracker>();
-        services.TryAddSingleton<CommandObserver>();
         services.ConfigureDbContext<TContext>(Install);
 
         // Apply the default first, so that the application can turn tracking off for one cache.
@@ -67,7 +66,7 @@ public static class PinyonBuilderEntityFrameworkCoreExtensions
         if (options.Options.FindExtension<DependencyOptionsExtension>() is not null) return;
 
         var transactions = services.GetRequiredService<TransactionTracker>();
-        options.AddInterceptors(transactions, services.GetRequiredService<CommandObserver>());
+        options.AddInterceptors(transactions);
         ((IDbContextOptionsBuilderInfrastructure)options)
             .AddOrUpdateExtension(new DependencyOptionsExtension(transactions));
     }

@@ -84,6 +84,20 @@ public sealed class DependencyTests(PostgresServer postgres) : IClassFixture<Pos
     }
 
     [Fact]
+    public async Task Changes_that_cannot_reach_the_database_remove_nothing()
+    {
+        await using Shop shop = await StartWarmAsync();
+        await using ShopContext db = shop.Open();
+        db.Database.SetConnectionString("Data Source=missing/shop.db");
+        db.Add(new Product());
+
+        await Should.ThrowAsync<Exception>(() => db.SaveChangesAsync());
+        await Should.ThrowAsync<Exception>(() => db.Products.ExecuteDeleteAsync());
+
+        (await shop.HasPriceAsync(1)).ShouldBeTrue();
+    }
+
+    [Fact]
     public async Task A_raw_command_that_fails_halfway_invalidates()
     {
         await using Shop shop = await StartWarmAsync();

@@ -86,6 +86,8 @@ internal static class Workload
         ["raw"] = (db, _, n) => db.Database.ExecuteSql($"""UPDATE "Labels" SET "Color" = {n}"""),
         ["raw query"] = (db, _, n) => db.Database
             .SqlQuery<int>($"""UPDATE "Labels" SET "Color" = {n} RETURNING "Color" """).Load(),
+        ["asynchronous raw query"] = (db, _, n) => db.Labels
+            .FromSql($"""UPDATE "Labels" SET "Color" = {n} RETURNING *""").LoadAsync().GetAwaiter().GetResult(),
     };
 
     private static Func<ShopContext, int, int> CompilePriceQuery() =>

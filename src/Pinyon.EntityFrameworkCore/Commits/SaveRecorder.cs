@@ -13,9 +13,11 @@ namespace Pinyon.EntityFrameworkCore.Commits;
 /// </remarks>
 internal sealed class SaveRecorder(IBatchExecutor inner, TransactionTracker transactions) : IBatchExecutor
 {
+    // The connection is opened first, because a save that cannot reach the database has changed nothing.
     public int Execute(IEnumerable<ModificationCommandBatch> commandBatches, IRelationalConnection connection)
     {
         List<IReadOnlyModificationCommand> commands = [];
+        connection.Open();
         try
         {
             return inner.Execute(Record(commandBatches, commands), connection);
@@ -27,6 +29,7 @@ internal sealed class SaveRecorder(IBatchExecutor inner, TransactionTracker tran
         }
         finally
         {
+            connection.Close();
             transactions.OnChanged(connection.Context, ToChanges(commands, connection));
         }
     }
@@ -36,11 +39,12 @@ internal sealed class SaveRecorder(IBatchExecutor inner, TransactionTracker tran
         IRelationalConnection connection,
         CancellationToken cancellationToken = default)
     {
+        CallerContext.LeaveInAsyncMethod();
         List<IReadOnlyModificationCommand> commands = [];
+        await connection.OpenAsync(cancellationToken);
         try
         {
-            return await inner.ExecuteAsync(Record(commandBatches, commands), connection, cancellationToken)
-                .ConfigureAwait(false);
+            return await inner.ExecuteAsync(Record(commandBatches, commands), connection, cancellationToken);
         }
         catch (DbUpdateException exception) when (IsRolledBack(exception, connection.Context))
         {
@@ -49,8 +53,8 @@ internal sealed class SaveRecorder(IBatchExecutor inner, TransactionTracker tran
         }
         finally
         {
-            await transactions.OnChangedAsync(connection.Context, ToChanges(commands, connection))
-                .ConfigureAwait(false);
+            await connection.CloseAsync();
+            await transactions.OnChangedAsync(connection.Context, ToChanges(commands, connection));
         }
     }
 

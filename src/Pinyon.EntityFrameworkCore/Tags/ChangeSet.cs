@@ -10,12 +10,14 @@ internal sealed class ChangeSet(string database)
     private readonly Dictionary<string, HashSet<string?>> _rows = new(StringComparer.Ordinal);
 
     private readonly HashSet<ITable> _cascadeSources = [];
-    private bool _hasUnknownTables;
 
-    public bool IsEmpty => _rows.Count == 0 && !_hasUnknownTables;
+    /// <summary>Whether any row of any table may have changed.</summary>
+    public bool HasUnknownTables { get; private set; }
+
+    public bool IsEmpty => _rows.Count == 0 && !HasUnknownTables;
 
     /// <summary>Records that any row of any table may have changed.</summary>
-    public void AddUnknownTables() => _hasUnknownTables = true;
+    public void AddUnknownTables() => HasUnknownTables = true;
 
     /// <summary>Returns whether any row of a table already counts as changed.</summary>
     public bool HasUnknownRows(string table) => _rows.GetValueOrDefault(table)?.Contains(null) is true;
@@ -49,7 +51,7 @@ internal sealed class ChangeSet(string database)
 
     public void UnionWith(ChangeSet other)
     {
-        _hasUnknownTables |= other._hasUnknownTables;
+        HasUnknownTables |= other.HasUnknownTables;
         foreach ((string table, HashSet<string?> keys) in other._rows)
         {
             foreach (string? key in keys) AddRow(table, key);
@@ -60,7 +62,7 @@ internal sealed class ChangeSet(string database)
     public List<string> GetTags()
     {
         var names = new DatabaseTags(database);
-        if (_hasUnknownTables) return [names.WholeDatabase];
+        if (HasUnknownTables) return [names.WholeDatabase];
 
         List<string> tags = [names.AnyTable];
         foreach ((string table, HashSet<string?> keys) in _rows)
