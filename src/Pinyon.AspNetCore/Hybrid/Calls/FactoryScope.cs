@@ -1,5 +1,3 @@
-using System.Runtime.CompilerServices;
-
 namespace Pinyon.AspNetCore.Hybrid.Calls;
 
 /// <summary>
@@ -18,19 +16,19 @@ internal sealed class FactoryScope(object cache, ICollection<string> keys, Entry
     /// </summary>
     private const int MaxDepth = 8;
 
-    private static readonly AsyncLocal<FactoryScope?> Current = new();
-
-    /// <summary>
-    /// The number of running factories whose dependencies are tracked. It is cheaper to read than the async context.
-    /// </summary>
-    private static readonly StrongBox<int> TrackingCount = new();
+    private static readonly AsyncLocal<FactoryScope?> Current =
+        new(static change => IsThreadInFactory = change.CurrentValue is not null);
 
     private FactoryScope? _parent = Current.Value;
     private EntryDependencies? _dependencies = dependencies;
     private volatile bool _isDisposed;
 
     /// <summary>The dependencies of the innermost running factory, or null if none are being tracked.</summary>
-    public static EntryDependencies? Dependencies => TrackingCount.Value == 0 ? null : Current.Value?._dependencies;
+    public static EntryDependencies? Dependencies => IsThreadInFactory ? Current.Value?._dependencies : null;
+
+    // Mirrors whether Current has a value. Every L1 hit reads this flag, which is faster than the async context.
+    [field: ThreadStatic]
+    private static bool IsThreadInFactory { get; set; }
 
     /// <summary>
     /// Marks the calling async method, and all work that it starts, as running inside the factory for
@@ -43,11 +41,8 @@ internal sealed class FactoryScope(object cache, ICollection<string> keys, Entry
             : throw new InvalidOperationException($"The factory for '{key}' recursively requests the same key.");
 
     /// <summary>Marks the calling async method as running inside a batch factory for all of the keys.</summary>
-    public static FactoryScope Enter(object cache, ICollection<string> keys, EntryDependencies? dependencies)
-    {
-        if (dependencies is not null) Interlocked.Increment(ref TrackingCount.Value);
-        return Current.Value = new FactoryScope(cache, keys, dependencies);
-    }
+    public static FactoryScope Enter(object cache, ICollection<string> keys, EntryDependencies? dependencies) =>
+        Current.Value = new FactoryScope(cache, keys, dependencies);
 
     /// <summary>
     /// Returns the number of running factories for <paramref name="key"/> that enclose the current async context.
@@ -67,7 +62,7 @@ internal sealed class FactoryScope(object cache, ICollection<string> keys, Entry
     {
         _isDisposed = true;
         _parent = null;
-        if (Interlocked.Exchange(ref _dependencies, null) is not null) Interlocked.Decrement(ref TrackingCount.Value);
+        _dependencies = null;
     }
 
     private bool IsActiveFor(object otherCache, string otherKey) =>
