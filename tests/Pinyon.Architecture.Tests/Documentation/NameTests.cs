@@ -27,8 +27,9 @@ public sealed partial class NameTests
         "HybridCacheEntryContext", "DistributedCacheServiceKey", "IncludeFields", "Dictionary", "ArgumentException",
         "TimeoutException", "Degraded", "appsettings.Production.json", "DisableCompression", "IReadOnlyList",
 
-        // EF Core
-        "ExecuteDelete", "ExecuteUpdate", "TransactionScope",
+        // EF Core and PostgreSQL
+        "ExecuteDelete", "ExecuteUpdate", "ExecuteSql", "AsNoTracking", "IDbContextFactory", "UseTransaction",
+        "HasTrigger", "HasTranslation", "ToTable", "Migrate", "idle_in_transaction_session_timeout",
 
         // The folder of traces
         "reference.csv",
