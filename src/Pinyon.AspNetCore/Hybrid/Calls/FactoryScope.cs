@@ -1,3 +1,5 @@
+using System.Runtime.CompilerServices;
+
 namespace Pinyon.AspNetCore.Hybrid.Calls;
 
 /// <summary>
@@ -19,14 +21,19 @@ internal sealed class FactoryScope(object cache, ICollection<string> keys, Entry
     private static readonly AsyncLocal<FactoryScope?> Current =
         new(static change => IsThreadInFactory = change.CurrentValue is not null);
 
+    /// <summary>The number of running factories in this process whose dependencies are tracked.</summary>
+    private static readonly StrongBox<int> TrackingCount = new();
+
     private FactoryScope? _parent = Current.Value;
     private EntryDependencies? _dependencies = dependencies;
     private volatile bool _isDisposed;
 
     /// <summary>The dependencies of the innermost running factory, or null if none are being tracked.</summary>
-    public static EntryDependencies? Dependencies => IsThreadInFactory ? Current.Value?._dependencies : null;
+    /// <remarks>Every L1 hit reads this property, so it checks the cheapest conditions first.</remarks>
+    public static EntryDependencies? Dependencies =>
+        TrackingCount.Value != 0 && IsThreadInFactory ? Current.Value?._dependencies : null;
 
-    // Mirrors whether Current has a value. Every L1 hit reads this flag, which is faster than the async context.
+    // Mirrors whether Current has a value. A thread-static flag is faster to read than the async context.
     [field: ThreadStatic]
     private static bool IsThreadInFactory { get; set; }
 
@@ -41,8 +48,11 @@ internal sealed class FactoryScope(object cache, ICollection<string> keys, Entry
             : throw new InvalidOperationException($"The factory for '{key}' recursively requests the same key.");
 
     /// <summary>Marks the calling async method as running inside a batch factory for all of the keys.</summary>
-    public static FactoryScope Enter(object cache, ICollection<string> keys, EntryDependencies? dependencies) =>
-        Current.Value = new FactoryScope(cache, keys, dependencies);
+    public static FactoryScope Enter(object cache, ICollection<string> keys, EntryDependencies? dependencies)
+    {
+        if (dependencies is not null) Interlocked.Increment(ref TrackingCount.Value);
+        return Current.Value = new FactoryScope(cache, keys, dependencies);
+    }
 
     /// <summary>
     /// Returns the number of running factories for <paramref name="key"/> that enclose the current async context.
@@ -62,7 +72,7 @@ internal sealed class FactoryScope(object cache, ICollection<string> keys, Entry
     {
         _isDisposed = true;
         _parent = null;
-        _dependencies = null;
+        if (Interlocked.Exchange(ref _dependencies, null) is not null) Interlocked.Decrement(ref TrackingCount.Value);
     }
 
     private bool IsActiveFor(object otherCache, string otherKey) =>
