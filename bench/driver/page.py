@@ -191,7 +191,7 @@ def render_shop(page, data):
         [title, *(figure(samples, field, format_value) for samples in subjects.values())]
         for title, field, format_value in (
             ("Queries", "queries", whole), ("Stale responses", "stale", whole), ("Failed requests", "failed", whole),
-            ("Longest staleness", "staleness", lambda value: f"{whole(value * 1000)} ms"))])
+            ("Longest staleness", "staleness", duration))])
     render_automatic_tags(page, data, totals)
 
 
@@ -220,11 +220,15 @@ def render_automatic_tags(page, data, totals):
         for pages, field in (("Product pages", "product_queries"), ("Lists", "list_queries"))
         for period, subjects in periods.items()])
     pair = {cache: totals[cache] for cache in (shop.AUTOMATIC, shop.EMBEDDED)}
+    steady = {cache: periods["steady state"][cache] for cache in pair}
     aims = {"product pages": median_ratio(pair, "product_queries") <= shop.PRODUCT_QUERIES_AIM,
+            "product pages in the steady state": meets(steady, "product_queries", shop.PRODUCT_QUERIES_AIM),
             "stale responses": not any(total["stale"] for total in totals[shop.AUTOMATIC])}
     page.prose(f"""
         From the cold start to the end of the deployment, we aim for a ratio of at most {shop.PRODUCT_QUERIES_AIM} for
-        product pages, and for no stale response in any round. {list_missed(aims)}""")
+        product pages, and for no stale response in any round. First loads dominate that total, so we check the steady
+        state too. The listener repeats the removals of the shop's own commits, which can discard a page that was just
+        loaded again. {list_missed(aims)}""")
 
 
 def add_up_healthy_phases(phases):
