@@ -19,24 +19,21 @@ namespace Pinyon.EntityFrameworkCore;
 internal sealed class ObservedCommand(RelationalCommandBuilderDependencies dependencies, IRelationalCommand template)
     : RelationalCommand(dependencies, template.CommandText, template.LogCommandText, template.Parameters)
 {
+    // No field may hold a context, because ToQueryString calls CreateDbCommand on a command that all contexts share.
     private CommandSource _source;
-    private DbContext _context = null!;
 
     /// <summary>The changes that the current execution may make, or null if it is known to only read.</summary>
     private ChangeSet? _changes;
-
-    private TransactionTracker Transactions => _context.GetService<TransactionTracker>();
 
     public override DbCommand CreateDbCommand(
         RelationalCommandParameterObject parameterObject, Guid commandId, DbCommandMethod commandMethod)
     {
         _source = parameterObject.CommandSource;
-        _context = parameterObject.Connection.Context;
         _changes = null;
         DbCommand command = base.CreateDbCommand(parameterObject, commandId, commandMethod);
 
         // A raw command can return data in output parameters, and a raw query can write, as UPDATE ... RETURNING does.
-        RecordRead(command);
+        RecordRead(command, parameterObject.Connection.Context);
         bool mayWrite = commandMethod is DbCommandMethod.ExecuteNonQuery || _source is CommandSource.FromSqlQuery;
         if (mayWrite) _changes = FootprintRecorder.Find(CommandText).GetChanges(command);
         return command;
@@ -45,8 +42,9 @@ internal sealed class ObservedCommand(RelationalCommandBuilderDependencies depen
     // The connection is opened first, because a command that cannot reach the database has changed nothing.
     public override int ExecuteNonQuery(RelationalCommandParameterObject parameterObject)
     {
+        IRelationalConnection connection = parameterObject.Connection;
         int? rowCount = null;
-        parameterObject.Connection.Open();
+        connection.Open();
         try
         {
             rowCount = base.ExecuteNonQuery(parameterObject);
@@ -54,8 +52,7 @@ internal sealed class ObservedCommand(RelationalCommandBuilderDependencies depen
         }
         finally
         {
-            parameterObject.Connection.Close();
-            if (FindChanges(rowCount) is { } changes) Transactions.OnChanged(_context, changes);
+            GetTracker(connection.Context).CloseAndReport(connection, FindChanges(rowCount));
         }
     }
 
@@ -63,8 +60,9 @@ internal sealed class ObservedCommand(RelationalCommandBuilderDependencies depen
         RelationalCommandParameterObject parameterObject, CancellationToken cancellationToken = default)
     {
         CallerContext.LeaveInAsyncMethod();
+        IRelationalConnection connection = parameterObject.Connection;
         int? rowCount = null;
-        await parameterObject.Connection.OpenAsync(cancellationToken);
+        await connection.OpenAsync(cancellationToken);
         try
         {
             rowCount = await base.ExecuteNonQueryAsync(parameterObject, cancellationToken);
@@ -72,25 +70,26 @@ internal sealed class ObservedCommand(RelationalCommandBuilderDependencies depen
         }
         finally
         {
-            await parameterObject.Connection.CloseAsync();
-            if (FindChanges(rowCount) is { } changes) await Transactions.OnChangedAsync(_context, changes);
+            await GetTracker(connection.Context).CloseAndReportAsync(connection, FindChanges(rowCount));
         }
     }
 
     protected override RelationalDataReader CreateRelationalDataReader() => new ObservedReader(this);
 
-    private void RecordRead(DbCommand command)
+    private static TransactionTracker GetTracker(DbContext context) => context.GetService<TransactionTracker>();
+
+    private void RecordRead(DbCommand command, DbContext context)
     {
         if (FactoryScope.Dependencies is not { } factory || _source is CommandSource.SaveChanges) return;
 
-        if (TransactionTracker.IsInTransaction(_context))
+        if (TransactionTracker.IsInTransaction(context))
         {
             factory.Add(Dependency.Unshareable(
-                $"The factory read through a {_context.GetType().Name} in an open transaction, so it may have seen "
+                $"The factory read through a {context.GetType().Name} in an open transaction, so it may have seen "
                 + "uncommitted or old data. Read through the cache before or after the transaction."));
         }
 
-        TrackedEntityDetector.OnQuery(_context);
+        TrackedEntityDetector.OnQuery(context);
         bool identifiesRows = factory.TagCount < DatabaseTags.MaxRows;
         factory.Add(new Dependency(FootprintRecorder.Find(command.CommandText).GetReadTags(command, identifiesRows)));
     }
@@ -100,7 +99,9 @@ internal sealed class ObservedCommand(RelationalCommandBuilderDependencies depen
     {
         // Migrate runs some commands at every start. Only a real migration writes a row, to its history table.
         if (_source is CommandSource.Migrations && rowCount is not > 0) return null;
-        return rowCount == 0 && _changes is { HasUnknownTables: false } ? null : _changes;
+
+        bool hasNoEffect = rowCount == 0 && _changes is { HasUnknownTables: false };
+        return hasNoEffect ? null : _changes;
     }
 
     /// <summary>Makes EF Core create an <see cref="ObservedCommand"/> for every statement.</summary>
@@ -118,6 +119,7 @@ internal sealed class ObservedCommand(RelationalCommandBuilderDependencies depen
 
     private sealed class ObservedReader(ObservedCommand owner) : RelationalDataReader
     {
+        private DbContext _context = null!;
         private ChangeSet? _changes;
 
         public override void Initialize(
@@ -128,8 +130,9 @@ internal sealed class ObservedCommand(RelationalCommandBuilderDependencies depen
             IRelationalCommandDiagnosticsLogger? logger)
         {
             base.Initialize(relationalConnection, command, reader, commandId, logger);
+            _context = relationalConnection.Context;
             _changes = owner._changes;
-            owner.RecordRead(command); // An interceptor may have changed the command or its connection.
+            owner.RecordRead(command, _context); // An interceptor may have changed the command or its connection.
         }
 
         // The number of affected rows is final only after the reader is closed.
@@ -137,9 +140,10 @@ internal sealed class ObservedCommand(RelationalCommandBuilderDependencies depen
         {
             try
             {
-                if (Interlocked.Exchange(ref _changes, null) is not { } changes) return;
-                DbDataReader.Close();
-                if (DbDataReader.RecordsAffected > 0) owner.Transactions.OnChanged(owner._context, changes);
+                if (_changes is not { } changes) return;
+                _changes = null;
+                Close();
+                if (DbDataReader.RecordsAffected > 0) GetTracker(_context).OnChanged(_context, changes);
             }
             finally
             {
@@ -152,9 +156,10 @@ internal sealed class ObservedCommand(RelationalCommandBuilderDependencies depen
             CallerContext.LeaveInAsyncMethod();
             try
             {
-                if (Interlocked.Exchange(ref _changes, null) is not { } changes) return;
-                await DbDataReader.CloseAsync();
-                if (DbDataReader.RecordsAffected > 0) await owner.Transactions.OnChangedAsync(owner._context, changes);
+                if (_changes is not { } changes) return;
+                _changes = null;
+                await CloseAsync();
+                if (DbDataReader.RecordsAffected > 0) await GetTracker(_context).OnChangedAsync(_context, changes);
             }
             finally
             {

@@ -43,6 +43,7 @@ public sealed class DependencyTests(PostgresServer postgres) : IClassFixture<Pos
         await ChangeAsync(shop, "stock", id: 1);
         await db.Stocks.ExecuteDeleteAsync();
         await db.Products.Where(product => product.Cents < 0).ExecuteDeleteAsync();
+        await db.Database.CanConnectAsync();
 
         // SQLite repeats the previous row count for DDL, so there even a call without migrations invalidates.
         if (usesPostgres) await db.Database.MigrateAsync();

@@ -29,8 +29,7 @@ internal sealed class SaveRecorder(IBatchExecutor inner, TransactionTracker tran
         }
         finally
         {
-            connection.Close();
-            transactions.OnChanged(connection.Context, ToChanges(commands, connection));
+            transactions.CloseAndReport(connection, ToChanges(commands, connection));
         }
     }
 
@@ -53,8 +52,7 @@ internal sealed class SaveRecorder(IBatchExecutor inner, TransactionTracker tran
         }
         finally
         {
-            await connection.CloseAsync();
-            await transactions.OnChangedAsync(connection.Context, ToChanges(commands, connection));
+            await transactions.CloseAndReportAsync(connection, ToChanges(commands, connection));
         }
     }
 

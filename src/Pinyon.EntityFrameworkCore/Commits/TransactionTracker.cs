@@ -42,6 +42,33 @@ internal sealed class TransactionTracker(ChangeInvalidator invalidator) : DbTran
     public Task OnChangedAsync(DbContext context, ChangeSet changes) =>
         TryRetain(context, changes) ? Task.CompletedTask : invalidator.InvalidateAsync(changes);
 
+    /// <summary>Closes a connection, and then reports its changes, if any, even if closing has failed.</summary>
+    /// <remarks>In this order, a slow cache does not occupy the database's connection pool.</remarks>
+    public void CloseAndReport(IRelationalConnection connection, ChangeSet? changes)
+    {
+        try
+        {
+            connection.Close();
+        }
+        finally
+        {
+            if (changes is not null) OnChanged(connection.Context, changes);
+        }
+    }
+
+    /// <inheritdoc cref="CloseAndReport"/>
+    public async Task CloseAndReportAsync(IRelationalConnection connection, ChangeSet? changes)
+    {
+        try
+        {
+            await connection.CloseAsync();
+        }
+        finally
+        {
+            if (changes is not null) await OnChangedAsync(connection.Context, changes);
+        }
+    }
+
     public override DbTransaction TransactionStarted(
         DbConnection connection, TransactionEndEventData eventData, DbTransaction result)
     {

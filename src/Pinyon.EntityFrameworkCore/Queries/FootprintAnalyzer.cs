@@ -104,7 +104,7 @@ internal sealed class FootprintAnalyzer(ISqlGenerationHelper sql) : ExpressionVi
     private CommandFootprint AnalyzeWrite(TableExpression table, SqlExpression? predicate, bool cascades) =>
         CommandFootprint.Unknown with { Target = FindAccess(table, predicate), Cascades = cascades };
 
-    // Returns null for a view, and for a table without a key, as which models often declare a view.
+    // Returns null for a view, and for a table without a key, because models often map views that way.
     private TableAccess? FindAccess(TableExpression source, SqlExpression? predicate)
     {
         if (source.Table is not ITable { PrimaryKey: not null } table) return null;

@@ -1,0 +1,97 @@
+using System.Data.Common;
+using System.Runtime.CompilerServices;
+using Microsoft.EntityFrameworkCore.Diagnostics;
+
+namespace Pinyon.EntityFrameworkCore.Tests;
+
+/// <summary>Tests contexts that the application observes too, with interceptors or by logging their SQL.</summary>
+[Trait("Tier", "integration")]
+public sealed class InterceptorTests
+{
+    [Theory]
+    [InlineData("SaveChanges")]
+    [InlineData("SaveChangesAsync")]
+    [InlineData("ExecuteDelete")]
+    [InlineData("ExecuteDeleteAsync")]
+    public async Task A_commit_invalidates_even_if_its_connection_fails_to_close(string method)
+    {
+        await using Shop shop = await Shop.StartAsync();
+        await shop.ReadPriceAsync(1);
+        await using ShopContext db = Open(shop, new CloseFailureInterceptor());
+        db.Remove(new Category { Id = 1 });
+
+        await Should.ThrowAsync<IOException>(async () => _ = method switch
+        {
+            "SaveChanges" => db.SaveChanges(),
+            "SaveChangesAsync" => await db.SaveChangesAsync(),
+            "ExecuteDelete" => db.Products.ExecuteDelete(),
+            _ => await db.Products.ExecuteDeleteAsync(),
+        });
+
+        (await shop.HasPriceAsync(1)).ShouldBeFalse();
+    }
+
+    [Fact]
+    public async Task An_interceptor_receives_the_reader_of_a_raw_query_before_it_is_closed()
+    {
+        await using Shop shop = await Shop.StartAsync();
+        var interceptor = new OpenReaderCounter();
+        await using ShopContext db = Open(shop, interceptor);
+
+        _ = db.Database.SqlQueryRaw<int>("SELECT 1").ToList();
+        await db.Database.SqlQueryRaw<int>("SELECT 1").ToListAsync();
+
+        interceptor.Count.ShouldBe(2);
+    }
+
+    [Fact]
+    public async Task ToQueryString_does_not_leave_its_context_in_the_shared_query_cache()
+    {
+        await using Shop shop = await Shop.StartAsync();
+        FormatQuery(shop); // EF Core itself can retain the context that compiles a query.
+
+        WeakReference context = FormatQuery(shop);
+        GC.Collect();
+
+        context.IsAlive.ShouldBeFalse();
+    }
+
+    [MethodImpl(MethodImplOptions.NoInlining)]
+    private static WeakReference FormatQuery(Shop shop)
+    {
+        using ShopContext db = Open(shop);
+        db.Products.ToQueryString();
+        return new WeakReference(db);
+    }
+
+    private static ShopContext Open(Shop shop, params IInterceptor[] interceptors)
+    {
+        var options = new DbContextOptionsBuilder<ShopContext>(shop.Get<DbContextOptions<ShopContext>>());
+        return new ShopContext(options.AddInterceptors(interceptors).Options);
+    }
+
+    private sealed class CloseFailureInterceptor : DbConnectionInterceptor
+    {
+        public override void ConnectionClosed(DbConnection connection, ConnectionEndEventData eventData) =>
+            throw new IOException();
+
+        public override Task ConnectionClosedAsync(DbConnection connection, ConnectionEndEventData eventData) =>
+            throw new IOException();
+    }
+
+    private sealed class OpenReaderCounter : DbCommandInterceptor
+    {
+        public int Count { get; private set; }
+
+        public override InterceptionResult DataReaderClosing(
+            DbCommand command, DataReaderClosingEventData eventData, InterceptionResult result)
+        {
+            if (!eventData.DataReader.IsClosed) Count++;
+            return result;
+        }
+
+        public override ValueTask<InterceptionResult> DataReaderClosingAsync(
+            DbCommand command, DataReaderClosingEventData eventData, InterceptionResult result) =>
+            new(DataReaderClosing(command, eventData, result));
+    }
+}
