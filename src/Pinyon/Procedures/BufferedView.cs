@@ -79,10 +79,16 @@ internal sealed class BufferedView(int maxBytes, Func<long, bool>? tryReserve = 
         _bytes = 0;
     }
 
-    /// <summary>Discards the writes so far, and treats all stored entries as missing from now on.</summary>
+    /// <summary>Removes the keys written so far, and treats all stored entries as missing from now on.</summary>
     public void HideStore()
     {
-        _writes.Clear();
+        // A key that this buffer has created remains as a removal, so that those who watch it notice the change.
+        foreach ((ulong hash, BufferedWrite write) in _writes)
+        {
+            if (write is { Stored: null, WasSet: true }) write.Entry = null;
+            else _writes.Remove(hash);
+        }
+
         _hidesStore = true;
     }
 
@@ -130,7 +136,7 @@ internal sealed class BufferedView(int maxBytes, Func<long, bool>? tryReserve = 
 
         foreach (BufferedWrite write in _writes.Values)
         {
-            if (write.Entry is null) target.Remove(write.Key.Bytes.Span);
+            if (write.Entry is null) CommitRemoval(write, target);
         }
 
         if (target is BufferedView outer) _deferred?.ForEach(action => outer.Defer(key: [], _ => action()));
@@ -255,6 +261,17 @@ internal sealed class BufferedView(int maxBytes, Func<long, bool>? tryReserve = 
         bool existed = write.Entry is not null;
         write.Entry = null;
         return existed;
+    }
+
+    // A key that was created and removed again counts as changed, although the store never has its value.
+    private static void CommitRemoval(BufferedWrite write, IProcedureView target)
+    {
+        ReadOnlySpan<byte> key = write.Key.Bytes.Span;
+        target.Remove(key);
+        if (!write.WasSet) return;
+
+        if (target is BufferedView outer) outer.GetOrAdd(key).WasSet = true;
+        else if (target is ProcedureContext store) store.ChangeMissingKeyStamp(key);
     }
 
     private static bool TryGetEntry(BufferedWrite write, out ProcedureEntry entry)

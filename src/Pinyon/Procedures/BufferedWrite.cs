@@ -29,6 +29,9 @@ internal sealed class BufferedWrite(CacheKey key, ProcedureEntry? stored, Action
 
     public bool HasNewExpiration { get; set; }
 
+    /// <summary>Whether the key has been given a whole value, even if it has been removed since.</summary>
+    public bool WasSet { get; set; }
+
     /// <summary>The result of <see cref="IProcedureView.GetLockTime"/> for a value from another key, or null.</summary>
     public long? LockTime { get; set; }
 
@@ -43,6 +46,7 @@ internal sealed class BufferedWrite(CacheKey key, ProcedureEntry? stored, Action
         value.CopyTo(_value);
         _value.AsSpan(value.Length).Clear();
         _blocks = null;
+        WasSet = true;
         Entry = new ProcedureEntry(value.Length, Version: 0, attributes);
     }
 

@@ -380,6 +380,9 @@ internal sealed class ProcedureContext : IProcedureContext
         ? entry.Version
         : Entries.MissingKeys.GetOrAdd(GetKey(key).Key.Hash, Host.Clock.Next());
 
+    /// <summary>Makes <see cref="GetChangeStamp"/> return a new number for a key that is missing.</summary>
+    public void ChangeMissingKeyStamp(ReadOnlySpan<byte> key) => Entries.MissingKeys.Remove(GetKey(key).Key.Hash);
+
     /// <summary>Ends the procedure, which makes its writes visible to other callers.</summary>
     public void Dispose()
     {

@@ -58,13 +58,12 @@ internal static class ScriptTemplates
     /// <summary>The scripts that convert numbers and JSON.</summary>
     public static CommandTemplate[] Conversions { get; } =
     [
-        // Redis 7.0 would store other digits, so these scripts remove the numbers that they store. No client watches
-        // their key, because Pinyon does not report a key as changed that a script creates and removes again.
+        // Redis 7.0 would store other digits, so these scripts remove the numbers that they store.
         Eval("redis.call('set', KEYS[1], ARGV[1] + 0) return redis.call('getdel', KEYS[1])",
-            "1 temp <decimal>", Comparison.Number),
+            "1 <key> <decimal>", Comparison.Number),
         Eval(Numbers + "redis.call('set', ARGV[3], x * y) return redis.call('getdel', ARGV[3])",
-            "0 <decimal> <decimal> temp", Comparison.Number),
-        Eval("redis.call('set', KEYS[1], 19.99) return redis.call('getdel', KEYS[1])", "1 temp", Comparison.Number),
+            "0 <decimal> <decimal> <key>", Comparison.Number),
+        Eval("redis.call('set', KEYS[1], 19.99) return redis.call('getdel', KEYS[1])", "1 <key>", Comparison.Number),
         Eval(Numbers + "return {double = x + y}", "0 <decimal> <decimal>", Comparison.Number),
         Eval(Numbers + "return {math.fmod(x, 1e15), math.fmod(math.floor(y), 1000), 19.99}", "0 <decimal> <decimal>"),
         Eval("return redis.call('incrby', KEYS[1], math.floor(math.fmod(ARGV[1], 1e9))) > 0", "1 <key> <decimal>"),

@@ -6,6 +6,7 @@ namespace Pinyon.Resp.Tests.Commands;
 public sealed class TransactionCommandTests
 {
     private const string Aborted = "-EXECABORT Transaction discarded because of previous errors.";
+    private const string CreateAndDelete = "redis.call('set','w',1)redis.call('del','w')";
 
     [Fact]
     public void EXEC_returns_the_replies_of_all_kinds_of_commands_in_order() => Transcript.ExpectEverywhere("""
@@ -63,6 +64,11 @@ public sealed class TransactionCommandTests
     [InlineData("SET w 1 PX 500", "PING", true)]
     [InlineData("PING", "SET w 1;DEL w", true)]
     [InlineData("PING", "SET w 1 EXAT 1", true)]
+    [InlineData("PING", $"EVAL {CreateAndDelete} 1 w", true)]
+    [InlineData("PING", $"EVAL {CreateAndDelete} 0", true)]
+    [InlineData("PING", $"MULTI;MSET a 1 b 1 c 1;EVAL {CreateAndDelete} 1 w;EXEC", true)]
+    [InlineData("PING", "MULTI;MSET a 1 b 1 c 1 w 1;DEL w;EXEC", true)]
+    [InlineData("PING", "MULTI;MSET a 1 b 1 c 1;DEL w;EXEC", false)]
     [InlineData("PING", "DEL w;FLUSHALL", false)]
     [InlineData("SET w 1", "GET w;SETNX w 2;SET other 1", false)]
     public void EXEC_runs_only_if_the_watched_key_is_unchanged(string before, string meanwhile, bool isAborted) =>

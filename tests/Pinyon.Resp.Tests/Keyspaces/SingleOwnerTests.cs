@@ -246,6 +246,19 @@ public sealed class SingleOwnerTests
         replies[^3..].ShouldBe(["[OK, OK, OK, :3]", "OK", "1"]);
     });
 
+    [Fact]
+    public void WATCH_notices_a_key_that_a_transaction_creates_and_then_flushes() => Run(async cluster =>
+    {
+        TestClient watcher = cluster.Connect();
+        await watcher.CallAsync("WATCH w");
+
+        string[] replies =
+            await cluster.Connect().PipelineAsync("MULTI", "SET w 1", "FLUSHDB", "SET a 1", "KEYS *", "DBSIZE", "EXEC");
+
+        replies[^1].ShouldBe("[OK, OK, OK, [a], :1]");
+        (await watcher.PipelineAsync("MULTI", "PING", "EXEC"))[^1].ShouldBe("(nil)");
+    });
+
     private static void Run(Func<RespCluster, Task> test, int replicas = 0) => ExecutionCluster.Run(
         group =>
         {
