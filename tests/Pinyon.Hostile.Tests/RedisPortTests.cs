@@ -44,8 +44,9 @@ public sealed class RedisPortTests(ITestOutputHelper output)
             Task<string> replies = client.ReadToEndAsync();
 
             // A thousand repeats exceed both the announced length of a value and the limit of a transaction.
-            await client.SendAsync([.. kind.Bytes, .. Enumerable.Repeat(kind.RepeatedBytes, 1000).SelectMany(x => x)]);
-            client.EndSending();
+            // QUIT ends the connection, because closing the sending half would cancel a long read.
+            IEnumerable<byte> repeats = Enumerable.Repeat(kind.RepeatedBytes, 1000).SelectMany(bytes => bytes);
+            await client.SendAsync([.. kind.Bytes, .. repeats, .. "QUIT\r\n"u8]);
 
             (await replies.WaitAsync(ReplyTimeout, Cancellation)).ShouldContain(error);
         }

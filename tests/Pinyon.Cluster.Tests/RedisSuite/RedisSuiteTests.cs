@@ -7,6 +7,8 @@ namespace Pinyon.Cluster.Tests.RedisSuite;
 /// Runs units of Redis's own test suite, which is written in Tcl, against server processes. Its tests are unchanged.
 /// It connects to one node, and uses database 9, or else database 0, in which hash tags have no effect.
 /// </summary>
+/// <remarks>The suite needs an idle machine: for example, it counts keys that expire after half a second.</remarks>
+[Collection(typeof(RunsAlone))]
 [Trait("Tier", "full")]
 [Trait("Program", "native")]
 public sealed class RedisSuiteTests
