@@ -29,15 +29,16 @@ internal sealed partial class BatchHandler(
     public async Task GetAsync(RestRequest request)
     {
         using RequestBody body = await bodies.ReadAsync(request.Context, ApiArguments.MaxBatchBytes);
+        long bytes = body.Bytes.Length;
         using BatchReservation memory = await batches.ReserveReadAsync(
-            BatchBodyParser.CountItems(body.Bytes.Span), ParsedBytesPerByte * body.Bytes.Length, request.Aborted);
-        BatchGetRequest batch = BatchBodyParser.Parse(body.Bytes.Span, Json.BatchGetRequest, KeysExample);
+            BatchBodyParser.CountItems(body.Bytes.Span), ParsedBytesPerByte * bytes, request.Aborted);
+        BatchGetRequest batch = BatchBodyParser.Parse(body.TakeBytes().Span, Json.BatchGetRequest, KeysExample);
 
         IReadOnlyList<BatchGetResult> results =
             await request.ServedGroup.GetManyAsync(ToKeys(batch.Keys, batch.KeysBase64), memory, request.Aborted);
 
+        body.Dispose(); // An unread response must not hold the body's reservation.
         var outcomes = new BatchGetOutcome[results.Count];
-        long bytes = ReleaseBody(body);
         for (int i = 0; i < outcomes.Length; i++)
         {
             CacheEntry? entry = results[i].Entry;
@@ -62,14 +63,16 @@ internal sealed partial class BatchHandler(
     public async Task SetAsync(RestRequest request)
     {
         using RequestBody body = await bodies.ReadAsync(request.Context, ApiArguments.MaxBatchBytes);
+        long bytes = body.Bytes.Length;
         using BatchReservation memory =
             await ReserveAsync(body, CollectionConverter.StoredBytesPerByte, request.Aborted);
         IReadOnlyList<BatchSetEntry> entries =
-            BatchBodyParser.Parse(body.Bytes.Span, Json.BatchSetRequest, EntriesExample).Entries;
+            BatchBodyParser.Parse(body.TakeBytes().Span, Json.BatchSetRequest, EntriesExample).Entries;
 
         IReadOnlyList<BatchSetResult> results =
             await request.ServedGroup.SetManyAsync(ApiArguments.Items("entries", entries, ToItem), request.Aborted);
 
+        body.Dispose();
         var response = new BatchSetResponse
         {
             Results = [.. results.Select((result, i) => new BatchSetOutcome
@@ -81,18 +84,20 @@ internal sealed partial class BatchHandler(
                 Error = ToItemError(result.Error, ApiError.From),
             })],
         };
-        await streaming.SendJsonAsync(request.Context, response, Json.BatchSetResponse, ReleaseBody(body), memory);
+        await streaming.SendJsonAsync(request.Context, response, Json.BatchSetResponse, bytes, memory);
     }
 
     public async Task DeleteAsync(RestRequest request)
     {
         using RequestBody body = await bodies.ReadAsync(request.Context, ApiArguments.MaxBatchBytes);
+        long bytes = body.Bytes.Length;
         using BatchReservation memory = await ReserveAsync(body, ParsedBytesPerByte, request.Aborted);
-        BatchDeleteRequest batch = BatchBodyParser.Parse(body.Bytes.Span, Json.BatchDeleteRequest, KeysExample);
+        BatchDeleteRequest batch = BatchBodyParser.Parse(body.TakeBytes().Span, Json.BatchDeleteRequest, KeysExample);
 
         IReadOnlyList<BatchRemoveResult> results =
             await request.ServedGroup.DeleteManyAsync(ToKeys(batch.Keys, batch.KeysBase64), request.Aborted);
 
+        body.Dispose();
         var response = new BatchDeleteResponse
         {
             Results = [.. results.Select((result, i) => new BatchDeleteOutcome
@@ -103,19 +108,11 @@ internal sealed partial class BatchHandler(
                 Error = ToItemError(result.Error, ApiError.From),
             })],
         };
-        await streaming.SendJsonAsync(request.Context, response, Json.BatchDeleteResponse, ReleaseBody(body), memory);
+        await streaming.SendJsonAsync(request.Context, response, Json.BatchDeleteResponse, bytes, memory);
     }
 
     private ValueTask<BatchReservation> ReserveAsync(RequestBody body, long bytesPerByte, CancellationToken token) =>
         batches.ReserveAsync(BatchBodyParser.CountItems(body.Bytes.Span), bytesPerByte * body.Bytes.Length, token);
-
-    /// <summary>Releases a parsed body, so that an unread response does not hold it, and returns its length.</summary>
-    private static int ReleaseBody(RequestBody body)
-    {
-        int length = body.Bytes.Length;
-        body.Dispose();
-        return length;
-    }
 
     private static CacheKey[] ToKeys(IReadOnlyList<string>? keys, IReadOnlyList<byte[]>? keysBase64) =>
         (keys, keysBase64) switch
