@@ -32,13 +32,16 @@ internal sealed class FeatureLoad(LoadBalancer balancer, SoakChecker checker, So
         RequestPacer.RunAsync(5, goesOn, number => JudgeAsync(SoakAim.Sessions, UseSessionAsync(number))),
         RequestPacer.RunAsync(1, goesOn, _ => JudgeAsync(SoakAim.Scans, ScanAsync())));
 
-    // The origin's capacity is known only while the number of nodes is stable.
+    // The origin's capacity is known only while the number of nodes is stable. A load counts when it ends, because
+    // one that starts in a stable period can wait until the next operation has stopped its node.
     private async Task LoadAsync(int number, int nodeCount)
     {
-        bool isStable = checker.Condition == ClusterCondition.Stable;
-        string? error = await CatchAsync(ExpectAsync($"{Catalog}/keys/slow-{number}", isPresent: true));
         double capacity = nodeCount / OriginResponseTime.TotalSeconds;
-        if (isStable) report.AddScore(SoakAim.Loads, error is null ? 1 : 0, capacity / LoadsPerSecond);
+        if (IsStable()) report.AddScore(SoakAim.Loads, 0, capacity / LoadsPerSecond);
+        string? error = await CatchAsync(ExpectAsync($"{Catalog}/keys/slow-{number}", isPresent: true));
+        if (IsStable() && error is null) report.AddScore(SoakAim.Loads, 1, 0);
+
+        bool IsStable() => checker.Condition == ClusterCondition.Stable;
     }
 
     private async Task RemoveTagAsync(int number)

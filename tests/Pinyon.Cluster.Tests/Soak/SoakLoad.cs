@@ -76,6 +76,7 @@ internal sealed class SoakLoad(LoadBalancer balancer, SoakChecker checker, SoakR
         bool isMeasured = _measuresHotKeys;
         bool isMiss = await ReadAsync(key) == Verdict.Miss;
         if (isMeasured) report.AddHotRead(key, isHit: !isMiss);
+        if (isMeasured && isMiss) log.WriteDetail($"Lost {key}");
         if (isMiss) await WriteAsync(key);
     }
 

@@ -37,8 +37,9 @@ internal sealed class SoakRun(int seed, SoakReport report, SoakLog log) : IAsync
             foreach (SoakAction action in operation.Actions) await ExecuteAsync(action);
 
             // 3. Find the hot keys that the operation has lost. Meanwhile, the cluster restores its replicas.
-            await main.Load.AwaitHotReadsAsync(passes: 1);
+            //    On a slow machine, no pause follows, so this is the only time in which loads are scored.
             SetCondition(ClusterCondition.Stable);
+            await main.Load.AwaitHotReadsAsync(passes: 1);
             TimeSpan pause = (OperationInterval * (index + 1)) - Time.GetElapsedTime(start);
             if (pause > TimeSpan.Zero) await Task.Delay(pause, Time, TestContext.Current.CancellationToken);
 
