@@ -213,6 +213,10 @@ internal sealed class LogFollower(
 
         var changes = new ChangeSet(database.Name);
         foreach (Commit commit in visible) changes.UnionWith(commit.Changes);
+
+        // If this instance made a commit, it is removing the same tags right now. A removal that waited for that one
+        // would discard the entries that are loaded just after the commit returns.
+        invalidator.AllowOverlap();
         _isCacheFailing = !await invalidator.InvalidateAsync(changes).WaitAsync(token);
         if (_isCacheFailing) return false;
 

@@ -48,6 +48,9 @@ internal sealed partial class ChangeInvalidator(IServiceProvider services, ILogg
         }
     }
 
+    /// <inheritdoc cref="ClusterHybridCache.AllowRemovalOverlap"/>
+    public void AllowOverlap() => Array.ForEach(Caches, cache => cache.AllowRemovalOverlap());
+
     [LoggerMessage(800, LogLevel.Warning,
         "A database change was committed, but the cache could not remove its entries. Other instances can serve them "
         + "until this instance has replayed the removal. Check that the cluster's members are reachable.")]

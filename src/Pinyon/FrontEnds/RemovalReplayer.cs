@@ -48,6 +48,9 @@ internal sealed class RemovalReplayer(
     /// <inheritdoc cref="TagRemovalBatcher.StartTogether"/>
     public Task StartTogether(Func<Task> start) => router.LocalGroup.Invalidator.TagBatcher.StartTogether(start);
 
+    /// <inheritdoc cref="TagRemovalBatcher.AllowOverlap"/>
+    public void AllowOverlap() => router.LocalGroup.Invalidator.TagBatcher.AllowOverlap();
+
     /// <summary>Removes a key in the background, because a failed write may have left its old value.</summary>
     public void RemoveLater(CacheKey key) => Enqueue(new PendingRemoval(PeerOperation.Delete, key));
 

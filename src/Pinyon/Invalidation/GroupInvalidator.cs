@@ -37,7 +37,7 @@ internal sealed class GroupInvalidator(
 
     /// <summary>
     /// The number of clears and removals that this node's callers may have in progress. It bounds the watermarks that
-    /// are still added after a member has begun to delay removals. The one running batch of tag removals counts once.
+    /// are still added after a member has begun to delay removals. A running batch of tag removals counts once.
     /// </summary>
     public const int MaxBroadcasts = 64;
 

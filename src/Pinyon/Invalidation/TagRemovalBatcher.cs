@@ -67,6 +67,16 @@ internal sealed class TagRemovalBatcher(TimeProvider time)
         }
     }
 
+    /// <summary>Lets the next batch start beside the running broadcast, unless that batch is already waiting.</summary>
+    /// <remarks>To bound the broadcasts, a caller must await a removal before it calls this method again.</remarks>
+    public void AllowOverlap()
+    {
+        lock (_lock)
+        {
+            if (_nextBatch is null) _latestBroadcast = Task.CompletedTask;
+        }
+    }
+
     private async Task RunAsync(Batch batch, Func<ulong[], Task> broadcast)
     {
         await batch.PreviousBroadcast.CompletesWithinAsync(Timeout.InfiniteTimeSpan, time, CancellationToken.None);

@@ -201,6 +201,9 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
         IEnumerable<string> tags, CancellationToken cancellationToken = default) =>
         RemoveEachAsync(tags, RemoveByTagAsync, cancellationToken);
 
+    /// <summary>Lets the next tag removal start without waiting for one that is running on this node.</summary>
+    public void AllowRemovalOverlap() => _components.Group.Api.Removals.AllowOverlap();
+
     public override ValueTask ExpireAsync(string key, CancellationToken cancellationToken = default) =>
         TryCreateCall(key, null, null, CancellationToken.None) is { } call
             ? _writer.ExpireAsync(call, cancellationToken)
