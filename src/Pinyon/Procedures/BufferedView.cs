@@ -79,16 +79,10 @@ internal sealed class BufferedView(int maxBytes, Func<long, bool>? tryReserve = 
         _bytes = 0;
     }
 
-    /// <summary>Removes the keys written so far, and treats all stored entries as missing from now on.</summary>
+    /// <summary>Discards the writes so far, and treats all stored entries as missing from now on.</summary>
     public void HideStore()
     {
-        // A key that this buffer has created remains as a removal, so that those who watch it notice the change.
-        foreach ((ulong hash, BufferedWrite write) in _writes)
-        {
-            if (write is { Stored: null, WasSet: true }) write.Entry = null;
-            else _writes.Remove(hash);
-        }
-
+        _writes.Clear();
         _hidesStore = true;
     }
 

@@ -31,6 +31,9 @@ internal sealed class GroupTransaction : IGroupTransaction, IDisposable
     /// <summary>The stored version of each used key, by its hash, or 0 if the key was missing.</summary>
     private readonly Dictionary<ulong, ulong> _seenVersions = [];
 
+    /// <summary>The hashes of the keys that were set before a clear. Those who watch them must notice that.</summary>
+    private readonly List<ulong> _clearedKeys = [];
+
     /// <summary>The version of all writes. A later clear therefore removes either all of them or none.</summary>
     private ulong _version;
 
@@ -132,6 +135,7 @@ internal sealed class GroupTransaction : IGroupTransaction, IDisposable
     public void Clear(Func<ValueTask> clearAllMembers)
     {
         _clearAllMembers = clearAllMembers;
+        _clearedKeys.AddRange(_buffer.Writes.Where(write => write.WasSet).Select(write => write.Key.Hash));
         _buffer.HideStore();
     }
 
@@ -194,6 +198,7 @@ internal sealed class GroupTransaction : IGroupTransaction, IDisposable
             failure = exception;
         }
 
+        _clearedKeys.ForEach(_procedures.Entries.MissingKeys.Remove);
         _version = _node.Clock.Next();
         return failure;
     }
