@@ -216,7 +216,7 @@ internal sealed class LogFollower(
 
         // If this instance made a commit, it is removing the same tags right now. A removal that waited for that one
         // would discard the entries that are loaded just after the commit returns.
-        invalidator.AllowOverlap();
+        if (!changes.IsEmpty) invalidator.AllowOverlap();
         _isCacheFailing = !await invalidator.InvalidateAsync(changes).WaitAsync(token);
         if (_isCacheFailing) return false;
 

@@ -7,6 +7,7 @@ internal sealed class TagRemovalBatcher(TimeProvider time)
 {
     // This is the group commit of databases, without a timer. One broadcast runs at a time. The removals that arrive
     // meanwhile form the next batch, which the first of them broadcasts. A lone removal therefore starts at once.
+    // AllowOverlap makes an exception for a caller that forms its own batches.
     //
     // A removal never joins a running broadcast, whose watermark may be older than the caller's latest write.
     //
