@@ -60,7 +60,9 @@ public sealed class PeerConnectionTests(ITestOutputHelper output) : IDisposable
         string[] tcp = counters.Last(line => line.StartsWith("Tcp:", StringComparison.Ordinal)).Split(' ');
         int connections = int.Parse(tcp[5]) + int.Parse(tcp[6]);
         output.WriteLine($"{connections} connections");
-        connections.ShouldBeLessThanOrEqualTo(4 * Members);
+
+        // Without any retry, a pair can need one connection to the seed, and one each way for gossip and for requests.
+        connections.ShouldBeLessThanOrEqualTo(5 * Members);
         CountFailovers(cluster).ShouldBe(failovers);
     }
 
