@@ -12,6 +12,9 @@ internal sealed class SoakRun(int seed, SoakReport report, SoakLog log) : IAsync
     /// <summary>The interval between operations, at which a week takes ten minutes.</summary>
     private static readonly TimeSpan OperationInterval = TimeSpan.FromMinutes(10) / (7 * SoakPlan.OperationsPerDay);
 
+    /// <summary>The shortest pause after an operation. Loads from the origin are scored only in these pauses.</summary>
+    private static readonly TimeSpan MinPause = TimeSpan.FromSeconds(5);
+
     private readonly Origin _origin = new() { SlowResponseTime = FeatureLoad.OriginResponseTime };
     private readonly Dictionary<PlannedCluster, SoakCluster> _clusters = [];
     private readonly Dictionary<int, (int Http, int Peer)> _ports = [];
@@ -37,11 +40,10 @@ internal sealed class SoakRun(int seed, SoakReport report, SoakLog log) : IAsync
             foreach (SoakAction action in operation.Actions) await ExecuteAsync(action);
 
             // 3. Find the hot keys that the operation has lost. Meanwhile, the cluster restores its replicas.
-            //    On a slow machine, no pause follows, so this is the only time in which loads are scored.
-            SetCondition(ClusterCondition.Stable);
             await main.Load.AwaitHotReadsAsync(passes: 1);
+            SetCondition(ClusterCondition.Stable);
             TimeSpan pause = (OperationInterval * (index + 1)) - Time.GetElapsedTime(start);
-            if (pause > TimeSpan.Zero) await Task.Delay(pause, Time, TestContext.Current.CancellationToken);
+            await Task.Delay(pause > MinPause ? pause : MinPause, Time, TestContext.Current.CancellationToken);
 
             // 4. Verify that no cluster has lost or gained a member by itself.
             foreach (SoakCluster cluster in _clusters.Values) await cluster.SettleAsync();
