@@ -135,15 +135,11 @@ internal sealed class ObservedCommand(RelationalCommandBuilderDependencies depen
             owner.RecordRead(command, _context); // An interceptor may have changed the command or its connection.
         }
 
-        // The number of affected rows is final only after the reader is closed.
         public override void Dispose()
         {
             try
             {
-                if (_changes is not { } changes) return;
-                _changes = null;
-                Close();
-                if (DbDataReader.RecordsAffected > 0) GetTracker(_context).OnChanged(_context, changes);
+                if (_changes is { } changes) CloseAndReport(changes);
             }
             finally
             {
@@ -156,14 +152,41 @@ internal sealed class ObservedCommand(RelationalCommandBuilderDependencies depen
             CallerContext.LeaveInAsyncMethod();
             try
             {
-                if (_changes is not { } changes) return;
-                _changes = null;
-                await CloseAsync();
-                if (DbDataReader.RecordsAffected > 0) await GetTracker(_context).OnChangedAsync(_context, changes);
+                if (_changes is { } changes) await CloseAndReportAsync(changes);
             }
             finally
             {
                 await base.DisposeAsync();
+            }
+        }
+
+        // The number of affected rows is final only after the provider's reader is closed. Close first calls the
+        // application's interceptors, which may throw or keep that reader open.
+        private void CloseAndReport(ChangeSet changes)
+        {
+            _changes = null;
+            try
+            {
+                Close();
+            }
+            finally
+            {
+                DbDataReader.Close();
+                if (DbDataReader.RecordsAffected > 0) GetTracker(_context).OnChanged(_context, changes);
+            }
+        }
+
+        private async ValueTask CloseAndReportAsync(ChangeSet changes)
+        {
+            _changes = null;
+            try
+            {
+                await CloseAsync();
+            }
+            finally
+            {
+                await DbDataReader.CloseAsync();
+                if (DbDataReader.RecordsAffected > 0) await GetTracker(_context).OnChangedAsync(_context, changes);
             }
         }
     }

@@ -31,6 +31,21 @@ public sealed class InterceptorTests
         (await shop.HasPriceAsync(1)).ShouldBeFalse();
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_raw_query_that_writes_invalidates_even_if_its_reader_fails_to_close(bool isAsync)
+    {
+        await using Shop shop = await Shop.StartAsync();
+        await shop.ReadPriceAsync(1);
+        await using ShopContext db = Open(shop, new ReaderFailureInterceptor());
+        IQueryable<int> query = db.Database.SqlQueryRaw<int>("UPDATE Products SET Cents = 7 RETURNING Cents");
+
+        await Should.ThrowAsync<IOException>(async () => _ = isAsync ? await query.ToListAsync() : [.. query]);
+
+        (await shop.HasPriceAsync(1)).ShouldBeFalse();
+    }
+
     [Fact]
     public async Task An_interceptor_receives_the_reader_of_a_raw_query_before_it_is_closed()
     {
@@ -76,6 +91,17 @@ public sealed class InterceptorTests
             throw new IOException();
 
         public override Task ConnectionClosedAsync(DbConnection connection, ConnectionEndEventData eventData) =>
+            throw new IOException();
+    }
+
+    private sealed class ReaderFailureInterceptor : DbCommandInterceptor
+    {
+        public override InterceptionResult DataReaderClosing(
+            DbCommand command, DataReaderClosingEventData eventData, InterceptionResult result) =>
+            throw new IOException();
+
+        public override ValueTask<InterceptionResult> DataReaderClosingAsync(
+            DbCommand command, DataReaderClosingEventData eventData, InterceptionResult result) =>
             throw new IOException();
     }
 
