@@ -72,10 +72,10 @@ internal sealed class WTinyLfuPolicy : IEvictionPolicy
     private const double MinWindowFraction = 0.005;
     private const double SmallWindowFraction = 0.09;
 
-    // The LRU window counts as full when its size is within (cache capacity / SlackDivisor) of its target size. Only
-    // when the window is full does its oldest entry compete for admission to the main region. The margin is needed
-    // because a shard evicts before it adds an entry, so at that moment the window is still slightly below its target
-    // size.
+    // The LRU window counts as full when its size is within (cache capacity / SlackDivisor) of its target size. The
+    // margin is needed because a shard evicts before it adds an entry. A window that is not full keeps its oldest
+    // entry, unless the main region's victim was requested more often. Without that exception, every value larger than
+    // the margin would evict hot entries.
     private const int SlackDivisor = 128;
 
     private readonly PolicyEntryAccessor _entries;
@@ -297,7 +297,9 @@ internal sealed class WTinyLfuPolicy : IEvictionPolicy
         uint victim = VictimQueue.Back;
         uint candidate = _window.Back;
         if (victim == 0) return candidate != 0 ? candidate : _grace.Back;
-        if (candidate == 0 || _window.TotalCharge <= _windowCapacity - _slack) return victim;
+        if (candidate == 0) return victim;
+        bool isWindowFull = _window.TotalCharge > _windowCapacity - _slack;
+        if (!isWindowFull && GetFrequency(candidate) >= GetFrequency(victim)) return victim;
         switch (_admission.Decide(GetFrequency(candidate), GetFrequency(victim)))
         {
             case AdmissionDecision.Admit:

@@ -142,6 +142,24 @@ public sealed class WTinyLfuPolicyTests
     }
 
     [Fact]
+    public void Making_room_for_a_large_value_evicts_unread_entries_before_hot_ones()
+    {
+        const int HotCount = Capacity * 8 / 10;
+        using var entries = new FakeEntries(Capacity);
+        var policy = new WTinyLfuPolicy(entries.Entries, Capacity, Capacity);
+        for (int number = 1; number <= Capacity; number++)
+        {
+            uint entry = entries.Write(number, (ulong)number, 1);
+            policy.AddCopy(entry, (ulong)number);
+            if (number <= HotCount) policy.Promote(entry, AccessFrequency.Repeatedly);
+        }
+
+        int[] evicted = [.. Enumerable.Range(0, Capacity / 20).Select(_ => FakeEntries.Number(policy.Evict(now: 0)))];
+
+        evicted.ShouldAllBe(number => number > HotCount);
+    }
+
+    [Fact]
     public void The_policy_overhead_is_less_than_four_bytes_per_entry()
     {
         using var entries = new FakeEntries(1);
