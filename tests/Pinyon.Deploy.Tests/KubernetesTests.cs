@@ -94,7 +94,10 @@ public sealed class KubernetesTests(Engine engine)
         // Two of three leave, so a replica alone would not save the entries.
         string found = await shell.RunAsync($$"""
             auth='Authorization: Bearer {{token}}'
-            for i in 0 1 2; do until curl -s 10.77.0.1$i:8000/healthz | grep -q '"members":3'; do sleep 0.2; done; done
+            admin="Authorization: Bearer $(kubectl get secret cache-tokens -o jsonpath={.data.admin} | base64 -d)"
+            for i in 0 1 2; do
+                until curl -s -H "$admin" 10.77.0.1$i:8000/healthz | grep -q '"members":3'; do sleep 0.2; done
+            done
             test "$(curl -s -o /dev/null -w '%{http_code}' 10.77.0.10:8000/1)" = 401
             curl -fs -H "$auth" 10.77.0.10:8000 -d "{$(seq -s , -f '"%g": "kept"' 100)}"
             for pod in cache-2 cache-1; do podman stop --time 40 $pod >/dev/null; test "$(podman wait $pod)" = 0; done

@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using Pinyon.TestKit;
 
 namespace Pinyon.Deploy.Tests;
@@ -38,7 +39,14 @@ internal sealed class Shell(string[] before, string preparation)
         process.WaitTimeout = TimeSpan.FromMinutes(minutes);
         Task<int> exit = process.ExitAsync(CancellationToken.None);
         await Task.WhenAny(exit);
-        if (exit.IsCanceled) Assert.Fail($"{script}\n--- did not end:\n{process.Output}");
+        if (exit.IsCanceled)
+        {
+            // Disposal waits for the end of the output, which a surviving child would keep open.
+            using var root = Process.GetProcessById(process.Id);
+            root.Kill(entireProcessTree: true);
+            Assert.Fail($"{script}\n--- did not end:\n{process.Output}");
+        }
+
         (await exit).ShouldBe(0, $"{script}\n--- failed:\n{process.Output}");
         return process.Output;
     }
