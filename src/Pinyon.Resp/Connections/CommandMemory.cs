@@ -6,7 +6,7 @@ namespace Pinyon.Resp.Connections;
 /// </summary>
 /// <remarks>
 /// A command waits for this memory, so it acquires its resources in a fixed order: its input buffer, memory for keys,
-/// memory for values, and then the budgets for messages between members.
+/// memory for values, <see cref="RespServer.ReadMemory"/>, and then the budgets for messages between members.
 /// </remarks>
 internal sealed class CommandMemory(RespSession session)
 {
@@ -36,6 +36,11 @@ internal sealed class CommandMemory(RespSession session)
     private FairShare KeyShare => _keys.Share ?? session.Server.KeyMemory.GetShare(session.TokenId);
 
     private FairShare ValueShare => _values.Share ?? session.Server.ValueMemory.GetShare(session.TokenId);
+
+    /// <summary>Returns the error for a command that has waited for <see cref="Timeout"/>.</summary>
+    public static CacheException CreateBusyError() => new(
+        CacheFailure.Busy,
+        "Other clients' large commands are using the node's memory. Retry later, or send a smaller command.");
 
     /// <summary>Waits for the memory to process keys, unless an enclosing command has reserved it.</summary>
     /// <exception cref="CacheException">The memory did not become free in time.</exception>
@@ -85,9 +90,7 @@ internal sealed class CommandMemory(RespSession session)
 
     // The wait is not cancelled when the connection closes, because a client may disconnect right after its writes.
     private static async ValueTask<Reservation> ReserveAsync(FairShare share, long bytes) =>
-        await share.WaitAsync(bytes, Timeout) ? new Reservation(share, bytes) : throw new CacheException(
-            CacheFailure.Busy,
-            "Other clients' large commands are using the node's memory. Retry later, or send a smaller command.");
+        await share.WaitAsync(bytes, Timeout) ? new Reservation(share, bytes) : throw CreateBusyError();
 
     private readonly record struct Reservation(FairShare? Share, long Bytes)
     {

@@ -248,6 +248,9 @@ internal sealed class RespConnection : IDisposable
         }
     }
 
+    public void CloseStalledReader() =>
+        CloseForLimit("ERR", "it did not read its replies while the buffer memory was used up");
+
     /// <inheritdoc cref="RespSession.Close"/>
     public void Close()
     {
@@ -402,8 +405,10 @@ internal sealed class RespConnection : IDisposable
         int bytes = (2 * ByteBuffer.MaxUncountedBytes) + (IsExecuting ? CommandMemory.UnreservedBytes : 0);
         if (bytes > _stallBytes)
         {
-            _server.Buffers.Reserve(bytes - _stallBytes);
-            _stallBytes = bytes;
+            // Closed connections keep their memory until they next run, so closing others alone would not bound it.
+            MemoryBudget buffers = _server.Buffers;
+            if (buffers.TryReserveUpTo(bytes - _stallBytes, 2 * buffers.MaxBytes)) _stallBytes = bytes;
+            else CloseStalledReader();
         }
 
         _server.CloseStalledReadersIfOverdrawn();

@@ -60,6 +60,7 @@ internal sealed class RespServer : IAsyncDisposable
         };
         KeyMemory = new MemoryBudget(options.BufferBytes / 4, time, memory);
         ValueMemory = new MemoryBudget(options.BufferBytes / 2, time, memory);
+        ReadMemory = new MemoryBudget(options.BufferBytes / 4, time);
         SubscriptionMemory = new MemoryBudget(options.BufferBytes / 2, time, memory, share: 1.0 / 32);
         ConnectionPermits = new MemoryBudget(options.MaxConnections);
         _nextSessionId = options.FirstSessionId;
@@ -86,6 +87,13 @@ internal sealed class RespServer : IAsyncDisposable
 
     /// <summary>The memory for running commands that copy large values. See <see cref="CommandMemory"/>.</summary>
     public MemoryBudget ValueMemory { get; }
+
+    /// <summary>
+    /// The memory for values that did not fit in a small pipeline, while they arrive from their owners. Unlike
+    /// <see cref="ValueMemory"/>, it is released before the reply is written, so a slow client cannot hold it.
+    /// It has no parent, because it bounds memory that belongs to the fixed share of the connections.
+    /// </summary>
+    public MemoryBudget ReadMemory { get; }
 
     /// <summary>The memory for the subscriptions of all clients.</summary>
     public MemoryBudget SubscriptionMemory { get; }
@@ -186,7 +194,7 @@ internal sealed class RespServer : IAsyncDisposable
         foreach (RespConnection connection in stalled)
         {
             excessBytes -= connection.ReservedBytes;
-            connection.CloseForLimit("ERR", "it did not read its replies while the buffer memory was used up");
+            connection.CloseStalledReader();
             if (excessBytes <= 0) return;
         }
     }

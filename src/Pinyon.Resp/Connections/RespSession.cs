@@ -206,6 +206,9 @@ internal sealed class RespSession
     /// <exception cref="OperationCanceledException">The connection is closed.</exception>
     public ValueTask FlushAsync() => HoldsLocks ? default : _connection.FlushAsync();
 
+    /// <summary>Releases the output buffer if it is empty, and shrinks one that is mostly unused.</summary>
+    public void TrimOutput() => _connection.Output.Buffer.Trim();
+
     /// <summary>Runs no further command, and closes the connection when all replies have been sent.</summary>
     public void CloseAfterReply() => _connection.CloseAfterReply();
 

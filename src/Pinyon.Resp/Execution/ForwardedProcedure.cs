@@ -45,8 +45,7 @@ internal sealed class ForwardedProcedure(DataCommand row, StoredCommand stored) 
             if (Row.Route is DataRoute.Get && (outcome.NeedsMemory || outcome.CannotRunAtOwner))
             {
                 // An ordinary read streams a large value instead of copying it.
-                CancellationToken closed = pipeline.Session.Closed;
-                outcome = await pipeline.Group.Api.LoadAtOwnerAsync(_call.Keys[0], isRepeated: false, closed);
+                outcome = await pipeline.ReadOmittedAsync(_call.Keys[0]);
                 await ValueReplies.WriteAsync(pipeline, outcome, isOtherTypeAnError: true, output);
                 return;
             }

@@ -22,7 +22,7 @@ internal sealed class Pipeline(RespSession session, CacheGroup group, RespProced
     //   large commands A command with more keys, or one that copies large values, waits for CommandMemory.
     //
     // A full-sized pipeline reserves memory in the buffer budget that all connections share. If the budget is scarce,
-    // the pipeline stays small instead, which is slower but never fails.
+    // the pipeline stays small instead, and takes turns with the others to read the values that do not fit.
 
     /// <summary>The number of keys at which a pipeline takes no further commands.</summary>
     public const int MaxKeys = 128;
@@ -84,6 +84,9 @@ internal sealed class Pipeline(RespSession session, CacheGroup group, RespProced
 
     /// <summary>Whether GET and MGET can wait for a value, which a procedure cannot.</summary>
     private bool WaitsForValues => WaitsForMissingKeys || group.Api.Options.HasLoader;
+
+    /// <summary>Whether the batch has stayed small because the buffer budget is scarce.</summary>
+    private bool LacksReservation => _keyCount > 1 && !_isFullSized;
 
     /// <summary>Returns whether a data command may join the pending commands.</summary>
     public bool CanAdd(DataCommand command, CommandArguments arguments)
@@ -223,7 +226,16 @@ internal sealed class Pipeline(RespSession session, CacheGroup group, RespProced
     public ValueTask RunUntilAsync(int index) => Batch.RunUntilAsync(index, CancellationToken.None);
 
     /// <inheritdoc cref="OrderedBatch.GetOutcomeAsync"/>
-    public ValueTask<ItemOutcome> GetOutcomeAsync(int index) => Batch.GetOutcomeAsync(index, session.Closed);
+    public ValueTask<ItemOutcome> GetOutcomeAsync(int index) =>
+        LacksReservation ? GetUnreservedOutcomeAsync(index) : Batch.GetOutcomeAsync(index, session.Closed);
+
+    /// <summary>Reads a key whose value did not fit in a procedure's reply. A large value is streamed.</summary>
+    public ValueTask<ItemOutcome> ReadOmittedAsync(CacheKey key)
+    {
+        return LacksReservation ? ReadInTurnAsync(ReadAsync) : ReadAsync();
+
+        ValueTask<ItemOutcome> ReadAsync() => group.Api.LoadAtOwnerAsync(key, isRepeated: false, session.Closed);
+    }
 
     /// <inheritdoc cref="RespProcedure.GetRepliesAsync"/>
     public ValueTask<ReadOnlyMemory<byte>> GetRepliesAsync(ProcedureCall call, in ItemOutcome outcome) =>
@@ -310,6 +322,33 @@ internal sealed class Pipeline(RespSession session, CacheGroup group, RespProced
             group.Api.CreateBatch(Math.Min(_keyCount, MaxKeys), maxValueBytes, holdsMisses: WaitsForMissingKeys);
         batch.Disconnected = session.Disconnected;
         return batch;
+    }
+
+    private async ValueTask<ItemOutcome> GetUnreservedOutcomeAsync(int index)
+    {
+        await RunUntilAsync(index);
+        return Batch.NeedsRepeat(index)
+            ? await ReadInTurnAsync(() => Batch.GetOutcomeAsync(index, session.Closed))
+            : Batch[index];
+    }
+
+    private async ValueTask<ItemOutcome> ReadInTurnAsync(Func<ValueTask<ItemOutcome>> readAsync)
+    {
+        // Every connection may come to wait here, so none keeps its output buffer needlessly.
+        await session.FlushAsync();
+        session.TrimOutput();
+
+        FairShare memory = session.Server.ReadMemory.GetShare(session.TokenId);
+        bool isReserved = await memory.WaitAsync(LocalAccessor.MaxCopiedLength, CommandMemory.Timeout);
+        if (!isReserved) throw CommandMemory.CreateBusyError();
+        try
+        {
+            return await readAsync();
+        }
+        finally
+        {
+            memory.Release(LocalAccessor.MaxCopiedLength);
+        }
     }
 
     // Reserves memory for a command with so many keys that it is alone in the pipeline, or writes its error.

@@ -72,9 +72,7 @@ internal sealed class SplitRead(DataCommand row, StoredCommand stored) : SplitCo
                 return;
             }
 
-            outcome = part.IsProcedure
-                ? await pipeline.Group.Api.LoadAtOwnerAsync(key, isRepeated: false, pipeline.Session.Closed)
-                : await pipeline.GetOutcomeAsync(part.Index);
+            outcome = await (part.IsProcedure ? pipeline.ReadOmittedAsync(key) : pipeline.GetOutcomeAsync(part.Index));
         }
         catch (CacheException exception)
         {

@@ -103,6 +103,9 @@ internal sealed class OrderedBatch(RequestRouter router, int capacity)
     /// <summary>Returns whether an operation has its final outcome, and blocks no other operation.</summary>
     public bool IsFinished(int index) => Entries[Entries[index].SentAs].State is State.Finished;
 
+    /// <summary>Returns whether <see cref="GetOutcomeAsync"/> repeats an operation that has run.</summary>
+    public bool NeedsRepeat(int index) => !Entries[index].IsWrite && Entries[index].FitsOutsideBatch;
+
     /// <summary>Appends a read that loads a missing key, and returns its index.</summary>
     public int AddLoad(in CacheKey key) => Add(PeerOperation.Load, new PeerItem(key));
 
@@ -177,7 +180,7 @@ internal sealed class OrderedBatch(RequestRouter router, int capacity)
     public async ValueTask<ItemOutcome> GetOutcomeAsync(int index, CancellationToken cancellationToken)
     {
         await RunUntilAsync(index, CancellationToken.None);
-        if (Entries[index].IsWrite || !Entries[index].FitsOutsideBatch) return this[index];
+        if (!NeedsRepeat(index)) return this[index];
 
         PeerOperation read = Entries[index].Operation;
         PeerItem item = Entries[index].Item with { IsRepeated = true };

@@ -42,6 +42,50 @@ public sealed class ReplyReservationTests
             budget.UsedBytes.ShouldBe(0);
         });
 
+    [Theory]
+    [InlineData("GET @|GET @")]
+    [InlineData("GETRANGE @ 0 -1|GETRANGE @ 0 -1")]
+    [InlineData("MGET @ @")]
+    public void Small_pipelines_take_turns_to_fetch_values_that_do_not_fit(string commands) => RespCluster.Run(
+        2,
+        async cluster =>
+        {
+            const int ValueLength = 60_000;
+            RespServer server = cluster.Servers[0];
+            string[] keys = [.. Enumerable.Range(0, 20).Select(i => cluster.KeyOwnedBy(1, $"key{i}-"))];
+            foreach (string key in keys) await cluster.Connect().CallAsync("SET", key, new string('x', ValueLength));
+            server.Buffers.Reserve(server.Buffers.MaxBytes);
+            cluster.Virtual.Delay(cluster.Virtual.Nodes[1], TimeSpan.FromMilliseconds(5));
+
+            string[][] replies = await Task.WhenAll(
+                keys.Select(key => cluster.Connect().PipelineAsync(commands.Replace("@", key).Split('|'))));
+
+            replies.ShouldAllBe(each => string.Concat(each).Count(character => character == 'x') == 2 * ValueLength);
+            server.ReadMemory.Statistics.PeakBytes.ShouldBe(server.ReadMemory.MaxBytes);
+            server.ReadMemory.UsedBytes.ShouldBe(0);
+        },
+        options: new RespOptions { BufferBytes = 1 << 20 });
+
+    [Fact]
+    public void Clients_that_stall_together_use_at_most_twice_the_buffer_memory() => RespCluster.Run(
+        1,
+        async cluster =>
+        {
+            MemoryBudget buffers = cluster.Servers[0].Buffers;
+            TestClient[] clients = [.. Enumerable.Range(0, 100).Select(_ => cluster.Connect())];
+            await clients[0].CallAsync("SET", "key", new byte[Length]);
+
+            foreach (TestClient client in clients)
+            {
+                client.IsReading = false;
+                client.Send("GET", "key");
+            }
+
+            await Task.Yield(); // Every connection has run once, and those that others have closed run next.
+            buffers.UsedBytes.ShouldBeInRange(buffers.MaxBytes, 2 * buffers.MaxBytes);
+        },
+        options: new RespOptions { BufferBytes = 1 << 20 });
+
     [Fact]
     public void Transactions_whose_replies_together_exceed_the_memory_all_run_once() => RespCluster.Run(
         2,
