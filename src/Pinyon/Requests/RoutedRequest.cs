@@ -255,16 +255,13 @@ internal sealed record RoutedRequest(
         }
 
         View = currentView;
-        // Check whether this request has already reached a member outside this node's member list. If so, redirects to
-        // further unknown members are not followed.
-        bool hasReachedUnknownMember = _unknownMembers?.Count > _unreachableMembers.Count;
         return CreateBatches(index =>
         {
             ItemOutcome outcome = Outcomes[index];
             if (outcome.IsRedirectTargetUnreachable(isRead)) SaveFirstError(index);
             else if (outcome is not { Error: null, Result: { Status: PeerStatus.Moved, Owner: not null } }) return null;
             return outcome.Result.Owner is { } owner && !_unreachableMembers.Contains(owner)
-                ? GetTarget(owner, hasReachedUnknownMember)?.WithFallbackRank(outcome.Result)
+                ? GetTarget(owner)?.WithFallbackRank(outcome.Result)
                 : GetTarget(index).AsRedirected();
         });
     }
@@ -281,7 +278,7 @@ internal sealed record RoutedRequest(
         return highest;
     }
 
-    private RequestTarget? GetTarget(Member owner, bool hasReachedUnknownMember)
+    private RequestTarget? GetTarget(Member owner)
     {
         if (owner.Name == View.Self.Name) return new RequestTarget(null, IsRedirected: true);
         if ((View.FindLink(owner) ?? _initialView.FindLink(owner)) is { } link)
@@ -292,7 +289,7 @@ internal sealed record RoutedRequest(
         _unknownMembers ??= [];
         if (!_unknownMembers.Contains(owner))
         {
-            if (hasReachedUnknownMember || _unknownMembers.Count >= MaxUnknownMembers) return null;
+            if (_unknownMembers.Count >= MaxUnknownMembers) return null;
             _unknownMembers.Add(owner);
         }
 

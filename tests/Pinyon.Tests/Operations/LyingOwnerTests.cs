@@ -1,5 +1,6 @@
 using Pinyon.Messages;
 using Pinyon.Testing.InProcess;
+using Pinyon.Tests.Migration;
 using Pinyon.Tests.NearCaching;
 
 namespace Pinyon.Tests.Operations;
@@ -173,17 +174,34 @@ public sealed class LyingOwnerTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_second_redirect_to_an_unknown_member_fails_with_OwnershipConflict()
+    public async Task A_request_follows_a_redirect_from_one_unknown_member_to_another()
     {
         Answer(_ => Moved("y"));
         _cluster.Transport.Listen(TestCluster.MemberNamed("y"), new ScriptedPeer(request => Reply(
             request, _ => new PeerResult(PeerStatus.Moved, Owner: TestCluster.MemberNamed("z")))));
+        _cluster.Transport.Listen(TestCluster.MemberNamed("z"), Finder());
 
-        CacheException error = await Should.ThrowAsync<CacheException>(_cluster.GetAsync('b'));
-
-        error.Failure.ShouldBe(CacheFailure.OwnershipConflict);
-        Calls("z").ShouldBe(0);
+        (await _cluster.GetAsync('b')).ShouldBe("said");
     }
+
+    [Fact]
+    public void An_endless_chain_of_redirects_reaches_at_most_64_unknown_members() =>
+        ChangingCluster.Run("ab", ChangingCluster.Group(), async cluster =>
+        {
+            string[] chain = ["a", .. Enumerable.Range(1, 100).Select(i => $"stranger{i}")];
+            foreach ((string name, string next) in chain.Zip(chain[1..]))
+            {
+                var liar = new ScriptedPeer(_ => new PeerReply(cluster['b'].RingChecksum, 0, [Moved(next)]));
+                cluster.Transport.Listen(TestCluster.MemberNamed(name), liar);
+            }
+
+            CacheKey key = ChangingCluster.KeyOf(("ab", 'a'));
+            CacheException error = await Assert.ThrowsAsync<CacheException>(() => cluster.GetAsync('b', key));
+
+            error.Failure.ShouldBe(CacheFailure.OwnershipConflict);
+            chain[1..].Sum(name => cluster.Transport.GetRequestCount(TestCluster.MemberNamed(name)))
+                .ShouldBeInRange(2, 64);
+        });
 
     private static PeerResult Moved(string name) => new(PeerStatus.Moved, Owner: TestCluster.MemberNamed(name));
 
