@@ -334,7 +334,7 @@ internal sealed class Pipeline(RespSession session, CacheGroup group, RespProced
 
     private async ValueTask<ItemOutcome> ReadInTurnAsync(Func<ValueTask<ItemOutcome>> readAsync)
     {
-        // Every connection may come to wait here, so none keeps its output buffer needlessly.
+        // All connections can wait here at once, so each releases its output buffer first.
         await session.FlushAsync();
         session.TrimOutput();
 
