@@ -538,8 +538,8 @@ def render_idle(page, data):
     samples = data["samples"]
     page.prose(f"""
         In a cluster of {data["nodes"]} empty nodes that use gossip and receive no requests, a node uses
-        {figure(samples, "cpu", "{:.2%}".format)} of one core. It has {figure(samples, "threads", whole)} threads, of
-        which {figure(samples, "connection_threads", whole)} serve connections to other nodes.""")
+        {figure(samples, "cpu", "{:.2%}".format)} of one core. It has {figure(samples, "threads", whole)} threads,
+        including {figure(samples, "connection_threads", whole)} for its connections to other nodes.""")
 
 
 def render_hybrid(page, data):
