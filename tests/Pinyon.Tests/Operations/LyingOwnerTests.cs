@@ -200,7 +200,7 @@ public sealed class LyingOwnerTests : IAsyncDisposable
 
             error.Failure.ShouldBe(CacheFailure.OwnershipConflict);
             chain[1..].Sum(name => cluster.Transport.GetRequestCount(TestCluster.MemberNamed(name)))
-                .ShouldBeInRange(2, 64);
+                .ShouldBe(64);
         });
 
     private static PeerResult Moved(string name) => new(PeerStatus.Moved, Owner: TestCluster.MemberNamed(name));
