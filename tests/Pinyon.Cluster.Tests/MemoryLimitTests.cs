@@ -17,17 +17,18 @@ public sealed class MemoryLimitTests(ITestOutputHelper output)
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
+    // These writes take turns, and may wait for ten seconds. Over gRPC each takes twice as long, so half as many queue.
     [Theory]
     [InlineData(128, 1)]
     [InlineData(128, 3)]
     [InlineData(256, 3)]
-    [InlineData(128, 3, "grpc")]
+    [InlineData(128, 3, "grpc", Clients / 2)]
     public Task Large_writes_from_many_clients_succeed_within_the_memory_limit(
-        int megabytes, int nodes, string transport = "tcp") =>
+        int megabytes, int nodes, string transport = "tcp", int clients = Clients) =>
         RunAsync(megabytes, nodes, ["--groups", "default;replicas=1", "--peer-transport", transport], cluster =>
         {
             byte[][] bodies = [.. Enumerable.Range(0, Clients).Select(i => CreateBody($"key-{i}", LargeValueBytes))];
-            return SendAllAsync(4 * Clients, i => cluster.PostAsync(cluster.Nodes[0], bodies[i % Clients]));
+            return SendAllAsync(4 * Clients, i => cluster.PostAsync(cluster.Nodes[0], bodies[i % Clients]), clients);
         });
 
     [Fact]
@@ -95,11 +96,11 @@ public sealed class MemoryLimitTests(ITestOutputHelper output)
     private static byte[] CreateBody(string key, int valueBytes) =>
         Encoding.UTF8.GetBytes($$"""{"{{key}}": "{{new string('v', valueBytes)}}"}""");
 
-    private static async Task SendAllAsync(int count, Func<int, Task<HttpResponseMessage>> send)
+    private static async Task SendAllAsync(int count, Func<int, Task<HttpResponseMessage>> send, int clients = Clients)
     {
         ConcurrentBag<string> failures = [];
-        var clients = new ParallelOptions { MaxDegreeOfParallelism = Clients, CancellationToken = Token };
-        await Parallel.ForAsync(0, count, clients, async (i, token) =>
+        var options = new ParallelOptions { MaxDegreeOfParallelism = clients, CancellationToken = Token };
+        await Parallel.ForAsync(0, count, options, async (i, token) =>
         {
             using HttpResponseMessage response = await send(i);
             if (response.StatusCode is not HttpStatusCode.OK)
