@@ -87,14 +87,14 @@ internal sealed class PeerSynchronizer(
 
     private async Task ScanAsync(SyncRequest request, SlotScan scan)
     {
+        // An earlier status that is still in transit may omit the slots, and would make the member drop their entries.
+        await coordinator.DeliverStatusAsync(name, scan.CancellationToken);
+
         using ITimer progress = node.TimeProvider.CreateTimer(
             _ => NodeLog.MigrationProgress(node.Logger, name, scan.Entries, scan.Bytes),
             state: null,
             dueTime: LogInterval,
             period: LogInterval);
-
-        // An earlier status that is still in transit may omit the slots, and would make the member drop their entries.
-        await coordinator.DeliverStatusAsync(name, scan.CancellationToken);
         try
         {
             await Task.WhenAll(scanners.Select(scanner => scanner.SendAsync(scan)));
