@@ -670,7 +670,14 @@ def render_scale(page, data):
         moved, which includes the deferred slot statuses. During a change, a Python client sends
         {scale_cluster.REQUESTS_PER_SECOND} HTTP requests per second to random nodes, {scale_cluster.WRITE_SHARE:.0%} of
         them writes. Parentheses give the cost of a join without the usual cost of that traffic. The CPU time of a get
-        is that of the whole cluster at {scale.READS_PER_SECOND:,} gets per second.""")
+        is that of the whole cluster at {scale.READS_PER_SECOND:,} gets per second.
+
+        The first nodes of a cluster wait for a majority (`--min-members`). **With the default setting, 96 nodes on two
+        cores often [fail to form a cluster](../operate/sizing.md#large-clusters).**""")
+    if data["unsettled"]:
+        page.prose(f"""
+            **These clusters did not settle within {scale_cluster.SETTLE_TIMEOUT_SECONDS} s, and have no rows below:**
+            {"; ".join(data["unsettled"])}.""")
     page.chart("scale", charts.bar_chart, "CPU time of all nodes, by cluster size (lower is better)", {
         "Start and form a cluster": {f"Pinyon, {row['nodes']} nodes": row["forming"]["cpu"] for row in sizes},
         "One node joins": {f"Pinyon, {row['nodes']} nodes": row["join"]["cpu"] for row in sizes}

@@ -4,12 +4,13 @@ import asyncio
 import socket
 import subprocess
 import time
+from contextlib import contextmanager
 from pathlib import Path
 
 from processes import KEY_COUNT, KEY_FORMAT, VALUE, Processes, cpu_seconds, http_request, next_port, wait_until_ready
 from resp_servers import latest_programs, read_name
 from rounds import progress
-from scale_cluster import SETTLE_TIMEOUT_SECONDS, Cluster, loopback_bytes
+from scale_cluster import SETTLE_TIMEOUT_SECONDS, Cluster, UnsettledError, loopback_bytes
 from shop import SHARED_CORES
 
 SIZES = (3, 24, 48, 96)
@@ -37,16 +38,31 @@ def measure(plan):
 
 async def measure_all(plan):
     compared, embedded, largest = (3, 2, 3) if plan.quick else (COMPARED_SIZE, EMBEDDED_SIZE, LARGEST_SIZE)
-    return {
-        "sizes": [await measure_size(plan, size) for size in ((2, 3) if plan.quick else SIZES)],
-        "rival": measure_redis_cluster(plan, compared),
-        "changes": {
-            f"{compared} native": await measure_changes(compared, DEPLOYMENTS),
-            f"{embedded} embedded": await measure_changes(embedded, DEPLOYMENTS, is_embedded=True),
-            f"{largest} native": await measure_changes(largest, SINGLE_CHANGES),
-            f"{largest} native, etcd": await measure_changes(largest, SINGLE_CHANGES, uses_etcd=True),
-        },
+    results = {"sizes": [], "rival": measure_redis_cluster(plan, compared), "changes": {}, "unsettled": []}
+    for size in (2, 3) if plan.quick else SIZES:
+        with record_if_unsettled(f"{size} nodes", results["unsettled"]):
+            results["sizes"].append(await measure_size(plan, size))
+
+    clusters = {
+        f"{compared} native": lambda: measure_changes(compared, DEPLOYMENTS),
+        f"{embedded} embedded": lambda: measure_changes(embedded, DEPLOYMENTS, is_embedded=True),
+        f"{largest} native": lambda: measure_changes(largest, SINGLE_CHANGES),
+        f"{largest} native, etcd": lambda: measure_changes(largest, SINGLE_CHANGES, uses_etcd=True),
     }
+    for name, measure_cluster in clusters.items():
+        with record_if_unsettled(name, results["unsettled"]):
+            results["changes"][name] = await measure_cluster()
+    return results
+
+
+@contextmanager
+def record_if_unsettled(name, unsettled):
+    """A cluster that does not settle is a result for the page, and does not discard the other measurements."""
+    try:
+        yield
+    except UnsettledError as error:
+        progress(f"    {error}")
+        unsettled.append(name)
 
 
 async def grow(cluster, count):

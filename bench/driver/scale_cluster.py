@@ -24,6 +24,10 @@ def loopback_bytes():
     return int(line.split(":")[1].split()[0])
 
 
+class UnsettledError(Exception):
+    """A node was not ready, or still lacked members, slots or replicas, after SETTLE_TIMEOUT_SECONDS."""
+
+
 class Node:
     def __init__(self, name):
         self.name = name
@@ -72,21 +76,23 @@ class Cluster:
         """Starts nodes at once, and returns when they are ready."""
         added = [Node(next(self.names)) for _ in range(count)]
         seeds = ",".join(f"127.0.0.1:{node.peer_port}" for node in self.nodes[-SEED_COUNT:] or added[:SEED_COUNT])
+        min_members = count // 2 + 1 if self.discovery and not self.nodes else 1  # As the sizing guide advises.
         for node in added:
-            node.process = await asyncio.to_thread(self.start, node, seeds)
+            node.process = await asyncio.to_thread(self.start, node, seeds, min_members)
         for node in added:
             await wait_for(node, node.is_ready)
             self.nodes.append(node)
 
-    def start(self, node, seeds):
+    def start(self, node, seeds, min_members):
         if self.is_embedded:
             return self.processes.start(
                 "dotnet", precompiled(NATIVE.worker), "embedded", f"--urls=http://127.0.0.1:{node.http_port}",
                 f"--Pinyon:Name={node.name}", f"--Pinyon:PeerEndpoint=127.0.0.1:{node.peer_port}",
-                f"--Pinyon:Seeds={seeds}")
+                f"--Pinyon:Seeds={seeds}", f"--Pinyon:MinMembers={min_members}")
         discovery = {"gossip": ("--join", seeds), None: ()}.get(self.discovery, ("--etcd", self.discovery))
         return self.processes.start_node(
-            NATIVE, node.name, node.http_port, node.peer_port, "--memory", "32MB", "--replicas", 1, *discovery)
+            NATIVE, node.name, node.http_port, node.peer_port, "--memory", "32MB", "--replicas", 1,
+            "--min-members", min_members, *discovery)
 
     async def remove(self, count, kill=False):
         """Stops the oldest nodes at once, and returns when they have exited."""
@@ -169,5 +175,5 @@ async def wait_for(node, condition):
     deadline = time.monotonic() + SETTLE_TIMEOUT_SECONDS
     while not await condition():
         if time.monotonic() > deadline:
-            raise RuntimeError(f"{node.name} did not settle: {await node.fetch('/statz')}")
+            raise UnsettledError(f"{node.name} did not settle: {await node.fetch('/statz')}")
         await asyncio.sleep(0.2)
