@@ -18,7 +18,8 @@ Usage: ./test.sh [integration | all] [PROJECT] [OPTION...]
   PROJECT      only the test projects whose name contains this text
   OPTION...    passed to "dotnet test"; --filter NAME selects tests of any tier
 
-"./test.sh all native" only tests the native executable. Results are written to
+"./test.sh all native" only tests the native executable, which includes the soak
+test. Any other PROJECT, or an OPTION, omits that step. Results are written to
 $results. The last line is "N passed, N failed, N skipped".
 TEXT
 }
@@ -33,7 +34,7 @@ run_tests() {
     DOTNET_EnableWriteXorExecute=0 dotnet test "$@" -c Release --no-build "${options[@]}" </dev/null
 }
 
-# Repeats the client-facing tests with the native executable. Reuses the one from the container tests, if they ran.
+# Runs the soak test and the client-facing tests with the native executable. Reuses the container tests' executable.
 run_native() {
     local program=$PWD/artifacts/native/image/pinyon-server
     if [[ ! -x $program ]]; then
@@ -41,7 +42,7 @@ run_native() {
         ./build.sh native || return
     fi
     PINYON_PROGRAM=$program PINYON_CLI_PROGRAM=${program%-server} run_tests tests/Pinyon.Cluster.Tests \
-        --filter Program=native --logger 'trx;LogFileName=native.trx'
+        --filter 'Program=native|Program=native-only' --logger 'trx;LogFileName=native.trx'
 }
 
 # Tests with real processes are sensitive to load, so projects run one at a time.

@@ -4,7 +4,12 @@ namespace Pinyon.Cluster.Tests.Soak;
 /// Runs a week of operations in ten minutes, with server processes whose caches are full. The environment variables
 /// <c>PINYON_SEED</c> and <c>PINYON_SOAK_DAYS</c> select the operations and their number.
 /// </summary>
+/// <remarks>
+/// The full tier runs this test with the native executable. Without precompiled code, the many starts saturate two
+/// cores, and a joining node can compile for longer than the request timeout. Tag removals then fail with status 504.
+/// </remarks>
 [Trait("Tier", "full")]
+[Trait("Program", "native-only")]
 [Collection(typeof(RunsAlone))]
 public sealed class SoakTests(ITestOutputHelper output)
 {
@@ -36,7 +41,7 @@ public sealed class SoakTests(ITestOutputHelper output)
         Assert.Fail($"""
             {string.Join('\n', violations)}
             {report}
-            The logs are in {log.Folder}. To repeat the operations, run:
+            The logs are in {log.Folder}. To repeat the operations, set PINYON_PROGRAM to the native server, and run:
             PINYON_SEED={seed} PINYON_SOAK_DAYS={days} ./test.sh Cluster --filter {nameof(SoakTests)}
             """);
     }
