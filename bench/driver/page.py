@@ -672,12 +672,12 @@ def render_scale(page, data):
         them writes. Parentheses give the cost of a join without the usual cost of that traffic. The CPU time of a get
         is that of the whole cluster at {scale.READS_PER_SECOND:,} gets per second.
 
-        The first nodes of a cluster wait for a majority (`--min-members`). **With the default setting, 96 nodes on two
-        cores often [fail to form a cluster](../operate/sizing.md#large-clusters).**""")
+        The first nodes of a cluster wait for a majority (`--min-members`). Without that setting, 96 nodes on two
+        cores often [fail to form a cluster](../operate/sizing.md#large-clusters).""")
     if data["unsettled"]:
         page.prose(f"""
-            **These clusters did not settle within {scale_cluster.SETTLE_TIMEOUT_SECONDS} s, and have no rows below:**
-            {"; ".join(data["unsettled"])}.""")
+            **These clusters did not settle within {scale_cluster.SETTLE_TIMEOUT_SECONDS} s of their start or of a
+            change, and have no rows below:** {"; ".join(data["unsettled"])}.""")
     page.chart("scale", charts.bar_chart, "CPU time of all nodes, by cluster size (lower is better)", {
         "Start and form a cluster": {f"Pinyon, {row['nodes']} nodes": row["forming"]["cpu"] for row in sizes},
         "One node joins": {f"Pinyon, {row['nodes']} nodes": row["join"]["cpu"] for row in sizes}
@@ -697,7 +697,8 @@ def render_scale(page, data):
 
         The next changes follow each other in one cluster. Requests are never retried, and go only to nodes that are
         ready and not stopping. A failover is one node marking another as down, which is correct only after the kill.
-        etcd runs at a higher priority than the nodes.
+        etcd runs at a higher priority than the nodes. On a saturated machine, the client falls behind its rate, as the
+        request counts show.
         Embedded nodes are web applications with precompiled libraries,
         without profile-guided compilation or thread-pool
         spinning.""")
