@@ -10,6 +10,7 @@ namespace Pinyon.EntityFrameworkCore.Tests;
 public sealed class ListenerTests(PostgresServer postgres) : IClassFixture<PostgresServer>
 {
     private const string OwnSlots = "pg_replication_slots WHERE database = current_database()";
+    private const string WaitingCommits = "pg_stat_activity WHERE wait_event = 'SyncRep'";
 
     [Theory]
     [InlineData("DEFAULT")]
@@ -75,11 +76,10 @@ public sealed class ListenerTests(PostgresServer postgres) : IClassFixture<Postg
     [Fact]
     public async Task A_reload_between_the_logging_and_the_visibility_of_a_commit_does_not_stay_cached()
     {
-        const string Waiting = "pg_stat_activity WHERE wait_event = 'SyncRep'";
         await using Shop shop = await StartListeningAsync();
         await WaitForPricesAsync(shop, 0, 0);
         Task commit = ExecuteAsync(shop, $"BEGIN; SET LOCAL synchronous_commit = on; {SetPrice(1, 7)}; COMMIT");
-        await Wait.UntilAsync(async () => await QueryAsync(shop, $"SELECT count(*) FROM {Waiting}") == 1);
+        await Wait.UntilAsync(async () => await QueryAsync(shop, $"SELECT count(*) FROM {WaitingCommits}") == 1);
 
         // A later commit shows that the listener has decoded the first one, and is not delayed by it.
         await ExecuteAsync(shop, SetPrice(2, 8));
@@ -87,7 +87,7 @@ public sealed class ListenerTests(PostgresServer postgres) : IClassFixture<Postg
         await shop.Get<PinyonHybridCache>().RemoveAsync("price:1");
         (await shop.ReadPriceAsync(1)).ShouldBe(0);
         await Wait.UntilAsync(async () => (await CheckAsync(shop)).Data["lagBytes"] is > 0L);
-        await ExecuteAsync(shop, $"SELECT pg_cancel_backend(pid) FROM {Waiting}");
+        await ExecuteAsync(shop, $"SELECT pg_cancel_backend(pid) FROM {WaitingCommits}");
         await commit;
 
         await WaitForPricesAsync(shop, 7, 8);
@@ -114,6 +114,60 @@ public sealed class ListenerTests(PostgresServer postgres) : IClassFixture<Postg
         await WaitForPricesAsync(shop, -7);
         (await shop.HasPriceAsync(2)).ShouldBeTrue();
         await Wait.UntilAsync(async () => await QueryAsync(shop, $"SELECT count(*) FROM {OwnSlots}") == 1);
+    }
+
+    [Fact]
+    public async Task A_handover_does_not_hide_a_change_that_the_publication_has_just_omitted()
+    {
+        await using Shop shop = await StartListeningAsync(instances: 3);
+        await WaitForPricesAsync(shop, 0);
+
+        await ExecuteAsync(shop, "ALTER PUBLICATION pinyon DROP TABLE \"Products\"");
+        await ExecuteAsync(shop, SetPrice(1, 7));
+        await ExecuteAsync(shop, "ALTER PUBLICATION pinyon ADD TABLE \"Products\"");
+        await StopListenerAsync(shop);
+
+        await WaitForPricesAsync(shop, 7);
+    }
+
+    [Fact]
+    public async Task A_listener_that_ends_without_resigning_is_replaced_and_its_gap_is_invalidated()
+    {
+        await using Shop shop = await StartListeningAsync(instances: 3);
+        await WaitForPricesAsync(shop, 0, 0, 0);
+
+        // Without its node, the listener can neither remove a tag nor release its lease, as after a crash.
+        using IHost listener = shop.Instances[GetListeners(shop)[^1]];
+        shop.Instances.Remove(listener);
+        await listener.Services.GetRequiredService<PinyonNode>().DisposeAsync();
+        await ExecuteAsync(shop, """UPDATE "Products" SET "Cents" = 7""");
+
+        await Wait.UntilAsync(() => GetListeners(shop).Length > 1);
+        shop.Log.ShouldContain(line => line.StartsWith($"n{GetListeners(shop).Last()} Invalidated all entries"));
+        await WaitForPricesAsync(shop, 7, 7, 7);
+        await ExecuteAsync(shop, SetPrice(1, 8));
+        await WaitForPricesAsync(shop, 8);
+    }
+
+    [Fact]
+    [Trait("Tier", "full")]
+    public async Task Health_is_degraded_while_a_slow_standby_keeps_the_listener_behind()
+    {
+        await using Shop shop = await StartListeningAsync();
+        Task commit = ExecuteAsync(shop, $"BEGIN; SET LOCAL synchronous_commit = on; {SetPrice(1, 7)}; COMMIT");
+
+        try
+        {
+            await WaitForHealthAsync(shop, "slow standby");
+            (await CheckAsync(shop)).Status.ShouldBe(HealthStatus.Degraded);
+        }
+        finally
+        {
+            await ExecuteAsync(shop, $"SELECT pg_cancel_backend(pid) FROM {WaitingCommits}");
+            await commit;
+        }
+
+        await WaitForHealthAsync(shop, "bytes of log behind");
     }
 
     [Theory]
@@ -253,6 +307,7 @@ public sealed class ListenerTests(PostgresServer postgres) : IClassFixture<Postg
     private static async Task ExecuteAsync(Shop shop, string sql)
     {
         await using ShopContext db = shop.OpenUnobserved();
+        db.Database.SetCommandTimeout(TimeSpan.FromMinutes(2));
         await db.Database.ExecuteSqlRawAsync(sql);
     }
 
