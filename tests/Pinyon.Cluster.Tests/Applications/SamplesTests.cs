@@ -1,4 +1,5 @@
 using System.Net.Http.Json;
+using Pinyon.Cluster.Tests.Monitoring;
 
 namespace Pinyon.Cluster.Tests.Applications;
 
@@ -98,23 +99,19 @@ public sealed class SamplesTests : IDisposable
 
     private static string NewUrl() => $"http://127.0.0.1:{Ports.Next()}";
 
-    private static async Task UntilAsync(Func<Task<bool>> condition)
-    {
-        using var limit = new CancellationTokenSource(TimeSpan.FromMinutes(5));
-        while (true)
+    private static async Task UntilAsync(Func<Task<bool>> condition) => await Tool.UntilAsync(
+        async () =>
         {
             try
             {
-                if (await condition()) return;
+                return $"{await condition()}";
             }
-            catch (HttpRequestException)
+            catch (HttpRequestException notStarted)
             {
-                // It has not started yet.
+                return notStarted.Message;
             }
-
-            await Task.Delay(TimeSpan.FromMilliseconds(100), TimeProvider.System, limit.Token);
-        }
-    }
+        },
+        bool.TrueString);
 
     private RunningProcess Start(string sample, params string[] variables) => RunningProcess.Start("env", [
         "--chdir", _folder.FullName, $"XDG_DATA_HOME={_folder}",
