@@ -1,4 +1,6 @@
+using System.Data.Common;
 using System.Transactions;
+using Microsoft.EntityFrameworkCore.Query.SqlExpressions;
 using Microsoft.EntityFrameworkCore.Storage;
 using Microsoft.Extensions.Hosting;
 using Pinyon.Testing;
@@ -66,6 +68,70 @@ public sealed class DependencyTests(PostgresServer postgres) : IClassFixture<Pos
         }
 
         (await shop.HasPriceAsync(1), await shop.HasPriceAsync(2)).ShouldBe((true, false));
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_result_from_a_transaction_that_EF_Core_does_not_know_is_not_cached(bool usesPostgres)
+    {
+        await using Shop shop = await StartWarmAsync(usesPostgres);
+        await using ShopContext db = shop.Open();
+        await db.Database.OpenConnectionAsync();
+        await using (await db.Database.GetDbConnection().BeginTransactionAsync())
+        {
+            Workload.Changes["update by key"](db, 1, 7);
+            (await ReadAsync()).ShouldBe(7);
+        }
+
+        (await ReadAsync()).ShouldBe(0);
+        (await shop.Get<PinyonHybridCache>().TryGetAsync<int>("sum")).Found.ShouldBeTrue();
+
+        ValueTask<int> ReadAsync() => shop.Get<PinyonHybridCache>()
+            .GetOrCreateAsync("sum", async token => await db.Products.SumAsync(product => product.Cents, token));
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_commit_that_EF_Core_does_not_see_invalidates_when_its_connection_closes(bool usesPostgres)
+    {
+        await using Shop shop = await StartWarmAsync(usesPostgres);
+        await using (ShopContext db = shop.Open())
+        {
+            await db.Database.OpenConnectionAsync();
+            await using DbTransaction transaction = await db.Database.GetDbConnection().BeginTransactionAsync();
+            Workload.Changes["price"](db, 1, 7);
+            await db.SaveChangesAsync();
+            (await shop.HasPriceAsync(1)).ShouldBeFalse();
+            (await shop.ReadPriceAsync(1)).ShouldBe(0);
+            await transaction.CommitAsync();
+        }
+
+        (await shop.ReadPriceAsync(1), await shop.HasPriceAsync(2)).ShouldBe((7, true));
+    }
+
+    [Fact]
+    public async Task A_function_with_a_custom_translation_depends_on_any_table_but_a_count_does_not()
+    {
+        string database = await postgres.NewDatabaseAsync();
+        await using Shop shop = await Shop.StartAsync(database, configure: pinyon => pinyon
+            .AddEntityFrameworkCore<TranslatingContext>().Services
+            .AddDbContextFactory<TranslatingContext>(options => options.UseNpgsql(database)));
+        await using TranslatingContext db = shop.Get<IDbContextFactory<TranslatingContext>>().CreateDbContext();
+        await shop.ReadAsync("count", _ => db.Payments.Count());
+        await ChangeAsync(shop, "price", id: 1);
+        (await shop.Get<PinyonHybridCache>().TryGetAsync<int>("count")).Found.ShouldBeTrue();
+        await ChangeAsync(shop, "payment", id: 1);
+        (await CountReviewsAsync()).ShouldBe((0, 0));
+
+        await ChangeAsync(shop, "review", id: 1);
+
+        (await CountReviewsAsync()).ShouldBe((1, 1));
+
+        async Task<(int, int)> CountReviewsAsync() => (
+            await shop.ReadAsync("renamed", _ => db.Payments.Sum(each => TranslatingContext.Renamed(each.Id))),
+            await shop.ReadAsync("inlined", _ => db.Payments.Sum(each => TranslatingContext.Inlined(each.Id))));
     }
 
     [Fact]
@@ -238,6 +304,24 @@ public sealed class DependencyTests(PostgresServer postgres) : IClassFixture<Pos
         await shop.ReadPriceAsync(1);
         await shop.ReadPriceAsync(2);
         return shop;
+    }
+
+    /// <summary>Has two functions that read the reviews, although neither appears in the SQL by its name.</summary>
+    private sealed class TranslatingContext(DbContextOptions<TranslatingContext> options) : DbContext(options)
+    {
+        public DbSet<Payment> Payments => Set<Payment>();
+
+        public static int Renamed(int id) => throw new NotSupportedException();
+
+        public static int Inlined(int id) => throw new NotSupportedException();
+
+        protected override void OnModelCreating(ModelBuilder modelBuilder)
+        {
+            modelBuilder.HasDbFunction(() => Renamed(0)).HasTranslation(arguments => new SqlFunctionExpression(
+                "\"CountReviews\"", arguments, nullable: false, [false], typeof(int), arguments[0].TypeMapping));
+            modelBuilder.HasDbFunction(() => Inlined(0)).HasTranslation(arguments => new SqlFragmentExpression(
+                """(SELECT count(*) FROM "Reviews")""", typeof(int), arguments[0].TypeMapping));
+        }
     }
 
     /// <summary>Behaves like an entity with a lazy navigation.</summary>

@@ -20,9 +20,8 @@ internal sealed class TransactionTracker(ChangeInvalidator invalidator) : DbTran
     // Explicit transactions are identified by their connection, because Npgsql reuses its transaction objects.
     private readonly ConditionalWeakTable<DbConnection, ChangeSet> _explicit = [];
 
-    // The open connections whose transaction was passed to EF Core. Such a transaction can be committed through
-    // ADO.NET, which raises no event. Its changes are invalidated at the next transaction, or when the connection
-    // closes.
+    // The open connections that have had a transaction from ADO.NET. Such a transaction can also be committed there,
+    // which raises no event. Its changes are invalidated at EF Core's next transaction, or when the connection closes.
     private readonly ConditionalWeakTable<DbConnection, object?> _external = [];
 
     /// <summary>The changes of ambient transactions, by database name.</summary>
@@ -30,17 +29,19 @@ internal sealed class TransactionTracker(ChangeInvalidator invalidator) : DbTran
 
     /// <summary>Returns whether the commands of a context run in a transaction that is still open.</summary>
     public static bool IsInTransaction(DbContext context) =>
-        context.Database.CurrentTransaction is not null || FindAmbientTransaction(context) is not null;
+        context.Database.CurrentTransaction is not null
+        || FindAmbientTransaction(context) is not null
+        || AdoNetTransactionDetector.HasTransaction(context.Database.GetDbConnection());
 
     /// <summary>Invalidates the changes that a context has just made, or retains them until their commit.</summary>
     public void OnChanged(DbContext context, ChangeSet changes)
     {
-        if (!TryRetain(context, changes)) invalidator.Invalidate(changes);
+        if (!TryDefer(context, changes)) invalidator.Invalidate(changes);
     }
 
     /// <inheritdoc cref="OnChanged"/>
     public Task OnChangedAsync(DbContext context, ChangeSet changes) =>
-        TryRetain(context, changes) ? Task.CompletedTask : invalidator.InvalidateAsync(changes);
+        TryDefer(context, changes) ? Task.CompletedTask : invalidator.InvalidateAsync(changes);
 
     /// <summary>Closes a connection, and then reports its changes, if any, even if closing has failed.</summary>
     /// <remarks>In this order, a slow cache does not occupy the database's connection pool.</remarks>
@@ -81,9 +82,10 @@ internal sealed class TransactionTracker(ChangeInvalidator invalidator) : DbTran
     public override DbTransaction TransactionUsed(
         DbConnection connection, TransactionEventData eventData, DbTransaction result)
     {
+        if (TryAddExternal(connection)) return result;
+
         // The remaining changes are also retained, because a further context may be joining their transaction.
-        if (_external.TryAdd(connection, null)) connection.StateChange += OnStateChange;
-        else if (_explicit.TryGetValue(connection, out ChangeSet? remaining)) invalidator.Invalidate(remaining);
+        if (_explicit.TryGetValue(connection, out ChangeSet? remaining)) invalidator.Invalidate(remaining);
         return result;
     }
 
@@ -149,24 +151,44 @@ internal sealed class TransactionTracker(ChangeInvalidator invalidator) : DbTran
         return eventData.Action is "Commit" ? changes : null;
     }
 
-    private bool TryRetain(DbContext context, ChangeSet changes)
+    // Retains the changes of an open transaction. Returns whether their invalidation can wait for its commit.
+    private bool TryDefer(DbContext context, ChangeSet changes)
     {
         DbConnection connection = context.Database.GetDbConnection();
         if (context.Database.CurrentTransaction is not null)
         {
-            _explicit.GetOrAdd(connection, new ChangeSet(connection.Database)).UnionWith(changes);
+            RetainExplicit(connection, changes);
             return true;
         }
 
-        if (FindAmbientTransaction(context) is not { } transaction) return false;
+        if (FindAmbientTransaction(context) is { } transaction)
+        {
+            RetainAmbient(transaction, connection.Database, changes);
+            return true;
+        }
 
+        // EF Core will not see this commit, and the connection may stay open for long, so invalidate now and later.
+        if (AdoNetTransactionDetector.HasTransaction(connection))
+        {
+            TryAddExternal(connection);
+            RetainExplicit(connection, changes);
+        }
+
+        return false;
+    }
+
+    private void RetainExplicit(DbConnection connection, ChangeSet changes) =>
+        _explicit.GetOrAdd(connection, new ChangeSet(connection.Database)).UnionWith(changes);
+
+    private void RetainAmbient(Transaction transaction, string database, ChangeSet changes)
+    {
         Dictionary<string, ChangeSet> databases = _ambient.GetOrCreateValue(transaction);
         lock (databases)
         {
-            if (!databases.TryAdd(connection.Database, changes))
+            if (!databases.TryAdd(database, changes))
             {
-                databases[connection.Database].UnionWith(changes);
-                return true;
+                databases[database].UnionWith(changes);
+                return;
             }
         }
 
@@ -175,6 +197,13 @@ internal sealed class TransactionTracker(ChangeInvalidator invalidator) : DbTran
             bool isRolledBack = completed.Transaction!.TransactionInformation.Status is TransactionStatus.Aborted;
             if (!isRolledBack) invalidator.Invalidate(changes);
         };
+    }
+
+    private bool TryAddExternal(DbConnection connection)
+    {
+        if (!_external.TryAdd(connection, null)) return false;
+
+        connection.StateChange += OnStateChange;
         return true;
     }
 

@@ -17,8 +17,17 @@ namespace Pinyon.EntityFrameworkCore.Queries;
 /// <param name="sql">Gives parameters the names that they have in a command.</param>
 internal sealed class FootprintAnalyzer(ISqlGenerationHelper sql) : ExpressionVisitor
 {
+    /// <summary>Common SQL functions that read no table, and the argument of <c>COUNT(*)</c>.</summary>
+    private static readonly string[] CommonTerms =
+    [
+        "avg", "count", "count_big", "max", "min", "sum", "ef_avg", "ef_max", "ef_min", "ef_sum", "*",
+        "abs", "coalesce", "length", "lower", "now", "nullif", "round", "upper",
+    ];
+
     private readonly List<TableAccess> _reads = [];
-    private readonly HashSet<string> _functionNames = new(StringComparer.OrdinalIgnoreCase);
+
+    /// <summary>The names of the seemingly built-in functions in the statement, and its literal fragments.</summary>
+    private readonly HashSet<string> _terms = new(StringComparer.OrdinalIgnoreCase);
     private SqlExpression? _predicate;
     private bool _readsUnknownTables;
 
@@ -42,10 +51,13 @@ internal sealed class FootprintAnalyzer(ISqlGenerationHelper sql) : ExpressionVi
                 _reads.Add(access);
                 break;
             case SqlFunctionExpression { IsBuiltIn: true } function:
-                _functionNames.Add(function.Name);
+                _terms.Add(function.Name);
                 break;
             case TableValuedFunctionExpression { IsBuiltIn: true } function:
-                _functionNames.Add(function.Name);
+                _terms.Add(function.Name);
+                break;
+            case SqlFragmentExpression fragment:
+                _terms.Add(fragment.Sql);
                 break;
             case JoinExpressionBase or SetOperationBase or ValuesExpression:
                 break;
@@ -74,11 +86,13 @@ internal sealed class FootprintAnalyzer(ISqlGenerationHelper sql) : ExpressionVi
         Visit(select);
         if (_readsUnknownTables || _reads.Count == 0) return CommandFootprint.Unknown;
 
-        // A function with a custom translation looks built-in, so compare with the functions that the model declares.
         IModel model = _reads[0].Table.Model.Model;
-        bool callsUserFunction = model.GetDbFunctions().Any(function => _functionNames.Contains(function.Name));
-        return callsUserFunction ? CommandFootprint.Unknown : new CommandFootprint(_reads);
+        return model.GetDbFunctions().Any(MayBeCalled) ? CommandFootprint.Unknown : new CommandFootprint(_reads);
     }
+
+    // A custom translation can turn a function of the model into any SQL, which then looks built-in.
+    private bool MayBeCalled(IDbFunction function) =>
+        _terms.Contains(function.Name) || (function.Translation is not null && !_terms.IsSubsetOf(CommonTerms));
 
     private CommandFootprint AnalyzeUpdate(UpdateExpression update)
     {
