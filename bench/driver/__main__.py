@@ -1,4 +1,4 @@
-"""The command line of bench/run.sh: builds, measures the sections, stores their results and renders the page."""
+"""The command line of bench/run.sh: builds, measures the sections, and writes each section to the page."""
 
 import argparse
 import json
@@ -75,10 +75,9 @@ def parse_arguments():
     parser = argparse.ArgumentParser(
         prog="bench/run.sh", description="Measures Pinyon beside other caches and writes docs/reference/benchmarks.md.")
     parser.add_argument("sections", nargs="*", metavar="SECTION",
-                        help=f"measure only these, and reuse the stored results of the others: {', '.join(SECTIONS)}")
+                        help=f"measure and rewrite only these sections: {', '.join(SECTIONS)}")
     parser.add_argument("--quick", action="store_true",
                         help="a smoke test with meaningless figures; writes only to artifacts/bench/quick")
-    parser.add_argument("--render", action="store_true", help="only write the page from the stored results")
     parser.add_argument("--no-build", action="store_true", help="use the existing builds of this checkout")
     parser.add_argument("--traces", type=Path, metavar="DIR",
                         default=os.environ.get("PINYON_TRACES") or ROOT / "artifacts" / "traces",
@@ -92,8 +91,8 @@ def parse_arguments():
 
     for name in set(arguments.sections) - set(SECTIONS):
         parser.error(f"unknown section '{name}'")
-    if arguments.baseline and (arguments.sections or arguments.render):
-        parser.error("--baseline cannot be combined with sections or --render")
+    if arguments.baseline and arguments.sections:
+        parser.error("--baseline cannot be combined with sections")
     try:
         arguments.resp_servers = resp_servers.find_programs(arguments.resp_servers)
     except ValueError as error:
@@ -107,8 +106,8 @@ def require(programs):
         sys.exit(f"Missing programs: {', '.join(missing)}. bench/README.md lists the packages to install.")
 
 
-def measure(names, plan, results_directory, build):
-    """Measures the sections and returns the names of those that failed. A failure does not stop the others."""
+def measure(names, plan, results_directory, target, build):
+    """Measures the sections, writes each to the page at `target`, and returns the names of those that failed."""
     programs = [program for name in names for program in SECTIONS[name][1]]
     require(["dotnet", *programs])
     if "eviction" in names and not eviction.find_traces(plan):
@@ -131,7 +130,10 @@ def measure(names, plan, results_directory, build):
         progress(f"Section {name}")
         try:
             result = {"environment": environment.describe(plan), "data": SECTIONS[name][0](plan)}
-            (results_directory / f"{name}.json").write_text(json.dumps(result, indent=1))
+            result_json = json.dumps(result, indent=1)
+            (results_directory / f"{name}.json").write_text(result_json)
+            page.write_section(target, name, json.loads(result_json))  # The renderers expect JSON types.
+            progress(f"  Updated {target.relative_to(ROOT)}")
         except Exception:
             traceback.print_exc()
             failed.append(name)
@@ -153,17 +155,10 @@ def main():
         paired.compare(plan, builds.build_baseline(arguments.baseline.resolve()), output)
         return
 
-    failed = []
-    if not arguments.render:
-        failed = measure(arguments.sections or list(SECTIONS), plan, output / "results", not arguments.no_build)
-    results = {file.stem: json.loads(file.read_text()) for file in (output / "results").glob("*.json")}
     target = (output if arguments.quick else ROOT / "docs" / "reference") / "benchmarks.md"
-    unrendered = page.write(target, results)
-    progress(f"Wrote {target.relative_to(ROOT)}")
+    failed = measure(arguments.sections or list(SECTIONS), plan, output / "results", target, not arguments.no_build)
     if failed:
         sys.exit(f"Some sections failed. Repeat them with: bench/run.sh {' '.join(failed)}")
-    if unrendered:
-        sys.exit(f"The results of these sections are stored, but could not be rendered: {' '.join(unrendered)}")
 
 
 try:

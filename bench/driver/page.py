@@ -1,10 +1,9 @@
-"""Renders the benchmark page from stored results. The text describes the method; every result is computed."""
+"""Renders the sections of the benchmark page. The text describes the method; every result is computed."""
 
 import inspect
 import re
 import statistics
 import textwrap
-import traceback
 
 import analysis
 import charts
@@ -739,10 +738,9 @@ SECTIONS = {
 }
 
 
-def render_setup(page, setup):
-    page.blocks.append("## Setup")
-    page.table(["Item", "Value"], [["Date", setup["date"]], ["Revision", setup["revision"]],
-                                   ["Machine", setup["machine"]], ["Versions", setup["versions"]]], text_columns=2)
+def render_setup(page, sections, rounds):
+    page.blocks.append(f"## {page_update.SETUP}")
+    page.table(["Item", "Value", "Sections"], page_update.setup_rows(sections), text_columns=3)
     page.prose(f"""
         All processes, including the load generator, share this machine and communicate over loopback. Compare figures
         only within one table, and measure on your own hardware before you plan capacity.
@@ -751,9 +749,9 @@ def render_setup(page, setup):
         JIT-compiled, except where it is called native. Callers choose uniformly from {KEY_COUNT:,} keys of
         {len(KEY_FORMAT % 0)} bytes with values of {len(VALUE)} bytes, and wait for each response. CPU time is per
         request.""")
-    page.blocks.append("## How to read the results")
+    page.blocks.append(f"## {page_update.GUIDE}")
     page.prose(f"""
-        After a warm-up, the caches take turns for {setup["rounds"]} rounds. Most measurements that need new processes
+        After a warm-up, the caches take turns for {rounds} rounds. Most measurements that need new processes
         for each round have three rounds. A figure is the median of the rounds, and parentheses give the lowest and the
         highest round if they differ. The ratio is Pinyon's figure divided by the other's, round by round. Charts show
         medians, and each case has its own scale.
@@ -768,62 +766,43 @@ def render_setup(page, setup):
 def render_summary(page, sections):
     """Counts the results in the text of each section, because a section may be kept from an earlier page."""
     rows = []
-    for heading, text in sections.items():
-        counts = [text.split("|").count(f" {cell} ") for cell in RESULT_CELLS.values()]
+    for heading, section in sections.items():
+        counts = [section.text.split("|").count(f" {cell} ") for cell in RESULT_CELLS.values()]
         if any(counts):
             anchor = re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-")
             rows.append([f"[{heading}](#{anchor})", *map(str, counts)])
     page.table(["Comparison", "Wins", "Ties", "Losses"], rows)
 
 
-def render_deviations(page, own, setup):
-    """Notes how a section that was measured separately, or on a busy machine, differs from the setup."""
-    differences = [own[field] for field in ("date", "revision", "machine", "versions") if own[field] != setup[field]]
-    if differences:
-        page.prose(f"This section was measured separately: {'; '.join(differences)}.")
-    if own["background_load"] > MAX_BACKGROUND_LOAD:
-        page.prose(f"**Other programs used {own['background_load']:.0%} of the CPU when this section started.**")
-
-
-def render_section(render, result, setup, chart_directory):
-    """Writes the charts of a section, and returns its text."""
-    page = Page()
-    render_deviations(page, result["environment"], setup)
-    render(page, result["data"])
-    chart_directory.mkdir(parents=True, exist_ok=True)
-    for file_name, content in page.charts.items():
-        (chart_directory / file_name).write_text(content, encoding="utf-8")
-    return "\n\n".join(page.blocks)
-
-
-def write(target, results):
-    """Writes the page, and returns the sections that failed to render. A section without results keeps its text."""
-    setup = next((results[name]["environment"] for name in SECTIONS if name in results), None)
-    if not setup:
-        return []
-    old_text = target.read_text(encoding="utf-8") if target.exists() and set(SECTIONS) - set(results) else ""
-    old_sections = page_update.split(old_text)
-    setup = setup | (page_update.read_setup(old_text) or {})
-
-    sections, failed = {}, []
-    for name, (heading, render) in SECTIONS.items():
-        sections[heading] = old_sections.get(f"## {heading}", f"Not measured. Run `bench/run.sh {name}`.")
-        if name in results:
-            try:
-                sections[heading] = render_section(render, results[name], setup, target.with_suffix(""))
-            except Exception:
-                traceback.print_exc()
-                failed.append(name)
-
+def render_page(sections, rounds):
+    """Returns the text of the page. The setup and the summary are derived from `sections`, {heading: Section}."""
     page = Page()
     page.blocks.append("# Benchmarks")
     page.prose("""
         This page lists our measurements, including those that Pinyon loses. [Performance](../concepts/performance.md)
         explains what they mean. `bench/run.sh` generates the page, and `bench/README.md` in the repository describes
         how to repeat the measurements.""")
-    render_setup(page, setup)
+    render_setup(page, sections, rounds)
     render_summary(page, sections)
-    for heading, text in sections.items():
-        page.blocks += [f"## {heading}", text]
-    target.write_text("\n\n".join(page.blocks) + "\n", encoding="utf-8")
-    return failed
+    return page_update.join("\n\n".join(page.blocks), sections)
+
+
+def write_section(target, name, result):
+    """Replaces one section of the page at `target`, and its charts. A section that the page lacks is appended."""
+    heading, render = SECTIONS[name]
+    environment = result["environment"]
+    page = Page()
+    background_load = environment["background_load"]
+    if background_load > MAX_BACKGROUND_LOAD:
+        page.prose(f"**Other programs used {background_load:.0%} of the CPU when this section started.**")
+    render(page, result["data"])
+
+    sections = page_update.read_sections(target.read_text(encoding="utf-8")) if target.exists() else {}
+    body = "\n\n".join(page.blocks)
+    sections[heading] = page_update.Section(f"\n{body}\n\n", environment)
+    target.write_text(render_page(sections, environment["rounds"]), encoding="utf-8")
+
+    chart_directory = target.with_suffix("")
+    chart_directory.mkdir(exist_ok=True)
+    for file_name, content in page.charts.items():
+        (chart_directory / file_name).write_text(content, encoding="utf-8")
