@@ -7,7 +7,7 @@ using Pinyon.TestKit;
 namespace Pinyon.Cluster.Tests;
 
 /// <summary>Tests servers with default settings under a real memory limit.</summary>
-/// <remarks>The tests run alone, because a request that waits too long for memory fails on a busy machine.</remarks>
+/// <remarks>The tests run alone, because a member whose replies are delayed counts as down.</remarks>
 [Trait("Tier", "full")]
 [Collection(typeof(RunsAlone))]
 public sealed class MemoryLimitTests(ITestOutputHelper output)
@@ -15,20 +15,25 @@ public sealed class MemoryLimitTests(ITestOutputHelper output)
     private const int Clients = 32;
     private const int LargeValueBytes = 5 << 20;
 
+    /// <summary>
+    /// The error after a request body has waited ten seconds for its turn. Whether that happens depends on the
+    /// machine's speed, so the tests repeat such a request, as the error tells clients to.
+    /// </summary>
+    private const string BusyMessage = "The node is busy with other large requests; send it again.";
+
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
-    // These writes take turns, and may wait for ten seconds. Over gRPC each takes twice as long, so half as many queue.
     [Theory]
     [InlineData(128, 1)]
     [InlineData(128, 3)]
     [InlineData(256, 3)]
-    [InlineData(128, 3, "grpc", Clients / 2)]
+    [InlineData(128, 3, "grpc")]
     public Task Large_writes_from_many_clients_succeed_within_the_memory_limit(
-        int megabytes, int nodes, string transport = "tcp", int clients = Clients) =>
+        int megabytes, int nodes, string transport = "tcp") =>
         RunAsync(megabytes, nodes, ["--groups", "default;replicas=1", "--peer-transport", transport], cluster =>
         {
             byte[][] bodies = [.. Enumerable.Range(0, Clients).Select(i => CreateBody($"key-{i}", LargeValueBytes))];
-            return SendAllAsync(4 * Clients, i => cluster.PostAsync(cluster.Nodes[0], bodies[i % Clients]), clients);
+            return SendAllAsync(4 * Clients, i => cluster.PostAsync(cluster.Nodes[0], bodies[i % Clients]));
         });
 
     [Fact]
@@ -96,17 +101,23 @@ public sealed class MemoryLimitTests(ITestOutputHelper output)
     private static byte[] CreateBody(string key, int valueBytes) =>
         Encoding.UTF8.GetBytes($$"""{"{{key}}": "{{new string('v', valueBytes)}}"}""");
 
-    private static async Task SendAllAsync(int count, Func<int, Task<HttpResponseMessage>> send, int clients = Clients)
+    private static async Task SendAllAsync(int count, Func<int, Task<HttpResponseMessage>> send)
     {
         ConcurrentBag<string> failures = [];
-        var options = new ParallelOptions { MaxDegreeOfParallelism = clients, CancellationToken = Token };
+        var options = new ParallelOptions { MaxDegreeOfParallelism = Clients, CancellationToken = Token };
         await Parallel.ForAsync(0, count, options, async (i, token) =>
         {
-            using HttpResponseMessage response = await send(i);
-            if (response.StatusCode is not HttpStatusCode.OK)
+            await Wait.UntilAsync(async () =>
             {
-                failures.Add(await response.Content.ReadAsStringAsync(token));
-            }
+                using HttpResponseMessage response = await send(i);
+                if (response.StatusCode is HttpStatusCode.OK) return true;
+
+                string error = await response.Content.ReadAsStringAsync(token);
+                if (error.Contains(BusyMessage, StringComparison.Ordinal)) return false;
+
+                failures.Add(error);
+                return true;
+            }, $"request {i} to get memory");
         });
         failures.CountBy(text => text).ShouldBeEmpty();
     }

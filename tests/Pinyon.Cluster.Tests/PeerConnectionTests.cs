@@ -5,7 +5,7 @@ namespace Pinyon.Cluster.Tests;
 /// <summary>Tests when members on different hosts open connections to each other.</summary>
 [Collection(typeof(RunsAlone))]
 [Trait("Tier", "full")]
-public sealed class PeerConnectionTests(ITestOutputHelper output) : IDisposable
+public sealed class PeerConnectionTests : IDisposable
 {
     private readonly string _secretFile = Path.GetTempFileName();
 
@@ -40,30 +40,6 @@ public sealed class PeerConnectionTests(ITestOutputHelper output) : IDisposable
                 using HttpResponseMessage response = await client.SendAsync(request, Cancellation);
                 (await response.Content.ReadAsStringAsync(Cancellation)).Trim().ShouldBe(expected);
             }));
-    }
-
-    [Fact]
-    public async Task A_node_that_joins_with_TLS_needs_a_few_connections_per_member()
-    {
-        const int Members = 8;
-        using var network = HostNetwork.Create(Members + 1);
-        await using var cluster = LocalCluster.On(network);
-        string[] seeds = ["--join", string.Join(',', cluster.Nodes.Take(Members).Select(node => node.Peer))];
-        await StartAsync(cluster, [.. cluster.Nodes.Take(Members)], seeds);
-        int failovers = CountFailovers(cluster);
-        ServerNode joiner = cluster.Nodes[Members];
-
-        await joiner.StartAsync(GetFlags(seeds));
-
-        // The sixth and seventh columns count the connections that the host has opened and accepted.
-        string[] counters = await File.ReadAllLinesAsync($"/proc/{joiner.Process.Id}/net/snmp", Cancellation);
-        string[] tcp = counters.Last(line => line.StartsWith("Tcp:", StringComparison.Ordinal)).Split(' ');
-        int connections = int.Parse(tcp[5]) + int.Parse(tcp[6]);
-        output.WriteLine($"{connections} connections");
-
-        // Without any retry, a pair can need one connection to the seed, and one each way for gossip and for requests.
-        connections.ShouldBeLessThanOrEqualTo(5 * Members);
-        CountFailovers(cluster).ShouldBe(failovers);
     }
 
     public void Dispose() => File.Delete(_secretFile);

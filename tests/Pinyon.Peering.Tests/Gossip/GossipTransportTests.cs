@@ -60,6 +60,29 @@ public sealed class GossipTransportTests
         one.Membership.Current.Members.Select(member => member.Name).ShouldBe(["m0", "m1", "m2", "one"]);
     }
 
+    // A join takes several messages for each member, and each new connection would cost a TLS handshake.
+    [Fact]
+    public async Task Consecutive_gossip_messages_to_a_member_share_one_connection()
+    {
+        await using GossipingNode one = await GossipingNode.StartAsync("one", [], [MemberFiles.Secret]);
+        GossipTransport client = ClientWithoutTimeLimit(MemberFiles.WithSecret("two", MemberFiles.Secret));
+        using var proxy = new TcpListener(IPAddress.Loopback, 0);
+        proxy.Start();
+        var to = new GossipPeer(new HostPort("127.0.0.1", ((IPEndPoint)proxy.LocalEndpoint).Port), "one");
+        Task first = client.SendAsync(to, Hello("m0"), useNewConnection: false, Token);
+
+        // The proxy forwards one connection, and refuses all later ones.
+        using TcpClient inbound = await proxy.AcceptTcpClientAsync(Token);
+        proxy.Stop();
+        using var outbound = new TcpClient("127.0.0.1", one.Address.Port);
+        _ = inbound.GetStream().CopyToAsync(outbound.GetStream(), Token);
+        _ = outbound.GetStream().CopyToAsync(inbound.GetStream(), Token);
+        await first;
+        await client.SendAsync(to, Hello("m1"), useNewConnection: false, Token);
+
+        one.Membership.Current.Members.Select(member => member.Name).ShouldBe(["m0", "m1", "one"]);
+    }
+
     [Fact]
     public async Task Gossip_arrives_over_the_regular_peer_connection()
     {
