@@ -1,102 +1,221 @@
 #!/usr/bin/env bash
-# Builds Pinyon and runs one tier of tests. tests/Directory.Build.props selects the tests of each tier.
+# Builds Pinyon and runs one tier of tests. Must work in bash 3.2, the version of macOS.
 set -eo pipefail # without -u, under which bash 3.2 refuses empty arrays
 cd "$(dirname "${BASH_SOURCE[0]}")"
 
 export DOTNET_CLI_TELEMETRY_OPTOUT=1 DOTNET_NOLOGO=1 DOTNET_CLI_UI_LANGUAGE=en MSBUILDDISABLENODEREUSE=1
 export PATH=$PWD/artifacts/test-tools/bin:$PWD/artifacts/test-tools/deploy/bin:$PATH # filled by tests/setup.sh
-readonly results=artifacts/test-results
 
 usage() {
     cat <<TEXT
-Usage: ./test.sh [integration | all] [PROJECT] [OPTION...]
+Usage: ./test.sh [TIER] [PROJECT] [--filter TEXT] [OPTION...]
+       ./test.sh [TIER] [PROJECT] --resume
 
-  (no tier)    in-process tests and a three-node smoke test; needs only the SDK
-  integration  real processes, etcd, databases and clients; see tests/setup.sh
-  all          every test, with all seeds, and the native executable
+  (no tier)      in-process tests and a three-node smoke test; needs only .NET
+  integration    real processes, etcd, databases and clients
+  all            both, with more rounds, and the slow tests, such as the soak
+  release        packages, containers, Kubernetes, emulation, the documentation
+                 site, and long runs of the randomized tests
 
-  PROJECT      only the test projects whose name contains this text
-  OPTION...    passed to "dotnet test"; --filter NAME selects tests of any tier
+  PROJECT        only the test projects whose name contains this text
+  --resume       skips the test classes that passed in the tier's last run
+  --filter TEXT  only the tests, of any tier, whose full name contains TEXT
+  OPTION...      passed to xUnit, such as -showLiveOutput or -stopOnFail
 
-"./test.sh all native" only tests the native executable, which includes the soak
-test. Any other PROJECT, or an OPTION, omits that step. Results are written to
-$results. The last line is "N passed, N failed, N skipped".
+"tests/setup.sh TIER" installs the programs that a tier needs. The logs in
+artifacts/test-results have the time of every test class.
 TEXT
+}
+
+fail() { echo "test.sh: $*" >&2 && exit 2; }
+
+# A run is one process that executes the tests of one project. Its name is that of the project, such as Pinyon.Tests.
+# In the tier "all", the run Pinyon.Cluster.Tests-native takes the tests with [Trait("Program", "native")].
+list_runs() {
+    local folder
+    if [[ $PINYON_TIER == fast && -z $project$filter ]]; then
+        sed -n 's|.*"tests/\(.*\)/.*|\1|p' tests/Fast.slnf
+        return
+    fi
+    for folder in tests/*"$project"*; do
+        [[ $folder == *.Tests ]] || continue
+        echo "${folder#tests/}"
+        [[ $PINYON_TIER/$folder != all/tests/Pinyon.Cluster.Tests ]] || echo Pinyon.Cluster.Tests-native
+    done
+}
+
+# Prints xUnit's options for the tests of a run. A test that has several tiers belongs to the slowest one.
+select_tests() {
+    case $PINYON_TIER/$1 in
+        all/*-native) echo -trait Program=native ;;
+        all/*) echo -trait- Program=native ;;
+    esac
+    [[ -z $filter ]] || return 0
+    case $PINYON_TIER in
+        fast) echo -trait- Tier=integration -trait- Tier=full -trait- Tier=release ;;
+        integration) echo -trait Tier=integration -trait- Tier=full -trait- Tier=release ;;
+        all) echo -trait- Tier=release ;;
+        release) echo -trait Tier=release -trait Seeds=many ;;
+    esac
+}
+
+# Usage: run_tests RUN
+# Appends the output to the run's log, and leaves out the classes that the log lists as passed.
+run_tests() {
+    local project=${1%-native} log=$results/$1.log started=$SECONDS code=0
+    local arguments=($(select_tests "$1") $(awk -F '[ :]+' '/^ok / { print "-class- Pinyon." $4 }' "$log"))
+    [[ -z $filter ]] || arguments+=(-method "*$filter*")
+
+    # Write protection of generated code makes every JIT compilation remap memory, and tests are mostly cold code.
+    # Without -preEnumerateTheories, xUnit would ignore the traits of a theory's rows.
+    DOTNET_EnableWriteXorExecute=0 $priority dotnet "tests/$project/bin/Release/net10.0/$project.dll" \
+        -reporter suites -noColor -noAutoReporters -preEnumerateTheories -result-trx "$results/$1.trx" \
+        "${arguments[@]}" "${options[@]}" </dev/null 2>&1 |
+        tee -a "$log" | { grep --line-buffered -vE "$hidden_lines" || true; } || code=$?
+    if ((code != 0)) && [[ $(add_up "$log") == *", 0 failed, "* ]]; then
+        record_failure "$1" "ended with exit code $code"
+    fi
+    printf '\n' >>"$log"
+    echo "== $1: $(add_up "$log") in $((SECONDS - started)) s" | tee -a "$log"
+}
+
+# Usage: record_failure RUN REASON
+record_failure() {
+    printf '\nFAILED     0.0 s  %s %s: 1 failed\n' "$1" "$2" >>"$results/$1.log"
+}
+
+# Adds up the lines that tests/SuiteReporter.cs wrote to some logs.
+add_up() {
+    awk -F '[ ,\r]+' '/^(ok|skipped|FAILED) +[0-9.]+ s / { for (i = 5; i <= NF; i++) count[$i] += $(i - 1) }
+        END { printf "%d passed, %d failed, %d skipped", count["passed"], count["failed"], count["skipped"] }' "$@"
+}
+
+# Usage: start_log RUN
+# Empties the run's log, apart from the classes that a resumed run leaves out. A failure that no class is blamed for,
+# such as a crash or a fixture's failed cleanup, makes the whole run repeat.
+start_log() {
+    local log=$results/$1.log passed=
+    if [[ -n $resumes && -f $log ]] && ! grep -q '^FAILED .* ended with exit code' "$log"; then
+        passed=$(grep '^ok ' "$log" || true)
+    fi
+    echo "$passed" >"$log"
 }
 
 # Without profile-guided optimization, the compiler needs a fifth less processor time.
 build() {
-    DOTNET_TieredPGO=0 dotnet build "$1" -c Release -v quiet
-}
-
-# Write protection of generated code makes every JIT compilation remap memory, and tests are mostly cold code.
-run_tests() {
-    DOTNET_EnableWriteXorExecute=0 dotnet test "$@" -c Release --no-build "${options[@]}" </dev/null
-}
-
-# Runs the soak test and the client-facing tests with the native executable. Reuses the container tests' executable.
-run_native() {
-    local program=$PWD/artifacts/native/image/pinyon-server
-    if [[ ! -x $program ]]; then
-        program=$PWD/artifacts/native/pinyon-server
-        ./build.sh native || return
+    local target=Pinyon.slnx projects=($(printf '%s\n' "${runs[@]%-native}" | uniq))
+    if ((${#projects[@]} == 1)); then
+        target=tests/${projects[0]}
+    elif [[ $PINYON_TIER == fast && -z $project$filter ]]; then
+        target=tests/Fast.slnf
     fi
-    PINYON_PROGRAM=$program PINYON_CLI_PROGRAM=${program%-server} run_tests tests/Pinyon.Cluster.Tests \
-        --filter 'Program=native|Program=native-only' --logger 'trx;LogFileName=native.trx'
+    echo "== Building $target"
+    DOTNET_TieredPGO=0 dotnet build "$target" -c Release -v quiet
 }
 
-# Tests with real processes are sensitive to load, so projects run one at a time.
-run_projects() {
-    local project failed=0
-    for project in "$@"; do
-        run_tests "$project" || failed=1
+# Starts a command as a background job that Ctrl-C ends, which is not the default in a script.
+start() {
+    (trap 'exit 130' INT && "$@") &
+}
+
+# Runs two projects at a time, each on half of the processors. tests/Fast.slnf lists the longest ones first.
+run_fast_tier() {
+    local run processors=$(getconf _NPROCESSORS_ONLN 2>/dev/null || echo 2)
+    ((${#runs[@]} == 1)) || options=(-maxThreads $(((processors + 1) / 2)) "${options[@]}")
+    for run in "${runs[@]}"; do
+        while (($(jobs -rp | wc -l) >= 2)); do sleep 0.5; done
+        start run_tests "$run"
     done
-    return $failed
+    wait
 }
 
-run() {
-    local failed=0
-    if [[ $PINYON_TIER == fast && ${#projects[@]} == 1 ]]; then
-        build "${projects[0]}" || return
+# Tests with real processes are sensitive to load, so their projects run one at a time. They mostly wait, and work that
+# has no real timeouts uses the processor time that they leave.
+run_slow_tier() {
+    local run background=() processes=() native_build
+    for run in "${runs[@]}"; do
+        case $run in
+            Pinyon.Simulation.Tests | Pinyon.Store.Tests) background+=("$run") ;;
+            *-native) start $idle ./build.sh native &>"$results/native-build.txt" && native_build=$! ;;
+            *) processes+=("$run") ;;
+        esac
+    done
+    priority=$idle start run_in_turn "${background[@]}"
+
+    if [[ ! ${processes[*]} =~ Cluster|Etcd|Hostile ]] || precompile; then
+        run_in_turn "${processes[@]}"
+    fi
+    [[ -z $native_build ]] || run_native "$native_build"
+    wait
+}
+
+run_in_turn() {
+    local run
+    for run in "$@"; do run_tests "$run"; done
+}
+
+precompile() {
+    echo "== Precompiling the server"
+    export PINYON_PROGRAM=$PWD/artifacts/test-programs/pinyon-server.dll
+    export PINYON_CLI_PROGRAM=$PWD/artifacts/test-programs/Pinyon.Cli.dll
+    DOTNET_TieredPGO=0 dotnet publish tests/Pinyon.Precompiled -v quiet -o artifacts/test-programs
+}
+
+# Usage: run_native BUILD_PROCESS_ID
+run_native() {
+    echo "== Waiting for the native build"
+    if wait "$1"; then
+        PINYON_PROGRAM=$PWD/artifacts/native/pinyon-server PINYON_CLI_PROGRAM=$PWD/artifacts/native/pinyon \
+            run_tests Pinyon.Cluster.Tests-native
     else
-        build Pinyon.slnx || return
+        cat "$results/native-build.txt"
     fi
-    if [[ $PINYON_TIER == fast && -z $name ]]; then
-        run_tests Pinyon.slnx || failed=1
-    else
-        run_projects "${projects[@]}" || failed=1
-    fi
-    if [[ $PINYON_TIER == all && ${name:-native} == native && ${#options[@]} == 0 ]]; then
-        run_native || failed=1
-    fi
-    return $failed
 }
 
 export PINYON_TIER=fast
-name=
+project= filter= resumes= options=() priority= idle=
+[[ " $* " != *" --help "* && " $* " != *" -h "* ]] || { usage && exit; }
 case ${1-} in
-    -h | --help) usage && exit ;;
-    integration | all) PINYON_TIER=$1 && shift ;;
+    integration | all | release) PINYON_TIER=$1 && shift ;;
 esac
-[[ ${1--} == -* ]] || { name=$1 && shift; }
+[[ ${1--} == -* ]] || { project=$1 && shift; }
+case ${1-} in
+    --resume) resumes=true && shift ;;
+    --filter) [[ -n ${2-} ]] || fail "--filter needs a text"; filter=$2 && shift 2 ;;
+esac
 options=("$@")
-projects=()
-for project in tests/*.Tests/*.csproj; do
-    [[ ${project%/*} != tests/*"$name"* ]] || projects+=("${project%/*}")
+[[ " ${options[*]}" != *" --"* ]] || fail "unknown or misplaced option in \"$*\"; see ./test.sh --help"
+[[ -z $resumes || -z ${options[*]} ]] || fail "--resume takes no further options"
+
+runs=($(list_runs))
+((${#runs[@]} > 0)) || fail "no test project has \"$project\" in its name; see the folders in tests"
+! command -v chrt >/dev/null || idle="chrt --idle 0"
+hidden_lines='^$'
+[[ $PINYON_TIER != fast || -n $filter ]] || hidden_lines='^ok |^$'
+
+# A class of which only some tests have run must not count as passed when the tier is resumed.
+results=artifacts/test-results/$PINYON_TIER
+[[ -z $filter${options[*]} ]] || results=artifacts/test-results/selected
+mkdir -p "$results"
+logs=()
+for run in "${runs[@]}"; do
+    logs+=("$results/$run.log")
+    start_log "$run"
 done
 
-rm -rf "$results" artifacts/native/image/pinyon-server
-mkdir -p "$results"
-code=0
-run 2>&1 | tee "$results/output.log" |
-    { grep --line-buffered -vE '^(Test run for|A total of|No test matches|Results File:|$)' || true; } || code=1
+trap 'exit 130' INT
+if build; then
+    echo "== Testing"
+    if [[ $PINYON_TIER == fast ]]; then run_fast_tier; else run_slow_tier; fi
+fi
 
-# Adds up the summary line of each project. A failed build, a crash or an empty selection counts as one failure.
-awk -v code=$code '/^(Passed|Failed|Skipped)! +- Failed:/ { failed += $4; passed += $6; skipped += $8 }
-    END {
-        if (passed + failed + skipped == 0) print "No test ran."
-        if (failed == 0 && (code != 0 || passed + skipped == 0)) failed = 1
-        if (skipped > 0) print "The .trx files in artifacts/test-results give the reason for each skipped test."
-        printf "\n%d passed, %d failed, %d skipped\n", passed, failed, skipped
-        exit failed > 0
-    }' "$results/output.log"
+for run in "${runs[@]}"; do
+    grep -q "^== $run: " "$results/$run.log" || record_failure "$run" "did not run to its end"
+done
+total=$(add_up "${logs[@]}")
+echo
+grep -h '^FAILED ' "${logs[@]}" || true
+[[ $total == *", 0 skipped" ]] || echo "The .trx files in $results give the reason for each skipped test."
+[[ $total != "0 passed, 0 failed, "* ]] || echo "No test matches the tier or the filter. See ./test.sh --help."
+echo "$total"
+[[ $total == *", 0 failed, "* && $total != "0 passed, "* ]]

@@ -11,6 +11,6 @@ case ${1-} in
         exec qemu-aarch64 -cpu cortex-a72 -L /usr/aarch64-linux-gnu -E "LD_LIBRARY_PATH=$tools/openssl/lib" \
             "$tools/$1/dotnet" "${@:2}"
         ;;
-    *) echo 'Usage, after "tests/setup.sh emulation": tests/emulate.sh win-x64|linux-arm64 PROGRAM.dll ...' >&2 ;;
+    *) echo 'Usage, after "tests/setup.sh release": tests/emulate.sh win-x64|linux-arm64 PROGRAM.dll ...' >&2 ;;
 esac
 exit 2

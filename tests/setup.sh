@@ -7,14 +7,14 @@ readonly tools=$PWD/artifacts/test-tools policy=/usr/sbin/policy-rc.d
 
 usage() {
     cat <<'TEXT'
-Usage: tests/setup.sh [integration | emulation | fuzz | all]
+Usage: tests/setup.sh [integration | all | release | fuzz]
 
   integration  etcd, Redis, PostgreSQL, MariaDB, SQLite and clients (the default)
-  emulation    only Wine, QEMU and the .NET runtimes for them; needs micromamba
+  all          these, and Chromium, a C compiler, promtool, grpcurl, the test
+               suite of Redis and frameworks that use Redis; needs micromamba
+  release      those of "integration", and Chromium, a C compiler, Podman, Helm,
+               Compose, the Kubernetes API server, Wine and QEMU; needs micromamba
   fuzz         only AFL++, for tests/fuzz.sh
-  all          these, and Chromium, Podman, a C compiler, promtool, Helm, Compose,
-               grpcurl, the Kubernetes API server, the test suite of Redis
-               and frameworks that use Redis; needs micromamba
 
 Missing Debian packages are installed as root, with sudo if necessary. Other
 programs are unpacked into artifacts/test-tools, where ./test.sh finds them.
@@ -103,11 +103,10 @@ install_from_conda() {
     micromamba "$action" --yes --quiet --prefix "$tools/deploy" --channel conda-forge "${@:2}" </dev/null
 }
 
-# Debian has no Helm, no grpcurl and no current Compose.
+# Debian has no Helm and no current Compose.
 install_deployment_tools() {
     install_from_conda helm docker-cli=28.3.1 docker-compose=5.5.1 kubernetes-helm=4.2.0 kubernetes-client=1.34.3 \
         kubernetes-server=1.34.3
-    install_from_conda grpcurl grpcurl=1.9.3
 }
 
 # Debian's redis-py has no RESP3, and its Django has no Redis backend. Both get their own environment, which is not in
@@ -149,20 +148,24 @@ install_emulators() {
 
 packages=(curl iproute2 openssl tmux python3 python3-grpcio python3-grpc-tools etcd-server etcd-client redis-server
     sqlite3 postgresql mariadb-server-core mariadb-client-core)
+slow_packages=(chromium gcc libc6-dev zlib1g-dev iptables)
 case ${1-integration} in
     integration) install_packages "${packages[@]}" ;;
-    emulation) install_emulators ;;
-    fuzz) install_packages afl++ ;;
     all)
-        install_packages "${packages[@]}" chromium gcc libc6-dev zlib1g-dev podman runc netavark aardvark-dns \
-            iptables systemd tcl ruby ruby-activesupport ruby-redis prometheus-redis-exporter php-cli php-redis \
-            php-symfony-cache php-illuminate-cache php-illuminate-redis php-illuminate-container afl++
+        install_packages "${packages[@]}" "${slow_packages[@]}" tcl ruby ruby-activesupport ruby-redis \
+            prometheus-redis-exporter php-cli php-redis php-symfony-cache php-illuminate-cache php-illuminate-redis \
+            php-illuminate-container
         unpack_promtool
         unpack_redis_suite
-        install_deployment_tools
+        install_from_conda grpcurl grpcurl=1.9.3
         install_redis_clients
+        ;;
+    release)
+        install_packages "${packages[@]}" "${slow_packages[@]}" podman runc netavark aardvark-dns systemd
+        install_deployment_tools
         install_emulators
         ;;
+    fuzz) install_packages afl++ ;;
     -h | --help) usage ;;
     *) usage >&2 && exit 2 ;;
 esac

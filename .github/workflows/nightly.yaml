@@ -13,8 +13,12 @@ env:
   NuGetAudit: "true" # fails the restore if a direct or transitive package has a known vulnerability
 
 jobs:
-  all-tests:
-    name: All test tiers
+  tests:
+    name: Tests (${{ matrix.tier }})
+    strategy:
+      fail-fast: false
+      matrix:
+        tier: [all, release]
     runs-on: ubuntu-24.04
     timeout-minutes: 150
     steps:
@@ -23,19 +27,19 @@ jobs:
         with:
           global-json-file: global.json
       - uses: mamba-org/setup-micromamba@v2
-      # The container tests create network namespaces, which needs root.
-      - run: sudo --preserve-env env "PATH=$PATH" tests/setup.sh all
-      - run: sudo --preserve-env env "PATH=$PATH" ./test.sh all
+      # The tests create network namespaces and control groups, which needs root.
+      - run: sudo --preserve-env env "PATH=$PATH" tests/setup.sh ${{ matrix.tier }}
+      - run: sudo --preserve-env env "PATH=$PATH" ./test.sh ${{ matrix.tier }}
       - uses: actions/upload-artifact@v4
         if: failure()
         with:
-          name: test-results
+          name: test-results-${{ matrix.tier }}
           path: artifacts/test-results
 
   simulation:
     name: 10,000 simulation seeds
     runs-on: ubuntu-24.04
-    timeout-minutes: 60
+    timeout-minutes: 120
     steps:
       - uses: actions/checkout@v4
       - uses: actions/setup-dotnet@v4

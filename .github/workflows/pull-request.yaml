@@ -45,7 +45,8 @@ jobs:
       - uses: actions/setup-dotnet@v4
         with:
           global-json-file: global.json
-      - run: dotnet test Pinyon.slnx -c Release
+      - run: ./test.sh
+        shell: bash
       - name: Check run.sh in bash 3.2
         if: runner.os == 'macOS'
         run: /bin/bash run.sh 1 --version

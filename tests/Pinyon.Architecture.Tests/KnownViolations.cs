@@ -3,7 +3,7 @@ namespace Pinyon.Architecture.Tests;
 /// <summary>A text file that lists the violations that are tolerated until they are fixed, one per line.</summary>
 /// <remarks>
 /// The list can only shrink. A violation that is not listed fails its test, and so does an entry that no longer
-/// applies. <c>PINYON_APPROVE=1 ./test.sh Architecture</c> deletes obsolete entries and never adds one.
+/// applies. <c>PINYON_APPROVE=1 ./test.sh integration Architecture</c> deletes obsolete entries and never adds one.
 /// </remarks>
 internal sealed class KnownViolations
 {

@@ -5,7 +5,6 @@ namespace Pinyon.Architecture.Tests;
 /// <summary>
 /// Checks that names resolve in <see cref="ProductCode"/>. Otherwise the dependency rules would miss violations.
 /// </summary>
-[Trait("Tier", "integration")]
 public sealed class ProductCodeTests
 {
     /// <summary>A partial method that a generator fills in during the build.</summary>

@@ -26,6 +26,7 @@ public sealed class NoEvictionTests
     [Theory]
     [InlineData(1_000)]
     [InlineData(100_000)]
+    [Trait("Tier", "integration")]
     public void Migrating_to_a_full_member_reports_every_lost_entry(int length) => Run(nodes: 2, async cluster =>
     {
         VirtualNode remaining = cluster.Nodes[0];

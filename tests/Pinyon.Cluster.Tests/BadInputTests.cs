@@ -106,6 +106,7 @@ public sealed class BadInputTests(ThreeNodes nodes) : IClassFixture<ThreeNodes>
     }
 
     [Fact]
+    [Trait("Tier", "full")]
     public async Task A_half_sent_request_times_out_without_affecting_other_clients()
     {
         Task<string> head = RawAsync("GET /key HTTP/1.1\r\nHost: localhost\r\n");

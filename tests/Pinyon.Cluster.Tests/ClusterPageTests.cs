@@ -11,5 +11,6 @@ public sealed class ClusterPageTests
 
     [Theory]
     [MemberData(nameof(Titles))]
+    [Trait("Tier", "full")]
     public Task Every_command_in_each_section_prints_the_documented_output(string title) => Page.TypeAsync(title);
 }

@@ -84,6 +84,7 @@ public sealed class HttpsTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Tier", "full")]
     public async Task A_client_that_starts_no_TLS_handshake_is_disconnected()
     {
         using var socket = new TcpClient();

@@ -16,6 +16,7 @@ public sealed class InterruptedMigrationTests(ITestOutputHelper output)
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
+    [Trait("Tier", "full")]
     public async Task Killing_a_leaving_node_loses_no_replicated_entry()
     {
         await using var cluster = LocalCluster.WithFreePorts(3);
@@ -83,6 +84,7 @@ public sealed class InterruptedMigrationTests(ITestOutputHelper output)
     }
 
     [Fact]
+    [Trait("Tier", "full")]
     public async Task A_progressing_migration_outlasts_its_timeout_until_a_second_signal()
     {
         await using var cluster = LocalCluster.WithFreePorts(2);

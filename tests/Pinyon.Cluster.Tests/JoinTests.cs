@@ -9,6 +9,7 @@ public sealed class JoinTests(ITestOutputHelper output)
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
+    [Trait("Tier", "full")]
     public async Task Nine_nodes_started_at_once_form_one_cluster_without_their_first_seed()
     {
         await using var cluster = LocalCluster.WithFreePorts(10);

@@ -3,7 +3,7 @@ using StackExchange.Redis;
 namespace Pinyon.Cluster.Tests;
 
 /// <summary>Clusters of a native node, an arm64 node under QEMU and a Windows node under Wine.</summary>
-[Trait("Tier", "full")]
+[Trait("Tier", "release")]
 public sealed class MixedPlatformTests
 {
     private static readonly string[] Flags = ["--memory", "64MB", "--request-timeout", "30s", "--allow-leave"];

@@ -85,7 +85,7 @@ public sealed class ReadmeTests(ITestOutputHelper output) : IAsyncDisposable
     // Errors and curl's progress meter go to standard error.
     private static async Task<string> AnswerAsync(string line)
     {
-        using var shell = Process.Start(new ProcessStartInfo("bash", ["-c", line])
+        using var shell = Process.Start(new ProcessStartInfo("bash", ["-c", $"exec 2>/dev/null\n{line}"])
         {
             RedirectStandardOutput = true,
             UseShellExecute = false,

@@ -3,7 +3,6 @@ using Pinyon.TestKit;
 namespace Pinyon.Cluster.Tests;
 
 /// <summary>Every command of docs/server/redis.md does what the page shows, typed into one shell.</summary>
-[Trait("Tier", "integration")]
 public sealed class RedisPageTests
 {
     /// <summary>Starts the node with a token and TLS that the page expects its reader to have set up.</summary>

@@ -17,6 +17,7 @@ public sealed class RelayTests(ITestOutputHelper output) : IDisposable
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
+    [Trait("Tier", "full")]
     public async Task A_node_that_was_cut_off_receives_the_writes_that_it_missed(bool isSilent)
     {
         await using var cluster = LocalCluster.WithFreePorts(2);

@@ -26,6 +26,7 @@ public sealed class RunScriptTests
     }
 
     [Fact]
+    [Trait("Tier", "full")]
     public async Task The_script_shows_warnings_by_default()
     {
         await using RunScript script = await RunScript.StartAsync("./run.sh 1 --address 127.0.0.1 --replicas 10");
@@ -36,6 +37,7 @@ public sealed class RunScriptTests
     }
 
     [Fact]
+    [Trait("Tier", "full")]
     public async Task The_script_detects_readiness_with_HTTPS_and_tokens_enabled()
     {
         using var authority = new TestAuthority();
@@ -62,6 +64,7 @@ public sealed class RunScriptTests
     }
 
     [Fact]
+    [Trait("Tier", "full")]
     public async Task The_output_of_the_script_fits_in_80_columns()
     {
         await using RunScript script = await RunScript.StartAsync("./run.sh --log-level information");
@@ -76,6 +79,7 @@ public sealed class RunScriptTests
     }
 
     [Fact]
+    [Trait("Tier", "full")]
     public async Task The_script_continues_when_a_node_exits_and_says_how_to_restart_it()
     {
         await using RunScript script = await RunScript.StartAsync(
@@ -97,6 +101,7 @@ public sealed class RunScriptTests
     }
 
     [Fact]
+    [Trait("Tier", "full")]
     public async Task The_script_uses_a_given_member_list()
     {
         await using RunScript script = await RunScript.StartAsync(
@@ -116,6 +121,7 @@ public sealed class RunScriptTests
     }
 
     [Fact]
+    [Trait("Tier", "full")]
     public async Task The_script_gives_the_nodes_consecutive_Redis_ports()
     {
         await using RunScript script = await RunScript.StartAsync(
@@ -129,6 +135,7 @@ public sealed class RunScriptTests
     }
 
     [Fact]
+    [Trait("Tier", "full")]
     public async Task The_script_names_a_later_node_that_fails_to_start()
     {
         // The second node's Redis port is the first node's peer port.

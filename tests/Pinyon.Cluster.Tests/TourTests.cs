@@ -21,6 +21,7 @@ public sealed class TourTests
     }
 
     [Fact]
+    [Trait("Tier", "full")]
     public async Task An_interrupted_tour_stops_its_nodes_before_it_exits()
     {
         await using RunningProcess tour = StartTour();
@@ -33,6 +34,7 @@ public sealed class TourTests
     }
 
     [Fact]
+    [Trait("Tier", "full")]
     public async Task The_tour_fails_if_a_result_is_wrong()
     {
         await using RunningProcess tour = StartTour();

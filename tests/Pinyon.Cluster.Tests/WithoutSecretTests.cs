@@ -23,6 +23,7 @@ public sealed class WithoutSecretTests : IDisposable
     }
 
     [Fact]
+    [Trait("Tier", "full")]
     public async Task A_node_with_a_secret_that_the_others_lack_logs_the_mismatch()
     {
         CancellationToken cancellation = TestContext.Current.CancellationToken;

@@ -1,1 +1,1 @@
-[assembly: Trait("Tier", "full")]
+[assembly: Trait("Tier", "release")]

@@ -8,7 +8,6 @@ using Pinyon.Testing;
 namespace Pinyon.EntityFrameworkCore.Tests;
 
 /// <summary>Tests which entries stay cached, and which results are not cached at all.</summary>
-[Trait("Tier", "integration")]
 public sealed class DependencyTests(PostgresServer postgres) : IClassFixture<PostgresServer>
 {
     public static MatrixTheoryData<bool, string> RowChanges => new([false, true], ["price", "owned", "update by key"]);

@@ -7,8 +7,8 @@ namespace Pinyon.EntityFrameworkCore.Tests;
 /// <summary>
 /// Runs random queries and changes on three instances. After each commit, every cached result must equal a fresh query.
 /// </summary>
-[Trait("Tier", "integration")]
 [Collection(typeof(RunsAlone))]
+[Trait("Seeds", "many")]
 public sealed class FreshnessTests(PostgresServer postgres) : IClassFixture<PostgresServer>
 {
     private static readonly (string Name, int Id)[] Reads =
@@ -24,7 +24,8 @@ public sealed class FreshnessTests(PostgresServer postgres) : IClassFixture<Post
         AdoNetCommit,
     }
 
-    public static MatrixTheoryData<bool, int> Runs => new([false, true], Enumerable.Range(1, Tier.Size(1, 2)));
+    public static MatrixTheoryData<bool, int> Runs =>
+        new([false, true], Enumerable.Range(1, Tier.Size(usual: 1, full: 1, release: 2)));
 
     [Theory]
     [MemberData(nameof(Runs))]

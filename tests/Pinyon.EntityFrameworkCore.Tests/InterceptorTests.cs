@@ -5,7 +5,6 @@ using Microsoft.EntityFrameworkCore.Diagnostics;
 namespace Pinyon.EntityFrameworkCore.Tests;
 
 /// <summary>Tests contexts that the application observes too, with interceptors or by logging their SQL.</summary>
-[Trait("Tier", "integration")]
 public sealed class InterceptorTests
 {
     [Theory]

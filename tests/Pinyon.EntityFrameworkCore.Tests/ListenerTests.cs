@@ -5,7 +5,6 @@ using Pinyon.TestKit.Processes;
 namespace Pinyon.EntityFrameworkCore.Tests;
 
 /// <summary>Tests changes that another program makes to PostgreSQL.</summary>
-[Trait("Tier", "integration")]
 [Collection(typeof(RunsAlone))]
 public sealed class ListenerTests(PostgresServer postgres) : IClassFixture<PostgresServer>
 {

@@ -3,7 +3,6 @@ using Google.Protobuf;
 namespace Pinyon.Etcd.Tests;
 
 /// <summary>Tests member registrations that other programs wrote, and invalid options.</summary>
-[Trait("Tier", "fast")]
 public sealed class MemberRegistrationCodecTests
 {
     [Theory]

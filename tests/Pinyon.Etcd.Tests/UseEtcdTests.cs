@@ -29,7 +29,6 @@ public sealed class UseEtcdTests
     }
 
     [Fact]
-    [Trait("Tier", "fast")]
     public async Task Startup_names_every_invalid_etcd_setting()
     {
         using IHost host = Build(

@@ -7,6 +7,7 @@ using Pinyon.Load.Hostile;
 namespace Pinyon.Hostile.Tests;
 
 /// <summary>Floods each port of a secured node, under a real memory limit, with clients that have no token.</summary>
+[Trait("Tier", "full")]
 public sealed class AnonymousFloodTests : IDisposable
 {
     private const int Connections = 2_000;

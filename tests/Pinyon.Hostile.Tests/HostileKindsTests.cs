@@ -16,6 +16,7 @@ public sealed class HostileKindsTests(ITestOutputHelper output)
     [Theory]
     [InlineData("tcp")]
     [InlineData("grpc")]
+    [Trait("Tier", "full")]
     public async Task A_node_keeps_serving_with_bounded_memory_and_logs_under_every_attack(string transport)
     {
         await using LocalCluster cluster = await LocalCluster.StartAsync(

@@ -59,6 +59,7 @@ public sealed class RedisPortTests(ITestOutputHelper output)
     [InlineData(1, 0)]
     [InlineData(2, 0)]
     [InlineData(2, 1)]
+    [Trait("Tier", "full")]
     public async Task A_node_in_a_128_MB_container_keeps_serving_under_every_attack(int nodes, int attacked)
     {
         using var controlGroup = new MemoryControlGroup(megabytes: 128);

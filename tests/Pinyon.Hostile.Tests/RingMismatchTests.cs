@@ -4,6 +4,7 @@ namespace Pinyon.Hostile.Tests;
 public sealed class RingMismatchTests
 {
     [Fact]
+    [Trait("Tier", "full")]
     public async Task Different_member_lists_are_reported_in_the_health_check_and_the_log()
     {
         CancellationToken cancellation = TestContext.Current.CancellationToken;

@@ -14,6 +14,7 @@ public sealed class SlowCommandTests
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
+    [Trait("Tier", "full")]
     public async Task Transactions_on_other_keys_stay_whole_while_a_client_repeats_a_slow_read()
     {
         await using var cluster = LocalCluster.WithFreePorts(3);

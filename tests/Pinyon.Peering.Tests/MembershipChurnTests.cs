@@ -59,7 +59,7 @@ public sealed class MembershipChurnTests : IAsyncLifetime
     }
 
     [Fact]
-    [Trait("Tier", "integration")]
+    [Trait("Tier", "full")]
     public async Task Hundreds_of_joins_and_leaves_leak_no_memory_or_threads_or_sockets()
     {
         await WarmUpAsync();

@@ -198,6 +198,7 @@ public sealed class MessageBudgetsTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Tier", "integration")]
     public async Task A_large_batch_of_lookups_is_answered_and_releases_its_budget()
     {
         PeerItem[] keys = [.. Enumerable.Range(0, 300).Select(_ => new PeerItem(new CacheKey(new byte[1_000])))];

@@ -54,6 +54,7 @@ public sealed class LocalClusterTests
     }
 
     [Fact]
+    [Trait("Tier", "integration")]
     public async Task The_nodes_form_one_cluster_and_stop_when_the_parent_process_is_killed()
     {
         int port = Ports.Next(count: 6);

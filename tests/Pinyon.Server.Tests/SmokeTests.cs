@@ -4,6 +4,7 @@ using Pinyon.TestKit.Processes;
 namespace Pinyon.Server.Tests;
 
 /// <summary>Three real server processes. Pinyon.Cluster.Tests covers such clusters in depth.</summary>
+/// <remarks>The fast tier starts the server as it was built, without the precompiled code of the other tiers.</remarks>
 public sealed class SmokeTests
 {
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;

@@ -3,7 +3,7 @@ using Pinyon.TestKit.Processes;
 namespace Pinyon.Store.Tests;
 
 /// <summary>Repeats the tests that depend on virtual memory or on vector instructions on emulated platforms.</summary>
-[Trait("Tier", "full")]
+[Trait("Tier", "release")]
 public sealed class EmulatedPlatformTests
 {
     [Theory]
@@ -14,7 +14,7 @@ public sealed class EmulatedPlatformTests
         string[] classes = ["*.Pages.*", "*.Index.*", "*.KeyHashTests", "*.StressTests"];
         await using var tests = RunningProcess.Start("env", [
             "PINYON_TIER=fast", .. Emulator.GetCommand(platform, "Pinyon.Store.Tests.dll"), "-noColor",
-            "-trait-", "Tier=full", .. classes.SelectMany(name => new[] { "-class", name }),
+            .. classes.SelectMany(name => new[] { "-class", name }),
         ]);
         tests.WaitTimeout = Emulator.WaitTimeout;
 

@@ -3,14 +3,22 @@ namespace Pinyon.TestKit;
 /// <summary>Adapts a test to the tier in which it runs. CONTRIBUTING.md describes the tiers.</summary>
 public static class Tier
 {
-    private static readonly bool IsAll = Environment.GetEnvironmentVariable("PINYON_TIER") == "all";
+    private static readonly string? Name = Environment.GetEnvironmentVariable("PINYON_TIER");
 
     private static readonly bool IsCI = Environment.GetEnvironmentVariable("CI") is { Length: > 0 };
 
     /// <summary>Chooses the size of a test, such as its number of seeds or rounds.</summary>
     /// <param name="usual">The size in the fast and integration tiers.</param>
     /// <param name="full">The size in <c>./test.sh all</c>.</param>
-    public static int Size(int usual, int full) => IsAll ? full : usual;
+    /// <param name="release">
+    /// The size in <c>./test.sh release</c>, which repeats the classes with <c>[Trait("Seeds", "many")]</c>.
+    /// </param>
+    public static int Size(int usual, int full, int? release = null) => Name switch
+    {
+        "all" => full,
+        "release" => release ?? full,
+        _ => usual,
+    };
 
     /// <summary>
     /// Skips the test if the machine lacks a program or a privilege. Fails the test instead if the environment variable
@@ -31,7 +39,7 @@ public static class Tier
     public static void RequireRealTime()
     {
         IReadOnlyCollection<string>? tiers = TestContext.Current.Test?.Traits.GetValueOrDefault("Tier");
-        if (tiers is null || tiers.Contains("fast")) Assert.Fail("A test with real timeouts needs a Tier trait.");
+        if (tiers is null) Assert.Fail("A test with real timeouts needs a Tier trait.");
     }
 
     /// <summary>Requires a program, given as an absolute path or a name in <c>PATH</c>.</summary>

@@ -4,7 +4,6 @@ using Pinyon.Architecture.Tests.Dependencies;
 namespace Pinyon.Architecture.Tests.Cycles;
 
 /// <summary>Checks that the namespaces under <c>src</c> have no dependency cycles.</summary>
-[Trait("Tier", "integration")]
 public sealed class CycleTests
 {
     [Fact]

@@ -3,7 +3,6 @@ using Microsoft.CodeAnalysis.CSharp;
 namespace Pinyon.Architecture.Tests.Dependencies;
 
 /// <summary>Checks the code against the forbidden dependencies between the folders of a project.</summary>
-[Trait("Tier", "integration")]
 public sealed class FolderDependencyTests
 {
     private const string Ring = "Pinyon.Placement.*";

@@ -3,7 +3,6 @@ using Microsoft.CodeAnalysis;
 namespace Pinyon.Architecture.Tests.Dependencies;
 
 /// <summary>Checks that front ends use the core only through its public types and its declared internal API.</summary>
-[Trait("Tier", "integration")]
 public sealed class FrontEndBoundaryTests
 {
     /// <summary>

@@ -52,6 +52,24 @@ public sealed class ProjectDependencyTests
             .ShouldBeNone();
     }
 
+    // Otherwise no tier of .ci/run would run the project's tests that have no trait.
+    [Fact]
+    public void Every_test_project_is_in_the_fast_tier_or_has_a_tier_for_its_assembly()
+    {
+        string root = SourceTree.Current.Root;
+        string fastTier = File.ReadAllText(Path.Combine(root, "tests", "Fast.slnf"));
+
+        SourceTree.Current.Projects
+            .Where(project => project.Name.EndsWith(".Tests", StringComparison.Ordinal))
+            .Where(project => !fastTier.Contains($"\"{project.Path}\"", StringComparison.Ordinal))
+            .Where(project => !HasTier(Path.Combine(root, project.Folder, "AssemblyInfo.cs")))
+            .Select(project => $"{project.Path}: missing in tests/Fast.slnf")
+            .ShouldBeNone();
+
+        static bool HasTier(string file) =>
+            File.Exists(file) && File.ReadAllText(file).Contains("Trait(\"Tier\"", StringComparison.Ordinal);
+    }
+
     [Theory]
     [InlineData("Pinyon.Store", "<ProjectReference Include='../Pinyon/Pinyon.csproj' />", "the project Pinyon")]
     [InlineData("Pinyon.Store", "<PackageReference Include='Polly.Core' />", "the package Polly.Core")]

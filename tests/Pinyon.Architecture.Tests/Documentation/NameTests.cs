@@ -53,7 +53,6 @@ public sealed partial class NameTests
         && file.Name != "CHANGELOG.md");
 
     [Fact]
-    [Trait("Tier", "integration")]
     public void Every_name_that_the_documentation_quotes_exists() =>
         Pages.Where(page => page.Path != "docs/reference/configuration.md")   // its keys are generated from the code
             .SelectMany(page => FindViolations(page, Ours.Value))

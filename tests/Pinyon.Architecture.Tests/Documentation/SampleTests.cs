@@ -4,7 +4,6 @@ using Microsoft.CodeAnalysis.CSharp;
 namespace Pinyon.Architecture.Tests.Documentation;
 
 /// <summary>Every C# sample of the documentation compiles against the libraries as they are.</summary>
-[Trait("Tier", "integration")]
 public sealed class SampleTests
 {
     private const string Before = """

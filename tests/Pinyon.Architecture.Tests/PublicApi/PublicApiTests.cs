@@ -5,7 +5,7 @@ namespace Pinyon.Architecture.Tests.PublicApi;
 
 /// <summary>Compares the public API of each library with its approved text.</summary>
 /// <remarks>
-/// <c>PINYON_APPROVE=1 ./test.sh Architecture</c> updates the approved text, so that the change shows in a review.
+/// <c>PINYON_APPROVE=1 ./test.sh integration Architecture</c> updates the approved text, so that a review shows it.
 /// </remarks>
 public sealed class PublicApiTests
 {

@@ -174,6 +174,7 @@ public sealed class AnalysisTests
     });
 
     [Fact]
+    [Trait("Tier", "integration")]
     public void Sampled_read_counts_stay_accurate_when_the_history_is_full() =>
         Run(1, UseFourMegabytes, async cluster =>
         {
@@ -204,6 +205,7 @@ public sealed class AnalysisTests
         });
 
     [Fact]
+    [Trait("Tier", "integration")]
     public void Explain_says_how_far_back_a_full_removal_history_reaches() => Run(1, UseFourMegabytes, async cluster =>
     {
         CacheGroup group = cluster.Nodes[0].GetGroup();
@@ -219,6 +221,7 @@ public sealed class AnalysisTests
     });
 
     [Fact]
+    [Trait("Tier", "integration")]
     public void A_large_store_is_estimated_at_once_and_scanned_in_the_background() => Run(1, _ => { }, async cluster =>
     {
         CacheGroup group = cluster.Nodes[0].GetGroup();
@@ -243,6 +246,7 @@ public sealed class AnalysisTests
     });
 
     [Fact]
+    [Trait("Tier", "integration")]
     public void A_full_store_is_scanned_again_after_its_keys_are_replaced() =>
         Run(1, LimitToManyEntries, async cluster =>
         {
@@ -286,6 +290,7 @@ public sealed class AnalysisTests
         });
 
     [Fact]
+    [Trait("Tier", "integration")]
     public void Many_groups_with_long_binary_keys_fit_into_one_report() =>
         Run(2, all => AddGroups(all, 38), async cluster =>
         {

@@ -16,6 +16,7 @@ public sealed class FindingTests
     [InlineData("hot_absent_key", "price:sale")]
     [InlineData("stale_values", "price:*")]
     [InlineData("frequent_removals", "price:*")]
+    [Trait("Tier", "integration")]
     public void Each_injected_problem_produces_only_its_own_finding(string problem, string? subject) =>
         Run(async cluster =>
         {

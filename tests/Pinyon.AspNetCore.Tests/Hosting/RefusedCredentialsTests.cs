@@ -7,7 +7,7 @@ using Pinyon.TestKit.Processes;
 namespace Pinyon.AspNetCore.Tests.Hosting;
 
 /// <summary>Tests a node that starts with other peer credentials than the running members.</summary>
-[Trait("Tier", "integration")]
+[Trait("Tier", "full")]
 public sealed class RefusedCredentialsTests : IDisposable
 {
     private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("pinyon");

@@ -139,6 +139,7 @@ public sealed class NestedEntryTests
 
     [Theory]
     [MemberData(nameof(Fragments))]
+    [Trait("Tier", "integration")]
     public void A_page_that_is_built_during_a_removal_never_keeps_the_old_fragment(string kind, int seed) =>
         Run(async trio =>
         {

@@ -76,6 +76,7 @@ public sealed class OutageTests
     [Theory]
     [InlineData(200, true)]
     [InlineData(4_000, false)]
+    [Trait("Tier", "integration")]
     public void All_keys_of_a_failed_batch_are_replayed_and_too_many_clear_the_group(int count, bool retainsOthers) =>
         Run(async (trio, client, cache) =>
         {

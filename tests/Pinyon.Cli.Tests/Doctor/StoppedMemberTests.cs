@@ -4,7 +4,7 @@ using Pinyon.TestKit.Processes;
 namespace Pinyon.Cli.Tests.Doctor;
 
 /// <summary>Runs alone, because other tests would delay the healthy members and the timer that thaws node3.</summary>
-[Trait("Tier", "integration")]
+[Trait("Tier", "full")]
 [Collection(typeof(RunsAlone))]
 public sealed class StoppedMemberTests
 {

@@ -67,6 +67,7 @@ public sealed class ChangingClusterTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Tier", "integration")]
     public async Task Dump_skips_and_reports_a_large_value_that_changed_after_the_scan()
     {
         _direct.Input = new byte[100_000];

@@ -5,7 +5,7 @@ namespace Pinyon.Cluster.Tests.Applications;
 
 /// <summary>The packages, as a newcomer gets them.</summary>
 [Collection(typeof(RunsAlone))]
-[Trait("Tier", "full")]
+[Trait("Tier", "release")]
 public sealed class PackagesTests(NewApplication application) : IClassFixture<NewApplication>
 {
     public static TheoryData<string> Libraries =>

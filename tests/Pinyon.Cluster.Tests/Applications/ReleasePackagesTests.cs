@@ -5,7 +5,7 @@ namespace Pinyon.Cluster.Tests.Applications;
 
 /// <summary>The packages of <c>./build.sh pack</c>, which contain ReadyToRun code.</summary>
 [Collection(typeof(RunsAlone))]
-[Trait("Tier", "full")]
+[Trait("Tier", "release")]
 public sealed class ReleasePackagesTests(ReleasePackagesTests.ReleaseApplication application)
     : IClassFixture<ReleasePackagesTests.ReleaseApplication>
 {

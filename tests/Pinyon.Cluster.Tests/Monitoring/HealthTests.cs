@@ -44,7 +44,6 @@ public sealed class HealthTests
     }
 
     [Fact]
-    [Trait("Tier", "fast")]
     public async Task The_health_check_is_healthy_only_between_joining_and_leaving()
     {
         await using var web = new WebNode(pinyon => pinyon.AddHealthCheck());
@@ -60,7 +59,6 @@ public sealed class HealthTests
     }
 
     [Fact]
-    [Trait("Tier", "fast")]
     public async Task A_node_with_an_unreachable_member_is_degraded_but_ready()
     {
         await using var web = new WebNode(pinyon => pinyon.AddHealthCheck().Configure(options =>

@@ -12,7 +12,6 @@ namespace Pinyon.Cluster.Tests.Monitoring;
 
 /// <summary>The metrics of an application. They run alone, since OpenTelemetry listens to the whole process.</summary>
 [Collection<OneBrowser>]
-[Trait("Tier", "fast")]
 public sealed class MetricsTests
 {
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;

@@ -5,7 +5,7 @@ namespace Pinyon.Cluster.Tests.Monitoring;
 
 /// <summary>Builds the documentation site, which fails on a dead link or anchor, and reads it in Chromium.</summary>
 [Collection<OneBrowser>]
-[Trait("Tier", "full")]
+[Trait("Tier", "release")]
 public sealed class SiteTests(Chromium browser)
 {
     private static CancellationToken Token => TestContext.Current.CancellationToken;

@@ -25,6 +25,7 @@ public sealed class HostileScriptTests
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
+    [Trait("Tier", "full")]
     public async Task Slow_native_calls_fail_near_the_time_limit_while_others_are_served()
     {
         int port = Ports.Next();
@@ -52,6 +53,7 @@ public sealed class HostileScriptTests
     }
 
     [Fact]
+    [Trait("Tier", "full")]
     public async Task Long_scripts_beyond_the_CPU_capacity_complete_or_get_TRYAGAIN()
     {
         int port = Ports.Next();

@@ -7,32 +7,33 @@ namespace Pinyon.Cluster.Tests.RedisFuzzer;
 /// Runs the <see cref="DifferentialFuzzer"/> against server processes and Redis 7.0. The scenarios with scripts also
 /// accept Redis 8. <c>PINYON_SEED=n</c> runs one scenario, and <c>PINYON_SEEDS=n</c> that many.
 /// </summary>
+[Trait("Seeds", "many")]
 public sealed class RedisFuzzerTests
 {
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Fact]
     public Task Replies_to_random_commands_match_Redis_on_one_node() =>
-        RunAsync("sharded", nodes: 1, replicas: 0, scenarios: Tier.Size(usual: 300, full: 2000));
+        RunAsync("sharded", nodes: 1, replicas: 0, scenarios: Tier.Size(usual: 300, full: 600, release: 2000));
 
     [Theory]
     [InlineData("sharded")]
     [InlineData("single-owner")]
     public Task Replies_to_random_commands_match_Redis_on_three_nodes(string placement) =>
-        RunAsync(placement, nodes: 3, replicas: 0, scenarios: Tier.Size(usual: 80, full: 500));
+        RunAsync(placement, nodes: 3, replicas: 0, scenarios: Tier.Size(usual: 80, full: 160, release: 500));
 
     [Theory]
     [InlineData("sharded")]
     [InlineData("single-owner")]
     [Trait("Tier", "full")]
     public Task Replies_to_random_commands_match_Redis_with_replicas(string placement) =>
-        RunAsync(placement, nodes: 3, replicas: 1, scenarios: 300);
+        RunAsync(placement, nodes: 3, replicas: 1, scenarios: Tier.Size(usual: 100, full: 100, release: 300));
 
     [Theory]
     [InlineData("sharded")]
     [InlineData("single-owner")]
     public Task Replies_to_random_scripts_match_Redis_on_three_nodes(string placement) =>
-        RunAsync(placement, nodes: 3, replicas: 0, scenarios: Tier.Size(usual: 60, full: 500), hasScripts: true);
+        RunAsync(placement, nodes: 3, replicas: 0, Tier.Size(usual: 60, full: 120, release: 500), hasScripts: true);
 
     private static async Task RunAsync(
         string placement, int nodes, int replicas, int scenarios, bool hasScripts = false)

@@ -42,13 +42,21 @@ public sealed class RedisSuiteTests
         ["multi"] = 1,
     };
 
+    /// <summary>The units that do not use keys in a way that their placement could affect.</summary>
+    private static readonly string[] KeylessUnits = ["pubsub", "protocol"];
+
+    /// <summary>The units with commands, transactions or scripts that use several keys.</summary>
+    private static readonly string[] MultiKeyUnits =
+        ["type/string", "type/set", "type/zset", "type/list", "keyspace", "multi", "tracking", "scripting"];
+
+    /// <summary>Each unit in the configurations in which it can fail differently.</summary>
     public static TheoryData<string, string, int, int> Runs =>
     [
-        .. TestCounts.Keys.SelectMany(unit => new[]
-        {
-            (unit, "sharded", 1, 9), (unit, "sharded", 3, 9), (unit, "sharded", 3, 0),
-            (unit, "single-owner", 1, 9), (unit, "single-owner", 3, 9),
-        }),
+        .. TestCounts.Keys.Select(unit => (unit, "sharded", 1, 9)),
+        .. TestCounts.Keys.Select(unit => (unit, "sharded", 3, 9)),
+        .. TestCounts.Keys.Except(KeylessUnits).Select(unit => (unit, "single-owner", 3, 9)),
+        .. MultiKeyUnits.Select(unit => (unit, "sharded", 3, 0)),
+        .. MultiKeyUnits.Select(unit => (unit, "single-owner", 1, 9)),
     ];
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;

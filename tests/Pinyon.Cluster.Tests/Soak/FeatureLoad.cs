@@ -1,5 +1,6 @@
 using System.Net;
 using System.Text.Json.Nodes;
+using Pinyon.TestKit;
 
 namespace Pinyon.Cluster.Tests.Soak;
 
@@ -17,6 +18,8 @@ internal sealed class FeatureLoad(LoadBalancer balancer, SoakChecker checker, So
 
     private static readonly TimeSpan SessionPause = TimeSpan.FromSeconds(3);
 
+    private int _completedLoads;
+
     /// <summary>Stores the tagged entries that must outlast all removals, and appear in every scan.</summary>
     public async Task FillAsync()
     {
@@ -26,22 +29,24 @@ internal sealed class FeatureLoad(LoadBalancer balancer, SoakChecker checker, So
         }
     }
 
-    public Task RunAsync(Func<int> getNodeCount, Func<TimeSpan, bool> goesOn) => Task.WhenAll(
-        RequestPacer.RunAsync(LoadsPerSecond, goesOn, number => LoadAsync(number, getNodeCount())),
+    public Task RunAsync(Func<TimeSpan, bool> goesOn) => Task.WhenAll(
+        RequestPacer.RunAsync(LoadsPerSecond, goesOn, LoadAsync),
         RequestPacer.RunAsync(10, goesOn, number => JudgeAsync(SoakAim.Removals, RemoveTagAsync(number))),
         RequestPacer.RunAsync(5, goesOn, number => JudgeAsync(SoakAim.Sessions, UseSessionAsync(number))),
         RequestPacer.RunAsync(1, goesOn, _ => JudgeAsync(SoakAim.Scans, ScanAsync())));
 
-    // The origin's capacity is known only while the number of nodes is stable. A load counts when it ends, because
-    // one that starts in a stable period can wait until the next operation has stopped its node.
-    private async Task LoadAsync(int number, int nodeCount)
+    /// <summary>Waits until the given number of further loads from the saturated origin have succeeded.</summary>
+    public Task AwaitLoadsAsync(int count)
     {
-        double capacity = nodeCount / OriginResponseTime.TotalSeconds;
-        if (IsStable()) report.AddScore(SoakAim.Loads, 0, capacity / LoadsPerSecond);
-        string? error = await CatchAsync(ExpectAsync($"{Catalog}/keys/slow-{number}", isPresent: true));
-        if (IsStable() && error is null) report.AddScore(SoakAim.Loads, 1, 0);
+        int target = Volatile.Read(ref _completedLoads) + count;
+        return Wait.UntilAsync(() => Volatile.Read(ref _completedLoads) >= target, "loads from the saturated origin");
+    }
 
-        bool IsStable() => checker.Condition == ClusterCondition.Stable;
+    // There are more loads than the origin can serve, so some must fail. OverloadTests checks how many.
+    private async Task LoadAsync(int number)
+    {
+        string? error = await CatchAsync(ExpectAsync($"{Catalog}/keys/slow-{number}", isPresent: true));
+        if (error is null) Interlocked.Increment(ref _completedLoads);
     }
 
     private async Task RemoveTagAsync(int number)

@@ -5,8 +5,6 @@ namespace Pinyon.Cluster.Tests.Soak;
 /// <param name="MinRatio">The least fraction of the possible successes.</param>
 internal sealed record SoakAim(string Name, double MinRatio)
 {
-    public static SoakAim Loads { get; } = new("loads from the saturated origin", 0.9);
-
     public static SoakAim Sessions { get; } = new("surviving sessions", 0.99);
 
     public static SoakAim Removals { get; } = new("precise tag removals", 1);

@@ -1,7 +1,6 @@
 namespace Pinyon.Cluster.Tests.Soak;
 
 /// <summary>Shows that the soak test detects each kind of wrong response.</summary>
-[Trait("Tier", "fast")]
 public sealed class SoakCheckerTests
 {
     private static readonly SoakKey Key = new(Release.DefaultGroup, "key");
@@ -74,7 +73,7 @@ public sealed class SoakCheckerTests
 
         _checker.Condition = ClusterCondition.Failing;
         Read(Key, older).ShouldBe(Verdict.ExcusedStale);
-        _checker.Condition = ClusterCondition.Changing;
+        _checker.Condition = ClusterCondition.Healthy;
         Read(Key, older).ShouldBe(Verdict.Stale);
     }
 

@@ -45,11 +45,12 @@ internal sealed class SoakCluster : IAsyncDisposable
         _sending = RequestPacer.RunAsync(perSecond, _ => !_isDisposed, Load.SendAsync);
 
     /// <summary>Adds the clients of <see cref="FeatureLoad"/>, which run until the cluster is disposed.</summary>
-    public async Task StartFeatureLoadAsync()
+    public async Task<FeatureLoad> StartFeatureLoadAsync()
     {
         var load = new FeatureLoad(_balancer, Checker, _report, _log);
         await load.FillAsync();
-        _sending = Task.WhenAll(_sending, load.RunAsync(() => NodeCount, _ => !_isDisposed));
+        _sending = Task.WhenAll(_sending, load.RunAsync(_ => !_isDisposed));
+        return load;
     }
 
     /// <summary>Starts nodes with all current members as seeds, and waits until the cluster has settled.</summary>
@@ -94,7 +95,7 @@ internal sealed class SoakCluster : IAsyncDisposable
         }
 
         await _balancer.ProbeAsync();
-        Checker.Condition = ClusterCondition.Changing;
+        Checker.Condition = ClusterCondition.Healthy;
     }
 
     /// <summary>Returns the fraction of the cluster's memory budget that is in use.</summary>

@@ -1,7 +1,6 @@
 namespace Pinyon.Cluster.Tests.Soak;
 
 /// <summary>Tests that the plan of the soak test is reproducible, complete and executable.</summary>
-[Trait("Tier", "fast")]
 public sealed class SoakPlanTests
 {
     [Fact]

@@ -1,7 +1,6 @@
 namespace Pinyon.Cluster.Tests.Soak;
 
 /// <summary>Shows that each bound of the soak test can fail the test.</summary>
-[Trait("Tier", "fast")]
 public sealed class SoakReportTests
 {
     [Fact]

@@ -7,13 +7,8 @@ internal sealed class SoakRun(int seed, SoakReport report, SoakLog log) : IAsync
 
     private const int NeighborRequestsPerSecond = 20;
 
-    private static readonly TimeProvider Time = TimeProvider.System;
-
-    /// <summary>The interval between operations, at which a week takes ten minutes.</summary>
-    private static readonly TimeSpan OperationInterval = TimeSpan.FromMinutes(10) / (7 * SoakPlan.OperationsPerDay);
-
-    /// <summary>The shortest pause after an operation. Loads from the origin are scored only in these pauses.</summary>
-    private static readonly TimeSpan MinPause = TimeSpan.FromSeconds(5);
+    /// <summary>The loads that each node must complete after an operation. They take at least five seconds.</summary>
+    private const int LoadsPerPause = 10;
 
     private readonly Origin _origin = new() { SlowResponseTime = FeatureLoad.OriginResponseTime };
     private readonly Dictionary<PlannedCluster, SoakCluster> _clusters = [];
@@ -29,21 +24,17 @@ internal sealed class SoakRun(int seed, SoakReport report, SoakLog log) : IAsync
         await main.Load.FillAsync(main.NodeCount);
         main.StartLoad(MainRequestsPerSecond);
         await main.Load.WarmUpAsync();
-        await main.StartFeatureLoadAsync();
+        FeatureLoad features = await main.StartFeatureLoadAsync();
 
-        // 2. Run the operations on schedule. An operation that takes longer only delays the following ones.
-        long start = Time.GetTimestamp();
+        // 2. Run the operations, one at a time.
         foreach ((int index, SoakOperation operation) in plan.Operations.Index())
         {
             log.Write($"Day {(index / SoakPlan.OperationsPerDay) + 1} of {days}: {operation.Description}");
-            SetCondition(ClusterCondition.Changing);
             foreach (SoakAction action in operation.Actions) await ExecuteAsync(action);
 
             // 3. Find the hot keys that the operation has lost. Meanwhile, the cluster restores its replicas.
             await main.Load.AwaitHotReadsAsync(passes: 1);
-            SetCondition(ClusterCondition.Stable);
-            TimeSpan pause = (OperationInterval * (index + 1)) - Time.GetElapsedTime(start);
-            await Task.Delay(pause > MinPause ? pause : MinPause, Time, TestContext.Current.CancellationToken);
+            await features.AwaitLoadsAsync(LoadsPerPause * main.NodeCount);
 
             // 4. Verify that no cluster has lost or gained a member by itself.
             foreach (SoakCluster cluster in _clusters.Values) await cluster.SettleAsync();
@@ -98,10 +89,5 @@ internal sealed class SoakRun(int seed, SoakReport report, SoakLog log) : IAsync
         }
 
         return new SoakNode(plan, ports.Http, ports.Peer);
-    }
-
-    private void SetCondition(ClusterCondition condition)
-    {
-        foreach (SoakCluster cluster in _clusters.Values) cluster.Checker.Condition = condition;
     }
 }

@@ -1,7 +1,7 @@
 namespace Pinyon.Cluster.Tests.Soak;
 
 /// <summary>
-/// Runs a week of operations in ten minutes, with server processes whose caches are full. The environment variables
+/// Runs a week of operations in a few minutes, with server processes whose caches are full. The environment variables
 /// <c>PINYON_SEED</c> and <c>PINYON_SOAK_DAYS</c> select the operations and their number.
 /// </summary>
 /// <remarks>
@@ -9,7 +9,7 @@ namespace Pinyon.Cluster.Tests.Soak;
 /// cores, and a joining node can compile for longer than the request timeout. Tag removals then fail with status 504.
 /// </remarks>
 [Trait("Tier", "full")]
-[Trait("Program", "native-only")]
+[Trait("Program", "native")]
 [Collection(typeof(RunsAlone))]
 public sealed class SoakTests(ITestOutputHelper output)
 {
@@ -41,8 +41,8 @@ public sealed class SoakTests(ITestOutputHelper output)
         Assert.Fail($"""
             {string.Join('\n', violations)}
             {report}
-            The logs are in {log.Folder}. To repeat the operations, set PINYON_PROGRAM to the native server, and run:
-            PINYON_SEED={seed} PINYON_SOAK_DAYS={days} ./test.sh Cluster --filter {nameof(SoakTests)}
+            The logs are in {log.Folder}. To repeat the operations, run:
+            PINYON_SEED={seed} PINYON_SOAK_DAYS={days} ./test.sh all Cluster --filter {nameof(SoakTests)}
             """);
     }
 

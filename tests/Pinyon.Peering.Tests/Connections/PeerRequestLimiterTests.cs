@@ -97,6 +97,7 @@ public sealed class PeerRequestLimiterTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Tier", "integration")]
     public async Task A_slow_reader_gets_every_reply_and_delays_no_other_client()
     {
         const int Count = 2_000;

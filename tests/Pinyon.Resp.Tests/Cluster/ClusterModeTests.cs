@@ -17,6 +17,7 @@ public sealed class ClusterModeTests
         (await cluster.Connect().CallAsync(command)).ShouldBe("-ERR This instance has cluster support disabled"));
 
     [Fact]
+    [Trait("Tier", "integration")]
     public void CLUSTER_KEYSLOT_matches_Redis_for_keys_and_hash_tags() => Run(async cluster =>
     {
         TestClient client = cluster.Connect(isClusterMode: true);

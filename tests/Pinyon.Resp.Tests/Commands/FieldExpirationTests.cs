@@ -42,6 +42,7 @@ public sealed class FieldExpirationTests
     [InlineData(10, true)]
     [InlineData(600, false)]
     [InlineData(600, true)]
+    [Trait("Tier", "integration")]
     public void Random_field_expiration_commands_match_a_reference_model(int fields, bool hasEmbeddedOwner) =>
         RespCluster.Run(1, async cluster =>
         {
@@ -132,6 +133,7 @@ public sealed class FieldExpirationTests
     });
 
     [Fact]
+    [Trait("Tier", "integration")]
     public void A_scan_expires_hashes_that_overflow_the_expiration_queue() => RespCluster.Run(
         1,
         async cluster =>

@@ -43,6 +43,7 @@ public sealed class ScanCommandTests
     [InlineData("HSET moving {0} v", "HSCAN moving")]
     [InlineData("SADD moving {0}", "SSCAN moving")]
     [InlineData("ZADD moving 1 {0}", "ZSCAN moving")]
+    [Trait("Tier", "integration")]
     public void A_scan_misses_nothing_while_nodes_are_replaced(string add, string scan) => RespCluster.Run(
         3,
         async cluster =>

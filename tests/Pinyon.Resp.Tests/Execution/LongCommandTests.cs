@@ -76,6 +76,7 @@ public sealed class LongCommandTests
     [Theory]
     [InlineData(0)]
     [InlineData(1)]
+    [Trait("Tier", "integration")]
     public void A_long_read_ends_with_its_client_but_the_clients_writes_still_run(int node) => Run(async cluster =>
     {
         using TestClient client = cluster.Connect(node), other = cluster.Connect(0);
@@ -90,6 +91,7 @@ public sealed class LongCommandTests
     });
 
     [Fact]
+    [Trait("Tier", "integration")]
     public void Readers_see_all_or_none_of_a_long_write() => Run(async cluster =>
     {
         using TestClient writer = cluster.Connect(1), reader = cluster.Connect(0);
@@ -118,6 +120,7 @@ public sealed class LongCommandTests
     });
 
     [Fact]
+    [Trait("Tier", "integration")]
     public void A_reply_that_repeats_a_large_member_needs_a_worker() => Run(async cluster =>
     {
         using TestClient client = cluster.Connect(0);
@@ -157,6 +160,7 @@ public sealed class LongCommandTests
     });
 
     [Fact]
+    [Trait("Tier", "integration")]
     public void A_long_read_whose_key_migrates_meanwhile_is_repeated_at_the_new_owner() => Run(async cluster =>
     {
         using TestClient reader = cluster.Connect(1);

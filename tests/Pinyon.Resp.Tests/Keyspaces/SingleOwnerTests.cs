@@ -138,6 +138,7 @@ public sealed class SingleOwnerTests
     });
 
     [Fact]
+    [Trait("Tier", "integration")]
     public void A_script_restarts_if_a_key_that_it_has_read_is_removed_without_the_lock() => Run(async cluster =>
     {
         const string Script = "local n = redis.call('exists', 'page') for i = 1, 3e7 do end "

@@ -43,6 +43,7 @@ public sealed class GrpcTunnelTests : IAsyncDisposable
     [InlineData(true, true)]
     [InlineData(false, false)]
     [InlineData(false, true)]
+    [Trait("Tier", "integration")]
     public async Task Peers_use_gRPC_only_while_both_enable_it_even_across_restarts(bool clientUsesGrpc, bool usesTls)
     {
         IPeer peer = Connect(CreateOptions("client", clientUsesGrpc, usesTls));

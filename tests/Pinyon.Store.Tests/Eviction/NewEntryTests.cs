@@ -142,6 +142,7 @@ public sealed class NewEntryTests(ITestOutputHelper output) : IDisposable
     }
 
     [Fact]
+    [Trait("Tier", "integration")]
     public void Unread_sessions_survive_being_migrated_into_a_full_cache()
     {
         RequestPages("loop", 8 * LoopPages, ttl: 0);
@@ -160,6 +161,7 @@ public sealed class NewEntryTests(ITestOutputHelper output) : IDisposable
     }
 
     [Fact]
+    [Trait("Tier", "integration")]
     public void Unread_sessions_are_eventually_evicted_but_survive_when_written_again()
     {
         RequestPages("loop", 8 * LoopPages, ttl: 0);

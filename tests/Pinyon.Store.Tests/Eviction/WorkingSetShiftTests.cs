@@ -50,6 +50,7 @@ public sealed class WorkingSetShiftTests : IDisposable
     // Each of the four shards holds about 20 values, so some shards get more keys than fit. The keys' shards depend on
     // the hash, which differs per process, so the test averages many shifts.
     [Fact]
+    [Trait("Tier", "integration")]
     public void A_working_set_spread_unevenly_over_shards_hits_90_percent_by_pass_five()
     {
         const int ValueBytes = 200_000;

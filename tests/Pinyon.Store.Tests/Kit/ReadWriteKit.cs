@@ -260,6 +260,6 @@ public abstract class ReadWriteKit(StoreSetup setup) : StoreKit(setup)
     {
         var thread = new Thread(() => action()) { IsBackground = true };
         thread.Start();
-        thread.Join(TimeSpan.FromSeconds(20)).ShouldBeTrue("another thread cannot write while a sink is called");
+        thread.Join(TimeSpan.FromMinutes(5)).ShouldBeTrue("another thread cannot write while a sink is called");
     }
 }

@@ -46,12 +46,9 @@ internal sealed class ServerNode(string name, int httpPort, int peerPort, string
 
     /// <summary>
     /// The command that starts a node: the program that the build copied next to the tests, or the one in
-    /// PINYON_PROGRAM. <c>./test.sh all</c> uses that variable to test the native executable.
+    /// PINYON_PROGRAM. With that variable, test.sh selects the precompiled server or the native executable.
     /// </summary>
-    public static IReadOnlyList<string> Command { get; } =
-        Environment.GetEnvironmentVariable("PINYON_PROGRAM") is { Length: > 0 } program
-            ? [program]
-            : ["dotnet", Path.Combine(AppContext.BaseDirectory, "pinyon-server.dll")];
+    public static IReadOnlyList<string> Command { get; } = Programs.GetCommand("PINYON_PROGRAM", "pinyon-server.dll");
 
     public static ServerNode WithFreePorts(string name) => new(name, Ports.Next(), Ports.Next());
 

@@ -61,6 +61,7 @@ public sealed class LeaveDurationTests
     [InlineData(0, 10_000)]
     [InlineData(1, 10_000)]
     [InlineData(1, 100_000)]
+    [Trait("Tier", "integration")]
     public void A_tenfold_round_trip_time_slows_a_leave_by_less_than_50_percent(int replicas, int valueLength)
     {
         TimeSpan near = MeasureLeave(replicas, valueLength, TimeSpan.FromMilliseconds(2));

@@ -42,6 +42,7 @@ public sealed class ConcurrentChangeTests : IDisposable
     }
 
     [Fact]
+    [Trait("Tier", "integration")]
     public async Task A_prefix_removal_resets_a_counter_despite_concurrent_increments()
     {
         const long Start = 1_000_000_000;

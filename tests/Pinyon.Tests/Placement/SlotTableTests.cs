@@ -14,6 +14,7 @@ public sealed class SlotTableTests
     }
 
     [Fact]
+    [Trait("Tier", "integration")]
     public void A_table_of_many_heavily_weighted_members_uses_bounded_memory()
     {
         MembershipSnapshot members = Clusters.Weighted(500, _ => 100, "heavy-");

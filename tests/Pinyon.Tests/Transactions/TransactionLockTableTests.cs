@@ -1,3 +1,4 @@
+using Pinyon.TestKit;
 using Pinyon.Transactions;
 
 namespace Pinyon.Tests.Transactions;
@@ -20,7 +21,11 @@ public sealed class TransactionLockTableTests
     [Trait("Tier", "integration")]
     public void Transactions_exclude_each_other_and_never_deadlock_in_any_interleaving()
     {
-        int states = Programs.Sum(first => Programs.Sum(second => Programs.Sum(last => Explore(first, second, last))));
+        // The full tier explores every triple of programs, and the integration tier every seventh.
+        int step = Tier.Size(usual: 7, full: 1);
+        var triples = from first in Programs from second in Programs from last in Programs select (first, second, last);
+
+        int states = triples.Where((_, i) => i % step == 0).Sum(each => Explore(each.first, each.second, each.last));
 
         states.ShouldBeGreaterThan(10_000);
     }

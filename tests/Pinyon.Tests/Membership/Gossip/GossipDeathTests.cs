@@ -11,6 +11,7 @@ public sealed class GossipDeathTests(ITestOutputHelper output)
     [InlineData(10, 40, 6_800)]
     [InlineData(50, 10, 12_000, Traits = ["Tier", "full"])]
     [InlineData(100, 15, 11_600, Traits = ["Tier", "full"])]
+    [Trait("Tier", "integration")]
     public void All_members_detect_a_crash_as_quickly_as_HashiCorp_memberlist_does(int count, int seeds, int limit)
     {
         List<long> times = [];
