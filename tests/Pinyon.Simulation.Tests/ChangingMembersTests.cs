@@ -6,6 +6,7 @@ namespace Pinyon.Simulation.Tests;
 /// Members leave, return and restart while clients read and write. An entry may be lost only when its owner changes, no
 /// read is stale, no request hangs, and no request gets two responses. <see cref="Disputes"/> defines the exact rules.
 /// </summary>
+[Trait("Seeds", "many")]
 public sealed class ChangingMembersTests(ITestOutputHelper output)
 {
     private const int Changes = 3;

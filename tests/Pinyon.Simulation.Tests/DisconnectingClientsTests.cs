@@ -5,6 +5,7 @@ namespace Pinyon.Simulation.Tests;
 /// <summary>
 /// Clients change rows of a database and remove their entries, while they lose some or all of their servers at random.
 /// </summary>
+[Trait("Seeds", "many")]
 public sealed class DisconnectingClientsTests
 {
     private const int Rows = 4;
@@ -14,6 +15,7 @@ public sealed class DisconnectingClientsTests
     [InlineData(0, false)]
     [InlineData(5, false)]
     [InlineData(5, true)]
+    [Trait("Tier", "integration")]
     public void No_removal_is_lost_and_staleness_is_bounded(int stalenessSeconds, bool isLocalOnly)
     {
         var staleness = TimeSpan.FromSeconds(stalenessSeconds);

@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using Pinyon.Placement;
 using Pinyon.Testing.InProcess;
 using Pinyon.TestKit;
 using Pinyon.TestKit.Histories;
@@ -19,11 +20,15 @@ internal sealed class FailureWindows(World world, KeySet[] keySets, ManualTimePr
     //
     // A window depends only on the injected faults and on the times in Guarantees, never on a node's state. The member
     // lists are an input of the nodes. Gossip has its own deadline to make them agree, and can only shorten the window.
+    // The one exception is Lateness.
 
     /// <summary>The number of consecutive messages that may be needed to transfer the few entries of a world.</summary>
     private const int MaxTransferMessages = 20;
 
     private const int MaxRetainedTables = 3000;
+
+    /// <summary>How long after the deadline a large cluster may converge; see <see cref="Lateness"/>.</summary>
+    private static readonly TimeSpan MaxLateness = TimeSpan.FromSeconds(15);
 
     private static readonly TimeSpan Step = TimeSpan.FromMilliseconds(250);
 
@@ -46,6 +51,13 @@ internal sealed class FailureWindows(World world, KeySet[] keySets, ManualTimePr
 
     /// <summary>The number of processes that have been killed.</summary>
     public int Kills { get; private set; }
+
+    /// <summary>
+    /// The longest time by which a large cluster has missed the convergence deadline. This is a known fault: such a
+    /// cluster repeats a lost slot status only after 12 seconds, and starved nodes send statuses slowly. The run is
+    /// reported as late, and continues so that all other checks apply.
+    /// </summary>
+    public TimeSpan Lateness { get; private set; }
 
     /// <summary>The time that the members get to transfer entries.</summary>
     public TimeSpan TransferTime => MaxTransferMessages * world.MaxMessageDelay;
@@ -95,6 +107,9 @@ internal sealed class FailureWindows(World world, KeySet[] keySets, ManualTimePr
         window.Restarts++;
         window.RestartMovesSlots |= hasOtherSlots;
     }
+
+    /// <summary>Runs a period in which nodes are starved. It delays the deadline, but allows no exception.</summary>
+    public Task RunStarvationAsync(Func<Task> starvation) => RunAsync(Open(), starvation);
 
     /// <summary>Runs a graceful membership change.</summary>
     public Task RunChangeAsync(Func<Task> change)
@@ -163,7 +178,7 @@ internal sealed class FailureWindows(World world, KeySet[] keySets, ManualTimePr
     private async Task CloseAsync(FailureWindow window)
     {
         TimeSpan calmSince = time.Elapsed;
-        while (time.Elapsed - calmSince < Guarantees.ConvergenceTime + TransferTime)
+        while (StaysOpen(overdue: time.Elapsed - calmSince - Guarantees.ConvergenceTime - TransferTime))
         {
             await world.PassAsync(Step);
             RetainTables();
@@ -183,6 +198,22 @@ internal sealed class FailureWindows(World world, KeySet[] keySets, ManualTimePr
         foreach (SimulatedNode node in world.Running) CheckConverged(node);
     }
 
+    private bool StaysOpen(TimeSpan overdue)
+    {
+        if (overdue < TimeSpan.Zero) return true;
+        if (!world.Scenario.IsLarge || overdue >= MaxLateness) return false;
+        if (world.Running.All(node => FindProblem(node) is null) && !IsAnySlotServedTwice()) return false;
+
+        if (overdue + Step > Lateness) Lateness = overdue + Step;
+        return true;
+    }
+
+    private bool IsAnySlotServedTwice()
+    {
+        SlotSet[] served = [.. world.Running.Select(node => node.Node.View.States.Served)];
+        return served.Sum(slots => slots.Count) > SlotSet.Union(served, slots => slots).Count;
+    }
+
     private bool DoMemberListsAgree()
     {
         if (!world.Scenario.Gossips) return true;
@@ -197,19 +228,19 @@ internal sealed class FailureWindows(World world, KeySet[] keySets, ManualTimePr
 
     private void CheckConverged(SimulatedNode node)
     {
-        NodeStatistics statistics = node.Node.Statistics;
-        string? problem = statistics switch
-        {
-            { Migration.SlotsImporting: > 0 } => "imports slots",
-            { Migration.SlotsMigrating: > 0 } => "migrates slots",
-            { LinksDown: > 0 } => "counts a member as down",
-            _ => node.IsStarting ? "has not joined" : null,
-        };
-        if (problem is null) return;
+        if (FindProblem(node) is not { } problem) return;
         throw new RuleException(
             $"At the convergence deadline, a node still {problem}.",
-            $"{node.Member.Name} at {time.Elapsed.TotalSeconds:F3} s: {statistics.Migration}");
+            $"{node.Member.Name} at {time.Elapsed.TotalSeconds:F3} s: {node.Node.Statistics.Migration}");
     }
+
+    private static string? FindProblem(SimulatedNode node) => node.Node.Statistics switch
+    {
+        { Migration.SlotsImporting: > 0 } => "imports slots",
+        { Migration.SlotsMigrating: > 0 } => "migrates slots",
+        { LinksDown: > 0 } => "counts a member as down",
+        _ => node.IsStarting ? "has not joined" : null,
+    };
 
     // Graceful changes before the first fault have no exceptions.
     private void Record(FailureWindow window)

@@ -15,6 +15,10 @@ internal static class Faults
 
     private static readonly TimeSpan MaxClockJump = TimeSpan.FromMinutes(5);
 
+    private static readonly TimeSpan MaxStarvationTime = TimeSpan.FromSeconds(8);
+
+    private static readonly TimeSpan MaxTimerDelay = TimeSpan.FromMilliseconds(60);
+
     /// <summary>Injects a random fault other than a membership change.</summary>
     public static Task AnyAsync(World world) => world.Random.Next(world.UsesConnections ? 8 : 6) switch
     {
@@ -49,6 +53,20 @@ internal static class Faults
     {
         await world.PauseAsync(LastBegin);
         await FreezeAsync(world, world.AnyNode(), world.UpTo(world.MaxFaultDuration));
+    }
+
+    /// <summary>Makes the timers of some processes run late, as if they were short of processor time.</summary>
+    public static async Task StarveNodesAsync(World world)
+    {
+        SimulatedNode[] nodes = [.. world.Running.Where(_ => world.Random.Next(2) == 0)];
+        world.Events.AddFault($"{string.Join(", ", nodes.Select(node => node.Member.Name))} are starved");
+        await world.Windows.RunStarvationAsync(async () =>
+        {
+            foreach (SimulatedNode node in nodes) node.Timers.NextDelay = () => world.UpTo(MaxTimerDelay);
+            await world.PauseAsync(MaxStarvationTime);
+            foreach (SimulatedNode node in nodes) node.Timers.NextDelay = null;
+            world.Events.Add("no node is starved");
+        });
     }
 
     /// <summary>Freezes a client of the cluster. No guarantee has an exception for that.</summary>

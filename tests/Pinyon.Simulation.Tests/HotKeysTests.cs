@@ -6,6 +6,7 @@ namespace Pinyon.Simulation.Tests;
 /// Checks the read-your-writes guarantee: a key that is read and written through any node behaves like a single
 /// register, in any order of messages.
 /// </summary>
+[Trait("Seeds", "many")]
 public sealed class HotKeysTests(ITestOutputHelper output)
 {
     public static TheoryData<string> ScenarioNames => [.. Scenarios.All.Select(scenario => scenario.Name)];

@@ -7,6 +7,7 @@ namespace Pinyon.Simulation.Tests;
 /// Checks the single-load and read-your-writes guarantees for HybridCache, with objects in L1 and factories that run on
 /// the calling node.
 /// </summary>
+[Trait("Seeds", "many")]
 public sealed class HybridCacheTests(ITestOutputHelper output)
 {
     private static readonly Scenario Calm = ScenarioKinds.Hybrid(Scenarios.Named("calm"), new Origin());

@@ -13,14 +13,15 @@ internal sealed class LargeCluster : IAsyncDisposable
     private readonly MutableMembership _members;
     private readonly ArrayBufferWriter<byte> _encoded = new();
     private int _started;
+    private long _statuses;
 
     private LargeCluster(ManualTimeProvider time, int size)
     {
         _time = time;
         _network = new InProcessTransport(time)
         {
-            Latency = static () => TimeSpan.FromMilliseconds(1),
-            BeforeDelivery = CountAsync,
+            Latency = CountMessage,
+            BeforeDelivery = MeasureRequestAsync,
         };
         Member[] founders = CreateMembers(size);
         _members = new MutableMembership(founders);
@@ -30,8 +31,11 @@ internal sealed class LargeCluster : IAsyncDisposable
     /// <summary>The nodes that have joined and are not leaving, oldest first.</summary>
     public List<PinyonNode> Nodes { get; }
 
-    /// <summary>The number of requests between nodes, and their size. Replies are not counted.</summary>
-    public (long Requests, long Bytes) Sent { get; set; }
+    /// <summary>The number of requests and replies between nodes, including pings and lease renewals.</summary>
+    public long Messages { get; private set; }
+
+    /// <summary>The encoded size of all requests, in bytes.</summary>
+    public long RequestBytes { get; private set; }
 
     public static void Run(int size, Func<LargeCluster, Task> test)
     {
@@ -75,10 +79,10 @@ internal sealed class LargeCluster : IAsyncDisposable
         await SettleAsync();
     }
 
-    /// <summary>Waits until no node has sent a request for two seconds.</summary>
-    public async Task WaitForSilenceAsync()
+    /// <summary>Waits until no node has sent a slot status for two seconds.</summary>
+    public async Task WaitForStatusesAsync()
     {
-        for (long before = -1; before != Sent.Requests; await PassAsync(2_000)) before = Sent.Requests;
+        for (long before = -1; before != _statuses; await PassAsync(2_000)) before = _statuses;
     }
 
     public async ValueTask DisposeAsync()
@@ -113,12 +117,18 @@ internal sealed class LargeCluster : IAsyncDisposable
         return node;
     }
 
-    private ValueTask CountAsync(Member receiver, PeerRequest request)
+    private TimeSpan CountMessage()
     {
-        if (request.Operation is PeerOperation.RenewReadLease) return default; // Idle nodes ping their replicas.
+        Messages++;
+        return TimeSpan.FromMilliseconds(1);
+    }
+
+    private ValueTask MeasureRequestAsync(Member receiver, PeerRequest request)
+    {
+        if (request.Operation is PeerOperation.ExchangeSlotStatus) _statuses++;
         _encoded.ResetWrittenCount();
         RequestCodec.Write(request, _encoded);
-        Sent = (Sent.Requests + 1, Sent.Bytes + _encoded.WrittenCount);
+        RequestBytes += _encoded.WrittenCount;
         return default;
     }
 }

@@ -4,6 +4,7 @@ namespace Pinyon.Simulation.Tests;
 /// Checks the read-your-writes guarantee with the near cache. Every key is hot, so nodes serve each other's keys from
 /// their near caches.
 /// </summary>
+[Trait("Seeds", "many")]
 public sealed class NearCacheSimulationTests(ITestOutputHelper output)
 {
     public static TheoryData<string> ScenarioNames => [.. Scenarios.All.Select(scenario => scenario.Name)];

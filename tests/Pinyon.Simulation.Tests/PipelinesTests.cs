@@ -7,12 +7,14 @@ namespace Pinyon.Simulation.Tests;
 /// on which a batch's operations take effect in order, and <see cref="Twins"/> checks that transactions are atomic.
 /// </summary>
 /// <remarks><see cref="WorldsTests"/> adds changing members and killed owners.</remarks>
+[Trait("Seeds", "many")]
 public sealed class PipelinesTests
 {
     public static TheoryData<string> ScenarioNames => [.. Scenarios.All.Select(scenario => scenario.Name)];
 
     [Theory]
     [MemberData(nameof(ScenarioNames))]
+    [Trait("Tier", "integration")]
     public void Pipelined_transactions_and_plain_operations_are_ordered_and_atomic(string name)
     {
         var nearCache = new NearCacheTotals();

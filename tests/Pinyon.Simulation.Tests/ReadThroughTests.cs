@@ -6,6 +6,7 @@ namespace Pinyon.Simulation.Tests;
 /// Checks the single-load and read-your-writes guarantees with loaders and the near cache, including clears and
 /// removals by tag.
 /// </summary>
+[Trait("Seeds", "many")]
 public sealed class ReadThroughTests(ITestOutputHelper output)
 {
     // Each key is checked as a register that sets, deletes and loads write. A load writes a unique value at the instant

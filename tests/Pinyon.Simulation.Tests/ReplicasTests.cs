@@ -7,6 +7,7 @@ namespace Pinyon.Simulation.Tests;
 /// Checks the read-your-writes guarantee with one replica and the near cache. The history must be linearizable, and if
 /// no message is lost, owner and replica must end up with the same entries.
 /// </summary>
+[Trait("Seeds", "many")]
 public sealed class ReplicasTests(ITestOutputHelper output)
 {
     /// <summary>After this time every message has arrived.</summary>

@@ -3,27 +3,39 @@ namespace Pinyon.Simulation.Tests;
 /// <summary>Guards the cost and the correctness of membership changes in large clusters.</summary>
 public sealed class ScaleTests(ITestOutputHelper output)
 {
+    // When the slots have moved, every pair of members still exchanges one status and its reply, at a slow pace.
     [Theory]
     [InlineData(16)]
-    [InlineData(48)]
-    public void A_join_sends_a_bounded_number_of_requests(int size) => LargeCluster.Run(size, async cluster =>
-    {
-        await cluster.AddAsync(1);
-        output.WriteLine($"Requests and bytes until a join at {size} nodes is complete: {cluster.Sent}");
-        cluster.Sent.Requests.ShouldBeLessThan(60 * size);
+    [InlineData(48, Traits = ["Tier", "integration"])]
+    [InlineData(200, Traits = ["Tier", "full"])]
+    public void The_messages_of_a_join_grow_linearly_until_it_completes_and_quadratically_in_total(int size) =>
+        LargeCluster.Run(size, async cluster =>
+        {
+            await cluster.AddAsync(1);
+            output.WriteLine($"{cluster.Messages} messages until a join at {size} nodes is complete");
+            cluster.Messages.ShouldBeLessThan(80 * size);
 
-        await cluster.WaitForSilenceAsync();
-        output.WriteLine($"With the deferred statuses: {cluster.Sent}");
-        cluster.Sent.Requests.ShouldBeLessThan((40 * size) + (size * size));
-        cluster.Sent.Bytes.ShouldBeLessThan(3_000 * cluster.Sent.Requests);
+            await cluster.WaitForStatusesAsync();
+            output.WriteLine($"{cluster.Messages} with the deferred statuses, {cluster.RequestBytes} request bytes");
+            cluster.Messages.ShouldBeLessThan((80 * size) + (size * size));
+            cluster.RequestBytes.ShouldBeLessThan(1_500 * cluster.Messages);
+        });
+
+    [Theory]
+    [InlineData(16)]
+    [InlineData(48, Traits = ["Tier", "integration"])]
+    public void The_messages_of_an_idle_cluster_grow_linearly(int size) => LargeCluster.Run(size, async cluster =>
+    {
+        await cluster.WaitForStatusesAsync();
+        long before = cluster.Messages;
+
+        await cluster.PassAsync(10_000);
+
+        (cluster.Messages - before).ShouldBeInRange(1, 3 * size);
     });
 
     [Fact]
-    [Trait("Tier", "full")]
-    public void A_join_at_200_nodes_stays_within_the_same_bounds() =>
-        A_join_sends_a_bounded_number_of_requests(200);
-
-    [Fact]
+    [Trait("Tier", "integration")]
     public void Doubling_and_halving_fail_no_request_and_lose_no_write() => LargeCluster.Run(16, async cluster =>
     {
         var random = new Random(1);

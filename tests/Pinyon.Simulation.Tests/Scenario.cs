@@ -7,7 +7,12 @@ namespace Pinyon.Simulation.Tests;
 /// <param name="Name">The name that tests print.</param>
 internal sealed record Scenario(string Name)
 {
+    /// <summary>Beyond this size, nodes pace their slot statuses and merge membership changes.</summary>
+    public const int MaxSmallNodes = 8;
+
     public int Nodes { get; init; } = 3;
+
+    public bool IsLarge => Nodes > MaxSmallNodes;
 
     /// <summary>The number of applications that use the nodes as clients, and are no members.</summary>
     public int Applications { get; init; }

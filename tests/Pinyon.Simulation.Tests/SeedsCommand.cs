@@ -10,7 +10,8 @@ internal static class SeedsCommand
 
         Runs a world for each of COUNT seeds (1,000), from SEED (1) on. With --kind, runs
         only the seeds of that kind or, if no kind has exactly that NAME, of the kinds
-        whose names contain it. Prints a line for each failing seed and for each kind.
+        whose names contain it. The names "large" and "starved" select such clusters of
+        every kind. Prints a line for each failing seed and for each kind.
         With a COUNT of 1, explains the failure; --trace then prints the nodes' logs, all
         calls between members with what they say of KEY, and the history of KEY.
         The exit code is 0 if no seed failed.
@@ -44,7 +45,7 @@ internal static class SeedsCommand
         };
         seeds.Start(threads);
         Show(seeds);
-        foreach (string line in seeds.SummarizeKinds()) Console.WriteLine(line);
+        foreach (string line in seeds.SummarizeKinds().Concat(seeds.SummarizeLateSeeds())) Console.WriteLine(line);
         Console.WriteLine(seeds.Summary(threads));
         return seeds.Failures.IsEmpty ? 0 : 1;
     }
@@ -58,7 +59,7 @@ internal static class SeedsCommand
         return named.Keys.All(name => name is "--from" or "--kind" or "--threads" or "--trace")
             && named.All(option => option.Key is "--kind" or "--trace" || int.TryParse(option.Value, out _))
             && (first == 0 || int.TryParse(options[0], out count))
-            && Worlds.FindKinds(named.GetValueOrDefault("--kind", "")).Length > 0;
+            && Worlds.FindSeeds(from: 1, named.GetValueOrDefault("--kind", "")).Any();
     }
 
     private static void Show(SeedRun seeds)

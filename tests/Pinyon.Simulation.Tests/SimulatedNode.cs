@@ -12,6 +12,9 @@ internal sealed record SimulatedNode(
     /// <summary>The gossip provider, or null if the node uses a member list.</summary>
     public GossipMembership? Gossip => Source as GossipMembership;
 
+    /// <summary>The clock that the node uses. It follows <see cref="Time"/>.</summary>
+    public required StarvableTimeProvider Timers { get; init; }
+
     /// <summary>Whether the node has not joined yet. A real host accepts no clients before the join.</summary>
     public bool IsStarting { get; set; }
 

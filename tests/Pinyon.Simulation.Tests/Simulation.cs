@@ -21,9 +21,11 @@ internal static class Simulation
         var time = new ManualTimeProvider();
         var history = new HistoryRecorder(time);
         var events = new EventLog(time);
+        TimeSpan lateness = default;
         try
         {
-            VirtualTimeContext.Run(time, Limit, () => ExecuteAsync(scenario, time, seed, history, events));
+            VirtualTimeContext.Run(
+                time, Limit, async () => lateness = await ExecuteAsync(scenario, time, seed, history, events));
             history.Check(scenario.Consistency);
             history.Visit(scenario.Rule);
             if (scenario.HasPipelines) Twins.Check(history, scenario.Consistency);
@@ -34,10 +36,11 @@ internal static class Simulation
             throw new SimulationException(scenario, seed, events, fault);
         }
 
-        return new SimulationResult([.. history.Operations], events, time.Elapsed);
+        return new SimulationResult([.. history.Operations], events, time.Elapsed, lateness);
     }
 
-    private static async Task ExecuteAsync(
+    /// <returns>The value of <see cref="FailureWindows.Lateness"/>.</returns>
+    private static async Task<TimeSpan> ExecuteAsync(
         Scenario scenario, ManualTimeProvider time, int seed, HistoryRecorder history, EventLog events)
     {
         await using var world = new World(scenario, time, seed, history, events);
@@ -61,6 +64,7 @@ internal static class Simulation
         world.CheckRequests();
         world.Bystanders.Check();
         world.Visit(scenario.Ended);
+        return world.Windows.Lateness;
     }
 
     /// <summary>Reads keys through every node. After the members have converged, no exception applies.</summary>

@@ -8,7 +8,9 @@ namespace Pinyon.Simulation.Tests;
 /// <param name="History">The operations of all keys.</param>
 /// <param name="Events">The faults.</param>
 /// <param name="Time">The duration of the run in virtual time.</param>
-internal sealed record SimulationResult(IReadOnlyList<Operation> History, EventLog Events, TimeSpan Time)
+/// <param name="Lateness">The value of <see cref="FailureWindows.Lateness"/>.</param>
+internal sealed record SimulationResult(
+    IReadOnlyList<Operation> History, EventLog Events, TimeSpan Time, TimeSpan Lateness)
 {
     /// <summary>The number of client requests. A request for many keys counts once.</summary>
     public int Requests => History

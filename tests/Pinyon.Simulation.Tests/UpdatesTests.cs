@@ -6,6 +6,7 @@ namespace Pinyon.Simulation.Tests;
 /// Checks atomic updates with replicas and the near cache. Each key must be a linearizable register, and each update
 /// must be applied at most once.
 /// </summary>
+[Trait("Seeds", "many")]
 public sealed class UpdatesTests(ITestOutputHelper output)
 {
     public static TheoryData<string> ScenarioNames => [.. Scenarios.All.Select(scenario => scenario.Name)];

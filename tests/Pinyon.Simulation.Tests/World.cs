@@ -284,6 +284,7 @@ internal sealed class World : IAsyncDisposable
     {
         joins |= Scenario.Gossips;
         var time = new NodeTimeProvider(_time, UpTo(2 * Scenario.ClockError) - Scenario.ClockError);
+        var timers = new StarvableTimeProvider(time);
         var process = new SimulatedProcess(_network.CreateTransport(member, time))
         {
             Trace = MessageText.IsWanted ? line => Events.Trace($"{member.Name} {line}") : null,
@@ -293,7 +294,7 @@ internal sealed class World : IAsyncDisposable
             ? new GossipMembership(
                 new GossipOptions { Self = member, Seeds = [.. members.Select(each => each.Address)] },
                 _gossip.From(member, process),
-                time,
+                timers,
                 NullLogger.Instance)
             : new MutableMembership(members);
         var options = new PinyonNodeOptions
@@ -304,7 +305,7 @@ internal sealed class World : IAsyncDisposable
             Transport = process,
             MemoryBytes = Scenario.GroupBytes * (Scenario.SecondGroupReplicas is null ? 1 : 2),
             MemoryPlan = Scenario.MemoryPlan,
-            TimeProvider = time,
+            TimeProvider = timers,
             LoggerFactory = new NodeLogger(member.Name, process, Events),
             WaitForJoin = joins,
         };
@@ -339,7 +340,7 @@ internal sealed class World : IAsyncDisposable
         }
 
         process.Handler = node.Handler;
-        var started = new SimulatedNode(node, time, source, process);
+        var started = new SimulatedNode(node, time, source, process) { Timers = timers };
         if (client is not null) return started;
         _network.Listen(member, process);
         _gossip.Listen(started);

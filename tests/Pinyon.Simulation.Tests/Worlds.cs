@@ -12,7 +12,10 @@ internal static class Worlds
 {
     private const int Rounds = 4;
 
-    private const int MaxNodes = 8;
+    private const int MaxLargeNodes = 14;
+
+    /// <summary>One in this many seeds has a large cluster. Half of these clusters have starved nodes.</summary>
+    private const int LargePeriod = 11;
 
     /// <summary>One in this many seeds is a storm.</summary>
     private const int StormPeriod = 5;
@@ -123,15 +126,26 @@ internal static class Worlds
     /// <summary>Returns the name of the kind of world that a seed selects.</summary>
     public static string KindOf(int seed) => Select(seed).Name;
 
-    /// <summary>Returns the kind with the given name or, if there is none, the kinds whose names contain it.</summary>
-    public static string[] FindKinds(string name) =>
-        Names.Contains(name) ? [name] : [.. Names.Where(each => each.Contains(name, StringComparison.Ordinal))];
+    /// <summary>Returns whether a seed has a large cluster, unless its kind of world has a fixed size.</summary>
+    public static bool IsLarge(int seed) => seed % LargePeriod == 0;
+
+    /// <summary>Returns whether a seed has a large cluster in which nodes are starved in every round.</summary>
+    public static bool IsStarved(int seed) => IsLarge(seed) && seed / 2 % 2 == 1;
 
     /// <summary>Returns the seeds of the kinds that <see cref="FindKinds"/> finds, in ascending order.</summary>
+    /// <param name="from">The least seed.</param>
+    /// <param name="name">The name of a kind, or "large" or "starved" for such clusters of every kind.</param>
     public static IEnumerable<int> FindSeeds(int from, string name)
     {
+        IEnumerable<int> seeds = Enumerable.Range(from, int.MaxValue - from);
         string[] kinds = FindKinds(name);
-        return Enumerable.Range(from, int.MaxValue - from).Where(seed => kinds.Contains(KindOf(seed)));
+        return name switch
+        {
+            "large" => seeds.Where(IsLarge),
+            "starved" => seeds.Where(IsStarved),
+            _ when kinds.Length == 0 => [],
+            _ => seeds.Where(seed => kinds.Contains(KindOf(seed))),
+        };
     }
 
     /// <summary>Creates the scenario for a seed.</summary>
@@ -142,7 +156,7 @@ internal static class Worlds
         Kind kind = Select(seed);
         var basis = new Scenario(kind.Name)
         {
-            Nodes = random.Next(8) == 0 ? random.Next(5, MaxNodes + 1) : 3,
+            Nodes = random.Next(8) == 0 ? random.Next(5, Scenario.MaxSmallNodes + 1) : 3,
             HasZones = random.Next(4) == 0,
             SecondGroupReplicas = random.Next(2) == 0 ? random.Next(3) : null,
             Bystanders = 24,
@@ -156,8 +170,14 @@ internal static class Worlds
             HasFewSlowMessages = random.Next(4) == 0,
             HasSingleOwners = seed % SingleOwnerPeriod == 0,
         };
-        return kind.Make(basis);
+        if (IsLarge(seed)) basis = basis with { Nodes = random.Next(Scenario.MaxSmallNodes, MaxLargeNodes) + 1 };
+        Scenario scenario = kind.Make(basis);
+        return IsStarved(seed) ? scenario with { Faults = [Faults.StarveNodesAsync, .. scenario.Faults] } : scenario;
     }
+
+    /// <summary>Returns the kind with the given name or, if there is none, the kinds whose names contain it.</summary>
+    private static string[] FindKinds(string name) =>
+        Names.Contains(name) ? [name] : [.. Names.Where(each => each.Contains(name, StringComparison.Ordinal))];
 
     // Odd seeds use peer connections and even seeds use single messages (see World). Each kind gets both.
     private static Kind Select(int seed)

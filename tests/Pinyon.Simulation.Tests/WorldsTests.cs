@@ -4,9 +4,10 @@ using Pinyon.TestKit;
 namespace Pinyon.Simulation.Tests;
 
 /// <summary>Checks all guarantees at once, with many seeds that each simulate several rounds of faults.</summary>
+[Trait("Seeds", "many")]
 public sealed class WorldsTests(ITestOutputHelper output)
 {
-    private static readonly int Count = Tier.Size(usual: 160, full: 1500);
+    private static readonly int Count = Tier.Size(usual: 160, full: 480, release: 1500);
 
     [Fact]
     [Trait("Tier", "integration")]
@@ -18,9 +19,14 @@ public sealed class WorldsTests(ITestOutputHelper output)
         run.Start(Environment.ProcessorCount);
         run.Wait();
 
+        foreach (string line in run.SummarizeLateSeeds()) output.WriteLine(line);
         output.WriteLine(run.Summary(Environment.ProcessorCount));
         run.Failures.Select(failure => failure.Message).ShouldBeEmpty();
         run.Done.ShouldBe(seeds.Length);
+
+        // Late convergence is a known fault of few large clusters, and must not become the rule.
+        int maxLateSeeds = (seeds.Count(Worlds.IsLarge) + 2) / 3;
+        run.LateSeeds.Count.ShouldBeLessThanOrEqualTo(maxLateSeeds, string.Join('\n', run.SummarizeLateSeeds()));
     }
 
     [Theory]
@@ -30,6 +36,26 @@ public sealed class WorldsTests(ITestOutputHelper output)
     [InlineData(2540)] // The owner redirects a write to a fallback node that refuses it.
     public void Seeds_that_have_found_a_bug_satisfy_the_guarantees(int seed) =>
         Simulation.Execute(Worlds.Of(seed), seed);
+
+    [Fact]
+    [Trait("Tier", "integration")]
+    public void Starved_seeds_reach_the_rules_for_starved_nodes_in_large_clusters()
+    {
+        int seed = Worlds.FindSeeds(from: 1, "starved").First();
+        Scenario scenario = Worlds.Of(seed);
+        bool wasStarved = false;
+
+        Simulation.Execute(scenario with { Faults = [.. scenario.Faults, ObserveAsync] }, seed);
+
+        wasStarved.ShouldBeTrue();
+
+        async Task ObserveAsync(World world)
+        {
+            await world.PassAsync(TimeSpan.FromSeconds(2));
+            wasStarved |= world.Running.Any(node =>
+                node.Node.Members.Length > Scenario.MaxSmallNodes && node.Node.Context.LocalHealth.IsStarved);
+        }
+    }
 
     [Fact]
     public void The_default_seeds_cover_every_scenario_kind_and_a_fifth_are_fault_storms()

@@ -2,6 +2,7 @@ using Pinyon.TestKit.Histories;
 
 namespace Pinyon.Simulation.Tests.Histories;
 
+[Trait("Seeds", "many")]
 public sealed class RandomHistoryTests(ITestOutputHelper output)
 {
     private const int Operations = 60;

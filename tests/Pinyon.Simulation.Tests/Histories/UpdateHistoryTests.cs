@@ -3,6 +3,7 @@ using Pinyon.TestKit.Histories;
 namespace Pinyon.Simulation.Tests.Histories;
 
 /// <summary>Tests which histories with updates the checker accepts and rejects.</summary>
+[Trait("Seeds", "many")]
 public sealed class UpdateHistoryTests
 {
     [Fact]

@@ -2,6 +2,7 @@ namespace Pinyon.Simulation.Tests.Transactions;
 
 /// <summary>Checks distributed transactions beside slow procedures, in a cluster without faults.</summary>
 /// <remarks><see cref="WorldsTests"/> adds outages, kills and partitions.</remarks>
+[Trait("Seeds", "many")]
 public sealed class BankTests
 {
     private static readonly Scenario Calm = Scenarios.Named("calm");
