@@ -19,6 +19,9 @@ public class NewApplication : IAsyncLifetime
 
     public string Feed => Path.Combine(_root.FullName, "packages");
 
+    /// <summary>The options with which <c>dotnet pack</c> uses the assemblies that were built with the tests.</summary>
+    public static string UseExistingBuild => $"--no-build -m:1 -c {SamplesTests.Configuration}";
+
     /// <summary>The folder of the packages that the repository's build has restored.</summary>
     protected static string PackageCache => typeof(NewApplication).Assembly
         .GetCustomAttributes<AssemblyMetadataAttribute>().Single(item => item.Key == "NuGetPackageRoot").Value!;
@@ -84,8 +87,8 @@ public class NewApplication : IAsyncLifetime
     }
 
     /// <summary>Writes Pinyon's packages to <see cref="Feed"/>.</summary>
-    protected virtual Task PackAsync(string documentedCommand) => RunAsync(
-        documentedCommand.Replace("../pinyon", $"'{RunScript.Root}' --no-build -m:1 -c {SamplesTests.Configuration}"));
+    protected virtual Task PackAsync(string documentedCommand) =>
+        RunAsync($"{documentedCommand.Replace("../pinyon", $"'{RunScript.Root}'")} {UseExistingBuild}");
 
     // Does not link the whole cache, which may contain older Pinyon packages with the same version.
     private void LinkOtherPackages()

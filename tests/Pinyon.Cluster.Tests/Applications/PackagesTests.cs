@@ -101,12 +101,15 @@ public sealed class PackagesTests(NewApplication application) : IClassFixture<Ne
     public async Task The_pinyon_tool_installs_as_documented_and_reads_a_key()
     {
         await using LocalCluster cluster = await LocalCluster.StartAsync(1);
-        string install = NewApplication.BlocksOf("server/cli.md", "sh")[0].Split('\n')[1]
+        string[] commands = NewApplication.BlocksOf("server/cli.md", "sh")[0]
+            .Replace("src/", $"'{RunScript.Root}'/src/")
             .Replace("--global", "--tool-path ../tools")
-            .Replace("artifacts/packages", application.Feed);
+            .Replace("artifacts/packages", application.Feed)
+            .Split('\n');
 
         string output = await application.RunAsync($"""
-            {install} >&2
+            {commands[0]} {NewApplication.UseExistingBuild} >&2
+            {commands[1]} >&2
             export PINYON_NODE={cluster.Nodes[0].Http} DOTNET_ROOT=$(dirname "$(realpath "$(command -v dotnet)")")
             ../tools/pinyon set pine nut
             echo "The value is $(../tools/pinyon get pine)."
