@@ -106,6 +106,8 @@
       href: reference/http.md
     - name: Benchmarks
       href: reference/benchmarks.md
+    - name: Benchmark details
+      href: reference/benchmark-details.md
     - name: Glossary
       href: reference/glossary.md
     - name: Replacing a small cache

@@ -1,4 +1,4 @@
-"""The command line of bench/run.sh: builds, measures the sections, and writes each section to the page."""
+"""The command line of bench/run.sh: builds, measures the sections, and writes each section to the pages."""
 
 import argparse
 import json
@@ -73,7 +73,7 @@ NATIVE_SECTIONS = {"analysis", "clients", "instructions", "join", "proxy", "scal
 
 def parse_arguments():
     parser = argparse.ArgumentParser(
-        prog="bench/run.sh", description="Measures Pinyon beside other caches and writes docs/reference/benchmarks.md.")
+        prog="bench/run.sh", description="Measures Pinyon beside other caches and writes the benchmark pages.")
     parser.add_argument("sections", nargs="*", metavar="SECTION",
                         help=f"measure and rewrite only these sections: {', '.join(SECTIONS)}")
     parser.add_argument("--quick", action="store_true",

@@ -15,7 +15,6 @@ from shop_traffic import INITIAL_CENTS, TIMEOUT_SECONDS, format_request, price_u
 
 LISTENER, DIRECT = "Listener", "Direct removal"
 TRACKED, UNTRACKED = "With tracking", "Without"
-FRESHNESS_AIM, OVERHEAD_AIM = 5, 1.03
 CHANGES_PER_ROUND = 200
 CHANGED_PRODUCTS = 50
 POLL_MS = 1

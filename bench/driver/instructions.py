@@ -15,7 +15,6 @@ from resp_servers import fill, latest_redis, start_other, start_pinyon
 from rounds import interleave, progress
 
 CASES = {"GET": GET, "SET": SET, "HSET of three fields": HSET}
-AIMS = dict(zip(CASES, (0.7, 0.8, 1.0)))
 REQUESTS, KEYS = 32_000, 5000
 CALLGRIND = ("valgrind", "--tool=callgrind", "--callgrind-out-file=counts.%p")
 # Valgrind cannot reserve the address space that the garbage collector takes by default.

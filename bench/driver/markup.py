@@ -1,4 +1,11 @@
-"""Formats figures and Markdown tables."""
+"""Formats figures and Markdown tables, and reads them back."""
+
+import re
+
+from comparison import LOSS, TIE, WIN
+
+RESULT_CELLS = {WIN: "win", TIE: "tie", LOSS: "**loss**"}
+UNITS = {"": 1, "/s": 1, "ns": 1e-9, "µs": 1e-6, "ms": 1e-3, "s": 1, "B": 1, "MB": 2**20}
 
 
 def number(value):
@@ -32,3 +39,17 @@ def table(header, rows, text_columns=1):
     """Returns a table whose first `text_columns` columns are aligned left, and the others right."""
     alignment = ["---" if index < text_columns else "--:" for index in range(len(header))]
     return "\n".join(f"| {' | '.join(row)} |" for row in (header, alignment, *rows))
+
+
+def read_number(figure):
+    """Returns the value of a formatted count, duration, rate or size."""
+    digits, unit = re.fullmatch(r"([\d,.]+) ?(.*)", figure).groups()
+    return float(digits.replace(",", "")) * UNITS[unit]
+
+
+def read_tables(text):
+    """Yields the header and the rows of each table in a text."""
+    for block in text.split("\n\n"):
+        if block.startswith("|"):
+            header, _, *rows = ([cell.strip() for cell in line.split("|")[1:-1]] for line in block.splitlines())
+            yield header, rows

@@ -10,18 +10,17 @@ from rounds import progress
 from shop import CLIENT, FUSION, MICROSOFT, SHARED_CORES
 
 CACHES = (CLIENT, FUSION, MICROSOFT)
-FAULTS = {"reset": "Connections are reset", "cut": "The network is silent"}
+FAULTS = ("reset", "cut")
 MICROSOFT_L1_SECONDS = 10
 RECOVERY_SECONDS = 20  # Covers the Redis client's reconnection, and the delay of FusionCache's auto-recovery.
 SECOND_INSTANCE_SECONDS = 10
 
 
 def measure(plan):
-    """Returns {table: {cache: {row: count}}}."""
+    """Returns {fault or "start": {cache: {row: count}}}."""
     precompiled(MINIMAL_APP)  # Copies the files before the threads need them.
     results = concurrently(lambda fault: concurrently(lambda cache: measure_fault(plan, cache, fault), CACHES), FAULTS)
-    tables = {title: results[fault] for fault, title in FAULTS.items()}
-    return tables | {"The application writes while it starts": concurrently(measure_first_start, CACHES)}
+    return results | {"start": concurrently(measure_first_start, CACHES)}
 
 
 def measure_fault(plan, cache, fault):

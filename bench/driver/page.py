@@ -1,4 +1,4 @@
-"""Renders the sections of the benchmark page. The text describes the method; every result is computed."""
+"""Renders the sections of the two benchmark pages. The text describes the method; every result is computed."""
 
 import inspect
 import re
@@ -26,25 +26,26 @@ import shop
 import shop_traffic
 import speed
 import startup
+import summary
 import workloads
 from comparison import LOSS, MIN_DIFFERENCE, MIN_PAIRED_ROUNDS, TIE, WIN, pair_rounds, spread, verdict
 from eviction import DEFAULT_POLICY, LRU, OPTIMUM, TUNING_TRACES
-from markup import duration, number, percent, rate, size, table
+from markup import RESULT_CELLS, duration, number, percent, rate, size, table
 from processes import KEY_COUNT, KEY_FORMAT, VALUE
 from resp_servers import PINYON
 from rounds import per_round
 
 MAX_BACKGROUND_LOAD = 0.2
 MIN_GAP = 0.02
-RESULT_CELLS = {WIN: "win", TIE: "tie", LOSS: "**loss**"}
+DETAILS_FILE = "benchmark-details.md"
 HIGHER_IS_BETTER = {"rate", "gap"}
 
 
 class Page:
-    """Collects Markdown blocks and chart files."""
+    """Collects Markdown blocks and chart files. `details` collects the blocks for the second page."""
 
-    def __init__(self):
-        self.blocks, self.charts = [], {}
+    def __init__(self, details=None):
+        self.blocks, self.charts, self.details = [], {}, details
 
     def prose(self, text):
         for paragraph in inspect.cleandoc(text).split("\n\n"):
@@ -80,29 +81,9 @@ def compare(label, subjects, field, format_value=duration, pinyon=PINYON, rivals
             spread(ratios, number) if ratios else "", RESULT_CELLS[verdicts[rival]]]
 
 
-def meets(subjects, field, aim):
-    """Returns whether the median of the first subject is at most `aim` times that of the second."""
-    ours, theirs = medians(subjects, field).values()
-    return ours <= aim * theirs
-
-
-def list_missed(aims):
-    """Returns the sentence that names the missed aims, given {name: whether the aim is met}."""
-    return f"**Missed:** {'; '.join(name for name, is_met in aims.items() if not is_met) or 'none'}."
-
-
-def round_ratios(ours, theirs, field):
-    return [our / their for our, their in zip(per_round(ours, field), per_round(theirs, field)) if their > 0]
-
-
-def median_ratio(subjects, field):
-    """Returns the median of the first subject's figure divided by the second's, as `ratio_row` shows it."""
-    return statistics.median(round_ratios(*subjects.values(), field))
-
-
 def ratio_row(label, ours, theirs, field, format_value=duration):
     """Returns a row with the figures of two lists of samples, and their ratio round by round."""
-    ratios = round_ratios(ours, theirs, field)
+    ratios = [our / their for our, their in zip(per_round(ours, field), per_round(theirs, field)) if their > 0]
     return [label, figure(ours, field, format_value), figure(theirs, field, format_value),
             spread(ratios, number) if ratios else ""]
 
@@ -124,7 +105,7 @@ def whole(value):
 
 
 def render_shop(page, data):
-    mix, seconds = shop_traffic.PERCENT, shop.PHASE_SECONDS
+    mix = shop_traffic.PERCENT
     page.prose(f"""
         Three instances of `samples/Shop` serve {shop_traffic.PRODUCTS:,} products from PostgreSQL, with pages of 1 to
         200 KB. A Python client starts {shop_traffic.REQUESTS_PER_SECOND} requests per second on schedule:
@@ -132,9 +113,8 @@ def render_shop(page, data):
         pages, {mix["cart"]}% additions to a cart in a session, and {mix["price"]}% price changes of a random product.
         A price change is followed by a read of the product's page on the next instance.
 
-        On all four caches, the shop tags its pages by hand, and a price change removes two tags. A fifth variant,
-        automatic tags, has no tag and no removal in its code. It embeds Pinyon with `AddEntityFrameworkCore` and
-        `AddPostgreSqlListener`.
+        The shop tags its pages by hand, and a price change removes two tags. A fifth variant has no invalidation code:
+        it embeds Pinyon with automatic tags and the PostgreSQL listener.
 
         Every cache has 16 MB of L1 per instance and {shop.L2_MEGABYTES} MB of L2. The 38 MB of pages fit into L2 but
         not into L1. No L2 entry expires during a run, and fail-safe and eager refresh are off. The embedded cache
@@ -144,19 +124,24 @@ def render_shop(page, data):
         sample has all settings. Because the processes share cores, all run with workstation GC, and without
         profile-guided compilation or thread-pool spinning. Pinyon's core libraries are precompiled, as in its packages.
 
-        A relay adds a round trip of {shop.ROUND_TRIP_MS} ms between the instances, the cache server and PostgreSQL. Its
-        CPU time and memory are not counted.
+        A relay adds a round trip of {shop.ROUND_TRIP_MS} ms between the instances, the cache server and PostgreSQL.
 
-        A response is stale if it shows an older price than the last one that was acknowledged before the request
-        began. A stale response can save a query. PostgreSQL counts the queries for pages, without the lookup of a price
-        change. CPU time covers the instances, the cache server and PostgreSQL. Memory is the proportional set size of
-        the instances and the cache server at the end of a phase. The last three columns compare Pinyon with the better
-        alternative.""")
+        A response is stale if it shows an older price than the last one that was acknowledged before the request began.
+        A stale response can save a query. CPU time covers the instances, the cache server and PostgreSQL. Memory is the
+        proportional set size of the instances and the cache server at the end of a phase.""")
     totals = {cache: [add_up_healthy_phases(phases) for phases in rounds] for cache, rounds in data.items()}
     titles = {"queries": "Database queries", "stale": "Stale responses", "cpu_seconds": "CPU seconds"}
     page.chart("shop", charts.bar_chart, "A shop from its cold start to the end of a deployment (lower is better)",
                {title: medians(totals, field) for field, title in titles.items()}, whole)
+    render_shop_phases(page.details, data)
+    render_automatic_tags(page.details, data, totals)
 
+
+def render_shop_phases(page, data):
+    seconds = shop.PHASE_SECONDS
+    page.prose("""
+        Each result compares a Pinyon variant with the better alternative. Stale responses, lost carts and failed
+        requests have a row only in the phases in which a cache had any.""")
     descriptions = {
         "cold": "**Cold start.** New processes and empty caches",
         "steady": f"**Steady state.** After {seconds['warmup']} more seconds of warm-up",
@@ -168,66 +153,54 @@ def render_shop(page, data):
         subjects = select_phase(data, phase)
         durations = [sample["seconds"] for samples in subjects.values() for sample in samples]
         page.prose(f"{description}; measured for {spread(durations, whole)} seconds.")
-        render_shop_table(page, subjects, [
+        render_shop_table(page, summary.SHOP_PHASES[phase], subjects, [
             ("Queries", "queries", whole), ("Stale responses", "stale", whole), ("Lost carts", "lost_cart", whole),
             ("Failed requests", "failed", whole), ("p99 latency", "p99", duration),
             ("CPU per request", "cpu", duration), ("Memory", "memory", size)])
     page.prose("""
         The kill is not equal work. The embedded cache loses a third of its entries, and the client, like a load
         balancer, skips an instance that refuses connections. The others lose all of L2, which a replicated server would
-        prevent at the cost of more processes. While the server is down, the Redis client queues commands, and
-        Pinyon's client lets writes and session reads wait. A price change that fails counts as a failed request,
-        and later responses are not checked against its price.""")
+        prevent at the cost of more processes. While the server is down, the Redis client queues commands, and Pinyon's
+        client lets writes and session reads wait.""")
     page.prose(f"""
         **Another program changes the prices.** For the last {seconds["psql"]} seconds, while the caches still refill
-        after the kill, `psql` on the database's host makes the price changes. This is not equal work either:
-        Microsoft's HybridCache, FusionCache and Pinyon with hand-written tags have no listener. They serve an old page
-        until it expires, so only the length of the phase limits their figures. The listener is asynchronous, so a read
-        directly after a commit can be stale too, and is counted. Staleness is the time from a commit to the start of a
-        request that still got the old price.""")
-    subjects = select_phase(data, "psql")
-    page.table(["Measure", *subjects], [
-        [title, *(figure(samples, field, format_value) for samples in subjects.values())]
-        for title, field, format_value in (
-            ("Queries", "queries", whole), ("Stale responses", "stale", whole), ("Failed requests", "failed", whole),
-            ("Longest staleness", "staleness", duration))])
-    render_automatic_tags(page, data, totals)
+        after the kill, `psql` on the database's host makes the price changes. This is not equal work either: only the
+        variant with automatic tags has a listener. The others serve an old page until it expires, so only the length of
+        the phase limits their figures. The listener is asynchronous, so a read directly after a commit can be stale
+        too.""")
+    render_shop_table(page, "Changes in psql", select_phase(data, "psql"), [
+        ("Queries", "queries", whole), ("Stale responses", "stale", whole), ("Failed requests", "failed", whole),
+        ("Longest staleness", "staleness", duration)], with_results=False)
 
 
 def select_phase(data, phase):
     return {cache: [phases[phase] for phases in rounds] for cache, rounds in data.items()}
 
 
-def render_shop_table(page, subjects, measures):
-    variants = {"Automatic": shop.AUTOMATIC, "Embedded": shop.EMBEDDED, "Client": shop.CLIENT}
-    page.table(["Measure", *subjects, *variants], [
-        [title, *(figure(samples, field, format_value) for samples in subjects.values()),
-         *(compare(title, subjects, field, format_value, ours)[-1] for ours in variants.values())]
-        for title, field, format_value in measures])
+def render_shop_table(page, title, subjects, measures, with_results=True):
+    def cell(cache, field, format_value):
+        text = figure(subjects[cache], field, format_value)
+        if with_results and cache.startswith(PINYON):
+            *_, result = compare(title, subjects, field, format_value, cache)
+            return f"{text} {result}"
+        return text
+
+    page.table([title, *subjects], [
+        [label, *(cell(cache, field, format_value) for cache in subjects)] for label, field, format_value in measures
+        if any(sample[field] for samples in subjects.values() for sample in samples)])
 
 
 def render_automatic_tags(page, data, totals):
     page.prose("""
         **Automatic and hand-written tags**, both embedded. With automatic tags, a product page depends on its row. A
         category page is a list and depends on the whole table, so a price change invalidates all lists instead of one.
-        The listener invalidates every page when it first starts, and can do so again after a kill. The traffic does not
-        wait for the listener.""")
+        The listener invalidates every page when it first starts, and can do so again after a kill.""")
     periods = {"cold start to end of deployment": totals, "steady state": select_phase(data, "steady"),
                "kill": select_phase(data, "kill")}
     page.table(["Queries", "Automatic", "Hand-written", "Ratio"], [
         ratio_row(f"{pages}, {period}", subjects[shop.AUTOMATIC], subjects[shop.EMBEDDED], field, whole)
         for pages, field in (("Product pages", "product_queries"), ("Lists", "list_queries"))
         for period, subjects in periods.items()])
-    pair = {cache: totals[cache] for cache in (shop.AUTOMATIC, shop.EMBEDDED)}
-    steady = {cache: periods["steady state"][cache] for cache in pair}
-    aims = {"product pages": median_ratio(pair, "product_queries") <= shop.PRODUCT_QUERIES_AIM,
-            "product pages in the steady state": meets(steady, "product_queries", shop.PRODUCT_QUERIES_AIM),
-            "stale responses": not any(total["stale"] for total in totals[shop.AUTOMATIC])}
-    page.prose(f"""
-        From the cold start to the end of the deployment, we aim for a ratio of at most {shop.PRODUCT_QUERIES_AIM} for
-        product pages, and for no stale response in any round. First loads dominate that total, so we check the steady
-        state too. The listener repeats the removals of the shop's own commits, which can discard a page that was just
-        loaded again. {list_missed(aims)}""")
 
 
 def add_up_healthy_phases(phases):
@@ -245,23 +218,16 @@ def render_dependencies(page, data):
         {dependencies.CHANGES_PER_ROUND} times per round. The time runs from `psql`'s acknowledgement until every
         instance has served the new price, so it includes reloading the page. The client repeats a stale read after
         {dependencies.POLL_MS} ms. One shop has automatic tags and the PostgreSQL listener. The other has hand-written
-        tags, and the client first makes one instance call `RemoveByTagAsync`. The links of `psql` and of the client
-        have no delay.""")
+        tags, and the client first makes one instance call `RemoveByTagAsync`.""")
     page.table(["From a commit to fresh pages", *freshness, "Ratio"],
                [ratio_row(field, *freshness.values(), field) for field in ("p50", "p99")])
     page.prose("""
-        Next, one caller works outside any factory, in a single node with or without `AddEntityFrameworkCore`. A hit
-        returns a string that a query loaded. A query reads one row by its primary key through a pooled context. SQLite
-        runs in memory, which is the worst case for the ratio, and PostgreSQL has no added delay. Two processes of the
-        same program can also differ by a few percent.""")
+        Next, one caller works outside any factory, in a single node with or without `AddEntityFrameworkCore`. A query
+        reads one row. SQLite runs in memory, which is the worst case for the ratio, and PostgreSQL has no added
+        delay.""")
     page.table(["Time", dependencies.TRACKED, dependencies.UNTRACKED, "Ratio", "Allocated with", "Allocated without"], [
         [*ratio_row(case, *subjects.values(), "time"), *map(size, medians(subjects, "allocated").values())]
         for case, subjects in overhead.items()])
-    aims = {"p99": median_ratio(freshness, "p99") <= dependencies.FRESHNESS_AIM}
-    aims |= {case: median_ratio(subjects, "time") <= dependencies.OVERHEAD_AIM for case, subjects in overhead.items()}
-    page.prose(f"""
-        We aim for ratios of at most {dependencies.FRESHNESS_AIM} for the p99, and {dependencies.OVERHEAD_AIM} for hits
-        and queries. {list_missed(aims)}""")
 
 
 def render_http(page, data):
@@ -326,37 +292,32 @@ def render_resp(page, data):
     cases = data["cases"]
     page.prose(f"""
         `redis-benchmark -c {resp.CONNECTIONS} -d {resp.VALUE_BYTES} -r {resp.KEY_COUNT}` runs on one core, and the
-        server on another. Every key exists. One client core cannot always saturate a server, so we compare CPU time
-        instead of throughput. The three Pinyon nodes share one core and do more work than a single server: all clients
-        connect to one node, which forwards about two thirds of the commands. Its near cache served
-        {percent(data["near_cache_share"])} of the GETs.""")
+        server on another. Every key exists. One client core cannot always saturate a server, so we compare CPU time.
+        The three Pinyon nodes share one core and do more work than a single server: all clients connect to one node,
+        which forwards about two thirds of the commands. Its near cache served {percent(data["near_cache_share"])} of
+        the GETs.""")
     page.chart("resp", charts.bar_chart, "Server CPU time per request (lower is better)",
                medians_by_case(cases, "cpu"), duration)
     page.comparisons("Server CPU time", [
         compare(case + name.removeprefix(PINYON), subjects, "cpu", pinyon=name)
         for name in (PINYON, resp.THREE_NODES) for case, subjects in cases.items() if name in subjects])
     names = next(iter(cases.values()))
-    page.table(["p99 latency", *cases], [
+    page.details.table(["p99 latency", *cases], [
         [name, *(figure(subjects[name], "p99") if name in subjects else "" for subjects in cases.values())]
         for name in names])
     if any(name.endswith(resp.TUNED) for name in names):
-        page.prose(f"""
+        page.prose("""
             Garnet is designed for many cores, which this test does not measure. It runs with its defaults, and also
-            tuned for one core: socket completions run inline, idle pool threads do not spin, and the flags are
-            `{" ".join(resp.GARNET_FLAGS)}`. Garnet and a single Pinyon node get the same warm-up for the JIT.""")
+            tuned for one core.""")
 
 
 def render_instructions(page, data):
     page.prose(f"""
         Callgrind counts the instructions of one native node and of Redis, while `redis-benchmark` sends
         {instructions.REQUESTS:,} commands for {instructions.KEYS:,} keys in pipelines of {resp.PIPELINE}. The counts
-        leave out the kernel and cache misses. They include timers, and the reads that Pinyon samples for its analysis,
-        up to 5,000 per second. Both weigh more under callgrind than at full speed, especially on a busy machine.""")
+        leave out the kernel and cache misses.""")
     page.comparisons("Instructions", [
         compare(case, subjects, "instructions", whole) for case, subjects in data["counts"].items()])
-    aims = ", ".join(f"{aim} for {case}" for case, aim in instructions.AIMS.items())
-    missed = [case for case, aim in instructions.AIMS.items() if not meets(data["counts"][case], "instructions", aim)]
-    page.prose(f"We aim for ratios of at most {aims}. **Missed:** {'; '.join(missed) or 'none'}.")
     page.prose(f"Without callgrind, each server has one core and {resp.KEY_COUNT:,} keys.")
     page.comparisons("Server CPU time", [compare(case, subjects, "cpu") for case, subjects in data["cpu"].items()])
 
@@ -404,15 +365,11 @@ def render_workloads(page, data):
         Next, the group has a single owner, and the clients connect to another node. Redis is as far from its clients as
         that owner. The time of a save is the inverse of the throughput.""")
     page.comparisons("Time", [compare(case, subjects, "time") for case, subjects in data["one_owner"].items()])
-    page.table(["Case", "Server CPU time, Pinyon", "Redis", "Errors, Pinyon"], [
+    page.details.table(["Case", "Server CPU time, Pinyon", "Redis", "Errors, Pinyon"], [
         [case, *(figure(samples, "cpu") for samples in subjects.values()),
          whole(sum(sample["errors"] for sample in subjects[PINYON]))] for case, subjects in data["one_owner"].items()])
     page.prose(f"On one node, a script decodes and encodes {len(workloads.DOCUMENT) / 1000:.0f} KB of JSON.")
     page.comparisons("Server CPU time", [compare("cjson", data["cjson"], "cpu")])
-    cases = [*((case, subjects, "time") for case, subjects in (data["limiter"] | data["one_owner"]).items()),
-             ("cjson", data["cjson"], "cpu")]
-    missed = [case for case, subjects, field in cases if not meets(subjects, field, workloads.AIM)]
-    page.prose(f"We aim for ratios of at most {workloads.AIM}. **Missed:** {'; '.join(missed) or 'none'}.")
 
 
 def render_clients(page, data):
@@ -443,15 +400,14 @@ def render_startup(page, data):
                                  for title, field in measures])
     page.prose(f"""
         In one further run, the application reads {KEY_COUNT:,} warm keys (Zipf, exponent 1) {startup.READS_PER_SECOND}
-        times a second, without writes. A read counts as waiting if it does not complete synchronously. Round trips are
-        derived from the time of repeated reads of a new key over a link of {startup.SLOW_ROUND_TRIP_MS} ms. Neither
-        figure includes background traffic, such as Pinyon's lease renewals or Microsoft's write to Redis.""")
+        times a second, without writes. Neither figure includes background traffic, such as Pinyon's lease renewals or
+        Microsoft's write to Redis.""")
     page.table(["Cache", "Reads that wait for the network", "Round trips from a miss to the first local hit"],
                [[cache, percent(use["share"]), whole(use["round_trips"])] for cache, use in data["network"].items()])
 
 
 def render_outages(page, data):
-    page.prose(f"""
+    page.details.prose(f"""
         Instances of a minimal web application reach one server through a relay, which either resets all connections or
         silently holds back all data. The figures are counts from one run, and lower is better. Pinyon is a client with
         default settings. FusionCache has Redis as L2 and backplane, auto-recovery, and the timeouts that its guide
@@ -459,13 +415,15 @@ def render_outages(page, data):
         seconds. Both store sessions with Microsoft's Redis cache.
 
         One instance removes a key and a tag at the start of a cut, and two instances read the entries
-        {outages.RECOVERY_SECONDS} seconds after its end. A restart switches to an empty server that is already running,
-        so it takes equally long for every cache. When the database fails too, fail-safe is on, except in Microsoft's
-        HybridCache, which has none. In the last table, nothing is cut: Pinyon is embedded with `MinMembers` set to 2,
-        and the second instance starts {outages.SECOND_INSTANCE_SECONDS} seconds after the first.""")
-    for title, caches in data.items():
-        page.table([title, *(PINYON if cache == shop.CLIENT else cache for cache in caches)],
-                   [[row, *(whole(counts[row]) for counts in caches.values())] for row in caches[shop.CLIENT]])
+        {outages.RECOVERY_SECONDS} seconds after its end. When the database fails too, fail-safe is on, except in
+        Microsoft's HybridCache, which has none. In the last table, nothing is cut: Pinyon is embedded with `MinMembers`
+        set to 2, and the second instance starts {outages.SECOND_INSTANCE_SECONDS} seconds after the first.""")
+    tables = {"Outage": {", reset": data["reset"], ", silent": data["cut"]}, "Startup": {"": data["start"]}}
+    for title, columns in tables.items():
+        counts = {cache.partition(",")[0] + suffix: rows
+                  for suffix, caches in columns.items() for cache, rows in caches.items()}
+        page.details.table([title, *counts], [
+            [row, *(whole(rows[row]) for rows in counts.values())] for row in next(iter(counts.values()))])
 
 
 def render_analysis(page, data):
@@ -558,8 +516,8 @@ def render_hybrid(page, data):
 def render_local(page, data):
     page.prose("""
         A caller reads keys that its own process stores. Pinyon copies each value out of native memory, whereas the
-        other caches return a reference. The chart also shows the storage engine alone. It gets no result in the table,
-        because applications cannot call it, and its keys are encoded in advance.""")
+        other caches return a reference. The chart also shows the storage engine alone, which applications cannot
+        call.""")
     page.chart("local", charts.bar_chart, "Time per operation (lower is better)",
                medians_by_case(data, "time"), duration)
     page.comparisons("Time", [compare("get", data["get"], "time", pinyon="Pinyon node", rivals=[name])
@@ -601,11 +559,11 @@ def render_eviction(page, data):
     def hit_ratio(policy, trace):
         return spread([1 - statistics.mean(ratios[trace].values()) for ratios in policies[policy]], percent)
 
-    page.prose("The next table shows hit ratios, averaged over the cache sizes.")
+    page.details.prose("These hit ratios are averaged over the cache sizes. Pinyon was tuned on every unmarked trace.")
     shown = [DEFAULT_POLICY, *(policy for policy in bars if not policy.startswith(PINYON)), OPTIMUM]
-    page.table(["Trace", "Pinyon tuned on it", *shown], [
-        [trace, "yes" if trace in TUNING_TRACES else "no", *(hit_ratio(policy, trace) for policy in shown)]
-        for trace in traces], text_columns=2)
+    page.details.table(["Trace", *shown], [
+        [trace if trace in TUNING_TRACES else f"{trace} (not tuned)", *(hit_ratio(policy, trace) for policy in shown)]
+        for trace in traces])
 
 
 def slowest_per_interval(requests, interval=0.25, since=-1):
@@ -642,13 +600,13 @@ def render_failover(page, data):
 
 def render_join(page, data):
     counts = " or ".join(f"{count:,} values of {case}" for case, (_, count) in join.CASES.items())
-    page.prose(f"""
+    page.details.prose(f"""
         Two nodes store {counts}, and a third node joins. A Python client reads {join.READS_PER_SECOND:,} keys per
         second on schedule, and every read must hit. The table shows the p99 latency. An unrelated server starts first,
         which shows the cost of sharing the cores with a starting process. JIT nodes compile their
         code while they serve, and the mixed rows show on which side that matters.""")
     phases = {"before": "At rest", "unrelated": "Unrelated start", "starting": "Node starts", "migrating": "Migration"}
-    page.table(["Nodes", "Values", *phases.values(), "Entries moved"], [
+    page.details.table(["Nodes", "Values", *phases.values(), "Entries moved"], [
         [build, case,
          *(figure([sample[phase] for sample in samples], "p99") for phase in phases),
          figure(samples, "rate", rate)]
@@ -665,8 +623,7 @@ def render_scale(page, data):
     sizes, rival = data["sizes"], data["rival"]
     page.prose(f"""
         Native nodes of 32 MB with gossip and one replica share this machine. **Each figure is a single run.** CPU time
-        and loopback bytes are totals of all nodes, and count until a tenth of a second per node after the last slot has
-        moved, which includes the deferred slot statuses. During a change, a Python client sends
+        and loopback bytes are totals of all nodes. During a change, a Python client sends
         {scale_cluster.REQUESTS_PER_SECOND} HTTP requests per second to random nodes, {scale_cluster.WRITE_SHARE:.0%} of
         them writes. Parentheses give the cost of a join without the usual cost of that traffic. The CPU time of a get
         is that of the whole cluster at {scale.READS_PER_SECOND:,} gets per second.
@@ -692,18 +649,16 @@ def render_scale(page, data):
     page.prose(f"""
         In a cluster of {rival["nodes"]} nodes of {rival["name"]}, without replicas or traffic, an idle node uses
         {rival["idle"]:.2%} of a core. A join that `redis-cli` rebalances takes {duration(rival["join"]["cpu"])} of the
-        servers' CPU time, and {megabytes(rival["join"]["bytes"])}.
-
-        The next changes follow each other in one cluster. Requests are never retried, and go only to nodes that are
-        ready and not stopping. A failover is one node marking another as down, which is correct only after the kill.
-        etcd runs at a higher priority than the nodes. On a saturated machine, the client falls behind its rate, as the
-        request counts show.
-        Embedded nodes are web applications with precompiled libraries,
-        without profile-guided compilation or thread-pool
-        spinning.""")
+        servers' CPU time, and {megabytes(rival["join"]["bytes"])}.""")
+    page.details.prose("""
+        These changes follow each other in one cluster. Requests are never retried, and go only to nodes that are ready
+        and not stopping. A failover is one node marking another as down, which is correct only after the kill. On a
+        saturated machine, the client falls behind its rate, as the request counts show. Embedded nodes are web
+        applications.""")
     columns = {"seconds": duration, "requests": whole, "failed": whole, "missed": whole, "lost": whole,
                "failovers": whole, "slowest": duration}
-    page.table(["Nodes", "Change", "Duration", "Requests", "Failed", "Missed", "Keys lost", "Failovers", "Slowest"], [
+    header = ["Nodes", "Change", "Duration", "Requests", "Failed", "Misses", "Keys lost", "Failovers", "Slowest"]
+    page.details.table(header, [
         [cluster, name, *(format_value(result[field]) for field, format_value in columns.items())]
         for cluster, changes in data["changes"].items() for name, result in changes.items()], text_columns=2)
 
@@ -738,9 +693,9 @@ SECTIONS = {
 }
 
 
-def render_setup(page, sections, rounds):
+def render_setup(page, setups, rounds):
     page.blocks.append(f"## {page_update.SETUP}")
-    page.table(["Item", "Value", "Sections"], page_update.setup_rows(sections), text_columns=3)
+    page.table(["Item", "Value", "Sections"], page_update.setup_rows(setups), text_columns=3)
     page.prose(f"""
         All processes, including the load generator, share this machine and communicate over loopback. Compare figures
         only within one table, and measure on your own hardware before you plan capacity.
@@ -748,7 +703,7 @@ def render_setup(page, sections, rounds):
         Unless a section says otherwise, servers have default settings and no TLS, persistence or replica. Pinyon is
         JIT-compiled, except where it is called native. Callers choose uniformly from {KEY_COUNT:,} keys of
         {len(KEY_FORMAT % 0)} bytes with values of {len(VALUE)} bytes, and wait for each response. CPU time is per
-        request.""")
+        request. `bench/README.md` in the repository describes how to repeat the measurements.""")
     page.blocks.append(f"## {page_update.GUIDE}")
     page.prose(f"""
         After a warm-up, the caches take turns for {rounds} rounds. Most measurements that need new processes
@@ -763,46 +718,66 @@ def render_setup(page, sections, rounds):
         worst.""")
 
 
-def render_summary(page, sections):
-    """Counts the results in the text of each section, because a section may be kept from an earlier page."""
-    rows = []
-    for heading, section in sections.items():
-        counts = [section.text.split("|").count(f" {cell} ") for cell in RESULT_CELLS.values()]
-        if any(counts):
-            anchor = re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-")
-            rows.append([f"[{heading}](#{anchor})", *map(str, counts)])
-    page.table(["Comparison", "Wins", "Ties", "Losses"], rows)
+def link(text, name, file=""):
+    anchor = re.sub(r"[^\w -]", "", SECTIONS[name][0].lower()).replace(" ", "-")
+    return f"[{text}]({file}#{anchor})"
 
 
-def render_page(sections, rounds):
-    """Returns the text of the page. The setup and the summary are derived from `sections`, {heading: Section}."""
-    page = Page()
-    page.blocks.append("# Benchmarks")
-    page.prose("""
-        This page lists our measurements, including those that Pinyon loses. [Performance](../concepts/performance.md)
-        explains what they mean. `bench/run.sh` generates the page, and `bench/README.md` in the repository describes
-        how to repeat the measurements.""")
-    render_setup(page, sections, rounds)
-    render_summary(page, sections)
-    return page_update.join("\n\n".join(page.blocks), sections)
+def render_introduction(page, texts, setups, rounds):
+    """Adds everything before the first measured section, given {section name: its text on both pages}."""
+    counts = {name: summary.count_results(text) for name, text in texts.items()}
+    wins, ties, losses = map(sum, zip(*counts.values()))
+    page.blocks += ["# Benchmarks", f"## {page_update.SUMMARY}"]
+    page.prose(f"""
+        Of [all comparisons](#how-to-read-the-results), Pinyon wins {wins}, ties {ties} and loses {losses}. This table
+        is a selection, in which the shop embeds Pinyon. The [details]({DETAILS_FILE}) have the shop's phases, outages
+        and joins, and [Performance](../concepts/performance.md) explains the results.""")
+    page.table(["Measurement", "Others", PINYON, "Result"], summary.headline_rows(texts, link), text_columns=2)
+    render_setup(page, setups, rounds)
+    page.table(["Comparison", "Wins", "Ties", "Losses"],
+               [[link(SECTIONS[name][0], name), *map(str, row)] for name, row in counts.items() if any(row)])
+
+
+def write_pages(target, sections, details, setups, rounds):
+    """Writes both pages and the overview chart. `sections` and `details` are {heading: text} for one page each."""
+    texts = {name: f"{sections.get(heading, '')}\n\n{details.get(heading, '')}"
+             for name, (heading, _) in SECTIONS.items()}
+    first, second = Page(), Page()
+    render_introduction(first, texts, setups, rounds)
+    second.blocks.append("# Benchmark details")
+    second.prose(f"[Benchmarks]({target.name}) has the summary, the setup and the methods for these tables.")
+    files = {target: page_update.join(first.blocks, sections),
+             target.with_name(DETAILS_FILE): page_update.join(second.blocks, details),
+             target.with_suffix("") / "overview.svg": summary.draw_overview(texts)}
+    target.with_suffix("").mkdir(exist_ok=True)
+    for path, content in files.items():
+        path.write_text(content, encoding="utf-8")
+
+
+def describe_run(environment):
+    line = f"Revision {environment['revision']}, {environment['date']}."
+    load = environment["background_load"]
+    if load > MAX_BACKGROUND_LOAD:
+        line += f" **Other programs used {load:.0%} of the CPU at the start.**"
+    return line
 
 
 def write_section(target, name, result):
-    """Replaces one section of the page at `target`, and its charts. A section that the page lacks is appended."""
+    """Replaces or appends one section on the page at `target` and on the second page, and updates the charts."""
     heading, render = SECTIONS[name]
     environment = result["environment"]
-    page = Page()
-    background_load = environment["background_load"]
-    if background_load > MAX_BACKGROUND_LOAD:
-        page.prose(f"**Other programs used {background_load:.0%} of the CPU when this section started.**")
+    page = Page(details=Page())
     render(page, result["data"])
 
-    sections = page_update.read_sections(target.read_text(encoding="utf-8")) if target.exists() else {}
-    body = "\n\n".join(page.blocks)
-    sections[heading] = page_update.Section(f"\n{body}\n\n", environment)
-    target.write_text(render_page(sections, environment["rounds"]), encoding="utf-8")
-
-    chart_directory = target.with_suffix("")
-    chart_directory.mkdir(exist_ok=True)
+    sections, setup_rows = page_update.read_page(target)
+    details, _ = page_update.read_page(target.with_name(DETAILS_FILE))
+    run = describe_run(environment)
+    if page.details.blocks:
+        details[heading] = "\n\n".join([run, *page.details.blocks])
+        run += f" {link('More tables', name, DETAILS_FILE)}."
+    if page.blocks:
+        sections[heading] = "\n\n".join([run, *page.blocks])
+    setups = {other: page_update.read_setup(setup_rows, other) for other in sections | details}
+    write_pages(target, sections, details, setups | {heading: environment}, environment["rounds"])
     for file_name, content in page.charts.items():
-        (chart_directory / file_name).write_text(content, encoding="utf-8")
+        (target.with_suffix("") / file_name).write_text(content, encoding="utf-8")

@@ -1,45 +1,30 @@
-"""Reads the sections of the benchmark page, and records in the Setup table how each section was measured.
+"""Reads and joins the sections of the benchmark pages, and records in the Setup table where each section was measured.
 
-The page is the only store of earlier results. For each item, such as the revision, the Setup table has one row per
+The pages are the only store of earlier results. For each item, such as the machine, the Setup table has one row per
 value. The row of the most common value applies to all sections that the other rows do not name.
 """
 
 import re
-from dataclasses import dataclass
 
-SETUP, GUIDE = "Setup", "How to read the results"
-SETUP_ITEMS = ("date", "revision", "machine", "versions")
+from markup import read_tables
+
+SUMMARY, SETUP, GUIDE = "Summary", "Setup", "How to read the results"
+SETUP_ITEMS = ("machine", "versions")
 ALL, ALL_OTHERS = "All", "All others"
-TABLE_HEADER_LINES = 2
 
 
-@dataclass(frozen=True)
-class Section:
-    """The text between a heading and the next heading, including blank lines, and the value of each setup item."""
-
-    text: str
-    setup: dict
-
-
-def read_sections(page_text):
-    """Returns {heading: Section} for the measured sections, in the order of the page."""
-    # The added newline ends the last section with a blank line, like the others.
-    _, *parts = re.split(r"^## (.*)\n", page_text + "\n", flags=re.MULTILINE)
-    texts = dict(zip(parts[::2], parts[1::2]))
-    rows = table_rows(texts.get(SETUP, ""))
-    return {heading: Section(text, read_setup(rows, heading))
-            for heading, text in texts.items() if heading not in (SETUP, GUIDE)}
+def read_page(path):
+    """Returns {heading: text} for the measured sections of a page, and the rows of its Setup table."""
+    page_text = path.read_text(encoding="utf-8") if path.exists() else ""
+    _, *parts = re.split(r"^## (.*)\n", page_text, flags=re.MULTILINE)
+    texts = {heading: text.strip() for heading, text in zip(parts[::2], parts[1::2])}
+    setup = [row for _, rows in read_tables(texts.get(SETUP, "")) for row in rows]
+    return {heading: text for heading, text in texts.items() if heading not in (SUMMARY, SETUP, GUIDE)}, setup
 
 
 def join(introduction, sections):
-    """Returns the text of a page, given its text before the first measured section and {heading: Section}."""
-    body = "".join(f"## {heading}\n{section.text}" for heading, section in sections.items())
-    return f"{introduction}\n\n{body}".removesuffix("\n")
-
-
-def table_rows(text):
-    lines = [line for line in text.splitlines() if line.startswith("|")]
-    return [[cell.strip() for cell in line.split("|")[1:-1]] for line in lines[TABLE_HEADER_LINES:]]
+    """Returns the text of a page, given its blocks before the first measured section and {heading: text}."""
+    return "\n\n".join([*introduction, *(f"## {heading}\n\n{text}" for heading, text in sections.items())]) + "\n"
 
 
 def read_setup(rows, heading):
@@ -49,13 +34,13 @@ def read_setup(rows, heading):
     return common | own
 
 
-def setup_rows(sections):
-    """Returns the rows of the Setup table: an item, a value, and the sections that were measured with that value."""
+def setup_rows(setups):
+    """Returns the rows of the Setup table (an item, a value and its sections), given {heading: {item: value}}."""
     rows = []
     for item in SETUP_ITEMS:
         headings_by_value = {}
-        for heading, section in sections.items():
-            headings_by_value.setdefault(section.setup[item], []).append(heading)
+        for heading, setup in setups.items():
+            headings_by_value.setdefault(setup[item], []).append(heading)
         common, *others = sorted(headings_by_value, key=lambda value: -len(headings_by_value[value]))
         rows += [[item.capitalize(), value, "; ".join(headings_by_value[value])] for value in others]
         rows.append([item.capitalize(), common, ALL_OTHERS if others else ALL])

@@ -15,7 +15,6 @@ from shop_traffic import INITIAL_CENTS, Instance, Traffic
 SAMPLE = ROOT / "samples/Shop"
 AUTOMATIC, EMBEDDED, CLIENT, MICROSOFT, FUSION = CACHES = (
     "Pinyon, automatic tags", "Pinyon, embedded", "Pinyon, client", "HybridCache, Redis", "FusionCache, Redis")
-PRODUCT_QUERIES_AIM = 1.2
 INSTANCES = 3
 L2_MEGABYTES = 192
 RESTART_SECONDS = 2

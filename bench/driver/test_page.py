@@ -1,4 +1,4 @@
-"""Tests that writing one section of the benchmark page keeps the others, and keeps the setup and the summary true."""
+"""Tests that writing one section of the benchmark pages keeps the others, and keeps the summary and setup true."""
 
 import re
 import shutil
@@ -8,16 +8,27 @@ from pathlib import Path
 
 import page
 import page_update
+import shop
+import summary
 from builds import ROOT
+from markup import duration, rate, read_number, size
 
 COMMITTED_PAGE = ROOT / "docs" / "reference" / "benchmarks.md"
 OLD = {"date": "2020-01-01", "revision": "aaaa", "machine": "Two cores", "versions": "Redis 7",
        "rounds": 5, "background_load": 0}
-NEW = OLD | {"date": "2020-02-02", "revision": "bbbb"}
+NEW = OLD | {"date": "2020-02-02", "revision": "bbbb", "machine": "Four cores"}
+
+
+def shop_round(seconds):
+    sample = {"seconds": 10, "requests": 100, "queries": 30, "product_queries": 20, "list_queries": 10, "stale": 0,
+              "lost_cart": 0, "failed": 0, "staleness": 1, "p99": seconds, "cpu": seconds, "memory": 2**29}
+    return dict.fromkeys(shop.PHASE_SECONDS, sample)
 
 
 def sample_data(name, pinyon_seconds):
-    """Returns five rounds for the command, idle or hybrid section. The other caches take two seconds."""
+    """Returns five rounds for the command, idle, hybrid or shop section. The other caches take two seconds."""
+    if name == "shop":
+        return {cache: [shop_round(pinyon_seconds if cache.startswith("Pinyon") else 2)] * 5 for cache in shop.CACHES}
     if name == "idle":
         return {"nodes": 3, "samples": [{"cpu": 0.01, "threads": 9, "connection_threads": 1}] * 5}
     subjects = {"Pinyon": [{"time": pinyon_seconds}] * 5,
@@ -34,49 +45,91 @@ class WriteSectionTests(unittest.TestCase):
     def write(self, name, environment, pinyon_seconds=1):
         page.write_section(self.target, name, {"environment": environment, "data": sample_data(name, pinyon_seconds)})
 
-    def read(self):
-        return self.target.read_text(encoding="utf-8")
+    def read(self, name="benchmarks.md"):
+        return (self.target.parent / name).read_text(encoding="utf-8")
 
-    def read_rows(self, first_cell):
-        return [line for line in self.read().splitlines() if line.startswith(f"| {first_cell}")]
+    def read_rows(self, first_cell, name="benchmarks.md"):
+        return [line for line in self.read(name).splitlines() if line.startswith(f"| {first_cell}")]
 
-    def read_charts(self):
-        return {file.name: file.read_bytes() for file in self.target.with_suffix("").iterdir()}
+    def copy_committed_pages(self):
+        shutil.copy(COMMITTED_PAGE, self.target)
+        shutil.copy(COMMITTED_PAGE.with_name(page.DETAILS_FILE), self.target.parent)
+        shutil.copytree(COMMITTED_PAGE.with_suffix(""), self.target.with_suffix(""))
+
+    def read_parts(self):
+        """Returns {name: content} for every chart, and for every section of both pages."""
+        parts = {file.name: file.read_bytes() for file in self.target.with_suffix("").iterdir()}
+        for prefix, name in (("", self.target.name), ("Details ", page.DETAILS_FILE)):
+            parts |= {prefix + text.splitlines()[0]: text for text in re.split(r"\n(?=## )", self.read(name))}
+        return parts
+
+    def find_changes(self, name):
+        """Writes a section into the committed pages, and returns the changed parts besides the derived text."""
+        self.copy_committed_pages()
+        old = self.read_parts()
+        self.write(name, NEW)
+        new = self.read_parts()
+        self.assertEqual(list(old), list(new))
+        derived = {"## Summary", "## Setup", "## How to read the results"}
+        return {part for part in old if old[part] != new[part]} - derived
 
     def test_only_the_written_section_and_its_chart_change(self):
-        shutil.copy(COMMITTED_PAGE, self.target)
-        shutil.copytree(COMMITTED_PAGE.with_suffix(""), self.target.with_suffix(""))
-        old_text, old_charts = self.read(), self.read_charts()
+        self.assertEqual(self.find_changes("hybrid"), {"## HybridCache and FusionCache", "hybrid.svg"})
 
-        self.write("hybrid", NEW)
+    def test_a_section_with_details_changes_on_both_pages_and_in_the_overview(self):
+        self.assertEqual(self.find_changes("shop"),
+                         {"## A shop on four caches", "Details ## A shop on four caches", "shop.svg", "overview.svg"})
 
-        old_parts, new_parts = (re.split(r"\n(?=## )", text) for text in (old_text, self.read()))
-        changed = {old.splitlines()[0] for old, new in zip(old_parts, new_parts, strict=True) if old != new}
-        self.assertEqual(changed - {"## Setup", "## How to read the results"}, {"## HybridCache and FusionCache"})
-        self.assertEqual([name for name, chart in self.read_charts().items() if chart != old_charts[name]],
-                         ["hybrid.svg"])
-
-    def test_the_summary_counts_the_new_section_and_the_kept_sections(self):
+    def test_the_counts_cover_the_new_section_and_the_kept_sections(self):
         self.write("command", OLD)
         self.write("hybrid", OLD)
         self.write("command", NEW, pinyon_seconds=3)
 
-        self.assertEqual(self.read_rows("["), [
+        self.assertIn("wins 2, ties 0 and loses 1.", self.read())
+        self.assertEqual(self.read_rows("[")[-2:], [
             "| [The pinyon command and curl](#the-pinyon-command-and-curl) | 0 | 0 | 1 |",
             "| [HybridCache and FusionCache](#hybridcache-and-fusioncache) | 2 | 0 | 0 |"])
 
-    def test_the_setup_names_the_revision_of_every_section(self):
+    def test_the_summary_and_the_overview_follow_a_win_that_becomes_a_loss(self):
+        headline = "[Shop in steady state, CPU](#a-shop-on-four-caches) | HybridCache: 2.00 s; FusionCache: 2.00 s"
+        self.write("shop", OLD)
+        self.assertEqual(self.read_rows(headline), [f"| {headline} | 1.00 s | win |"])
+        self.assertNotIn(">loss<", self.read("benchmarks/overview.svg"))
+
+        self.write("shop", NEW, pinyon_seconds=3)
+        self.assertEqual(self.read_rows(headline), [f"| {headline} | 3.00 s | **loss** |"])
+        self.assertIn(">3.00 s<", self.read("benchmarks/overview.svg"))
+        self.assertNotIn(">win<", self.read("benchmarks/overview.svg"))
+
+    def test_a_shop_measure_has_a_row_only_if_some_round_is_not_zero(self):
+        data = sample_data("shop", 1)
+        data[shop.CLIENT][0] = shop_round(1) | {"kill": shop_round(1)["kill"] | {"failed": 1}}
+
+        page.write_section(self.target, "shop", {"environment": OLD, "data": data})
+
+        self.assertEqual(self.read_rows("Failed requests", page.DETAILS_FILE),
+                         ["| Failed requests | 0 tie | 0 tie | 0 (0–1) tie | 0 | 0 |"])
+
+    def test_every_section_names_its_own_revision(self):
+        self.write("shop", OLD)
+        self.write("idle", NEW)
+
+        self.assertIn("## An idle cluster\n\nRevision bbbb, 2020-02-02.\n", self.read())
+        for name in (self.target.name, page.DETAILS_FILE):
+            self.assertIn("## A shop on four caches\n\nRevision aaaa, 2020-01-01.", self.read(name))
+
+    def test_the_setup_names_the_machine_of_every_section(self):
         for name in ("command", "idle", "hybrid"):
             self.write(name, OLD)
 
         self.write("idle", NEW)
-        self.assertEqual(self.read_rows("Revision"),
-                         ["| Revision | bbbb | An idle cluster |", "| Revision | aaaa | All others |"])
+        self.assertEqual(self.read_rows("Machine"),
+                         ["| Machine | Four cores | An idle cluster |", "| Machine | Two cores | All others |"])
         self.write("command", NEW)
-        self.assertEqual(self.read_rows("Revision"),
-                         ["| Revision | aaaa | HybridCache and FusionCache |", "| Revision | bbbb | All others |"])
+        self.assertEqual(self.read_rows("Machine"), [
+            "| Machine | Two cores | HybridCache and FusionCache |", "| Machine | Four cores | All others |"])
         self.write("hybrid", NEW)
-        self.assertEqual(self.read_rows("Revision"), ["| Revision | bbbb | All |"])
+        self.assertEqual(self.read_rows("Machine"), ["| Machine | Four cores | All |"])
 
     def test_a_section_that_fails_to_render_leaves_the_page_unchanged(self):
         self.write("command", OLD)
@@ -87,9 +140,27 @@ class WriteSectionTests(unittest.TestCase):
 
         self.assertEqual(self.read(), old_text)
 
-    def test_the_committed_page_has_the_headings_and_the_introduction_that_the_driver_writes(self):
-        text = COMMITTED_PAGE.read_text(encoding="utf-8")
-        sections = page_update.read_sections(text)
+    def test_the_committed_summary_and_overview_are_those_that_the_driver_derives(self):
+        self.copy_committed_pages()
+        committed = self.read_parts()
+        sections, setup_rows = page_update.read_page(self.target)
+        details, _ = page_update.read_page(self.target.with_name(page.DETAILS_FILE))
+        setups = {heading: page_update.read_setup(setup_rows, heading) for heading in sections | details}
 
-        self.assertLessEqual(set(sections), {heading for heading, _ in page.SECTIONS.values()})
-        self.assertEqual(page.render_page(sections, rounds=5), text)
+        page.write_pages(self.target, sections, details, setups, rounds=5)
+
+        self.assertEqual(set(setups), {heading for heading, _ in page.SECTIONS.values()})
+        self.assertEqual(self.read_parts(), committed)
+
+    def test_the_committed_pages_have_every_headline_and_every_panel_of_the_overview(self):
+        self.copy_committed_pages()
+
+        for description, *_ in summary.HEADLINES:
+            self.assertEqual(len(self.read_rows(f"[{description}]")), 1, description)
+        for label in ("Peer, 32 callers", "MemoryCache", "deployment", "Lost carts", *shop.CACHES):
+            self.assertIn(f">{label}<", self.read("benchmarks/overview.svg"))
+
+    def test_a_formatted_figure_is_read_back_in_its_base_unit(self):
+        for format_value, value in ((duration, 834e-9), (duration, 16.6e-6), (duration, 0.994), (duration, 3.25),
+                                    (rate, 105_000), (size, 1459), (size, 701 * 2**20)):
+            self.assertAlmostEqual(read_number(format_value(value)) / value, 1)

@@ -16,7 +16,6 @@ from resp_collections import FEW_MEMBERS, Commands, add_command, encode, fill_co
 from resp_servers import PINYON, Server, fill, latest_redis, start_other, start_pinyon
 from rounds import interleave, progress
 
-AIM = 3
 ROUND_TRIP_MS = 1
 REQUESTS_PER_SECOND, USERS = 1000, 1000
 CLIENTS, PAGES, TAGS = 12, 3000, 20
