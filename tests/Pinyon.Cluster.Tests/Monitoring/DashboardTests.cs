@@ -311,7 +311,7 @@ public sealed class DashboardTests(Chromium chromium)
 
         IPage page = await chromium.OpenAsync($"{web.Client.BaseAddress}ui");
         await Expect(page.Locator("#scope")).ToContainTextAsync("1 member and 1 .NET client");
-        await Expect(page.Locator("#findings")).ToContainTextAsync("No findings");
+        await Expect(page.Locator("#no-findings")).ToContainTextAsync("No findings");
         await Expect(page.Locator("#ratio")).ToHaveTextAsync("–");
         await Expect(page.Locator("#role")).ToHaveTextAsync("client");
         await Expect(page.Locator("#members-up")).ToHaveTextAsync("1 of 1");
@@ -325,7 +325,7 @@ public sealed class DashboardTests(Chromium chromium)
 
         Signals.SendKill(node.Process.Id);
         await Expect(page.Locator("#gaps")).ToContainTextAsync("node1");
-        await Expect(page.Locator("#findings")).Not.ToContainTextAsync("No findings");
+        await Expect(page.Locator("#no-findings")).Not.ToContainTextAsync("No findings");
     }
 
     private static async Task ShouldBeSmallAsync(IPage page)

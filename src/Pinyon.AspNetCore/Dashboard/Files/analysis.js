@@ -1,7 +1,7 @@
 // Shows the analysis of the whole cluster: findings, totals, misses by cause, key patterns and clients.
 
 import {
-    bar, byId, bytes, counted, duration, element, milliseconds, named, percent, rate, show, sum, visible,
+    bar, byId, bytes, counted, duration, element, milliseconds, named, percent, rate, show, showPanel, sum, visible,
 } from "./view.js";
 
 const CAUSES = [
@@ -18,7 +18,8 @@ const number = (...children) => element("td", "number", ...children);
 const rowHead = (...children) => Object.assign(element("th", "", ...children), { scope: "row" });
 
 export function showAnalysis(report) {
-    for (const part of [showScope, showFindings, showTotals, showMisses, showPatterns, showClients]) part(report);
+    const parts = [showScope, showFindings, showTotals, showMisses, showPatterns, showAudit, showClients];
+    for (const part of parts) part(report);
 }
 
 function showScope({ members, dotnetClients, missingMembers, missingDotnetClients, windowSeconds }) {
@@ -29,30 +30,44 @@ function showScope({ members, dotnetClients, missingMembers, missingDotnetClient
     show("gaps", missing.length > 0 ? `These figures are incomplete: ${missing.join(", ")} did not reply.` : "");
 }
 
+/** Shows the findings at the top of the page. Without findings, one line of the analysis says so. */
 function showFindings(report) {
     const rows = report.findings.map(({ code, group, message, nextStep }) => element("li", "finding",
         element("div", "",
             element("h3", "", code[0].toUpperCase() + code.slice(1).replaceAll("_", " ")),
-            group ? element("p", "note", "in ", named(group)) : ""),
+            " ",
+            group ? element("span", "note", "in ", named(group)) : ""),
         element("div", "",
             element("p", "message", visible(message)),
             element("p", "next", visible(nextStep)))));
-    show("findings", ...rows.length > 0 ? rows : [describeNoFindings(report)]);
+    show("findings", ...rows);
+    show("findings-title", counted(rows.length, "finding"));
+    byId("findings-card").hidden = rows.length === 0;
 
-    const unaudited = report.groups.filter(group => !group.audited).map(group => visible(group.name));
+    const { title, note, isCalm } = describeNoFindings(report);
+    show("no-findings-title", title);
+    show("no-findings-note", note);
+    byId("no-findings").classList.toggle("calm", isCalm);
+    byId("no-findings").hidden = rows.length > 0;
+}
+
+function describeNoFindings({ members, missingMembers, traffic }) {
+    if (members === 0) return { title: "Findings", note: "No member replied", isCalm: false };
+    if (missingMembers.length > 0) return { title: "No findings", note: "At the members that replied", isCalm: false };
+    return { title: "No findings", note: traffic.reads > 0 ? "Nothing stands out" : "No recent reads", isCalm: true };
+}
+
+function showAudit({ groups }) {
+    const unaudited = groups.filter(group => !group.audited).map(group => visible(group.name));
     const names = unaudited.length > 3 ? counted(unaudited.length, "group") : unaudited.join(", ");
     show("audit", names && `The audit for stale values is off in ${names}. Set a group's audit-ratio to turn it on.`);
 }
 
-function describeNoFindings({ members, missingMembers, traffic }) {
-    if (members === 0) return element("li", "", "No member replied, so there is nothing to analyze.");
-    if (missingMembers.length > 0) return element("li", "", "No findings at the members that replied.");
-    return element("li", "calm", element("h3", "", "No findings"),
-        element("p", "next", traffic.reads > 0 ? "Nothing in the recent reads stands out." : "No recent reads."));
-}
-
 function showTotals({ traffic, requestLatency, loadLatency }) {
     const { reads, hits, loads, avoidedLoads, savedLoadMs, estimated } = traffic;
+    const hasFigures = [reads, loads, requestLatency, loadLatency].some(Boolean);
+    byId("totals").hidden = !hasFigures;
+    byId("no-totals").hidden = hasFigures;
     showFigure("ratio", estimate(percent(hits / reads), estimated),
         reads > 0 ? `of ${counted(reads, "read")}, including L1` : "No recent reads");
     showFigure("avoided", estimate(percent(avoidedLoads / reads), estimated),
@@ -75,7 +90,8 @@ function showFigure(id, value, note) {
 
 function showMisses({ traffic: { reads, misses, estimated }, historySeconds }) {
     const total = totalOf(misses);
-    show("miss-count", total > 0 ? estimate(counted(total, "miss", "misses"), estimated) : "No recent misses");
+    const note = total > 0 ? estimate(counted(total, "miss", "misses"), estimated) : "No recent misses";
+    showPanel("misses", total === 0, note);
     show("miss-bar", causeBar(misses, total));
     show("causes", ...CAUSES.map(({ field, label, tone }) =>
         element("div", tone, element("dt", "", label), element("dd", "", percent(misses[field] / total)))));
@@ -100,7 +116,8 @@ function causeBar(misses, total) {
 function showPatterns({ groups }) {
     const rows = groups.flatMap(group => group.patterns.map(pattern => ({ ...pattern, group })));
     const totalBytes = sum(rows.map(row => row.bytes));
-    showTable("patterns", rows.sort((a, b) => b.bytes - a.bytes).map(row => patternRow(row, totalBytes)));
+    show("patterns", ...rows.sort((a, b) => b.bytes - a.bytes).map(row => patternRow(row, totalBytes)));
+    showPanel("patterns", rows.length === 0, rows.length > 0 ? "By memory, including replicas" : "No keys yet");
 }
 
 function patternRow(row, totalBytes) {
@@ -127,16 +144,16 @@ function patternRow(row, totalBytes) {
 function showClients({ clients, seesNodes }) {
     byId("client-card").hidden = !seesNodes;
     const total = sum(clients.map(client => client.requests));
-    showTable("clients", clients.map(({ name, protocol, requests, bytesReceived, bytesSent }) => element("tr", "",
+    showPanel("clients", clients.length === 0, clients.length > 0 ? "By token, name or address" : "No recent requests");
+    show("clients", ...clients.map(({ name, protocol, requests, bytesReceived, bytesSent }) => element("tr", "",
         rowHead(name === "*" ? "other clients" : named(name), " ", named(protocol, "note")),
         element("td", "", element("div", "gauge", bar(requests / total), rate(requests))),
         number(bytes(bytesReceived)),
         number(bytes(bytesSent)))));
 }
 
-/** Fills a table body. Without rows, the sentence that follows the table replaces it. */
-function showTable(id, rows) {
-    show(id, ...rows);
-    byId(id).closest(".scroll").hidden = rows.length === 0;
-    byId(`${id}-empty`).hidden = rows.length > 0;
-}
+byId("findings-toggle").addEventListener("click", () => {
+    const isBrief = byId("findings-card").classList.toggle("brief");
+    byId("findings-toggle").ariaExpanded = `${!isBrief}`;
+    show("findings-toggle", isBrief ? "Show all, with next steps" : "Show less");
+});

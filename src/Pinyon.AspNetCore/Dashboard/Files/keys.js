@@ -2,7 +2,7 @@
 
 import { request } from "./api.js";
 import { markSlot } from "./ring.js";
-import { bar, byId, bytes, duration, element, named, rate, show, showFacts, visible } from "./view.js";
+import { bar, byId, bytes, duration, element, named, rate, show, showFacts, showPanel, visible } from "./view.js";
 
 const MAX_LISTED_KEYS = 6;
 const REMOVALS = {
@@ -34,15 +34,18 @@ export function showKeyLists({ groups, hotKeys }) {
     // The analysis ends a shortened key with "…", and writes an unprintable byte as \xNN.
     const keysOf = list => groups.flatMap(group =>
         group[list].map(item => ({ ...item, group: group.name, isExact: !/…$|\\x[0-9a-f]{2}/.test(item.key) })));
-    showList("missed-keys", keysOf("missedKeys"), "misses", rate, "No key misses repeatedly.");
-    showList("hot-keys", hotKeys.filter(hot => hot.rate >= .5), "rate", rate, "No key is read frequently.");
-    showList("largest-keys", keysOf("largestKeys"), "bytes", bytes, "No entries were found.");
     const scanned = Math.min(...groups.map(group => group.scannedPercent));
-    show("scanned", scanned < 100 ? `${scanned}% scanned so far` : "Key, value and tags");
+    const progress = scanned < 100 ? `${scanned}% scanned so far` : null;
+    showList("missed-keys", keysOf("missedKeys"), "misses", rate,
+        { note: "Misses, at least", emptyNote: "No key misses repeatedly" });
+    showList("hot-keys", hotKeys.filter(hot => hot.rate >= .5), "rate", rate,
+        { note: "Reads per second, without L1", emptyNote: "No key is read frequently" });
+    showList("largest-keys", keysOf("largestKeys"), "bytes", bytes,
+        { note: progress ?? "Key, value and tags", emptyNote: progress ?? "No entries" });
 }
 
 /** Lists the keys that have the highest values in the given field. */
-function showList(id, items, field, format, emptyText) {
+function showList(id, items, field, format, { note, emptyNote }) {
     // Do not update the list while the user is hovering over it or has focused one of its keys.
     const isPointedAt = matchMedia("(hover: hover)").matches && byId(id).querySelector("button:hover");
     if (isPointedAt || byId(id).matches(":focus-within")) return;
@@ -51,7 +54,8 @@ function showList(id, items, field, format, emptyText) {
         buttonOf(item),
         item.cause ? element("span", "note", item.cause.replace("_", " ")) : bar(item[field] / top[0][field]),
         element("span", "number", format(item[field]))));
-    show(id, ...rows.length > 0 ? rows : [element("li", "note", emptyText)]);
+    show(id, ...rows);
+    showPanel(id, rows.length === 0, rows.length > 0 ? note : emptyNote);
 }
 
 function buttonOf({ group, key, isExact }) {

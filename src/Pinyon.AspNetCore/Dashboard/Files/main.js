@@ -32,15 +32,19 @@ async function poll(refresh, milliseconds, showError) {
 async function refreshAnalysis() {
     const report = await request("api/analysis");
     if (isPaused) return;
-    byId("overview").classList.remove("outdated");
+    markAnalysisOutdated(false);
     showAnalysis(report);
     showKeyLists(report);
 }
 
 function showAnalysisError(error) {
     if (error.needsToken) return;
-    byId("overview").classList.add("outdated");
+    markAnalysisOutdated(true);
     show("gaps", `These figures are out of date. ${error.message}`);
+}
+
+function markAnalysisOutdated(isOutdated) {
+    for (const id of ["findings-card", "overview"]) byId(id).classList.toggle("outdated", isOutdated);
 }
 
 function showStateError(error) {
@@ -95,7 +99,7 @@ function promptForToken(error) {
 
 function lock(locks) {
     isLocked = locks;
-    byId("overview").hidden = byId("node").hidden = byId("pause").hidden = isLocked;
+    byId("pause").hidden = isLocked;
     byId("sign-in").hidden = !isLocked;
     byId("token").value = "";
 }

@@ -27,6 +27,14 @@ export function show(id, ...children) {
     while (parent.childNodes.length > children.length) parent.lastChild.remove();
 }
 
+/** Sets the note beside the title of the panel that contains an element. An empty panel shows only that line. */
+export function showPanel(id, isEmpty, note) {
+    const panel = byId(id).closest("section");
+    const shownNote = panel.querySelector(".title .note");
+    panel.classList.toggle("collapsed", isEmpty);
+    if (shownNote.textContent !== note) shownNote.textContent = note;
+}
+
 export function showFacts(id, facts) {
     show(id, ...Object.entries(facts).map(([name, value]) =>
         element("div", "", element("dt", "", name), element("dd", "", visible(value)))));
