@@ -15,6 +15,12 @@ ARG PINYON_SQL=true
 RUN [ "${PINYON_SQL}" = false ] || dpkg-query --status libsqlite3-0 >/dev/null 2>&1 \
     || { apt-get update && apt-get install --yes --no-install-recommends libsqlite3-0; }
 WORKDIR /source
+# Packages are restored in a layer of their own, so that an edit of source code downloads nothing.
+# COPY puts all project files into one folder, so the loop moves src/X.csproj back to src/X/X.csproj.
+COPY build.sh global.json Directory.Build.props Directory.Packages.props ./
+COPY src/Directory.Build.* src/*/*.csproj src/
+RUN for file in src/*.csproj; do mkdir "${file%.csproj}" && mv "$file" "${file%.csproj}"; done \
+    && ./build.sh restore-native -p:PinyonSql=${PINYON_SQL}
 COPY . .
 # Analyzers are off so that new rules in a newer SDK cannot break the image build.
 # EventSource support is off because its diagnostics socket cannot be created on a read-only root file system.

@@ -15,7 +15,8 @@ Usage: ./build.sh native [-p:PinyonSql=false] | native-cli | restore-native | pa
                   scripts. Needs clang or gcc, and zlib's headers.
                   -p:PinyonSql=false omits the database drivers.
   native-cli      only pinyon, the command-line client
-  restore-native  downloads the packages for "native", for a later offline build
+  restore-native  downloads the packages for "native", for a later offline build.
+                  Takes the same options.
   pack            the NuGet packages, by default in artifacts/packages
   precompile      a step of "pack": the libraries as ReadyToRun code for one
                   platform, by default this machine's, in artifacts/precompiled
@@ -52,7 +53,7 @@ restore_native() {
     local project
     for project in src/Pinyon.Server src/Pinyon.Cli; do
         dotnet restore $project --use-current-runtime -v quiet -nodeReuse:false -p:PublishAot=true \
-            -p:SelfContained=true --artifacts-path artifacts/native/build
+            -p:SelfContained=true --artifacts-path artifacts/native/build "$@"
     done
 }
 
@@ -88,7 +89,7 @@ docs() {
 case ${1-} in
     native) native "${@:2}" ;;
     native-cli) native_cli "${@:2}" ;;
-    restore-native) restore_native ;;
+    restore-native) restore_native "${@:2}" ;;
     pack) pack "${@:2}" ;;
     precompile) precompile "${@:2}" ;;
     docs) docs ;;
