@@ -13,6 +13,7 @@ internal sealed class DemoLoad(params Uri[] nodes) : IDisposable
 {
     public const int Products = 1000;
 
+    private const int Reviews = 3000;
     private const int Shoppers = 8;
     private const int FirstReaders = 8;
     private const int Samples = 24;
@@ -25,6 +26,9 @@ internal sealed class DemoLoad(params Uri[] nodes) : IDisposable
     private long _failed;
     private long _stale;
     private int _productsRead;
+
+    /// <summary>Whether the shoppers read reviews instead of the keys that have caching mistakes.</summary>
+    public bool AvoidsMistakes { get; init; }
 
     public long Requests => Volatile.Read(ref _requests);
 
@@ -70,9 +74,10 @@ internal sealed class DemoLoad(params Uri[] nodes) : IDisposable
             await (random.Next(100) switch
             {
                 < 45 => ReadProductAsync(node, PickPopular(Products), stop),
-                < 63 => ReadShopAsync(node, $"price:{PickPopular(100)}", stop),
-                < 76 => ReadShopAsync(node, $"stock:{PickPopular(100)}", stop),
-                < 84 => ReadShopAsync(node, $"search:{Trees[PickPopular(Trees.Length)]}", stop),
+                < 53 => ReadShopAsync(node, $"search:{Trees[PickPopular(Trees.Length)]}", stop),
+                < 88 when AvoidsMistakes => ReadShopAsync(node, $"review:{PickPopular(Reviews)}", stop),
+                < 71 => ReadShopAsync(node, $"price:{PickPopular(100)}", stop),
+                < 84 => ReadShopAsync(node, $"stock:{PickPopular(100)}", stop),
                 < 88 => ReadShopAsync(node, DemoOrigin.AbsentKey, stop),
                 _ => ReadCartAsync(node, random.Next(_acknowledged.Length), stop),
             });

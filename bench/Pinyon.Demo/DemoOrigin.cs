@@ -53,6 +53,9 @@ internal sealed class DemoOrigin : IAsyncDisposable
                 value = key.PadRight(key.Length * 2_000, '.');
                 milliseconds = 120;
                 break;
+            case "review":
+                value = key.PadRight(1_000, '.');
+                break;
             case "price": // A mistake to find: prices never change, but expire after two seconds.
                 context.Response.Headers.CacheControl = "max-age=2";
                 break;

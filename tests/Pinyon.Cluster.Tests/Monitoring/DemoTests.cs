@@ -12,6 +12,9 @@ public sealed class DemoTests(Chromium chromium, ITestOutputHelper output)
 {
     private const string Dashboard = "http://127.0.0.1:9527/ui/";
 
+    /// <summary>Just wide enough for the desktop layout, so that the screenshot is readable in the README.</summary>
+    private const int PictureWidth = 1024;
+
     private readonly string _socket = Path.Combine(Path.GetTempPath(), Path.GetRandomFileName());
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
@@ -27,7 +30,7 @@ public sealed class DemoTests(Chromium chromium, ITestOutputHelper output)
         try
         {
             (await ShowsAsync("./pinyon.sh analyze")).ShouldContain(Dashboard);
-            await PlayAsync(await chromium.OpenAsync(Dashboard, Picture is null ? 1 : 1.5f));
+            await PlayAsync(await chromium.OpenAsync(Dashboard));
             await TmuxAsync("send-keys", "q");
 
             (await ShowsAsync("ended ")).ShouldContain(" requests: 0 failed, 0 stale, 1 load per product.\nended 0");
@@ -37,6 +40,33 @@ public sealed class DemoTests(Chromium chromium, ITestOutputHelper output)
         {
             await TmuxAsync("kill-server");
             File.Delete(_socket);
+        }
+    }
+
+    [Fact]
+    [Trait("Tier", "full")]
+    public async Task The_shop_has_no_findings_without_its_caching_mistakes()
+    {
+        await chromium.OpenAsync("about:blank");
+        await using FileStream turn = await RunScript.ReservePortsAsync();
+        await using var origin = new DemoOrigin();
+        using var cluster = new DemoCluster(await origin.StartAsync());
+        using var load = new DemoLoad([.. DemoCluster.Numbers.Select(DemoCluster.AddressOf)]) { AvoidsMistakes = true };
+        using var stop = CancellationTokenSource.CreateLinkedTokenSource(Cancellation);
+        await cluster.StartAsync(Cancellation);
+        await load.WarmUpAsync(Cancellation);
+
+        Task running = load.RunAsync(stop.Token);
+        try
+        {
+            await Tool.UntilAsync(() => Task.FromResult($"{load.Requests > 6 * DemoLoad.Products}"), "True");
+            await ShouldBeHealthyAsync(await chromium.OpenAsync(Dashboard));
+            if (Picture is not null) await PhotographAsync();
+        }
+        finally
+        {
+            await stop.CancelAsync();
+            await Should.ThrowAsync<OperationCanceledException>(running);
         }
     }
 
@@ -89,16 +119,29 @@ public sealed class DemoTests(Chromium chromium, ITestOutputHelper output)
         await Expect(page.Locator("#migration dd").Last).ToContainTextAsync("MB");
         chromium.Errors.ShouldBeEmpty();
         await Chromium.ShouldBeAccessibleAsync(page);
-        if (Picture is not null) await PhotographAsync(page);
         await page.CloseAsync();
     }
 
-    private async Task PhotographAsync(IPage page)
+    private static async Task ShouldBeHealthyAsync(IPage page)
     {
-        // Wait until the report no longer covers the start of the nodes and the failover.
-        await Task.Delay(TimeSpan.FromMinutes(2), TimeProvider.System, Cancellation);
-        var table = (await page.Locator("#pattern-card").BoundingBoxAsync())!;
-        await page.SetViewportSizeAsync(1280, (int)(table.Y + table.Height) + 14);
+        await Expect(page.Locator("#ratio")).ToContainTextAsync("%");
+        await Expect(page.Locator("#members .state")).ToHaveTextAsync(["alive", "alive", "alive"]);
+        await Expect(page.GetByText("Nothing stands out")).ToBeVisibleAsync();
+        await Expect(page.Locator("#findings")).ToBeHiddenAsync();
+        await Expect(page.Locator("#problem")).ToBeEmptyAsync();
+    }
+
+    private async Task PhotographAsync()
+    {
+        // The analysis covers up to two minutes, which must not include the start of the nodes. The page is open for
+        // the last of those minutes, which fills its traffic chart.
+        await Task.Delay(TimeSpan.FromSeconds(65), TimeProvider.System, Cancellation);
+        IPage page = await chromium.OpenAsync(Dashboard, scale: 1.625f);
+        await page.SetViewportSizeAsync(PictureWidth, 720);
+        await Task.Delay(TimeSpan.FromSeconds(58), TimeProvider.System, Cancellation);
+        await ShouldBeHealthyAsync(page);
+        var lastPanel = (await page.Locator("#no-findings").BoundingBoxAsync())!;
+        await page.SetViewportSizeAsync(PictureWidth, (int)(lastPanel.Y + lastPanel.Height) + 14);
         await page.ScreenshotAsync(new() { Path = Picture });
         for (int i = 0; i < 9; i++)
         {
