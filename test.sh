@@ -214,6 +214,7 @@ for run in "${runs[@]}"; do
 done
 total=$(add_up "${logs[@]}")
 echo
+grep -h -A 3 ' \[FAIL\]' "${logs[@]}" | cut -c 1-200 | head -40 || true
 grep -h '^FAILED ' "${logs[@]}" || true
 [[ $total == *", 0 skipped" ]] || echo "The .trx files in $results give the reason for each skipped test."
 [[ $total != "0 passed, 0 failed, "* ]] || echo "No test matches the tier or the filter. See ./test.sh --help."

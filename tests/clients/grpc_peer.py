@@ -7,6 +7,7 @@ import struct
 import subprocess
 import sys
 import tempfile
+import threading
 
 import grpc
 
@@ -37,9 +38,18 @@ def frame(frame_type):
 
 def main(proto_directory, address):
     messages, services = generate_stubs(proto_directory)
-    chunks = (messages.Chunk(data=bytes([byte])) for byte in hello() + frame(PING))
+    has_pong = threading.Event()
+
+    def send():
+        yield from (messages.Chunk(data=bytes([byte])) for byte in hello() + frame(PING))
+        has_pong.wait(60)  # A node drops its unsent replies when the client ends its stream.
+
+    answer = b""
     with grpc.insecure_channel(address, options=[("grpc.enable_http_proxy", 0)]) as channel:
-        answer = b"".join(chunk.data for chunk in services.PeerTunnelStub(channel).Open(chunks, timeout=60))
+        for chunk in services.PeerTunnelStub(channel).Open(send(), timeout=60):
+            answer += chunk.data
+            if answer.endswith(frame(PONG)):
+                has_pong.set()
     assert answer.startswith(PREFACE) and answer.endswith(frame(PONG)), answer
     (name_length,) = struct.unpack_from("<H", answer, 34)
     print("pong from", answer[36:36 + name_length].decode())
