@@ -110,7 +110,7 @@
       href: reference/benchmark-details.md
     - name: Glossary
       href: reference/glossary.md
-    - name: Replacing a small cache
+    - name: The five designs
       href: reference/compatibility/README.md
     - name: Changelog
       href: ../CHANGELOG.md

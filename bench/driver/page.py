@@ -400,7 +400,7 @@ def render_startup(page, data):
                                  for title, field in measures])
     page.prose(f"""
         In one further run, the application reads {KEY_COUNT:,} warm keys (Zipf, exponent 1) {startup.READS_PER_SECOND}
-        times a second, without writes. Neither figure includes background traffic, such as Pinyon's lease renewals or
+        times a second, without writes. The table leaves out background traffic, such as Pinyon's lease renewals or
         Microsoft's write to Redis.""")
     page.table(["Cache", "Reads that wait for the network", "Round trips from a miss to the first local hit"],
                [[cache, percent(use["share"]), whole(use["round_trips"])] for cache, use in data["network"].items()])

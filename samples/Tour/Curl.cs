@@ -11,6 +11,9 @@ internal sealed record Curl(string Url)
 
     public bool IsParallel { get; init; }
 
+    /// <summary>Whether the output is the response's status code, which may then be an error.</summary>
+    public bool ShowsStatus { get; init; }
+
     private HttpMethod Method { get; init; } = HttpMethod.Get;
 
     private string? Body { get; init; }
@@ -32,7 +35,8 @@ internal sealed record Curl(string Url)
     /// <summary>Returns the command for a POSIX shell, in parts between which a line may break.</summary>
     public IEnumerable<string> FormatCommand()
     {
-        yield return Pattern is null ? "curl" : "curl -s";
+        yield return Pattern is null && !ShowsStatus ? "curl" : "curl -s";
+        if (ShowsStatus) yield return @"-o /dev/null -w '%{http_code}\n'";
         if (IsParallel) yield return "--parallel --parallel-immediate --parallel-max 100";
         if (Method == HttpMethod.Put) yield return "-X PUT";
         yield return Screen.Quote(Url);
@@ -84,6 +88,7 @@ internal sealed record Curl(string Url)
         using var request = new HttpRequestMessage(Method, $"http://{url}");
         if (Body is not null) request.Content = new ByteArrayContent(Encoding.UTF8.GetBytes(Body));
         using HttpResponseMessage response = await Client.SendAsync(request, stop);
+        if (ShowsStatus) return $"{(int)response.StatusCode}";
         string text = await response.Content.ReadAsStringAsync(stop);
         return response.IsSuccessStatusCode
             ? text

@@ -78,6 +78,13 @@ internal sealed class Screen(CancellationToken stop)
         throw new TimeoutException("The pattern never matched.");
     }
 
+    /// <summary>Prints and runs the shell's sleep command.</summary>
+    public Task SleepAsync(int seconds)
+    {
+        ShowCommand($"sleep {seconds}");
+        return Task.Delay(TimeSpan.FromSeconds(seconds), TimeProvider.System, stop);
+    }
+
     /// <summary>Prints a conclusion from the preceding commands, or throws if it is not the expected one.</summary>
     public void Confirm(string conclusion, bool isExpected = true)
     {

@@ -9,6 +9,7 @@ internal sealed class Steps(Screen screen, Cluster cluster, string origin)
 {
     private const string Default = "v1/groups/default";
     private const string OwnerPattern = "\"owner\":\"node.\"";
+    private const string MissCausePattern = "\"missCause\":\"[a-z_]+\"";
 
     private string Node2 => cluster.GetAddress(2);
 
@@ -21,6 +22,7 @@ internal sealed class Steps(Screen screen, Cluster cluster, string origin)
         await LoadOnceAsync();
         await ReadHotKeyAsync();
         await EvictAsync();
+        await ExpireAsync();
         await JoinAsync();
         await KillAsync();
         await UseFiveApisAsync();
@@ -93,9 +95,24 @@ internal sealed class Steps(Screen screen, Cluster cluster, string origin)
         await screen.ExpectAsync(new Curl($"{tiny}/keys/oak"), "tree");
         await screen.ExpectAsync(Curl.Put($"{tiny}/keys/cedar", "tree"), "");
         await screen.ExpectAsync(new Curl($"{tiny}/keys/{{oak,birch,cedar}}").Count("tree"), "3 tree");
-        await screen.ExpectAsync(
-            new Curl($"{tiny}/explain/elm").Grep("\"missCause\":\"[a-z_]+\""), "\"missCause\":\"evicted\"");
+        await screen.ExpectAsync(new Curl($"{tiny}/explain/elm").Grep(MissCausePattern), "\"missCause\":\"evicted\"");
         screen.Confirm("elm was evicted. oak is older, but was used more recently.");
+    }
+
+    private async Task ExpireAsync()
+    {
+        await screen.BeginStepAsync("Expiration", """
+            An entry is served until its time to live ends, and never afterwards.
+            Store one entry for a second and another for an hour, and wait.
+            """);
+        await screen.ExpectAsync(Curl.Put($"{Node2}/{Default}/keys/dew?ttl=1s", "wet"), "");
+        await screen.ExpectAsync(Curl.Put($"{Node2}/{Default}/keys/moss?ttl=1h", "green"), "");
+        await screen.SleepAsync(seconds: 2);
+        await screen.ExpectAsync(new Curl($"{Node3}/{Default}/keys/moss"), "green");
+        await screen.ExpectAsync(new Curl($"{Node3}/{Default}/keys/dew") { ShowsStatus = true }, "404");
+        await screen.ExpectAsync(
+            new Curl($"{Node3}/{Default}/explain/dew").Grep(MissCausePattern), "\"missCause\":\"expired\"");
+        screen.Confirm("dew has expired, and moss is still cached.");
     }
 
     private async Task JoinAsync()

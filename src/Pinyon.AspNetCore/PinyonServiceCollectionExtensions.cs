@@ -5,6 +5,7 @@ using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Options;
 using Pinyon.AspNetCore.Configuration;
 using Pinyon.AspNetCore.Hosting;
+using Pinyon.AspNetCore.Hybrid;
 using Pinyon.Peering;
 
 namespace Pinyon;
@@ -93,6 +94,8 @@ public static class PinyonServiceCollectionExtensions
         services.TryAddKeyedTransient<ICacheGroup>(
             KeyedService.AnyKey, static (provider, name) => FindGroup(provider, name)!);
         services.AddSingleton(new NodeServiceKey(key));
+        builder.Options.Configure<IServiceProvider>((_, provider) =>
+            MicrosoftOptionsImporter.WarnIfOnlyMicrosoftIsRegistered(provider, services));
         services.AddKeyedSingleton(key, static (provider, name) => new NodeSetup(provider, (string?)name));
         AddService(key, NodeFactory.CreatePeeringOptions);
         AddService(key, static (provider, name) =>

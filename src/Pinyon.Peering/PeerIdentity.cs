@@ -120,7 +120,7 @@ internal sealed class PeerIdentity : IDisposable
     /// <summary>
     /// Creates the TLS options for accepting a peer connection. The client must present a member's certificate.
     /// </summary>
-    internal SslServerAuthenticationOptions CreateServerOptions(Socket socket, bool hasTunnel)
+    internal SslServerAuthenticationOptions CreateServerOptions(Socket socket, IPeerTunnel? tunnel)
     {
         PeerCredentials credentials = _credentials.Current;
         return new SslServerAuthenticationOptions
@@ -129,7 +129,7 @@ internal sealed class PeerIdentity : IDisposable
             ClientCertificateRequired = true,
             EnabledSslProtocols = TlsVersions,
             AllowRenegotiation = false, // In TLS 1.2, a renegotiation could replace the verified certificate.
-            ApplicationProtocols = PeerProtocols.GetOffer(hasTunnel),
+            ApplicationProtocols = PeerProtocols.GetOffer(tunnel),
             AllowTlsResume = false, // A resumed TLS session could outlive the certificate that authenticated it.
             CertificateChainPolicy = credentials.CreateChainPolicy(),
             RemoteCertificateValidationCallback = (stream, presented, chain, _) => ValidateCipher((SslStream)stream)
@@ -141,7 +141,7 @@ internal sealed class PeerIdentity : IDisposable
     /// Creates the TLS options for connecting to a member. The server's certificate must be issued for
     /// <paramref name="name"/>, or for any member if the name is null.
     /// </summary>
-    internal SslClientAuthenticationOptions CreateClientOptions(Socket socket, string? name, bool hasTunnel)
+    internal SslClientAuthenticationOptions CreateClientOptions(Socket socket, string? name, IPeerTunnel? tunnel)
     {
         PeerCredentials credentials = _credentials.Current;
         return new SslClientAuthenticationOptions
@@ -152,7 +152,7 @@ internal sealed class PeerIdentity : IDisposable
             ClientCertificateContext = credentials.LocalCertificate,
             EnabledSslProtocols = TlsVersions,
             AllowRenegotiation = false,
-            ApplicationProtocols = PeerProtocols.GetOffer(hasTunnel),
+            ApplicationProtocols = PeerProtocols.GetOffer(tunnel),
             AllowTlsResume = false,
             CertificateChainPolicy = credentials.CreateChainPolicy(),
             RemoteCertificateValidationCallback = (stream, presented, chain, _) => ValidateCipher((SslStream)stream)

@@ -93,7 +93,7 @@ internal sealed class PeerServer : IAsyncDisposable
     {
         PendingConnections = _listener?.PendingConnectionCount ?? 0,
         PeerConnections = _listener?.CountConnections(each => !each.IsTunneled && !each.HasClientRole) ?? 0,
-        GrpcConnections = _listener?.CountConnections(each => each.IsTunneled) ?? 0,
+        TunneledConnections = _listener?.CountConnections(each => each.IsTunneled && !each.HasClientRole) ?? 0,
         ClientConnections = _listener?.CountConnections(each => each.HasClientRole) ?? 0,
         Closed = _context.Closed.Value,
         Rejected = _context.Rejected.Value,

@@ -37,7 +37,7 @@ internal static class PeerSocket
             if (identity is null) return plain;
             encrypted = new SslStream(plain);
             await encrypted.AuthenticateAsClientAsync(
-                identity.CreateClientOptions(socket, name, hasTunnel: false), cancellationToken);
+                identity.CreateClientOptions(socket, name, tunnel: null), cancellationToken);
             return encrypted;
         }
         catch

@@ -49,7 +49,7 @@ internal sealed record PeeringOptions
     /// </summary>
     public PeerIdentity? Identity { get; init; }
 
-    /// <summary>Carries the connections with members that have a tunnel too. Null selects TCP for all.</summary>
+    /// <summary>Carries the connections with members that have the same tunnel. Null selects TCP for all.</summary>
     public IPeerTunnel? Tunnel { get; init; }
 
     /// <summary>Verifies that the other side of each connection is the intended member of this cluster.</summary>

@@ -9,7 +9,10 @@ internal static class ExitCodes
     /// <summary><c>--check</c> found the configuration valid, but at least one loader failed its test load.</summary>
     public const int LoaderFailed = 1;
 
-    /// <summary><c>--health</c> could not reach the node, or the node is not ready.</summary>
+    /// <summary>
+    /// <c>--health</c> could not reach the node, or the node is not ready. Also used when the server did not start
+    /// because a member in <c>--peer</c> was missing.
+    /// </summary>
     public const int NotReady = 1;
 
     /// <summary>

@@ -47,7 +47,7 @@ internal sealed partial class LifetimeLog(
 
         LogPaths(_logger);
         if (options.ApiPort is { } api) LogApiPort(_logger, api);
-        LogMembers(_logger, node.Members.Length, node.RingChecksum, options.Node.MemoryBytes >> 20);
+        LogMembers(_logger, node.Members.Length, node.RingChecksum, Quantity.FormatSize(options.Node.MemoryBytes));
         return Task.CompletedTask;
     }
 
@@ -73,8 +73,8 @@ internal sealed partial class LifetimeLog(
     [LoggerMessage(20, LogLevel.Information, "The REST API is under /v1, and the dashboard at /ui/.")]
     private static partial void LogPaths(ILogger logger);
 
-    [LoggerMessage(4, LogLevel.Information, "Members: {Members}, ring {Ring:x16}, memory {MegaBytes} MB")]
-    private static partial void LogMembers(ILogger logger, int members, ulong ring, long megaBytes);
+    [LoggerMessage(4, LogLevel.Information, "Members: {Members}, ring {Ring:x16}, memory {Size}")]
+    private static partial void LogMembers(ILogger logger, int members, ulong ring, string size);
 
     [LoggerMessage(5, LogLevel.Warning, "Check this node's configuration: {Warning}")]
     private static partial void LogWarning(ILogger logger, string warning);

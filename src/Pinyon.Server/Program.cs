@@ -45,6 +45,11 @@ try
     NodeProcess.StopWithParent(app.Lifetime);
     return await ServerHost.RunAsync(app);
 }
+catch (MissingMembersException exception)
+{
+    Console.Error.WriteLine($"pinyon-server: {exception.Message}");
+    return ExitCodes.NotReady;
+}
 catch (Exception exception) when (StartupErrors.GetMessages(exception).Count > 0)
 {
     return PrintStartupErrors(StartupErrors.GetMessages(exception));

@@ -85,8 +85,8 @@ internal static class ServerHost
         try
         {
             await app.StartAsync();
-            await Task.WhenAll(app.Services.GetServices<IServerTask>()
-                .Select(task => task.RunAsync(app.Lifetime.ApplicationStopping)));
+            var shell = app.Services.GetService<NodeShell>();
+            if (shell is not null) await shell.RunAsync(app.Lifetime.ApplicationStopping);
         }
         catch (OperationCanceledException) when (app.Lifetime.ApplicationStopping.IsCancellationRequested)
         {
@@ -176,11 +176,10 @@ internal static class ServerHost
             services.AddHostedService(provider => provider.GetRequiredService<RespProcedureHost>());
         }
 
-        if (options.ExpectedMembers.Count > 0) services.AddSingleton<IServerTask, ExpectedMembersWatcher>();
         if (!options.IsInteractive) return;
         services.AddSingleton(ShellTerminal.Open());
         services.AddSingleton<ShellInterpreter>();
-        services.AddSingleton<IServerTask, NodeShell>();
+        services.AddSingleton<NodeShell>();
     }
 
     private static CollectionConverter CreateCollectionConverter(IServiceProvider provider, ServerOptions options)
@@ -208,6 +207,7 @@ internal static class ServerHost
         // in order of registration, and the node's startup can take seconds.
         services.AddHostedService<LifetimeLog>();
         AddNode(services, options, time);
+        if (options.ExpectedMembers.Count > 0) services.AddHostedService<ExpectedMembersWaiter>();
         string[] groups = [.. options.Node.Groups.Select(group => group.Name)];
         services.AddSingleton<WrongTokenReporter>();
         services.AddSingleton(provider => new TokenAuthenticator(

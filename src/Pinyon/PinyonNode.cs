@@ -199,7 +199,7 @@ public sealed class PinyonNode : IAsyncDisposable, IDisposable
             // 5. Start.
             foreach (LocalGroup group in isClient ? [] : declared)
             {
-                NodeLog.GroupMemory(logger, group.Name, group.Statistics.BudgetBytes);
+                NodeLog.GroupMemory(logger, group.Name, Quantity.FormatSize(group.Statistics.BudgetBytes));
             }
 
             _components.Add(meter.CreateInstruments(_statistics));
@@ -395,7 +395,8 @@ public sealed class PinyonNode : IAsyncDisposable, IDisposable
         if (bytes > available)
         {
             throw new MemoryNotAvailableException(
-                $"{nameof(PinyonNodeOptions.MemoryBytes)} is {bytes} bytes, but only {available} bytes are available.");
+                $"{nameof(PinyonNodeOptions.MemoryBytes)} is {Quantity.FormatSize(bytes)}, but only "
+                + $"{Quantity.FormatSize(available)} are available.");
         }
     }
 

@@ -8,17 +8,21 @@ namespace Pinyon.Cluster.Tests;
 /// Each section runs as a separate script that starts with the commands of the page's first section. Pages use fixed
 /// ports, so the script gets its own network namespace and /etc/hosts if the machine allows that.
 /// </remarks>
-internal sealed partial class GuidePage(string name)
+internal sealed partial class GuidePage
 {
     private const string Mark = "@@ ";
 
     private static readonly string[] Unshare = ["unshare", "--map-root-user", "--mount", "--net"];
 
-    private readonly string[] _sections =
-    [
-        .. Headings().Split(File.ReadAllText(Path.Combine(RunScript.Root, "docs", name)))
-            .Where(section => ShownCommand.In(section).Length > 0),
-    ];
+    private readonly string[] _sections;
+
+    public GuidePage(string name)
+        : this(Headings().Split(File.ReadAllText(Path.Combine(RunScript.Root, "docs", name))))
+    {
+    }
+
+    private GuidePage(string[] sections) =>
+        _sections = Array.FindAll(sections, section => ShownCommand.In(section).Length > 0);
 
     /// <summary>The sections with commands, after the first one.</summary>
     public IEnumerable<string> Titles => _sections.Skip(1).Select(TitleOf);
@@ -30,6 +34,9 @@ internal sealed partial class GuidePage(string name)
     public string Preparation { get; init; } = "";
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
+
+    /// <summary>Returns a page with one console block: commands after "$ ", each followed by its output.</summary>
+    public static GuidePage FromConsole(string block) => new([$"```console\n{block}\n```"]);
 
     /// <summary>Runs the first section, followed by the sections with the given titles.</summary>
     public async Task TypeAsync(params IEnumerable<string> titles)

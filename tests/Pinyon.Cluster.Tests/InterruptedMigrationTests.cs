@@ -93,7 +93,7 @@ public sealed class InterruptedMigrationTests(ITestOutputHelper output)
         RunningProcess leaving = cluster.Nodes[1].Process;
 
         Signals.SendTerminate(leaving.Id);
-        await leaving.LineAsync("bytes so far", Cancellation);
+        await leaving.LineAsync("B so far", Cancellation);
         Signals.SendTerminate(leaving.Id);
 
         (await leaving.ExitAsync(Cancellation)).ShouldBe(0, leaving.Output);

@@ -48,7 +48,7 @@ public sealed class MixedTransportTests
         {
             JsonElement port = (await client.SendAsync("GET /statz")).Json.GetProperty("node").GetProperty("peerPort");
             return port.GetProperty("peerConnections").GetInt32() == tcp
-                && port.GetProperty("grpcConnections").GetInt32() == grpc;
+                && port.GetProperty("tunneledConnections").GetInt32() == grpc;
         });
     }
 }

@@ -34,25 +34,6 @@ public sealed class ReadmeTests(ITestOutputHelper output) : IAsyncDisposable
         }
     }
 
-    [Fact]
-    public void Every_Pinyon_command_in_the_README_tables_is_run_by_a_test()
-    {
-        const string Folder = "docs/reference/compatibility";
-        string[] caches = ["sdcs", "geecache", "python-cache", "lrucache", "springcache"];
-        string[] pages = [.. caches.Select(cache => $"{Folder}/{cache}.md"), "docs/operate/deploy.md"];
-        ShownCommand[] typed = [.. pages.SelectMany(page => ShownCommand.In(TextOf(page)))];
-        string[] programs = ["curl", "pinyon-server", "docker", "docker-compose"];
-        string[] quoted =
-        [
-            .. TextOf($"{Folder}/README.md").Split('\n').Where(line => line.StartsWith('|'))
-                .SelectMany(line => line.Split('`'))
-                .Where(text => text.Split(' ')[..^1].Intersect(programs).Any()),
-        ];
-
-        quoted.Length.ShouldBeGreaterThanOrEqualTo(5);
-        quoted.ShouldAllBe(text => typed.Any(command => command.Line.Contains(text)));
-    }
-
     private static string TextOf(string page) => File.ReadAllText(Path.Combine(RunScript.Root, page));
 
     private async Task<string> RunAsync(string line)

@@ -15,7 +15,7 @@ public sealed class TourTests
 
         (await tour.ExitAsync(Cancellation)).ShouldBe(0, tour.Output);
 
-        tour.Output.ShouldContain("All 8 steps passed.");
+        tour.Output.ShouldContain("All 9 steps passed.");
         tour.Output.Split('\n').ShouldAllBe(line => line.Length <= 80);
         nodes.ShouldAllBe(node => !Directory.Exists(node));
     }

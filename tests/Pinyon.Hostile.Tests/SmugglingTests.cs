@@ -64,7 +64,7 @@ public sealed class SmugglingTests
 
         await ShouldRefuseAsync("POST /api/set", 415, "Content-Type: multipart/mixed\r\nContent-Length: 1\r\n\r\nx");
         await ShouldRefuseAsync($"GET /api?key={new string('x', 65_536)}", 413, "\r\n");
-        await ShouldRefuseAsync("GET /api?key=\xe6\x9d\xbe", 400, "\r\n");
+        await ShouldRefuseAsync("GET /api?key=\xe6\x9d", 400, "\r\n"); // incomplete UTF-8
         (await cluster.ClientCountsAsync(cluster.Nodes[0])).BodyBytes.ShouldBe(0);
 
         async Task ShouldRefuseAsync(string line, int status, string rest) =>

@@ -46,6 +46,7 @@ public sealed class LocalClusterTests
     [InlineData("2 --name a", "--name applies to a single node; omit it or --local-cluster.")]
     [InlineData("2 --memory", "--memory needs a value: --memory SIZE.")]
     [InlineData("2 --http 80", "--http is in use.")]
+    [InlineData("2 --port 80", "--http is in use.")]
     public void One_mistake_in_the_local_cluster_flags_produces_one_error(string line, string error)
     {
         using var machine = new TestMachine { Probe = address => address.Port == 80 ? "is in use" : null };

@@ -29,8 +29,8 @@ public sealed class EntryStoreTests
         string message = Should.Throw<MemoryNotAvailableException>(
             () => new EntryStore(new StoreOptions { BudgetBytes = Budget })).Message;
 
-        message.ShouldStartWith($"BudgetBytes is {Budget} bytes");
-        message.ShouldMatch(@"has only \d+ bytes available");
+        message.ShouldStartWith($"BudgetBytes is {Budget >> 20} MB");
+        message.ShouldMatch(@"has only \d+ MB available");
     }
 
     [Fact]

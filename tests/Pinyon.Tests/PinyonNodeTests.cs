@@ -21,7 +21,7 @@ public sealed class PinyonNodeTests
         };
 
         Should.Throw<MemoryNotAvailableException>(() => new PinyonNode(options))
-            .Message.ShouldStartWith($"MemoryBytes is {4 * each} bytes, but only ");
+            .Message.ShouldStartWith($"MemoryBytes is {Quantity.FormatSize(4 * each)}, but only ");
     }
 
     [Fact]

@@ -16,6 +16,7 @@ using Pinyon.Membership.Gossip;
 using Pinyon.Messages;
 using Pinyon.Peering;
 using Pinyon.Peering.Connections;
+using Pinyon.Peering.Identity;
 
 namespace Pinyon.AspNetCore.Hosting;
 
@@ -46,12 +47,18 @@ internal static class NodeFactory
             MemoryPlan = options.MemoryPlan,
             Identity =
                 options.CreateIdentity(services.GetRequiredService<ILoggerFactory>(), services.GetTimeProvider()),
-            Tunnel = services.GetService<IPeerTunnel>(),
+            Tunnel = GetTunnel(services, key),
             InsecurePeers = options.InsecurePeers,
             CoalescesRequests = options.IsServer,
             MaxConnections = FileDescriptorBudget.GetPeerConnections(FileDescriptorBudget.Limit),
             TimeProvider = services.GetTimeProvider(),
         };
+    }
+
+    private static IPeerTunnel? GetTunnel(IServiceProvider services, string? key)
+    {
+        if (services.GetKeyedService<IPeerTunnel>(key) is not { } tunnel) return null;
+        return PeerProtocols.Validate(tunnel) is { } error ? throw new StartupException(error) : tunnel;
     }
 
     public static PinyonNode CreateNode(IServiceProvider services, string? key)

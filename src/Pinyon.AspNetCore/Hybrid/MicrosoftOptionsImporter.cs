@@ -13,8 +13,8 @@ namespace Pinyon.AspNetCore.Hybrid;
 /// </remarks>
 internal static partial class MicrosoftOptionsImporter
 {
-    private const string OptionsTypeName =
-        "Microsoft.Extensions.Caching.Hybrid.HybridCacheOptions, Microsoft.Extensions.Caching.Hybrid";
+    private const string AssemblyName = "Microsoft.Extensions.Caching.Hybrid";
+    private const string OptionsTypeName = "Microsoft.Extensions.Caching.Hybrid.HybridCacheOptions, " + AssemblyName;
 
     private const string MonitorTypeName =
         "Microsoft.Extensions.Options.IOptionsMonitor`1[[" + OptionsTypeName + "]], Microsoft.Extensions.Options";
@@ -74,6 +74,19 @@ internal static partial class MicrosoftOptionsImporter
         LogReplaced(logger, registration.ServiceKey);
     }
 
+    /// <summary>Logs a warning if the application registers Microsoft's HybridCache instead of Pinyon's.</summary>
+    public static void WarnIfOnlyMicrosoftIsRegistered(IServiceProvider services, IServiceCollection registrations)
+    {
+        if (registrations.Any(each => each.ServiceType == typeof(PinyonHybridCache))) return;
+
+        ServiceDescriptor? cache =
+            registrations.LastOrDefault(each => each.ServiceType == typeof(HybridCache) && !each.IsKeyedService);
+        if (cache?.ImplementationType?.Assembly.GetName().Name is not AssemblyName) return;
+
+        ILogger logger = CreateLogger(services);
+        LogOnlyMicrosoft(logger);
+    }
+
     private static ILogger CreateLogger(IServiceProvider services) =>
         services.GetRequiredService<ILoggerFactory>().CreateLogger("Pinyon.HybridCache");
 
@@ -102,4 +115,9 @@ internal static partial class MicrosoftOptionsImporter
         "A later registration replaces Pinyon's HybridCache with the service key '{Key}'. If that registration is "
         + "Microsoft's AddKeyedHybridCache, remove the call or move it before Pinyon's.")]
     private static partial void LogReplaced(ILogger logger, object? key);
+
+    [LoggerMessage(EventId = 606, Level = LogLevel.Warning, Message =
+        "This application uses Microsoft's HybridCache, so its instances share no loads or invalidations. To use "
+        + "Pinyon's, call AddPinyon().AddHybridCache() instead of Services.AddHybridCache().")]
+    private static partial void LogOnlyMicrosoft(ILogger logger);
 }

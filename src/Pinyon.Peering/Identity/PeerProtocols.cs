@@ -1,4 +1,6 @@
+using System.Diagnostics.CodeAnalysis;
 using System.Net.Security;
+using System.Text;
 
 namespace Pinyon.Peering.Identity;
 
@@ -8,14 +10,17 @@ internal static class PeerProtocols
     /// <summary>The ALPN protocol name of peer connections.</summary>
     public static readonly SslApplicationProtocol PeerConnection = new("pinyon-peer");
 
-    /// <summary>The first byte that an HTTP/2 client sends (RFC 9113, section 3.4).</summary>
-    public const byte Http2Start = (byte)'P';
+    /// <summary>The maximum length of an ALPN protocol name in bytes (RFC 7301, section 3.1).</summary>
+    public const int MaxNameLength = 255;
 
     /// <summary>
     /// The byte with which a client without TLS, and so without ALPN, asks whether a node has a tunnel. The node
-    /// answers with <see cref="Http2Start"/> if it has one, or else with zero, and closes the connection.
+    /// answers with <see cref="IPeerTunnel.Protocol"/> if it has one, or else with zero, and closes the connection.
     /// </summary>
     public const byte TunnelQuery = (byte)'?';
+
+    /// <summary>The first byte of a hello message, with which a client starts a peer connection.</summary>
+    public const byte HelloStart = (byte)'p';
 
     /// <summary>The first byte that a TLS client sends (RFC 8446, section 5.1).</summary>
     public const byte TlsHandshakeRecord = 22;
@@ -37,6 +42,24 @@ internal static class PeerProtocols
         or TlsCipherSuite.TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256;
 
     /// <summary>Returns the ALPN protocol names that a node offers, the preferred one first.</summary>
-    public static List<SslApplicationProtocol> GetOffer(bool hasTunnel) =>
-        hasTunnel ? [SslApplicationProtocol.Http2, PeerConnection] : [PeerConnection];
+    public static List<SslApplicationProtocol> GetOffer(IPeerTunnel? tunnel) =>
+        tunnel is null ? [PeerConnection] : [new(tunnel.Protocol), PeerConnection];
+
+    /// <summary>Returns whether the TLS handshake of <paramref name="stream"/> has selected the tunnel.</summary>
+    public static bool HasSelected(SslStream stream, [NotNullWhen(true)] IPeerTunnel? tunnel) =>
+        tunnel is not null && stream.NegotiatedApplicationProtocol == new SslApplicationProtocol(tunnel.Protocol);
+
+    /// <summary>Returns why a peer port could not recognize a tunnel's connections, or null if it can.</summary>
+    public static string? Validate(IPeerTunnel tunnel)
+    {
+        string type = tunnel.GetType().Name;
+        int nameLength = Encoding.UTF8.GetByteCount(tunnel.Protocol ?? "");
+        if (nameLength is 0 or > MaxNameLength || tunnel.Protocol == PeerConnection.ToString())
+        {
+            return $"{type}.Protocol must have 1 to {MaxNameLength} bytes, and differ from '{PeerConnection}'.";
+        }
+
+        bool isReserved = tunnel.FirstByte is TunnelQuery or TlsHandshakeRecord or HelloStart;
+        return isReserved ? $"{type}.FirstByte must not be 'p', '?' or 22, which the peer port reserves." : null;
+    }
 }

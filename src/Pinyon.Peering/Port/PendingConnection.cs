@@ -1,6 +1,7 @@
 using System.Net;
 using System.Net.Security;
 using System.Net.Sockets;
+using System.Text;
 using Pinyon.Peering.Connections;
 using Pinyon.Peering.Connections.Sockets;
 using Pinyon.Peering.Identity;
@@ -16,9 +17,9 @@ internal sealed class PendingConnection : IDisposable
 {
     // How the protocol is detected:
     //   with TLS:      ALPN selects it during the handshake
-    //   without TLS:   first byte 'P' ─► HTTP/2, if this node has a tunnel; the socket is passed on unread
-    //                  first byte '?' ─► the client only asks whether this node has a tunnel
-    //                  first byte 'p' ─► peer connection, as soon as its hello is complete
+    //   without TLS:   first byte 'p'          ─► peer connection, as soon as its hello is complete
+    //                  first byte '?'          ─► the client only asks which tunnel this node has
+    //                  the tunnel's first byte ─► tunnel; the socket is passed on unread
 
     /// <summary>
     /// The size in bytes of the buffer that collects the client's hello message. A valid hello is smaller. If the
@@ -100,7 +101,7 @@ internal sealed class PendingConnection : IDisposable
                 throw Refuse("The client uses TLS, but this node has no secret and no certificate.");
             }
 
-            if (first[0] != HelloMessage.Preface[0]) return HandleOtherProtocol(first[0]);
+            if (first[0] != PeerProtocols.HelloStart) return HandleOtherProtocol(first[0]);
             _hello = new byte[MaxHelloBytes];
         }
 
@@ -115,9 +116,9 @@ internal sealed class PendingConnection : IDisposable
 
     private DetectedProtocol HandleOtherProtocol(byte first)
     {
-        if (first == PeerProtocols.Http2Start && _tunnel is not null) return DetectedProtocol.Http2;
-        byte tunnelAnswer = _tunnel is null ? (byte)0 : PeerProtocols.Http2Start;
-        Answer(first == PeerProtocols.TunnelQuery ? [tunnelAnswer] : WrongPortResponse);
+        if (first == _tunnel?.FirstByte) return DetectedProtocol.Tunnel;
+        byte[] tunnelAnswer = _tunnel is null ? [0] : Encoding.UTF8.GetBytes(_tunnel.Protocol);
+        Answer(first == PeerProtocols.TunnelQuery ? tunnelAnswer : WrongPortResponse);
         return DetectedProtocol.Closed;
     }
 
@@ -127,7 +128,7 @@ internal sealed class PendingConnection : IDisposable
         {
             Span<byte> first = stackalloc byte[1];
             bool hasData = Socket.Receive(first, SocketFlags.Peek) > 0;
-            if (hasData && (first[0] == HelloMessage.Preface[0] || first[0] == PeerProtocols.TunnelQuery))
+            if (hasData && (first[0] == PeerProtocols.HelloStart || first[0] == PeerProtocols.TunnelQuery))
             {
                 throw Refuse(
                     "The client has no secret and no certificate. If it is a member, configure the cluster's secret "
@@ -143,9 +144,7 @@ internal sealed class PendingConnection : IDisposable
 
         if (!_handshake.IsCompleted) return DetectedProtocol.Unknown;
         SslStream stream = _handshake.GetAwaiter().GetResult();
-        return stream.NegotiatedApplicationProtocol == SslApplicationProtocol.Http2
-            ? DetectedProtocol.Http2
-            : DetectedProtocol.PeerConnection;
+        return PeerProtocols.HasSelected(stream, _tunnel) ? DetectedProtocol.Tunnel : DetectedProtocol.PeerConnection;
     }
 
     // Tells the client that only one of the two nodes has credentials. A silent close would look like a node that is
@@ -168,7 +167,7 @@ internal sealed class PendingConnection : IDisposable
         var stream = new SslStream(_stream);
         try
         {
-            await stream.AuthenticateAsServerAsync(identity.CreateServerOptions(Socket, _tunnel is not null));
+            await stream.AuthenticateAsServerAsync(identity.CreateServerOptions(Socket, _tunnel));
             return stream;
         }
         catch
@@ -189,7 +188,7 @@ internal enum DetectedProtocol
     PeerConnection,
 
     /// <summary>A peer connection inside an <see cref="IPeerTunnel"/>.</summary>
-    Http2,
+    Tunnel,
 
     /// <summary>The client has closed the connection, or has received its only answer.</summary>
     Closed,

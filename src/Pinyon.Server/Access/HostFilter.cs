@@ -6,7 +6,8 @@ namespace Pinyon.Server.Access;
 /// <summary>Decides which values of the <c>Host</c> header an HTTP listener accepts.</summary>
 /// <remarks>
 /// The check prevents DNS rebinding: a web site points its own DNS name at the node's address, and the browser then
-/// treats the node as part of that site. IP addresses and <c>localhost</c> cannot be rebound, and are always accepted.
+/// treats the node as part of that site. IP addresses and the names that no site can register, such as
+/// <c>localhost</c>, are always accepted.
 /// </remarks>
 /// <param name="patterns">
 /// The other accepted names. <c>*.example.com</c> matches all subdomains, and <c>*</c> matches every name.
@@ -21,6 +22,10 @@ internal sealed class HostFilter(ImmutableArray<string> patterns, bool allowsSin
     public const string RefusalMessage =
         "This node does not accept the name in the Host header. Use localhost or an IP address, or add the name to the "
         + "node's --allowed-hosts.";
+
+    /// <summary>The names of the local machine, on that machine and in Docker's and Podman's containers.</summary>
+    private static readonly string[] LocalNames =
+        ["localhost", "host.docker.internal", "gateway.docker.internal", "host.containers.internal"];
 
     public static HostFilter AllowAll { get; } = new(["*"]);
 
@@ -50,12 +55,17 @@ internal sealed class HostFilter(ImmutableArray<string> patterns, bool allowsSin
         int colon = header.LastIndexOf(':');
         bool hasPort = colon > header.LastIndexOf(']');
         ReadOnlySpan<char> host = (hasPort ? header[..colon] : header).TrimEnd('.');
+        return MatchesAny(patterns.AsSpan(), host) || MatchesAny(LocalNames, host) || IPAddress.IsValid(host);
+    }
+
+    private static bool MatchesAny(ReadOnlySpan<string> patterns, ReadOnlySpan<char> host)
+    {
         foreach (string pattern in patterns)
         {
             if (Matches(pattern, host)) return true;
         }
 
-        return Matches("localhost", host) || IPAddress.IsValid(host);
+        return false;
     }
 
     private static bool Matches(ReadOnlySpan<char> pattern, ReadOnlySpan<char> host) => pattern is ['*', ..]

@@ -1,5 +1,6 @@
 using System.Net;
 using Pinyon.AspNetCore.Configuration;
+using Pinyon.FrontEnds;
 using Pinyon.Server.Configuration.Values;
 using Pinyon.Server.Loaders;
 using static Pinyon.AspNetCore.Configuration.ValueParsers;
@@ -11,8 +12,9 @@ namespace Pinyon.Server.Configuration;
 /// Pinyon's own settings, so that Pinyon can be started with their command lines.
 /// </summary>
 /// <remarks>
-/// All four have a <c>--port</c> flag, with three different meanings, so the other flags determine which cache server
-/// is meant. The rest of Pinyon sees only the translated settings.
+/// All four have a port flag, with three different meanings, so the other flags determine which cache server is meant.
+/// Without them, only Go's spelling <c>-port</c> selects one, and <c>--port</c> is Pinyon's own HTTP port. The rest of
+/// Pinyon sees only the translated settings.
 /// </remarks>
 internal sealed class CompatibilityFlags(
     SettingSources settings, ConfigurationInput input, List<string> errors, List<string> warnings)
@@ -22,6 +24,9 @@ internal sealed class CompatibilityFlags(
     /// this offset. LRUcache uses the same rule.
     /// </summary>
     private const int PeerPortOffset = 100;
+
+    /// <summary>The memory budget of a node, which lets the other caches' example clusters share one machine.</summary>
+    private const long MemoryBytes = 256 << 20;
 
     private const int ApiPort = 9999;
     private const string AddressVariable = "IP_ADDRESS";
@@ -52,22 +57,32 @@ internal sealed class CompatibilityFlags(
 
     private bool HasMembershipProvider => settings.IsGiven("--join", "--dns", "--etcd", "--static", "--members-file");
 
+    private bool HasGoPortFlag => input.Arguments.Any(argument => argument.Split('=')[0] is "-port");
+
     public void Translate()
     {
         int? port = settings.TryRead("--port", WholeNumber, out int given) ? given : null;
         bool hasOnlyPort = port is not null && !settings.IsGiven("--ip", "--regport", "--api", "--address");
-        bool hasGeecachePort = hasOnlyPort && GeecachePorts.Contains(given);
-        bool hasPortAndEtcd = hasOnlyPort && settings.IsGiven("--etcd");
+        bool hasOnlyGoPort = hasOnlyPort && HasGoPortFlag;
+        bool hasGeecachePort = hasOnlyGoPort && GeecachePorts.Contains(given);
+        bool hasPortAndEtcd = hasOnlyGoPort && settings.IsGiven("--etcd");
         if (settings.IsGiven("--peer") || hasPortAndEtcd) TranslateSpringcache(port ?? 8888);
         else if (settings.IsGiven("--address")) TranslatePythonCache(port ?? 8080);
         else if (settings.IsGiven("--api") || hasGeecachePort) TranslateGeecache(port ?? 8001);
-        else if (settings.IsGiven("--port", "--ip", "--regport")) TranslateLrucache(port ?? 8080);
+        else if (settings.IsGiven("--ip", "--regport") || hasOnlyGoPort) TranslateLrucache(port ?? 8080);
+        else if (hasOnlyPort) SetHttpPort(given);
 
         // redis-server has a --port flag too, and a user who types its usual port expects the Redis protocol.
         if (hasOnlyPort && RedisPorts.Contains(given) && !settings.IsGiven("--resp"))
         {
             warnings.Add($"--port does not open a port for Redis clients. To serve them, use --resp {given} instead.");
         }
+    }
+
+    private void SetHttpPort(int port)
+    {
+        if (settings.TryImply("--http", $"{port}", "from --port", ["--port"])) return;
+        warnings.Add($"{settings.Describe("--port")} has no effect, because {settings.Describe("--http")} is set.");
     }
 
     private void TranslateLrucache(int port)
@@ -103,13 +118,10 @@ internal sealed class CompatibilityFlags(
         SelectCache("the Python cache", "--ip", "--regport", "--api");
         Imply("--eviction", "lru");
         ListenAt(settings.Read("--address", ParseIPAddress, IPAddress.Loopback), port);
+        Imply("--demo", "on");
         if (settings.TryRead("--replicas", WholeNumber, out _)) warnings.Add(ReplicasHasNoEffect);
     }
 
-    /// <summary>
-    /// Translates the command-line flags of springcache, another cache server, into Pinyon's settings. The error
-    /// messages keep springcache's wording, because existing scripts search for it.
-    /// </summary>
     private void TranslateSpringcache(int port)
     {
         SelectCache("springcache", "--ip", "--regport", "--api", "--address");
@@ -117,15 +129,8 @@ internal sealed class CompatibilityFlags(
         settings.Reader.FlattenList("Peer");
         ExpectedMembers = settings.Read("--peer", Parsed<string>.Valid, "")
             .Split([',', ' '], StringSplitOptions.RemoveEmptyEntries);
-        if (!settings.IsGiven("--name")) errors.Add("--name is required.");
-        if (ExpectedMembers.Count == 0)
-        {
-            errors.Add("--peer is required.");
-        }
-        else if (settings.TryRead("--name", StaticList.ParseName, out string name) && !ExpectedMembers.Contains(name))
-        {
-            errors.Add($"--peers must contains {name}.");
-        }
+        if (!settings.IsGiven("--name")) errors.Add("--name is required with springcache's flags; name this node.");
+        if (settings.Find("--peer") is not { IsInvalid: true }) ValidateExpectedMembers();
 
         string host = input.Environment.GetValueOrDefault(AddressVariable, "");
         if (HostPort.TryParse($"{host}:{port}", out HostPort own) || HostPort.TryParse($"[{host}]:{port}", out own))
@@ -134,14 +139,26 @@ internal sealed class CompatibilityFlags(
         }
         else
         {
-            errors.Add($"please set env {AddressVariable} to the address at which the other members reach this node"
-                + (host.Length > 0 ? $", not '{SecretRedactor.Redact(host)}'." : "."));
+            errors.Add($"The environment variable {AddressVariable} must be set to the address at which the other "
+                + "members reach this node" + (host.Length > 0 ? $", not '{SecretRedactor.Redact(host)}'." : "."));
         }
 
         if (!HasMembershipProvider) Imply("--etcd", "127.0.0.1:2379");
         Imply("--demo", "on");
         Imply("--groups", $"{DemoScoresLoader.GroupName};share=9;ttl=30s");
         Imply("--peer-transport", "grpc");
+    }
+
+    private void ValidateExpectedMembers()
+    {
+        if (ExpectedMembers.Count == 0)
+        {
+            errors.Add("--peer is required with springcache's flags; list the names of all members.");
+        }
+        else if (settings.TryRead("--name", StaticList.ParseName, out string name) && !ExpectedMembers.Contains(name))
+        {
+            errors.Add($"--peer must include this node's name, {name}.");
+        }
     }
 
     /// <summary>
@@ -161,13 +178,15 @@ internal sealed class CompatibilityFlags(
     }
 
     /// <summary>
-    /// Records the name of the other cache server, such as GeeCache, whose command-line flags are being translated.
-    /// Reports an error for each of <paramref name="foreignFlags"/> that was given, because those flags belong to a
-    /// different cache server.
+    /// Records the name of the other cache server, such as GeeCache, whose command-line flags are being translated,
+    /// and lowers the default memory budget. Reports an error for each of <paramref name="foreignFlags"/> that was
+    /// given, because those flags belong to a different cache server.
     /// </summary>
     private void SelectCache(string cache, params string[] foreignFlags)
     {
         _cache = cache;
+        long defaultBytes = MemoryPlan.GetServerEntryBytes(input.MemoryLimitBytes, input.AvailableMemory);
+        if (defaultBytes > MemoryBytes) Imply("--memory", Quantity.FormatSize(MemoryBytes));
         errors.AddRange(foreignFlags.Where(flag => settings.IsGiven(flag))
             .Select(flag => $"{flag} is not a flag of {cache}; give the flags of one cache, and any of Pinyon's own."));
     }
@@ -178,6 +197,13 @@ internal sealed class CompatibilityFlags(
     /// </summary>
     private void ListenAt(IPAddress address, int port)
     {
+        if (port <= PeerPortOffset)
+        {
+            errors.Add($"{settings.Describe("--port")} must be above {PeerPortOffset} with the flags of {_cache}, "
+                + $"because members connect to that port minus {PeerPortOffset}.");
+            return;
+        }
+
         BindAddress peer = GetPeerEndpoint(address, port);
         string host = peer.IsWildcard ? input.HostName : $"{address}".Replace(':', '_').Replace('%', '_');
         Imply("--name", $"{host}-{port}");

@@ -67,7 +67,8 @@ internal static class HelpText
 
         Exit codes
           0  normal shutdown
-          1  --check: the configuration is valid, but a loader failed
+          1  --check: the configuration is valid, but a loader failed;
+             --peer: a member did not register in time
           2  the configuration is invalid; all errors are printed
 
         """;

@@ -10,7 +10,7 @@ internal sealed class LocalClusterPlan
     private const int MaxNodes = 64;
 
     private static readonly string[] PortFlags =
-        ["--http", "--resp", "--peer-listen", "--resp-cluster", "--grpc", "--api-port"];
+        ["--port", "--http", "--resp", "--peer-listen", "--resp-cluster", "--grpc", "--api-port"];
 
     private static readonly string[] SingleNodeFlags =
         ["--name", "--advertise", "--resp-cluster-advertise", "--interactive", "--check", CommandLine.Health];
@@ -32,7 +32,8 @@ internal sealed class LocalClusterPlan
             .Select(flag => $"{flag} applies to a single node; omit it or {CommandLine.LocalCluster}."));
         foreach (string flag in PortFlags.Where(flags.Contains))
         {
-            _firstPorts[flag] = ReadNumber(flag, "the port of the first node", ushort.MaxValue - Count + 1);
+            string listener = flag is "--port" ? "--http" : flag;
+            _firstPorts[listener] = ReadNumber(flag, "the port of the first node", ushort.MaxValue - Count + 1);
         }
 
         // Without this check, a cluster that already runs on these ports would answer the readiness probes.
@@ -42,7 +43,7 @@ internal sealed class LocalClusterPlan
         }
 
         _sharedArguments.AddRange(flags
-            .Where(flag => flag.Key != CommandLine.LocalCluster && !_firstPorts.ContainsKey(flag.Key))
+            .Where(flag => flag.Key != CommandLine.LocalCluster && !PortFlags.Contains(flag.Key))
             .Select(flag => $"{flag.Key}={flag.First()}"));
         AddDefault("--demo", "on");
         AddDefault("--memory", "256MB");

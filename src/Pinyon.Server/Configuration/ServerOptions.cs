@@ -22,7 +22,7 @@ internal sealed class ServerOptions
 
     /// <summary>
     /// The names of the members that are expected to join, from the springcache-compatible <c>--peer</c> flag. The node
-    /// logs a message when all of them have joined.
+    /// opens its client ports when all of them have joined.
     /// </summary>
     public required IReadOnlyList<string> ExpectedMembers { get; init; }
 

@@ -94,8 +94,9 @@ internal sealed class SettingSources
             string?[] values = [.. flags[setting.Flag]];
             SettingNode node = Add(source, setting.Key, setting.Flag, values[0]);
             node.IsInvalid = values.Length > 1 || node.Value is null;
+            string usage = setting.Usage.EndsWith('.') ? setting.Usage : $"{setting.Usage}.";
             if (values.Length > 1) _errors.Add($"{setting.Flag} is given more than once.");
-            else if (node.Value is null) _errors.Add($"{setting.Flag} needs a value: {setting.Usage}.");
+            else if (node.Value is null) _errors.Add($"{setting.Flag} needs a value: {usage}");
         }
 
         return source;

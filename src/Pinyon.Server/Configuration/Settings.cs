@@ -34,11 +34,10 @@ internal static class Settings
     /// </summary>
     public static Setting[] ImitatedFlags =>
     [
-        new("--port PORT", "The port flag of the cache servers that Pinyon replaces. Normally, PORT is the HTTP port, "
-            + "and members connect to PORT - 100. With --peer or --etcd, members connect to PORT itself. Without "
-            + "--address, --peer and --etcd, the flag also implies --root-api documents. Like the other flags of these "
-            + "caches, it selects their eviction policy: midpoint-lru for LRUcache, and otherwise lru.")
-            { DefaultText = "8080; GeeCache 8001, springcache 8888", Min = "101", Max = "65535" },
+        new("--port PORT", "Alone, the same as --http PORT. With one hyphen or with another flag of this section, it "
+            + "is the port flag of another cache, and members connect to PORT - 100. With --peer, members connect to "
+            + "PORT itself. The flags of other caches imply --memory 256MB and their eviction policy.")
+            { DefaultText = "8080; GeeCache 8001, springcache 8888", Min = "1", Max = "65535" },
         new("--ip ADDR", "For compatibility with LRUcache, a cache server that Pinyon replaces: the IP address on "
             + "which this node listens for clients and members. Implies --root-api documents, which serves LRUcache's "
             + "API at /.",
@@ -48,12 +47,13 @@ internal static class Settings
             + "another machine, use --join.") { DefaultText = "0, which joins no node", Min = "0", Max = "65535" },
         new("--api on|off", "For compatibility with GeeCache, a cache server that Pinyon replaces: if on, also serves "
             + "/api?key= on port 9999. The values 1 and 0 mean on and off. The flag implies --demo, and joins the "
-            + "nodes on this machine that were started with --port 8001 to 8003."),
+            + "nodes on this machine that were started with -port 8001 to 8003."),
         new("--address ADDR", "For compatibility with the Python cache server that Pinyon replaces: the IP address on "
-            + "which this node listens for clients and members.", ImpliesInsecure),
+            + "which this node listens for clients and members. Implies --demo.", ImpliesInsecure),
         new("--peer NAME,...", "For compatibility with springcache, a cache server that Pinyon replaces: the names of "
             + "all members. Requires --name, and this node's address in the environment variable IP_ADDRESS. Implies "
-            + "--etcd, --demo and HTTP on port 9999.", ImpliesInsecure),
+            + "--etcd, --demo and HTTP on port 9999. The node exits unless all members register within 30 s.",
+            ImpliesInsecure),
     ];
 
     private static Setting[] Addresses =>
@@ -118,9 +118,9 @@ internal static class Settings
             + "(read, write or admin) for the whole node or for some cache groups. Clients must then send the header "
             + "Authorization: Bearer TOKEN. Create a token with --new-token. The file is reloaded every second.")
             { DefaultText = "none, every client may do everything except stop the node" },
-        new("--allowed-hosts NAME,...", "The names that clients may use in the Host header, in addition to localhost "
-            + "and IP addresses. *.example.com allows all subdomains, and * allows every name. Requests with another "
-            + "name fail with 403.",
+        new("--allowed-hosts NAME,...", "The names that clients may use in the Host header, in addition to IP "
+            + "addresses and the machine's local names, such as localhost and host.docker.internal. *.example.com "
+            + "allows all subdomains, and * allows every name. Requests with another name fail with 403.",
             "The check keeps web pages from reading the cache through DNS rebinding. List every name under which "
             + "clients or proxies reach this node.")
             { DefaultText = "every name with --tokens; otherwise names without a dot, or none on a loopback address" },

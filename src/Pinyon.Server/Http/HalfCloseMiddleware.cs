@@ -25,7 +25,7 @@ internal static class HalfCloseMiddleware
 
     /// <summary>
     /// Adds middleware to an endpoint that keeps a request running after its client has half-closed the connection,
-    /// because such a client can still read the response.
+    /// because such a client can still read the response. It also adds the <see cref="RequestLineEncoder"/>.
     /// </summary>
     public static void UseHalfCloseSupport(this ListenOptions listen) =>
         listen.Use(next => connection => OnConnectionAsync(connection, next));
@@ -43,9 +43,11 @@ internal static class HalfCloseMiddleware
             state: null);
         connection.ConnectionClosed = disconnected.Token;
         connection.Features.Set(new ClientInput(transportClosed));
-        var input =
-            new DeferredCompletionPipeReader(connection.Transport.Input, connection.Features.Get<RequestHeadMeter>());
-        connection.Transport = new DuplexPipe(input, connection.Transport.Output);
+        var meter = connection.Features.Get<RequestHeadMeter>();
+        PipeReader input = connection.Transport.Input;
+        if (meter is not null) input = new RequestLineEncoder(input, meter);
+        connection.Transport =
+            new DuplexPipe(new DeferredCompletionPipeReader(input, meter), connection.Transport.Output);
         await next(connection);
     }
 

@@ -43,7 +43,8 @@ internal sealed partial class HttpFrontEnd(
         // connections are closed to admit new ones. For a request with a body, RequestBodyReader does this later, once
         // the whole body has arrived.
         var permit = context.Features.Get<ClientConnectionLimiter.Permit>();
-        if (context.Features.Get<IHttpRequestBodyDetectionFeature>()?.CanHaveBody is not true) permit?.MarkActive();
+        bool hasBody = context.Features.Get<IHttpRequestBodyDetectionFeature>()?.CanHaveBody is true;
+        if (!hasBody) permit?.MarkActive();
         permit?.BodyBytes = 0;
         var heads = context.Features.Get<RequestHeadMeter>();
         heads?.OnRequestStarted();
@@ -64,7 +65,7 @@ internal sealed partial class HttpFrontEnd(
         finally
         {
             permit?.MarkIdle();
-            heads?.OnRequestEnded(context.Request.ContentLength);
+            heads?.OnRequestEnded(context.Request.ContentLength, hasBody && HasUnreadChunks(context.Request));
             if (client is not null && permit is not null)
             {
                 var usage = new ClientUsage(1, target.Length + permit.BodyBytes, permit.BytesSent - sentBefore);
@@ -99,6 +100,10 @@ internal sealed partial class HttpFrontEnd(
             ? HttpResponses.WriteMethodNotAllowedAsync(context, ReadMethods)
             : route.Handler(context, path[route.Path.Length..], grant);
     }
+
+    // Trailers become available at the end of a chunked body, even if the body has none.
+    private static bool HasUnreadChunks(HttpRequest request) =>
+        request.ContentLength is null && !request.CheckTrailersAvailable();
 
     private static bool AcceptsHtml(HttpRequest request) =>
         request.Headers.Accept.ToString().Contains("text/html", StringComparison.OrdinalIgnoreCase);

@@ -6,7 +6,6 @@ namespace Pinyon.Server.Shell;
 /// </summary>
 internal sealed class NodeShell(
     ShellTerminal terminal, ShellInterpreter commands, IHostApplicationLifetime lifetime, TimeProvider time)
-    : IServerTask
 {
     private static readonly TimeSpan HeartbeatInterval = TimeSpan.FromSeconds(1);
 

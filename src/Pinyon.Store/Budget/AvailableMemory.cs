@@ -44,6 +44,7 @@ internal readonly record struct AvailableMemory(long Bytes, string Source)
     {
         if (budget <= Bytes) return;
         throw new MemoryNotAvailableException(
-            $"{nameof(StoreOptions.BudgetBytes)} is {budget} bytes, but {Source} has only {Bytes} bytes available.");
+            $"{nameof(StoreOptions.BudgetBytes)} is {budget >> 20} MB, "
+            + $"but {Source} has only {Bytes >> 20} MB available.");
     }
 }

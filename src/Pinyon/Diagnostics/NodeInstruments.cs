@@ -182,7 +182,7 @@ internal sealed class NodeInstruments : IDisposable
     private void AddPeerPortInstruments()
     {
         _meter.CreateObservableUpDownCounter(PeerPortConnectionsName, ReadPeerPortConnections, "{connection}",
-            "Open connections to the peer port, by type: pending (in the handshake), peer (TCP), grpc or client.");
+            "Open connections to the peer port, by type: pending (in the handshake), peer (TCP), tunneled or client.");
         AddCounter("pinyon.peer_port.closed", "{connection}",
             "Connections to the peer port that were closed for failing to authenticate or exceeding a limit.",
             node => node.PeerPort.Closed);
@@ -274,7 +274,7 @@ internal sealed class NodeInstruments : IDisposable
         [
             new(port.PendingConnections, _nodeTag, new("pinyon.type", "pending")),
             new(port.PeerConnections, _nodeTag, new("pinyon.type", "peer")),
-            new(port.GrpcConnections, _nodeTag, new("pinyon.type", "grpc")),
+            new(port.TunneledConnections, _nodeTag, new("pinyon.type", "tunneled")),
             new(port.ClientConnections, _nodeTag, new("pinyon.type", "client")),
         ];
     }

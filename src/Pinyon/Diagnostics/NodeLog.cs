@@ -94,8 +94,8 @@ internal static partial class NodeLog
         + "because the order of writes depends on them.")]
     public static partial void ClockAhead(ILogger logger);
 
-    [LoggerMessage(7, LogLevel.Information, "Group {Group} is guaranteed {Bytes:N0} bytes.")]
-    public static partial void GroupMemory(ILogger logger, string group, long bytes);
+    [LoggerMessage(7, LogLevel.Information, "Group {Group} is guaranteed {Size}.")]
+    public static partial void GroupMemory(ILogger logger, string group, string size);
 
     [LoggerMessage(10, LogLevel.Warning,
         "Other nodes have been using a different member list for more than 10 s, so reads can be stale. Give every "
@@ -121,12 +121,12 @@ internal static partial class NodeLog
     public static partial void MigrationStarted(ILogger logger, int slots, string member);
 
     [LoggerMessage(19, LogLevel.Information,
-        "Finished migrating to {Member}: {Slots} slots, {Entries:N0} entries, {Bytes:N0} bytes.")]
-    public static partial void MigrationCompleted(ILogger logger, int slots, string member, long entries, long bytes);
+        "Finished migrating to {Member}: {Slots} slots, {Entries:N0} entries, {Size}.")]
+    public static partial void MigrationCompleted(ILogger logger, int slots, string member, long entries, string size);
 
     [LoggerMessage(20, LogLevel.Information,
-        "Resynced the replicas of {Slots:N0} slots to {Member}: {Entries:N0} entries, {Bytes:N0} bytes.")]
-    public static partial void ReplicaResynced(ILogger logger, string member, int slots, long entries, long bytes);
+        "Resynced the replicas of {Slots:N0} slots to {Member}: {Entries:N0} entries, {Size}.")]
+    public static partial void ReplicaResynced(ILogger logger, string member, int slots, long entries, string size);
 
     [LoggerMessage(21, LogLevel.Warning,
         "Slot migration timed out with {Slots:N0} slots left; up to {Missing:N0} of {Entries:N0} entries were not "
@@ -139,8 +139,8 @@ internal static partial class NodeLog
     public static partial void DroppedEntriesAfterOutage(ILogger logger, long count);
 
     [LoggerMessage(23, LogLevel.Information,
-        "Sending to {Member}: {Entries:N0} entries, {Bytes:N0} bytes so far.")]
-    public static partial void MigrationProgress(ILogger logger, string member, long entries, long bytes);
+        "Sending to {Member}: {Entries:N0} entries, {Size} so far.")]
+    public static partial void MigrationProgress(ILogger logger, string member, long entries, string size);
 
     [LoggerMessage(46, LogLevel.Warning,
         "Replicas have been missing for 30 s or more. {Problem} Check that enough members are running.")]

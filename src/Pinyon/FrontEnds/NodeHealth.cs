@@ -38,6 +38,9 @@ internal sealed class NodeHealth(
     /// <inheritdoc cref="IDiscoveryHealth.IsSeparated"/>
     public bool IsSeparated => views.Membership is IDiscoveryHealth { IsSeparated: true };
 
+    /// <inheritdoc cref="IDiscoveryHealth.Problem"/>
+    public string? DiscoveryProblem => (views.Membership as IDiscoveryHealth)?.Problem;
+
     /// <summary>
     /// Returns whether this node has received the slots that were assigned to it when it joined, and has finished
     /// waiting for silent members. Once true, the result stays true during the imports that later membership changes

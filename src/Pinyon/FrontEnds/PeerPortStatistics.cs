@@ -12,11 +12,11 @@ internal readonly record struct PeerPortStatistics
     /// <summary>The number of accepted connections that have not completed their handshake.</summary>
     public long PendingConnections { get; init; }
 
-    /// <summary>The number of open peer connections that use TCP without gRPC.</summary>
+    /// <summary>The number of open peer connections that use TCP without a tunnel.</summary>
     public long PeerConnections { get; init; }
 
-    /// <summary>The number of open peer connections that use gRPC.</summary>
-    public long GrpcConnections { get; init; }
+    /// <summary>The number of open peer connections that use a tunnel, such as gRPC.</summary>
+    public long TunneledConnections { get; init; }
 
     /// <summary>The number of applications that are connected as clients.</summary>
     public long ClientConnections { get; init; }

@@ -91,7 +91,7 @@ internal sealed class PeerSynchronizer(
         await coordinator.DeliverStatusAsync(name, scan.CancellationToken);
 
         using ITimer progress = node.TimeProvider.CreateTimer(
-            _ => NodeLog.MigrationProgress(node.Logger, name, scan.Entries, scan.Bytes),
+            _ => NodeLog.MigrationProgress(node.Logger, name, scan.Entries, Quantity.FormatSize(scan.Bytes)),
             state: null,
             dueTime: LogInterval,
             period: LogInterval);
@@ -109,7 +109,7 @@ internal sealed class PeerSynchronizer(
 
         if (!request.IsMigration && scan.Entries > 0)
         {
-            NodeLog.ReplicaResynced(node.Logger, name, scan.Slots.Count, scan.Entries, scan.Bytes);
+            NodeLog.ReplicaResynced(node.Logger, name, scan.Slots.Count, scan.Entries, Quantity.FormatSize(scan.Bytes));
         }
 
         await coordinator.OnScanCompletedAsync(name, request);
@@ -149,7 +149,8 @@ internal sealed class PeerSynchronizer(
         if (migratedSlots > 0)
         {
             node.Counters.SlotsMigrated.Add(migratedSlots);
-            NodeLog.MigrationCompleted(node.Logger, (int)migratedSlots, name, _unlogged.Entries, _unlogged.Bytes);
+            string size = Quantity.FormatSize(_unlogged.Bytes);
+            NodeLog.MigrationCompleted(node.Logger, (int)migratedSlots, name, _unlogged.Entries, size);
         }
 
         if (isIdle || migratedSlots > 0) _unlogged = default;

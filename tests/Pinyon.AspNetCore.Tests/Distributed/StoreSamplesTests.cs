@@ -5,7 +5,7 @@ using Pinyon.TestKit.Processes;
 
 namespace Pinyon.AspNetCore.Tests.Distributed;
 
-/// <summary>Runs the unchanged programs of two guides, and samples/RateLimiter, each as two processes.</summary>
+/// <summary>Runs the unchanged programs of the documentation, and samples/RateLimiter, each as two processes.</summary>
 [Collection(typeof(RunsAlone))]
 [Trait("Tier", "integration")]
 public sealed class StoreSamplesTests : IAsyncDisposable
@@ -13,7 +13,8 @@ public sealed class StoreSamplesTests : IAsyncDisposable
     public const string Command = "sample";
 
     private const string ImplicitUsings = """
-        using System; using System.IO; using System.Threading; using System.Threading.Tasks;
+        using System; using System.Collections.Generic; using System.IO;
+        using System.Threading; using System.Threading.Tasks;
         using Microsoft.AspNetCore.Builder; using Microsoft.AspNetCore.Http;
         using Microsoft.Extensions.DependencyInjection;
         """;
@@ -40,6 +41,23 @@ public sealed class StoreSamplesTests : IAsyncDisposable
 
         (await GetAsync(1, "/notes/1")).ShouldBe("pine");
         (await _client.GetAsync(UrlOf(1) + "/notes/2", Token)).StatusCode.ShouldBe(HttpStatusCode.NotFound);
+    }
+
+    [Fact]
+    public async Task The_group_in_the_README_loads_the_keys_that_its_database_has()
+    {
+        await StartAsync(Compile("README.md", 0));
+
+        for (int i = 0; i < 2; i++) (await GetAsync(i, "/Tom")).ShouldBe("630");
+        (await _client.GetAsync(UrlOf(1) + "/Ann", Token)).StatusCode.ShouldBe(HttpStatusCode.NotFound);
+    }
+
+    [Fact]
+    public async Task The_HybridCache_in_the_README_loads_a_key_once_for_both_instances()
+    {
+        await StartAsync(Compile("README.md", 1));
+
+        (await GetAsync(0, "/pine")).ShouldBe(await GetAsync(1, "/pine"));
     }
 
     [Fact]

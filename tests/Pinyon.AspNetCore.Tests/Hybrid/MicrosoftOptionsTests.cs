@@ -62,6 +62,32 @@ public sealed class MicrosoftOptionsTests
         log.ShouldContain(line => line.Contains("A later registration"));
     }
 
+    [Theory]
+    [InlineData("Microsoft", true)]
+    [InlineData("Microsoft Pinyon", false)]
+    [InlineData("Pinyon Microsoft", false)]
+    [InlineData("Microsoft keyed", false)]
+    [InlineData("", false)]
+    public void Registering_only_the_cache_of_Microsoft_causes_a_warning_with_the_fix(string calls, bool isWarned)
+    {
+        using var log = new LogLines();
+        VirtualCluster.Run(
+            1,
+            pinyon =>
+            {
+                pinyon.Services.AddSingleton<ILoggerProvider>(log);
+                foreach (string call in calls.Split(' '))
+                {
+                    if (call is "Microsoft") pinyon.Services.AddHybridCache();
+                    if (call is "Pinyon") pinyon.AddHybridCache();
+                    if (call is "keyed") pinyon.AddKeyedHybridCache("pages");
+                }
+            },
+            _ => Task.CompletedTask);
+
+        log.Count(line => line.Contains("AddPinyon().AddHybridCache()")).ShouldBe(isWarned ? 1 : 0);
+    }
+
     private static void ConfigureMicrosoft(HybridCacheOptions options)
     {
         options.DefaultEntryOptions = new() { Expiration = TimeSpan.FromSeconds(2) };

@@ -1,4 +1,5 @@
 using System.Net.Http.Json;
+using System.Net.WebSockets;
 using Pinyon.Cluster.Tests.Monitoring;
 
 namespace Pinyon.Cluster.Tests.Applications;
@@ -39,6 +40,23 @@ public sealed class SamplesTests : IDisposable
                     .ShouldBe($"{{\"amount\":{amount},\"loadedBy\":{loader.Id}}}");
             }
         }
+    }
+
+    [Fact]
+    public async Task Two_instances_of_the_WebSockets_sample_share_loads()
+    {
+        (string a, string b) = (NewUrl(), NewUrl());
+        await using RunningProcess first = await StartWebAsync(a, "WebSockets");
+        await using RunningProcess second = await StartWebAsync(b, "WebSockets");
+
+        foreach (string url in (string[])[a, b])
+        {
+            (await _client.GetStringAsync($"{url}/pine", Token)).ShouldBe($"pine was loaded by process {first.Id}\n");
+        }
+
+        string port = (await first.LineAsync("is a member of the cluster", Token)).Split("127.0.0.1:")[1].Split('.')[0];
+        using var socket = new ClientWebSocket { Options = { Proxy = null } };
+        await socket.ConnectAsync(new Uri($"ws://127.0.0.1:{port}"), Token);
     }
 
     [Fact]

@@ -102,7 +102,7 @@ public sealed class SpringcacheTests(CompatibilityCluster nodes)
             one, "unshare", "--mount", "sh", "-c", "mount -t tmpfs none /mnt && exec etcd --data-dir /mnt/etcd "
                 + $"--listen-client-urls http://{etcd} --advertise-client-urls http://{etcd}");
         await using RunningProcess first = Node(one);
-        await first.LineAsync("Not registered yet: svc2.", cancellation);
+        await first.LineAsync("to register: svc2.", cancellation);
         await using RunningProcess second = Node(two);
         await first.LineAsync("other servers are registered", cancellation);
         await second.LineAsync("other servers are registered", cancellation);

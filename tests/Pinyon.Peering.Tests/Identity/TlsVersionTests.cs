@@ -99,10 +99,10 @@ public sealed class TlsVersionTests
         using Socket inbound = await listener.AcceptSocketAsync(Token);
         await using var client = new SslStream(new NetworkStream(outbound));
         await using var server = new SslStream(new NetworkStream(inbound));
-        SslClientAuthenticationOptions options = identity.CreateClientOptions(outbound, "node1", hasTunnel: false);
+        SslClientAuthenticationOptions options = identity.CreateClientOptions(outbound, "node1", tunnel: null);
         configure(options);
 
-        Task accepted = server.AuthenticateAsServerAsync(identity.CreateServerOptions(inbound, false), Token);
+        Task accepted = server.AuthenticateAsServerAsync(identity.CreateServerOptions(inbound, tunnel: null), Token);
         await client.AuthenticateAsClientAsync(options, Token).WaitAsync(LongTimeout, Token)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         await accepted.WaitAsync(LongTimeout, Token);

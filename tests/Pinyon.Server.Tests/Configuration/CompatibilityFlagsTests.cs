@@ -1,4 +1,5 @@
 using Pinyon.Server.Configuration;
+using Pinyon.Server.Configuration.Values;
 
 namespace Pinyon.Server.Tests.Configuration;
 
@@ -21,21 +22,21 @@ public sealed class CompatibilityFlagsTests : IDisposable
         "--http 127.0.0.1:8003 --peer-listen 127.0.0.1:7903 --root-api documents --demo --api-port 9999 "
         + "--join 127.0.0.1:7901,127.0.0.1:7902,127.0.0.1:7903")]
     [InlineData("--address localhost --port 8001", "the Python cache", "lru",
-        "--name 127.0.0.1-8001 --http 127.0.0.1:8001 --peer-listen 127.0.0.1:7901")]
+        "--name 127.0.0.1-8001 --http 127.0.0.1:8001 --peer-listen 127.0.0.1:7901 --demo")]
     [InlineData("-name svc1 -peer svc1,svc2", "springcache", "lru",
         "--http 0.0.0.0:9999 --peer-listen 0.0.0.0:8888 --advertise 10.0.0.7:8888 --insecure-peers "
         + "--etcd 127.0.0.1:2379 --demo --groups 'scores;share=9;ttl=30s' --peer-transport grpc")]
     public void The_flags_of_other_caches_are_translated_to_Pinyon_settings(
         string flags, string cache, string eviction, string settings) =>
         _scene.WithVariable("IP_ADDRESS", "10.0.0.7").OptionsOf(flags.Split(' ')).Translation
-            .ShouldBe($"The flags of {cache} stand for: --eviction {eviction} {settings}");
+            .ShouldBe($"The flags of {cache} stand for: --memory 256MB --eviction {eviction} {settings}");
 
     [Theory]
     [InlineData("-port=9000 --midpoint-old-time 2s", "MidpointLru")]
     [InlineData("-port=8001", "Lru Lru")]
     [InlineData("--name a --peer a", "Lru Lru")]
     [InlineData("-port=9000 --eviction w-tinylfu", "WTinyLfu")]
-    [InlineData("--address 127.0.0.1 --groups a;eviction=w-tinylfu", "Lru WTinyLfu")]
+    [InlineData("--address 127.0.0.1 --groups a;eviction=w-tinylfu", "Lru WTinyLfu Lru")]
     public void Groups_use_the_other_caches_eviction_policy_unless_one_is_set(string flags, string policies) =>
         _scene.WithVariable("IP_ADDRESS", "127.0.0.1").OptionsOf(flags.Split(' ')).Node.Groups
             .Select(group => $"{group.Eviction}").ShouldBe(policies.Split(' '));
@@ -55,17 +56,57 @@ public sealed class CompatibilityFlagsTests : IDisposable
         }
     }
 
-    [Fact]
-    public void A_command_line_with_only_Pinyon_flags_is_not_translated() =>
-        _scene.WithVariable("IP_ADDRESS", "10.0.0.7").OptionsOf("--name", "a", "--etcd", "localhost:2379").Translation
-            .ShouldBeNull();
+    [Theory]
+    [InlineData("--name a --etcd localhost:2379", 8080)]
+    [InlineData("--port 8080", 8080)]
+    [InlineData("--port=8002", 8002)]
+    [InlineData("--port 80", 80)]
+    [InlineData("--port 8888 --etcd localhost:2379", 8888)]
+    public void Without_a_flag_that_only_another_cache_has_the_node_keeps_its_own_defaults(string flags, int port)
+    {
+        ServerOptions options = _scene.WithVariable("IP_ADDRESS", "10.0.0.7").OptionsOf(flags.Split(' '));
+
+        options.Translation.ShouldBeNull();
+        $"{options.Http} {options.Peer}".ShouldBe($"127.0.0.1:{port} 127.0.0.1:7946");
+        options.CompatibilityApis.Root.ShouldBe(RootApi.Sdcs);
+        options.Node.Groups.ShouldHaveSingleItem().Eviction.ShouldBe(EvictionPolicyKind.WTinyLfu);
+        options.Node.MemoryBytes.ShouldBe(_scene.OptionsOf().Node.MemoryBytes);
+    }
 
     [Theory]
-    [InlineData("--peer svc1", "--name is required.")]
-    [InlineData("--name svc1 --etcd a:1 --port 8888", "--peer is required.")]
-    [InlineData("--name svc1 --peer svc10,svc2", "--peers must contains svc1.")]
+    [InlineData("-port 8080", "LRUcache")]
+    [InlineData("-port=8002", "GeeCache")]
+    [InlineData("--port 8002 --ip 127.0.0.1", "LRUcache")]
+    [InlineData("--port 9000 --api", "GeeCache")]
+    public void One_hyphen_or_a_flag_of_another_cache_selects_that_cache(string flags, string cache) =>
+        _scene.OptionsOf(flags.Split(' ')).Translation.ShouldStartWith($"The flags of {cache} ");
+
+    [Fact]
+    public void A_peer_flag_without_a_value_produces_one_sentence() =>
+        _scene.WithVariable("IP_ADDRESS", "10.0.0.7").ErrorsOf("--name", "a", "--peer")
+            .ShouldBe(["--peer needs a value: --peer NAME,..."]);
+
+    [Fact]
+    public void A_port_beside_the_http_flag_causes_a_warning() =>
+        _scene.OptionsOf("--port", "9000", "--http", "9001").Warnings.ShouldHaveSingleItem()
+            .ShouldBe("--port has no effect, because --http is set.");
+
+    [Fact]
+    public void The_flags_of_other_caches_imply_256_MB_unless_that_is_more_than_the_default()
+    {
+        using var small = new TestMachine { MemoryLimit = 256 << 20 };
+
+        _scene.OptionsOf("-port=9000").Node.MemoryBytes.ShouldBe(256 << 20);
+        _scene.OptionsOf("-port=9000", "--memory", "1GB").Node.MemoryBytes.ShouldBe(1 << 30);
+        small.OptionsOf("-port=9000").Node.MemoryBytes.ShouldBe(small.OptionsOf().Node.MemoryBytes);
+    }
+
+    [Theory]
+    [InlineData("--peer svc1", "--name is required with springcache's flags;")]
+    [InlineData("-name svc1 -etcd a:1 -port 8888", "--peer is required with springcache's flags;")]
+    [InlineData("--name svc1 --peer svc10,svc2", "--peer must include this node's name, svc1.")]
     [InlineData("--name svc1 --peer svc1 -regport=9000", "--regport is not a flag of springcache;")]
-    [InlineData("-port=80", "--port must be from 101 to 65535, not 80.")]
+    [InlineData("-port=80", "--port must be above 100 with the flags of LRUcache,")]
     [InlineData("-regport=80", "--regport must be 0 or above 100, not 80.")]
     [InlineData("-ip=pine", "--ip takes an IP address such as 127.0.0.1, not 'pine'.")]
     [InlineData("-ip=10.0.0.7 --insecure-peers off", "--peer-listen (from the flags of LRUcache) is 10.0.0.7:7980, ")]
@@ -80,8 +121,8 @@ public sealed class CompatibilityFlagsTests : IDisposable
 
     [Theory]
     [InlineData("--replicas 1 --demo --groups a,b;replicas=0", "default=1 a=1 b=0 scores=1")]
-    [InlineData("--replicas 1 --address 127.0.0.1", "default=0")]
-    [InlineData("--replicas 50 --address 127.0.0.1", "default=0")]
+    [InlineData("--replicas 1 --address 127.0.0.1", "default=0 scores=0")]
+    [InlineData("--replicas 50 --address 127.0.0.1", "default=0 scores=0")]
     public void The_replicas_flag_sets_the_group_default_except_among_Python_cache_flags(
         string flags, string expected) =>
         _scene.OptionsOf(flags.Split(' ')).Node.Groups.Select(group => $"{group.Name}={group.ReplicaCount}")
@@ -98,7 +139,7 @@ public sealed class CompatibilityFlagsTests : IDisposable
     [Fact]
     public void SpringCache_flags_require_the_IP_ADDRESS_environment_variable() =>
         _scene.ErrorsOf("--name", "a", "--peer", "a").ShouldHaveSingleItem()
-            .ShouldStartWith("please set env IP_ADDRESS");
+            .ShouldStartWith("The environment variable IP_ADDRESS must be set to the address");
 
     [Fact]
     public void A_flag_alias_overrides_the_environment_but_not_the_native_flag()

@@ -54,7 +54,7 @@ public sealed class GrpcTunnelTests : IAsyncDisposable
                 await Task.WhenAll(EchoAsync(peer, 10), EchoAsync(peer, 100_000), EchoAsync(peer, 2_000_000));
 
                 long expected = clientUsesGrpc && serverUsesGrpc ? 1 : 0;
-                server.Statistics.GrpcConnections.ShouldBe(expected);
+                server.Statistics.TunneledConnections.ShouldBe(expected);
                 server.Statistics.PeerConnections.ShouldBe(1 - expected);
                 server.Statistics.Closed.ShouldBe(0);
             }
@@ -112,7 +112,7 @@ public sealed class GrpcTunnelTests : IAsyncDisposable
         for (int second = 0; second < 6; second++) _fileTime.Advance(TimeSpan.FromSeconds(1));
 
         await FailAsync(peer);
-        await Wait.UntilAsync(() => server.Statistics.GrpcConnections == 0);
+        await Wait.UntilAsync(() => server.Statistics.TunneledConnections == 0);
     }
 
     [Fact]
@@ -122,7 +122,7 @@ public sealed class GrpcTunnelTests : IAsyncDisposable
         IPeer peer = Connect(CreateOptions("client"));
         await EchoAsync(peer, 10);
         using RawGrpcClient first = await RawGrpcClient.ConnectAsync(_endpoint.Port);
-        await Wait.UntilAsync(() => server.Statistics.GrpcConnections == 2);
+        await Wait.UntilAsync(() => server.Statistics.TunneledConnections == 2);
 
         using RawGrpcClient second = await RawGrpcClient.ConnectAsync(_endpoint.Port);
 
@@ -136,7 +136,7 @@ public sealed class GrpcTunnelTests : IAsyncDisposable
     {
         await using PeerServer server = await StartAsync(CreateOptions("server"));
         using RawGrpcClient client = await RawGrpcClient.ConnectAsync(_endpoint.Port);
-        await Wait.UntilAsync(() => server.Statistics.GrpcConnections == 1);
+        await Wait.UntilAsync(() => server.Statistics.TunneledConnections == 1);
 
         _time.Advance(InboundConnection.HandshakeTimeout);
 

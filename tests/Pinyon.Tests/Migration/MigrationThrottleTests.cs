@@ -31,7 +31,7 @@ public sealed class MigrationThrottleTests
 
             cluster['c'].Statistics.Migration.SlotsMigrating.ShouldBePositive();
             cluster['c'].Statistics.Migration.Bytes.ShouldBePositive();
-            cluster.Log.Texts.ShouldContain(line => line.Contains("Sending to "));
+            cluster.Log.Texts.ShouldContain(line => line.Contains("Sending to ") && line.Contains("KB so far"));
             await leave;
             (cluster.Time.Elapsed - start).TotalSeconds.ShouldBe(10, tolerance: 0.5);
             foreach (CacheKey key in Keys) (await cluster.GetAsync('a', key)).ShouldBe(Value);

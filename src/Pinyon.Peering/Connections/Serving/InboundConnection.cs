@@ -272,9 +272,9 @@ internal sealed class InboundConnection : IPeer
         {
             await _stream.WriteAsync(rejection.ToBytes());
         }
-        catch (Exception error) when (error is IOException or ObjectDisposedException)
+        catch (Exception)
         {
-            // Ignore the failed write: the client has already disconnected.
+            // The client has already disconnected. A tunnel can report that with any exception.
         }
 
         if (isLogged) Close(rejection.RejectionReason);

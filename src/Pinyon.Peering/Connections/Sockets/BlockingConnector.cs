@@ -1,6 +1,7 @@
 using System.Net;
 using System.Net.Security;
 using System.Net.Sockets;
+using System.Text;
 using Pinyon.Peering.Identity;
 
 namespace Pinyon.Peering.Connections.Sockets;
@@ -13,7 +14,8 @@ internal static class BlockingConnector
 
     /// <summary>
     /// Connects to a member within the connect timeout, and performs the TLS handshake if an identity is configured.
-    /// Uses the tunnel if the member has one too. Each connection asks again, because the member may have restarted.
+    /// Uses the tunnel if the member's tunnel has the same protocol. Each connection asks again, because the member may
+    /// have restarted.
     /// </summary>
     /// <exception cref="SocketException">The connection failed.</exception>
     /// <exception cref="TimeoutException">The connect timeout expired.</exception>
@@ -23,7 +25,7 @@ internal static class BlockingConnector
     public static ConnectionReader Connect(Member member, PeerConnectionOptions options)
     {
         if (options.Identity is not null) return Connect(member, options, socket => Encrypt(socket, member, options));
-        if (options.Tunnel is { } tunnel && Connect(member, options, AskForTunnel))
+        if (options.Tunnel is { } tunnel && Connect(member, options, AskForTunnel) == tunnel.Protocol)
         {
             return Connect(member, options, socket => Tunnel(tunnel, socket, socket));
         }
@@ -64,14 +66,16 @@ internal static class BlockingConnector
         }
     }
 
-    private static bool AskForTunnel(PeerSocketStream socket)
+    /// <summary>Returns the protocol of the member's tunnel, or other text if the member has no tunnel.</summary>
+    private static string AskForTunnel(PeerSocketStream socket)
     {
         using (socket)
         {
             socket.WriteByte(PeerProtocols.TunnelQuery);
-            int answer = socket.ReadByte();
-            if (answer < 0) throw new IOException("It has closed the connection");
-            return answer == PeerProtocols.Http2Start;
+            Span<byte> answer = stackalloc byte[PeerProtocols.MaxNameLength];
+            int length = socket.ReadAtLeast(answer, answer.Length, throwOnEndOfStream: false);
+            if (length == 0) throw new IOException("It has closed the connection");
+            return Encoding.UTF8.GetString(answer[..length]);
         }
     }
 
@@ -79,10 +83,9 @@ internal static class BlockingConnector
     {
         var encrypted = new SslStream(socket);
         string? name = member.IsAnonymous ? null : member.Name;
-        encrypted.AuthenticateAsClient(
-            options.Identity!.CreateClientOptions(socket.Socket, name, options.Tunnel is not null));
-        return encrypted.NegotiatedApplicationProtocol == SslApplicationProtocol.Http2
-            ? Tunnel(options.Tunnel!, encrypted, socket)
+        encrypted.AuthenticateAsClient(options.Identity!.CreateClientOptions(socket.Socket, name, options.Tunnel));
+        return PeerProtocols.HasSelected(encrypted, options.Tunnel)
+            ? Tunnel(options.Tunnel, encrypted, socket)
             : new ConnectionReader(encrypted, socket);
     }
 

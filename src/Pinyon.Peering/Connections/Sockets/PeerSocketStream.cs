@@ -112,6 +112,12 @@ internal sealed class PeerSocketStream : Stream, ISocketListener, IValueTaskSour
         return new(this, _read.Version);
     }
 
+    public override Task<int> ReadAsync(byte[] buffer, int offset, int count, CancellationToken cancellationToken) =>
+        ReadAsync(buffer.AsMemory(offset, count), cancellationToken).AsTask();
+
+    public override Task WriteAsync(byte[] buffer, int offset, int count, CancellationToken cancellationToken) =>
+        WriteAsync(buffer.AsMemory(offset, count), cancellationToken).AsTask();
+
     /// <summary>
     /// Sends all bytes of <paramref name="buffer"/>. Completes synchronously unless the socket's send buffer is full.
     /// </summary>

@@ -3,7 +3,6 @@ using Grpc.Net.Client;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Options;
-using Pinyon.Peering;
 
 namespace Pinyon.Server.Grpc.Peers;
 
@@ -37,6 +36,12 @@ internal sealed class GrpcTunnel : IPeerTunnel, IAsyncDisposable
         options.Listen(_listener.EndPoint, listen => listen.Protocols = HttpProtocols.Http2);
         _kestrel = new KestrelServer(Options.Create(options), _listener, NullLoggerFactory.Instance);
     }
+
+    /// <inheritdoc/>
+    public string Protocol => "h2";
+
+    /// <summary>The first byte of the connection preface of HTTP/2 (RFC 9113, section 3.4).</summary>
+    public byte FirstByte => (byte)'P';
 
     /// <inheritdoc/>
     public async Task StartAsync(CancellationToken cancellationToken)

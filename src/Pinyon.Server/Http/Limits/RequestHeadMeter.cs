@@ -2,6 +2,7 @@ namespace Pinyon.Server.Http.Limits;
 
 /// <summary>
 /// Charges an HTTP/1.1 connection for the memory of a long request head, which is the request line and the headers.
+/// Also tells <see cref="RequestLineEncoder"/> where a head starts.
 /// </summary>
 /// <remarks>
 /// Kestrel limits only the size of each head, and keeps the head's strings while the connection is idle. A connection
@@ -27,6 +28,15 @@ internal sealed class RequestHeadMeter(ClientConnectionLimiter.Permit permit)
     private long _bodyStart;
     private long _longestHead = UnchargedBytes;
 
+    /// <summary>
+    /// The position of the next request line, or -1 if it is not known exactly. This is one field, because Kestrel
+    /// reads a chunked body on another thread.
+    /// </summary>
+    private long _requestLineStart;
+
+    /// <summary>Whether the next byte that Kestrel reads is known to start a request line.</summary>
+    public bool IsAtRequestLine => _consumed == _requestLineStart;
+
     /// <summary>Records that Kestrel has read from the connection.</summary>
     /// <param name="consumedBytes">The bytes that Kestrel has parsed in this read.</param>
     /// <param name="bufferedBytes">The bytes of an incomplete line, which stay in the buffer.</param>
@@ -44,9 +54,15 @@ internal sealed class RequestHeadMeter(ClientConnectionLimiter.Permit permit)
     {
         _bodyStart = _consumed;
         _headStart = long.MaxValue;
+        _requestLineStart = -1;
     }
 
     /// <summary>Records that a request has been handled. Kestrel then skips the unread part of its body.</summary>
-    public void OnRequestEnded(long? contentLength) =>
+    /// <param name="contentLength">The request's Content-Length header, if it has one.</param>
+    /// <param name="hasUnreadChunks">Whether the body is chunked, and Kestrel has not reached its end yet.</param>
+    public void OnRequestEnded(long? contentLength, bool hasUnreadChunks)
+    {
         _headStart = Math.Max(_consumed, long.CreateSaturating((Int128)_bodyStart + (contentLength ?? 0)));
+        if (!hasUnreadChunks) _requestLineStart = _headStart;
+    }
 }
