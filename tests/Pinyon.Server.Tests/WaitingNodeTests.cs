@@ -31,7 +31,7 @@ public sealed class WaitingNodeTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Before_the_node_joins_Redis_reads_miss_and_writes_are_refused()
+    public async Task Before_the_node_joins_Redis_clients_are_told_that_it_is_loading()
     {
         using var client = new TcpClient();
         await client.ConnectAsync(IPAddress.Loopback, _respPort, Cancellation);
@@ -39,17 +39,18 @@ public sealed class WaitingNodeTests : IAsyncLifetime
         string[] refused =
         [
             "SET a 1", "INCR a", "SADD a b", "DEL a b", "MSET a 1 b 2", "RENAME a b", "EXPIRE a 1", "FLUSHALL",
-            "SCAN 0", "PUBLISH c m", "EVAL return(redis.call('incr',KEYS[1])) 1 a",
+            "SCAN 0", "PUBLISH c m", "EVAL return(redis.call('incr',KEYS[1])) 1 a", "GET a", "EXISTS a b", "PING",
         ];
 
         foreach (string command in refused)
         {
-            (await CallAsync(command)).ShouldStartWith("-TRYAGAIN This node has not joined", customMessage: command);
+            (await CallAsync(command)).ShouldStartWith("-LOADING This node has not joined", customMessage: command);
         }
 
-        (await CallAsync("GET a")).ShouldBe("$-1");
-        (await CallAsync("EXISTS a b")).ShouldBe(":0");
-        (await CallAsync("SUNION a b")).ShouldBe("*0");
+        (await CallAsync("SELECT 0")).ShouldBe("+OK");
+        await CallAsync("INFO persistence");
+        (await reader.ReadLineAsync(Cancellation)).ShouldBe("# Persistence");
+        (await reader.ReadLineAsync(Cancellation)).ShouldBe("loading:1");
 
         async Task<string?> CallAsync(string command)
         {

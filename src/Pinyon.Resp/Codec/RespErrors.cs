@@ -5,7 +5,7 @@ internal static class RespErrors
 {
     public const string ScriptsOff = "ERR Scripts are turned off on this node by its setting --scripts";
     public const string NotJoined =
-        "TRYAGAIN This node has not joined its cluster yet. Use another node, or see this node's log.";
+        "LOADING This node has not joined its cluster yet. Use another node, or see this node's log.";
 
     public const string Syntax = "ERR syntax error";
     public const string NotInteger = "ERR value is not an integer or out of range";

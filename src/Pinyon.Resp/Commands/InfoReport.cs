@@ -121,7 +121,7 @@ internal sealed class InfoReport
 
     private void AddPersistence()
     {
-        _text.Add("loading", 0);
+        _text.Add("loading", _server.Node.Api.Health.JoinObstacle is null ? 0 : 1);
         _text.Add("async_loading", 0);
         _text.Add("rdb_bgsave_in_progress", 0);
         _text.Add("aof_enabled", 0);

@@ -94,7 +94,7 @@ internal sealed class CommandDispatcher(RespSession session, ICommandExecutor ex
             return RefuseConnection("ERR This port speaks the Redis protocol. Send HTTP requests to the --http port");
         }
 
-        if (command is not null) error = session.FindAccessError(command, arguments) ?? FindSubscriberError(command);
+        if (command is not null) error = session.FindAccessError(command, arguments) ?? FindStateError(command);
         if (error is not null && executor.HasPending) return DispatchResult.Blocked;
 
         if (isMuted && !RepliesWithPushes(command)) _mutedFrom = output.Length;
@@ -108,6 +108,13 @@ internal sealed class CommandDispatcher(RespSession session, ICommandExecutor ex
         // The confirmations of SUBSCRIBE and its relatives are push messages, which CLIENT REPLY does not affect.
         static bool RepliesWithPushes(Command? row) =>
             row is not null && row.Has(CommandFlags.PubSub) && row.Has(CommandFlags.AllowedWhileSubscribed);
+    }
+
+    /// <summary>Returns the error reply if the state of the node or of the session forbids a command.</summary>
+    private string? FindStateError(Command command)
+    {
+        bool isLoading = session.Server.Node.Api.Health.JoinObstacle is not null;
+        return isLoading && !command.Has(CommandFlags.Loading) ? RespErrors.NotJoined : FindSubscriberError(command);
     }
 
     private string? FindSubscriberError(Command command)

@@ -27,7 +27,7 @@ internal enum CommandFlags
     /// <summary>Scripts may not call the command.</summary>
     NoScript = 1 << 5,
 
-    /// <summary>Redis allows the command while it loads its data.</summary>
+    /// <summary>The command is allowed while the node is loading, which means that it has not joined yet.</summary>
     Loading = 1 << 6,
 
     /// <summary>Redis allows the command on a replica with stale data.</summary>
