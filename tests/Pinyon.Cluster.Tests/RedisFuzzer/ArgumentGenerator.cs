@@ -86,6 +86,8 @@ internal sealed class ArgumentGenerator(Random random)
         "<integer>" => GenerateInteger(),
         "<float>" => GenerateFloat(),
         "<decimal>" => GenerateDecimal(),
+        "<lua-argument>" =>
+            Pick("", "=") + Usually($"{random.Next(-4, 6)}{Pick("", "", ".5", ".9")}", "0x2", " 2", "1e0", "x", ""),
         "<json>" => new JsonGenerator(random, GenerateDecimal).Generate(maxProperties: 4),
 
         // Redis encodes the properties of an object in an undefined order.

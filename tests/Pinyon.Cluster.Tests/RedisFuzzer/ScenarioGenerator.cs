@@ -116,6 +116,7 @@ internal sealed class ScenarioGenerator
     private FuzzCommand[] ChooseGeneral()
     {
         if (_options.HasScripts && OneIn(3)) return Choose(ScriptTemplates.Conversions);
+        if (_options.HasScripts && OneIn(3)) return Choose(ScriptTemplates.Library);
         FuzzCommand[] commands = Choose(_collection is null || OneIn(4) ? _general : _collection);
         return _options.HasScripts && !OneIn(4) ? Array.ConvertAll(commands, WrapInScript) : commands;
     }

@@ -51,6 +51,45 @@ internal static class ScriptTemplates
 
         """;
 
+    /// <summary>
+    /// Runs the expression CALL with the list <c>t</c>, and with the arguments <c>a</c> and <c>b</c>, which are numbers
+    /// if they start with "=". Returns the results and the list. Error messages and the signs of zero and NaN differ.
+    /// </summary>
+    private const string LibraryCaller = """
+        local function convert(text) return text:sub(1, 1) == '=' and tonumber(text:sub(2)) or text end
+        local a, b, t, shown = convert(ARGV[1]), convert(ARGV[2]), {'x', 'y', 'z'}, {}
+        local function show(value)
+            if type(value) ~= 'number' then return type(value) .. ' ' .. tostring(value) end
+            return value == value and string.format('%.12g', value + 0) or 'nan'
+        end
+        local results = {pcall(function() return CALL end)}
+        if not results[1] then return 'error' end
+        for i = 2, 16 do shown[#shown + 1] = show(results[i]) end
+        for i = -8, 8 do shown[#shown + 1] = show(t[i]) end
+        return shown
+        """;
+
+    private static readonly string[] LibraryCalls =
+    [
+        "table.insert(t, a, b)", "table.remove(t, a)", "table.concat(t, a)", "table.concat(t, '', a, b)",
+        "unpack(t, a, b)", "select(a, 'x', 'y', 'z')", "tonumber(a, 10)", "tonumber('11', a)",
+        "string.byte('pine', a, b)", "string.byte(a)", "string.char(a)", "string.sub('pine', a, b)", "string.sub(a, b)",
+        "string.rep(a, b)", "string.len(a), string.reverse(a), string.upper(a), string.lower(b)",
+        "string.find('1.5 -2', a, b, true)", "string.match('pine', '%a', a)", "string.gmatch(a, '%d')()",
+        "string.gsub('pine', '%a', a, b)", "string.format(a)", "string.format('%s %q', a, b)",
+        "string.format('%d %5.2f', a, b)", "math.abs(a), math.ceil(a), math.floor(a), math.modf(b)",
+        "math.fmod(a, b), math.pow(a, b), math.ldexp(a, b)", "math.max(a, b), math.min(a, b)",
+        "math.log(a, b), math.log10(a), math.exp(a), math.sqrt(b)", "math.atan(a, b), math.atan2(a, b)",
+        "math.sin(a), math.cos(a), math.tan(a), math.asin(b), math.acos(b), math.deg(a), math.rad(b)",
+        "bit.band(a, b), bit.bor(a, b), bit.bxor(a, b), bit.bnot(a), bit.tobit(a), bit.bswap(b)",
+        "bit.lshift(a, b), bit.rshift(a, b), bit.arshift(a, b), bit.rol(a, b), bit.ror(a, b)", "bit.tohex(a, b)",
+        "redis.setresp(a)",
+    ];
+
+    /// <summary>The scripts that pass strings and fractions to the functions of Lua's standard library.</summary>
+    public static CommandTemplate[] Library { get; } = Array.ConvertAll(
+        LibraryCalls, call => Eval(LibraryCaller.Replace("CALL", call), "0 <lua-argument> <lua-argument>"));
+
     /// <summary>The scripts that run the command in ARGV, and raise or return its error.</summary>
     public static string[] Callers { get; } =
         ["local call = redis.call " + CallerBody, "local call = redis.pcall " + CallerBody];

@@ -10,7 +10,7 @@ local rawequal = base.rawequal
 local type, tonumber, tostring, rawget, rawset = base.type, base.tonumber, base.tostring, base.rawget, base.rawset
 local byte, sub, find, format, rep = string.byte, string.sub, string.find, string.format, string.rep
 local concat, pack, unpack = table.concat, table.pack, table.unpack
-local floor, ceil, math_type, tointeger = math.floor, math.ceil, math.type, math.tointeger
+local floor, ceil, math_type = math.floor, math.ceil, math.type
 local raw_getmetatable, raw_setmetatable, yield = debug.getmetatable, debug.setmetatable, coroutine.yield
 
 local function copy(source, names)
@@ -55,10 +55,18 @@ end
 
 local infinities = { inf = math.huge, ["+inf"] = math.huge, ["-inf"] = -math.huge }
 
+-- Converts an argument in whose place Lua 5.1 needs an integer. Any other value stays, and fails where it is used.
+local function truncate(value)
+    local number = tonumber(value)
+    if math_type(number) ~= "float" then return number or value end
+    return number < 0 and ceil(number) or floor(number)
+end
+
 -- Every number that a script converts or receives is a float, because the arithmetic of integers wraps around.
 local function to_float(value, radix)
     local number
-    if radix then number = tonumber(to_text(value), radix) else number = tonumber(value) end
+    radix = radix and truncate(radix) or 10
+    if radix == 10 then number = tonumber(value) else number = tonumber(to_text(value), radix) end
     return number and number * 1.0 or infinities[value]
 end
 
@@ -67,12 +75,6 @@ for name in string.gmatch("__add __sub __mul __div __mod __pow __unm", "%S+") do
     raw_getmetatable("")[name] = function(left, right)
         return calculate(to_float(left) or left, to_float(right) or right)
     end
-end
-
-local function truncate(value)
-    local number = tonumber(value)
-    if math_type(number) ~= "float" then return number or value end
-    return number < 0 and ceil(number) or floor(number)
 end
 
 local function check_number(value, name)
@@ -106,7 +108,7 @@ is_protected[joiner] = true
 -- string
 
 local strings = {}
-for name, native in next, copy(string, "byte len lower reverse upper") do
+for name, native in next, copy(string, "len lower reverse upper") do
     strings[name] = function(text, ...) return native(check_string(text, name), ...) end
 end
 
@@ -117,10 +119,12 @@ function strings.char(...)
     return string.char(unpack(codes, 1, codes.n))
 end
 
+function strings.byte(text, first, last) return byte(check_string(text, "byte"), truncate(first), truncate(last)) end
+
 function strings.sub(text, first, last) return sub(check_string(text, "sub"), truncate(first), truncate(last)) end
 
 function strings.rep(text, count)
-    text = check_string(text, "rep")
+    text, count = check_string(text, "rep"), check_number(count, "rep")
     return text == "" and "" or rep(text, truncate(count))
 end
 
@@ -128,6 +132,7 @@ end
 local MAX_SPECIFIER_BYTES = 32
 
 function strings.format(template, ...)
+    template = check_string(template, "format")
     local values, index, position = pack(...), 0, 1
     while true do
         local first = find(template, "%", position, true)
@@ -138,6 +143,8 @@ function strings.format(template, ...)
         if conversion == "p" then error("invalid option '%p' to 'format'", 2) end
         if conversion == "s" then
             values[index] = to_text(values[index])
+        elseif conversion == "q" then
+            values[index] = check_string(values[index], "format")
         elseif find("cdiouxX", conversion, 1, true) then
             values[index] = truncate(values[index])
         elseif find("aAeEfFgG", conversion, 1, true) then
@@ -160,12 +167,12 @@ end
 
 function strings.find(text, pattern, start, is_plain)
     text, pattern = check_string(text, "find"), check_string(pattern, "find")
-    return checked(host_match(text, pattern, truncate(start or 1), is_plain))
+    return checked(host_match(text, pattern, truncate(check_number(start or 1, "find")), is_plain))
 end
 
 function strings.match(text, pattern, start)
     text, pattern = check_string(text, "match"), check_string(pattern, "match")
-    return captures(text, checked(host_match(text, pattern, truncate(start or 1))))
+    return captures(text, checked(host_match(text, pattern, truncate(check_number(start or 1, "match")))))
 end
 
 function strings.gmatch(text, pattern)
@@ -232,6 +239,7 @@ local tables = {}
 
 -- Ignores metamethods, as Lua 5.1 does. The native function could call a slow native __index without interruption.
 function tables.unpack(list, first, last)
+    first, last = first and truncate(first), last and truncate(last)
     if not raw_getmetatable(list) then return unpack(list, first, last) end
     local plain = {}
     for key, value in next, list do plain[key] = value end
@@ -255,13 +263,14 @@ function tables.insert(list, ...)
         return
     end
     if count ~= 2 then error("wrong number of arguments to 'insert'", 2) end
+    position = truncate(position)
     for i = #list, position, -1 do list[i + 1] = list[i] end
     list[position] = value
 end
 
 function tables.remove(list, position)
     local length = #list
-    position = position or length
+    position = position and truncate(position) or length
     if position < 1 or position > length then return end
     local value = list[position]
     for i = position, length - 1 do list[i] = list[i + 1] end
@@ -270,9 +279,9 @@ function tables.remove(list, position)
 end
 
 function tables.concat(list, separator, first, last)
-    local parts, offset = {}, (first or 1) - 1
-    for i = offset + 1, last or #list do parts[i - offset] = check_string(rawget(list, i), "concat") end
-    return concat(parts, separator)
+    local parts, offset = {}, truncate(first or 1) - 1
+    for i = offset + 1, truncate(last or #list) do parts[i - offset] = check_string(rawget(list, i), "concat") end
+    return concat(parts, separator and check_string(separator, "concat"))
 end
 
 local function is_less(left, right) return left < right end
@@ -327,7 +336,7 @@ end
 
 -- math and bit
 
-local maths = copy(math, "abs acos asin atan cos deg exp fmod huge log modf pi rad sin sqrt tan")
+local maths = copy(math, "abs acos asin cos deg exp fmod huge modf pi rad sin sqrt tan")
 maths.atan2, maths.mod = math.atan, math.fmod
 
 -- The native max and min compare strings as text, without interruption. Lua 5.1 converts them to numbers.
@@ -344,8 +353,10 @@ maths.max, maths.min = select_extreme("max", math.max), select_extreme("min", ma
 function maths.ceil(value) return ceil(value) + 0.0 end
 function maths.floor(value) return floor(value) + 0.0 end
 function maths.pow(value, exponent) return value ^ exponent end
+function maths.atan(value) return math.atan(value) end
+function maths.log(value) return math.log(value) end
 function maths.log10(value) return math.log(value, 10) end
-function maths.ldexp(value, exponent) return value * 2.0 ^ exponent end
+function maths.ldexp(value, exponent) return value * 2.0 ^ truncate(exponent) end
 
 function maths.random(low, high)
     if high then return math.random(truncate(low), truncate(high)) end
@@ -358,7 +369,8 @@ function maths.randomseed(value)
     math.randomseed(truncate(value))
 end
 
-local function unsigned(value) return floor(value % 0x100000000 + 0.5) & 0xffffffff end
+-- Adding 2^52 rounds a half to the even number, as in Redis's bit library.
+local function unsigned(value) return floor(value % 0x100000000 + 2 ^ 52) & 0xffffffff end
 local function signed(value) return ((value & 0xffffffff) ~ 0x80000000) - 0x80000000 end
 
 local function fold(combine)
@@ -390,7 +402,7 @@ function bit.bnot(value) return signed(~unsigned(value)) end
 function bit.bswap(value) return (string.unpack(">i4", string.pack("<I4", unsigned(value)))) end
 
 function bit.tohex(value, digits)
-    digits = truncate(digits or 8)
+    digits = signed(unsigned(digits or 8))
     local text = format(digits < 0 and "%08X" or "%08x", unsigned(value))
     return sub(text, 9 - math.min(math.abs(digits), 8))
 end
@@ -439,8 +451,9 @@ function redis.log(level, ...)
 end
 
 function redis.setresp(version)
+    version = truncate(version)
     if version ~= 2 and version ~= 3 then fail("RESP version must be 2 or 3.") end
-    protocol = tointeger(version)
+    protocol = version
 end
 
 function redis.replicate_commands() return true end
@@ -448,12 +461,14 @@ function redis.set_repl() end
 
 -- Globals
 
-local globals = copy(base, "assert error getmetatable ipairs next rawequal rawget select type")
+local globals = copy(base, "assert error getmetatable ipairs next rawequal rawget type")
 local cjson, reset_cjson = create_cjson(base, null, host_encode, host_decode)
 globals._VERSION, globals.tostring, globals.unpack = "Lua 5.1", to_text, tables.unpack
 globals.tonumber, globals.pairs = to_float, ordered_pairs
 globals.string, globals.table, globals.math = protect(strings), protect(tables), protect(maths)
 globals.bit, globals.redis, globals.cjson = protect(bit), protect(redis), protect(cjson)
+
+function globals.select(index, ...) return select(truncate(index), ...) end
 
 function globals.rawset(target, key, value)
     if is_protected[target] then refuse_change() end
