@@ -135,10 +135,12 @@ public sealed class ListenerTests(PostgresServer postgres) : IClassFixture<Postg
         await using Shop shop = await StartListeningAsync(instances: 3);
         await WaitForPricesAsync(shop, 0, 0, 0);
 
-        // Without its node, the listener can neither remove a tag nor release its lease, as after a crash.
-        using IHost listener = shop.Instances[GetListeners(shop)[^1]];
+        // Without its node, the listener can neither remove a tag nor release its lease, as after a crash. Disposing
+        // the host closes the peer port too. Otherwise the node would answer pings, and its keys would not fail over.
+        IHost listener = shop.Instances[GetListeners(shop)[^1]];
         shop.Instances.Remove(listener);
         await listener.Services.GetRequiredService<PinyonNode>().DisposeAsync();
+        await ((IAsyncDisposable)listener).DisposeAsync();
         await ExecuteAsync(shop, """UPDATE "Products" SET "Cents" = 7""");
 
         await Wait.UntilAsync(() => GetListeners(shop).Length > 1);
