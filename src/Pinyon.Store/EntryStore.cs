@@ -315,12 +315,18 @@ internal sealed class EntryStore : IDisposable
     /// <param name="now">The current time on the caller's clock, in milliseconds.</param>
     /// <param name="uncommitted">On success, the uncommitted entry, which the caller must commit or dispose.</param>
     /// <param name="ignoresQuota">Whether to exceed that limit. The caller must bound such writes itself.</param>
+    /// <param name="isUnevictableCopy">See <see cref="WriteOptions.IsUnevictableCopy"/>.</param>
     /// <returns>
     /// <see cref="BeginWriteStatus.Started"/>, <see cref="BeginWriteStatus.TooLarge"/>,
     /// <see cref="BeginWriteStatus.Busy"/> or <see cref="BeginWriteStatus.OutOfMemory"/>.
     /// </returns>
     public BeginWriteStatus BeginWrite(
-        scoped EntryKey key, long length, long now, out UncommittedEntry? uncommitted, bool ignoresQuota = false)
+        scoped EntryKey key,
+        long length,
+        long now,
+        out UncommittedEntry? uncommitted,
+        bool ignoresQuota = false,
+        bool isUnevictableCopy = false)
     {
         ArgumentOutOfRangeException.ThrowIfNegative(now);
         ArgumentOutOfRangeException.ThrowIfNegative(length);
@@ -330,7 +336,8 @@ internal sealed class EntryStore : IDisposable
         {
             Shard shard = GetShard(key);
             long evictedBefore = shard.EvictedCount;
-            BeginWriteStatus status = shard.LargeValues.BeginWrite(key, length, now, ignoresQuota, out uncommitted);
+            BeginWriteStatus status =
+                shard.LargeValues.BeginWrite(key, length, now, ignoresQuota, isUnevictableCopy, out uncommitted);
             if (shard.EvictedCount != evictedBefore) _share?.OnWriteEvicted(length);
             if (status is not BeginWriteStatus.OutOfMemory || !TryFreeMemory(attempt)) return status;
         }

@@ -78,7 +78,7 @@ internal sealed class SharedBudget
 
     /// <summary>
     /// The limit on the unevictable entries of all shares together. The shares' own limits add up to it, but a share
-    /// stays above its own limit when a new share lowers its guarantee.
+    /// exceeds its own limit when a new share lowers its guarantee, or when it receives copies from other stores.
     /// </summary>
     internal UnevictableQuota UnevictableQuota { get; }
 

@@ -56,6 +56,12 @@ internal readonly record struct WriteOptions(
     /// </summary>
     public bool IsReserved { get; init; }
 
+    /// <summary>
+    /// Whether the entry may not be evicted, and another store has already accepted it. Refusing such an entry could
+    /// lose it, so only the limit of the whole <see cref="SharedBudget"/> applies, not that of the store's share.
+    /// </summary>
+    public bool IsUnevictableCopy { get; init; }
+
     /// <summary>How long the written entry lives without an access, in milliseconds, or 0 for no limit.</summary>
     public long InitialIdleTime => IdleRemaining == 0 ? TimeToIdle : Math.Min(IdleRemaining, TimeToIdle);
 }

@@ -24,6 +24,9 @@ internal sealed class PagePool
     // pages regardless of fairness: all that other accounts have borrowed, and then those of its own account's other
     // shards. Adding a share therefore lowers the size limit for entries only as far as the share uses its guarantee.
     //
+    // Unevictable entries stay when their guarantee falls, so they must also fit on the node to which they migrate. A
+    // copy of such an entry therefore takes pages even from within the guarantees of other accounts.
+    //
     // All shards rent from one region, so a page that moves is reused at the same address. The resident memory
     // therefore stays within the pool's size even with huge pages, and on systems where pages cannot be decommitted.
     //
@@ -172,6 +175,18 @@ internal sealed class PagePool
         }
     }
 
+    /// <summary>
+    /// Like <see cref="TryGrow"/>, but makes other accounts evict entries regardless of their guarantees.
+    /// </summary>
+    public bool TryGrowForCopy(PoolMember member, int pages)
+    {
+        lock (_lock)
+        {
+            if (TryGrow(member, pages)) return true;
+            return TryEvictFromAnyShard(pages, spared: member.Account) && TryGrow(member, pages);
+        }
+    }
+
     /// <inheritdoc cref="SharedBudget.Tick"/>
     public void Tick()
     {
@@ -293,10 +308,11 @@ internal sealed class PagePool
     }
 
     // Takes pages regardless of the guarantees, but leaves each shard its minimum.
-    private bool TryEvictFromAnyShard(int pages)
+    private bool TryEvictFromAnyShard(int pages, PoolAccount? spared = null)
     {
         foreach (PoolMember member in _members.OrderByDescending(static member => member.Pages))
         {
+            if (member.Account == spared) continue;
             if (TryEvictFrom(member, Math.Min(pages, member.Pages - member.MinPages))) return true;
         }
 

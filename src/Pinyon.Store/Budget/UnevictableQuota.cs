@@ -45,6 +45,15 @@ internal sealed class UnevictableQuota(UnevictableQuota? parent = null)
         return false;
     }
 
+    /// <summary>Charges a copy of another store's entry, to which only the parent's limit applies.</summary>
+    public bool TryAcquireForCopy(long bytes)
+    {
+        if (parent is null) return TryAcquire(bytes, mayOverdraw: false);
+        if (!parent.TryAcquireForCopy(bytes)) return false;
+        Interlocked.Add(ref _acquiredBytes, bytes);
+        return true;
+    }
+
     public void Release(long bytes)
     {
         Interlocked.Add(ref _acquiredBytes, -bytes);

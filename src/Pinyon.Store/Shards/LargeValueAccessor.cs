@@ -30,7 +30,12 @@ internal sealed class LargeValueAccessor(
     }
 
     public BeginWriteStatus BeginWrite(
-        scoped EntryKey key, long length, long now, bool ignoresQuota, out UncommittedEntry? uncommitted)
+        scoped EntryKey key,
+        long length,
+        long now,
+        bool ignoresQuota,
+        bool isUnevictableCopy,
+        out UncommittedEntry? uncommitted)
     {
         uncommitted = null;
         lock (shardLock)
@@ -43,6 +48,7 @@ internal sealed class LargeValueAccessor(
                 return BeginWriteStatus.TooLarge;
             }
 
+            if (isUnevictableCopy) writer.RequestPagesForCopy(key.Bytes.Length + length);
             BeginWriteStatus status = writer.AllocateUncommitted(key, (int)length, now, ignoresQuota, out uint entry);
             if (status is not BeginWriteStatus.Started) return status;
             uncommitted =
@@ -57,6 +63,7 @@ internal sealed class LargeValueAccessor(
         lock (shardLock)
         {
             writer.RequestPages(0);
+            if (options.IsUnevictableCopy) writer.RequestPagesForCopy(0);
 
             // 1. Check the write's condition. If it fails, the entry stays uncommitted and the caller still owns it.
             uint existing = registry.Find(key, now);

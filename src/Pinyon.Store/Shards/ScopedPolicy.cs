@@ -80,7 +80,13 @@ internal sealed unsafe class ScopedPolicy(
         long newBytes = _scope.Includes(options.ExpiresAt, options.TimeToIdle) ? 0 : bytes;
         long growth = Math.Max(newBytes - oldBytes, 0);
         bool mayOverdraw = options.IsReserved || (changesOnlyExpiration && oldBytes > 0);
-        if (growth > 0 && !_quota.TryAcquire(growth, mayOverdraw)) return false;
+        if (growth > 0)
+        {
+            bool fits = options.IsUnevictableCopy
+                ? _quota.TryAcquireForCopy(growth)
+                : _quota.TryAcquire(growth, mayOverdraw);
+            if (!fits) return false;
+        }
 
         _acquiredBytes += growth;
         _isWriting = true;

@@ -94,7 +94,9 @@ internal sealed class Shard : IDisposable
     {
         lock (_lock)
         {
-            bool canHold = TryRequestPagesLocked(key.Bytes.Length, prefix.Length + value.Length);
+            int valueLength = prefix.Length + value.Length;
+            bool canHold = TryRequestPagesLocked(key.Bytes.Length, valueLength);
+            if (canHold && options.IsUnevictableCopy) _writer.RequestPagesForCopy(key.Bytes.Length + valueLength);
             uint existing = _registry.Find(key, now);
             uint entry = _preconditions.ExcludeTombstone(existing);
             if (!canHold)

@@ -28,6 +28,9 @@ internal sealed class ShardQuota : PoolMember
     // Other shards can take claimed pages back before the shard has its lock again, so a claim may need repeating.
     private const int MaxClaimAttempts = 4;
 
+    // Evicted entries are assumed to leave gaps of up to 1/16 of the remaining entries' size, which free no page.
+    private const int FragmentationDivisor = 16;
+
     private readonly Lock _shardLock;
     private readonly EntryRegistry _registry;
     private readonly SpaceReclaimer _reclaimer;
@@ -101,6 +104,17 @@ internal sealed class ShardQuota : PoolMember
         int usedPages = _registry.PageLimit - _reclaimer.UnusedPages;
         return TryRequestPages(bytes, entryPages + usedPages + HeadroomPages)
             || TryRequestPages(bytes, entryPages + _registry.Allocator.PinnedPages);
+    }
+
+    /// <inheritdoc cref="ShardWriter.RequestPagesForCopy"/>
+    public void RequestPagesForCopy(long bytes)
+    {
+        long missingBytes = GetMissingBytes(bytes);
+        if (missingBytes <= 0 || _registry.Scoped is not { } policy) return;
+
+        // Evict the shard's own entries first, if they are enough to free whole pages between the unevictable ones.
+        if (policy.Inner.TotalCharge > missingBytes + policy.UnevictableBytes / FragmentationDivisor) return;
+        Grow(bytes, Account.Pool.TryGrowForCopy);
     }
 
     public override void AddPages(int pages, int expectedPages)
@@ -193,17 +207,17 @@ internal sealed class ShardQuota : PoolMember
         }
 
         _wasShort = true;
-        if (!IsDenied) Grow(bytes);
+        if (!IsDenied) Grow(bytes, _tryGrow);
     }
 
-    private void Grow(long bytes)
+    private void Grow(long bytes, Func<PoolMember, int, bool> tryGrow)
     {
         // Repeat the request, because the pool may grant fewer pages than requested, and other writes can use the pages
         // while the shard's lock is released.
         for (long missing = GetMissingBytes(bytes); missing > 0; missing = GetMissingBytes(bytes))
         {
             int step = Math.Min(_registry.PageLimit / StepDivisor, MaxStepBytes / _pageBytes);
-            if (RunUnlocked(_tryGrow, ToPages(missing) + step)) continue;
+            if (RunUnlocked(tryGrow, ToPages(missing) + step)) continue;
             LimitPolicyCapacity(_registry.PageLimit);
             return;
         }

@@ -49,6 +49,12 @@ internal sealed class ShardWriter(
     /// <param name="bytes">The length of the key and the value that will be written.</param>
     public void RequestPages(long bytes) => quota?.RequestPages(bytes);
 
+    /// <summary>
+    /// Like <see cref="RequestPages"/>, but may take pages that are guaranteed to other shares. Only for an
+    /// <see cref="WriteOptions.IsUnevictableCopy">unevictable copy</see>.
+    /// </summary>
+    public void RequestPagesForCopy(long bytes) => quota?.RequestPagesForCopy(bytes);
+
     /// <summary>Stores a value, replacing the key's current entry or tombstone if there is one.</summary>
     /// <param name="existing">The key's current entry or tombstone, or 0 if it has neither.</param>
     /// <param name="key">The key to write.</param>

@@ -36,6 +36,9 @@ internal sealed class EntryWriter(EntryStore store, KeyLockTable locks)
     /// <summary>Returns the upper limit on the size of a value of the given type, in bytes.</summary>
     public int GetMaxBytes(EntryType type) => type is EntryType.String ? MaxValueBytes : MaxCollectionBytes;
 
+    /// <inheritdoc cref="EntryStore.IsEvictable"/>
+    public bool IsEvictable(long expiresAt, long timeToIdle) => store.IsEvictable(expiresAt, timeToIdle);
+
     /// <summary>Stores a value together with its prefix.</summary>
     /// <param name="key">The key to write.</param>
     /// <param name="prefix">The additional metadata. It is stored in front of the value unless it is empty.</param>

@@ -38,8 +38,10 @@ internal sealed class WriteValueReceiver(
         // ReplicationSender).
         TimeSpan timeout = request.Operation is PeerOperation.Replicate ? TimeSpan.Zero : request.BudgetTimeout;
         ReloadTimes? reload = mutator.GetReloadTimes(item);
+        byte[] prefix = CreatePrefixBytes(request.Operation, item, reload);
+        bool isUnevictableCopy = request.Operation is PeerOperation.Replicate && replicated.IsUnevictable(item);
         (UncommittedEntry? uncommitted, BeginWriteStatus status) = await largeValueWriter.ReceiveAsync(
-            item.Key, CreatePrefixBytes(request.Operation, item, reload), item.Stream!, timeout, cancellationToken);
+            item.Key, prefix, item.Stream!, isUnevictableCopy, timeout, cancellationToken);
         if (uncommitted is not null)
         {
             request = request.PostponeDeadline(item.Stream!.FlowControlDelay);

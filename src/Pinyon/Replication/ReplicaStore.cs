@@ -57,6 +57,9 @@ internal sealed class ReplicaStore(
     /// <summary>Returns whether a key's entry is a collection.</summary>
     public bool IsCollection(in CacheKey key) => reader.Peek(key, out _).Type is not EntryType.String;
 
+    /// <summary>Returns whether a replicated entry is outside the group's eviction scope.</summary>
+    public bool IsUnevictable(in PeerItem item) => !writer.IsEvictable(item.TimeToLive, item.TimeToIdle);
+
     /// <summary>Reads the state of a key for replication: the current entry, or a removal if there is none.</summary>
     /// <returns>False if the value is large and must be streamed with <see cref="OpenAsync"/> instead.</returns>
     public bool TryRead(in ReplicaWrite write, out PeerItem item)
@@ -350,6 +353,7 @@ internal sealed class ReplicaStore(
             Condition.IfNewer,
             state.KnownUntil)
         {
+            IsUnevictableCopy = IsUnevictable(item),
             Frequency = state.Frequency,
             IdleRemaining = state.IdleRemaining,
         };

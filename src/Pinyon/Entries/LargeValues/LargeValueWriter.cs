@@ -37,6 +37,7 @@ internal sealed class LargeValueWriter(EntryStore store, MonotonicTime clock, Ti
     /// <param name="key">The key of the entry.</param>
     /// <param name="prefix">The encoded entry prefix to store in front of the value, or empty.</param>
     /// <param name="value">The stream, which is read to its end.</param>
+    /// <param name="isUnevictableCopy">See <see cref="WriteOptions.IsUnevictableCopy"/>.</param>
     /// <param name="timeout">The maximum time to wait for store memory.</param>
     /// <param name="cancellationToken">Cancels the wait and the transfer.</param>
     /// <returns>The uncommitted entry, which the caller must release; or null and the reason for the failure.</returns>
@@ -45,13 +46,15 @@ internal sealed class LargeValueWriter(EntryStore store, MonotonicTime clock, Ti
         CacheKey key,
         ReadOnlyMemory<byte> prefix,
         ValueStream value,
+        bool isUnevictableCopy,
         TimeSpan timeout,
         CancellationToken cancellationToken)
     {
         long length = prefix.Length + value.Length;
         if (length > GetMaxLength(prefix.Span)) return (null, BeginWriteStatus.TooLarge);
 
-        BeginWriteStatus status = store.BeginWrite(key.StoreKey, length, clock.Now, out UncommittedEntry? uncommitted);
+        BeginWriteStatus status = store.BeginWrite(
+            key.StoreKey, length, clock.Now, out UncommittedEntry? uncommitted, ignoresQuota: false, isUnevictableCopy);
         if (status is BeginWriteStatus.Busy && timeout > TimeSpan.Zero)
         {
             await Queue.WaitAsync(TryReserveAgain, timeout, cancellationToken);
@@ -84,7 +87,8 @@ internal sealed class LargeValueWriter(EntryStore store, MonotonicTime clock, Ti
 
         bool TryReserveAgain()
         {
-            status = store.BeginWrite(key.StoreKey, length, clock.Now, out uncommitted);
+            status = store.BeginWrite(
+                key.StoreKey, length, clock.Now, out uncommitted, ignoresQuota: false, isUnevictableCopy);
             if (status is BeginWriteStatus.Busy) AbortSlowTransfer();
             return status is not BeginWriteStatus.Busy;
         }
