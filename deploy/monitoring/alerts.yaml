@@ -72,6 +72,29 @@ groups:
         annotations:
           summary: "{{ $labels.pinyon_node }} has slots to migrate, but the migration is making no progress."
 
+      # In the next two rules, the part after "or" finds a new node that lost entries before its first scrape.
+      - alert: PinyonEntriesNotStored
+        expr: >-
+          increase(pinyon_replication_unstored_total[10m]) > 0
+          or (pinyon_replication_unstored_total > 0
+          unless last_over_time(pinyon_replication_unstored_total[1h] offset 10m))
+        labels: {severity: critical}
+        annotations:
+          summary: >-
+            {{ $labels.pinyon_node }} had no space for replicated or migrated entries of {{ $labels.pinyon_group }}.
+            Pause deployments, add memory, and write the missing keys again.
+
+      - alert: PinyonEntriesDropped
+        expr: >-
+          increase(pinyon_migration_entries_dropped_total[10m]) > 0
+          or (pinyon_migration_entries_dropped_total > 0
+          unless last_over_time(pinyon_migration_entries_dropped_total[1h] offset 10m))
+        labels: {severity: critical}
+        annotations:
+          summary: >-
+            {{ $labels.pinyon_node }} dropped entries after a member's outage.
+            Write the missing keys again, unless a loader restores them.
+
       - alert: PinyonReplicasBehind
         expr: rate(pinyon_replication_skipped_total[2m]) > 0
         for: 10m

@@ -43,6 +43,9 @@ internal sealed record HealthProblem(string Code, string Message)
     /// <summary>The member could not store replicated or migrated entries that are too large or unevictable.</summary>
     public const string UnstoredCopies = "unstored_copies";
 
+    /// <summary>The member has dropped entries that may have been deleted during a member's outage.</summary>
+    public const string DroppedEntries = "dropped_entries";
+
     /// <summary>The member rejects writes, because a group is full of entries that may not be evicted.</summary>
     public const string FullGroup = "full_group";
 
@@ -80,6 +83,9 @@ internal sealed record HealthProblem(string Code, string Message)
         Origin => "Check the origin and the members' logs. If it has spare capacity, raise max-concurrent-loads.",
         Groups => "Give all members the same group settings, and restart the members that have old ones.",
         UnstoredCopies => "Raise --memory, or add members if they are full, and write the lost entries again.",
+        DroppedEntries =>
+            "Restore the missing keys, and look in the logs for a member that was paused or cut off. This warning ends "
+            + "after ten minutes.",
         FullGroup => "Delete keys, add members or raise their --memory, or change --eviction-scope.",
         UnreachableMembers => "Start the members that are down, or check the network between the peer ports.",
         SlowMember => "Check CPU load and limit, swapping and network. Replace a single member that stays slow.",

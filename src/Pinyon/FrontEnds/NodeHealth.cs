@@ -19,6 +19,7 @@ internal sealed class NodeHealth(
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(100);
 
     private readonly NodeHealthLogger _log = new(node.Logger, source, node.DescribeOption);
+    private readonly DroppedEntryMonitor _droppedEntries = new();
     private volatile bool _hasImportedSlots;
 
     /// <summary>Receives the refusals of the front ends' connection limits.</summary>
@@ -113,6 +114,7 @@ internal sealed class NodeHealth(
         if (groups.Problem is { } settings) yield return new(HealthProblem.Groups, settings);
         string? copies = Find(group => group.UnstoredCopies.Problem).FirstOrDefault();
         if (copies is not null) yield return new(HealthProblem.UnstoredCopies, copies);
+        if (_droppedEntries.Problem is { } dropped) yield return new(HealthProblem.DroppedEntries, dropped);
         string? fullGroup = Find(group => group.FullGroupMonitor.Problem).FirstOrDefault();
         if (fullGroup is not null) yield return new(HealthProblem.FullGroup, fullGroup);
         if (source.LinkMonitor.Problem is { } slow) yield return new(HealthProblem.SlowMember, slow);
@@ -125,6 +127,7 @@ internal sealed class NodeHealth(
         NodeStatistics now = source.Statistics;
         _log.Check(now, views.Current.RingChecksum, views.Current.TakeRingMismatch(), node.Time.Now);
         _log.LogStuckThread(Threads.Problem);
+        _droppedEntries.Check(now.Migration.EntriesDropped, node.Time.Now);
         members.Check();
         source.ReplicaMonitor.Check();
         if (node.StartGate.IsOpen) HasImportedInitialSlots(); // Records the import even if no probe asks.

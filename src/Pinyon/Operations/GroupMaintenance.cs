@@ -53,6 +53,7 @@ internal sealed class GroupMaintenance(
             group.Origin.Tick();
             group.OversizedSlots.Tick(views.Current);
             group.FullGroupMonitor.Tick();
+            group.UnstoredCopies.Tick();
             group.SlotDropper.Tick();
             group.Analyzer.Tick();
         }

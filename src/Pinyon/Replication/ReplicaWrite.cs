@@ -22,7 +22,7 @@ internal readonly record struct ReplicaWrite(CacheKey Key, ulong Version, bool I
     public int Bytes { get; init; }
 
     /// <summary>
-    /// Whether the key counts toward a scan's progress. Tombstones do not, nor hot keys that are sent in advance.
+    /// Whether the key counts toward a scan's progress. Tombstones do not.
     /// </summary>
     public bool IsCounted { get; init; }
 }

@@ -125,7 +125,12 @@ internal sealed class SlotScanner(
             CacheKey key = reader.CreateKey(hot.Key.Span);
             ulong version = reader.Peek(key, out EntryMetadata entry).Version;
             if (version == 0 || !slots.Contains(key.Slot)) continue;
-            yield return new ReplicaWrite(key, version) { IsCopy = true, Bytes = key.Bytes.Length + (int)entry.Length };
+            yield return new ReplicaWrite(key, version)
+            {
+                IsCopy = true,
+                IsCounted = true,
+                Bytes = key.Bytes.Length + (int)entry.Length,
+            };
         }
     }
 
@@ -149,15 +154,22 @@ internal sealed class SlotScanner(
     private sealed class KeyCollector(SlotSet slots, bool includesEntries, List<ReplicaWrite> found, EntryReader reader)
         : IEntryFilter, IScanSink
     {
+        // The list starts with the hot keys. If they were sent again, a full member would count them as lost twice.
+        private readonly HashSet<(CacheKey, ulong)> _hotEntries = [.. found.Select(hot => (hot.Key, hot.Version))];
+
         public uint GetConsumerMask(scoped ReadOnlySpan<byte> key, scoped in EntryInfo info) =>
             (includesEntries || info.IsTombstone) && slots.Contains(reader.GetSlot(key)) ? 1u : 0u;
 
-        public void Visit(scoped in VisitedEntry entry) =>
-            found.Add(new ReplicaWrite(reader.CreateKey(entry.Key), entry.Info.Version, entry.Info.IsTombstone)
+        public void Visit(scoped in VisitedEntry entry)
+        {
+            CacheKey key = reader.CreateKey(entry.Key);
+            if (!entry.Info.IsTombstone && _hotEntries.Contains((key, entry.Info.Version))) return;
+            found.Add(new ReplicaWrite(key, entry.Info.Version, entry.Info.IsTombstone)
             {
                 IsCopy = true,
                 IsCounted = !entry.Info.IsTombstone,
                 Bytes = entry.Key.Length + (int)entry.Info.Length,
             });
+        }
     }
 }

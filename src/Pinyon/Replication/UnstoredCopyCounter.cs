@@ -57,6 +57,16 @@ internal sealed class UnstoredCopyCounter(GroupOptions options, NodeContext node
         lock (_lock) (isTooLarge ? _tooLarge : _noSpace).Count(node.Time.Now);
     }
 
+    /// <summary>Logs the entries that were counted since the last log line, at most once per minute.</summary>
+    public void Tick()
+    {
+        lock (_lock)
+        {
+            _noSpace.LogIfDue(node.Time.Now);
+            _tooLarge.LogIfDue(node.Time.Now);
+        }
+    }
+
     /// <summary>Counts and logs the entries that were not stored for one reason. Not thread-safe.</summary>
     private sealed class Cause(Action<long> log)
     {
@@ -66,6 +76,8 @@ internal sealed class UnstoredCopyCounter(GroupOptions options, NodeContext node
         public long Total { get; private set; }
 
         public bool IsRecent(long now) => Total > 0 && now - _lastCountedAt < ProblemDuration;
+
+        public void LogIfDue(long now) => _log.LogIfDue(Total, now);
 
         public void Count(long now)
         {

@@ -80,6 +80,19 @@ public sealed class DoctorCommandTests
         result.ExitCode.ShouldBe(isNote ? ExitCode.Success : ExitCode.ProblemsFound);
     }
 
+    [Theory]
+    [InlineData("unstored_copies", "Fix: Raise --memory")]
+    [InlineData("dropped_entries", "Fix: Restore the missing keys")]
+    public async Task Doctor_says_what_to_do_about_lost_entries(string code, string fix)
+    {
+        ClusterInfo cluster =
+            Healthy().WithReport(2, node => node with { Problems = [new() { Code = code, Message = "Lost." }] });
+
+        CliResult result = await new TestCli(_ => cluster.ToResponse()).RunAsync("doctor");
+
+        result.Output.ShouldContain(fix);
+    }
+
     [Fact]
     public async Task Doctor_ignores_harmless_differences_between_members()
     {

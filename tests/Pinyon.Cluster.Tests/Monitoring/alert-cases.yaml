@@ -36,8 +36,14 @@ tests:
       - {series: 'pinyon_replication_slots_under_replicated{job="well"}', values: 0x23 9x6}
       - {series: 'pinyon_clocks_ahead_total{job="ill"}', values: 0+1x30}
       - {series: 'pinyon_clocks_ahead_total{job="well"}', values: 3x30}
+      - {series: 'pinyon_replication_unstored_total{job="ill"}', values: 0x20 9x9}
+      - {series: 'pinyon_replication_unstored_total{job="ill",instance="new"}', values: _x20 9x9}
+      - {series: 'pinyon_replication_unstored_total{job="well"}', values: 0x5 9x24}
+      - {series: 'pinyon_migration_entries_dropped_total{job="ill"}', values: 0x20 9x9}
+      - {series: 'pinyon_migration_entries_dropped_total{job="ill",instance="new"}', values: _x20 9x9}
+      - {series: 'pinyon_migration_entries_dropped_total{job="well"}', values: 0x5 9x24}
     promql_expr_test:
       - expr: count by (job) (ALERTS{alertstate="firing"})
         eval_time: 25m
         exp_samples:
-          - {labels: '{job="ill"}', value: 12}
+          - {labels: '{job="ill"}', value: 16}
