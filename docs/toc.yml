@@ -132,6 +132,8 @@
       href: internals/replication.md
     - name: Fallback nodes
       href: internals/fallback.md
+    - name: Returns
+      href: internals/returns.md
     - name: Slot migration
       href: internals/migration.md
     - name: Updates, procedures and scans

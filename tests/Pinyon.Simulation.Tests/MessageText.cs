@@ -11,6 +11,9 @@ internal static class MessageText
     /// <summary>The key to trace, or null for no trace.</summary>
     public static string? Key { get; set; }
 
+    /// <summary>The slot mapping of the traced key's group.</summary>
+    public static SlotMapping Mapping { get; set; }
+
     public static bool IsWanted => Key is not null;
 
     /// <summary>Describes a call, with its items that have the traced key or no key.</summary>
@@ -55,13 +58,17 @@ internal static class MessageText
             ("owned", status.Owned),
             ("draining", status.Draining),
             ("complete", status.Complete),
+            ("yielded", status.Yielded),
+            ("superseded", status.Superseded),
+            ("covered", status.Covered),
             ("replicated", status.Replicated.Any),
             ("synced", status.Synced),
             ("transfer", status.Transfer?.Slots ?? SlotSet.Empty),
         ];
-        int slot = new CacheKey(Key!).Slot;
+        int slot = new CacheKey(Key!).WithSlot(Mapping).Slot;
         IEnumerable<string> names = sets.Where(set => set.Slots.Contains(slot)).Select(set => set.Name);
-        return $"[{string.Join(' ', names)}]";
+        string lost = string.Join(' ', status.Unreachable.Names);
+        return $"[{string.Join(' ', names)}; side {status.SideSize}; lost {lost}]";
     }
 
     private static string TextOf(ReadOnlySpan<byte> value, ulong version) =>

@@ -333,6 +333,7 @@ internal sealed class World : IAsyncDisposable
         }
 
         var node = new PinyonNode(options);
+        if (MessageText.IsWanted) MessageText.Mapping = node.LocalGroups.Find(DefaultGroup)!.SlotMapping;
         node.Api.Procedures.Register(SimulatedProcedure.Name, SimulatedProcedure.Run);
         if (Scenario.NextJobDuration is { } nextDuration)
         {

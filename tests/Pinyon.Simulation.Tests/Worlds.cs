@@ -1,3 +1,4 @@
+using Pinyon.Simulation.Tests.Returns;
 using static Pinyon.Simulation.Tests.ScenarioKinds;
 
 namespace Pinyon.Simulation.Tests;
@@ -124,7 +125,7 @@ internal static class Worlds
     public static IEnumerable<string> Names => Ordinary.Concat(Storms).Select(kind => kind.Name);
 
     /// <summary>Returns the name of the kind of world that a seed selects.</summary>
-    public static string KindOf(int seed) => Select(seed).Name;
+    public static string KindOf(int seed) => seed < ReturnWorlds.FirstSeed ? Select(seed).Name : Of(seed).Name;
 
     /// <summary>Returns whether a seed has a large cluster, unless its kind of world has a fixed size.</summary>
     public static bool IsLarge(int seed) => seed % LargePeriod == 0;
@@ -134,13 +135,15 @@ internal static class Worlds
 
     /// <summary>Returns the seeds of the kinds that <see cref="FindKinds"/> finds, in ascending order.</summary>
     /// <param name="from">The least seed.</param>
-    /// <param name="name">The name of a kind, or "large" or "starved" for such clusters of every kind.</param>
+    /// <param name="name">A kind, "return", or "large" or "starved" for such clusters of every kind.</param>
     public static IEnumerable<int> FindSeeds(int from, string name)
     {
         IEnumerable<int> seeds = Enumerable.Range(from, int.MaxValue - from);
         string[] kinds = FindKinds(name);
         return name switch
         {
+            "" => seeds,
+            "return" => seeds.Where(seed => seed >= ReturnWorlds.FirstSeed),
             "large" => seeds.Where(IsLarge),
             "starved" => seeds.Where(IsStarved),
             _ when kinds.Length == 0 => [],
@@ -153,6 +156,8 @@ internal static class Worlds
     {
         // The first numbers of Random are similar for similar seeds, so scramble the seed.
         var random = new Random((int)((ulong)seed * 0x9E3779B97F4A7C15 >> 33));
+        if (seed >= ReturnWorlds.FirstSeed) return ReturnWorlds.Of(seed, random);
+
         Kind kind = Select(seed);
         var basis = new Scenario(kind.Name)
         {

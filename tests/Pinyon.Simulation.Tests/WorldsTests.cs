@@ -32,8 +32,12 @@ public sealed class WorldsTests(ITestOutputHelper output)
     [Theory]
     [Trait("Tier", "integration")]
     [InlineData(130)] // A joining node's first status is lost.
+    [InlineData(1066)] // A second replica takes a slot over without the groups that have one replica.
     [InlineData(1355)] // A resumed member answers on a new connection first.
     [InlineData(2540)] // The owner redirects a write to a fallback node that refuses it.
+    [InlineData(1_000_413)] // A returned node deletes keys in one slot while it still drains another.
+    [InlineData(1_000_887)] // An owner that was cut off resends an entry whose successor the heir has evicted.
+    [InlineData(1_001_103)] // A delayed entry reaches a node that has taken the slot over in isolation.
     public void Seeds_that_have_found_a_bug_satisfy_the_guarantees(int seed) =>
         Simulation.Execute(Worlds.Of(seed), seed);
 

@@ -72,16 +72,21 @@ internal static class HashListCodec
     }
 }
 
-/// <summary>Wire format: bitmap of slots | version u64.</summary>
+/// <summary>Wire format: bitmap of slots | version u64 | bitmap of replaced slots | their time u64.</summary>
 internal sealed class ForgottenRemovalsCodec : DetailCodec<ForgottenRemovals>
 {
-    public override ForgottenRemovals? Read(ref MessageReader message) =>
-        new(message.ReadSlots(), message.ReadUInt64());
+    public override ForgottenRemovals? Read(ref MessageReader message) => new(message.ReadSlots(), message.ReadUInt64())
+    {
+        Replaced = message.ReadSlots(),
+        ReplacedAt = message.ReadUInt64(),
+    };
 
     protected override void Write(ForgottenRemovals detail, ref MessageWriter message)
     {
         message.Write(detail.Slots);
         message.Write(detail.Version);
+        message.Write(detail.Replaced);
+        message.Write(detail.ReplacedAt);
     }
 }
 

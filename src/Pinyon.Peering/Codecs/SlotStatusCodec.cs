@@ -8,7 +8,7 @@ namespace Pinyon.Peering.Codecs;
 /// their declaration | number of introduced members u8 | those members. A member is a name, an address, a weight u16
 /// and a run ID u64. A set of slots is its count u16, followed by a bitmap if the set is large. Otherwise each
 /// slot follows as its distance from the previous one: any number of bytes 255, and a lower byte, which add up.
-/// Similar sets are sent as their symmetric difference.
+/// Similar sets are sent as their symmetric difference. A set of members is its count u8 and their names.
 /// </summary>
 internal sealed class SlotStatusCodec : DetailCodec<SlotStatusMessage>
 {
@@ -39,9 +39,15 @@ internal sealed class SlotStatusCodec : DetailCodec<SlotStatusMessage>
         WriteSlots(status.Owned ^ status.Wanted, ref message);
         WriteSlots(status.Draining, ref message);
         WriteSlots(status.Complete ^ status.Owned, ref message);
+        WriteSlots(status.Yielded, ref message);
+        WriteSlots(status.Partial, ref message);
+        WriteNames(status.Unreachable, ref message);
         message.Write((byte)status.Capacity.ReplicaCount);
         message.Write((ushort)status.Capacity.MaxSlots);
         message.Write(status.Round);
+        message.Write((ushort)status.SideSize);
+        WriteSlots(status.Superseded, ref message);
+        WriteSlots(status.Covered, ref message);
         for (int count = 0; count <= GroupOptions.MaxReplicaCount; count++)
         {
             // Each set contains the previous one, so send only the difference.
@@ -81,6 +87,19 @@ internal sealed class SlotStatusCodec : DetailCodec<SlotStatusMessage>
         message.Write(member.RunId);
     }
 
+    public static MemberSet ReadNames(ref MessageReader message)
+    {
+        List<string> names = [];
+        for (int count = message.ReadByte(); count > 0 && !message.IsMalformed; count--) names.Add(message.ReadName());
+        return names.Count == 0 ? MemberSet.Empty : new MemberSet(names);
+    }
+
+    public static void WriteNames(MemberSet members, ref MessageWriter message)
+    {
+        message.Write((byte)members.Names.Length);
+        foreach (string name in members.Names) message.Write(name);
+    }
+
     private static Member[]? ReadIntroductions(ref MessageReader message)
     {
         int count = message.ReadByte();
@@ -105,8 +124,14 @@ internal sealed class SlotStatusCodec : DetailCodec<SlotStatusMessage>
             Owned = ReadSlots(ref message),
             Draining = ReadSlots(ref message),
             Complete = ReadSlots(ref message),
+            Yielded = ReadSlots(ref message),
+            Partial = ReadSlots(ref message),
+            Unreachable = ReadNames(ref message),
             Capacity = new SlotCapacity(message.ReadByte(), message.ReadUInt16()),
             Round = message.ReadInt64(),
+            SideSize = message.ReadUInt16(),
+            Superseded = ReadSlots(ref message),
+            Covered = ReadSlots(ref message),
             Replicated = ReadReplicaSlots(ref message),
             Synced = ReadSlots(ref message),
             Transfer = ReadTransfer(ref message),

@@ -5,7 +5,7 @@ namespace Pinyon.Peering.Codecs;
 
 /// <summary>
 /// Wire format: clock u64 | ring checksum u64 | is leaving u8 | count u16 | for each member, sorted by name: member,
-/// zone | count u16 | for each owner of displaced slots: member, slots.
+/// zone | count u16 | for each owner of displaced slots: member, slots | outdated members.
 /// </summary>
 internal sealed class TopologyCodec : DetailCodec<Topology>
 {
@@ -29,9 +29,10 @@ internal sealed class TopologyCodec : DetailCodec<Topology>
             displaced.Add((owner, message.ReadSlots()));
         }
 
+        MemberSet outdated = SlotStatusCodec.ReadNames(ref message);
         return message.IsMalformed || members.Count == 0
             ? null
-            : new Topology(clock, ringChecksum, isLeaving, [.. members], [.. displaced]);
+            : new Topology(clock, ringChecksum, isLeaving, [.. members], [.. displaced]) { Outdated = outdated };
     }
 
     protected override void Write(Topology detail, ref MessageWriter message)
@@ -52,5 +53,7 @@ internal sealed class TopologyCodec : DetailCodec<Topology>
             SlotStatusCodec.WriteMember(owner, ref message);
             message.Write(slots);
         }
+
+        SlotStatusCodec.WriteNames(detail.Outdated, ref message);
     }
 }

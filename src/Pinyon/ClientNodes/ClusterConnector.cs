@@ -271,10 +271,24 @@ internal sealed class ClusterConnector(
         }
     }
 
-    private Topology? ChooseTopology() => Topologies
-        .GroupBy(topology => topology.RingChecksum)
-        .MaxBy(votes => (votes.Count(topology => !topology.IsLeaving), votes.First().Members.Length))
-        ?.MaxBy(topology => topology.Clock);
+    private Topology? ChooseTopology()
+    {
+        Dictionary<string, Topology> votes = [];
+        foreach (MemberLink link in views.Current.Links.Where(link => link.State is not LinkState.Down))
+        {
+            if (GetState(link).Topology is { } topology) votes[link.Member.Name] = topology;
+        }
+
+        return votes
+            .GroupBy(vote => vote.Value.RingChecksum)
+            .MaxBy(ring => (ring.Count(vote => !vote.Value.IsLeaving), ring.First().Value.Members.Length))
+            ?.MaxBy(vote => (-CountDisputes(vote.Key, vote.Value), vote.Value.Clock))
+            .Value;
+
+        // A member that has been cut off names itself as the owner, and is in dispute with all other members.
+        int CountDisputes(string name, Topology topology) =>
+            votes.Count(other => other.Value.Outdated.Contains(name) || topology.Outdated.Contains(other.Key));
+    }
 
     private bool HasPassed(TimeSpan interval, long since) => node.Time.Now - since >= interval.TotalMilliseconds;
 

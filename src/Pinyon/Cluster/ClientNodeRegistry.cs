@@ -88,7 +88,10 @@ internal sealed class ClientNodeRegistry(ViewPublisher views, NodeContext node)
             .Select(peer => GetDisplaced(peer.Member, peer.Served))
             .Prepend(GetDisplaced(view.Self, view.ServedSlots))
             .Where(each => !each.Slots.IsEmpty);
-        return new Topology(clock, view.RingChecksum, node.IsLeaving, view.Members, [.. displaced]);
+        return new Topology(clock, view.RingChecksum, node.IsLeaving, view.Members, [.. displaced])
+        {
+            Outdated = view.States.Outdated,
+        };
 
         (Member Owner, SlotSet Slots) GetDisplaced(Member owner, SlotSet served) =>
             (owner, served - view.Slots.SlotsAtRank(view.Slots.Members.IndexOf(owner.Name), rank: 0));

@@ -28,6 +28,7 @@ internal sealed class ClusterEventLogger(NodeContext node) : ILinkObserver, IVie
 
     public void OnViewChanged(ClusterView before, ClusterView after)
     {
+        if (before.States.Yielded.IsEmpty && !after.States.Yielded.IsEmpty) NodeLog.CatchingUp(node.Logger);
         if (before.Slots == after.Slots || !node.Logger.IsEnabled(LogLevel.Information)) return;
 
         // Find the members that joined by comparing whole member records, and those that left by comparing only names.

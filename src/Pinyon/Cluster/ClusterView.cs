@@ -62,6 +62,9 @@ internal sealed class ClusterView
     /// <summary>The component that decides which slots this node serves, or null in a view without one.</summary>
     public ISlotCoordinator? Coordinator { get; init; }
 
+    /// <summary>Detects this node's pauses, or is null if no other member could take a slot over.</summary>
+    public PauseDetector? Pauses { get; init; }
+
     /// <summary>
     /// The ring checksum, a hash of the slot table. Members with the same checksum agree on the assigned owner of every
     /// slot.
@@ -85,8 +88,11 @@ internal sealed class ClusterView
     /// <summary>Returns the number of links that are in the given state.</summary>
     public int CountLinks(LinkState state) => Links.Count(link => link.State == state);
 
-    /// <summary>Returns true if this node currently serves the slot.</summary>
-    public bool IsServing(int slot) => States.Served.Contains(slot);
+    /// <summary>Returns true if this node currently serves the slot. Right after a pause, it serves none.</summary>
+    public bool IsServing(int slot) => States.Served.Contains(slot) && !IsOutdatedByPause();
+
+    /// <summary>Returns whether this process has been paused, so that its slots may have other owners.</summary>
+    public bool IsOutdatedByPause() => Pauses?.HasUnhandledPause() is true;
 
     /// <summary>Returns whether this node serves the slots of all keys.</summary>
     public bool IsServingAll(ReadOnlySpan<CacheKey> keys)
@@ -269,7 +275,7 @@ internal sealed class ClusterView
     /// Returns a copy of this view with different slot states. The members and the slot table are unchanged.
     /// </summary>
     public ClusterView With(SlotStates states, ISlotCoordinator? coordinator) =>
-        new(Self, Slots, _links, states) { Coordinator = coordinator };
+        new(Self, Slots, _links, states) { Coordinator = coordinator, Pauses = Pauses };
 
     // Returns the member that serves a slot instead of its assigned owner, as far as this node knows.
     private Member? FindOtherOwner(int slot)
@@ -304,6 +310,7 @@ internal sealed class ClusterView
     private bool ServesFallbackReads(int slot, int rank)
     {
         if (rank == 0 || States.IsJoining) return false;
+        if (States.Suspended.Contains(slot) || IsOutdatedByPause()) return false;
         if (FindOtherOwner(slot) is { } other && (FindLink(other.Name) is null || IsAlternative(other, slot, rank)))
         {
             return false;

@@ -5,12 +5,6 @@ namespace Pinyon.Cluster;
 /// </summary>
 internal interface ISlotCoordinator
 {
-    /// <summary>
-    /// Returns whether this process has just resumed after a pause, and fallback nodes may have writes for its slots.
-    /// That lasts until those writes have arrived, and for one second at most.
-    /// </summary>
-    bool IsResuming();
-
     /// <summary>Asks a member for its slots again, because a request suggests that they have changed.</summary>
     void Recheck(Member member);
 

@@ -158,7 +158,14 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
     /// <summary>Pings a member that a fallback node may have reached, and updates <see cref="IsCutOff"/>.</summary>
     public async Task ProbeAfterRefusalAsync()
     {
-        if (await ProbeAsync() || !_node.IsClient) return;
+        // A ping can share the failure of a ping or connection attempt from before the member's return.
+        var earlierAttemptsEnd = Deadline.After(LinkProber.PingTimeout, _node.TimeProvider);
+        for (int attempt = 0; attempt < MaxAttempts; attempt++)
+        {
+            if (await ProbeAsync() || !_node.IsClient) return;
+            if (IsCutOff || earlierAttemptsEnd.Remaining == TimeSpan.Zero) break;
+        }
+
         Volatile.Write(ref _cutOffUntil, _node.Time.Now + (long)CutOffLifetime.TotalMilliseconds);
     }
 

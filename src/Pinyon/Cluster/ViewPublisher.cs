@@ -88,6 +88,7 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
         _linkObserver = linkObserver;
         OldViewTimeout = options.RequestTimeout < MaxOldViewTimeout ? options.RequestTimeout : MaxOldViewTimeout;
         ReadLeases = new ReadLeaseGrantor(node.Clock, node.Time);
+        Pauses = new PauseDetector(node.Time, isSystemClock: node.TimeProvider == TimeProvider.System);
         Clients = new ClientNodeRegistry(this, node);
         MembershipSnapshot snapshot = _membership.Current ?? throw new ArgumentException(
             $"{nameof(options.Membership)} has no members: its {nameof(IMembershipProvider.Current)} is null.",
@@ -129,6 +130,8 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
 
     /// <summary>The read leases that this node has granted to other members and to clients.</summary>
     public ReadLeaseGrantor ReadLeases { get; }
+
+    public PauseDetector Pauses { get; }
 
     /// <summary>The clients that are connected to this node.</summary>
     public ClientNodeRegistry Clients { get; }
@@ -422,6 +425,7 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
             var after = new ClusterView(self, slots, links, states)
             {
                 Coordinator = before?.Coordinator,
+                Pauses = links.Any(link => link is not null) ? Pauses : null,
             };
             foreach (IViewObserver observer in _observers) observer.OnViewChanging(before!, after);
             return after;

@@ -117,6 +117,10 @@ internal static partial class NodeLog
         + "{Option} to allow more large messages at a time.")]
     public static partial void MessageBudgetTimeouts(ILogger logger, long count, string option);
 
+    [LoggerMessage(24, LogLevel.Warning,
+        "This node was paused or cut off. Other members serve its keys until it has received the missed writes.")]
+    public static partial void CatchingUp(ILogger logger);
+
     [LoggerMessage(18, LogLevel.Information, "Migrating {Slots:N0} slots to {Member}.")]
     public static partial void MigrationStarted(ILogger logger, int slots, string member);
 

@@ -22,6 +22,9 @@ internal sealed class EntryEditor(
     /// </summary>
     private static readonly Lock LargeBufferLock = new();
 
+    /// <summary>Returns whether this process has been paused since the running write was admitted.</summary>
+    public Func<bool> WasPaused { private get; set; } = static () => false;
+
     public EntryReader Reader => reader;
 
     /// <summary>Receives the patches and expiration changes, or null if nobody listens.</summary>
@@ -154,6 +157,12 @@ internal sealed class EntryEditor(
             : expiresAt;
         return writer.Expire(key, options with { ExpiresAt = removeAt }, prefix.Encode([])).Status;
     }
+
+    /// <summary>
+    /// Returns whether an update must not be applied with a version that it has just taken. After a pause, that version
+    /// would let an update of an old value replace the writes of the node that has taken the key over.
+    /// </summary>
+    public bool IsTooLate(ulong version, ulong notAfter) => version > notAfter || WasPaused();
 
     /// <summary>Removes an entry, and leaves a tombstone with the version in <paramref name="options"/>.</summary>
     public WriteStatus Remove(in CacheKey key, in WriteOptions options) =>

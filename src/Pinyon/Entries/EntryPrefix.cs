@@ -47,8 +47,8 @@ internal readonly ref struct EntryPrefix
     public bool IsNegative { get; init; }
 
     /// <summary>
-    /// Whether a fallback node loaded this entry without knowing the key's previous state. If the owner has an entry
-    /// for the key, the owner's entry replaces this one, even if its version is lower.
+    /// Whether this entry was loaded by a node that may have missed a write of the key, such as a fallback node.
+    /// Another owner's write replaces this entry, even if its version is lower.
     /// </summary>
     public bool IsProvisional { get; init; }
 

@@ -68,7 +68,8 @@ internal sealed class EntryChangeToken(
 
     /// <summary>
     /// Returns whether the cached object may still be served: the token has not expired, neither the key nor the
-    /// cluster view has changed, and the read lease is still held. The call counts as a read of the entry.
+    /// cluster view has changed, and the read lease is still held. An owner has no lease, and must not have been
+    /// paused. The call counts as a read of the entry.
     /// </summary>
     /// <param name="now">The current time in monotonic milliseconds, read after the request started.</param>
     /// <param name="entryTime">The same moment on the clock by which entries expire.</param>
@@ -81,7 +82,7 @@ internal sealed class EntryChangeToken(
 
         if (_reportedPeriod != hits.Period) ReportHit();
         _lease?.MarkUsed(now);
-        return _lease is null || _lease.IsValid(now);
+        return _lease?.IsValid(now) ?? !views.Pauses.MayHavePaused(now);
     }
 
     /// <summary>Checks the entry against the removals by tag or prefix, and returns false if any applies.</summary>

@@ -11,8 +11,11 @@ namespace Pinyon.Loading;
 internal sealed class LoadResultStore(
     EntryReader reader, EntryWriter writer, ExpirationPolicy times, HybridClock clock, MonotonicTime time) : ILoadTarget
 {
-    /// <summary>Returns whether this node is serving the given slot as a fallback for an unreachable owner.</summary>
-    public required Func<int, bool> IsFallbackFor { get; init; }
+    /// <summary>
+    /// Returns whether another member may have writes of a slot that this node lacks: the owner for which this node is
+    /// the fallback node, or a replica that has taken the slot over unnoticed.
+    /// </summary>
+    public required Func<int, bool> MayMissWrites { get; init; }
 
     public ulong NextVersion() => clock.Next();
 
@@ -117,10 +120,12 @@ internal sealed class LoadResultStore(
         if (status is WriteStatus.TooLarge or WriteStatus.OutOfMemory) RemoveSuperseded(key, version);
     }
 
-    // Returns whether an entry loaded now must be marked as provisional, which lets the owner's entry replace it later
-    // regardless of versions. That applies if this node is a fallback node for the key and has seen no write or removal
-    // of it. After a write or removal, preferring the owner's entry could bring back the old value.
-    private bool WouldBeProvisional(in CacheKey key) => IsFallbackFor(key.Slot)
+    /// <summary>
+    /// Returns whether an entry loaded now must be marked as provisional, which lets another owner's write replace it
+    /// later regardless of versions. That applies only if this node has seen no write or removal of the key. After one,
+    /// preferring the other owner's entry could bring back the old value.
+    /// </summary>
+    public bool WouldBeProvisional(in CacheKey key) => MayMissWrites(key.Slot)
         && (reader.Peek(key, out EntryMetadata metadata) is { State: EntryState.Absent, Version: > 0 }
             || metadata.IsProvisional
             || writer.HasNoEntryOrTombstone(key));

@@ -61,7 +61,17 @@ internal sealed record UpcomingRemoval(ulong Id, bool IsPrefix) : PeerDetail
 /// </summary>
 /// <param name="Slots">The slots of the removed keys.</param>
 /// <param name="Version">The highest version among the removals.</param>
-internal sealed record ForgottenRemovals(SlotSet Slots, ulong Version) : PeerDetail;
+internal sealed record ForgottenRemovals(SlotSet Slots, ulong Version) : PeerDetail
+{
+    /// <summary>
+    /// The slots whose current entries the sender is about to send. The receiver drops its copy even if no removal was
+    /// forgotten, because a value that has replaced one of its entries may have been evicted or have expired.
+    /// </summary>
+    public SlotSet Replaced { get; init; } = SlotSet.Empty;
+
+    /// <summary>The sender's clock before it began to send the entries of <see cref="Replaced"/>.</summary>
+    public ulong ReplacedAt { get; init; }
+}
 
 /// <summary>Makes a set fail if a clear, or a removal by tag or prefix, has overtaken its value.</summary>
 /// <param name="Version">A version that the sender took before it began to compute the value.</param>

@@ -30,7 +30,7 @@ internal sealed record PeerEntryState(ulong Version) : PeerDetail
     public bool IsNegative { get; init; }
 
     /// <summary>
-    /// Whether the entry was loaded by a fallback node, which serves the key while its owner is unreachable. Such a
+    /// Whether the entry was loaded by a node that may have missed a write of the key. When two owners merge, such a
     /// provisional entry never replaces a regular entry, only another provisional one.
     /// </summary>
     public bool IsProvisional { get; init; }

@@ -9,6 +9,12 @@ namespace Pinyon.Messages;
 /// <param name="RunId">The run ID of the sender's process.</param>
 internal sealed record SlotStatus(ulong RunId)
 {
+    /// <summary>The <see cref="SideSize"/> of a node that has been paused.</summary>
+    public const int SideSizeAfterPause = 0;
+
+    /// <summary>The <see cref="SideSize"/> without an outage, or in an outage that no member has confirmed.</summary>
+    public const int SideSizeAlone = 1;
+
     // These properties are the same for every receiver.
 
     /// <summary>The checksum of the sender's member list.</summary>
@@ -34,6 +40,18 @@ internal sealed record SlotStatus(ulong RunId)
     /// <summary>The slots of which the sender has a complete copy.</summary>
     public SlotSet Complete { get; init; } = SlotSet.Empty;
 
+    /// <summary>The slots that the sender has stopped serving after an outage, and whose entries it retains.</summary>
+    public SlotSet Yielded { get; init; } = SlotSet.Empty;
+
+    /// <summary>
+    /// The slots that the sender has taken over during a current outage without a complete copy of the groups that have
+    /// replicas.
+    /// </summary>
+    public SlotSet Partial { get; init; } = SlotSet.Empty;
+
+    /// <summary>The members that have become unreachable for the sender without leaving.</summary>
+    public MemberSet Unreachable { get; init; } = MemberSet.Empty;
+
     /// <summary>How many slots fit on the sender. It gets no further replicas while it is assigned more.</summary>
     public SlotCapacity Capacity { get; init; }
 
@@ -41,6 +59,21 @@ internal sealed record SlotStatus(ulong RunId)
 
     /// <summary>The number of the sender's request for a fresh status from the receiver.</summary>
     public long Round { get; init; }
+
+    /// <summary>
+    /// The number of members on the sender's side of an outage between the sender and the receiver, until the two agree
+    /// on the owners again. The node with the lower number yields the slots that both own.
+    /// </summary>
+    public int SideSize { get; init; } = SideSizeAlone;
+
+    /// <summary>The receiver's slots that got another owner while the sender could not reach the receiver.</summary>
+    public SlotSet Superseded { get; init; } = SlotSet.Empty;
+
+    /// <summary>
+    /// The slots of which the sender's side has had a complete copy throughout an outage of the receiver, in the groups
+    /// that have replicas. That copy replaces the receiver's entries from before the outage.
+    /// </summary>
+    public SlotSet Covered { get; init; } = SlotSet.Empty;
 
     /// <summary>The slots whose entries the sender replicates to the receiver, which must store them.</summary>
     public ReplicaSlots Replicated { get; init; } = ReplicaSlots.Empty;
@@ -85,6 +118,8 @@ internal sealed record SlotStatus(ulong RunId)
             Owned = previous.Owned,
             Draining = previous.Draining,
             Complete = previous.Complete,
+            Yielded = previous.Yielded,
+            Covered = previous.Covered,
         };
         if (withoutDeferrableChanges != previous) return true;
 
@@ -95,7 +130,8 @@ internal sealed record SlotStatus(ulong RunId)
         SlotSet changed = (Owned ^ previous.Owned) | (Draining ^ previous.Draining) | (Complete - previous.Complete);
         return changed.Overlaps(receiver.Wanted)
             || changed.Overlaps(receiver.Complete)
-            || changed.Overlaps(receiver.Draining);
+            || changed.Overlaps(receiver.Draining)
+            || changed.Overlaps(receiver.Superseded);
     }
 }
 

@@ -16,4 +16,8 @@ internal sealed record Topology(
     ulong RingChecksum,
     bool IsLeaving,
     ImmutableArray<Member> Members,
-    ImmutableArray<(Member Owner, SlotSet Slots)> DisplacedSlots) : PeerDetail;
+    ImmutableArray<(Member Owner, SlotSet Slots)> DisplacedSlots) : PeerDetail
+{
+    /// <summary>The members that are unreachable, or have returned and still claim another member's slots.</summary>
+    public MemberSet Outdated { get; init; } = MemberSet.Empty;
+}

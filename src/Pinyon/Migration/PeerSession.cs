@@ -197,9 +197,7 @@ internal sealed class PeerSession(Member member, SlotCoordinator coordinator, Vi
     // A status for which requests wait needs no permit. Nobody serves the slots of a transfer until it has arrived.
     private bool TryTakePermitLocked()
     {
-        // A starved node pauses often, and a round at full speed would starve it further.
-        bool isResuming = coordinator.DelaysUpdates && !coordinator.Pacer.IsStarved;
-        bool isAwaited = _areCallersWaiting || _outgoing!.Status.Transfer is not null || isResuming;
+        bool isAwaited = _areCallersWaiting || _outgoing!.Status.Transfer is not null || coordinator.IsResuming;
         return isAwaited || coordinator.Pacer.TryTakeStatusPermit();
     }
 
@@ -222,6 +220,7 @@ internal sealed class PeerSession(Member member, SlotCoordinator coordinator, Vi
             RequestedAt = node.Time.Now;
             MemberLink? link = views.Current.FindLink(Member.Name);
             if (link is not null) await RecheckBeforeJoinAsync(link);
+            bool wasDown = DownSince is not null;
             try
             {
                 long replacements = Volatile.Read(ref _replacements);
@@ -241,7 +240,11 @@ internal sealed class PeerSession(Member member, SlotCoordinator coordinator, Vi
             {
                 if (link is { State: not LinkState.Down }) await link.ProbeAsync();
                 bool isLastAttempt = failures + 1 >= MaxAttempts;
-                if (link is null ? IsUnreachable(exception, isLastAttempt) : link.State is LinkState.Down)
+
+                // The exchange can have begun during an outage that a status from the member has ended since.
+                bool hasReturned = wasDown && DownSince is null;
+                bool isUnlistedDown = link is null && !hasReturned && IsUnreachable(exception, isLastAttempt);
+                if (isUnlistedDown || link?.State is LinkState.Down)
                 {
                     bool hasExited = link?.HasExited ?? exception is PeerException { IsConnectionRefused: true };
                     if (views.Current.FindLink(Member.Name) == link) coordinator.OnPeerDown(Member.Name, hasExited);

@@ -26,6 +26,41 @@ internal sealed class PeerState(string name)
     /// <summary>The slots that the member owns according to its latest status.</summary>
     public SlotSet Owned => Status?.Owned ?? SlotSet.Empty;
 
+    /// <summary>The slots for which this node sends requests to the member.</summary>
+    public SlotSet Served => Owned - Superseded;
+
+    /// <summary>The run ID of the member's process that has become unreachable and has not returned, or null.</summary>
+    public ulong? LostRunId { get; set; }
+
+    public bool IsLost => LostRunId is not null;
+
+    /// <inheritdoc cref="SlotStatus.SideSize"/>
+    public int SideSize { get; set; } = SlotStatus.SideSizeAlone;
+
+    /// <summary>Whether the member's side of an outage was smaller than this node's.</summary>
+    public bool IsOnSmallerSide => Status?.SideSize < SideSize;
+
+    /// <summary>Whether the member's side of an outage was larger than this node's.</summary>
+    public bool IsOnLargerSide => Status?.SideSize > SideSize;
+
+    /// <summary>The slots that the member has yet to yield and drain to this node.</summary>
+    public SlotSet Yielding { get; set; } = SlotSet.Empty;
+
+    /// <summary>
+    /// Whether the member's queued keys wait until it has drained, because their tombstones would displace those of its
+    /// own deletes. A flush never waits, because two nodes can drain to each other.
+    /// </summary>
+    public bool IsStreamHeld => !Yielding.IsEmpty && Flush is null;
+
+    /// <summary>Whether the member has returned, and many of the writes that it has missed are still queued.</summary>
+    public bool HasBacklog { get; set; }
+
+    /// <inheritdoc cref="SlotStatus.Superseded"/>
+    public SlotSet Superseded { get; set; } = SlotSet.Empty;
+
+    /// <inheritdoc cref="SlotStatus.Covered"/>
+    public SlotSet Covered { get; set; } = SlotSet.Empty;
+
     /// <summary>The slots that this node wants to hand over to the member.</summary>
     public SlotSet Migrating { get; set; } = SlotSet.Empty;
 
@@ -64,6 +99,9 @@ internal sealed class PeerState(string name)
 
     /// <summary>The latest round of this node in which the member has replied.</summary>
     public long AnsweredRound { get; set; }
+
+    /// <summary>Returns whether the member reports another member as unreachable.</summary>
+    public bool HasLost(PeerState other) => Status?.Unreachable.Contains(other.Name) is true;
 
     public PeerState Clone() => (PeerState)MemberwiseClone();
 }

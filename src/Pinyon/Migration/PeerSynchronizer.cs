@@ -1,5 +1,6 @@
 using Pinyon.Cluster;
 using Pinyon.Diagnostics;
+using Pinyon.Messages;
 using Pinyon.Replication;
 
 namespace Pinyon.Migration;
@@ -26,10 +27,14 @@ internal sealed class PeerSynchronizer(
 
     private static readonly TimeSpan LogInterval = TimeSpan.FromSeconds(5);
 
+    private static readonly TimeSpan BacklogPollInterval = TimeSpan.FromMilliseconds(20);
+
     private volatile PeerState _peer = new(name);
     private CancellationTokenSource? _scanCancellation;
     private CancellationTokenSource? _flushCancellation;
     private volatile SlotScan? _migrationScan;
+    private volatile bool _isDisposed;
+    private Task _backlog = Task.CompletedTask;
 
     /// <summary>The totals of the ended migration scans that the log has not reported yet.</summary>
     private (long Entries, long Bytes) _unlogged;
@@ -45,14 +50,16 @@ internal sealed class PeerSynchronizer(
         PeerState before = _peer;
         _peer = peer;
         LogMigration(before, peer);
-        stream.SetPaused(!canSend);
+        stream.SetPaused(!canSend || peer.IsStreamHeld);
         if (!canSend && peer.Synced.IsEmpty) stream.Clear();
         if (peer.Scan != before.Scan) Restart(ref _scanCancellation, peer.Scan, StartScan);
         if (peer.Flush != before.Flush) Restart(ref _flushCancellation, peer.Flush, StartFlush);
+        if (peer.HasBacklog && canSend && _backlog.IsCompleted) node.Tasks.Observe(_backlog = WaitForBacklogAsync());
     }
 
     public void Dispose()
     {
+        _isDisposed = true;
         _scanCancellation?.Cancel();
         _flushCancellation?.Cancel();
         stream.SetPaused(true);
@@ -69,11 +76,14 @@ internal sealed class PeerSynchronizer(
     private void StartScan(SyncRequest request, CancellationToken cancellationToken)
     {
         long startedAt = node.Time.Now;
+        SlotStatus status = _peer.Status!;
+        bool isMerge = request.Slots.Overlaps(status.Owned | status.Yielded);
         var scan = new SlotScan(name, request.Slots, node.TimeProvider, cancellationToken)
         {
-            // Two owners of a slot can disagree until the scan completes, so such a scan runs at full speed.
-            IsThrottled = () =>
-                request.IsMigration && (_peer.Owned & request.Slots).IsEmpty && coordinator.MayThrottle(startedAt),
+            // A merge runs at full speed, because entries are stale or missing until it completes.
+            IsThrottled = () => request.IsMigration && !isMerge && coordinator.MayThrottle(startedAt),
+            OutdatedAtMember = _peer.Covered - status.Owned,
+            OutdatedHere = status.Covered,
             MigrationCounters = request.IsMigration ? node.Counters : null,
         };
         if (request.IsMigration)
@@ -134,6 +144,15 @@ internal sealed class PeerSynchronizer(
                 await coordinator.ApplyAsync(machine => machine.OnFlushTimedOut(name, request));
             }
         });
+    }
+
+    private async Task WaitForBacklogAsync()
+    {
+        while (_peer is { HasBacklog: true, IsUp: true } && !_isDisposed)
+        {
+            await Task.Delay(BacklogPollInterval, node.TimeProvider, node.Tasks.Stopping);
+            if (!stream.IsBackedUp) await coordinator.ApplyAsync(machine => machine.RecordBacklog(name, false));
+        }
     }
 
     private void LogMigration(PeerState before, PeerState peer)

@@ -43,12 +43,6 @@ internal sealed class SlotCoordinator(
     /// </summary>
     private static readonly TimeSpan RepeatInterval = TimeSpan.FromSeconds(1);
 
-    /// <summary>The shortest pause of this process after which other members may have considered it down.</summary>
-    private static readonly TimeSpan MinPause = TimeSpan.FromMilliseconds(900);
-
-    /// <summary>How long updates wait after a pause for the writes that fallback nodes have accepted.</summary>
-    private static readonly TimeSpan ResumeTimeout = TimeSpan.FromSeconds(1);
-
     /// <summary>How long a scan stays throttled, and how long after a member's loss no scan is throttled.</summary>
     private static readonly TimeSpan ThrottleWindow = TimeSpan.FromMinutes(1);
 
@@ -65,9 +59,10 @@ internal sealed class SlotCoordinator(
     private ulong _sequence = node.Clock.Now;
     private long _checkedAt;
     private long _lastLossAt = int.MinValue;
-    private long _runningAt = node.Time.Now;
-    private long _resumingUntil;
     private long _agreementDeadline = long.MinValue;
+
+    /// <summary>The end of the latest pause of this process that the state machine knows of.</summary>
+    private long _resumedAt;
 
     /// <summary>Completes when the next tick has published all earlier events.</summary>
     private TaskCompletionSource _nextTick = new();
@@ -100,8 +95,8 @@ internal sealed class SlotCoordinator(
 
     internal MigrationPacer Pacer { get; } = new(views, node);
 
-    /// <summary>Whether updates wait for the round that follows a pause of this process.</summary>
-    internal bool DelaysUpdates => node.Time.Now < Volatile.Read(ref _resumingUntil);
+    /// <summary>Whether requests wait for the round that follows a pause of this process.</summary>
+    internal bool IsResuming => _machine is { Unconfirmed.IsEmpty: false };
 
     private bool IsViewOutdated => _hasChanged || _publishLock.CurrentCount == 0;
 
@@ -220,18 +215,23 @@ internal sealed class SlotCoordinator(
             await link.ProbeAsync().CompletesWithinAsync(LinkProber.PingTimeout / 2, node.TimeProvider, default);
         }
 
-        await OnStatusAsync(message);
-        return new PeerResult(PeerStatus.Ok)
-        {
-            Detail = _sessions.GetValueOrDefault(message.Sender.Name)?.CreateReply(),
-        };
+        // A status that was delayed by an outage lacks the member's takeovers, and so must not end that outage.
+        bool isDelayed = PrecedesOutage(message, request.Header.Clock);
+        await OnStatusAsync(message, isDelayed);
+        PeerSession? session = _sessions.GetValueOrDefault(message.Sender.Name);
+        SlotStatusMessage? reply = session?.CreateReply();
+        if (isDelayed) session?.Send();
+        return new PeerResult(PeerStatus.Ok) { Detail = reply };
     }
 
     /// <summary>Runs the periodic work: publishes, sends a status, and detects pauses and absent members.</summary>
     public void Tick()
     {
         long now = node.Time.Now;
-        DetectPause(now);
+
+        // A starved node of a large cluster pauses often, and a round after each pause would starve it further.
+        views.Pauses.GracePeriod = Pacer.IsStarved ? node.LocalHealth.GracePeriod : TimeSpan.Zero;
+        HandlePause();
         if (_machine is not { } machine) return;
         SendWaitingStatuses();
         if (_areRequestsWaiting || Pacer.MayPublishOnTick)
@@ -272,14 +272,6 @@ internal sealed class SlotCoordinator(
         });
     }
 
-    /// <inheritdoc/>
-    public bool IsResuming()
-    {
-        long now = node.Time.Now;
-        DetectPause(now);
-        return now < Volatile.Read(ref _resumingUntil);
-    }
-
     /// <summary>Returns the slots of which a member has all entries, apart from the keys in its stream.</summary>
     public SlotSet GetSyncedSlots(string member)
     {
@@ -287,7 +279,12 @@ internal sealed class SlotCoordinator(
     }
 
     /// <inheritdoc/>
-    public void Recheck(Member member) => _sessions.GetValueOrDefault(member.Name)?.SendForCallers();
+    public void Recheck(Member member)
+    {
+        // The tick that would handle the pause may be the reason for it. The caller can hold a key's lock.
+        if (views.Pauses.HasUnhandledPause()) node.Tasks.Run(() => ApplyAsync(RaiseOwnEventsLocked));
+        _sessions.GetValueOrDefault(member.Name)?.SendForCallers();
+    }
 
     /// <inheritdoc/>
     public async Task PublishAsync()
@@ -342,14 +339,14 @@ internal sealed class SlotCoordinator(
     // The following members are for PeerSession and PeerSynchronizer.
 
     /// <summary>Handles a member's status, from a request or a reply.</summary>
-    internal async Task OnStatusAsync(SlotStatusMessage message)
+    internal async Task OnStatusAsync(SlotStatusMessage message, bool isDelayed = false)
     {
         // An I/O thread must not wait for a step, which is slow on a starved machine.
         while (!_lock.TryEnter(TimeSlice.Milliseconds)) await Volatile.Read(ref _nextTick).Task;
         try
         {
-            LeaveIfRefusedLocked(_machine!);
-            _hasChanged |= RecordStatusLocked(_machine!, message);
+            RaiseOwnEventsLocked(_machine!);
+            _hasChanged |= RecordStatusLocked(_machine!, message, isDelayed);
             _hasDeferredStatuses = true;
             if (!_hasChanged) return;
         }
@@ -445,7 +442,7 @@ internal sealed class SlotCoordinator(
         lock (_lock)
         {
             if (_machine is not { } machine) return false;
-            LeaveIfRefusedLocked(machine);
+            RaiseOwnEventsLocked(machine);
             machine.ApplyRecordedEvents();
             raise(machine);
             _hasChanged = true;
@@ -453,14 +450,22 @@ internal sealed class SlotCoordinator(
         }
     }
 
+    private bool PrecedesOutage(SlotStatusMessage message, ulong sentAt)
+    {
+        if (_sessions.GetValueOrDefault(message.Sender.Name) is not { DownSince: { } downSince }) return false;
+        bool isSameProcess = views.Current.States.FindPeer(message.Sender.Name)?.RunId == message.Status.RunId;
+        var downtime = TimeSpan.FromMilliseconds(node.Time.Now - downSince);
+        return isSameProcess && HybridClock.Between(sentAt, node.Clock.Now) > downtime;
+    }
+
     // Returns whether the status must be published without delay.
-    private bool RecordStatusLocked(SlotStateMachine machine, SlotStatusMessage message)
+    private bool RecordStatusLocked(SlotStateMachine machine, SlotStatusMessage message, bool isDelayed)
     {
         PeerSession session = GetSessionLocked(message.Sender);
         if (!session.TryAccept(message, out bool isUrgent)) return false;
         string name = session.Member.Name;
         MemberLink? link = views.Current.FindLink(name);
-        bool isReachable = link?.State is not LinkState.Down;
+        bool isReachable = link?.State is not LinkState.Down && !isDelayed;
         session.Member = link?.Member ?? message.Sender;
         link?.RecordStatus(message.Status);
         node.Crashes.Record(name, message.Status.RunId, message.Status.IsLeaving, node.Time.Now);
@@ -473,8 +478,12 @@ internal sealed class SlotCoordinator(
 
         Member[] introduced = [.. message.Introductions.Take(FreeSessionCount)];
         bool isAwaited = session.TakeWaitingCallers() || (isUrgent && message.Status.Transfer is not null);
+        isAwaited |= !machine.Suspended.IsEmpty;
         _areRequestsWaiting |= isAwaited;
-        isUrgent |= isAwaited || machine.FindPeer(name) is not { IsUp: true };
+        PeerState? known = machine.FindPeer(name);
+        isUrgent |= isAwaited || known is not { IsUp: true };
+        if (known is { IsUp: false }) machine.RecordBacklog(name, replication.Streams[name].IsBackedUp);
+        ProbeReportedMembers(message.Status, known?.Status);
         machine.RecordStatus(name, message.Status, isReachable, introduced.Select(member => member.Name));
         foreach (Member member in introduced)
         {
@@ -490,9 +499,29 @@ internal sealed class SlotCoordinator(
         return isUrgent;
     }
 
-    // A node that is refused while it joins is leaving too (see GroupRegistry).
-    private void LeaveIfRefusedLocked(SlotStateMachine machine)
+    // Pings the members that another member has just lost. Otherwise an idle node could not confirm an outage, and
+    // would send its next request to an owner that has missed writes.
+    private void ProbeReportedMembers(SlotStatus status, SlotStatus? previous)
     {
+        foreach (string name in status.Unreachable.Names.Except(previous?.Unreachable.Names ?? []))
+        {
+            if (views.Current.FindLink(name) is { State: not LinkState.Down } link) link.StartProbe();
+        }
+    }
+
+    // Passes on the changes of this node itself, which must precede the next event.
+    private void RaiseOwnEventsLocked(SlotStateMachine machine)
+    {
+        if (views.Pauses.HasUnhandledPause() && views.Pauses.ResumedAt > _resumedAt)
+        {
+            _resumedAt = views.Pauses.ResumedAt;
+            machine.ApplyRecordedEvents();
+            machine.OnResumed();
+            _hasChanged = true;
+            _areRequestsWaiting = true;
+        }
+
+        // A node that is refused while it joins is leaving too (see GroupRegistry).
         if (!node.IsLeaving || machine.IsLeaving) return;
         machine.ApplyRecordedEvents();
         machine.OnLeaving();
@@ -556,21 +585,12 @@ internal sealed class SlotCoordinator(
             && (session.HasDeferredStatus || now - session.RequestedAt >= RepeatInterval.TotalMilliseconds);
     }
 
-    // Ticks run far more often than MinPause, so a longer gap means that this process was paused.
-    private void DetectPause(long now)
+    private void HandlePause()
     {
-        long pause = now - Volatile.Read(ref _runningAt);
-        if (pause >= MinPause.TotalMilliseconds) BeginResuming(now);
-        else if (pause > 0) Volatile.Write(ref _runningAt, now);
+        if (!views.Pauses.HasUnhandledPause()) return;
+        if (HasStarted) Apply(RaiseOwnEventsLocked);
+        else views.Pauses.MarkHandled(views.Pauses.ResumedAt);
     }
-
-    private void BeginResuming(long now) => Apply(machine =>
-    {
-        if (now - _runningAt < MinPause.TotalMilliseconds) return;
-        machine.OnRoundRequested();
-        if (!machine.HasAllWrites) Volatile.Write(ref _resumingUntil, now + (long)ResumeTimeout.TotalMilliseconds);
-        Volatile.Write(ref _runningAt, now);
-    });
 
     // Applies the timeouts of an unreachable member.
     private void CheckPeerLocked(PeerState peer, PeerSession session, long now)
@@ -638,6 +658,7 @@ internal sealed class SlotCoordinator(
         {
             Member? listed = view.FindLink(peer.Name)?.Member ?? machine.FindListedMember(peer.Name);
             if (listed is not null) GetSessionLocked(listed).Member = listed;
+            if (machine.HasSentWrites(peer)) replication.Outages.MarkSent(peer.Name);
         }
 
         PeerSession[] forgotten = [.. _sessions.Values.Where(session => machine.FindPeer(session.Member.Name) is null)];
@@ -654,7 +675,7 @@ internal sealed class SlotCoordinator(
             machine.GetStates(GetMember),
             [.. machine.Peers.Select(peer => (_sessions[peer.Name], peer.Clone(), CreateStatus(peer)))],
             forgotten,
-            _resumingUntil != 0 && machine.HasAllWrites ? _resumingUntil : 0);
+            _resumedAt);
 
         Member GetMember(PeerState peer) => _sessions[peer.Name].Member;
 
@@ -663,7 +684,7 @@ internal sealed class SlotCoordinator(
 
     private void CarryOut(Decisions decisions, bool isFounding)
     {
-        Interlocked.CompareExchange(ref _resumingUntil, 0, decisions.CompletedResume);
+        views.Pauses.MarkHandled(decisions.ResumedAt);
         foreach (PeerSession session in decisions.Forgotten) session.Dispose();
         foreach ((PeerSession session, PeerState peer, OutgoingStatus status) in decisions.Peers)
         {
@@ -748,10 +769,10 @@ internal sealed class SlotCoordinator(
     }
 
     /// <summary>A copy of the state machine's outputs, which is carried out without the lock.</summary>
-    /// <remarks><c>CompletedResume</c> is the deadline of the wait after a pause that these states end, or 0.</remarks>
+    /// <remarks><c>ResumedAt</c> is the end of the latest pause of this process that these states reflect.</remarks>
     private sealed record Decisions(
         SlotStates States,
         (PeerSession Session, PeerState State, OutgoingStatus Status)[] Peers,
         PeerSession[] Forgotten,
-        long CompletedResume);
+        long ResumedAt);
 }

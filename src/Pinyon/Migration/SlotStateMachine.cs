@@ -31,11 +31,13 @@ internal sealed class SlotStateMachine
     //    2  The slot's owner no longer does.              7  The preferred member wants the slot, and has its copy.
     //    3  That owner is lost.                           8  That is no longer so, and no transfer was sent yet.
     //    4  All entries were flushed to the new owner.    9  The transfer is acknowledged.
-    //    5  The preferred member owns the slot too.      10  The target is lost after the transfer was sent.
+    //    5  The larger side of an outage owns it too.    10  The target is lost after the transfer was sent.
     //
-    // Transition 2 follows 4 and 9 at once if the new owner does not replicate the slot here.
+    // Transition 2 follows 4 and 9 at once if the new owner does not replicate the slot here. Transition 5 also
+    // applies to a sealed slot whose transfer was not sent yet.
     //
-    //   Owner      Serves the slot, and keeps the first members of its preference list synced.
+    //   Owner      Serves the slot, and keeps the first members of its preference list synced. After a pause, the
+    //              slot is suspended, and not served, until this node knows that nobody has taken it over.
     //   Sealed     Has stopped serving, flushes its last writes to the preferred member, and transfers the slot.
     //   Replica    Stores the entries that an owner sends. If that owner is lost, the replica starts draining.
     //   Draining   Has entries that the slot's owner may lack, and sends them to that owner.
@@ -58,8 +60,10 @@ internal sealed class SlotStateMachine
     // introduce the owners that the heir's member list may lack, and the heir asks those too.
     //
     // A slot has two owners only if a running member was considered down, if no member knows both, or if the owner was
-    // lost while members joined or left. Both then have writes, so the one that is not preferred drains to the other,
-    // and the higher version of a key wins.
+    // lost while members joined or left. The owner on the smaller side then yields (see OutageArbiter): it drains its
+    // own writes to the other owner, and the higher version of a key wins. If it is the preferred member, it retains
+    // its entries, so that the migration back to it needs only the changes. If the sides are equal, neither owner
+    // yields, and an ordinary migration merges the slot at the preferred member.
     //
     // All rules are written as operations on sets of slots, but treat each slot on its own. Only a member's capacity
     // applies to all of its slots together.
@@ -91,6 +95,11 @@ internal sealed class SlotStateMachine
     /// </summary>
     private SlotSet _transferred = SlotSet.Empty;
 
+    /// <summary>
+    /// The slots that are complete in every group with replicas. A second replica lacks the groups that have only one.
+    /// </summary>
+    private SlotSet _completeInAllGroups = SlotSet.Empty;
+
     /// <summary>Creates the state machine of a node that has no entries, and has not heard from any member.</summary>
     /// <param name="name">This node's name.</param>
     /// <param name="runId">The run ID of this process.</param>
@@ -112,6 +121,17 @@ internal sealed class SlotStateMachine
 
     /// <summary>The slots in the Draining state.</summary>
     public SlotSet Draining { get; private set; } = SlotSet.Empty;
+
+    /// <inheritdoc cref="SlotStatus.Yielded"/>
+    public SlotSet Yielded { get; private set; } = SlotSet.Empty;
+
+    /// <summary>The slots whose heirs have not answered since this process was paused.</summary>
+    public SlotSet Unconfirmed { get; private set; } = SlotSet.Empty;
+
+    /// <inheritdoc cref="SlotStates.Suspended"/>
+    public SlotSet Suspended { get; private set; } = SlotSet.Empty;
+
+    public OutageArbiter Arbiter { get; private set; } = new();
 
     /// <summary>The slots in any state but None.</summary>
     public ReplicaSlots Stored { get; private set; } = ReplicaSlots.Empty;
@@ -177,15 +197,26 @@ internal sealed class SlotStateMachine
     /// <summary>The slots in the Owner and Sealed states, which other members must not take over.</summary>
     private SlotSet Claimed => Owned | SlotSet.Union(Peers, peer => peer.Sealed);
 
+    /// <summary>The sealed slots whose transfer has been sent, and cannot be withdrawn.</summary>
+    private SlotSet Transferring => SlotSet.Union(Peers, peer => peer.Transfer?.Slots ?? SlotSet.Empty);
+
     /// <summary>The slots that neither this node nor a reachable member claims.</summary>
     private SlotSet Ownerless => _slots - Claimed - SlotSet.Union(UpPeers, peer => peer.Owned);
 
     private SlotSet Wanted => _ownerSelector!.GetPreferred(_name);
 
+    /// <summary>The yielded slots that will migrate back to this node.</summary>
+    private SlotSet Returning => Yielded.IsEmpty ? Yielded : Yielded & Wanted;
+
     public PeerState? FindPeer(string name) => _peers.GetValueOrDefault(name);
 
     /// <summary>Returns whether this node may need another status from a member, or to learn of its failure.</summary>
     public bool IsWaitingFor(PeerState peer) => _isMoving || !peer.IsUp || !IsAtRest(peer);
+
+    /// <summary>Returns whether a member lacks none of this node's writes, apart from the keys in its stream.</summary>
+    public bool HasSentWrites(PeerState peer) =>
+        peer is { IsUp: true, Scan: null, Superseded.IsEmpty: true, Yielding.IsEmpty: true }
+        && !peer.Owned.Overlaps(Owned | Draining);
 
     /// <summary>
     /// Returns the member with the given name, or null if it is missing from the list.
@@ -235,6 +266,15 @@ internal sealed class SlotStateMachine
     {
         Round = ++ClaimRound;
         Step();
+    }
+
+    /// <summary>Suspends all slots after a pause of this process, and asks whether they have been taken over.</summary>
+    public void OnResumed()
+    {
+        // That includes the slots of a transfer that has waited during the pause, and that its source has taken back.
+        Unconfirmed = _slots;
+        foreach (PeerState peer in Peers.Where(peer => !peer.IsLost)) peer.SideSize = SlotStatus.SideSizeAfterPause;
+        OnRoundRequested();
     }
 
     public void OnMembersChanged(SlotTable table)
@@ -296,11 +336,13 @@ internal sealed class SlotStateMachine
             status = status with { Owned = status.Owned - transfer.Slots };
         }
 
+        SlotSet ownedBefore = peer.Owned;
         peer.Status = status;
         if (isReachable) peer.Presence = Presence.Up;
+        if (peer.IsUp) OutageArbiter.OnStatus(peer, ownedBefore, UpPeers);
 
-        // 5. Ask the introduced members too before taking over any slot, because they may own it.
-        if (!introduced.All(_peers.ContainsKey) && !Ownerless.IsEmpty) AddUnknownPeers(introduced);
+        // 5. Ask the introduced members too before taking over or resuming any slot, because they may own it.
+        if (!introduced.All(_peers.ContainsKey) && !(Ownerless | Unconfirmed).IsEmpty) AddUnknownPeers(introduced);
         _hasRecordedEvents = true;
     }
 
@@ -310,6 +352,13 @@ internal sealed class SlotStateMachine
         if (_peers.GetValueOrDefault(name) is not { } peer || peer.Scan != scan) return;
         peer.Synced |= peer.Scanning;
         peer.Scanning = SlotSet.Empty;
+        _hasRecordedEvents = true;
+    }
+
+    /// <summary>Sets <see cref="PeerState.HasBacklog"/>, which delays transfers to a returned member.</summary>
+    public void RecordBacklog(string name, bool hasBacklog)
+    {
+        _peers.GetValueOrDefault(name)?.HasBacklog = hasBacklog;
         _hasRecordedEvents = true;
     }
 
@@ -350,6 +399,7 @@ internal sealed class SlotStateMachine
     {
         if (_peers.GetValueOrDefault(name) is not { } peer || peer.Flush != flush) return;
         Draining -= flush.Slots;
+        Yielded -= flush.Slots - Wanted;
         if (flush.IsMigration) peer.Transfer = new SlotTransfer(++_lastId, peer.Sealed);
         Step();
     }
@@ -368,7 +418,8 @@ internal sealed class SlotStateMachine
     public Dictionary<PeerState, SlotStatus> GetStatuses()
     {
         SlotSet claimed = Claimed;
-        SlotSet wanted = Wanted - SlotSet.Union(Peers, peer => peer.Transfer?.Slots ?? SlotSet.Empty);
+        SlotSet wanted = Wanted - Transferring;
+        var unreachable = new MemberSet(Peers.Where(peer => peer.IsLost && !peer.IsLeaving).Select(peer => peer.Name));
         return Peers.ToDictionary(peer => peer, peer => new SlotStatus(_runId)
         {
             RingChecksum = _table.RingChecksum,
@@ -377,8 +428,14 @@ internal sealed class SlotStateMachine
             Owned = claimed,
             Draining = Draining,
             Complete = Complete,
+            Yielded = Yielded,
+            Partial = Arbiter.Partial,
+            Unreachable = unreachable,
             Capacity = Capacity,
             Round = ClaimRound > Round && claimed.Overlaps(peer.Owned) ? ClaimRound : Round,
+            SideSize = peer.SideSize,
+            Superseded = peer.Superseded,
+            Covered = peer.Covered & claimed,
             Replicated = peer.Replicated & claimed,
             Synced = peer.Synced & claimed,
             Transfer = peer.Transfer,
@@ -402,20 +459,23 @@ internal sealed class SlotStateMachine
 
     /// <summary>Returns the snapshot by which requests are served, redirected and replicated.</summary>
     /// <param name="getMember">Returns the address and identity of a peer.</param>
-    public SlotStates GetStates(Func<PeerState, Member> getMember) => new(Owned, Wanted - Owned)
+    public SlotStates GetStates(Func<PeerState, Member> getMember) => new(Owned - Suspended, Wanted - Owned)
     {
         IsJoining = IsJoining,
         Sealed = Claimed - Owned,
+        Suspended = Suspended,
         Draining = Draining,
+        Yielded = Yielded,
+        Outdated = new(Peers.Where(peer => peer.IsLost || !peer.Superseded.IsEmpty).Select(peer => peer.Name)),
         Migrating = SlotSet.Union(Peers, peer => peer.Migrating | peer.Sealed) | Draining,
         Stored = Stored,
         Complete = Complete,
         Peers = [.. Peers.Select(peer => new PeerSlots(getMember(peer), peer.IsUp)
         {
             RunId = peer.Status?.RunId ?? 0,
-            Served = peer.IsUp ? peer.Owned | peer.Sealed | _heirs.GetValueOrDefault(peer.Name, SlotSet.Empty)
+            Served = peer.IsUp ? peer.Served | peer.Sealed | _heirs.GetValueOrDefault(peer.Name, SlotSet.Empty)
                 : SlotSet.Empty,
-            Complete = peer.IsUp ? peer.Status!.Complete : SlotSet.Empty,
+            Complete = GetCurrentCopies(peer.Name),
             Outgoing = peer.Replicated,
             Incoming = peer.Status?.Replicated ?? ReplicaSlots.Empty,
         })],
@@ -426,6 +486,7 @@ internal sealed class SlotStateMachine
     {
         var clone = (SlotStateMachine)MemberwiseClone();
         clone._peers = new(Peers.Select(peer => KeyValuePair.Create(peer.Name, peer.Clone())), StringComparer.Ordinal);
+        clone.Arbiter = Arbiter.Clone();
         return clone;
     }
 
@@ -438,27 +499,36 @@ internal sealed class SlotStateMachine
         SlotSet ownerless = _slots - Claimed - ownedByPeers;
         TakeOver(ownerless);
 
-        // 2. Migrate or drain: hand over the slots that another member should own.
+        // 2. Yield: stop serving the slots whose writes this node may have missed in an outage.
+        Arbiter.Update(_peers.Values, Claimed, _table);
+        Yield();
+        Suspend();
+
+        // 3. Migrate: hand over the slots that another member should own.
         SlotSet unwanted = Claimed - Wanted;
         foreach (PeerState peer in Peers) HandOver(peer, unwanted);
 
-        // 3. Replicate: choose the members that receive this node's writes, and send them the entries that they lack.
+        // 4. Replicate: choose the members that receive this node's writes, and send them the entries that they lack.
         SlotSet claimed = Claimed;
         ChooseReplicas(claimed);
         foreach (PeerState peer in Peers) RequestScanAndFlush(peer);
+        OutageArbiter.EndOutages(UpPeers, claimed, Round);
 
-        // 4. Retain: drop the slots in which this node has no role.
+        // 5. Retain: drop the slots in which this node has no role.
         IsJoining &= Peers.Any(peer => peer.Presence is Presence.Unknown);
-        UpdateStored(claimed | Draining, ownedElsewhere: ownedByPeers | _transferred);
+        UpdateStored(claimed | Draining | Yielded, ownedElsewhere: ownedByPeers | _transferred);
         _transferred = SlotSet.Empty;
 
-        // 5. Forget the processes that are neither members nor reachable, unless writes are queued for them.
+        // 6. Forget the processes that are neither members nor reachable, unless writes are queued for them.
         foreach (PeerState peer in Peers.Where(peer => peer.IsDown && !IsListed(peer)).ToArray())
         {
-            if (peer.Synced.IsEmpty) _peers.Remove(peer.Name);
+            if (!peer.Synced.IsEmpty) continue;
+            _peers.Remove(peer.Name);
+            Arbiter.Remember(peer);
         }
 
-        _isMoving = !(ownerless | Draining | (Wanted - Owned)).IsEmpty || IsLeaving || !HasAllWrites;
+        SlotSet disputed = Suspended | SlotSet.Union(UpPeers, peer => peer.Superseded);
+        _isMoving = !(ownerless | disputed | Draining | (Wanted - Owned)).IsEmpty || IsLeaving || !HasAllWrites;
         _hasRecordedEvents = false;
     }
 
@@ -466,7 +536,7 @@ internal sealed class SlotStateMachine
     {
         // Find each slot's heir.
         Lost &= ownerless;
-        _heirs = _ownerSelector!.SelectFirstCopies(ownerless, GetComplete);
+        _heirs = _ownerSelector!.SelectFirstCopies(ownerless, GetCurrentCopies);
         SlotSet uncopied = ownerless - SlotSet.Union(_heirs.Values, slots => slots);
         foreach (PeerState peer in UpPeers) AddHeir(peer.Name, uncopied);
         AddHeir(_name, uncopied);
@@ -487,12 +557,20 @@ internal sealed class SlotStateMachine
             Round = ++ClaimRound;
         }
 
-        Owned |= taken;
-        Draining -= taken;
-        Lost -= taken;
+        Inherit(taken);
 
         void AddHeir(string name, SlotSet slots) =>
             _heirs[name] = _heirs.GetValueOrDefault(name, SlotSet.Empty) | (_ownerSelector.GetPreferred(name) & slots);
+    }
+
+    private void Inherit(SlotSet slots)
+    {
+        if (slots.IsEmpty) return;
+        if (_replicaCounts.Max > 0) Arbiter.AddPartial(slots - _completeInAllGroups);
+        Owned |= slots;
+        Draining -= slots;
+        Yielded -= slots;
+        Lost -= slots;
     }
 
     // Returns the slots that no member would take over otherwise: all members are leaving, or the preferred member has
@@ -508,6 +586,51 @@ internal sealed class SlotStateMachine
             : slots & SlotSet.Union(disagreeing, peer => _ownerSelector.GetPreferred(peer.Name) - peer.Status!.Wanted);
     }
 
+    private void Yield()
+    {
+        foreach (PeerState peer in UpPeers.Where(peer => peer.IsOnLargerSide))
+        {
+            // Owner → Draining. The member's claim must be current: it may have passed the slot on, even to this node.
+            if (peer.AnsweredRound != ClaimRound) continue;
+            SlotSet ownedTwice = (Claimed - Transferring) & peer.Owned;
+            if (ownedTwice.IsEmpty) continue;
+            foreach (PeerState target in Peers) target.Sealed -= ownedTwice;
+            Owned -= ownedTwice;
+            Complete -= ownedTwice;
+            Yielded |= ownedTwice;
+            Draining |= ownedTwice;
+        }
+
+        // If a slot will come back, only the groups with replicas are drained (see ChooseReplicas).
+        Draining |= Yielded - Wanted;
+        if (_replicaCounts.Max == 0) Draining -= Returning;
+        Invariant.Assert(!Yielded.Overlaps(Owned), "A yielded slot is not served until it has been transferred back.");
+    }
+
+    private void Suspend()
+    {
+        if (!Unconfirmed.IsEmpty) Unconfirmed = IsInRound ? Unconfirmed - GetConfirmedSlots() : SlotSet.Empty;
+
+        // A replica of an owner that this node cannot reach will take the slot over if that owner has failed.
+        IEnumerable<PeerState> larger = UpPeers.Where(peer => peer.IsOnLargerSide);
+        var superseded = SlotSet.Union(larger, peer => peer.Status!.Superseded & peer.Status.Complete);
+
+        // A slot that is shared with an owner on an equal side must remain free to migrate.
+        IEnumerable<PeerState> equals = UpPeers.Where(peer => !peer.IsOnLargerSide);
+        if (!superseded.IsEmpty) superseded -= SlotSet.Union(equals, peer => peer.Owned);
+        Suspended = (Unconfirmed | superseded) & Claimed;
+    }
+
+    // Returns the unconfirmed slots whose possible heirs have answered, so that no other member delays them.
+    private SlotSet GetConfirmedSlots()
+    {
+        Dictionary<string, SlotSet> heirs = _ownerSelector!.SelectFirstCopies(
+            Unconfirmed, name => FindPeer(name) is { IsDown: false, IsLeaving: false } ? _slots : SlotSet.Empty);
+        PeerState[] answered = [.. UpPeers.Where(peer => peer.AnsweredRound >= Round && HasSameMembers(peer))];
+        var untaken = SlotSet.Union(answered, peer => heirs.GetValueOrDefault(peer.Name, SlotSet.Empty) - peer.Owned);
+        return untaken - SlotSet.Union(UpPeers.Except(answered), peer => peer.Status!.Complete);
+    }
+
     private void HandOver(PeerState peer, SlotSet unwanted)
     {
         // Unless this node is leaving, the member must agree. Otherwise two members with different member lists could
@@ -515,22 +638,28 @@ internal sealed class SlotStateMachine
         SlotSet due = peer.IsUp ? _ownerSelector!.GetPreferred(peer.Name) & unwanted : SlotSet.Empty;
         if (!IsLeaving && peer.IsUp) due &= peer.Status!.Wanted;
 
-        // Owner → Draining. The member's claim must be current: it may have passed the slot on, and even to this node.
-        bool isCurrent = peer.IsUp && peer.AnsweredRound == ClaimRound;
-        SlotSet ownedTwice = isCurrent ? Owned & due & peer.Owned & peer.Status!.Wanted : SlotSet.Empty;
-        Owned -= ownedTwice;
-        Draining |= ownedTwice;
-
         // Owner → Sealed, or back if the conditions no longer hold. A transfer that was sent cannot be withdrawn.
         if (peer.Transfer is null)
         {
             SlotSet candidates = Owned | peer.Sealed;
-            SlotSet confirmed = due & peer.Synced & GetComplete(peer.Name);
+            SlotSet confirmed = due.IsEmpty ? due : (due & GetCaughtUpSlots(peer)) - Suspended;
             peer.Sealed = candidates & confirmed & peer.Replicated[_replicaCounts.Min];
             Owned = candidates - peer.Sealed;
         }
 
         peer.Migrating = (Owned & due) | peer.Sealed;
+    }
+
+    // Returns the slots that a member could serve as soon as their last writes are flushed.
+    private SlotSet GetCaughtUpSlots(PeerState peer)
+    {
+        if (peer.HasBacklog) return SlotSet.Empty;
+        SlotSet slots = (peer.Synced & peer.Status!.Complete) - peer.Yielding;
+        if (IsLeaving || peer.Status.Yielded.IsEmpty) return slots;
+
+        // The requests of a member that does not reach the returned owner yet would fail.
+        bool isReunited = UpPeers.All(other => HasSameMembers(other) && !other.HasLost(peer) && !peer.HasLost(other));
+        return isReunited ? slots : slots - peer.Status.Yielded;
     }
 
     private void ChooseReplicas(SlotSet claimed)
@@ -551,18 +680,24 @@ internal sealed class SlotStateMachine
             if (peer.IsUp && IsListed(peer))
             {
                 ReplicaSlots spare = Create(count => inSync[count] & incomplete[count]);
-                SlotSet handedOver = peer.Sealed | (Draining & peer.Owned);
-                peer.Replicated = Create(count => desired[peer][count] | spare[count] | handedOver);
+                ReplicaSlots drained = ExceptRetainedGroups(Draining & peer.Owned);
+                peer.Replicated = Create(count => desired[peer][count] | spare[count] | drained[count] | peer.Sealed);
             }
             else
             {
                 // Keep queuing the writes that the member misses (hinted handoff), so that it needs no scan later.
-                peer.Replicated = inSync & (peer.IsUp ? claimed & peer.Owned : claimed | Lost);
+                SlotSet kept = peer.IsUp ? (claimed | Yielded) & (peer.Owned | peer.Status!.Yielded) : claimed | Lost;
+                peer.Replicated = inSync & kept;
             }
 
             ClearSynced(peer, (before.Any - peer.Replicated.Any) | peer.Replicated.GetSlotsMissingFrom(before));
         }
     }
+
+    // Returns the slots for all groups, except for the groups without replicas in the slots that this node has yielded
+    // and will get back. The other owner started those empty, and needs none of their entries.
+    private ReplicaSlots ExceptRetainedGroups(SlotSet slots) =>
+        slots.IsEmpty ? ReplicaSlots.Empty : Create(count => count == 0 ? slots - Returning : slots);
 
     // A member that cannot store all slots that it is assigned gets no further replicas, because they would take the
     // space for clients' writes. It keeps the replicas that it has, and receives the slots that it is to own.
@@ -595,13 +730,13 @@ internal sealed class SlotStateMachine
 
         // A scan can make the member drop entries (see OutageHistory), so the member must hand its writes over first.
         SlotSet unsynced = canSend ? peer.Replicated.Any - peer.Synced : SlotSet.Empty;
-        SlotSet served = ((unsynced | peer.Scanning) & Owned) - peer.Migrating;
-        SlotSet awaited = canSend && !served.IsEmpty ? served & GetSlotsToHandOver(peer) : SlotSet.Empty;
+        SlotSet served = (unsynced | peer.Scanning) & Owned;
+        SlotSet awaited = canSend && !served.IsEmpty ? served & GetAwaitedSlots(peer) : SlotSet.Empty;
         if (!canSend || peer.Scanning.Overlaps(awaited)) peer.Scanning = SlotSet.Empty;
         if (peer.Scanning.IsEmpty)
         {
             // Send the slots that the member is to own before its replicas, so that it can start serving earlier.
-            SlotSet missing = unsynced - awaited;
+            SlotSet missing = unsynced - awaited - Suspended;
             SlotSet migrating = missing & (peer.Migrating | Draining);
             peer.Scanning = migrating.IsEmpty ? missing : migrating;
             peer.Scan = missing.IsEmpty ? null : new SyncRequest(peer.Scanning, isMigration: !migrating.IsEmpty);
@@ -610,17 +745,26 @@ internal sealed class SlotStateMachine
         SlotSet toTransfer = peer.Transfer is null ? peer.Sealed : SlotSet.Empty;
 
         // If two members claim a slot, one claim may be outdated, so a flush to that member must not end the draining.
+        // That does not matter if the slot comes back, and both members wait for the draining to end.
         SlotSet drained = Draining & peer.Synced;
-        if (!drained.IsEmpty) drained -= SlotSet.Union(UpPeers.Where(other => other != peer), other => other.Owned);
+        IEnumerable<PeerState> others = UpPeers.Where(other => other != peer);
+        if (!drained.IsEmpty) drained -= SlotSet.Union(others, other => other.Owned) - Returning;
         SlotSet toFlush = canSend ? toTransfer | drained : SlotSet.Empty;
         bool isMigration = !toTransfer.IsEmpty;
         if (peer.Flush?.IsMigration == isMigration && peer.Flush.Slots.Equals(toFlush)) return;
         peer.Flush = toFlush.IsEmpty ? null : new SyncRequest(toFlush, isMigration);
     }
 
-    // A second owner with a different member list may keep its slots, so nothing waits for that owner.
-    private SlotSet GetSlotsToHandOver(PeerState peer) =>
-        HasSameMembers(peer) ? peer.Status!.Draining | peer.Owned : peer.Status!.Draining;
+    // Returns the slots that this node must not scan to a member yet.
+    private SlotSet GetAwaitedSlots(PeerState peer)
+    {
+        // A second owner with a different member list may keep its slots, so nothing waits for that owner.
+        SlotSet incoming = HasSameMembers(peer) ? peer.Status!.Draining | peer.Owned : peer.Status!.Draining;
+
+        // This node's old entries must not mix with the member's replica of a third node.
+        SlotSet outdated = peer.Status.Superseded - peer.Owned;
+        return (incoming - peer.Migrating) | peer.Yielding | outdated;
+    }
 
     // This is the one rule for retaining entries. This node retains a slot's entries while it claims or drains the
     // slot, while an owner replicates the slot here, and while the slot has no owner.
@@ -634,6 +778,9 @@ internal sealed class SlotStateMachine
         // consider this node down, and would read from a fallback node that no longer has the entries.
         SlotSet synced = IsJoining ? SlotSet.Empty : SlotSet.Union(UpPeers, peer => peer.Status!.Synced);
         Complete = (Complete | Claimed | synced) & Stored.Any;
+        int fewestReplicas = Math.Max(_replicaCounts.Min, 1);
+        var syncedInAll = SlotSet.Union(UpPeers, peer => peer.Status!.Synced & peer.Status.Replicated[fewestReplicas]);
+        _completeInAllGroups = (_completeInAllGroups | Claimed | syncedInAll) & Complete & Stored[fewestReplicas];
 
         // An unreachable owner assumes that this node still has its entries. A new generation tells it otherwise.
         SlotSet dropped = before.GetSlotsMissingFrom(Stored);
@@ -657,6 +804,7 @@ internal sealed class SlotStateMachine
         peer.Sealed = SlotSet.Empty;
         peer.Transfer = null;
         if (!wasUp) return;
+        OutageArbiter.OnLost(peer, Claimed);
 
         // The member has all of this node's entries in the slots that it owns, so it will need only the later writes.
         SlotSet held = Claimed | Draining;
@@ -665,6 +813,10 @@ internal sealed class SlotStateMachine
 
         // Replica → Draining, because even an incomplete copy may have writes that the next owner lacks.
         Draining |= peer.Status!.Replicated.Any - held;
+
+        // Replica → Owner, if the only other claim is an outdated one.
+        var outdated = SlotSet.Union(UpPeers.Where(other => other.IsOnSmallerSide), other => other.Superseded);
+        Inherit((outdated & peer.Served & Complete) - Claimed);
     }
 
     private void AcceptTransfer(PeerState source, SlotTransfer transfer)
@@ -678,6 +830,7 @@ internal sealed class SlotStateMachine
         AssumeSynced(source, gained - Draining - fromOthers);
         Owned |= gained;
         Draining -= gained;
+        Yielded -= gained;
 
         // The statuses received so far may still contain the claim of an earlier owner.
         ClaimRound++;
@@ -694,8 +847,9 @@ internal sealed class SlotStateMachine
 
     private void AssumeSynced(PeerState peer, SlotSet slots)
     {
-        peer.Replicated |= Create(_ => slots);
-        peer.Synced |= slots;
+        ReplicaSlots shared = ExceptRetainedGroups(slots);
+        peer.Replicated |= shared;
+        peer.Synced |= shared.Any;
     }
 
     private static void ClearSynced(PeerState peer, SlotSet slots)
@@ -733,8 +887,13 @@ internal sealed class SlotStateMachine
         }
     }
 
-    private PeerState AddPeer(string name, Presence presence) =>
-        _peers[name] = new PeerState(name) { Presence = presence, Generation = ++_lastId };
+    private PeerState AddPeer(string name, Presence presence)
+    {
+        var peer = new PeerState(name) { Presence = presence, Generation = ++_lastId };
+        if (!Unconfirmed.IsEmpty) peer.SideSize = SlotStatus.SideSizeAfterPause;
+        Arbiter.Restore(peer);
+        return _peers[name] = peer;
+    }
 
     private bool IsListed(string name) => FindListedMember(name) is not null;
 
@@ -748,10 +907,12 @@ internal sealed class SlotStateMachine
 
     private bool HasSameMembers(PeerState peer) => peer.Status?.RingChecksum == _table.RingChecksum;
 
-    private SlotSet GetComplete(string name)
+    // Returns the slots of which a member has a complete copy, unless that copy is behind after an outage.
+    private SlotSet GetCurrentCopies(string name)
     {
-        if (name == _name) return Complete - _transferred;
-        return _peers.GetValueOrDefault(name) is { IsUp: true } peer ? peer.Status!.Complete : SlotSet.Empty;
+        if (name == _name) return Complete - _transferred - Yielded;
+        if (FindPeer(name) is not { IsUp: true, Status: { } status } peer) return SlotSet.Empty;
+        return status.Complete - status.Yielded - peer.Superseded;
     }
 
     private ReplicaSlots GetCopies(string name, SlotSet slots) =>

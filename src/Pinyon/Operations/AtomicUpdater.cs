@@ -54,7 +54,7 @@ internal sealed class AtomicUpdater(EntryEditor entries, HybridClock clock, Mono
         }
 
         WriteOptions options = EntryEditor.CompareAndSet(lookup.Version, clock.Next(lookup.Version));
-        if (options.Version > notAfter) return WriteRules.DeadlineExceeded(options.Version);
+        if (entries.IsTooLate(options.Version, notAfter)) return WriteRules.DeadlineExceeded(options.Version);
         if (entries.Reader.WasInvalidatedSince(item.Key, lookup, metadata)) return null;
 
         PeerStatus success = lookup.VisibleVersion == 0 ? PeerStatus.Stored : PeerStatus.Updated;

@@ -21,6 +21,9 @@ internal sealed class EntryMutator(
     /// <summary>Changes parts of entries, for atomic updates and procedures.</summary>
     public EntryEditor Editor { get; } = new(reader, largeValues, writer, times, time);
 
+    /// <summary>Returns whether a lease holder's value is <see cref="EntryPrefix.IsProvisional"/>.</summary>
+    public Func<CacheKey, bool> IsLoadProvisional { private get; init; } = static _ => false;
+
     private AtomicUpdater Updater => field ??= new(Editor, clock, time);
 
     /// <summary>Applies a set, a delete, an update or a set with a load lease, and returns the result.</summary>
@@ -115,7 +118,7 @@ internal sealed class EntryMutator(
             }
 
             WriteOptions options = EntryEditor.CompareAndSet(lookup.Version, clock.Next(lookup.Version));
-            if (options.Version > write.NotAfter) return WriteRules.DeadlineExceeded(options.Version);
+            if (Editor.IsTooLate(options.Version, write.NotAfter)) return WriteRules.DeadlineExceeded(options.Version);
             if (reader.WasInvalidatedSince(item.Key, lookup, metadata)) continue;
 
             WriteResult result = Write(write, options);
@@ -157,7 +160,12 @@ internal sealed class EntryMutator(
             ExpiresAt = reload?.RemoveAt ?? expiresAt,
             TimeToIdle = times.GetTimeToIdle(item.TimeToIdle),
         };
-        return writer.Write(item.Key, CreatePrefix(item, reload), write.Value, completeOptions, write.Received);
+        EntryPrefix prefix = CreatePrefix(item, reload);
+
+        // A large value has been received together with its prefix.
+        bool isSmallLoad = write.Operation is PeerOperation.SetWithLoadLease && write.Received is null;
+        if (isSmallLoad && IsLoadProvisional(item.Key)) prefix = prefix with { IsProvisional = true };
+        return writer.Write(item.Key, prefix, write.Value, completeOptions, write.Received);
     }
 
     private static PeerResult ToResult(WriteStatus status, ulong version)

@@ -17,8 +17,7 @@ internal static class FallbackWritePolicy
     //   caller ── ✕ ── owner        The owner does not reply. The fallback node takes the slot over and accepts the
     //      └── fallback ✕─┘         write. It hands the slot back when the owner returns (see SlotStateMachine).
     //
-    // A conditional write or an update is evaluated on the fallback node's own entry, which may be missing or old. An
-    // owner that resumes after a pause therefore delays such writes until it has the writes of its fallback nodes.
+    // A conditional write or an update is evaluated on the fallback node's own entry, which may be missing or old.
 
     /// <summary>
     /// Pings the owners and earlier fallback nodes of the request's slots, to find out whether they are really
@@ -81,13 +80,8 @@ internal static class FallbackWritePolicy
     /// <param name="view">The current cluster view.</param>
     /// <param name="request">The write request.</param>
     /// <param name="item">The item to check.</param>
-    public static PeerResult? FindRefusal(ClusterView view, PeerRequest request, in PeerItem item)
-    {
-        int slot = item.Key.Slot;
-        bool mayWrite = view.IsServing(slot)
-            && !(request.Operation.DependsOnEntry(item) && view.Coordinator!.IsResuming());
-        return mayWrite ? null : CreateRefusal(view, request, slot);
-    }
+    public static PeerResult? FindRefusal(ClusterView view, PeerRequest request, in PeerItem item) =>
+        view.IsServing(item.Key.Slot) ? null : CreateRefusal(view, request, item.Key.Slot);
 
     /// <summary>Returns the refusal or redirect for a write that this node does not apply.</summary>
     public static PeerResult CreateRefusal(ClusterView view, PeerRequest request, int slot)

@@ -104,7 +104,7 @@ internal sealed class LocalGroup : IAsyncDisposable
         FlightTable? flights = options.HasLoader ? new FlightTable(KeyLocks.Stripes) : null;
         LoadResults = new LoadResultStore(reader, writer, times, node.Clock, node.EntryTime)
         {
-            IsFallbackFor = slot => views.Current.IsServingAsFallback(slot),
+            MayMissWrites = slot => options.ReplicaCount > 0 || views.Current.IsServingAsFallback(slot),
         };
         if (flights is not null)
         {
@@ -130,10 +130,14 @@ internal sealed class LocalGroup : IAsyncDisposable
 
         // 3. Replication.
         UnstoredCopies = new UnstoredCopyCounter(options, node);
-        var entries = new EntryMutator(reader, largeValues, writer, times, node.Clock, node.EntryTime);
+        var entries = new EntryMutator(reader, largeValues, writer, times, node.Clock, node.EntryTime)
+        {
+            IsLoadProvisional = key => options.ReplicaCount > 0 && LoadResults.WouldBeProvisional(key),
+        };
         var patcher = new ReplicaPatcher(
             Name, entries.Editor, replication.Patches, slot => Replicas!.HasRecipient(slot), node);
         entries.Editor.Observer = patcher;
+        entries.Editor.WasPaused = () => views.Current.IsOutdatedByPause();
         var replicated = new ReplicaStore(reader, largeValues.Reader, writer, Watermarks, node.Clock, node.EntryTime)
         {
             UnstoredCopies = UnstoredCopies,

@@ -65,12 +65,12 @@ internal sealed class OperationExecutor(
         var sequence = WriteSequence.Begin(group.NearCache, group.Replicas, views);
         try
         {
-            if (!sequence.TryAdmit(new(in key), write.Operation.DependsOnEntry(write.Item), out _)) return false;
+            if (!sequence.TryAdmit(new(in key), out _)) return false;
             bool awaitsReplicas = sequence.AwaitsReplicas;
             if ((awaitsReplicas && !mayWait) || !sequence.TryInvalidate()) return false;
 
             Apply(write, sequence, index: 0, out result);
-            if (result.Status is PeerStatus.Locked) return false;
+            if (result.Status is PeerStatus.Locked or PeerStatus.DeadlineExceeded) return false;
             if (node.RequestLog.IsEnabled)
             {
                 node.RequestLog.LogTarget(
@@ -258,12 +258,10 @@ internal sealed class OperationExecutor(
     {
         if (request.Header.FallbackRank > 0) await FallbackWritePolicy.ProbePredecessorsAsync(views.Current, request);
         var deadline = Deadline.After(TransactionLockManager.RetryTimeout, node.TimeProvider);
-
-        // Even a read locks the group, so it is refused wherever an update would be.
-        PeerItem write = request.Items[0] with { Procedure = null };
         while (deadline.Remaining > TimeSpan.Zero)
         {
-            if (FallbackWritePolicy.FindRefusal(views.Current, request, write) is { } refusal) return refusal;
+            // Even a read locks the group, so it is refused wherever a write would be.
+            if (FallbackWritePolicy.FindRefusal(views.Current, request, request.Items[0]) is { } moved) return moved;
             using var transaction = new GroupTransaction(group.Procedures, group.Watermarks, node);
             try
             {
@@ -368,7 +366,7 @@ internal sealed class OperationExecutor(
             {
                 sequence.AdmitCopy(key);
             }
-            else if (!sequence.TryAdmit(keys, request.Operation.DependsOnEntry(item), out ClusterView view))
+            else if (!sequence.TryAdmit(keys, out ClusterView view))
             {
                 bool hasSeveralOwners = view.IsServing(key.Slot) && !view.IsServingAll(keys);
                 results[i] = hasSeveralOwners

@@ -82,9 +82,8 @@ internal sealed class WriteSequence : IDisposable
 
     /// <summary>Step 1: admits the keys of one item, either all or none.</summary>
     /// <param name="keys">The keys.</param>
-    /// <param name="dependsOnEntry">Whether the write is conditional or an update.</param>
     /// <param name="view">The view that has decided, from which the caller can create a redirect.</param>
-    public bool TryAdmit(ReadOnlySpan<CacheKey> keys, bool dependsOnEntry, out ClusterView view)
+    public bool TryAdmit(ReadOnlySpan<CacheKey> keys, out ClusterView view)
     {
         Invariant.Assert(!_mayApply, "All keys are admitted before near caches are invalidated.");
         int first = _keys.Count;
@@ -93,7 +92,7 @@ internal sealed class WriteSequence : IDisposable
         // Read the view only after entering the barrier. A concurrent view change is then either visible here, or
         // waits for this write to end.
         view = _views.Current;
-        if (view.IsServingAll(keys) && !(dependsOnEntry && view.Coordinator!.IsResuming())) return true;
+        if (view.IsServingAll(keys)) return true;
 
         ExitBarrier(first);
         return false;
@@ -134,6 +133,7 @@ internal sealed class WriteSequence : IDisposable
     public void Record(in ReplicaWrite change)
     {
         Invariant.Assert(_mayApply, "A write is applied only after its near-cache entries were invalidated.");
+        if (change.IsRemoval) _replicas.Sender.RecordDelete(change.Version);
         Invariant.Assert(change.Version != 0, "Every applied write has a version.");
         if (_replicas.HasRecipients) _changes.Add(change);
     }

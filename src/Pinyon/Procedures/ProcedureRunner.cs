@@ -195,7 +195,7 @@ internal sealed class ProcedureRunner(
 
         context.HostState = sequence;
         LockKeys(context);
-        if (IsBlocked(context))
+        if (IsBlocked(context) || views.Current.IsOutdatedByPause())
         {
             End(context);
             return false;
@@ -222,7 +222,7 @@ internal sealed class ProcedureRunner(
 
         // 2. The key may have been written since the procedure began, so the writes need a newer version.
         Open(context, context.Now);
-        if (context.Version > context.NotAfter || IsBlocked(context)) return false;
+        if (entries.IsTooLate(context.Version, context.NotAfter) || IsBlocked(context)) return false;
 
         // 3. The procedure must not revive an entry that a reader has seen expire.
         long now = node.EntryTime.Now;
@@ -242,11 +242,9 @@ internal sealed class ProcedureRunner(
     // Takes steps 1 and 2, unless any step would have to wait.
     private static bool TryPrepare(WriteSequence sequence, ReadOnlySpan<DeclaredKey> keys)
     {
-        // A script without declared keys must not start while this node resumes after a pause, either.
-        if (keys.IsEmpty && !sequence.TryAdmit(keys: [], dependsOnEntry: true, out _)) return false;
         foreach (ref readonly DeclaredKey key in keys)
         {
-            if (!sequence.TryAdmit(new(in key.Key), dependsOnEntry: true, out _)) return false;
+            if (!sequence.TryAdmit(new(in key.Key), out _)) return false;
         }
 
         return !sequence.AwaitsReplicas && sequence.TryInvalidate();
@@ -335,6 +333,7 @@ internal sealed class ProcedureRunner(
     {
         context.NotAfter = notAfter;
         if (context.Version > notAfter) return WriteRules.DeadlineExceeded(context.Version);
+        if (!context.IsReadOnly && views.Current.IsOutdatedByPause()) return new(PeerStatus.Moved, Owner: node.Self);
         try
         {
             return Invoke(item, context, context);

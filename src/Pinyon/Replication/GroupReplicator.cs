@@ -236,7 +236,7 @@ internal sealed class GroupReplicator(
             ReplicaWrite[] loaded = [.. completedLoads
                 .Where(flight => flight.IsStored && Sender.IsRecipient(peer, flight.Key.Slot))
                 .Where(flight => !view.IsServingAsFallback(flight.Key.Slot))
-                .Select(flight => new ReplicaWrite(flight.Key, flight.Version))];
+                .Select(flight => new ReplicaWrite(flight.Key, flight.Version) { IsLoad = true })];
             if (loaded.Length > 0) Sender.Mark(peer.Member.Name, loaded);
         }
     }

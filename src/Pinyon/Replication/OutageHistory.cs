@@ -7,8 +7,9 @@ namespace Pinyon.Replication;
 /// Records from which time this node and another member may have missed each other's removals, so that neither brings
 /// removed entries back (data resurrection). This class is thread-safe.
 /// </summary>
+/// <param name="streams">The replication streams. Each enumeration reflects the streams at that time.</param>
 /// <param name="node">The shared services of this node.</param>
-internal sealed class OutageHistory(NodeContext node)
+internal sealed class OutageHistory(IEnumerable<ReplicationStream> streams, NodeContext node)
 {
     // A removal normally reaches a member as a queued key or as a tombstone. But streams overflow, and tombstones
     // expire or are dropped early. The store then remembers only the highest version of the forgotten removals in each
@@ -23,6 +24,9 @@ internal sealed class OutageHistory(NodeContext node)
 
     /// <summary>How long other members may have served a member's slots before this node detects the outage.</summary>
     private static readonly TimeSpan MaxDetectionDelay = TimeSpan.FromSeconds(30);
+
+    /// <summary>How long a write usually waits for an unreachable replica before its key is queued.</summary>
+    private static readonly TimeSpan QueuingDelay = TimeSpan.FromSeconds(1);
 
     private readonly Lock _lock = new();
     private readonly Dictionary<string, Outage> _outages = new(StringComparer.Ordinal);
@@ -58,13 +62,20 @@ internal sealed class OutageHistory(NodeContext node)
     public void Begin(string member, ulong runId, bool isLost)
     {
         ulong start = HybridClock.Subtract(node.Clock.Now, MaxDetectionDelay);
+        ulong unsentSince = GetUnsentSince(member);
         lock (_lock)
         {
             Outage known = FindLocked(member) ?? new Outage();
             ulong missedSince = known.RunId == runId ? Earliest(known.MissedSince, start) : start;
             long? lostAt = known.EndedAt is null ? known.LostAt : null;
+            ulong divergedSince = isLost ? node.Clock.Now : unsentSince;
             if (isLost) lostAt ??= node.Time.Now;
-            SetLocked(member, new Outage(runId, missedSince, Earliest(known.Start, start)) { LostAt = lostAt });
+            SetLocked(member, new Outage(runId, missedSince, Earliest(known.Start, start))
+            {
+                LostAt = lostAt,
+                UnsentSince = unsentSince,
+                DivergedSince = Earliest(known.DivergedSince, divergedSince),
+            });
         }
     }
 
@@ -105,6 +116,16 @@ internal sealed class OutageHistory(NodeContext node)
         }
     }
 
+    /// <summary>Records that this node has sent or queued all of its own writes that a member has missed.</summary>
+    public void MarkSent(string member)
+    {
+        lock (_lock)
+        {
+            if (FindLocked(member) is not { UnsentSince: not 0, EndedAt: not null } outage) return;
+            SetLocked(member, outage with { UnsentSince = 0, DivergedSince = 0 });
+        }
+    }
+
     /// <summary>Returns when this node lost contact with a member, or 0 if there was no recent outage.</summary>
     public ulong GetOwnStart(string member) => Find(member)?.Start ?? 0;
 
@@ -121,6 +142,25 @@ internal sealed class OutageHistory(NodeContext node)
 
     /// <summary>Returns since when a member's current process may have missed this node's removals, or 0.</summary>
     public ulong GetMissedSince(string member) => Find(member)?.MissedSince ?? 0;
+
+    /// <summary>
+    /// Returns the version from which this node's own writes may not have reached the side of a member. Older entries
+    /// were replicated before the outage.
+    /// </summary>
+    public ulong GetUnsentSince(string member)
+    {
+        ulong recorded = Find(member)?.UnsentSince ?? 0;
+        ulong inFlight = HybridClock.Subtract(node.Clock.Now, QueuingDelay);
+        return streams.Select(stream => stream.UnsentSince).Append(recorded).Aggregate(inFlight, Earliest);
+    }
+
+    /// <summary>
+    /// Returns the version from which this node has knowingly written without a member, or has lost the member's queued
+    /// keys. Earlier unsent writes were in flight when the outage began.
+    /// </summary>
+    public ulong GetDivergedSince(string member) => Find(member) is { DivergedSince: not 0 } outage
+        ? outage.DivergedSince
+        : ulong.MaxValue;
 
     private static ulong Earliest(ulong one, ulong other) =>
         one == 0 || other == 0 ? Math.Max(one, other) : Math.Min(one, other);
@@ -154,6 +194,12 @@ internal sealed class OutageHistory(NodeContext node)
     private sealed record Outage(ulong RunId = 0, ulong MissedSince = 0, ulong Start = 0)
     {
         public ulong ReportedStart { get; init; }
+
+        /// <summary>The result of <see cref="GetUnsentSince"/> when the outage was detected.</summary>
+        public ulong UnsentSince { get; init; }
+
+        /// <summary>The result of <see cref="GetDivergedSince"/>.</summary>
+        public ulong DivergedSince { get; init; }
 
         /// <summary>The monotonic time at which the member became unreachable unexpectedly, or null.</summary>
         public long? LostAt { get; init; }

@@ -73,7 +73,7 @@ internal sealed class ReadReporter
     }
 
     /// <summary>Applies another member's report to the local copies of the entries.</summary>
-    /// <returns>For each item, <c>Found</c>, or <c>NotFound</c> if the local copy is missing or older.</returns>
+    /// <returns>For each item, <c>Found</c>, or <c>NotFound</c> if a replica's copy is missing or older.</returns>
     public PeerResult[] Receive(PeerRequest request)
     {
         long now = _node.EntryTime.Now;
@@ -83,7 +83,10 @@ internal sealed class ReadReporter
             var state = (ReadReport)request.Items[i].Detail!;
             var usage = new EntryUsage(state.Frequency, state.IdleRemaining);
             bool isFound = _store.MergeUsage(request.Items[i].Key.StoreKey, state.Version, usage, now);
-            results[i] = new PeerResult(isFound ? PeerStatus.Found : PeerStatus.NotFound);
+
+            // An owner asks for no copy, because the sender may have missed the write that this node has evicted.
+            bool needsCopy = !isFound && !_views.Current.IsServing(request.Items[i].Key.Slot);
+            results[i] = new PeerResult(needsCopy ? PeerStatus.NotFound : PeerStatus.Found);
         }
 
         return results;
@@ -97,14 +100,20 @@ internal sealed class ReadReporter
     private void AddReport(ClusterView view, in LoggedRead read)
     {
         CacheKey key = _reader.CreateKey(read.Key.Span);
-        var item = new PeerItem(key)
-        {
-            Detail = new ReadReport(read.Version, read.Usage.Frequency, read.Usage.IdleRemaining),
-        };
+        var report = new ReadReport(read.Version, read.Usage.Frequency, read.Usage.IdleRemaining);
+        var item = new PeerItem(key) { Detail = report };
         foreach (PeerSlots peer in view.States.Recipients)
         {
             if (!_entrySender.IsRecipient(peer, key.Slot)) continue;
-            if (view.FindLink(peer.Member.Name) is { } member) _reportSender.Add(member, item);
+            if (peer.IsUp && view.FindLink(peer.Member.Name) is { } member)
+            {
+                _reportSender.Add(member, item);
+            }
+            else if (report.IdleRemaining > 0 && HasReplicas)
+            {
+                // The member's copy can idle out before the member returns.
+                _entrySender.Mark(peer.Member.Name, new ReplicaWrite(key, read.Version) { IsCopy = true });
+            }
         }
     }
 

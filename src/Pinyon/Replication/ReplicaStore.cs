@@ -36,6 +36,10 @@ internal sealed class ReplicaStore(
     // the time at which the sender read it. If that time is above the watermark, the entry still existed after all the
     // forgotten removals, so it is accepted. Otherwise the sender reads the entry again and resends it.
 
+    private const ulong MissingCopyVersion = 1;
+
+    private static readonly TimeSpan MaxReplicationDelay = TimeSpan.FromMilliseconds(250);
+
     /// <summary>Counts the entries that this node could not store.</summary>
     public UnstoredCopyCounter? UnstoredCopies { get; init; }
 
@@ -64,7 +68,7 @@ internal sealed class ReplicaStore(
     /// <returns>False if the value is large and must be streamed with <see cref="OpenAsync"/> instead.</returns>
     public bool TryRead(in ReplicaWrite write, out PeerItem item)
     {
-        ulong knownUntil = clock.Now;
+        ulong knownUntil = GetKnownUntil(write.Key);
         EntryInfo info = default;
         byte[]? stored = write.IsRemoval
             ? null
@@ -83,7 +87,7 @@ internal sealed class ReplicaStore(
     public async ValueTask<PeerItem?> OpenAsync(
         ReplicaWrite write, TimeSpan timeout, CancellationToken cancellationToken)
     {
-        ulong knownUntil = clock.Now;
+        ulong knownUntil = GetKnownUntil(write.Key);
         if (await largeValueReader.PinEntryAsync(write.Key, timeout, cancellationToken) is not { } pinned) return null;
         if (IsReplicable(write, pinned.Info, pinned.Prefix) && GetUsage(write, pinned.Info) is { } usage)
         {
@@ -233,6 +237,10 @@ internal sealed class ReplicaStore(
         return new ReplicaWrite(key, version, IsRemoval: true);
     }
 
+    // A draining replica learns of the new owner's removals only after they have been replicated.
+    private ulong GetKnownUntil(in CacheKey key) =>
+        IsDraining(key.Slot) ? HybridClock.Subtract(clock.Now, MaxReplicationDelay) : clock.Now;
+
     // An earlier owner of the slot may have forgotten any removal that is older than the tombstone lifetime.
     private ulong GetMaxForgottenVersion(in CacheKey key, ulong outageEnd)
     {
@@ -241,17 +249,20 @@ internal sealed class ReplicaStore(
     }
 
     /// <summary>
-    /// Makes a provisional entry, loaded by a fallback node, lose against regular entries even if its version is
-    /// higher. A local provisional entry is removed, and an incoming one is rejected if this node has a regular entry
-    /// or tombstone.
+    /// Makes a provisional entry lose against regular entries even if its version is higher. A local provisional entry
+    /// is removed, and an incoming one is rejected if this node has a regular entry or tombstone.
     /// </summary>
+    /// <param name="item">The key and its replicated state.</param>
+    /// <param name="isMerge">False on a replica, which stores its owner's provisional entries like any other.</param>
     /// <returns>True if the item should be applied.</returns>
-    public bool ResolveProvisional(in PeerItem item)
+    public bool ResolveProvisional(in PeerItem item, bool isMerge)
     {
-        if (!item.State!.IsProvisional && !writer.HasLoadedEntries) return true;
-        ulong version = reader.Peek(item.Key, out EntryMetadata entry).Version;
-        if (item.State.IsProvisional) return entry.IsProvisional || writer.HasNoEntryOrTombstone(item.Key);
-        if (entry.IsProvisional) RemoveIfUnchanged(new ReplicaWrite(item.Key, version));
+        bool mayConflict = item.State!.IsProvisional ? isMerge : writer.HasLoadedEntries;
+        if (!mayConflict || item.State.Version == MissingCopyVersion) return true;
+        EntryLookupResult lookup = reader.Peek(item.Key, out EntryMetadata entry);
+        bool isReplaceable = entry.IsProvisional || lookup is { State: EntryState.Absent, Version: > 0 };
+        if (item.State.IsProvisional) return isReplaceable || writer.HasNoEntryOrTombstone(item.Key);
+        if (entry.IsProvisional) RemoveIfUnchanged(new ReplicaWrite(item.Key, lookup.Version));
         return true;
     }
 
@@ -260,7 +271,7 @@ internal sealed class ReplicaStore(
     // arrived by another route. A missing copy gets the lowest version, which removes nothing.
     private PeerItem CreateRemovalItem(in ReplicaWrite write)
     {
-        ulong missingVersion = write.IsCopy ? 1 : write.Version - 1;
+        ulong missingVersion = write.IsCopy ? MissingCopyVersion : write.Version - 1;
         return new PeerItem(write.Key, TimeToLive: write.IsRemoval ? ExpirationPolicy.TombstoneLifetime : 0)
         {
             State = new PeerEntryState(write.IsRemoval ? write.Version : missingVersion)
@@ -271,13 +282,11 @@ internal sealed class ReplicaStore(
         };
     }
 
-    // Returns true if the stored entry may be replicated. A cleared entry may not. Nor may a provisional load that took
-    // the place of a lost fallback write, because it would lose against the value that the write replaced.
+    // Returns true if the stored entry may be replicated. A cleared entry may not.
     private bool IsReplicable(in ReplicaWrite write, in EntryInfo info, byte[] stored)
     {
         EntryPrefix prefix = info.IsMarked ? EntryPrefix.Read(stored) : default;
-        return info.Version != 0 && !watermarks.IsInvalidated(info.Version, write.Key, prefix.Tags)
-            && !(prefix.IsProvisional && !write.IsCopy && info.Version != write.Version);
+        return info.Version != 0 && !watermarks.IsInvalidated(info.Version, write.Key, prefix.Tags);
     }
 
     // Returns the access frequency and remaining idle time to send with an entry, or null if the entry has expired or
@@ -297,6 +306,9 @@ internal sealed class ReplicaStore(
         long now = info.IsMarked || info.ExpiresAt != 0 ? time.Now : 0;
         long expiresAt = prefix.RefreshAt == 0 ? info.ExpiresAt : prefix.ExpiresAt;
         ReadOnlyMemory<byte> value = stored.AsMemory(info.IsMarked ? prefix.Length : 0);
+
+        // A load that has taken the place of an evicted write must not lose against the value that the write replaced.
+        bool standsForWrite = write.IsByCaller && info.Version != write.Version;
         return new PeerItem(write.Key, value, info.Flags, TimeMath.ToRemaining(expiresAt, now))
         {
             TimeToIdle = info.TimeToIdle,
@@ -308,7 +320,7 @@ internal sealed class ReplicaStore(
                 KnownUntil = knownUntil,
                 IsForOwner = IsDraining(write.Key.Slot),
                 IsNegative = prefix.IsNegative,
-                IsProvisional = prefix.IsProvisional,
+                IsProvisional = prefix.IsProvisional && !standsForWrite,
                 Frequency = usage.Frequency,
                 IdleRemaining = usage.IdleRemaining,
                 RefreshIn = TimeMath.ToRemaining(prefix.RefreshAt, now),

@@ -18,6 +18,12 @@ internal readonly record struct ReplicaWrite(CacheKey Key, ulong Version, bool I
     /// </summary>
     public bool IsCopy { get; init; }
 
+    /// <summary>Whether the entry was loaded, instead of written by a caller.</summary>
+    public bool IsLoad { get; init; }
+
+    /// <summary>Whether this is a caller's write or delete.</summary>
+    public bool IsByCaller => !IsLoad && !IsCopy;
+
     /// <summary>The size of the key and value in bytes, if a scan has found the key.</summary>
     public int Bytes { get; init; }
 
@@ -25,4 +31,15 @@ internal readonly record struct ReplicaWrite(CacheKey Key, ulong Version, bool I
     /// Whether the key counts toward a scan's progress. Tombstones do not.
     /// </summary>
     public bool IsCounted { get; init; }
+
+    /// <summary>Returns whether this write takes the place of a queued write of the same key.</summary>
+    /// <remarks>
+    /// Concurrent writers can queue a key out of order, so the higher version stays. But a caller's write stays in
+    /// preference to a load or copy, because only the write is certain to replace the receiver's older value.
+    /// </remarks>
+    public bool Supersedes(in ReplicaWrite queued)
+    {
+        if (IsByCaller == queued.IsByCaller || IsRemoval || queued.IsRemoval) return Version > queued.Version;
+        return IsByCaller;
+    }
 }

@@ -54,11 +54,17 @@ internal sealed class ReplicationReceiver(
         {
             SlotStates states = views.Current.States;
             bool isOwner = states.Served.Contains(slot);
-            bool isAccepted = isOwner || IsReplica(states, request.Header.Sender, item);
+            bool isAccepted = isOwner
+                ? !WasHeldByOutage(states, request)
+                : IsReplica(states, request.Header.Sender, item);
             if (!isAccepted || watermarks.HasSlotWatermark(slot)) return new PeerResult(PeerStatus.Refused);
-            if (!entries.ResolveProvisional(item)) return new PeerResult(PeerStatus.Stored);
 
-            if (isOwner && outages.FindPeriod(request.Header.Sender) is { } outage
+            // A replica follows its owner. Any other copy may have diverged from the sender's.
+            bool isMerge = isOwner || states.Draining.Contains(slot) || states.Yielded.Contains(slot);
+            if (!entries.ResolveProvisional(item, isMerge)) return new PeerResult(PeerStatus.Stored);
+
+            bool knowsRemovals = isOwner || GetOnlyCopies(states).Contains(slot);
+            if (knowsRemovals && outages.FindPeriod(request.Header.Sender) is { } outage
                 && entries.MayHaveBeenRemoved(item, outage))
             {
                 // The sender and other replicas may still have the entry, and would serve it after a failover.
@@ -78,10 +84,12 @@ internal sealed class ReplicationReceiver(
             isOwner |= states.Served.Contains(slot);
             if (isOwner && hasChanged) Forward(item, request.Header.Sender);
 
-            // Report no conflict if the higher version may be this node's own write. The sender would reissue its older
-            // value above that version, and so undo the write.
-            bool hasOwnWrites = isOwner || states.Draining.Contains(slot);
-            return hasOwnWrites && result.Status is PeerStatus.ConditionFailed ? new(PeerStatus.Stored) : result;
+            // Report no conflict if the higher version may be this node's or another owner's write. The sender would
+            // reissue its older value above that version, and so undo the write.
+            if (result.Status is not PeerStatus.ConditionFailed) return result;
+            bool isFromOwner = states.FindPeer(request.Header.Sender)?.Served.Contains(slot) is true;
+            bool hasOwnWrites = isMerge || isOwner || states.Draining.Contains(slot);
+            return isFromOwner && !hasOwnWrites ? result : new(PeerStatus.Stored);
         }
         finally
         {
@@ -95,11 +103,12 @@ internal sealed class ReplicationReceiver(
     public async ValueTask<PeerResult> DropEntriesAsync(PeerRequest request, SlotScanner scanner)
     {
         var removals = (ForgottenRemovals)request.Items[0].Detail!;
+        ulong highestVersion = Math.Max(removals.Version, removals.ReplacedAt);
         Task drop;
         lock (_dropLock)
         {
             // Counting can take longer than the sender waits, so a repeated request waits for the first one.
-            if (removals != _latestDrop.Removals && node.Clock.IsPlausible(removals.Version))
+            if (removals != _latestDrop.Removals && node.Clock.IsPlausible(highestVersion))
             {
                 _latestDrop = (removals, DropAsync(removals, request.Header.Sender, scanner));
             }
@@ -115,7 +124,14 @@ internal sealed class ReplicationReceiver(
     {
         await IoThread.LeaveAsync(); // Leave the I/O thread, because counting scans the whole store.
         SlotStates states = views.Current.States;
-        SlotSet served = removals.Slots & states.Served;
+
+        // The sender replaces only a copy on which neither this node nor another owner relies.
+        IEnumerable<PeerSlots> others = states.Peers.Where(peer => peer.IsUp && peer.Member.Name != sender);
+        SlotSet held = states.Served | states.Sealed | states.Suspended | states.Draining;
+        SlotSet needed = held | SlotSet.Union(others, peer => peer.Incoming.Any);
+        watermarks.RaiseSlots(removals.Replaced - needed, removals.ReplacedAt);
+
+        SlotSet served = removals.Slots & (states.Served | GetOnlyCopies(states));
         long dropped = served.IsEmpty ? 0 : scanner.CountEntries(served, removals.Version);
         node.Clock.Next(removals.Version);
 
@@ -130,8 +146,12 @@ internal sealed class ReplicationReceiver(
         await Task.WhenAll(states.Recipients
             .Where(replica => replica.Member.Name != sender)
             .Select(replica => replicator.Sender.TrySendAsync(
-                replica.Member.Name, removals with { Slots = served & replica.Outgoing.Any })));
+                replica.Member.Name, new ForgottenRemovals(served & replica.Outgoing.Any, removals.Version))));
     }
+
+    // Returns the yielded slots whose entries this node has not drained, and so merges as their owner would.
+    private SlotSet GetOnlyCopies(SlotStates states) =>
+        replicator.Sender.Counts.Lowest == 0 ? states.Yielded : SlotSet.Empty;
 
     // Returns whether this owner will keep the item's slot if the sender has served the slot too. Otherwise the sender
     // may be the owner that remains, and a tombstone from this node would remove its valid entry.
@@ -146,13 +166,21 @@ internal sealed class ReplicationReceiver(
     {
         PeerEntryState state = item.State!;
         var write = new ReplicaWrite(item.Key, state.Version, state.IsRemoved) { IsCopy = state.IsProvisional };
-        replicator.ForwardToReplicas(write, except: sender);
+
+        // A draining sender may have forgotten its removal by now, and accepted this node's older entry.
+        replicator.ForwardToReplicas(write, except: state is { IsForOwner: true, IsRemoved: true } ? null : sender);
     }
+
+    // A request that an outage has delayed was meant for a replica. If this node has been cut off, it would mistake the
+    // entry for one of its own, and send it back over later writes.
+    private bool WasHeldByOutage(SlotStates states, PeerRequest request) =>
+        states.FindPeer(request.Header.Sender) is not { IsUp: true }
+        && HybridClock.Between(request.Header.Clock, node.Clock.Now) >= LinkProber.PingTimeout;
 
     private bool IsReplica(SlotStates states, string sender, in PeerItem item)
     {
         int slot = item.Key.Slot;
-        if (item.State!.IsForOwner || states.Sealed.Contains(slot)) return false;
+        if (item.State!.IsForOwner || states.Sealed.Contains(slot) || states.Suspended.Contains(slot)) return false;
         int replicaCount = replicator.ReplicaCount;
         return states.Stored[replicaCount].Contains(slot)
             && states.FindPeer(sender)?.Incoming[replicaCount].Contains(slot) is true;

@@ -47,6 +47,7 @@ internal sealed class ReplicationSender(
     /// <summary>The large collections that are being sent, and the results that their receivers will return.</summary>
     private readonly ConcurrentDictionary<(string Member, CacheKey Key), Task<ReplicaResult?>> _transfers = new();
     private int _transferCount;
+    private ulong _lastDeleteVersion;
     private volatile ReplicaCounts _counts = new(options.ReplicaCount);
 
     public string Group => options.Name;
@@ -70,12 +71,23 @@ internal sealed class ReplicationSender(
     /// <summary>The time at which a replica has last rejected an entry that will not be sent again.</summary>
     public long LastRejectedAt { get; private set; } = long.MinValue;
 
+    /// <summary>The version of the latest delete by this node that the other side of an outage may lack.</summary>
+    public ulong LastDeleteVersion => Volatile.Read(ref _lastDeleteVersion);
+
     /// <summary>
     /// Returns true if a write must be retried, because the member did not reply, is not ready for it, or still
     /// lacks the entry.
     /// </summary>
     public static bool NeedsRetry(ReplicaResult? result) =>
         result is null or { Status: PeerStatus.Busy or PeerStatus.Refused or PeerStatus.NotFound };
+
+    /// <summary>Records a delete that this node has applied as the key's owner.</summary>
+    public void RecordDelete(ulong version)
+    {
+        // A node that is draining its yielded slots has returned, and may already have got other slots back.
+        SlotStates states = views.Current.States;
+        if (!states.Yielded.Overlaps(states.Draining)) Atomic.Raise(ref _lastDeleteVersion, version);
+    }
 
     /// <summary>Returns whether a member receives the group's writes to a slot.</summary>
     public bool IsRecipient(PeerSlots peer, int slot) => GetSlots(peer).Contains(slot);

@@ -41,6 +41,7 @@ internal sealed class ReplicationStream(string member, NodeContext node, Action 
     private long _keyBytes;
     private long _dequeuedCount;
     private long _answeredCount;
+    private ulong _unsentSince;
 
     /// <summary>Changes whenever keys are dropped, reordered or queued again, which voids all positions.</summary>
     private int _generation;
@@ -53,6 +54,9 @@ internal sealed class ReplicationStream(string member, NodeContext node, Action 
     /// Whether the stream has reached one sixteenth of its capacity, so that writers should slow down.
     /// </summary>
     public bool IsBackedUp => _isBackedUp;
+
+    /// <summary>The version of the oldest write that is queued or being sent, or 0 if there is none.</summary>
+    public ulong UnsentSince => Volatile.Read(ref _unsentSince);
 
     /// <summary>Whether no key is queued or being sent.</summary>
     public bool IsEmpty
@@ -129,10 +133,10 @@ internal sealed class ReplicationStream(string member, NodeContext node, Action 
 
     private void MarkLocked(IReplicationSource source, in ReplicaWrite write)
     {
+        if (!write.IsCopy && (_unsentSince == 0 || write.Version < _unsentSince)) _unsentSince = write.Version;
         if (_writes.TryGetValue((source, write.Key), out ReplicaWrite queued))
         {
-            // Concurrent writers can mark a key out of order, so keep the higher version.
-            if (write.Version > queued.Version) _writes[(source, write.Key)] = write with { Key = queued.Key };
+            if (write.Supersedes(queued)) _writes[(source, write.Key)] = write with { Key = queued.Key };
             return;
         }
 
@@ -153,6 +157,7 @@ internal sealed class ReplicationStream(string member, NodeContext node, Action 
     private void ClearLocked()
     {
         _generation++;
+        _unsentSince = 0;
         _writes.Clear();
         _writes.TrimExcess();
         _order.Clear();
@@ -163,7 +168,7 @@ internal sealed class ReplicationStream(string member, NodeContext node, Action 
     private void AddKeyBytesLocked(long bytes)
     {
         _keyBytes += bytes;
-        _isBackedUp = _writes.Count >= node.MemoryPlan.QueueKeys / 16 || _keyBytes >= node.MemoryPlan.QueueBytes / 16;
+        _isBackedUp = 16 * _writes.Count >= node.MemoryPlan.QueueKeys || 16 * _keyBytes >= node.MemoryPlan.QueueBytes;
     }
 
     private void StartSendingLocked()
@@ -223,6 +228,13 @@ internal sealed class ReplicationStream(string member, NodeContext node, Action 
                 _writes.Remove(next, out ReplicaWrite write);
                 batch.Add((next.Source, write));
                 bytes += next.Key.Bytes.Length;
+            }
+
+            // The keys that remain were queued after these.
+            if (batch.Count == 0 && _order.Count == 0) _unsentSince = 0;
+            if (batch.Count > 0 && _unsentSince != 0)
+            {
+                _unsentSince = Math.Max(_unsentSince, batch.Min(static each => each.Write.Version));
             }
 
             AddKeyBytesLocked(-bytes);

@@ -22,6 +22,17 @@ internal sealed class SlotScan(string member, SlotSet slots, TimeProvider time, 
 
     public CancellationToken CancellationToken => cancellationToken;
 
+    /// <summary>
+    /// The slots in which the member has an outdated copy of the groups with replicas, which it must drop first.
+    /// </summary>
+    public SlotSet OutdatedAtMember { get; init; } = SlotSet.Empty;
+
+    /// <summary>
+    /// The slots in which this node has an outdated copy of the groups with replicas, and so sends only the changes
+    /// that it has made during the outage.
+    /// </summary>
+    public SlotSet OutdatedHere { get; init; } = SlotSet.Empty;
+
     /// <summary>Returns whether the scan must currently keep to the rate for a joining member.</summary>
     public Func<bool> IsThrottled { get; init; } = static () => false;
 

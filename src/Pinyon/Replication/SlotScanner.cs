@@ -36,6 +36,8 @@ internal sealed class SlotScanner(
     /// <summary>The number of entries and tombstones in all slots.</summary>
     public long KeyCount => store.Statistics.Entries + store.Statistics.Tombstones;
 
+    private bool HasReplicas => Counts.Lowest > 0;
+
     /// <summary>Returns the number of entries in some slots whose versions are at most the given one.</summary>
     public long CountEntries(SlotSet slots, ulong maxVersion = ulong.MaxValue)
     {
@@ -59,24 +61,27 @@ internal sealed class SlotScanner(
         SlotSet slots = scan.Slots & sender.GetSlotsReplicatedTo(scan.Member);
         if (slots.IsEmpty) return;
 
+        SlotSet covered = HasReplicas ? scan.OutdatedHere : SlotSet.Empty;
+        var selection = new Selection(slots, covered, context.Outages.GetUnsentSince(scan.Member));
+
         // The store can forget a tombstone at any time. Sending the tombstones before reading the watermarks ensures
         // that each removal is in one of the two.
         if (context.Outages.GetMissedSince(scan.Member) is not 0 and var missedSince)
         {
-            await ScanAsync(scan, slots, includesEntries: false);
-            await ReportForgottenRemovalsAsync(scan, slots, missedSince);
+            await ScanAsync(scan, selection, includesEntries: false);
+            await ReportForgottenRemovalsAsync(scan, FindForgottenRemovals(scan, selection, missedSince));
         }
 
-        await ScanAsync(scan, slots, includesEntries: true);
+        await ScanAsync(scan, selection, includesEntries: true);
     }
 
-    // Sends the tombstones of the slots, with or without their entries.
-    private async Task ScanAsync(SlotScan scan, SlotSet slots, bool includesEntries)
+    // Sends the selected tombstones, with or without the selected entries.
+    private async Task ScanAsync(SlotScan scan, Selection selection, bool includesEntries)
     {
         if (sender.IsDisposed) return;
         var window = new SendWindow(sender, scan, context.Scans, node);
-        List<ReplicaWrite> found = includesEntries ? [.. FindHotKeys(slots)] : [];
-        var collector = new KeyCollector(slots, includesEntries, found, reader);
+        List<ReplicaWrite> found = includesEntries ? [.. FindHotKeys(selection.Slots - selection.Covered)] : [];
+        var collector = new KeyCollector(selection, includesEntries, found, reader);
         try
         {
             ulong position = 0;
@@ -103,19 +108,30 @@ internal sealed class SlotScanner(
         }
     }
 
-    // Makes the member drop the entries that may have been removed during its outage (see OutageHistory).
-    private async Task ReportForgottenRemovalsAsync(SlotScan scan, SlotSet slots, ulong missedSince)
+    private ForgottenRemovals FindForgottenRemovals(SlotScan scan, Selection selection, ulong missedSince)
     {
-        SlotSet affected = slots.Where(slot => GetWatermark(slot) >= missedSince);
-        if (affected.IsEmpty) return;
+        // A member's complete copy is current unless this node has deleted keys during the outage. The watermarks alone
+        // do not show that, because they also rise with the tombstones that other members send.
+        bool hasDeleted = sender.LastDeleteVersion >= context.Outages.GetDivergedSince(scan.Member);
+        SlotSet affected = (hasDeleted ? selection.Slots : selection.Slots - selection.Covered)
+            .Where(slot => GetWatermark(slot) >= missedSince && selection.Contains(slot, GetWatermark(slot)));
+        return new ForgottenRemovals(affected, affected.Slots().Select(GetWatermark).DefaultIfEmpty().Max())
+        {
+            Replaced = HasReplicas ? scan.OutdatedAtMember & selection.Slots : SlotSet.Empty,
+            ReplacedAt = node.Clock.Next(),
+        };
 
-        var removals = new ForgottenRemovals(affected, affected.Slots().Max(GetWatermark));
+        ulong GetWatermark(int slot) => store.GetWatermark(slot % store.WatermarkCount);
+    }
+
+    // Makes the member drop the entries that may have been removed during its outage (see OutageHistory).
+    private async Task ReportForgottenRemovalsAsync(SlotScan scan, ForgottenRemovals removals)
+    {
+        if (removals.Slots.IsEmpty && removals.Replaced.IsEmpty) return;
         for (int refusals = 1; !sender.IsDisposed && !await sender.TrySendAsync(scan.Member, removals); refusals++)
         {
             await Task.Delay(ReplicationStream.GetRetryDelay(refusals), node.TimeProvider, scan.CancellationToken);
         }
-
-        ulong GetWatermark(int slot) => store.GetWatermark(slot % store.WatermarkCount);
     }
 
     private IEnumerable<ReplicaWrite> FindHotKeys(SlotSet slots)
@@ -132,6 +148,16 @@ internal sealed class SlotScanner(
                 Bytes = key.Bytes.Length + (int)entry.Length,
             };
         }
+    }
+
+    /// <summary>The entries and tombstones that a scan sends.</summary>
+    /// <param name="Slots">The slots of the scan.</param>
+    /// <param name="Covered">The slots in which the member needs only this node's unsent changes.</param>
+    /// <param name="UnsentSince">The lowest version of those changes.</param>
+    private sealed record Selection(SlotSet Slots, SlotSet Covered, ulong UnsentSince)
+    {
+        public bool Contains(int slot, ulong version) =>
+            Slots.Contains(slot) && (version >= UnsentSince || !Covered.Contains(slot));
     }
 
     /// <summary>A scan filter that counts the entries in some slots without reading them.</summary>
@@ -151,14 +177,15 @@ internal sealed class SlotScanner(
     }
 
     /// <summary>A scan filter and sink that adds the keys and tombstones of some slots to a list.</summary>
-    private sealed class KeyCollector(SlotSet slots, bool includesEntries, List<ReplicaWrite> found, EntryReader reader)
+    private sealed class KeyCollector(
+        Selection selection, bool includesEntries, List<ReplicaWrite> found, EntryReader reader)
         : IEntryFilter, IScanSink
     {
         // The list starts with the hot keys. If they were sent again, a full member would count them as lost twice.
         private readonly HashSet<(CacheKey, ulong)> _hotEntries = [.. found.Select(hot => (hot.Key, hot.Version))];
 
         public uint GetConsumerMask(scoped ReadOnlySpan<byte> key, scoped in EntryInfo info) =>
-            (includesEntries || info.IsTombstone) && slots.Contains(reader.GetSlot(key)) ? 1u : 0u;
+            (includesEntries || info.IsTombstone) && selection.Contains(reader.GetSlot(key), info.Version) ? 1u : 0u;
 
         public void Visit(scoped in VisitedEntry entry)
         {

@@ -35,7 +35,7 @@ internal sealed class RequestRouter(
     //   request ─────────────►  (killed or frozen)
     //   the link marks B as down, so no other request waits for B
     //   request ────────────────────────────────────► reads and loads at once; writes if C cannot reach B either
-    //                           (recovers) ◄───────── hinted handoff of the writes that C accepted
+    //                           (recovers) ◄───────── hands back the writes that C accepted, and then the slot
 
     /// <summary>The initial backoff delay when members keep redirecting a request to each other.</summary>
     private static readonly TimeSpan MinRedirectDelay = TimeSpan.FromMilliseconds(1);

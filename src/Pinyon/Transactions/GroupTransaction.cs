@@ -80,7 +80,7 @@ internal sealed class GroupTransaction : IGroupTransaction, IDisposable
             return new PeerResult(PeerStatus.Locked);
         }
 
-        if (!_admission.TryAdmit([item.Key], dependsOnEntry: true, out _)) throw new TransactionAbortedException();
+        if (!_admission.TryAdmit([item.Key], out _)) throw new TransactionAbortedException();
         KeyLockTable stripes = _procedures.Entries.Reader.KeyLocks;
         _holder.EntryTime = stripes.Enter(KeyLockTable.AllStripes);
         _clearedUpTo = _watermarks.Group;
@@ -163,7 +163,7 @@ internal sealed class GroupTransaction : IGroupTransaction, IDisposable
     {
         CacheKey[] keys = [.. _buffer.Writes.Select(write => write.Key.WithSlot(_procedures.SlotMapping))];
         using WriteSequence sequence = _procedures.BeginWrite();
-        if (!sequence.TryAdmit(keys, dependsOnEntry: true, out _)) throw new TransactionAbortedException();
+        if (!sequence.TryAdmit(keys, out _)) throw new TransactionAbortedException();
         await sequence.InvalidateAsync(request);
         CacheException? clearFailure = IsCleared ? await ClearAsync() : null;
         PeerStatus status = keys.Length == 0

@@ -59,7 +59,7 @@ internal sealed class LockingWorkspace : TransactionWorkspace
 
     // The sequences of earlier calls still cover the other keys.
     protected override bool TryAdmit(ParticipantCall call) =>
-        call.Sequence.TryAdmit(call.NewKeys, dependsOnEntry: true, out _);
+        call.Sequence.TryAdmit(call.NewKeys, out _);
 
     protected override async ValueTask<PeerResult> RunProcedureAsync(
         ParticipantCall call, PeerItem item, CancellationToken abort)

@@ -133,7 +133,7 @@ internal abstract class TransactionWorkspace(
 
     /// <summary>Keeps a call's keys from migrating, or returns false if this node no longer serves them.</summary>
     protected virtual bool TryAdmit(ParticipantCall call) =>
-        call.Sequence.TryAdmit(call.Keys, dependsOnEntry: true, out _);
+        call.Sequence.TryAdmit(call.Keys, out _);
 
     protected bool HasStamp(CacheKey key) => _stamps[key] is not null;
 

@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Caching.Distributed;
+using Microsoft.Extensions.Caching.Hybrid;
 using Pinyon.Testing;
 
 namespace Pinyon.AspNetCore.Tests.Testing;
@@ -18,6 +19,26 @@ public sealed class StoresUnderFaultsTests
             cluster.Freeze(owner);
 
             (await cache.GetAsync("session", CancellationToken.None)).ShouldBe([1]);
+        });
+
+    [Fact]
+    public void An_owner_that_resumes_serves_no_old_object_from_L1() => VirtualCluster.Run(
+        nodes: 3,
+        pinyon => pinyon.AddHybridCache(),
+        async cluster =>
+        {
+            VirtualNode owner = cluster.GetOwner("key");
+            for (int i = 0; i < 2; i++) (await ReadAsync()).ShouldBe("old");
+            cluster.Freeze(owner);
+            await cluster.Nodes.First(node => node != owner).Get<HybridCache>().SetAsync("key", "new");
+
+            Task<string> readBeforeAnyTimer = ReadAsync();
+            await cluster.HealAsync();
+
+            (await readBeforeAnyTimer).ShouldBe("new");
+
+            async Task<string> ReadAsync() =>
+                await owner.Get<HybridCache>().GetOrCreateAsync("key", _ => ValueTask.FromResult("old"));
         });
 
     [Fact]

@@ -178,8 +178,15 @@ internal static class Messages
             AnyNumber(random),
             IsYes(random),
             [AnyOwner(random) with { Zone = AnyText(random, 0, 20) }],
-            IsYes(random) ? [] : [(AnyOwner(random), AnySlots(random))]),
-        PeerOperation.DropEntries => new ForgottenRemovals(AnySlots(random), AnyNumber(random)),
+            IsYes(random) ? [] : [(AnyOwner(random), AnySlots(random))])
+        {
+            Outdated = AnyMemberSet(random),
+        },
+        PeerOperation.DropEntries => new ForgottenRemovals(AnySlots(random), AnyNumber(random))
+        {
+            Replaced = AnySlots(random),
+            ReplacedAt = AnyNumber(random),
+        },
         PeerOperation.Set when IsYes(random) => new ComputationStart(AnyNumber(random)),
         _ => null,
     };
@@ -221,10 +228,12 @@ internal static class Messages
         PeerScanPage page => $"{page.IsFromFallback} {page.OwnershipHash} {TextOf(page.SkippedSlots)}",
         Topology topology =>
             string.Join(',', topology.Members.Select(each => $"{each} {each.Weight} {each.RunId} {each.Zone}"))
+            + string.Join(',', topology.Outdated.Names)
             + string.Join(',', topology.DisplacedSlots.Select(each => $"{each.Owner} {TextOf(each.Slots)}")),
-        ForgottenRemovals removals => TextOf(removals.Slots),
+        ForgottenRemovals removals => $"{TextOf(removals.Slots)},{TextOf(removals.Replaced)}",
         SlotStatusMessage message =>
             $"{message.Sender.RunId} {string.Join(',', SetsOf(message.Status).Select(TextOf))} "
+            + string.Join(',', message.Status.Unreachable.Names)
             + string.Join(',', message.Introductions.Select(member => $"{member} {member.Weight} {member.RunId}")),
         _ => "",
     };
@@ -234,9 +243,12 @@ internal static class Messages
     private static SlotSet[] SetsOf(SlotStatus status) =>
     [
         status.Wanted, status.Owned, status.Draining, status.Complete, status.Synced,
-        status.Transfer?.Slots ?? SlotSet.Empty,
+        status.Yielded, status.Partial, status.Superseded, status.Covered, status.Transfer?.Slots ?? SlotSet.Empty,
         .. Enumerable.Range(0, GroupOptions.MaxReplicaCount + 1).Select(count => status.Replicated[count]),
     ];
+
+    private static MemberSet AnyMemberSet(Random random) =>
+        new(Enumerable.Range(0, random.Next(3)).Select(_ => AnyOwner(random).Name));
 
     private static SlotStatusMessage AnySlotStatus(Random random)
     {
@@ -248,6 +260,12 @@ internal static class Messages
             Owned = AnySlots(random),
             Draining = AnySlots(random),
             Complete = AnySlots(random),
+            Yielded = AnySlots(random),
+            Partial = AnySlots(random),
+            Unreachable = AnyMemberSet(random),
+            SideSize = random.Next(1000),
+            Superseded = AnySlots(random),
+            Covered = AnySlots(random),
             Capacity = new SlotCapacity(random.Next(GroupOptions.MaxReplicaCount + 1), random.Next(KeySlot.Count)),
             Round = AnyTime(random),
             Replicated = ReplicaSlots.Create(random.Next(GroupOptions.MaxReplicaCount + 1), _ => AnySlots(random)),

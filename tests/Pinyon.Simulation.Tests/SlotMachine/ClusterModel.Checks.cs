@@ -14,16 +14,17 @@ internal sealed partial class ClusterModel
         int servers = 0;
         bool isStored = false;
         bool isMissed = false;
-        foreach (Node node in _nodes)
+        foreach (int index in Indexes)
         {
-            bool isServing = node.Machine is { IsServing: true };
+            Node node = _nodes[index];
+            bool isServing = node.Machine is { IsServing: true } && IsUsed(index);
             servers += isServing ? 1 : 0;
             isStored |= node.HasWrite;
             isMissed |= isServing && !node.HasWrite;
         }
 
         if (MustHaveWrite && !isStored) return "The write is lost.";
-        if (_wasRunningNodeDown || _options.MayKillDuringChange) return null;
+        if ((_wasRunningNodeDown && !_options.IsSingleAbsence) || _options.MayKillDuringChange) return null;
         if (servers > 1) return "Two nodes serve the slot.";
         return MustHaveWrite && isMissed ? "A node serves the slot without the write." : null;
     }
@@ -56,6 +57,8 @@ internal sealed partial class ClusterModel
             .Add(_members)
             .Add(_usedBudget)
             .Add((long)_write)
+            .Add(_absent ?? -1)
+            .Add(_cutLinks)
             .Add(_wasRunningNodeDown);
         foreach (int index in Indexes)
         {

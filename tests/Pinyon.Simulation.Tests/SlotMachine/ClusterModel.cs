@@ -22,6 +22,12 @@ internal sealed partial class ClusterModel
     private WriteState _write;
     private bool _wasRunningNodeDown;
 
+    /// <summary>The node that was paused or cut off, or null.</summary>
+    private int? _absent;
+
+    /// <summary>The nodes that have exchanged no status with the absent node since, as a bit mask.</summary>
+    private int _cutLinks;
+
     private ClusterModel(ModelOptions options, int members)
     {
         _options = options;
@@ -88,9 +94,10 @@ internal sealed partial class ClusterModel
             StepKind.ReceiveDelayedStatus => _nodes[node].Delayed[peer] is not null,
             StepKind.DetectDown or StepKind.DetectExit => !IsRunning(peer) && IsConsideredUp(known),
             StepKind.Suspect => IsRunning(peer) && IsConsideredUp(known),
+            StepKind.NoticeCut => node == _absent && OneSlot.Contains(_cutLinks, peer) && IsConsideredUp(known),
             StepKind.GiveUp => known is { Presence: Presence.Down }
                 || (known is { IsUp: false } && !OneSlot.Contains(machine.Members, peer)),
-            StepKind.SendQueued => isQueued && machine.CanSendTo(peer) && CanSend(node, peer),
+            StepKind.SendQueued => isQueued && machine.CanSendTo(peer) && !known!.IsStreamHeld && CanSend(node, peer),
             StepKind.SendScanned => scan is ScanPhase.Sending && CanSend(node, peer),
             StepKind.CompleteScan => scan is ScanPhase.Sent,
             StepKind.CompleteFlush => known?.Flush is not null && !isQueued,
@@ -119,13 +126,13 @@ internal sealed partial class ClusterModel
         {
             StepKind.UpdateMembers => !HasCurrentMembers(node),
             StepKind.ContinueLeave => _nodes[node].Leave is not LeavePhase.Staying && machine!.CanExit,
-            StepKind.Write => machine is { IsServing: true },
+            StepKind.Write => machine is { IsServing: true } && IsUsed(node),
             StepKind.Join => !IsListed(node),
             StepKind.Restart => IsListed(node) && machine is null,
             StepKind.Leave => IsStaying(node) && HasOtherSurvivor(node),
             StepKind.Kill => machine is not null && HasOtherSurvivor(node),
             StepKind.Remove => IsListed(node) && HasOtherSurvivor(node),
-            StepKind.Freeze or StepKind.Partition => machine is not null,
+            StepKind.Freeze or StepKind.Partition or StepKind.Pause or StepKind.CutOff => machine is not null,
             _ => false,
         };
     }
@@ -166,6 +173,10 @@ internal sealed partial class ClusterModel
             case StepKind.Freeze or StepKind.Partition:
                 Isolate(node, isMutual: kind is StepKind.Partition);
                 break;
+            case StepKind.Pause or StepKind.CutOff:
+                BeginAbsence(node);
+                if (kind is StepKind.Pause) Raise(node, new(MachineEventKind.Resumed));
+                break;
         }
     }
 
@@ -187,7 +198,7 @@ internal sealed partial class ClusterModel
             case StepKind.Delay:
                 _nodes[node].Delayed[peer] = GetStatus(peer, node);
                 break;
-            case StepKind.DetectDown or StepKind.Suspect:
+            case StepKind.DetectDown or StepKind.Suspect or StepKind.NoticeCut:
                 MarkDown(node, peer);
                 break;
             case StepKind.DetectExit:
@@ -242,6 +253,7 @@ internal sealed partial class ClusterModel
     private void Receive(int node, int sender, StatusMessage message)
     {
         _nodes[node].Delayed[sender] = null;
+        if (node == _absent || sender == _absent) _cutLinks &= ~(1 << node) & ~(1 << sender);
         PeerState? known = _nodes[node].Machine!.Peers[sender];
         bool isReachable = IsRunning(sender) || known is null || IsConsideredUp(known);
         MachineEventKind kind = isReachable ? MachineEventKind.Status : MachineEventKind.StatusFromUnreachablePeer;
@@ -274,6 +286,23 @@ internal sealed partial class ClusterModel
             if (isMutual) MarkDown(node, other);
         }
     }
+
+    private void BeginAbsence(int node)
+    {
+        Isolate(node, isMutual: false);
+        _absent = node;
+        _cutLinks = OneSlot.AllMembers & ~(1 << node);
+        int[] others = [.. Indexes.Where(other => other != node && IsRunning(other))];
+        foreach ((int receiver, int sender) in others.Zip(others.Reverse()))
+        {
+            if (GetStatus(sender, receiver) is { } status) Receive(receiver, sender, status);
+        }
+    }
+
+    // Clients use a node that was cut off only through the other nodes.
+    private bool IsUsed(int node) => node != _absent
+        || _options.Budget.Contains(StepKind.Pause)
+        || Indexes.Any(other => _nodes[other].Machine?.RoutesTo(node) is true);
 
     // As in GroupReplicator, a write waits for the replicas that are up, and is queued for those that do not take it.
     private void Write(int node)

@@ -15,6 +15,9 @@ namespace Pinyon.Simulation.Tests.SlotMachine;
 /// <see cref="ModelOptions.MayKillDuringChange"/>.
 /// </item>
 /// <item>
+/// That also holds when one node returns from a pause or a confirmed cut, for the nodes that callers are sent to.
+/// </item>
+/// <item>
 /// Without further faults, every state leads to one in which the preferred member is the only owner, its replica is
 /// synced, both have the write, and no other node stores the slot.
 /// </item>
@@ -57,17 +60,36 @@ public sealed class ExhaustiveCheckTests(ITestOutputHelper output)
     [InlineData(1, "Kill Restart Delay")]
     [InlineData(1, "Join Batch")]
     [InlineData(1, "Kill Restart Batch")]
-    [InlineData(1, "Partition Batch")]
     [InlineData(0, "Leave Leave Batch")]
     [InlineData(0, "Remove Kill")]
     [InlineData(0, "Join Suspect")]
     [InlineData(0, "Leave Suspect")]
     [InlineData(0, "Remove Suspect")]
-    [InlineData(0, "Freeze Freeze")]
-    [InlineData(1, "Suspect Suspect")]
-    [InlineData(1, "Partition Overflow")]
+    [InlineData(1, "Pause Kill")]
     public void The_invariants_hold_for_every_ordering_of_faults_in_large_state_spaces(int replicas, string faults) =>
         Check(new ModelOptions(replicas, faults)).ShouldBeNull();
+
+    // The reports of unreachable members would multiply these state spaces beyond several million states.
+    [Theory]
+    [Trait("Tier", "full")]
+    [InlineData(0, "Freeze Freeze")]
+    [InlineData(1, "Suspect Suspect")]
+    [InlineData(1, "Partition Batch")]
+    [InlineData(1, "Partition Overflow")]
+    public void The_invariants_hold_for_outages_that_no_member_confirms(int replicas, string faults) =>
+        Check(new ModelOptions(replicas, faults)
+        {
+            Distort = (sent, _) => sent with { Status = sent.Status with { Unreachable = MemberSet.Empty } },
+        }).ShouldBeNull();
+
+    [Theory]
+    [InlineData("Pause")]
+    [InlineData("Pause Overflow")]
+    [InlineData("CutOff NoticeCut NoticeCut")]
+    [InlineData("CutOff Overflow")]
+    [Trait("Tier", "integration")]
+    public void A_node_that_returns_is_not_used_before_it_has_the_write(string faults) =>
+        Check(new ModelOptions(Replicas: 1, faults) { IsSingleAbsence = true }).ShouldBeNull();
 
     [Theory]
     [InlineData("owners are not announced", 0, "Join")]

@@ -40,5 +40,8 @@ internal readonly record struct Fingerprint(ulong Value)
             .Add(status.RingChecksum)
             .Add(status.IsLeaving, status.Generation == 0)
             .Add(status.Wanted, status.Owned, status.Draining, status.Complete, status.Synced)
+            .Add(status.Yielded, status.Superseded)
+            .Add(status.SideSize)
+            .Add(Array.ConvertAll(OneSlot.Names, status.Unreachable.Contains))
             .Add(status.Replicated);
 }

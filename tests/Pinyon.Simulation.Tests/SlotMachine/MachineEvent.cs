@@ -61,6 +61,9 @@ internal readonly record struct MachineEvent(MachineEventKind Kind, int Argument
             case MachineEventKind.RoundRequested:
                 machine.OnRoundRequested();
                 break;
+            case MachineEventKind.Resumed:
+                machine.OnResumed();
+                break;
         }
     }
 }

@@ -14,4 +14,5 @@ internal enum MachineEventKind
     MembersChanged,
     Leaving,
     RoundRequested,
+    Resumed,
 }

@@ -50,7 +50,7 @@ internal sealed class MachineState
 
     public bool CanExit { get; }
 
-    public bool IsServing => !_machine.Owned.IsEmpty;
+    public bool IsServing => !_machine.Owned.IsEmpty && _machine.Suspended.IsEmpty;
 
     public bool IsStoring => !_machine.Stored.Any.IsEmpty;
 
@@ -92,6 +92,17 @@ internal sealed class MachineState
     /// <summary>Returns whether this node sends its writes to another node.</summary>
     public bool ReplicatesTo(int peer) => Peers[peer] is { Replicated.Any.IsEmpty: false };
 
+    /// <summary>Returns whether this node may send a caller's request to another node.</summary>
+    public bool RoutesTo(int peer)
+    {
+        if (IsServing || Peers[peer] is not { IsUp: true }) return false;
+        string[] owners = [.. States.Peers.Where(each => !each.Served.IsEmpty).Select(each => each.Member.Name)];
+
+        // As in ClusterView, the assigned owner is used unless only other members serve the slot.
+        bool usesAssignedOwner = owners.Length == 0 || owners.Contains(OneSlot.Names[0]);
+        return usesAssignedOwner ? peer == 0 : owners.Contains(OneSlot.Names[peer]);
+    }
+
     /// <summary>Returns whether the stream to another node runs, as decided by <see cref="SlotCoordinator"/>.</summary>
     public bool CanSendTo(int peer) => Peers[peer] is { IsUp: true } && OneSlot.Contains(Members, peer);
 
@@ -100,15 +111,18 @@ internal sealed class MachineState
     {
         if (IsServing || isForOwner) return IsServing;
         bool isIncoming = States.FindPeer(OneSlot.Names[sender]) is { Incoming.Any.IsEmpty: false };
-        return IsStoring && isIncoming && States.Sealed.IsEmpty;
+        return IsStoring && isIncoming && (States.Sealed | States.Suspended).IsEmpty;
     }
 
     public override string ToString()
     {
         IEnumerable<string> peers = _machine.Peers.Select(peer =>
-            $"{peer.Name} {peer.Presence}{Mark(peer.Owned, "owns")}{Mark(peer.Replicated.Any, "replicated")}"
+            $"{peer.Name} {peer.Presence} {peer.SideSize}:{peer.Status?.SideSize}"
+            + $"{Mark(peer.Superseded, "superseded")}{Mark(peer.Owned, "owns")}"
+            + $"{Mark(peer.Replicated.Any, "replicated")}"
             + $"{Mark(peer.Synced, "synced")}{(peer.Transfer is null ? "" : " transfer")}");
         return $"{SlotRoles.Of(_machine)}{Mark(_machine.Complete, "complete")}{Mark(_machine.Lost, "lost")}"
+            + $"{Mark(_machine.Yielded, "yielded")}{Mark(_machine.Suspended, "suspended")}"
             + $" ({string.Join(", ", peers)})";
 
         static string Mark(SlotSet set, string name) => set.IsEmpty ? "" : $" {name}";
@@ -123,6 +137,8 @@ internal sealed class MachineState
         .Add(_machine.IsJoining, _machine.IsLeaving, Round == 0, Round == ClaimRound)
         .Add(_machine.Owned, _machine.Draining, _machine.Complete, _machine.Lost)
         .Add(_machine.OwnerlessInThisRound, _machine.OwnerlessInLastRound)
+        .Add(_machine.Yielded, _machine.Unconfirmed, _machine.Suspended)
+        .Add(_machine.Arbiter.Forgotten.Sum(peer => (peer.SideSize + 1) << (2 * OneSlot.Names.IndexOf(peer.Name))))
         .Add(_machine.Stored);
 
     private Fingerprint AddPeerShape(Fingerprint shape, PeerState peer) => shape
@@ -130,7 +146,9 @@ internal sealed class MachineState
         .Add((long)peer.Presence)
         .Add(peer.Status)
         .Add(peer.Replicated)
-        .Add(peer.Migrating, peer.Synced, peer.Scanning, peer.Sealed)
+        .Add(peer.Migrating, peer.Synced, peer.Scanning, peer.Sealed, peer.Superseded)
+        .Add(peer.SideSize)
+        .Add(peer.IsLost, peer.Yielding.IsEmpty)
         .Add(peer.Scan is null, peer.Flush is null, peer.Flush is { IsMigration: true }, peer.Transfer is null)
         .Add(peer.AnsweredRound >= Round, peer.AnsweredRound == ClaimRound)
         .Add(peer.Generation == 0);

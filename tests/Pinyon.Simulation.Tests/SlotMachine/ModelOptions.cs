@@ -21,6 +21,9 @@ internal sealed record ModelOptions(int Replicas, string Faults)
     public bool MayKillDuringChange =>
         Budget.Contains(StepKind.Kill) && Budget.Intersect([StepKind.Join, StepKind.Leave, StepKind.Remove]).Any();
 
+    /// <summary>Whether the only failure is one node's absence, whose return must cause no stale read.</summary>
+    public bool IsSingleAbsence { get; init; }
+
     /// <summary>Plants a bug by changing each status, given the receiver's state for the sender.</summary>
     public Func<StatusMessage, PeerState?, StatusMessage>? Distort { get; init; }
 

@@ -24,7 +24,7 @@ public sealed class SlotTransitionTests
         [Replica] = "A replicates here, A has sent all entries",
         [Owner] = "A is down",
         [Sealed] = "A is down, A restarts, the scan completes, A has a complete copy",
-        [Draining] = "A is down, A returns",
+        [Draining] = "A is down, A returns from the larger side",
     };
 
     private readonly SlotStateMachine _machine = new("B", RunId, Table, replicaCounts: (1, 1), Slot);
@@ -65,10 +65,18 @@ public sealed class SlotTransitionTests
     [InlineData(Owner, "A restarts, the scan completes, A has a complete copy", Sealed)]
     [InlineData(Owner, "A restarts, A has a complete copy, the stream overflows, the old scan completes", Owner)]
     [InlineData(Owner, "A restarts, A prefers another member, the scan completes, A has a complete copy", Owner)]
-    [InlineData(Owner, "A returns", Draining)]
+    [InlineData(Owner, "A returns from the larger side", Draining)]
+    [InlineData(Owner, "A returns", Sealed)]
+    [InlineData(Owner, "C has lost A, A returns", Owner)]
+    [InlineData(Owner, "A returns from a pause", Owner)]
+    [InlineData(Owner, "A returns from a pause, A yields", Owner)]
+    [InlineData(Owner, "A returns from a pause, A yields, A has drained", Sealed)]
+    [InlineData(Owner, "C has lost A, A returns, A yields, A has drained", Owner)]
+    [InlineData(Owner, "C has lost A, A returns, A yields, A has drained, C reaches A", Sealed)]
+    [InlineData(Owner, "this node resumes, C owns", Draining)]
     [InlineData(Owner, "C owns", Owner)]
     [InlineData(None, "C owns, C transfers", Owner)]
-    [InlineData(None, "C owns, C transfers, A returns", Draining)]
+    [InlineData(None, "C owns, C transfers, A returns from the larger side", Draining)]
     [InlineData(None, "C owns, C transfers, A prefers another member", Owner)]
 
     [InlineData(Sealed, "A is down", Owner)]
@@ -125,6 +133,7 @@ public sealed class SlotTransitionTests
         Action raise = name switch
         {
             "all answer" => () => Array.ForEach(["A", "C"], peer => Receive(peer, _statuses[peer])),
+            "this node resumes" => _machine.OnResumed,
             "A is down" => () => _machine.OnPeerDown("A", isAbsent: false),
             "the stream overflows" => () => _machine.OnResyncNeeded("A"),
             "the scan completes" => () => _machine.RecordCompletedScan("A", a.Scan.ShouldNotBeNull()),
@@ -145,6 +154,12 @@ public sealed class SlotTransitionTests
     private static SlotStatus Change(SlotStatus status, string change, PeerState a) => change switch
     {
         "returns" => status,
+        "returns from the larger side" => status with { SideSize = 2 },
+        "returns from a pause" => status with { SideSize = SlotStatus.SideSizeAfterPause },
+        "yields" => status with { Owned = SlotSet.Empty, Yielded = Slot, Draining = Slot },
+        "has drained" => status with { Draining = SlotSet.Empty },
+        "has lost A" => status with { Unreachable = new MemberSet(["A"]) },
+        "reaches A" => status with { Unreachable = MemberSet.Empty },
         "restarts" => Idle with { RunId = status.RunId + 1, Wanted = Slot },
         "leaves" => status with { IsLeaving = true, Wanted = SlotSet.Empty },
         "prefers another member" => status with { Wanted = SlotSet.Empty },

@@ -56,6 +56,15 @@ internal enum StepKind
     /// <summary>The other nodes suspect the node, and the node suspects them.</summary>
     Partition,
 
+    /// <summary>The other nodes lose the node and tell each other, and the node notices its pause.</summary>
+    Pause,
+
+    /// <summary>The other nodes lose the node and tell each other. The node notices nothing yet.</summary>
+    CutOff,
+
+    /// <summary>The node that was cut off loses a peer from which it has received no status since.</summary>
+    NoticeCut,
+
     /// <summary>The node's stream to the peer drops its keys.</summary>
     Overflow,
 

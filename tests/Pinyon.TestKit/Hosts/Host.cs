@@ -19,6 +19,9 @@ internal sealed class Host(NetworkNamespace network, int number)
     /// <summary>The command-line prefix that runs a command on this host.</summary>
     public IReadOnlyList<string> Prefix { get; private set; } = ["nsenter", $"--net={network.Path}", "--"];
 
+    /// <summary>Runs a function whose new sockets belong to this host.</summary>
+    public T Run<T>(Func<T> work) => network.Run(work);
+
     /// <summary>Returns a socket that receives the DNS queries of the commands that start from now on.</summary>
     public UdpClient RedirectDns()
     {

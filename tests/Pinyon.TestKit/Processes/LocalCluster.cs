@@ -65,9 +65,10 @@ internal sealed class LocalCluster : IAsyncDisposable
     }
 
     /// <summary>Waits until the replicas of all slots are complete, so that a node can fail without a loss.</summary>
-    public async Task ReplicatedAsync()
+    /// <param name="nodes">The members to check, or null for all.</param>
+    public async Task ReplicatedAsync(IEnumerable<ServerNode>? nodes = null)
     {
-        foreach (ServerNode node in Nodes)
+        foreach (ServerNode node in nodes ?? Nodes)
         {
             await UntilAsync(node, "resync its replicas", async () =>
                 (await StatisticsAsync(node)).GetProperty("node").GetProperty("underReplicatedSlots").GetInt64() == 0);

@@ -29,7 +29,8 @@ public sealed class NodeLogTests
         (await node.View.FindLink("b")!.AnswersNowAsync()).ShouldBeTrue();
         await node.GetGroup("default").GetAsync(key, Token);
 
-        log.Events.ShouldBe(["7 GroupMemory", "3 LinkDown", "7 GroupMemory", "2 LinkOpened"]);
+        log.Events.Where(name => !name.Contains("Migration"))
+            .ShouldBe(["7 GroupMemory", "3 LinkDown", "7 GroupMemory", "2 LinkOpened"]);
         log.Texts[0].ShouldMatch(@"^Group default is guaranteed [\d.]+MB\.$");
         log.Texts.ShouldContain(text => text.StartsWith("Member b at b.test:7946 is down, because it ")
             && text.EndsWith(". Another member (its fallback node) serves its keys until it returns. If this persists, "

@@ -41,9 +41,10 @@ public sealed class LongOutageTests
         });
 
     [Theory]
-    [InlineData("ab")]
-    [InlineData("abc")]
-    public void An_entry_that_the_owner_rejects_as_too_old_is_removed_from_replicas(string members) =>
+    [InlineData("ab", null)]
+    [InlineData("abc", "of the fallback node")]
+    public void An_old_fallback_write_survives_on_all_members_if_its_side_was_larger_and_else_on_none(
+        string members, string? expected) =>
         ChangingCluster.Run(members, ChangingCluster.Group(replicas: members.Length - 1), async cluster =>
         {
             CacheKey key = ChangingCluster.KeyInOrder(members);
@@ -55,8 +56,8 @@ public sealed class LongOutageTests
             cluster.SetLinks("a", replicas, InProcessLinkState.Up);
             await cluster.PassAsync(10_000);
 
-            members.Select(name => cluster.StoredAt(name, key)).ShouldAllBe(value => value == null);
-            cluster['a'].Statistics.Migration.EntriesDropped.ShouldBe(1);
+            members.Select(name => cluster.StoredAt(name, key)).ShouldAllBe(value => value == expected);
+            cluster['a'].Statistics.Migration.EntriesDropped.ShouldBe(expected is null ? 1 : 0);
         });
 
     [Fact]

@@ -70,7 +70,7 @@ public sealed class OutageRecoveryTests
         });
 
     [Fact]
-    public void An_increment_at_a_resumed_owner_waits_only_a_second_for_a_frozen_fallback() =>
+    public void An_increment_at_a_resumed_owner_waits_only_until_a_frozen_fallback_is_found_down() =>
         ChangingCluster.Run("ab", ChangingCluster.Group(), async cluster =>
         {
             CacheKey key = ChangingCluster.KeyInOrder("ab");
@@ -82,7 +82,7 @@ public sealed class OutageRecoveryTests
 
             await cluster.On('a').IncrementAsync(key, 1);
 
-            (cluster.Time.Elapsed - start).ShouldBeLessThan(TimeSpan.FromSeconds(1.1));
+            (cluster.Time.Elapsed - start).ShouldBeLessThan(TimeSpan.FromSeconds(1.6));
         });
 
     [Theory]

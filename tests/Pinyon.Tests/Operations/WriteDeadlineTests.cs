@@ -1,6 +1,7 @@
 using Microsoft.Extensions.Time.Testing;
 using Pinyon.Messages;
 using Pinyon.Store;
+using Pinyon.Testing.InProcess;
 
 namespace Pinyon.Tests.Operations;
 
@@ -135,6 +136,32 @@ public sealed class WriteDeadlineTests : IAsyncDisposable
         }
     }
 
+    [Fact]
+    public async Task An_update_without_a_deadline_gets_no_version_from_after_a_pause()
+    {
+        // Pause the owner for ten seconds at each of its clock reads in turn.
+        for (int clockRead = 1; clockRead <= 15; clockRead++)
+        {
+            var time = new ManualTimeProvider();
+            var withoutTimers = new NodeTimeProvider(time);
+            withoutTimers.Freeze();
+            int readsLeft = int.MaxValue;
+            var pausing = new WatchedTimeProvider(
+                withoutTimers, () => time.Advance(TimeSpan.FromSeconds(--readsLeft == 0 ? 10 : 0)));
+            Member[] members = [TestCluster.MemberNamed($"c{clockRead}"), TestCluster.MemberNamed("heir")];
+            PinyonNode node = _cluster.Start(members[0].Name, members, pausing);
+            var item = new PeerItem(TestCluster.KeysOf(node, node.Self.Name).First(), When: Condition.IfAbsent);
+            var header = new PeerHeader(node.RingChecksum, 0, IsRedirected: false, NotAfter: ulong.MaxValue);
+            ulong takeover = HybridClock.Add(node.Context.Clock.Now, TimeSpan.FromSeconds(1));
+            readsLeft = clockRead;
+
+            PeerReply reply = await node.Handler.HandleAsync(
+                new PeerRequest(PeerOperation.Set, "default", header, [item]), Cancellation);
+
+            if (reply.Results[0] is { Status: PeerStatus.Stored } stored) stored.Version.ShouldBeLessThan(takeover);
+        }
+    }
+
     [Theory]
     [InlineData(PeerOperation.Set, Condition.Always)]
     [InlineData(PeerOperation.Set, Condition.IfPresent)]
@@ -164,13 +191,13 @@ public sealed class WriteDeadlineTests : IAsyncDisposable
     [Fact]
     public async Task A_write_that_keeps_missing_its_deadline_fails_with_NotAppliedInTime()
     {
-        // An owner whose clock leaps by a minute whenever a write comes.
+        // An owner whose clock leaps by a minute whenever a write comes, in steps that are too short for a pause.
         var leaping = new FakeTimeProvider(_cluster.Time.GetUtcNow());
         _cluster.Start("c", [TestCluster.MemberNamed("c"), TestCluster.MemberNamed("d")], leaping);
         _cluster.Start("d", [TestCluster.MemberNamed("c"), TestCluster.MemberNamed("d")]);
         _cluster.Transport.BeforeDelivery = (_, _) =>
         {
-            leaping.Advance(TimeSpan.FromMinutes(1));
+            for (int step = 0; step < 120; step++) leaping.Advance(TimeSpan.FromSeconds(0.5));
             return ValueTask.CompletedTask;
         };
 

@@ -95,7 +95,10 @@ internal sealed class ReplicaCluster : IAsyncDisposable
     public PeerRequest RequestOf(string to, PeerItem item) => new(
         PeerOperation.Replicate,
         PinyonNodeOptions.DefaultGroup,
-        new PeerHeader(this[to].RingChecksum, 0, IsRedirected: false, NotAfter: ulong.MaxValue) { Sender = Owner },
+        new PeerHeader(this[to].RingChecksum, this[to].Context.Clock.Now, IsRedirected: false, NotAfter: ulong.MaxValue)
+        {
+            Sender = Owner,
+        },
         [item]);
 
     public void Set(string name, InProcessLinkState link) => Transport.SetLink(TestCluster.MemberNamed(name), link);

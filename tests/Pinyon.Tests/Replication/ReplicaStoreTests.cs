@@ -91,7 +91,8 @@ public sealed class ReplicaStoreTests : IDisposable
                 {
                     State = new PeerEntryState(version) { IsRemoved = value is null, IsProvisional = isProvisional },
                 };
-                if (_entries.ResolveProvisional(item)) _entries.Apply(item, ulong.MaxValue, received: null, out _);
+                bool isAccepted = _entries.ResolveProvisional(item, isMerge: true);
+                if (isAccepted) _entries.Apply(item, ulong.MaxValue, received: null, out _);
             }
 
             Encoding.ASCII.GetString(_reader.Lookup(key).Value.Span).ShouldBe(states[order.Max()].Value ?? "", key);

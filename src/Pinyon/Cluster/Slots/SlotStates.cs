@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using Pinyon.Messages;
 using Pinyon.Placement;
 
 namespace Pinyon.Cluster.Slots;
@@ -16,6 +17,15 @@ internal sealed record SlotStates(SlotSet Served, SlotSet Importing)
 
     /// <summary>The slots whose entries this node is sending to their owner, because the owner may lack them.</summary>
     public SlotSet Draining { get; init; } = SlotSet.Empty;
+
+    /// <summary>The slots that this node claims but does not serve, because it may have missed their writes.</summary>
+    public SlotSet Suspended { get; init; } = SlotSet.Empty;
+
+    /// <inheritdoc cref="SlotStatus.Yielded"/>
+    public SlotSet Yielded { get; init; } = SlotSet.Empty;
+
+    /// <inheritdoc cref="Topology.Outdated"/>
+    public MemberSet Outdated { get; init; } = MemberSet.Empty;
 
     /// <summary>
     /// The slots that this node is handing over to other members, whether or not it still serves them.
@@ -49,6 +59,7 @@ internal sealed record SlotStates(SlotSet Served, SlotSet Importing)
         other is not null
         && (Served, Importing, Sealed, Draining).Equals((other.Served, other.Importing, other.Sealed, other.Draining))
         && (Migrating, Stored, Complete).Equals((other.Migrating, other.Stored, other.Complete))
+        && (Suspended, Yielded, Outdated).Equals((other.Suspended, other.Yielded, other.Outdated))
         && IsJoining == other.IsJoining
         && Peers.SequenceEqual(other.Peers);
 
