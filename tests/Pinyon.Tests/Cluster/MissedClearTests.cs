@@ -23,11 +23,14 @@ public sealed class MissedClearTests
     public async Task An_owner_that_is_partitioned_during_a_clear_serves_no_cleared_entries(bool isTag, int replicas)
     {
         await using ReplicaCluster cluster = With(replicas);
-        await SetAsync(cluster, cluster.Owner, "old");
-        await MissAsync(cluster, cluster.Owner, cluster.Other, isTag);
+        cluster.Run(async () =>
+        {
+            await SetAsync(cluster, cluster.Owner, "old");
+            await MissAsync(cluster, cluster.Owner, cluster.Other, isTag);
 
-        (await cluster.GetAsync(cluster.Other)).ShouldBeNull();
-        (await cluster.GetAsync(cluster.Owner)).ShouldBeNull();
+            (await cluster.GetAsync(cluster.Other)).ShouldBeNull();
+            (await cluster.GetAsync(cluster.Owner)).ShouldBeNull();
+        });
     }
 
     [Theory]
@@ -36,26 +39,32 @@ public sealed class MissedClearTests
     public async Task A_replica_that_missed_a_clear_serves_no_cleared_entries_as_fallback(bool isTag)
     {
         await using ReplicaCluster cluster = With(replicas: 1);
-        await SetAsync(cluster, cluster.Owner, "old");
-        await MissAsync(cluster, cluster.Replica, cluster.Other, isTag);
+        cluster.Run(async () =>
+        {
+            await SetAsync(cluster, cluster.Owner, "old");
+            await MissAsync(cluster, cluster.Replica, cluster.Other, isTag);
 
-        cluster.Set(cluster.Owner, InProcessLinkState.Refused);
+            cluster.Set(cluster.Owner, InProcessLinkState.Refused);
 
-        (await cluster.GetAsync(cluster.Other)).ShouldBeNull();
-        (await cluster.TextAtAsync(cluster.Replica)).ShouldBeNull();
+            (await cluster.GetAsync(cluster.Other)).ShouldBeNull();
+            (await cluster.TextAtAsync(cluster.Replica)).ShouldBeNull();
+        });
     }
 
     [Fact]
     public async Task An_owner_learns_of_a_missed_clear_when_it_first_contacts_a_peer()
     {
         await using ReplicaCluster cluster = With(replicas: 0);
-        await SetAsync(cluster, cluster.Owner, "old");
-        await MissAsync(cluster, cluster.Owner, cluster.Other, isTag: false);
-        CacheKey another = TestCluster.KeysOf(cluster["a"], cluster.Replica).First();
+        cluster.Run(async () =>
+        {
+            await SetAsync(cluster, cluster.Owner, "old");
+            await MissAsync(cluster, cluster.Owner, cluster.Other, isTag: false);
+            CacheKey another = TestCluster.KeysOf(cluster["a"], cluster.Replica).First();
 
-        await cluster.GetAsync(cluster.Owner, another);
+            await cluster.GetAsync(cluster.Owner, another);
 
-        (await cluster.GetAsync(cluster.Owner)).ShouldBeNull();
+            (await cluster.GetAsync(cluster.Owner)).ShouldBeNull();
+        });
     }
 
     [Fact]

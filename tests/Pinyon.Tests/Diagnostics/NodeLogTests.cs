@@ -23,11 +23,14 @@ public sealed class NodeLogTests
         PinyonNode node = cluster.Start("a", members);
         CacheKey key = TestCluster.KeysOf(node, "b").First();
 
-        await node.GetGroup("default").GetAsync(key, Token);
-        await node.GetGroup("default").GetAsync(key, Token);
-        cluster.Start("b", members);
-        (await node.View.FindLink("b")!.AnswersNowAsync()).ShouldBeTrue();
-        await node.GetGroup("default").GetAsync(key, Token);
+        VirtualTimeContext.Run(cluster.Time, TimeSpan.FromMinutes(1), async () =>
+        {
+            await node.GetGroup("default").GetAsync(key, Token);
+            await node.GetGroup("default").GetAsync(key, Token);
+            cluster.Start("b", members);
+            (await node.View.FindLink("b")!.AnswersNowAsync()).ShouldBeTrue();
+            await node.GetGroup("default").GetAsync(key, Token);
+        });
 
         log.Events.Where(name => !name.Contains("Migration"))
             .ShouldBe(["7 GroupMemory", "3 LinkDown", "7 GroupMemory", "2 LinkOpened"]);
