@@ -34,6 +34,7 @@ public sealed class WorldsTests(ITestOutputHelper output)
     [InlineData(130)] // A joining node's first status is lost.
     [InlineData(1066)] // A second replica takes a slot over without the groups that have one replica.
     [InlineData(1355)] // A resumed member answers on a new connection first.
+    [InlineData(1474, Traits = ["Tier", "full"])] // An heir is removed from the list before the owner returns.
     [InlineData(2540)] // The owner redirects a write to a fallback node that refuses it.
     [InlineData(1_000_413)] // A returned node deletes keys in one slot while it still drains another.
     [InlineData(1_000_887)] // An owner that was cut off resends an entry whose successor the heir has evicted.

@@ -87,7 +87,8 @@ internal sealed class OutageArbiter
     /// <param name="peers">All peers.</param>
     /// <param name="claimed">The slots that this node claims.</param>
     /// <param name="table">This node's member list.</param>
-    public void Update(IReadOnlyCollection<PeerState> peers, SlotSet claimed, SlotTable table)
+    /// <param name="isListed">Whether this node is in that list. Otherwise no member can drain to it.</param>
+    public void Update(IReadOnlyCollection<PeerState> peers, SlotSet claimed, SlotTable table, bool isListed)
     {
         PeerState[] upPeers = [.. peers.Where(peer => peer.IsUp)];
         SlotSet served = claimed | SlotSet.Union(upPeers, peer => peer.Served);
@@ -104,7 +105,7 @@ internal sealed class OutageArbiter
         foreach (PeerState peer in peers)
         {
             peer.Covered -= partial;
-            peer.Yielding = peer.IsUp ? GetYielding(peer) & claimed : SlotSet.Empty;
+            peer.Yielding = peer.IsUp && isListed ? GetYielding(peer) & claimed : SlotSet.Empty;
         }
 
         Partial = peers.Any(peer => peer.IsLost) ? Partial & claimed : SlotSet.Empty;

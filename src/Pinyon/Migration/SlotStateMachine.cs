@@ -500,7 +500,7 @@ internal sealed class SlotStateMachine
         TakeOver(ownerless);
 
         // 2. Yield: stop serving the slots whose writes this node may have missed in an outage.
-        Arbiter.Update(_peers.Values, Claimed, _table);
+        Arbiter.Update(_peers.Values, Claimed, _table, IsListed(_name));
         Yield();
         Suspend();
 
