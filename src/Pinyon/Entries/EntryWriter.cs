@@ -24,6 +24,9 @@ internal sealed class EntryWriter(EntryStore store, KeyLockTable locks)
     /// </summary>
     public bool HasLoadedEntries { get; private set; }
 
+    /// <summary>Whether the store has ever evicted an entry.</summary>
+    public bool HasEvicted => store.Statistics.Evicted > 0;
+
     /// <summary>The stamps of the missing keys that callers watch. Writing a key removes its stamp.</summary>
     public MissingKeyStamps MissingKeys { get; init; } = new(capacity: 0);
 

@@ -476,6 +476,7 @@ internal sealed class SlotStateMachine
             Served = peer.IsUp ? peer.Served | peer.Sealed | _heirs.GetValueOrDefault(peer.Name, SlotSet.Empty)
                 : SlotSet.Empty,
             Complete = GetCurrentCopies(peer.Name),
+            Covered = peer.Covered,
             Outgoing = peer.Replicated,
             Incoming = peer.Status?.Replicated ?? ReplicaSlots.Empty,
         })],

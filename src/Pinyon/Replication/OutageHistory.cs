@@ -129,6 +129,11 @@ internal sealed class OutageHistory(IEnumerable<ReplicationStream> streams, Node
     /// <summary>Returns when this node lost contact with a member, or 0 if there was no recent outage.</summary>
     public ulong GetOwnStart(string member) => Find(member)?.Start ?? 0;
 
+    /// <summary>Returns the clock value at which this node last found a member unreachable, or 0.</summary>
+    public ulong GetLossTime(string member) => Find(member)?.LostAt is { } lostAt
+        ? HybridClock.Subtract(node.Clock.Now, TimeSpan.FromMilliseconds(node.Time.Now - lostAt))
+        : 0;
+
     /// <summary>
     /// Returns the period in which either node had no contact with the other, or null if there is none.
     /// </summary>

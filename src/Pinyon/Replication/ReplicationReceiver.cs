@@ -63,6 +63,11 @@ internal sealed class ReplicationReceiver(
             bool isMerge = isOwner || states.Draining.Contains(slot) || states.Yielded.Contains(slot);
             if (!entries.ResolveProvisional(item, isMerge)) return new PeerResult(PeerStatus.Stored);
 
+            if (isOwner && PrecedesTakeover(states, request.Header.Sender, item) && entries.MayHaveBeenEvicted(item))
+            {
+                return new PeerResult(PeerStatus.Stored);
+            }
+
             bool knowsRemovals = isOwner || GetOnlyCopies(states).Contains(slot);
             if (knowsRemovals && outages.FindPeriod(request.Header.Sender) is { } outage
                 && entries.MayHaveBeenRemoved(item, outage))
@@ -170,6 +175,13 @@ internal sealed class ReplicationReceiver(
         // A draining sender may have forgotten its removal by now, and accepted this node's older entry.
         replicator.ForwardToReplicas(write, except: state is { IsForOwner: true, IsRemoved: true } ? null : sender);
     }
+
+    // Returns whether a returning sender wrote an entry before this node took its slot over with a complete copy. Any
+    // write that this node has accepted since then is newer, even if the write has left no record.
+    private bool PrecedesTakeover(SlotStates states, string sender, in PeerItem item) =>
+        replicator.Sender.Counts.Lowest > 0
+        && states.FindPeer(sender)?.Covered.Contains(item.Key.Slot) is true
+        && item.State!.Version < outages.GetLossTime(sender);
 
     // A request that an outage has delayed was meant for a replica. If this node has been cut off, it would mistake the
     // entry for one of its own, and send it back over later writes.

@@ -19,4 +19,16 @@ public sealed class ReturnTests
         run.Failures.Select(failure => failure.Message).ShouldBeEmpty();
         run.Done.ShouldBe(count);
     }
+
+    [Fact]
+    [Trait("Tier", "integration")]
+    public void A_write_that_was_in_flight_at_a_freeze_does_not_return_after_its_successor_was_evicted()
+    {
+        var run = new SeedRun([1_001_394], 1);
+
+        run.Start(1);
+        run.Wait();
+
+        run.Failures.Select(failure => failure.Message).ShouldBeEmpty();
+    }
 }

@@ -16,6 +16,9 @@ internal sealed record PeerSlots(Member Member, bool IsUp)
     /// <summary>The slots of which the member has a complete copy.</summary>
     public SlotSet Complete { get; init; } = SlotSet.Empty;
 
+    /// <summary>The slots of which this side has had a complete copy throughout the member's outage.</summary>
+    public SlotSet Covered { get; init; } = SlotSet.Empty;
+
     /// <summary>The slots whose writes this node replicates to the member.</summary>
     public ReplicaSlots Outgoing { get; init; } = ReplicaSlots.Empty;
 
