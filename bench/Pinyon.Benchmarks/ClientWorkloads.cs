@@ -51,6 +51,40 @@ internal static class ClientWorkloads
         }
     }
 
+    /// <summary>Puts keys in a client's L1 cache, prints "ready", and keeps them there.</summary>
+    public static async Task HoldCopiesAsync(int count, string[] settings)
+    {
+        HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(settings: null);
+        builder.Configuration.AddCommandLine(settings);
+        builder.AddPinyon().AddHybridCache(options =>
+        {
+            options.MaxLocalEntries = 2 * count;
+            options.MaxLocalBytes = 1 << 30;
+        });
+        using IHost host = builder.Build();
+        await host.StartAsync();
+        var cache = host.Services.GetRequiredService<HybridCache>();
+        string[] keys = [.. Enumerable.Range(0, count).Select(number => $"copy:{number}")];
+        int misses;
+        do
+        {
+            misses = 0;
+            foreach (string[] batch in keys.Chunk(64))
+            {
+                Task[] reads = Array.ConvertAll(batch, GetAsync);
+                misses += reads.Count(read => !read.IsCompleted);
+                await Task.WhenAll(reads);
+            }
+        }
+        while (misses > count / 100);
+
+        Console.WriteLine("ready");
+        using var timer = new PeriodicTimer(TimeSpan.FromMilliseconds(100), TimeProvider.System);
+        while (await timer.WaitForNextTickAsync()) await GetAsync(keys[0]); // Keeps the read lease.
+
+        Task GetAsync(string key) => cache.GetOrCreateAsync(key, _ => new ValueTask<int>(1)).AsTask();
+    }
+
     // Only an L1 hit completes synchronously.
     private static async Task FillL1Async(HybridCache[] clients)
     {

@@ -23,6 +23,7 @@ internal static class LocalWorkloads
         "dictionary-get" => CreateDictionaryGets(),
         "dictionary-copy" => CreateDictionaryCopies(),
         "memorycache-get" => CreateMemoryCacheGets(CreateMemoryCache()),
+        "memorycache-copy" => CreateMemoryCacheCopies(CreateMemoryCache()),
         "memorycache-set" => CreateMemoryCacheSets(CreateMemoryCache()),
         "store-get" => CreateStoreGets(CreateStore()),
         "store-full-get" => CreateNearlyFullStoreGets(),
@@ -77,6 +78,9 @@ internal static class LocalWorkloads
 
     private static Workload CreateMemoryCacheGets(MemoryCache cache) =>
         Workload.Create(TextKeys, key => new ValueTask<object?>(cache.Get(key)));
+
+    private static Workload CreateMemoryCacheCopies(MemoryCache cache) =>
+        Workload.Create(TextKeys, key => new ValueTask<byte[]>(cache.Get<byte[]>(key).AsSpan().ToArray()));
 
     private static Workload CreateMemoryCacheSets(MemoryCache cache) =>
         Workload.Create(TextKeys, key => new ValueTask<byte[]>(cache.Set(key, Value)));

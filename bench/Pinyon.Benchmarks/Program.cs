@@ -32,6 +32,9 @@ switch (args)
         services.AddSingleton(await ClientWorkloads.StartAsync(settings));
         await ServeHybridCacheAsync();
         return 0;
+    case ["holder", var count, .. var settings]:
+        await ClientWorkloads.HoldCopiesAsync(int.Parse(count), settings);
+        return 0;
     case ["clients", var count, .. var settings]:
         await ClientWorkloads.ServeManyAsync(int.Parse(count), settings);
         return 0;

@@ -318,7 +318,10 @@ def render_instructions(page, data):
         leave out the kernel and cache misses.""")
     page.comparisons("Instructions", [
         compare(case, subjects, "instructions", whole) for case, subjects in data["counts"].items()])
-    page.prose(f"Without callgrind, each server has one core and {resp.KEY_COUNT:,} keys.")
+    page.prose(f"""
+        Without callgrind, each server has one core and {resp.KEY_COUNT:,} keys. Only Pinyon has tags, and a client with
+        L1 copies of {instructions.L1_COPIES:,} other keys. Nearly every write to a full cache evicts. Writes with a
+        replica are not pipelined, wait for the replica, and include its CPU time.""")
     page.comparisons("Server CPU time", [compare(case, subjects, "cpu") for case, subjects in data["cpu"].items()])
 
 
@@ -521,7 +524,7 @@ def render_local(page, data):
     page.chart("local", charts.bar_chart, "Time per operation (lower is better)",
                medians_by_case(data, "time"), duration)
     page.comparisons("Time", [compare("get", data["get"], "time", pinyon="Pinyon node", rivals=[name])
-                              for name in ("MemoryCache", "groupcache")])
+                              for name in ("MemoryCache", "MemoryCache with a copy", "groupcache")])
 
 
 def gap_closed(ratios, lru, optimum):

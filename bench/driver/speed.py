@@ -143,6 +143,7 @@ def measure_local(plan):
                 "Pinyon store alone": isolated("store-get"),
                 "groupcache": groupcache.in_process("local-get"),
                 "MemoryCache": isolated("memorycache-get"),
+                "MemoryCache with a copy": isolated("memorycache-copy"),
                 "ConcurrentDictionary": isolated("dictionary-get"),
             },
             "get on two threads, nearly full": {

@@ -368,7 +368,7 @@ internal sealed class EntryStore : IDisposable
             throw new ArgumentException("The uncommitted entry belongs to another store.", nameof(uncommitted));
         }
 
-        long missing = uncommitted.Length - uncommitted.BytesWritten;
+        long missing = uncommitted.Length - uncommitted.SpareBytes - uncommitted.BytesWritten;
         if (missing != 0)
         {
             throw new ArgumentException($"The value is incomplete: {missing} bytes are missing.", nameof(uncommitted));
@@ -436,17 +436,21 @@ internal sealed class EntryStore : IDisposable
     /// <param name="origin">The position in the value from which the offsets of the ranges count.</param>
     /// <param name="options">The entry's new metadata, and the condition for the change.</param>
     /// <param name="now">The current time on the caller's clock, in milliseconds.</param>
+    /// <param name="addedBytes">The number of the entry's spare bytes to append to the value first, as zeros.</param>
     /// <returns>
     /// False if nothing has changed: the key has no entry that meets the condition, or the change requires writing a
     /// new entry. It does if the value is pinned or too short, or if the new metadata does not fit in the entry.
     /// </returns>
     public bool TryPatch(
-        scoped EntryKey key, scoped PatchRanges ranges, int origin, scoped in WriteOptions options, long now)
+        EntryKey key, PatchRanges ranges, int origin, in WriteOptions options, long now, int addedBytes = 0)
     {
         ThrowIfInvalid(now, options.ExpiresAt, options.TimeToIdle, options.When);
         ArgumentOutOfRangeException.ThrowIfNegative(origin);
-        return GetShard(key).LargeValues.TryPatch(key, ranges, origin, in options, now);
+        return GetShard(key).LargeValues.TryPatch(key, ranges, origin, in options, now, addedBytes);
     }
+
+    /// <summary>Returns the number of bytes by which <see cref="TryPatch"/> can extend a value at the moment.</summary>
+    public int GetSpareBytes(scoped EntryKey key, long now) => GetShard(key).LargeValues.GetSpareBytes(key, now);
 
     /// <summary>
     /// Returns a checksum of a value that is the same in every store, or null if the key has no entry with the given

@@ -13,6 +13,8 @@ namespace Pinyon.Store;
 /// </remarks>
 internal sealed class UncommittedEntry : IDisposable
 {
+    public const int MaxSpareBytes = EntryLayout.MaxSpareBytes;
+
     private readonly byte[] _key;
     private readonly ulong _hash;
     private readonly SegmentMemory[] _segments;
@@ -33,6 +35,12 @@ internal sealed class UncommittedEntry : IDisposable
 
     /// <summary>The total length of the value, in bytes.</summary>
     public long Length { get; }
+
+    /// <summary>
+    /// The part of <see cref="Length"/> that is not written, so that the committed value can grow in place. It must be
+    /// 0 for a value of up to 64 KB, and otherwise at most <see cref="MaxSpareBytes"/>.
+    /// </summary>
+    public int SpareBytes { get; set; }
 
     /// <summary>The number of value bytes that have been written so far.</summary>
     public long BytesWritten { get; private set; }

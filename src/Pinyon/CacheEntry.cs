@@ -25,7 +25,7 @@ public readonly record struct CacheEntry
     /// </summary>
     internal Stream? Stream { get; init; }
 
-    /// <inheritdoc cref="Entries.EntryLookupResult.OmittedLength"/>
+    /// <summary>The number of bytes at the start of the value that the reader has asked to leave out.</summary>
     internal int OmittedLength { get; init; }
 
     /// <summary>Whether the value is stale or private.</summary>

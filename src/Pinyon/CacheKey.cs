@@ -48,7 +48,7 @@ public readonly struct CacheKey : IEquatable<CacheKey>
         if (IsEmpty) throw new ArgumentException("A key must not be empty.", nameof(text));
     }
 
-    private CacheKey(ReadOnlyMemory<byte> bytes, ulong hash, int slot, SlotSource slotSource)
+    internal CacheKey(ReadOnlyMemory<byte> bytes, ulong hash, int slot, SlotSource slotSource)
     {
         Bytes = bytes;
         Hash = hash;

@@ -49,8 +49,6 @@ internal sealed class RespTarget : IFuzzTarget
         for (int start = 0, end = 0; ;)
         {
             ReadOnlySpan<byte> received = bytes.AsSpan(start..end);
-            ReadOnlySpan<byte> following = received;
-            KeyLookahead.TryReadKey(ref following, out _);
             ParseStatus status = parser.Parse(received, out CommandArguments arguments, out int consumed);
             Check.That(parser.ExpectedBytes <= limits.MaxBytes);
             if (status is ParseStatus.Complete)

@@ -101,7 +101,7 @@ internal sealed class PipelineRequest(
         PeerItem item = command.Item;
         SetOutcome set = default;
         bool hasRun = command.PeerOperation is PeerOperation.Set
-            && Group.Api.Local.TrySet(item.Key.Bytes.Span, item.Value.Span, timeToLive: 0, out set);
+            && Group.Api.Local.TrySet(item.Key.StoreKey, item.Value.Span, timeToLive: 0, out set);
         ItemOutcome outcome = set.Error is { } error
             ? ItemOutcome.FromError(error)
             : new ItemOutcome(new PeerResult(PeerStatus.Stored, Version: set.Version));

@@ -11,6 +11,7 @@ public sealed class PatchTests() : StoreKit(new StoreSetup(ShardCount: 1))
 
     [Theory]
     [InlineData(101, 1 << 20)]
+    [InlineData(9_001, 64 << 20)]
     [InlineData(70_003, 1 << 20)]
     [InlineData(65_537, 64 << 20)]
     [InlineData(1_234_567, 64 << 20)]
@@ -52,6 +53,34 @@ public sealed class PatchTests() : StoreKit(new StoreSetup(ShardCount: 1))
             value.AsSpan().EndsWith(tail).ShouldBeTrue();
         }
 
+        store.CheckConsistency().ShouldBeEmpty();
+    }
+
+    [Fact]
+    public void A_value_grows_into_its_spare_bytes_which_read_as_zeros()
+    {
+        EntryStore store = Create();
+        EntryStore other = Create();
+        store.Write(Key, [.. Enumerable.Repeat((byte)9, 80_003)], new WriteOptions(1), 0);
+        store.Remove(Key, default, 0);
+        byte[] value = new byte[70_003];
+        store.BeginWrite(Key, value.Length + 10_000, 0, out UncommittedEntry? entry);
+        entry!.SpareBytes = 10_000;
+        entry.Append(value);
+        store.Write(entry, new WriteOptions(1), 0);
+
+        ulong version = 1;
+        foreach (int added in new[] { 1, 3, 1, 8, 100, 9_887 })
+        {
+            value = [.. value, .. new byte[added - 1], 7];
+            store.TryPatch(Key, new PatchRanges(value.Length - 1, [7]), 0, Change(version++), 0, added).ShouldBeTrue();
+
+            other.Write(Key, value, new WriteOptions(1), 0);
+            store.GetChecksum(Key, version, 0).ShouldBe(other.GetChecksum(Key, 1, 0));
+            store.Get("key").ShouldBe(other.Get("key"));
+        }
+
+        store.TryPatch(Key, default, 0, Change(version), 0, addedBytes: 1).ShouldBeFalse();
         store.CheckConsistency().ShouldBeEmpty();
     }
 

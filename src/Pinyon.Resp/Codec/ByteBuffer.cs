@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.Numerics;
+using System.Runtime.CompilerServices;
 
 namespace Pinyon.Resp.Codec;
 
@@ -76,6 +77,7 @@ internal sealed class ByteBuffer(MemoryBudget? budget, int maxOverdraftBytes = 0
     /// <summary>Makes <see cref="FreeSpan"/> at least <paramref name="bytes"/> long, if the budget allows.</summary>
     /// <param name="bytes">The required free space.</param>
     /// <param name="maxUsefulCapacity">A capacity beyond which doubling the array would be wasteful.</param>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public bool TryEnsureFree(int bytes, int maxUsefulCapacity = MaxCapacity) =>
         _capacity - _end >= bytes || TryMakeRoom((long)Length + bytes, maxUsefulCapacity);
 

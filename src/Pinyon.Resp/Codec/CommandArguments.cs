@@ -1,5 +1,6 @@
 using System.Runtime.InteropServices;
 using System.Text;
+using Pinyon.Store;
 
 namespace Pinyon.Resp.Codec;
 
@@ -13,10 +14,14 @@ internal readonly ref struct CommandArguments
 
     private readonly ReadOnlySpan<ArgumentRange> _ranges;
 
-    public CommandArguments(ReadOnlySpan<byte> encoded, ReadOnlySpan<ArgumentRange> ranges)
+    /// <summary>The hash of <see cref="FirstKey"/>, or 0 if it has not been computed.</summary>
+    private readonly ulong _keyHash;
+
+    public CommandArguments(ReadOnlySpan<byte> encoded, ReadOnlySpan<ArgumentRange> ranges, ulong keyHash = 0)
     {
         Encoded = encoded;
         _ranges = ranges;
+        _keyHash = keyHash;
     }
 
     /// <summary>The whole command as a RESP array, even if the client sent it as an inline command.</summary>
@@ -24,6 +29,11 @@ internal readonly ref struct CommandArguments
 
     /// <summary>The number of arguments, including the command's name.</summary>
     public int Count => _ranges.Length;
+
+    public ReadOnlySpan<ArgumentRange> Ranges => _ranges;
+
+    /// <summary>The argument after the command's name, which must be a valid key, with its hash.</summary>
+    public EntryKey FirstKey => new(this[1], _keyHash == 0 ? new EntryKey(this[1]).Hash : _keyHash);
 
     public ReadOnlySpan<byte> this[int index] => Encoded.Slice(_ranges[index].Start, _ranges[index].Length);
 

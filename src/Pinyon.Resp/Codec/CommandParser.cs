@@ -1,3 +1,4 @@
+using System.Buffers.Binary;
 using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
 
@@ -94,13 +95,28 @@ internal sealed class CommandParser
         _inline?.Clear();
     }
 
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private ParseStatus ScanArray(ReadOnlySpan<byte> input)
     {
         ParseStatus status = _count == 0 ? ScanArrayHeader(input) : ParseStatus.Complete;
-        return status is ParseStatus.Complete ? ScanBulkStrings(input) : status;
+        while (status is ParseStatus.Complete && ScanShortStrings(input) < _count) status = ScanBulkString(input);
+        return status;
     }
 
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private ParseStatus ScanArrayHeader(ReadOnlySpan<byte> input)
+    {
+        if (input is [_, > (byte)'0' and <= (byte)'9', (byte)'\r', (byte)'\n', ..] && Limits.MaxArguments > 9)
+        {
+            _count = input[1] - '0';
+            _position = 2 + LineEndBytes;
+            return ParseStatus.Complete;
+        }
+
+        return ScanLongArrayHeader(input);
+    }
+
+    private ParseStatus ScanLongArrayHeader(ReadOnlySpan<byte> input)
     {
         ParseStatus status = ReadHeader(input, out long count, out int headerLength);
         if (status is ParseStatus.Incomplete) return status;
@@ -112,75 +128,77 @@ internal sealed class CommandParser
         return ParseStatus.Complete;
     }
 
-    private ParseStatus ScanBulkStrings(ReadOnlySpan<byte> input)
+    // Scans the arguments that are complete, valid and 1 to 9,999 bytes long. Returns the index of the next one.
+    private int ScanShortStrings(ReadOnlySpan<byte> input)
     {
-        ExpectedBytes = 0;
-        for (; _parsedCount < _count; _parsedCount++)
+        const int MaxShortHeaderBytes = 7;
+        ArgumentRange[] ranges = _ranges;
+        input = input[..Math.Min(input.Length, Limits.MaxBytes)];
+        int position = _position;
+        int index = _parsedCount;
+        for (; index < _count && input.Length - position >= MaxShortHeaderBytes; index++)
         {
-            ReadOnlySpan<byte> rest = input[_position..];
-            if (rest.IsEmpty) return ParseStatus.Incomplete;
-            if (rest[0] != '$') return FailType(rest[0]);
+            ReadOnlySpan<byte> header = input.Slice(position, MaxShortHeaderBytes);
+            int length = header[1] - '0';
+            if (header[0] != '$' || length is < 1 or > 9) break;
+            int next = 2;
+            while (next < 5 && char.IsAsciiDigit((char)header[next])) length = (10 * length) + header[next++] - '0';
 
-            ParseStatus status = ReadHeader(rest, out long length, out int headerLength);
-            if (status is ParseStatus.Incomplete) return status;
-            bool isValid = status is ParseStatus.Complete && length is >= 0 and <= MaxBulkBytes;
-            if (!isValid) return FailHeader(rest, "bulk", "bulk");
-
-            int start = _position + headerLength;
-            long end = start + length + LineEndBytes;
-            if (end > Limits.MaxBytes) return FailLimit("bulk", Limits.MaxBytes, "bytes");
-            if (end > input.Length)
-            {
-                if (length > start) ExpectedBytes = (int)end;
-                return ParseStatus.Incomplete;
-            }
-
-            bool hasLineEnd = input[(int)end - LineEndBytes] == '\r' && input[(int)end - 1] == '\n';
-            if (!hasLineEnd) return Fail("a bulk string does not have its announced length");
-            if (_parsedCount < _ranges.Length) _ranges[_parsedCount] = new ArgumentRange(start, (int)length);
-            _position = (int)end;
+            int start = position + next + LineEndBytes;
+            if (length + LineEndBytes > input.Length - start) break;
+            if (!IsLineEnd(header, next) || !IsLineEnd(input, start + length)) break;
+            if ((uint)index < (uint)ranges.Length) ranges[index] = new ArgumentRange(start, length);
+            position = start + length + LineEndBytes;
         }
 
+        _position = position;
+        ExpectedBytes = 0;
+        return _parsedCount = index;
+    }
+
+    private ParseStatus ScanBulkString(ReadOnlySpan<byte> input)
+    {
+        ReadOnlySpan<byte> rest = input[_position..];
+        if (rest.IsEmpty) return ParseStatus.Incomplete;
+        if (rest[0] != '$') return FailType(rest[0]);
+
+        ParseStatus status = ReadHeader(rest, out long length, out int headerLength);
+        if (status is ParseStatus.Incomplete) return status;
+        bool isValid = status is ParseStatus.Complete && length is >= 0 and <= MaxBulkBytes;
+        if (!isValid) return FailHeader(rest, "bulk", "bulk");
+
+        int start = _position + headerLength;
+        long end = start + length + LineEndBytes;
+        if (end > Limits.MaxBytes) return FailLimit("bulk", Limits.MaxBytes, "bytes");
+        if (end > input.Length)
+        {
+            if (length > start) ExpectedBytes = (int)end;
+            return ParseStatus.Incomplete;
+        }
+
+        if (!IsLineEnd(input, (int)end - LineEndBytes)) return Fail("a bulk string does not have its announced length");
+        if (_parsedCount < _ranges.Length) _ranges[_parsedCount] = new ArgumentRange(start, (int)length);
+        _parsedCount++;
+        _position = (int)end;
         return ParseStatus.Complete;
     }
 
-    /// <summary>Reads a line that consists of a type prefix and a number.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    private static ParseStatus ReadHeader(ReadOnlySpan<byte> input, out long number, out int length)
-    {
-        // Most lengths have up to three digits.
-        switch (input)
-        {
-            case [_, >= (byte)'0' and <= (byte)'9', (byte)'\r', (byte)'\n', ..]:
-                number = input[1] - '0';
-                length = 2 + LineEndBytes;
-                return ParseStatus.Complete;
-            case [_, >= (byte)'1' and <= (byte)'9', >= (byte)'0' and <= (byte)'9', (byte)'\r', (byte)'\n', ..]:
-                number = (10 * (input[1] - '0')) + (input[2] - '0');
-                length = 3 + LineEndBytes;
-                return ParseStatus.Complete;
-            case [_, >= (byte)'1' and <= (byte)'9', _, _, (byte)'\r', (byte)'\n', ..]
-                when char.IsAsciiDigit((char)input[2]) && char.IsAsciiDigit((char)input[3]):
-                number = (100 * (input[1] - '0')) + (10 * (input[2] - '0')) + (input[3] - '0');
-                length = 4 + LineEndBytes;
-                return ParseStatus.Complete;
-            default:
-                (ParseStatus status, number, length) = ReadLongHeader(input);
-                return status;
-        }
-    }
+    private static bool IsLineEnd(ReadOnlySpan<byte> input, int position) =>
+        BinaryPrimitives.ReadUInt16LittleEndian(input.Slice(position, LineEndBytes)) == ('\r' | ('\n' << 8));
 
-    // Has no out parameters, so that the loop over the arguments can keep their lengths in registers.
-    private static (ParseStatus Status, long Number, int Length) ReadLongHeader(ReadOnlySpan<byte> input)
+    /// <summary>Reads a line that consists of a type prefix and a number.</summary>
+    private static ParseStatus ReadHeader(ReadOnlySpan<byte> input, out long number, out int length)
     {
         int end = 1;
         while (end < input.Length && end < MaxHeaderBytes && input[end] != '\r') end++;
-        int length = end + LineEndBytes;
-        if (end == MaxHeaderBytes) return (ParseStatus.Invalid, 0, length);
-        if (length > input.Length) return (ParseStatus.Incomplete, 0, length);
+        number = 0;
+        length = end + LineEndBytes;
+        if (end == MaxHeaderBytes) return ParseStatus.Invalid;
+        if (length > input.Length) return ParseStatus.Incomplete;
 
-        bool isValid = RespNumbers.TryParseInt64(input[1..end], out long number) && input[end + 1] == '\n';
-        return (isValid ? ParseStatus.Complete : ParseStatus.Invalid, number, length);
+        bool isValid = RespNumbers.TryParseInt64(input[1..end], out number) && input[end + 1] == '\n';
+        return isValid ? ParseStatus.Complete : ParseStatus.Invalid;
     }
 
     private ParseStatus ParseInline(ReadOnlySpan<byte> input, out CommandArguments arguments, out int consumed)

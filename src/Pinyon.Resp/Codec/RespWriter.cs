@@ -1,4 +1,6 @@
+using System.Buffers.Text;
 using System.Globalization;
+using System.Runtime.CompilerServices;
 using System.Text;
 
 namespace Pinyon.Resp.Codec;
@@ -136,6 +138,7 @@ internal sealed class RespWriter(RespProtocol protocol = RespProtocol.Resp2, Mem
         if (!Buffer.TryAppend(bytes)) throw new BufferLimitException();
     }
 
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public Span<byte> GetSpan(int sizeHint = 0) =>
         Buffer.TryEnsureFree(Math.Max(sizeHint, 1)) ? Buffer.FreeSpan : throw new BufferLimitException();
 
@@ -144,10 +147,10 @@ internal sealed class RespWriter(RespProtocol protocol = RespProtocol.Resp2, Mem
 
     public void Advance(int count) => Buffer.Advance(count);
 
-    private static int FormatHeader(Span<byte> target, char type, long number)
+    public static int FormatHeader(Span<byte> target, char type, long number)
     {
         target[0] = (byte)type;
-        number.TryFormat(target[1..], out int digits, provider: CultureInfo.InvariantCulture);
+        Utf8Formatter.TryFormat(number, target[1..], out int digits);
         LineEnd.CopyTo(target[(1 + digits)..]);
         return 1 + digits + LineEnd.Length;
     }

@@ -37,6 +37,7 @@ internal sealed class CollectionEditor : IDisposable
     private const int FirstReadLength = 1 + (2 * ExtentAllocator.PageLength);
 
     private const int MaxRetainedLength = 16 << 10;
+    private const int MaxRetainedPages = 8;
 
     /// <summary>The part of a value's maximum length that is left for the entry's attributes.</summary>
     private const int AttributeBytes = 4 << 10;
@@ -54,9 +55,15 @@ internal sealed class CollectionEditor : IDisposable
     private readonly ValuePatch _patch = new();
     private readonly WorkMeter _unlimitedMeter = WorkMeter.CreateUnlimited();
     private readonly List<TreeNode> _changed = [];
+
+    /// <summary>The first pages that a command loads, which the next command reuses with their buffers.</summary>
+    private readonly TreeNode?[] _pages = new TreeNode?[MaxRetainedPages];
+    private int _usedPages;
     private CollectionHeader _header;
     private Keyspace _keyspace;
-    private ProcedureEntry? _entry;
+
+    /// <summary>The stored collection. Its length is 0 if there is none, or if it is being replaced.</summary>
+    private ProcedureEntry _entry;
     private EntryType _type;
     private OpenMode _mode;
     private byte[] _key = [];
@@ -135,7 +142,7 @@ internal sealed class CollectionEditor : IDisposable
 
     /// <summary>Opens a key's collection, which is empty if the key is missing. Dispose it exactly once.</summary>
     /// <exception cref="CacheException">The key has a value of another type, which is Redis's WRONGTYPE.</exception>
-    public static CollectionEditor Open(Keyspace keyspace, ReadOnlySpan<byte> key, EntryType type, OpenMode mode)
+    public static CollectionEditor Open(in Keyspace keyspace, ReadOnlySpan<byte> key, EntryType type, OpenMode mode)
     {
         CollectionEditor editor = Create(type, keyspace.CollectionBudget);
         editor.Heap.Meter = keyspace.View.Meter;
@@ -173,7 +180,7 @@ internal sealed class CollectionEditor : IDisposable
         Items.Reset();
         Index.Reset();
         _header = default;
-        _entry = null;
+        _entry = default;
         _mode = OpenMode.Replace;
     }
 
@@ -189,7 +196,7 @@ internal sealed class CollectionEditor : IDisposable
     {
         CheckExtent(reference.Offset, reference.Length);
         Meter.Add(LoadCost);
-        var node = new TreeNode(level, Heap);
+        TreeNode node = RentNode(level);
         Copy(reference.Offset, node.Reset(reference.Length));
         if (!node.IsLeaf)
         {
@@ -221,7 +228,7 @@ internal sealed class CollectionEditor : IDisposable
     /// <summary>Throws unless the extent of a node with the given length lies within the stored value.</summary>
     public void CheckExtent(int offset, int length)
     {
-        long end = Math.Min(_header.End, _entry!.Value.Length);
+        long end = Math.Min(_header.End, _entry.Length);
         if (offset < CollectionHeader.Size || length <= 0 || length > end) throw CollectionErrors.Malformed();
         if (length > ExtentAllocator.MaxNodeLength) throw CollectionErrors.Malformed();
         if (offset > end - ExtentAllocator.GetCapacity(length)) throw CollectionErrors.Malformed();
@@ -230,7 +237,7 @@ internal sealed class CollectionEditor : IDisposable
     /// <summary>Copies a range of the stored value.</summary>
     public void Copy(int offset, Span<byte> destination)
     {
-        if (!_keyspace.View.TryCopy(Key, _entry!.Value.Version, offset, destination)) throw CollectionErrors.Evicted();
+        if (!_keyspace.View.TryCopy(Key, _entry.Version, offset, destination)) throw CollectionErrors.Evicted();
     }
 
     /// <summary>
@@ -242,7 +249,7 @@ internal sealed class CollectionEditor : IDisposable
     {
         if (Items.Count == 0)
         {
-            if (_entry is not null || _mode is OpenMode.Replace) _keyspace.Remove(Key);
+            if (_entry.Length > 0 || _mode is OpenMode.Replace) _keyspace.Remove(Key);
             return null;
         }
 
@@ -282,10 +289,10 @@ internal sealed class CollectionEditor : IDisposable
         Index.Release(MaxRetainedLength);
         _extents.Reset();
         _changed.Clear();
-        _patch.Reset(0);
+        if (_usedPages > 0) ReleasePages();
         _header = default;
         _referencedBytes = 0;
-        _entry = null;
+        _entry = default;
         _keyspace = default;
 
         // The lists of an editor that has worked on many nodes are too large to retain.
@@ -296,6 +303,27 @@ internal sealed class CollectionEditor : IDisposable
     // Returns the stored size of a node and its descendants, which must all be loaded.
     private static long MeasureExtents(TreeNode node) =>
         ExtentAllocator.GetCapacity(node.Length) + (node.IsLeaf ? 0 : node.Children.Sum(each => MeasureExtents(each!)));
+
+    private TreeNode RentNode(int level)
+    {
+        if (_usedPages == _pages.Length) return new TreeNode(level, Heap);
+        TreeNode node = _pages[_usedPages++] ??= new TreeNode(level, Heap);
+        node.Level = level;
+        return node;
+    }
+
+    private void ReleasePages()
+    {
+        foreach (ref TreeNode? page in _pages.AsSpan(0, _usedPages))
+        {
+            page!.Parent = null;
+            if (!page.IsLeaf) page.Children.Clear();
+            if (page.Capacity > FirstReadLength) page = null;
+        }
+
+        _usedPages = 0;
+        _patch.Reset(0);
+    }
 
     // Keeps the order of the replaced collection, so that its scans need not start over.
     private void InheritSeed()
@@ -317,15 +345,15 @@ internal sealed class CollectionEditor : IDisposable
     private void LoadRoots()
     {
         IProcedureView view = _keyspace.View;
+        ref ProcedureEntry entry = ref _entry;
         ReadOnlySpan<byte> start = default;
         bool exists = _mode is OpenMode.Maintain
-            ? view.TryPeek(Key, out ProcedureEntry entry)
+            ? view.TryPeek(Key, out entry)
             : view.TryRead(Key, out entry, out start, 0, FirstReadLength);
         if (_mode is OpenMode.Read) view.CountRead(Key, exists);
         if (!exists) return;
         if (entry.Attributes.Type != _type) throw CollectionErrors.WrongType();
 
-        _entry = entry;
         if (_mode is OpenMode.Maintain)
         {
             byte[] header = new byte[Math.Min(entry.Length, CollectionHeader.Size)];
@@ -355,7 +383,8 @@ internal sealed class CollectionEditor : IDisposable
     private string? Write(ReadOnlySpan<byte> value)
     {
         if (value.Length > MaxBufferLength) throw CollectionErrors.TooLargeAtOnce(MaxBufferLength);
-        return _keyspace.Set(Key, value, _entry?.Attributes ?? _keyspace.CreateAttributes() with { Type = _type });
+        if (_entry.Length > 0) return _keyspace.Set(Key, value, _entry.Attributes);
+        return _keyspace.Set(Key, value, _keyspace.CreateAttributes() with { Type = _type });
     }
 
     // Writes the whole collection in the paged format, without free extents.
@@ -385,7 +414,7 @@ internal sealed class CollectionEditor : IDisposable
 
     private string? WritePatch()
     {
-        ProcedureEntry entry = _entry!.Value;
+        ProcedureEntry entry = _entry;
         bool isSparse = entry.Length > MaxRetainedLength && _header.UsedBytes < entry.Length / 4;
         if (isSparse && _header.UsedBytes <= MaxCompactedLength) return WritePaged();
 

@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using Pinyon.FrontEnds;
 using Pinyon.Resp.Keyspaces;
 
@@ -28,7 +29,7 @@ internal readonly struct HashCollection(CollectionEditor editor, long now = 0) :
     public Item this[int index] => editor.Items.Seek(index).Item;
 
     /// <inheritdoc cref="CollectionEditor.Open"/>
-    public static HashCollection Open(Keyspace keyspace, ReadOnlySpan<byte> key, EntryType type, OpenMode mode)
+    public static HashCollection Open(in Keyspace keyspace, ReadOnlySpan<byte> key, EntryType type, OpenMode mode)
     {
         var editor = CollectionEditor.Open(keyspace, key, type, mode);
         return new HashCollection(editor, editor.FieldTime);
@@ -54,7 +55,7 @@ internal readonly struct HashCollection(CollectionEditor editor, long now = 0) :
     public bool Set(ReadOnlySpan<byte> field, ReadOnlySpan<byte> value = default, long expiresAt = 0)
     {
         bool isStored = editor.Items.TryFind(field, out ItemPosition position);
-        long previous = isStored && editor.Index.Count > 0 ? position.Item.ExpiresAt : 0;
+        long previous = isStored && editor.Index.Count > 0 ? GetExpiresAt(position) : 0;
         var item = new Item(field, value, expiresAt);
         if (isStored) editor.Items.Replace(position, item);
         else editor.Items.Insert(position, item);
@@ -144,6 +145,9 @@ internal readonly struct HashCollection(CollectionEditor editor, long now = 0) :
     }
 
     public void Dispose() => editor.Dispose();
+
+    [MethodImpl(MethodImplOptions.NoInlining)]
+    private static long GetExpiresAt(ItemPosition position) => position.Item.ExpiresAt;
 
     private bool IsLive(long expiresAt) => expiresAt == 0 || expiresAt > now;
 }

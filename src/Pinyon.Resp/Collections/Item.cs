@@ -29,7 +29,7 @@ internal readonly ref struct Item(ReadOnlySpan<byte> name, ReadOnlySpan<byte> va
         GetNumberLength(2 * Name.Length) + Name.Length + (HasValueLength ? GetNumberLength(Value.Length) : 0)
         + Value.Length + (ExpiresAt == 0 ? 0 : 1 + sizeof(long));
 
-    private bool HasValueLength => !Value.IsEmpty || ExpiresAt != 0;
+    private bool HasValueLength => ((uint)Value.Length | ExpiresAt) != 0;
 
     /// <summary>Decodes the item at <paramref name="position"/>, and advances the position past the item.</summary>
     /// <exception cref="CacheException">The bytes are not an item.</exception>
@@ -53,6 +53,24 @@ internal readonly ref struct Item(ReadOnlySpan<byte> name, ReadOnlySpan<byte> va
         ReadOnlySpan<byte> bytes = items.Slice(position, (int)(nameLength + valueLength));
         position += bytes.Length;
         return new Item(bytes[..(int)nameLength], bytes[(int)nameLength..], expiresAt);
+    }
+
+    /// <summary>Returns the position after the item at <paramref name="position"/>, which is not validated.</summary>
+    /// <param name="items">The encoded items.</param>
+    /// <param name="position">The position of the item.</param>
+    /// <param name="name">The position and the length of the item's name.</param>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    public static int Skip(ReadOnlySpan<byte> items, int position, out (int Start, int Length) name)
+    {
+        // Most lengths take one byte.
+        int header = items[position];
+        name = (position + 1, header >> 1);
+        if ((header & 0x81) == 0) return name.Start + name.Length;
+        int valueLength = (uint)name.Start < (uint)items.Length ? items[name.Start++] : 0;
+        if (header < 0x80 && valueLength is > 0 and < 0x80) return name.Start + name.Length + valueLength;
+
+        (name.Start, name.Length, int end) = SkipLong(items, position);
+        return end;
     }
 
     public bool HasExpired(long now) => ExpiresAt != 0 && ExpiresAt <= now;
@@ -80,6 +98,13 @@ internal readonly ref struct Item(ReadOnlySpan<byte> name, ReadOnlySpan<byte> va
         for (; number >= 0x80; number >>= 7) destination[length++] = (byte)(number | 0x80);
         destination[length] = (byte)number;
         return length + 1;
+    }
+
+    [MethodImpl(MethodImplOptions.NoInlining)]
+    private static (int NameStart, int NameLength, int End) SkipLong(ReadOnlySpan<byte> items, int position)
+    {
+        Item item = Read(items, ref position);
+        return (position - item.Value.Length - item.Name.Length, item.Name.Length, position);
     }
 
     private static int GetNumberLength(int number) => number < 0x80 ? 1 : (int.Log2(number) / 7) + 1;

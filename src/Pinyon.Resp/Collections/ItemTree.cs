@@ -80,6 +80,7 @@ internal sealed class ItemTree(CollectionEditor editor)
     /// <summary>Drops the nodes, but retains one small buffer for the next collection.</summary>
     public void Release(int maxRetainedLength)
     {
+        if (Root == _reusedLeaf && Root.Capacity == 0 && _loadedLeaves.Count == 0) return;
         if (_reusedLeaf.Capacity > maxRetainedLength) _reusedLeaf = new TreeNode(level: 0, editor.Heap);
         _loadedLeaves.Clear();
         _loadedLeafBytes = 0;
@@ -104,7 +105,7 @@ internal sealed class ItemTree(CollectionEditor editor)
         if (rank == node.Count) return new ItemPosition(node, node.Length);
         Meter.Add((long)SkipCost * rank);
         int offset = 0;
-        for (; rank > 0; rank--) Item.Read(node.Bytes, ref offset);
+        for (; rank > 0; rank--) offset = Item.Skip(node.Bytes, offset, out _);
         return new ItemPosition(node, offset);
     }
 
@@ -145,7 +146,16 @@ internal sealed class ItemTree(CollectionEditor editor)
         Meter.Add(((long)SkipCost * leaf.Count) + name.Length);
         ReadOnlySpan<byte> items = leaf.Bytes;
         int offset = 0;
-        for (int next = 0; next < items.Length && !Item.Read(items, ref next).Name.SequenceEqual(name);) offset = next;
+        while ((uint)offset < (uint)items.Length)
+        {
+            // Names often share their start, so the last byte rules most of them out.
+            int next = Item.Skip(items, offset, out (int Start, int Length) each);
+            ReadOnlySpan<byte> stored = items.Slice(each.Start, each.Length);
+            bool mayMatch = stored.Length == name.Length && (name.IsEmpty || stored[^1] == name[^1]);
+            if (mayMatch && stored.SequenceEqual(name)) break;
+            offset = next;
+        }
+
         position = new ItemPosition(leaf, offset);
         return offset < items.Length;
     }
@@ -193,10 +203,11 @@ internal sealed class ItemTree(CollectionEditor editor)
     /// <summary>Replaces an item with one that has the same sort key, and is not part of this tree.</summary>
     public void Replace(ItemPosition position, scoped in Item item)
     {
-        int end = position.Offset;
-        Item.Read(position.Leaf.Bytes, ref end);
-        item.WriteTo(position.Leaf.Splice(position.Offset, end - position.Offset, item.EncodedLength));
-        SplitIfFull(position.Leaf);
+        (TreeNode leaf, int offset) = position;
+        int oldLength = Item.Skip(leaf.Bytes, offset, out _) - offset;
+        int length = item.EncodedLength;
+        item.WriteTo(leaf.Splice(offset, oldLength, length));
+        if (length > oldLength) SplitIfFull(leaf);
     }
 
     /// <summary>Removes up to <paramref name="count"/> items from one leaf, and returns how many it removed.</summary>

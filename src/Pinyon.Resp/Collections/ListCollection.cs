@@ -16,7 +16,7 @@ internal readonly struct ListCollection(CollectionEditor editor) : IStoredCollec
     public ReadOnlySpan<byte> this[int index] => editor.Items.Seek(index).Item.Name;
 
     /// <inheritdoc cref="CollectionEditor.Open"/>
-    public static ListCollection Open(Keyspace keyspace, ReadOnlySpan<byte> key, OpenMode mode) =>
+    public static ListCollection Open(in Keyspace keyspace, ReadOnlySpan<byte> key, OpenMode mode) =>
         new(CollectionEditor.Open(keyspace, key, EntryType.List, mode));
 
     /// <summary>Returns the elements from an index on, toward the tail or, if reversed, toward the head.</summary>

@@ -27,7 +27,7 @@ internal readonly struct SortedSetCollection(CollectionEditor editor) : IStoredC
     public Item this[int rank] => editor.Items.Seek(rank).Item;
 
     /// <inheritdoc cref="CollectionEditor.Open"/>
-    public static SortedSetCollection Open(Keyspace keyspace, ReadOnlySpan<byte> key, OpenMode mode) =>
+    public static SortedSetCollection Open(in Keyspace keyspace, ReadOnlySpan<byte> key, OpenMode mode) =>
         new(CollectionEditor.Open(keyspace, key, EntryType.SortedSet, mode));
 
     /// <summary>Returns the members from a rank on, toward higher or, if reversed, toward lower ranks.</summary>

@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
 
 namespace Pinyon.Resp.Collections;
@@ -20,9 +21,9 @@ internal sealed class TreeNode(int level, HeapAccount heap)
     private int _changeStart = int.MaxValue;
     private int _changeEnd;
 
-    public int Level => level;
+    public int Level { get; set; } = level;
 
-    public bool IsLeaf => level == 0;
+    public bool IsLeaf => Level == 0;
 
     public TreeNode? Parent { get; set; }
 
@@ -61,6 +62,7 @@ internal sealed class TreeNode(int level, HeapAccount heap)
     public int GetChildLength(int index) => Children[index]?.Length ?? References[index].Length;
 
     /// <summary>Empties the node, and returns the bytes into which the caller copies a stored node.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public Span<byte> Reset(int length)
     {
         Length = 0;
@@ -85,8 +87,9 @@ internal sealed class TreeNode(int level, HeapAccount heap)
         if (IsLeaf)
         {
             ReadOnlySpan<byte> items = Bytes;
-            for (int position = 0; position < items.Length; count++) Item.Read(items, ref position);
-            return count;
+            int position = 0;
+            for (; (uint)position < (uint)items.Length; count++) position = Item.Skip(items, position, out _);
+            return position == items.Length ? count : throw CollectionErrors.Malformed();
         }
 
         for (int i = 0; i < Children.Count; i++)
@@ -98,13 +101,11 @@ internal sealed class TreeNode(int level, HeapAccount heap)
     }
 
     /// <summary>Replaces a range of the bytes with a range of another length, which the caller must fill.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public Span<byte> Splice(int start, int oldLength, int newLength)
     {
-        int length = Length - oldLength + newLength;
-        if (length > _buffer.Length) Reallocate(length + Math.Min(length, MaxSpareBytes));
-        if (length != Length) _buffer.AsSpan((start + oldLength)..Length).CopyTo(_buffer.AsSpan(start + newLength));
-        Length = length;
-        MarkChanged(start, oldLength == newLength ? start + newLength : length);
+        if (newLength != oldLength) MoveRest(start + oldLength, start + newLength);
+        MarkChanged(start, oldLength == newLength ? start + newLength : Length);
         return _buffer.AsSpan(start, newLength);
     }
 
@@ -159,6 +160,14 @@ internal sealed class TreeNode(int level, HeapAccount heap)
 
     // A branch's list of children takes less memory than its references.
     private long GetHeapBytes(int capacity) => capacity == 0 ? 0 : ObjectBytes + (IsLeaf ? capacity : 2L * capacity);
+
+    private void MoveRest(int from, int to)
+    {
+        int length = Length - from + to;
+        if (length > _buffer.Length) Reallocate(length + Math.Min(length, MaxSpareBytes));
+        _buffer.AsSpan(from..Length).CopyTo(_buffer.AsSpan(to));
+        Length = length;
+    }
 
     private void Reallocate(int capacity)
     {

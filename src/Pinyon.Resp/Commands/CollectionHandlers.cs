@@ -27,7 +27,7 @@ internal static class CollectionHandlers
 
     /// <summary>Stores a change and reports its event, followed by <c>del</c> if the collection is now empty.</summary>
     /// <returns>An error text if the change is refused.</returns>
-    public static string? Commit<T>(T collection, KeyspaceEvent change, ReadOnlySpan<byte> key, Keyspace keyspace)
+    public static string? Commit<T>(T collection, KeyspaceEvent change, ReadOnlySpan<byte> key, in Keyspace keyspace)
         where T : IStoredCollection
     {
         bool isEmpty = collection.Count == 0;

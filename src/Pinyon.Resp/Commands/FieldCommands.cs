@@ -11,10 +11,10 @@ namespace Pinyon.Resp.Commands;
 /// <param name="removalEvent">The event that reports removed fields.</param>
 internal sealed class FieldCommands(EntryType type, KeyspaceEvent removalEvent)
 {
-    public HashCollection Read(Keyspace keyspace, ReadOnlySpan<byte> key) =>
+    public HashCollection Read(in Keyspace keyspace, ReadOnlySpan<byte> key) =>
         HashCollection.Open(keyspace, key, type, OpenMode.Read);
 
-    public HashCollection Edit(Keyspace keyspace, ReadOnlySpan<byte> key) =>
+    public HashCollection Edit(in Keyspace keyspace, ReadOnlySpan<byte> key) =>
         HashCollection.Open(keyspace, key, type, OpenMode.Write);
 
     public string? Count(CommandArguments arguments, Keyspace keyspace, RespWriter reply)

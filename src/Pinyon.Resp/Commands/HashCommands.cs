@@ -74,10 +74,10 @@ internal static class HashCommands
         return SetFields("hmset", arguments, keyspace, out _);
     }
 
-    private static string? SetFields(string commandName, CommandArguments arguments, Keyspace keyspace, out int added)
+    private static string? SetFields(string name, in CommandArguments arguments, in Keyspace keyspace, out int added)
     {
         added = 0;
-        if (arguments.Count % 2 == 1) return RespErrors.WrongArity(commandName);
+        if (arguments.Count % 2 == 1) return RespErrors.WrongArity(name);
 
         using HashCollection hash = Hashes.Edit(keyspace, arguments[1]);
         for (int i = 2; i < arguments.Count; i += 2)

@@ -44,8 +44,9 @@ internal static class StringCommands
             ReturnsValue = true,
             IsPlainWrite = static arguments =>
                 SetOptions.TryParseSet(arguments, arguments.Count, out SetOptions options) && options.IsPlain,
-            ReadsOldValue = static arguments =>
-                SetOptions.TryParseSet(arguments, arguments.Count, out SetOptions options) && options.ReturnsOldValue,
+            ReadsOldValue = static arguments => arguments.Count > 3
+                && SetOptions.TryParseSet(arguments, arguments.Count, out SetOptions options)
+                && options.ReturnsOldValue,
         },
         new DataCommand("setex", 4, Write | DenyOom, "Stores a value that expires after a number of seconds.", SetEx)
         {

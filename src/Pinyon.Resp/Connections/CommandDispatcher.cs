@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using Pinyon.Resp.Codec;
 
 namespace Pinyon.Resp.Connections;
@@ -13,34 +14,44 @@ internal sealed class CommandDispatcher(RespSession session, ICommandExecutor ex
     /// <summary>The position in the output from which the running command's reply is dropped (CLIENT REPLY).</summary>
     private int _mutedFrom = NotMuted;
 
-    /// <summary>The number of commands at the start of the input whose entries have been prefetched.</summary>
-    private int _prefetchedCommands;
+    /// <summary>The permissions for the selected database that the current round has verified.</summary>
+    private RespPermissions _verified;
 
     public CommandParser Parser { get; } = new();
 
     /// <summary>Whether <see cref="CompleteAsync"/> has work to do.</summary>
     public bool HasPending => executor.HasPending;
 
-    /// <summary>Dispatches the first command of the input, and consumes it if the executor has taken it.</summary>
-    public DispatchResult DispatchNext(ByteBuffer input)
+    /// <summary>Dispatches one round of the input, and consumes the commands that the executor takes.</summary>
+    [SkipLocalsInit]
+    public DispatchResult DispatchRound(RespConnection connection)
     {
+        // 1. Parse the commands.
         RespOptions options = session.Server.Options;
         Parser.Limits = session.Grant is null
             ? CommandLimits.Unauthenticated
             : new CommandLimits(options.MaxArguments, options.MaxCommandBytes);
-        ParseStatus status = Parser.Parse(input.Span, out CommandArguments arguments, out int consumed);
-        if (status is ParseStatus.Incomplete) return DispatchResult.NeedsInput;
-        if (status is ParseStatus.Invalid) return RefuseConnection(Parser.Error!);
+        var round = new CommandRound(connection.Input.Span, stackalloc ArgumentRange[CommandRound.MaxArguments]);
+        ParseStatus status = round.Parse(Parser, session.Server.Commands);
 
-        bool isPipelined = consumed < input.Length;
-        if (isPipelined && _prefetchedCommands == 0) _prefetchedCommands = executor.Prefetch(input.Span);
+        // 2. Run them until one has to wait, or the connection has done its share of work.
+        DispatchResult result = DispatchResult.Dispatched;
+        int next = 0;
+        _verified = RespPermissions.None;
+        if (round.Count > 1) executor.BeginRound(round.KeyHashes);
+        while (next < round.Count && (next == 0 || connection.TryContinueTurn()))
+        {
+            result = Dispatch(round.GetRow(next), round.GetArguments(next));
+            if (result is not DispatchResult.Dispatched) break;
+            connection.Input.Consume(round.GetLength(next++));
+        }
 
-        DispatchResult result = arguments.Count == 0 ? DispatchResult.Dispatched : Dispatch(arguments);
-        if (result is not DispatchResult.Dispatched) return result;
+        if (round.Count > 1) executor.EndRound();
 
-        input.Consume(consumed);
-        if (_prefetchedCommands > 0) _prefetchedCommands--;
-        return result;
+        // 3. The input that follows the round matters only if all commands have run.
+        if (next < round.Count) Parser.Reset();
+        if (next < round.Count || status is ParseStatus.Complete) return result;
+        return status is ParseStatus.Incomplete ? DispatchResult.NeedsInput : RefuseConnection(Parser.Error!);
     }
 
     /// <summary>Waits until the pending commands have written their replies.</summary>
@@ -81,20 +92,23 @@ internal sealed class CommandDispatcher(RespSession session, ICommandExecutor ex
         || arguments.Is(0, "Host:"u8)
         || (arguments.Count == 3 && arguments[2].StartsWith("HTTP/1."u8));
 
-    private DispatchResult Dispatch(in CommandArguments arguments)
+    private DispatchResult Dispatch(Command? command, in CommandArguments arguments)
     {
+        if (arguments.Count == 0) return DispatchResult.Dispatched;
+
         // A command whose reply is dropped runs alone, so that its reply can be told from the others.
         bool isMuted = session.ReplyMode is not ReplyMode.On;
         if (isMuted && executor.HasPending) return DispatchResult.Blocked;
 
-        Command? command = session.Server.Commands.Resolve(arguments, out string? error);
         if (command is null && IsHttp(arguments))
         {
             if (!executor.HasPending) ConnectionLog.HttpRequest(session.Server.Logger, session.RemoteEndPoint);
             return RefuseConnection("ERR This port speaks the Redis protocol. Send HTTP requests to the --http port");
         }
 
-        if (command is not null) error = session.FindAccessError(command, arguments) ?? FindStateError(command);
+        string? error;
+        if (command is null) session.Server.Commands.Resolve(arguments, out error);
+        else error = FindError(command, arguments);
         if (error is not null && executor.HasPending) return DispatchResult.Blocked;
 
         if (isMuted && !RepliesWithPushes(command)) _mutedFrom = output.Length;
@@ -108,6 +122,19 @@ internal sealed class CommandDispatcher(RespSession session, ICommandExecutor ex
         // The confirmations of SUBSCRIBE and its relatives are push messages, which CLIENT REPLY does not affect.
         static bool RepliesWithPushes(Command? row) =>
             row is not null && row.Has(CommandFlags.PubSub) && row.Has(CommandFlags.AllowedWhileSubscribed);
+    }
+
+    // Once a command on keys has passed, the round's other such commands can lack only further permissions.
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    private string? FindError(Command command, in CommandArguments arguments)
+    {
+        bool usesKeys = command.Keys.First == 1 && !command.IsNodeWide && !command.Has(CommandFlags.Loading);
+        RespPermissions required = usesKeys ? command.GetPermissions(arguments) : RespPermissions.None;
+        if (required is not RespPermissions.None && (_verified & required) == required) return null;
+
+        string? error = session.FindAccessError(command, arguments) ?? FindStateError(command);
+        if (error is null) _verified |= required;
+        return error;
     }
 
     /// <summary>Returns the error reply if the state of the node or of the session forbids a command.</summary>
@@ -158,15 +185,15 @@ internal sealed class CommandDispatcher(RespSession session, ICommandExecutor ex
     }
 }
 
-/// <summary>The outcome of <see cref="CommandDispatcher.DispatchNext"/>.</summary>
+/// <summary>The outcome of <see cref="CommandDispatcher.DispatchRound"/>.</summary>
 internal enum DispatchResult
 {
-    /// <summary>The command has run, is pending, or has been answered with an error.</summary>
+    /// <summary>The consumed commands have run, are pending, or have been answered with an error.</summary>
     Dispatched,
 
-    /// <summary>The input has no complete command.</summary>
+    /// <summary>The input has no further complete command.</summary>
     NeedsInput,
 
-    /// <summary>The command remains in the input, because it has to wait or the connection is closing.</summary>
+    /// <summary>A command remains in the input, because it has to wait or the connection is closing.</summary>
     Blocked,
 }

@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using System.Text;
 using Pinyon.Resp.Codec;
 
@@ -7,6 +8,7 @@ namespace Pinyon.Resp.Connections;
 internal sealed class CommandTable
 {
     private const char Separator = '|';
+    private const int LowerCaseBit = 0x20;
     private const int BucketCount = 256;
     private const int MaxQuotedLength = 128;
 
@@ -79,10 +81,10 @@ internal sealed class CommandTable
 
     private static bool IsSubcommand(Command row) => row.Name.Contains(Separator);
 
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private static int GetBucket(ReadOnlySpan<byte> name)
     {
-        const int LowerCaseBit = 0x20;
-        int hash = (name.Length * 61) + ((name[0] | LowerCaseBit) * 7) + (name[^1] | LowerCaseBit);
+        int hash = (name.Length * 61) + ((name[0] | LowerCaseBit) * 7) + (name[name.Length / 3] | LowerCaseBit);
         return hash & (BucketCount - 1);
     }
 
@@ -127,7 +129,7 @@ internal sealed class CommandTable
 
     // The error for an unsupported command also starts with "unknown command", because clients that probe for a
     // feature look for those words.
-    private static string DescribeUnknownCommand(CommandArguments arguments)
+    private static string DescribeUnknownCommand(in CommandArguments arguments)
     {
         string name = arguments.Quote(0);
         if (RedisCommandNames.Contains(name) && !name.Contains(Separator))
@@ -153,14 +155,29 @@ internal sealed class CommandTable
         return $"ERR unknown subcommand '{name}'{reason}. Try {container.Name.ToUpperInvariant()} HELP.";
     }
 
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private Command? FindCommand(ReadOnlySpan<byte> name)
     {
         if (name.IsEmpty) return null;
         foreach (Command command in _buckets[GetBucket(name)])
         {
-            if (Ascii.EqualsIgnoreCase(name, command.Name.AsSpan())) return command;
+            if (IsSameName(name, command.Name)) return command;
         }
 
         return null;
+    }
+
+    // Names are too short for the vectors of Ascii.EqualsIgnoreCase.
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    private static bool IsSameName(ReadOnlySpan<byte> name, string lowerCase)
+    {
+        if (name.Length != lowerCase.Length) return false;
+        for (int i = 0; i < name.Length; i++)
+        {
+            int letter = char.IsAsciiLetterUpper((char)name[i]) ? name[i] | LowerCaseBit : name[i];
+            if (letter != lowerCase[i]) return false;
+        }
+
+        return true;
     }
 }

@@ -11,16 +11,22 @@ internal interface ICommandExecutor : IDisposable
     /// <summary>Whether an accepted command has not written its reply yet.</summary>
     bool HasPending { get; }
 
-    /// <summary>Prefetches the entries of the commands at the start of the input into the CPU cache.</summary>
-    /// <returns>The number of commands that were examined.</returns>
-    int Prefetch(ReadOnlySpan<byte> input) => 0;
+    /// <summary>Announces a <see cref="CommandRound"/> of several commands, with the hashes of their keys.</summary>
+    void BeginRound(ReadOnlySpan<ulong> keyHashes)
+    {
+    }
+
+    /// <summary>Ends the round that <see cref="BeginRound"/> has announced, before anything is awaited.</summary>
+    void EndRound()
+    {
+    }
 
     /// <summary>Runs a command at once, or copies and queues it. This method must not block.</summary>
     /// <returns>
     /// False if the command has to wait for the pending ones. The connection then awaits <see cref="CompleteAsync"/>
     /// and offers the command again.
     /// </returns>
-    bool TryExecute(Command command, CommandArguments arguments, RespWriter output);
+    bool TryExecute(Command command, in CommandArguments arguments, RespWriter output);
 
     /// <summary>Writes the error of a command that the connection has refused. No command is pending.</summary>
     /// <param name="command">The command's row, or null if the command is unknown or has the wrong arity.</param>

@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
 using Pinyon.Resp.Codec;
 
@@ -36,20 +37,23 @@ internal readonly record struct KeyPositions(int First, int Last, int Step, int 
     /// follow it, and the command's handler must reply with an error.
     /// </summary>
     /// <param name="arguments">A call that fits the command's arity.</param>
-    public int Count(in CommandArguments arguments)
-    {
-        int rangeCount = CountRange(arguments);
-        if (CountIndex == 0 || !arguments.TryGetInt64(CountIndex, out long count)) return rangeCount;
-        return count >= 0 && count < arguments.Count - CountIndex ? rangeCount + (int)count : rangeCount;
-    }
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    public int Count(in CommandArguments arguments) =>
+        CountRange(arguments) + (CountIndex == 0 ? 0 : ReadCount(arguments));
 
     /// <summary>Returns the key with the given number, counted from 0 among the keys of a call.</summary>
-    public ReadOnlySpan<byte> GetKey(CommandArguments arguments, int number)
+    public ReadOnlySpan<byte> GetKey(scoped in CommandArguments arguments, int number)
     {
         int countedNumber = CountIndex == 0 ? -1 : number - CountRange(arguments);
         return arguments[countedNumber < 0 ? First + (number * Step) : CountIndex + 1 + countedNumber];
     }
 
+    private int ReadCount(in CommandArguments arguments) =>
+        arguments.TryGetInt64(CountIndex, out long count) && count >= 0 && count < arguments.Count - CountIndex
+            ? (int)count
+            : 0;
+
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private int CountRange(in CommandArguments arguments)
     {
         if (First == Last) return First == 0 ? 0 : 1;

@@ -1,4 +1,5 @@
 using System.Net;
+using System.Runtime.CompilerServices;
 using Pinyon.FrontEnds;
 using Pinyon.Resp.Codec;
 
@@ -28,11 +29,11 @@ internal sealed class RespConnection : IDisposable
     /// <summary>The largest ratio of the input buffer's capacity to the received part of a command.</summary>
     private const int MaxGrowthFactor = 16;
 
-    /// <summary>The size of the commands that one round of the loop dispatches at most.</summary>
-    private const int MaxRoundBytes = 64 << 10;
+    /// <summary>The size of the commands that one turn of the loop dispatches at most.</summary>
+    private const int MaxTurnBytes = 64 << 10;
 
-    /// <summary>The rounds after which a connection that never has to wait leaves its thread to others.</summary>
-    private const int MaxConsecutiveRounds = 8;
+    /// <summary>The turns after which a connection that never has to wait leaves its thread to others.</summary>
+    private const int MaxConsecutiveTurns = 8;
 
     private const long NotStalled = long.MaxValue;
 
@@ -45,7 +46,12 @@ internal sealed class RespConnection : IDisposable
     private volatile bool _isClosing;
     private bool _isClosed;
     private bool _hasInputEnded;
-    private int _rounds;
+    private int _turns;
+
+    // The output length, the input length and the timestamp at which the current turn of the loop ends.
+    private int _turnMaxOutput;
+    private int _turnMinInput;
+    private long _turnEndsAt;
 
     /// <summary>The reservation that <see cref="BeginStall"/> has made.</summary>
     private int _stallBytes;
@@ -217,6 +223,16 @@ internal sealed class RespConnection : IDisposable
         if (!Pushes.TryMoveTo(writer)) CloseSlowSubscriber();
     }
 
+    /// <summary>Returns whether another command may run in this turn. If so, writes the queued push messages.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    public bool TryContinueTurn()
+    {
+        bool isFull = Output.Length >= _turnMaxOutput || Input.Length <= _turnMinInput;
+        if (!IsOpen || isFull || Session.NextCommandStartsAt > _turnEndsAt) return false;
+        WritePushesIfIdle();
+        return true;
+    }
+
     public void Wake() => _signal.Set();
 
     /// <inheritdoc cref="RespSession.CloseAfterReply"/>
@@ -299,31 +315,32 @@ internal sealed class RespConnection : IDisposable
         Close();
     }
 
-    /// <summary>Dispatches commands until one has to wait, or the round has done its share of work.</summary>
+    /// <summary>Dispatches commands until one has to wait, or the turn has done its share of work.</summary>
     /// <returns>True if the input has no further complete command.</returns>
     private bool DispatchCommands()
     {
         if (!CanWriteMore()) return false;
         if (Input.Length > 0) Session.NextCommandStartsAt = _server.Time.GetTimestamp();
-        int maxOutput = Output.Length < FlushBytes ? FlushBytes : Output.Length + FlushBytes;
-        int minInput = Input.Length - MaxRoundBytes;
-        long sliceEndsAt = Session.NextCommandStartsAt + TimeSlice.GetTicks(_server.Time);
-        do
+        _turnMaxOutput = Output.Length < FlushBytes ? FlushBytes : Output.Length + FlushBytes;
+        _turnMinInput = Input.Length - MaxTurnBytes;
+        _turnEndsAt = Session.NextCommandStartsAt + TimeSlice.GetTicks(_server.Time);
+        WritePushesIfIdle();
+        while (Input.Length > 0)
         {
-            if (Pushes.Length > 0 && !_dispatcher.HasPending) MovePushesTo(Output);
-            DispatchResult result = _dispatcher.DispatchNext(Input);
+            DispatchResult result = _dispatcher.DispatchRound(this);
+            bool continues = TryContinueTurn();
+            if (Session.NextCommandStartsAt > _turnEndsAt) _turns = MaxConsecutiveTurns;
             if (result is not DispatchResult.Dispatched) return result is DispatchResult.NeedsInput;
+            if (!continues) break;
         }
-        while (HasRoundLeft());
 
-        if (Session.NextCommandStartsAt > sliceEndsAt) _rounds = MaxConsecutiveRounds;
         return Input.Length == 0;
+    }
 
-        bool HasRoundLeft()
-        {
-            bool isRoundFull = Output.Length >= maxOutput || Input.Length <= minInput;
-            return IsOpen && !isRoundFull && Session.NextCommandStartsAt <= sliceEndsAt;
-        }
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    private void WritePushesIfIdle()
+    {
+        if (Pushes.Length > 0 && !_dispatcher.HasPending) MovePushesTo(Output);
     }
 
     /// <summary>Returns whether more replies may be produced before the client has read the earlier ones.</summary>
@@ -388,8 +405,8 @@ internal sealed class RespConnection : IDisposable
 
     private ValueTask YieldIfBusyAsync()
     {
-        if (++_rounds < MaxConsecutiveRounds) return ValueTask.CompletedTask;
-        _rounds = 0;
+        if (++_turns < MaxConsecutiveTurns) return ValueTask.CompletedTask;
+        _turns = 0;
         return YieldAsync();
 
         static async ValueTask YieldAsync() => await Task.Yield();
@@ -439,7 +456,7 @@ internal sealed class RespConnection : IDisposable
             return YieldIfBusyAsync();
         }
 
-        _rounds = 0;
+        _turns = 0;
         return wait;
     }
 

@@ -86,8 +86,8 @@ internal sealed class RespSession
     public long CommandCount { get; set; }
 
     /// <summary>
-    /// The timestamp from which the next command's duration is measured: the end of the previous command, or the time
-    /// at which the connection resumed dispatching. Pipelined commands thus need one clock reading each, not two.
+    /// The timestamp from which the next command's duration is measured: the end of the previous timed command or
+    /// round, or the time at which the connection resumed dispatching.
     /// </summary>
     public long NextCommandStartsAt { get; set; }
 

@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using Pinyon.FrontEnds;
 using Pinyon.Resp.Cluster;
 using Pinyon.Resp.Codec;
@@ -6,7 +7,6 @@ using Pinyon.Resp.Keyspaces;
 using Pinyon.Resp.PubSub;
 using Pinyon.Resp.Tracking;
 using Pinyon.Resp.Transactions;
-using Pinyon.Store;
 
 namespace Pinyon.Resp.Execution;
 
@@ -19,6 +19,10 @@ internal sealed class CommandExecutor(RespSession session) : ICommandExecutor
     // Any other command is a barrier: it starts after all earlier commands, and ends before the next one starts.
     // The exception is PUBLISH, of which consecutive calls run together in a PublishPipeline.
 
+    /// <summary>The most work of a command that is not timed. A round of such commands fits in one slice.</summary>
+    private const long MaxUntimedCost = WorkMeter.SliceCost / CommandRound.MaxCommands;
+
+    private readonly BulkStringWriter _values = new();
     private readonly RespProcedure _procedure = session.Server.Features.GetRequired<RespProcedure>();
     private readonly CommandRecorder _recorder = new(session);
     private readonly ClusterRedirector? _redirector =
@@ -43,20 +47,15 @@ internal sealed class CommandExecutor(RespSession session) : ICommandExecutor
         ? group
         : _group = session.Server.Node.GetGroup(session.GroupName);
 
-    public int Prefetch(ReadOnlySpan<byte> input)
+    public void BeginRound(ReadOnlySpan<ulong> keyHashes)
     {
-        Span<ulong> hashes = stackalloc ulong[LocalAccessor.PrefetchCount];
-        int count = 0;
-        while (count < hashes.Length && KeyLookahead.TryReadKey(ref input, out ReadOnlySpan<byte> key))
-        {
-            hashes[count++] = new EntryKey(key).Hash;
-        }
-
-        _group?.Api.Local.Prefetch(hashes[..count]);
-        return count;
+        _recorder.BeginRound();
+        _group?.Api.Local.Prefetch(keyHashes);
     }
 
-    public bool TryExecute(Command command, CommandArguments arguments, RespWriter output)
+    public void EndRound() => _recorder.EndRound();
+
+    public bool TryExecute(Command command, in CommandArguments arguments, RespWriter output)
     {
         // 1. Wait for the pending commands, unless this one can join them.
         if (_barrier is not null || _publishes?.CanAdd(command, arguments) is false) return false;
@@ -122,6 +121,7 @@ internal sealed class CommandExecutor(RespSession session) : ICommandExecutor
             await ValueReplies.CopyReplyAsync(caller, result, reply);
         };
 
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private string? FindError(Command command, in CommandArguments arguments)
     {
         if (!session.Server.Options.RunsScripts && command.Family is "scripting") return RespErrors.ScriptsOff;
@@ -133,8 +133,9 @@ internal sealed class CommandExecutor(RespSession session) : ICommandExecutor
     // Returns the writer for the replies to MULTI and to queued commands, or null if these must wait.
     private RespWriter? FindQueueOutput(RespWriter output) => _pipeline is null ? output : _pipeline.EarlyReplies;
 
-    private bool TryExecuteOtherCommand(Command command, CommandArguments arguments, RespWriter output)
+    private bool TryExecuteOtherCommand(Command command, in CommandArguments arguments, RespWriter output)
     {
+        _recorder.Flush();
         if (_pipeline is not null && command.Name is not "multi") return TryForward(command, arguments);
         if (FindQueueOutput(output) is not { } writer) return false;
 
@@ -150,8 +151,7 @@ internal sealed class CommandExecutor(RespSession session) : ICommandExecutor
         if (forwardable.Forward(session, command, arguments) is not { } forwarded) return false;
         if (_pipeline?.CanAdd(forwarded) is false) return false;
 
-        _pipeline ??= new Pipeline(session, Group, _procedure, _recorder);
-        _pipeline.Add(forwarded, session.NextCommandStartsAt);
+        OpenPipeline().Add(forwarded, session.NextCommandStartsAt);
         return true;
     }
 
@@ -173,7 +173,20 @@ internal sealed class CommandExecutor(RespSession session) : ICommandExecutor
         _recorder.Record(command, arguments, startedAt, isError: output.ErrorCount != errorCount);
     }
 
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private bool TryExecuteDataCommand(DataCommand command, in CommandArguments arguments, RespWriter output)
+    {
+        // Most commands follow no pending command, and belong to a client that tracks no keys.
+        TrackingClient? tracker = session.Features.Get<TrackingClient>();
+        bool isPlain = command is { SessionHandlerSelector: null, Keys.First: 1 };
+        if (!isPlain || tracker is not null || _pipeline is not null) return TryOrder(command, arguments, output);
+
+        if (!TryExecuteLocally(command, arguments, output, out bool isMissing)) Forward(command, arguments, isMissing);
+        return true;
+    }
+
+    // Executes a command after the pending commands and the tracking that it depends on.
+    private bool TryOrder(DataCommand command, in CommandArguments arguments, RespWriter output)
     {
         TrackingClient? tracker = session.Features.Get<TrackingClient>();
         AsyncSessionHandler? handler = command.FindSessionHandler(arguments);
@@ -183,28 +196,23 @@ internal sealed class CommandExecutor(RespSession session) : ICommandExecutor
         if (_pipeline?.CanAdd(command, arguments) is false) return false;
         _pipeline?.RecordKeys(command, arguments);
 
-        long startedAt = session.NextCommandStartsAt;
         ValueTask tracking = command.Has(CommandFlags.ReadOnly)
             ? tracker?.OnReadingAsync(command, arguments) ?? default
             : default;
         bool isMissing = false;
         RespWriter? writer = output;
         if (_pipeline is not null) writer = _pipeline.CanOvertake(command, arguments) ? _pipeline.EarlyReplies : null;
-        if (tracking.IsCompletedSuccessfully && writer is not null)
-        {
-            long errorCount = writer.ErrorCount;
-            if (TryExecuteLocally(command, arguments, writer, out isMissing))
-            {
-                _recorder.Record(command, arguments, startedAt, isError: writer.ErrorCount != errorCount);
-                return true;
-            }
-        }
+        if (!tracking.IsCompletedSuccessfully) OpenPipeline().StartAfter(tracking.AsTask());
+        else if (writer is not null && TryExecuteLocally(command, arguments, writer, out isMissing)) return true;
 
-        _pipeline ??= new Pipeline(session, Group, _procedure, _recorder);
-        if (!tracking.IsCompletedSuccessfully) _pipeline.StartAfter(tracking.AsTask());
-        _pipeline.Add(command, arguments, startedAt, isMissing);
+        Forward(command, arguments, isMissing);
         return true;
     }
+
+    private Pipeline OpenPipeline() => _pipeline ??= new Pipeline(session, Group, _procedure, _recorder);
+
+    private void Forward(DataCommand command, in CommandArguments arguments, bool isMissing) =>
+        OpenPipeline().Add(command, arguments, session.NextCommandStartsAt, isMissing);
 
     private bool TryStartBarrier(DataCommand command, AsyncSessionHandler handler, in CommandArguments arguments)
     {
@@ -232,20 +240,38 @@ internal sealed class CommandExecutor(RespSession session) : ICommandExecutor
 
         // A pipeline sends a value in chunks, for which the output needs no memory of the budget.
         if (command.ReturnsValue && session.Server.IsOverdrawn) return false;
-        switch (command.Route)
+
+        bool isFast = command.Route is DataRoute.Set || (command.Has(CommandFlags.Fast) && command.Keys.Last == 1);
+        if (!isFast) _recorder.Flush();
+        long errorCount = output.ErrorCount;
+        long cost = 0;
+        bool isDone = command.Route switch
         {
-            case DataRoute.Get:
-                if (LocalCommands.TryGet(group, arguments[1], output, out isMissing)) return true;
-                if (!isMissing || StampedeGuard.GetTimeout(group) is not null) return false;
-                output.WriteNull();
-                return true;
-            case DataRoute.Set when SetOptions.TryParsePlain(command, arguments, out int valueIndex, out long ttl):
-                return LocalCommands.TrySet(group, arguments[1], arguments[valueIndex], ttl, output);
-            case DataRoute.MultiGet:
-                return LocalCommands.TryGetMany(group, arguments, output);
-            default:
-                return _procedure.TryRunLocally(group, command, arguments, output);
-        }
+            DataRoute.Get => TryGet(group, arguments, output, out isMissing),
+            DataRoute.Set when SetOptions.TryParsePlain(command, arguments, out int valueIndex, out long ttl) =>
+                LocalCommands.TrySet(group, arguments, valueIndex, ttl, output),
+            DataRoute.MultiGet => LocalCommands.TryGetMany(group, arguments, output),
+            _ => _procedure.TryRunLocally(group, command, arguments, output, out cost),
+        };
+        if (!isDone) return false;
+
+        bool isError = output.ErrorCount != errorCount;
+        bool isBrief = isFast && cost + arguments.Encoded.Length <= MaxUntimedCost;
+        if (isBrief && !isError && _recorder.AllowsUntimed) _recorder.RecordUntimed(command, arguments);
+        else _recorder.Record(command, arguments, session.NextCommandStartsAt, isError);
+        return true;
+    }
+
+    [MethodImpl(MethodImplOptions.NoInlining)]
+    private bool TryGet(CacheGroup group, in CommandArguments arguments, RespWriter output, out bool isMissing)
+    {
+        _values.Output = output;
+        LocalReadStatus status = group.Api.Local.CopyTo(arguments.FirstKey, _values);
+        isMissing = status is LocalReadStatus.Miss;
+        if (isMissing && StampedeGuard.GetTimeout(group) is not null) return false;
+        if (isMissing) output.WriteNull();
+        if (status is LocalReadStatus.WrongType) output.WriteError(RespErrors.WrongType);
+        return status is not LocalReadStatus.NeedsRequest;
     }
 
     private async ValueTask RunAsync(Barrier barrier, RespWriter output)

@@ -5,27 +5,18 @@ using Pinyon.Resp.Keyspaces;
 namespace Pinyon.Resp.Execution;
 
 /// <summary>
-/// Executes GET, plain SET and MGET on the calling thread, without allocating. Each method returns false, and has
+/// Executes plain SET and MGET on the calling thread, without allocating. Each method returns false, and has
 /// changed and written nothing, if the command needs another member, a loader or a stream.
 /// </summary>
 internal static class LocalCommands
 {
     private const int MaxKeysOnStack = 1024;
 
-    /// <summary>Executes GET. If <paramref name="isMissing"/> is set, the caller must write the reply.</summary>
-    public static bool TryGet(CacheGroup group, ReadOnlySpan<byte> key, RespWriter output, out bool isMissing)
-    {
-        var sink = new BulkStringSink(output);
-        LocalReadStatus status = group.Api.Local.Read(key, load: true, LocalAccessor.MaxCopiedLength, ref sink, out _);
-        isMissing = status is LocalReadStatus.Miss;
-        if (status is LocalReadStatus.WrongType) output.WriteError(RespErrors.WrongType);
-        return status is LocalReadStatus.Hit or LocalReadStatus.WrongType;
-    }
-
     public static bool TrySet(
-        CacheGroup group, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long timeToLive, RespWriter output)
+        CacheGroup group, in CommandArguments arguments, int valueIndex, long timeToLive, RespWriter output)
     {
-        if (!group.Api.Local.TrySet(key, value, timeToLive, out SetOutcome outcome)) return false;
+        ReadOnlySpan<byte> value = arguments[valueIndex];
+        if (!group.Api.Local.TrySet(arguments.FirstKey, value, timeToLive, out SetOutcome outcome)) return false;
 
         if (outcome.Error is { } error) output.WriteError(FailureErrors.ToError(error));
         else output.WriteOk();
@@ -33,7 +24,7 @@ internal static class LocalCommands
     }
 
     /// <summary>Executes MGET atomically, unless its reply exceeds <see cref="SplitRead.MaxAtomicBytes"/>.</summary>
-    public static bool TryGetMany(CacheGroup group, CommandArguments arguments, RespWriter output)
+    public static bool TryGetMany(CacheGroup group, in CommandArguments arguments, RespWriter output)
     {
         if (group.Api.Options.HasLoader) return false;
         for (int i = 1; i < arguments.Count && !group.Api.Local.IsOnlyMember; i++)

@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using Pinyon.FrontEnds;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
@@ -104,7 +105,15 @@ internal sealed class DataCommand : Command
         ReadsOldValue?.Invoke(arguments) ?? (CopiedLength is not null || ReturnsValue);
 
     /// <summary>Returns the error for a call with too many keys or a key that is too long, or null.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public string? FindKeyError(in CommandArguments arguments, RespOptions options)
+    {
+        bool isSmall = arguments.Count <= RespOptions.MinTransactionKeys
+            && arguments.Encoded.Length <= CacheKey.MaxLength;
+        return isSmall ? null : FindErrorInLargeCall(arguments, options);
+    }
+
+    private string? FindErrorInLargeCall(in CommandArguments arguments, RespOptions options)
     {
         int count = CountKeys(arguments);
         if (count > options.MaxTransactionKeys && !CanSplit(arguments))
@@ -122,7 +131,7 @@ internal sealed class DataCommand : Command
     }
 
     /// <summary>Returns the key with the given number, counted from 0 among the keys of a call.</summary>
-    public ReadOnlySpan<byte> GetKey(CommandArguments arguments, int number) => Keys.GetKey(arguments, number);
+    public ReadOnlySpan<byte> GetKey(scoped in CommandArguments call, int number) => Keys.GetKey(call, number);
 
     /// <summary>Returns copies of the keys of a call for which <see cref="FindKeyError"/> returned null.</summary>
     public CacheKey[] GetKeys(CommandArguments arguments)

@@ -80,25 +80,29 @@ internal sealed class RespProcedure(CommandTable commands, UnixClock clock, Memo
 
     /// <summary>Runs a command at once, if this node owns its keys and nothing has to be awaited.</summary>
     /// <returns>False if nothing was changed or written, and the command must be routed.</returns>
-    public bool TryRunLocally(CacheGroup group, DataCommand command, in CommandArguments arguments, RespWriter reply)
+    /// <remarks><paramref name="cost"/> receives the command's work, in the units of <see cref="WorkMeter"/>.</remarks>
+    public bool TryRunLocally(
+        CacheGroup group, DataCommand command, in CommandArguments arguments, RespWriter reply, out long cost)
     {
+        cost = 0;
         int keyCount = command.CountKeys(arguments);
         if (keyCount > MaxBriefKeys) return false;
 
         using IProcedureContext context = group.Api.CreateProcedureContext(command.GetKind(arguments));
-        for (int i = 0; i < keyCount; i++) context.Declare(command.GetKey(arguments, i));
+        int hashedCount = command.Keys.First == 1 ? 1 : 0;
+        if (hashedCount == 1) context.Declare(arguments.FirstKey);
+        for (int i = hashedCount; i < keyCount; i++) context.Declare(command.GetKey(arguments, i));
         if (!context.TryBegin()) return false;
 
-        var copies = new CopyEstimate(context);
         bool copiesLittle = !command.CopiesValues(arguments) || CopyEstimate.ReturnsFewItems(command, arguments);
-        if (!copiesLittle) copies.Add(command, arguments, isLast: true);
-        if (copies.Bytes > CommandMemory.UnreservedBytes) return false;
+        if (!copiesLittle && NeedsMemory(context, command, arguments)) return false;
 
         int start = reply.Length;
         if (command.ReturnedItems is not null) context.MaxCopiedBytes = CommandMemory.UnreservedBytes;
         try
         {
             RunHandler(context, command, arguments, reply);
+            cost = context.Meter.Cost;
             return true;
         }
         catch (Exception exception) when (exception is ReplyMemoryException or WorkInterruptedException)
@@ -407,6 +411,13 @@ internal sealed class RespProcedure(CommandTable commands, UnixClock clock, Memo
         }
 
         return false;
+    }
+
+    private static bool NeedsMemory(IProcedureView view, DataCommand command, in CommandArguments arguments)
+    {
+        var copies = new CopyEstimate(view);
+        copies.Add(command, arguments, isLast: true);
+        return copies.Bytes > CommandMemory.UnreservedBytes;
     }
 
     private long EstimateCopiedBytes(IProcedureView view, ReadOnlySpan<byte> rest)

@@ -24,13 +24,13 @@ internal sealed class CommandCounters
 
     private static int CurrentStripe => (Thread.GetCurrentProcessorId() & (StripeCount - 1)) * StripeLength;
 
-    public void RecordCall(long nanoseconds, bool isError)
+    public void RecordCalls(int count, long nanoseconds, bool isError)
     {
         int stripe = CurrentStripe;
         int bucket = nanoseconds <= 1000 ? 0 : BitOperations.Log2((ulong)(nanoseconds - 1) / 1000) + 1;
-        Interlocked.Increment(ref _cells[stripe + Math.Min(bucket, BucketCount - 1)]);
-        Interlocked.Add(ref _cells[stripe + Nanoseconds], nanoseconds);
-        if (isError) Interlocked.Increment(ref _cells[stripe + Failures]);
+        Interlocked.Add(ref _cells[stripe + Math.Min(bucket, BucketCount - 1)], count);
+        Interlocked.Add(ref _cells[stripe + Nanoseconds], count * nanoseconds);
+        if (isError) Interlocked.Add(ref _cells[stripe + Failures], count);
     }
 
     public void RecordRejection() => Interlocked.Increment(ref _cells[CurrentStripe + Rejections]);

@@ -21,9 +21,22 @@ internal sealed class CommandMonitor(CommandTable commands, TimeProvider time)
         RespSession session, Command command, in CommandArguments arguments, long elapsedTimestamp, bool isError)
     {
         long nanoseconds = (long)(elapsedTimestamp * _nanosecondsPerTimestamp);
-        GetCounters(command).RecordCall(nanoseconds, isError);
+        GetCounters(command).RecordCalls(count: 1, nanoseconds, isError);
         long microseconds = nanoseconds / 1000;
         if (SlowLog.IsSlow(microseconds)) SlowLog.Add(session, command, arguments, microseconds);
+    }
+
+    /// <summary>Records successful commands that were timed together, each with their mean duration.</summary>
+    public void Record(ReadOnlySpan<Command> calls, long elapsedTimestamp)
+    {
+        long nanoseconds = (long)(elapsedTimestamp * _nanosecondsPerTimestamp / calls.Length);
+        while (calls is [var command, ..])
+        {
+            int count = 1;
+            while (count < calls.Length && calls[count] == command) count++;
+            GetCounters(command).RecordCalls(count, nanoseconds, isError: false);
+            calls = calls[count..];
+        }
     }
 
     /// <summary>Records a command that was refused without being executed.</summary>

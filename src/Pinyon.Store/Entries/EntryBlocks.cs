@@ -53,6 +53,7 @@ internal sealed unsafe class EntryBlocks(EntryMemory entries, SlabAllocator allo
         scoped ReadOnlySpan<byte> value,
         scoped ReadOnlySpan<byte> valuePrefix = default)
     {
+        Ranges.ForgetChecksum(entry);
         byte* start = entries.GetAddress(entry) + shape.PayloadOffset;
         if (!shape.Has(EntryLayout.ExtendedSection))
         {
@@ -81,6 +82,7 @@ internal sealed unsafe class EntryBlocks(EntryMemory entries, SlabAllocator allo
         }
 
         allocator.Free(entry);
+        Ranges.ForgetChecksum(entry);
         if (segment != 0) Ranges.Forget(segment);
         while (segment != 0)
         {
@@ -111,6 +113,7 @@ internal sealed unsafe class EntryBlocks(EntryMemory entries, SlabAllocator allo
     public uint CopyEntry(uint from)
     {
         uint to = Copy(from);
+        Ranges.MoveChecksum(from, to);
         if ((EntryMemory.GetState(entries.Header(to)) & EntryLayout.ExtendedSection) == 0) return to;
         uint segment = entries.FirstSegment(to);
         if (segment != 0) entries.PreviousSegment(segment) = to;

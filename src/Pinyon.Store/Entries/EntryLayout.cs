@@ -24,7 +24,8 @@ internal static class EntryLayout
     // of a removal, which readers treat as absent. An optional section is present only if its state bit is set:
     //
     //     extended  u32 value length, u16 key length, u16 0, u32 first segment. Used if the key or value length does
-    //               not fit in the header, or the entry continues in segments.
+    //               not fit in the header, or the entry continues in segments. The header's two lengths then form the
+    //               number of spare bytes after the value, into which the value can grow.
     //     timer     i64 expiration time, u32 next and u32 previous entry in wheel bucket. Used if the entry expires.
     //     idle      i64 end of the time to live (0 = never), i64 time to idle. Used if the entry has a time to idle.
     //     flags     u32 caller-defined flags. Omitted if the flags are 0.
@@ -81,6 +82,7 @@ internal static class EntryLayout
     public const int MaxCompactKeyLength = 255;
 
     public const int StateShift = 22;
+    public const int MaxSpareBytes = (1 << StateShift) - 1;
     public const int ExtendedSection = 1;
     public const int TimerSection = 2;
     public const int IdleSection = 4;

@@ -75,6 +75,7 @@ internal sealed unsafe class EntryMemory(VirtualMemoryRange memory, SizeClasses 
     public static int GetState(uint header) => (int)(header >> EntryLayout.StateShift) & EntryLayout.StateMask;
 
     /// <summary>Returns whether the entry is a tombstone, the record of a removed key.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public bool IsTombstone(uint entry) => (GetState(Header(entry)) & EntryLayout.TombstoneBit) != 0;
 
     /// <summary>
@@ -95,7 +96,8 @@ internal sealed unsafe class EntryMemory(VirtualMemoryRange memory, SizeClasses 
         }
 
         byte* section = GetAddress(entry) + EntryLayout.SectionsOffset;
-        return new(*(ushort*)(section + EntryLayout.ExtendedKeyLengthOffset), *(int*)section, state);
+        int keyLength = *(ushort*)(section + EntryLayout.ExtendedKeyLengthOffset);
+        return new(keyLength, *(int*)section, state, (int)header & EntryLayout.MaxSpareBytes);
     }
 
     /// <summary>Reads the entry's metadata: value length, version, flags and expiration.</summary>
@@ -203,10 +205,11 @@ internal sealed unsafe class EntryMemory(VirtualMemoryRange memory, SizeClasses 
     {
         byte* start = GetAddress(entry);
         bool isExtended = shape.Has(EntryLayout.ExtendedSection);
+        int compactLengths = (shape.KeyLength << EntryLayout.KeyLengthShift) | shape.ValueLength;
         uint policy = Header(entry) >> EntryLayout.PolicyShift;
         *(uint*)start = (policy << EntryLayout.PolicyShift)
             | ((uint)shape.State << EntryLayout.StateShift)
-            | (isExtended ? 0 : ((uint)shape.KeyLength << EntryLayout.KeyLengthShift) | (uint)shape.ValueLength);
+            | (uint)(isExtended ? shape.SpareBytes : compactLengths);
         Unsafe.WriteUnaligned(start + EntryLayout.VersionOffset, options.Version);
         if (isExtended)
         {

@@ -11,8 +11,9 @@ namespace Pinyon.Store.Entries;
 /// <param name="State">
 /// The state bits of <see cref="EntryLayout"/>: one for each optional section, plus the marked and tombstone bits.
 /// </param>
+/// <param name="SpareBytes">The allocated bytes after the value. Only an extended entry can have any.</param>
 [StructLayout(LayoutKind.Auto)]
-internal readonly record struct EntryShape(int KeyLength, int ValueLength, int State)
+internal readonly record struct EntryShape(int KeyLength, int ValueLength, int State, int SpareBytes = 0)
 {
     /// <summary>
     /// The number of bytes in a quarter-page segment that are not used for key or value data. With this slack, the data
@@ -29,7 +30,7 @@ internal readonly record struct EntryShape(int KeyLength, int ValueLength, int S
 
     public int PayloadOffset => EntryLayout.PayloadOffsets[State];
 
-    public int PayloadLength => KeyLength + ValueLength;
+    public int PayloadLength => KeyLength + ValueLength + SpareBytes;
 
     /// <summary>
     /// Whether the value length is in the valid range. It can be out of range if a lock-free reader read the shape from
@@ -38,9 +39,13 @@ internal readonly record struct EntryShape(int KeyLength, int ValueLength, int S
     public bool IsValid => (uint)ValueLength <= EntryLayout.MaxValueLength;
 
     /// <summary>Whether the value is longer than the values for which shards are sized.</summary>
-    public bool IsOversized => ValueLength > EntryLayout.MaxOrdinaryValueLength;
+    public bool IsOversized => ValueLength + SpareBytes > EntryLayout.MaxOrdinaryValueLength;
 
     public bool Has(int stateBits) => (State & stateBits) != 0;
+
+    /// <summary>Returns the shape with another value length in the same blocks.</summary>
+    public EntryShape Resize(int length) =>
+        this with { ValueLength = length, SpareBytes = ValueLength + SpareBytes - length };
 
     /// <summary>Computes the shape of a new entry from its key length, value length and write options.</summary>
     public static EntryShape Create(int keyLength, int valueLength, scoped in WriteOptions options, SizeClasses classes)

@@ -289,6 +289,7 @@ internal sealed unsafe class EntryIndex
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private nuint GetDirectoryIndex(ulong hash) => (nuint)((hash << _shardBits) >> 1 >> (63 - _depth));
 
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private BucketGroup GetGroup(ulong hash)
     {
         ulong directoryEntry = _directory[GetDirectoryIndex(hash)];

@@ -82,7 +82,8 @@ internal sealed class LargeValueAccessor(
 
             // 3. Commit the entry, replacing the key's current entry. On success, invalidate the caller's buffers so
             //    that the value can no longer be modified.
-            StoreOutcome outcome = writer.Commit(uncommitted.Entry, existing, key, in options, expirationTime, now);
+            StoreOutcome outcome = writer.Commit(
+                uncommitted.Entry, (int)uncommitted.BytesWritten, existing, key, in options, expirationTime, now);
             if (outcome is StoreOutcome.Added or StoreOutcome.Replaced) uncommitted.Close();
             return writer.RecordOutcome(outcome, key, in options);
         }
@@ -134,18 +135,21 @@ internal sealed class LargeValueAccessor(
 
     /// <inheritdoc cref="EntryStore.TryPatch"/>
     public bool TryPatch(
-        scoped EntryKey key, scoped PatchRanges ranges, int origin, scoped in WriteOptions options, long now)
+        EntryKey key, PatchRanges ranges, int origin, in WriteOptions options, long now, int addedBytes)
     {
         lock (shardLock)
         {
             uint entry = registry.FindLive(key, now);
             if (entry == 0 || !ConditionEvaluator.IsMet(in options, registry.Memory.Version(entry))) return false;
-            if (!ranges.AreWithin(registry.Memory.ReadShape(entry).ValueLength - origin)) return false;
-            if (ranges.EncodedLength > 0 && registry.Held.IsPinned(entry)) return false;
+            EntryShape shape = registry.Memory.ReadShape(entry);
+            if ((uint)addedBytes > shape.SpareBytes) return false;
+            if (!ranges.AreWithin(shape.ValueLength + addedBytes - origin)) return false;
+            if (ranges.EncodedLength + addedBytes > 0 && registry.Held.IsPinned(entry)) return false;
             long expirationTime = Expiry.Compute(options.ExpiresAt, options.InitialIdleTime, now);
             if (expirationTime <= now) return false;
 
-            StoreOutcome? outcome = writer.ChangeInPlace(entry, key, ranges, origin, in options, expirationTime, now);
+            StoreOutcome? outcome =
+                writer.ChangeInPlace(entry, key, ranges, origin, in options, expirationTime, now, addedBytes);
             if (outcome is not StoreOutcome.Replaced) return false;
             writer.RecordOutcome(StoreOutcome.Replaced, key, in options);
             return true;
@@ -160,6 +164,16 @@ internal sealed class LargeValueAccessor(
             uint entry = registry.FindLive(key, now);
             if (entry == 0 || registry.Memory.Version(entry) != version) return null;
             return registry.Blocks.Ranges.GetChecksum(entry, registry.Memory.ReadShape(entry));
+        }
+    }
+
+    /// <inheritdoc cref="EntryStore.GetSpareBytes"/>
+    public int GetSpareBytes(scoped EntryKey key, long now)
+    {
+        lock (shardLock)
+        {
+            uint entry = registry.FindLive(key, now);
+            return entry == 0 || registry.Held.IsPinned(entry) ? 0 : registry.Memory.ReadShape(entry).SpareBytes;
         }
     }
 

@@ -105,8 +105,12 @@ internal sealed class Shard : IDisposable
                 return new(WriteStatus.TooLarge, _preconditions.GetVersion(entry) ?? 0);
             }
 
-            bool winsTie = _preconditions.IsTie(in options, entry) && IsValueGreater(prefix, value, entry);
-            if (_preconditions.GetRejection(in options, key, existing, winsTie) is { } rejection) return rejection;
+            if (!_preconditions.IsNewer(in options, entry))
+            {
+                bool winsTie = _preconditions.IsTie(in options, entry) && IsValueGreater(prefix, value, entry);
+                if (_preconditions.GetRejection(in options, key, existing, winsTie) is { } rejection) return rejection;
+            }
+
             long expirationTime = Expiry.Compute(options.ExpiresAt, options.InitialIdleTime, now);
             if (expirationTime <= now) return _writer.ApplyExpiredWrite(entry, key, in options);
 

@@ -1,6 +1,7 @@
 using Pinyon.Store.Budget;
 using Pinyon.Store.Entries;
 using Pinyon.Store.Expiration;
+using Pinyon.Store.Pages;
 using Pinyon.Store.Removals;
 
 namespace Pinyon.Store.Shards;
@@ -158,6 +159,7 @@ internal sealed class ShardWriter(
     /// <param name="uncommitted">
     /// The entry to commit. It stays uncommitted if there is no space for it in the index.
     /// </param>
+    /// <param name="length">The length of the value. The rest of the allocated bytes are spare.</param>
     /// <param name="existing">The key's current entry or tombstone, or 0 if it has neither.</param>
     /// <param name="key">The entry's key.</param>
     /// <param name="options">The entry's version, flags and expiration.</param>
@@ -168,13 +170,14 @@ internal sealed class ShardWriter(
     /// <param name="now">The current time on the caller's clock, in milliseconds.</param>
     public StoreOutcome Commit(
         uint uncommitted,
+        int length,
         uint existing,
         scoped EntryKey key,
         scoped in WriteOptions options,
         long expirationTime,
         long now)
     {
-        EntryShape shape = _memory.ReadShape(uncommitted);
+        EntryShape shape = _memory.ReadShape(uncommitted).Resize(length);
         if (!TryBeginWrite(existing, in shape, in options, changesOnlyExpiration: false))
         {
             return StoreOutcome.OutOfMemory;
@@ -248,7 +251,8 @@ internal sealed class ShardWriter(
 
     /// <summary>
     /// Updates an entry's version and expiration in place, and overwrites ranges of its value, if the entry has the
-    /// required header sections. The offsets of the ranges count from <paramref name="origin"/>.
+    /// required header sections. The offsets of the ranges count from <paramref name="origin"/>. The value first grows
+    /// by <paramref name="addedBytes"/> of its spare bytes.
     /// </summary>
     /// <returns>Null if the entry needs different header sections. In that case the entry is unchanged.</returns>
     public StoreOutcome? ChangeInPlace(
@@ -258,9 +262,11 @@ internal sealed class ShardWriter(
         int origin,
         scoped in WriteOptions options,
         long expirationTime,
-        long now)
+        long now,
+        int addedBytes = 0)
     {
         EntryShape shape = _memory.ReadShape(entry);
+        shape = shape.Resize(shape.ValueLength + addedBytes);
         var newShape = EntryShape.Create(shape.KeyLength, shape.ValueLength, in options, _memory.Classes);
         // Check whether the entry's optional header sections can hold the new expiration. Normally they must be exactly
         // the sections that the new expiration needs. A large entry may also keep unneeded sections, because dropping
@@ -274,6 +280,7 @@ internal sealed class ShardWriter(
         _registry.UnscheduleExpiration(entry);
         _sequence.BeginWrite();
         _memory.WriteHeader(entry, in shape, in options, expirationTime);
+        if (addedBytes > 0) _blocks.Ranges.ClearEnd(entry, in shape, addedBytes);
         while (ranges.TryRead(out int offset, out ReadOnlySpan<byte> bytes))
         {
             _blocks.Ranges.Write(entry, in shape, origin + offset, bytes);
@@ -312,8 +319,7 @@ internal sealed class ShardWriter(
         long expirationTime,
         long now)
     {
-        BlockPlan plan = shape.PlanBlocks(_memory.Classes);
-        if (existing != 0 && CanOverwriteInPlace(existing, in plan))
+        if (existing != 0 && CanOverwriteInPlace(existing, in shape))
         {
             _registry.UnscheduleExpiration(existing);
             _sequence.BeginWrite();
@@ -325,6 +331,7 @@ internal sealed class ShardWriter(
             return StoreOutcome.Replaced;
         }
 
+        BlockPlan plan = shape.PlanBlocks(_memory.Classes);
         bool replaces = existing != 0;
         bool isShortOfPages = replaces && !_reclaimer.HasEnoughPages(in plan, key.Hash);
         bool isUnevictable = isShortOfPages && _registry.Scoped is { } scoped && scoped.IsUnevictable(existing);
@@ -350,11 +357,16 @@ internal sealed class ShardWriter(
         return Publish(target, key, replaces, in options, now);
     }
 
-    private bool CanOverwriteInPlace(uint entry, in BlockPlan plan)
+    private bool CanOverwriteInPlace(uint entry, in EntryShape shape)
     {
-        if (plan.HasSegments || _memory.IsTombstone(entry) || _registry.Held.IsPinned(entry)) return false;
-        BlockPlan currentPlan = _memory.ReadShape(entry).PlanBlocks(_memory.Classes);
-        return !currentPlan.HasSegments && currentPlan.SizeClass == plan.SizeClass;
+        EntryShape current = _memory.ReadShape(entry);
+        if (current.Has(EntryLayout.TombstoneBit) || _registry.Held.IsPinned(entry)) return false;
+
+        SizeClasses classes = _memory.Classes;
+        int bytes = shape.PayloadOffset + shape.PayloadLength;
+        int currentBytes = current.PayloadOffset + current.PayloadLength;
+        if (Math.Max(bytes, currentBytes) > classes.MaxBlockBytes) return false;
+        return bytes == currentBytes || classes.GetEntryClass(bytes) == classes.GetEntryClass(currentBytes);
     }
 
     /// <summary>

@@ -1,3 +1,5 @@
+using System.Runtime.CompilerServices;
+
 namespace Pinyon.Store.Shards;
 
 /// <summary>
@@ -13,6 +15,11 @@ internal sealed class WritePreconditionChecker(EntryRegistry registry)
         existing != 0 && registry.Memory.IsTombstone(existing) ? 0 : existing;
 
     public ulong? GetVersion(uint entry) => entry == 0 ? null : registry.Memory.Version(entry);
+
+    /// <summary>Returns true for the usual overwrite, whose version only has to exceed that of a live entry.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    public bool IsNewer(scoped in WriteOptions options, uint entry) =>
+        options.When is Condition.IfNewer && entry != 0 && options.Version > registry.Memory.Version(entry);
 
     /// <summary>
     /// Returns whether the condition is <see cref="Condition.IfNewer"/> and the write has the same version as

@@ -19,7 +19,7 @@ internal sealed class GroupAnalyzer(string group, KeyHistory history, Configured
 
     // Keeps equal keys of different groups apart in the history.
     private readonly ulong _salt = StableHash.OfName(group);
-    private readonly Sampler _hits = new();
+    private readonly Sampler _hits = new(minStride: 64);
     private readonly Sampler _misses = new();
     private readonly Sampler _loads = new();
     private readonly Sampler _requests = new();

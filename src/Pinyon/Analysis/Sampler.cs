@@ -8,13 +8,15 @@ namespace Pinyon.Analysis;
 /// multiples of the golden ratio (a Weyl sequence) are evenly distributed for every stride, so a workload that repeats
 /// itself is sampled fairly. Only <see cref="Selects"/> is thread-safe.
 /// </remarks>
-internal sealed class Sampler
+/// <param name="minStride">A power of two. Of a fast stream, at most one in this many events is selected.</param>
+internal sealed class Sampler(int minStride = 2)
 {
     /// <summary>2⁶⁴ divided by the golden ratio.</summary>
     public const ulong GoldenRatio = 0x9E37_79B9_7F4A_7C15;
 
     private const int MaxSamplesPerTick = 500;
 
+    private readonly ulong _maxSamplingThreshold = ulong.MaxValue / (ulong)minStride;
     private ulong _threshold = ulong.MaxValue;
     private int _samples;
 
@@ -27,17 +29,18 @@ internal sealed class Sampler
         ulong threshold = _threshold;
         if (++_samples > MaxSamplesPerTick)
         {
-            _threshold = threshold >> 1;
+            _threshold = Math.Min(threshold >> 1, _maxSamplingThreshold);
             _samples = MaxSamplesPerTick / 2;
         }
 
         return (long)(ulong.MaxValue / threshold);
     }
 
-    /// <summary>Doubles the sampling rate if the stream has slowed down. Call it every 100 ms.</summary>
+    /// <summary>Raises the sampling rate if the stream has slowed down. Call it every 100 ms.</summary>
     public void Tick()
     {
-        if (_samples < MaxSamplesPerTick / 4) _threshold = (_threshold << 1) | 1;
+        int factor = _threshold == _maxSamplingThreshold ? minStride : 2;
+        if (_samples * factor < MaxSamplesPerTick / 2) _threshold = ((_threshold + 1) * (ulong)factor) - 1;
         _samples = 0;
     }
 }

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using System.Runtime.CompilerServices;
 using Pinyon.Cluster.Slots;
 using Pinyon.Messages;
 using Pinyon.NearCaching.Leases;
@@ -89,9 +90,11 @@ internal sealed class ClusterView
     public int CountLinks(LinkState state) => Links.Count(link => link.State == state);
 
     /// <summary>Returns true if this node currently serves the slot. Right after a pause, it serves none.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public bool IsServing(int slot) => States.Served.Contains(slot) && !IsOutdatedByPause();
 
     /// <summary>Returns whether this process has been paused, so that its slots may have other owners.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public bool IsOutdatedByPause() => Pauses?.HasUnhandledPause() is true;
 
     /// <summary>Returns whether this node serves the slots of all keys.</summary>

@@ -12,6 +12,13 @@ internal interface IViewObserver
     }
 
     /// <summary>
+    /// Blocks until the writes that hold a key's lock have ended. Called after a view with fewer slots is published.
+    /// </summary>
+    void DrainWrites()
+    {
+    }
+
+    /// <summary>
     /// Called after the new view is published, once all in-flight writes to the slots that this node no longer serves
     /// have finished.
     /// </summary>

@@ -460,6 +460,7 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
         // between publishing the view above and counting the writes in progress below.
         Interlocked.Increment(ref _changeCount);
         SlotSet lostSlots = before.ServedSlots - after.ServedSlots;
+        foreach (IViewObserver observer in lostSlots.IsEmpty ? [] : _observers) observer.DrainWrites();
         await WriteBarrier.DrainAsync(lostSlots);
         foreach (IViewObserver observer in _observers)
         {

@@ -7,7 +7,7 @@ namespace Pinyon.Entries;
 internal sealed class CreationDetector(EntryReader reader, Func<int, bool> isServing, IKeyObserver observer)
 {
     /// <summary>Returns whether a write would create the key. The caller must hold the key's lock.</summary>
-    public bool IsNew(in CacheKey key) => isServing(key.Slot) && reader.Peek(key, out _).State is not EntryState.Found;
+    public bool IsNew(in KeySpan key) => isServing(key.Slot) && reader.Peek(key).State is not EntryState.Found;
 
-    public void OnCreated(in CacheKey key) => observer.OnChanged(key.Bytes.Span, KeyChange.Created);
+    public void OnCreated(in KeySpan key) => observer.OnChanged(key.Bytes, KeyChange.Created);
 }

@@ -54,40 +54,22 @@ internal sealed class EntryEditor(
         TimeToIdle = times.GetTimeToIdle(timeToIdle),
     };
 
-    /// <summary>Stores a value, or the large value in <paramref name="uncommitted"/>, with the attributes.</summary>
+    /// <summary>Stores a value, or the large value in <paramref name="copy"/>, with the attributes.</summary>
     public WriteResult Write(
-        in CacheKey key,
+        in KeySpan key,
         ReadOnlySpan<byte> value,
         in EntryAttributes attributes,
         in WriteOptions options,
-        UncommittedEntry? uncommitted = null) =>
-        writer.Write(key, attributes.ToPrefix(), value, attributes.AddTo(options), uncommitted);
-
-    /// <summary>Overwrites or extends a value at an offset, and fills any gap with zeros.</summary>
-    /// <remarks>See <see cref="Patch"/> for the other parameters.</remarks>
-    public WriteStatus WriteRange(
-        in CacheKey key,
-        ulong oldVersion,
-        in EntryMetadata old,
-        long offset,
-        ReadOnlySpan<byte> bytes,
-        in EntryAttributes attributes,
-        in WriteOptions options,
-        int maxBufferLength = int.MaxValue)
-    {
-        if (offset > MaxValueLength - bytes.Length) return WriteStatus.TooLarge;
-        int length = Math.Max(oldVersion == 0 ? 0 : (int)old.Length, (int)offset + bytes.Length);
-        var range = new PatchRanges((int)offset, bytes);
-        return Patch(key, oldVersion, old, length, range, attributes, options, maxBufferLength);
-    }
+        UncommittedEntry? copy = null) =>
+        writer.Write(
+            key, attributes.ToPrefix(), value, attributes.AddTo(options), reader.KeyLocks.GetTime(key.Hash), copy);
 
     /// <summary>
-    /// Changes the length and some ranges of a value. The change is made in place if the length stays the same and no
-    /// reader has pinned the value. Otherwise the value is copied.
+    /// Changes the length and some ranges of a value. The change is made in place if the value fits its memory and
+    /// does not shrink, and no reader has pinned the value. Otherwise the value is copied.
     /// </summary>
     /// <param name="key">The key of the entry.</param>
-    /// <param name="oldVersion">The version of the value to change, or 0 to start with an empty value.</param>
-    /// <param name="old">The metadata of the value to change.</param>
+    /// <param name="old">The entry to change. If it was not found, the value starts empty.</param>
     /// <param name="length">The new length. The value is truncated, or padded with zeros.</param>
     /// <param name="ranges">The ranges to write, which must lie within the new length.</param>
     /// <param name="attributes">
@@ -97,8 +79,7 @@ internal sealed class EntryEditor(
     /// <param name="maxBufferLength">The length of the longest value that may be changed outside the store.</param>
     public WriteStatus Patch(
         in CacheKey key,
-        ulong oldVersion,
-        in EntryMetadata old,
+        in EntryHeader old,
         int length,
         PatchRanges ranges,
         in EntryAttributes attributes,
@@ -106,14 +87,12 @@ internal sealed class EntryEditor(
         int maxBufferLength = int.MaxValue)
     {
         if (length > writer.GetMaxBytes(attributes.Type)) return WriteStatus.TooLarge;
-        bool keepsPrefix = oldVersion != 0 && !old.HasLoaderState;
-        PeerPatch? patch = keepsPrefix && length >= old.Length ? Describe(key, oldVersion, old, ranges) : null;
-        bool isInPlace = keepsPrefix
-            && length == old.Length
-            && writer.TryPatch(key, old.PrefixLength, ranges, attributes.AddTo(options));
+        bool keepsPrefix = old.VisibleVersion != 0 && !old.HasLoaderState;
+        PeerPatch? patch = keepsPrefix && length >= old.Length ? Describe(key, old, ranges) : null;
+        bool isInPlace = keepsPrefix && writer.TryPatch(key, old, length, ranges, attributes.AddTo(options));
         WriteStatus status = isInPlace
             ? WriteStatus.Stored
-            : Rewrite(key, oldVersion, old, length, ranges, attributes, options, maxBufferLength);
+            : Rewrite(key, old, length, ranges, attributes, options, maxBufferLength);
         return Report(key, patch, options, status);
     }
 
@@ -122,34 +101,35 @@ internal sealed class EntryEditor(
     public WriteResult Copy(
         in CacheKey source, in ProcedureEntry entry, in CacheKey target, in EntryAttributes attributes,
         in WriteOptions options) =>
-        CopyInStore(source, target, entry.Version, (int)entry.Length, ranges: default, attributes, options);
+        CopyInStore(source, target, entry.Version, (int)entry.Length, spareBytes: 0, default, attributes, options);
 
     /// <summary>
     /// Gives an existing entry the version, expiration time and time to idle in <paramref name="options"/>, without
     /// copying a large value. Like any other write, the change makes a provisional entry a regular one.
     /// </summary>
-    public WriteStatus SetExpiration(
-        in CacheKey key, in EntryLookupResult lookup, in EntryMetadata metadata, in WriteOptions options)
+    public WriteStatus SetExpiration(in CacheKey key, in EntryHeader old, in WriteOptions options)
     {
-        if (!metadata.HasLoaderState)
+        if (!old.HasLoaderState)
         {
-            PeerPatch? patch = Describe(key, lookup.Version, metadata, ranges: default);
+            PeerPatch? patch = Describe(key, old, ranges: default);
             return Report(key, patch, options, writer.Expire(key, options).Status);
         }
 
-        EntryPrefix prefix = EntryAttributes.Of(lookup, metadata).ToPrefix();
-        if (metadata.RefreshAt == 0) return writer.Expire(key, options, prefix.Encode([])).Status;
+        var buffer = new EntryBuffer(maxLength: 0);
+        reader.Peek(key, ref buffer, out EntryHeader current);
+        if (current.Version != old.Version) return WriteStatus.ConditionFailed;
+        EntryPrefix prefix = buffer.Prefix with { IsProvisional = false };
+        if (old.RefreshAt == 0) return writer.Expire(key, options, prefix.Encode([])).Status;
 
         // An entry that is scheduled for a background refresh also stores its refresh and expiration times in its
         // prefix. Keep the refresh only if it is due before the new expiration time. Otherwise schedule it for that
         // time, at which the store removes the entry, so that the prefix keeps its length and is overwritten in place.
         long expiresAt = options.ExpiresAt;
-        bool keepsRefresh = expiresAt == 0 || expiresAt == metadata.ExpiresAt || metadata.RefreshAt < expiresAt;
-        long staleIfError = metadata.RemoveAt == 0 ? 0 : metadata.RemoveAt - metadata.ExpiresAt;
+        bool keepsRefresh = expiresAt == 0 || expiresAt == old.ExpiresAt || old.RefreshAt < expiresAt;
+        long staleIfError = old.RemoveAt == 0 ? 0 : old.RemoveAt - old.ExpiresAt;
         prefix = prefix with
         {
-            RefreshAt = keepsRefresh ? metadata.RefreshAt : expiresAt,
-            Validator = metadata.Validator.Span,
+            RefreshAt = keepsRefresh ? old.RefreshAt : expiresAt,
             ExpiresAt = expiresAt,
         };
         long removeAt = keepsRefresh && expiresAt != 0
@@ -169,10 +149,10 @@ internal sealed class EntryEditor(
         writer.Remove(key, options with { ExpiresAt = time.Now + ExpirationPolicy.TombstoneLifetime }).Status;
 
     // Describes a change that is about to be applied, or returns null if the observer does not want it.
-    private PeerPatch? Describe(in CacheKey key, ulong oldVersion, in EntryMetadata old, PatchRanges ranges)
+    private PeerPatch? Describe(in CacheKey key, in EntryHeader old, PatchRanges ranges)
     {
         if (Observer?.WantsPatch(key, old.Length, ranges.EncodedLength) is not true) return null;
-        return reader.GetChecksum(key, oldVersion) is { } checksum ? new(oldVersion, checksum, ranges.Encode()) : null;
+        return reader.GetChecksum(key, old.Version) is { } sum ? new(old.Version, sum, ranges.Encode()) : null;
     }
 
     private WriteStatus Report(in CacheKey key, PeerPatch? patch, in WriteOptions options, WriteStatus status)
@@ -185,23 +165,32 @@ internal sealed class EntryEditor(
     // both the old and the new value.
     private WriteStatus Rewrite(
         in CacheKey key,
-        ulong oldVersion,
-        in EntryMetadata old,
+        in EntryHeader old,
         int length,
         PatchRanges ranges,
         in EntryAttributes attributes,
         in WriteOptions options,
         int maxBufferLength)
     {
+        ulong oldVersion = old.VisibleVersion;
         bool isLarge = length > PeerResult.MaxInlineValueLength;
+
+        // A string that grows gets room for further appends. A collection leaves such room within its value.
+        bool isAppend = oldVersion != 0 && length > old.Length && attributes.Type is EntryType.String;
+        int spareBytes = isAppend && !options.IsReserved ? Math.Min(length / 8, UncommittedEntry.MaxSpareBytes) : 0;
         WriteStatus status = isLarge
-            ? CopyInStore(key, key, oldVersion, length, ranges, attributes, options).Status
+            ? CopyInStore(key, key, oldVersion, length, spareBytes, ranges, attributes, options).Status
             : WriteStatus.TooLarge;
+        if (status is not WriteStatus.Stored && isLarge && spareBytes > 0)
+        {
+            status = CopyInStore(key, key, oldVersion, length, spareBytes: 0, ranges, attributes, options).Status;
+        }
+
         if (status is WriteStatus.Stored) return status;
 
         if (length > maxBufferLength)
         {
-            bool hasChanged = reader.Peek(key, out _).VisibleVersion != oldVersion;
+            bool hasChanged = reader.Peek(key).VisibleVersion != oldVersion;
             return hasChanged ? WriteStatus.ConditionFailed : status;
         }
 
@@ -210,7 +199,7 @@ internal sealed class EntryEditor(
         try
         {
             Span<byte> value = buffer.AsSpan(0, length);
-            int retained = oldVersion == 0 ? 0 : (int)Math.Min(old.Length, length);
+            int retained = oldVersion == 0 ? 0 : Math.Min(old.Length, length);
             if (retained > 0 && !reader.TryReadRange(key, oldVersion, old.PrefixLength, value[..retained]))
             {
                 return WriteStatus.ConditionFailed;
@@ -232,6 +221,7 @@ internal sealed class EntryEditor(
         in CacheKey target,
         ulong oldVersion,
         int length,
+        int spareBytes,
         PatchRanges ranges,
         in EntryAttributes attributes,
         in WriteOptions options)
@@ -242,8 +232,8 @@ internal sealed class EntryEditor(
         // A collection can be too large for a buffer, so its copy must not depend on other transfers.
         bool ignoresQuota = attributes.Type is not EntryType.String && length > MaxOrdinaryCopyLength;
         using Lock.Scope scope = ignoresQuota ? LargeBufferLock.EnterScope() : default;
-        UncommittedEntry? copy =
-            largeValues.TryCopyPatched(source, target, oldVersion, prefixBytes, length, ranges, ignoresQuota);
+        UncommittedEntry? copy = largeValues.TryCopyPatched(
+            source, target, oldVersion, prefixBytes, length, spareBytes, ranges, ignoresQuota);
         if (copy is null) return new WriteResult(WriteStatus.TooLarge, 0);
         try
         {

@@ -23,6 +23,9 @@ internal readonly ref struct EntryPrefix
     // The store removes the entry at its own expiration time, which is later than "expires at" by the
     // stale-if-error period, plus ExpirationPolicy.RevalidationPeriod if the entry has a validator.
 
+    /// <summary>The size of a prefix without times, content type and tags, in bytes.</summary>
+    public const int MinLength = 1;
+
     /// <summary>The maximum size of a prefix, in bytes.</summary>
     public const int MaxLength =
         1 + TimesLength + LoadResult.MaxValidatorLength + ContentTypeCodec.MaxLength + TagList.MaxLength;
@@ -74,7 +77,7 @@ internal readonly ref struct EntryPrefix
     public ReadOnlySpan<byte> Tags { get; init; }
 
     /// <summary>Whether the prefix contains any information and must therefore be stored with the value.</summary>
-    public bool IsNeeded => IsNegative || IsProvisional || Type is not EntryType.String || Length > 1;
+    public bool IsNeeded => IsNegative || IsProvisional || Type is not EntryType.String || Length > MinLength;
 
     public int Length => 1 + (RefreshAt == 0 ? 0 : TimesLength + Validator.Length) + ContentType.Length + Tags.Length;
 

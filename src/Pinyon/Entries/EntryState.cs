@@ -16,7 +16,4 @@ internal enum EntryState : byte
     /// The value's time to live has passed. The value is retained for stale-if-error or for a conditional reload.
     /// </summary>
     Stale,
-
-    /// <summary>The entry is larger than the lookup's size limit, so its value was not copied.</summary>
-    TooLarge,
 }

@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using Pinyon.Analysis;
 using Pinyon.FrontEnds;
 using Pinyon.Store;
@@ -46,46 +47,41 @@ internal sealed class EntryWriter(EntryStore store, KeyLockTable locks)
     /// <param name="key">The key to write.</param>
     /// <param name="prefix">The additional metadata. It is stored in front of the value unless it is empty.</param>
     /// <param name="value">The value. Ignored if <paramref name="received"/> is not null.</param>
-    /// <param name="options">The version, flags, expiration and condition. This method sets the mark bit.</param>
+    /// <param name="options">The version, flags, expiration and condition, without the mark bit.</param>
+    /// <param name="now">The current time, or that of the running procedure.</param>
     /// <param name="received">An uncommitted entry that already contains the prefix and a large value, or null.</param>
     public WriteResult Write(
-        in CacheKey key,
+        in KeySpan key,
         in EntryPrefix prefix,
         ReadOnlySpan<byte> value,
         in WriteOptions options,
+        long now,
         UncommittedEntry? received = null)
     {
-        if (!HasLoadedEntries && (prefix.IsNegative || prefix.IsProvisional || prefix.RefreshAt != 0))
-        {
-            HasLoadedEntries = true;
-        }
-
         if (!prefix.IsNegative) MissingKeys.Remove(key.Hash);
-        WriteOptions marked = options with { IsMarked = prefix.IsNeeded };
-        if (Creations is not { } creations || prefix.IsNegative || !creations.IsNew(key))
-        {
-            return WriteMarked(key, prefix, value, marked, received);
-        }
+        CreationDetector? creations = Creations;
+        bool isNew = creations is not null && !prefix.IsNegative && creations.IsNew(key);
 
-        WriteResult result = WriteMarked(key, prefix, value, marked, received);
-        if (result.Status is WriteStatus.Stored) creations.OnCreated(key);
+        WriteResult result;
+        if (prefix.IsNeeded) result = WriteWithPrefix(key, prefix, value, options, now, received);
+        else if (received is not null) result = store.Write(received, options, now);
+        else if (value.Length > StoreOptions.MaxValueBytesLimit) result = new(WriteStatus.TooLarge, 0);
+        else result = store.Write(key.StoreKey, value, options, now);
+
+        if (isNew && result.Status is WriteStatus.Stored) creations!.OnCreated(key);
         return result;
     }
 
-    private WriteResult WriteMarked(
-        in CacheKey key,
-        in EntryPrefix prefix,
-        ReadOnlySpan<byte> value,
-        in WriteOptions marked,
+    [SkipLocalsInit]
+    private WriteResult WriteWithPrefix(
+        in KeySpan key, in EntryPrefix prefix, ReadOnlySpan<byte> value, in WriteOptions unmarked, long now,
         UncommittedEntry? received)
     {
-        if (received is not null) return store.Write(received, marked, locks.GetTime(key.Hash));
-        return marked.IsMarked ? WriteWithPrefix(key, prefix, value, marked) : WriteStored(key, value, marked);
-    }
+        bool isLoaded = prefix.IsNegative || prefix.IsProvisional || prefix.RefreshAt != 0;
+        if (isLoaded && !HasLoadedEntries) HasLoadedEntries = true;
 
-    private WriteResult WriteWithPrefix(
-        in CacheKey key, in EntryPrefix prefix, ReadOnlySpan<byte> value, in WriteOptions options)
-    {
+        WriteOptions options = unmarked with { IsMarked = true };
+        if (received is not null) return store.Write(received, options, now);
         if (value.Length > StoreOptions.MaxValueBytesLimit - prefix.Length)
         {
             bool fits = value.Length <= GetMaxBytes(prefix.Type) - prefix.Length;
@@ -94,12 +90,12 @@ internal sealed class EntryWriter(EntryStore store, KeyLockTable locks)
 
         Span<byte> encodedPrefix = stackalloc byte[prefix.Length];
         prefix.WriteTo(encodedPrefix);
-        return store.Write(key.StoreKey, encodedPrefix, value, options, locks.GetTime(key.Hash));
+        return store.Write(key.StoreKey, encodedPrefix, value, options, now);
     }
 
     // The caller's buffer is bounded, and so is the uncommitted entry, which exists only while the buffer is copied.
     private WriteResult WriteOversized(
-        in CacheKey key, in EntryPrefix prefix, ReadOnlySpan<byte> value, in WriteOptions options)
+        in KeySpan key, in EntryPrefix prefix, ReadOnlySpan<byte> value, in WriteOptions options)
     {
         long now = locks.GetTime(key.Hash);
         BeginWriteStatus status = store.BeginWrite(
@@ -117,17 +113,11 @@ internal sealed class EntryWriter(EntryStore store, KeyLockTable locks)
         }
     }
 
-    /// <summary>Stores raw bytes that already include the entry's prefix, if it has one.</summary>
-    public WriteResult WriteStored(in CacheKey key, ReadOnlySpan<byte> stored, in WriteOptions options) =>
-        stored.Length > StoreOptions.MaxValueBytesLimit
-            ? new WriteResult(WriteStatus.TooLarge, 0)
-            : store.Write(key.StoreKey, stored, options, locks.GetTime(key.Hash));
-
     /// <summary>
     /// Removes an entry. If <paramref name="options"/> has a version and an expiration time, the store leaves a
     /// tombstone.
     /// </summary>
-    public WriteResult Remove(in CacheKey key, in WriteOptions options)
+    public WriteResult Remove(in KeySpan key, in WriteOptions options)
     {
         WriteResult result = store.Remove(key.StoreKey, options, locks.GetTime(key.Hash));
 
@@ -141,28 +131,31 @@ internal sealed class EntryWriter(EntryStore store, KeyLockTable locks)
     /// Returns whether a key has neither an entry nor a tombstone. It finds out by attempting a removal with the lowest
     /// version, 1. That removal changes nothing: any entry or tombstone is newer, and it creates no tombstone itself.
     /// </summary>
-    public bool HasNoEntryOrTombstone(in CacheKey key) =>
+    public bool HasNoEntryOrTombstone(in KeySpan key) =>
         Remove(key, new WriteOptions(Version: 1, When: Condition.IfNewer)).Status is WriteStatus.NotFound;
 
     /// <summary>
     /// Returns the highest version among the tombstones that the store has evicted early for <paramref name="key"/> or
     /// for other keys that are tracked together with it. The key may have been removed at any version up to this one.
     /// </summary>
-    public ulong GetTombstoneWatermark(in CacheKey key) => store.GetWatermark(key.Slot % store.WatermarkCount);
+    public ulong GetTombstoneWatermark(in KeySpan key) => store.GetWatermark(key.Slot % store.WatermarkCount);
 
     /// <inheritdoc cref="EntryStore.MergeUsage"/>
-    public bool MergeUsage(in CacheKey key, ulong version, EntryUsage usage) =>
+    public bool MergeUsage(in KeySpan key, ulong version, EntryUsage usage) =>
         store.MergeUsage(key.StoreKey, version, usage, locks.GetTime(key.Hash));
 
-    /// <summary>Overwrites ranges of the value that follows an entry's prefix, if that is possible in place.</summary>
-    public bool TryPatch(in CacheKey key, int prefixLength, PatchRanges ranges, in WriteOptions options) =>
-        store.TryPatch(
-            key.StoreKey, ranges, prefixLength, options with { IsMarked = prefixLength > 0 }, locks.GetTime(key.Hash));
+    /// <summary>Gives a value a new length and overwrites ranges of it, if that is possible in place.</summary>
+    public bool TryPatch(in KeySpan key, in EntryHeader old, int length, PatchRanges ranges, in WriteOptions options)
+    {
+        WriteOptions marked = options with { IsMarked = old.PrefixLength > 0 };
+        int addedBytes = length - old.Length;
+        return store.TryPatch(key.StoreKey, ranges, old.PrefixLength, marked, locks.GetTime(key.Hash), addedBytes);
+    }
 
     /// <summary>Changes an entry's version and expiration without rewriting its value.</summary>
     /// <param name="key">The key of the entry.</param>
     /// <param name="options">The new version and expiration, and the condition for the change.</param>
     /// <param name="prefix">An encoded prefix that replaces the entry's prefix of the same length, or empty.</param>
-    public WriteResult Expire(in CacheKey key, in WriteOptions options, ReadOnlySpan<byte> prefix = default) =>
+    public WriteResult Expire(in KeySpan key, in WriteOptions options, ReadOnlySpan<byte> prefix = default) =>
         store.SetExpiration(key.StoreKey, options, locks.GetTime(key.Hash), prefix);
 }

@@ -56,7 +56,6 @@ internal sealed class InvalidationWatermarks : IWatermarks
     private long _mergedCount;
     private long _raiseCount;
     private long _clearCount;
-    private bool _isRaising;
 
     /// <summary>
     /// The lowest watermark of a tag or prefix that was raised after <see cref="BeginForgetting"/>, or the highest
@@ -152,30 +151,6 @@ internal sealed class InvalidationWatermarks : IWatermarks
 
     /// <summary>Returns the watermarks of key prefixes as pairs of prefix and version.</summary>
     public IEnumerable<KeyValuePair<byte[], ulong>> GetPrefixes() => _prefixes.GetWatermarks();
-
-    /// <summary>
-    /// Announces that the caller is about to take a version from the clock and raise a watermark to it.
-    /// <see cref="WaitForRaise"/> blocks until the same thread calls <see cref="EndRaise"/>.
-    /// </summary>
-    public void BeginRaise()
-    {
-        _lock.Enter();
-        Interlocked.Exchange(ref _isRaising, true);
-    }
-
-    public void EndRaise()
-    {
-        Volatile.Write(ref _isRaising, false);
-        _lock.Exit();
-    }
-
-    /// <summary>Waits while another thread is between <see cref="BeginRaise"/> and <see cref="EndRaise"/>.</summary>
-    public void WaitForRaise()
-    {
-        if (!Volatile.Read(ref _isRaising)) return;
-        _lock.Enter();
-        _lock.Exit();
-    }
 
     /// <summary>Invalidates all entries of the group whose version is at most <paramref name="version"/>.</summary>
     public void RaiseGroup(ulong version)

@@ -1,4 +1,5 @@
 using System.Numerics;
+using System.Runtime.CompilerServices;
 
 namespace Pinyon.Entries;
 
@@ -10,7 +11,8 @@ namespace Pinyon.Entries;
 internal sealed class KeyLockTable(MonotonicTime time)
 {
     // Keys are divided by hash into 64 stripes, so a set of stripes is one 64-bit mask. A write of one key holds the
-    // lock of its stripe. A procedure holds the locks of all its keys, and takes them in ascending order.
+    // lock of its stripe. A procedure holds the locks of all its keys, and takes them in ascending order. The same
+    // lock guards the key's copies (TrackingTable), its load (FlightTable) and its load lease (LoadLeaseTable).
     //
     // Readers take no lock. Each stripe has a sequence number, which is odd while a procedure holds the stripe:
     //
@@ -25,12 +27,13 @@ internal sealed class KeyLockTable(MonotonicTime time)
     // Shared threads wait for stripes, so only brief work may hold one. A long procedure runs on a worker under the
     // locks of its own keys, and takes a stripe only to write (see WorkerKeyScope).
     //
-    // Lock order: key locks, then the lock of a load lease or of the invalidation watermarks, then the store's locks.
+    // Lock order: key locks, then those of replication streams or invalidation watermarks, then the store's locks.
+    // A stream that overflows also takes the lock of the SlotCoordinator.
 
     /// <summary>The mask that covers every key.</summary>
     public const ulong AllStripes = ulong.MaxValue;
 
-    private const int StripeCount = 64;
+    public const int StripeCount = 64;
 
     /// <summary>The distance between the states of two stripes, in array elements, which is one cache line.</summary>
     private const int Stride = 4;
@@ -45,20 +48,15 @@ internal sealed class KeyLockTable(MonotonicTime time)
     /// <summary>The number of procedures on workers. At zero, reads skip a thread-static lookup.</summary>
     private int _workerCount;
 
-    /// <summary>The lock of each stripe. The low bits of a key's hash are the index of its stripe.</summary>
-    public IReadOnlyList<Lock> Stripes => _locks;
-
-    /// <summary>Whether this thread runs a procedure on a worker, whose keys no other procedure can write.</summary>
-    public bool IsOnWorker => _workerCount > 0 && _workerTime != 0;
-
     /// <summary>Returns the bit of a key's stripe. Combine the bits of several keys for <see cref="Enter"/>.</summary>
     public static ulong MaskOf(in CacheKey key) => 1UL << GetStripe(key.Hash);
 
+    /// <summary>Returns the lock of a key's stripe, whose index is the low bits of the key's hash.</summary>
     public Lock GetLock(ulong keyHash) => _locks[GetStripe(keyHash)];
 
     /// <summary>Asserts that the current thread holds a key's lock.</summary>
-    public void AssertHeld(in CacheKey key) =>
-        Invariant.Assert(GetLock(key.Hash).IsHeldByCurrentThread, "A key is changed only under its lock.");
+    public void AssertHeld(ulong keyHash) =>
+        Invariant.Assert(GetLock(keyHash).IsHeldByCurrentThread, "A key is changed only under its lock.");
 
     /// <summary>
     /// Begins a procedure, which excludes all other readers and writers from the stripes in <paramref name="mask"/>
@@ -111,6 +109,12 @@ internal sealed class KeyLockTable(MonotonicTime time)
         }
     }
 
+    /// <summary>Waits for the writes and procedures that hold a stripe now.</summary>
+    public void Drain()
+    {
+        foreach (Lock stripe in _locks) stripe.EnterScope().Dispose();
+    }
+
     /// <summary>Begins a read without a lock. Returns false if a procedure holds the key's stripe.</summary>
     public bool TryBeginRead(ulong keyHash, out int sequence)
     {
@@ -136,15 +140,19 @@ internal sealed class KeyLockTable(MonotonicTime time)
     }
 
     /// <summary>Returns the time of this thread's procedure on a key, or the current time if there is none.</summary>
-    public long GetTime(ulong keyHash)
-    {
-        if (IsOnWorker) return _workerTime;
-        return IsInTransaction(keyHash) && GetLock(keyHash).IsHeldByCurrentThread ? GetStartTime(keyHash) : time.Now;
-    }
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    public long GetTime(ulong keyHash) =>
+        _workerCount == 0 && !IsInTransaction(keyHash) ? time.Now : GetProcedureTime(keyHash);
 
     /// <summary>Returns whether a procedure holds a key's stripe, and began before the key's entry expired.</summary>
     public bool IsLiveInProcedure(ulong keyHash, long expirationTime) =>
         IsInTransaction(keyHash) && GetStartTime(keyHash) < expirationTime;
+
+    private long GetProcedureTime(ulong keyHash)
+    {
+        if (_workerCount > 0 && _workerTime != 0) return _workerTime;
+        return IsInTransaction(keyHash) && GetLock(keyHash).IsHeldByCurrentThread ? GetStartTime(keyHash) : time.Now;
+    }
 
     private bool IsInTransaction(ulong keyHash) => !TryBeginRead(keyHash, out _);
 

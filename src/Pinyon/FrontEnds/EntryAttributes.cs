@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
 using Pinyon.Entries;
 using Pinyon.Store;
@@ -32,15 +33,17 @@ internal readonly record struct EntryAttributes
     /// Returns the attributes of a stored entry. They omit a loader's refresh time, so an entry that is rewritten with
     /// them is no longer reloaded in the background, nor served after it has expired.
     /// </summary>
-    public static EntryAttributes Of(in EntryLookupResult lookup, in EntryMetadata metadata) => new()
+    public static EntryAttributes Of(in EntryHeader entry, in EntryBuffer buffer)
     {
-        ExpiresAt = metadata.ExpiresAt,
-        TimeToIdle = metadata.TimeToIdle,
-        Flags = lookup.Flags,
-        Type = lookup.Type,
-        ContentType = lookup.ContentType,
-        Tags = metadata.Tags,
-    };
+        var attributes = new EntryAttributes
+        {
+            ExpiresAt = entry.ExpiresAt,
+            TimeToIdle = entry.TimeToIdle,
+            Flags = entry.Flags,
+            Type = entry.Type,
+        };
+        return entry.PrefixLength > EntryPrefix.MinLength ? attributes.WithPrefix(buffer.Prefix) : attributes;
+    }
 
     /// <summary>Returns the attributes that are stored in front of the value.</summary>
     public EntryPrefix ToPrefix() =>
@@ -53,4 +56,8 @@ internal readonly record struct EntryAttributes
         ExpiresAt = ExpiresAt,
         TimeToIdle = TimeToIdle,
     };
+
+    [MethodImpl(MethodImplOptions.NoInlining)]
+    private EntryAttributes WithPrefix(in EntryPrefix prefix) =>
+        this with { ContentType = ContentTypeCodec.Decode(prefix.ContentType), Tags = prefix.Tags.ToArray() };
 }

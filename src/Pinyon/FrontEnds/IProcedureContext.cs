@@ -1,5 +1,6 @@
 using Pinyon.Messages;
 using Pinyon.Procedures;
+using Pinyon.Store;
 
 namespace Pinyon.FrontEnds;
 
@@ -17,7 +18,10 @@ internal interface IProcedureContext : IProcedureView, IDisposable
     int RefusedBytes { get; }
 
     /// <summary>Declares a key that the procedure may use, and copies its bytes.</summary>
-    void Declare(ReadOnlySpan<byte> key);
+    void Declare(EntryKey key);
+
+    /// <inheritdoc cref="Declare(EntryKey)"/>
+    void Declare(ReadOnlySpan<byte> key) => Declare(new EntryKey(key));
 
     /// <summary>Declares a key that the procedure may use, without copying its bytes.</summary>
     void Declare(in CacheKey key);

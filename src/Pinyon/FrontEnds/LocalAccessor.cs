@@ -1,3 +1,5 @@
+using System.Buffers;
+using System.Runtime.CompilerServices;
 using Pinyon.Cluster;
 using Pinyon.Entries;
 using Pinyon.Messages;
@@ -10,7 +12,8 @@ namespace Pinyon.FrontEnds;
 
 /// <summary>
 /// Reads and writes a group's keys synchronously and without allocating, as long as no other member and no loader has
-/// to be awaited. Otherwise it changes nothing, and the caller uses the <see cref="RequestRouter"/>.
+/// to be awaited. Otherwise it changes nothing, and the caller uses the <see cref="RequestRouter"/>. Only
+/// <see cref="TryStartWrite"/> can wait, for replicas.
 /// </summary>
 /// <remarks>
 /// No key or value is retained after a call, so both can be slices of a connection's input buffer. The calls are
@@ -20,13 +23,6 @@ internal sealed class LocalAccessor(LocalGroup group, ViewPublisher views, NodeC
 {
     /// <summary>The length of the longest value that is worth copying instead of streaming.</summary>
     public const int MaxCopiedLength = PeerResult.MaxInlineValueLength;
-
-    /// <inheritdoc cref="EntryStore.PrefetchCount"/>
-    public const int PrefetchCount = EntryStore.PrefetchCount;
-
-    /// <summary>The array for the next key that this thread sets. It is null while a write uses it.</summary>
-    [ThreadStatic]
-    private static byte[]? _spareKeyBuffer;
 
     /// <inheritdoc cref="EntryEventDispatcher.Observer"/>
     public IKeyObserver? Observer
@@ -74,32 +70,45 @@ internal sealed class LocalAccessor(LocalGroup group, ViewPublisher views, NodeC
     /// <summary>Reads a key from this node's store or, if another member owns it, from the near cache.</summary>
     /// <param name="key">The key to read.</param>
     /// <param name="load">Whether a missing key would have to be loaded, if the group has a loader.</param>
-    /// <param name="maxLength">The size of the largest entry to copy, in bytes, including its tags.</param>
-    /// <param name="sink">Receives the value.</param>
-    /// <param name="entry">The entry's metadata, if an entry was found.</param>
-    public LocalReadStatus Read<TSink>(
-        scoped ReadOnlySpan<byte> key, bool load, int maxLength, ref TSink sink, out LocalEntry entry)
-        where TSink : IValueSink, allows ref struct =>
-        Read(new EntryKey(key), GetSlot(key), load, maxLength, ref sink, out entry);
-
-    /// <summary>Reads a key whose hash and slot in this group are already known.</summary>
-    public LocalReadStatus Read<TSink>(
-        scoped EntryKey key, int slot, bool load, int maxLength, ref TSink sink, out LocalEntry entry)
-        where TSink : IValueSink, allows ref struct
+    /// <param name="buffer">Receives the entry's bytes.</param>
+    /// <param name="entry">Describes the entry, if one was found.</param>
+    public LocalReadStatus Read(in KeySpan key, bool load, ref EntryBuffer buffer, out EntryHeader entry)
     {
+        // 1. Check that this node serves the key, and that no transaction is replacing its value.
+        entry = default;
         ClusterView view = views.Current;
-        bool isOwner = view.IsServing(slot);
-        LocalReadStatus status = isOwner
-            ? ReadStore(key, slot, load, maxLength, ref sink, out entry)
-            : ReadNearCache(view, key, slot, maxLength, ref sink, out entry);
+        if (!view.IsServing(key.Slot)) return ReadNearCache(view, key, ref buffer, ref entry);
+        if (group.TransactionLocks.BlocksRead(key.Hash)) return LocalReadStatus.NeedsRequest;
 
-        // A read that continues asynchronously is counted and logged there.
-        if (status is LocalReadStatus.NeedsRequest) return status;
-        if (!isOwner) group.Counters.Gets.Add(1);
-        if (!node.RequestLog.IsEnabled || status is LocalReadStatus.TooLarge) return status;
+        // 2. Copy the entry, without a lock.
+        group.KeyReader.Read(key, ref buffer, out entry);
 
-        if (isOwner) node.RequestLog.LogTarget(PeerOperation.Get, group.Name, key.Bytes, slot, view, view.Self);
-        else node.RequestLog.LogNearCacheHit(group.Name, key.Bytes);
+        // 3. Count the read, unless it continues as a request, which does its own counting.
+        if (entry.IsMissing)
+        {
+            if (load && group.HasLoader) return LocalReadStatus.NeedsRequest;
+            group.Counters.Gets.Add(1);
+            group.Analyzer.RecordMiss(key.StoreKey, entry.KnownMissCause);
+        }
+        else
+        {
+            if (buffer.IsTooLarge) return LocalReadStatus.NeedsRequest;
+            group.KeyReader.RecordHit(key, entry, group.Counters.DirectHits);
+        }
+
+        if (node.RequestLog.IsEnabled) Log(PeerOperation.Get, key);
+        return GetStatus(entry);
+    }
+
+    /// <summary>Appends a string of up to <see cref="MaxCopiedLength"/> bytes to a writer, if it is a hit.</summary>
+    public LocalReadStatus CopyTo(EntryKey key, IBufferWriter<byte> destination) => CopyTo(WithSlot(key), destination);
+
+    /// <inheritdoc cref="CopyTo(EntryKey, IBufferWriter{byte})"/>
+    public LocalReadStatus CopyTo(in KeySpan key, IBufferWriter<byte> destination)
+    {
+        var buffer = new EntryBuffer(MaxCopiedLength, destination);
+        LocalReadStatus status = Read(key, load: true, ref buffer, out _);
+        if (status is LocalReadStatus.Hit) buffer.AdvanceWriter();
         return status;
     }
 
@@ -109,86 +118,86 @@ internal sealed class LocalAccessor(LocalGroup group, ViewPublisher views, NodeC
     /// <param name="timeToLive">The time to live in milliseconds, or 0 for the group's default.</param>
     /// <param name="outcome">The outcome of the write, which can be an error.</param>
     /// <returns>False if the write must be made asynchronously.</returns>
-    public bool TrySet(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long timeToLive, out SetOutcome outcome)
+    public bool TrySet(EntryKey key, ReadOnlySpan<byte> value, long timeToLive, out SetOutcome outcome)
     {
-        outcome = default;
-        if (!AcceptsWrites) return false;
+        var write = new KeyWrite(WithSlot(key), value, timeToLive);
+        bool isDone = TryWrite(ref write);
+        bool isRefused = isDone && write.Status is not PeerStatus.Stored;
+        outcome = new SetOutcome(write.Version, isRefused ? ToError(write) : null);
+        return isDone;
 
-        // The tables of loads and leases are keyed by CacheKey, which cannot wrap a span. They copy what they retain.
-        byte[] keyBytes = _spareKeyBuffer is { } spare && spare.Length >= key.Length ? spare : new byte[key.Length];
-        _spareKeyBuffer = null;
-        key.CopyTo(keyBytes);
-        var cacheKey = new CacheKey(keyBytes.AsMemory(0, key.Length));
-        var item = new PeerItem(cacheKey.WithSlot(group.SlotMapping), TimeToLive: timeToLive);
-        var write = new KeyWrite(PeerOperation.Set, item, value);
-        bool isDone = group.Executor.TryWrite(write, mayWait: false, out PeerResult result, out _);
-        _spareKeyBuffer = keyBytes;
-        if (!isDone) return false;
-
-        outcome = new SetOutcome(result.Version, result.Status is PeerStatus.Stored ? null : ToError(result));
-        return true;
-
-        static CacheException? ToError(in PeerResult refusal) =>
-            FailureMapper.ResolveStatus(new ItemOutcome(refusal)).Error;
+        [MethodImpl(MethodImplOptions.NoInlining)]
+        static CacheException? ToError(in KeyWrite refused) =>
+            FailureMapper.ResolveStatus(new ItemOutcome(refused.Result)).Error;
     }
 
-    /// <summary>Starts a set, delete or update that has to await nothing but the key's replicas.</summary>
-    /// <inheritdoc cref="OperationExecutor.TryWrite" path="/returns"/>
-    public bool TryStartWrite(PeerOperation operation, in PeerItem item, out ValueTask<PeerResult> write)
+    /// <summary>Starts a set, delete or update of a string that has to await nothing but the key's replicas.</summary>
+    /// <returns>False if the write needs a request. Nothing has then changed.</returns>
+    public bool TryStartWrite(PeerOperation operation, in PeerItem item, out ValueTask<PeerResult> completion)
     {
-        write = default;
-        if (!CanWrite(operation, item)) return false;
+        completion = default;
+        bool isSupported = operation is PeerOperation.Set or PeerOperation.Delete or PeerOperation.Update;
+        if (!isSupported || item is not { Stream: null, Type: EntryType.String }) return false;
 
         PeerItem slotted = item with { Key = item.Key.WithSlot(group.SlotMapping) };
-        var keyWrite = new KeyWrite(operation, slotted, item.Value.Span);
-        if (!group.Executor.TryWrite(keyWrite, mayWait: true, out PeerResult result, out var sequence)) return false;
-
-        write = sequence is null ? new(result) : sequence.ReplicateAndEndAsync(result);
+        var write = new KeyWrite(operation, slotted);
+        if (group.Replicas.MustWait(write.Key.Slot)) return TryStartReplicated(ref write, out completion);
+        if (!TryWrite(ref write)) return false;
+        completion = new(write.Result);
         return true;
     }
 
-    private bool CanWrite(PeerOperation operation, in PeerItem item)
+    private static LocalReadStatus GetStatus(in EntryHeader entry)
     {
-        bool isSupported = operation is PeerOperation.Set or PeerOperation.Delete or PeerOperation.Update;
-        return isSupported && item.Stream is null && AcceptsWrites;
+        if (entry.State is not EntryState.Found) return LocalReadStatus.Miss;
+        return entry.Type is EntryType.String ? LocalReadStatus.Hit : LocalReadStatus.WrongType;
     }
 
-    private LocalReadStatus ReadStore<TSink>(
-        scoped EntryKey key, int slot, bool load, int maxLength, ref TSink sink, out LocalEntry entry)
-        where TSink : IValueSink, allows ref struct
+    private KeySpan WithSlot(EntryKey key) => new(key, GetSlot(key.Bytes));
+
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    private bool TryWrite(ref KeyWrite write)
     {
-        entry = default;
-        if (group.TransactionLocks.BlocksRead(key.Hash)) return LocalReadStatus.NeedsRequest;
+        // Do not take a lock for another member's key.
+        if (!AcceptsWrites || !views.Current.ServedSlots.Contains(write.Key.Slot)) return false;
 
-        EntryLookupResult lookup = group.KeyReader.Read(key, slot, maxLength, ref sink);
-        if (lookup.State is EntryState.Found)
+        group.KeyWriter.Apply(ref write);
+        if (write.Status is PeerStatus.Locked or PeerStatus.DeadlineExceeded) return false;
+        if (node.RequestLog.IsEnabled) Log(write.Operation, write.Key);
+        return true;
+    }
+
+    private bool TryStartReplicated(ref KeyWrite write, out ValueTask<PeerResult> completion)
+    {
+        var sequence = WriteSequence.Begin(group.NearCache, group.Replicas, views);
+        write.Sequence = sequence;
+        bool isApplied = false;
+        try
         {
-            entry = new LocalEntry(lookup.Version, lookup.Flags, lookup.TimeToLive)
-            {
-                Type = lookup.Type,
-                ContentType = lookup.ContentType,
-                CacheStatus = lookup.CacheStatus,
-            };
-            return entry.Status;
+            isApplied = sequence.TryAdmit([write.Item.Key], out _) && sequence.TryInvalidate() && TryWrite(ref write);
+            completion = isApplied ? sequence.ReplicateAndEndAsync(write.Result) : default;
+            return isApplied;
         }
+        finally
+        {
+            if (!isApplied) sequence.Dispose();
+        }
+    }
 
-        if (lookup.State is EntryState.TooLarge) return LocalReadStatus.TooLarge;
-        if (lookup.State is EntryState.NegativeHit) return LocalReadStatus.Miss;
-        if (load && group.HasLoader) return LocalReadStatus.NeedsRequest;
+    private LocalReadStatus ReadNearCache(
+        ClusterView view, in KeySpan key, ref EntryBuffer buffer, ref EntryHeader entry)
+    {
+        bool isFound = view.ChooseTarget(key.Slot, out MemberLink? owner) == 0
+            && owner is not null
+            && group.NearCache?.TryRead(view, owner, key.StoreKey, ref buffer, out entry) is true;
+        if (!isFound) return LocalReadStatus.NeedsRequest;
 
         group.Counters.Gets.Add(1);
-        group.Analyzer.RecordMiss(key, lookup.KnownMissCause);
-        return LocalReadStatus.Miss;
+        if (node.RequestLog.IsEnabled) node.RequestLog.LogNearCacheHit(group.Name, key.Bytes);
+        return GetStatus(entry);
     }
 
-    private LocalReadStatus ReadNearCache<TSink>(
-        ClusterView view, scoped EntryKey key, int slot, int maxLength, ref TSink sink, out LocalEntry entry)
-        where TSink : IValueSink, allows ref struct
-    {
-        entry = default;
-        bool isOwnerReachable = view.ChooseTarget(slot, out MemberLink? owner) == 0;
-        return isOwnerReachable && owner is not null && group.NearCache is { } nearCache
-            ? nearCache.Read(view, owner, key, maxLength, ref sink, out entry)
-            : LocalReadStatus.NeedsRequest;
-    }
+    [MethodImpl(MethodImplOptions.NoInlining)]
+    private void Log(PeerOperation operation, in KeySpan key) =>
+        node.RequestLog.LogTarget(operation, group.Name, key.Bytes, key.Slot, views.Current, node.Self!);
 }

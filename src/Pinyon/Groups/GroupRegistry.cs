@@ -277,6 +277,11 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
         foreach (IViewObserver group in Observers) group.OnViewChanging(before, after);
     }
 
+    void IViewObserver.DrainWrites()
+    {
+        foreach (LocalGroup group in All) group.KeyLocks.Drain();
+    }
+
     void IViewObserver.OnViewChanged(ClusterView before, ClusterView after)
     {
         foreach (IViewObserver group in Observers) group.OnViewChanged(before, after);

@@ -119,21 +119,11 @@ internal sealed class GroupInvalidator(
 
     private PeerResult ApplyLocked(PeerOperation operation, in PeerItem item, ulong notAfter)
     {
-        PeerResult result;
-        watermarks.BeginRaise();
-        try
-        {
-            result = RaiseWatermark(operation, item, notAfter);
-        }
-        finally
-        {
-            watermarks.EndRaise();
-        }
-
+        PeerResult result = RaiseWatermark(operation, item, notAfter);
         if (result.Status is not PeerStatus.Stored) return result;
 
         ReadOnlyMemory<byte> prefix = item.Key.Bytes;
-        if (operation is PeerOperation.Clear) flights?.DetachAll();
+        if (operation is PeerOperation.Clear) flights?.DetachWhere(static _ => true);
         if (operation is PeerOperation.RemovePrefix) DetachLoads(key => key.Bytes.Span.StartsWith(prefix.Span));
         if (item.Detail is InvalidationRound { Watermark: > 0, Announcement: { } announcement })
         {

@@ -5,12 +5,13 @@ namespace Pinyon.Loading;
 
 /// <summary>
 /// Tracks which callers currently have permission to load one key. Each such caller holds a lease token that expires
-/// unless it is renewed. Hold <see cref="Lock"/> while using this class.
+/// unless it is renewed. Hold the key's lock while using this class.
 /// </summary>
+/// <param name="key">The key, with its own copy of the bytes.</param>
 /// <param name="loadTimeout">
 /// The load timeout in milliseconds, after which a second caller may be granted a token.
 /// </param>
-internal sealed class LoadLease(long loadTimeout)
+internal sealed class LoadLease(CacheKey key, long loadTimeout)
 {
     // A lease token is the version that the loaded entry will have. The next caller gets a token when the previous
     // token is in one of these states:
@@ -32,18 +33,13 @@ internal sealed class LoadLease(long loadTimeout)
 
     private readonly List<LeaseToken> _tokens = new(MaxTokens);
 
-    public Lock Lock { get; } = new();
+    public CacheKey Key => key;
 
     /// <summary>
     /// Completes when the lease is released or revoked, so that the waiting callers try again to acquire it. The result
     /// is the holder's release, or null if the lease was revoked. Continuations run on the completing thread.
     /// </summary>
     public TaskCompletionSource<LoadLeaseRelease?> Changed { get; set; } = new();
-
-    /// <summary>
-    /// Whether the lease has been revoked and removed from its table, which invalidates all its tokens.
-    /// </summary>
-    public bool IsRevoked { get; set; }
 
     /// <summary>
     /// The latest expiration time among the lease's tokens, which may be in the past, or 0 if the lease has no tokens.
@@ -70,7 +66,7 @@ internal sealed class LoadLease(long loadTimeout)
         ? new LeaseToken(version, now + RenewalTimeout, now + loadTimeout)
         : new LeaseToken(version, now + Math.Min(fixedDuration, MaxFixedDuration), TimesOutAt: long.MaxValue));
 
-    public bool HasToken(ulong version) => !IsRevoked && _tokens.Exists(token => token.Version == version);
+    public bool HasToken(ulong version) => _tokens.Exists(token => token.Version == version);
 
     /// <summary>Renews the lease token <paramref name="version"/>, which must belong to this lease.</summary>
     /// <returns>True if the load is still within the load timeout.</returns>

@@ -43,7 +43,7 @@ internal sealed class LoadLeaseTable(
     /// </summary>
     private const long RetentionMilliseconds = 10_000;
 
-    private readonly ConcurrentDictionary<CacheKey, LoadLease> _leases = new();
+    private readonly ConcurrentDictionary<CacheKey, LoadLease> _leases = new(KeySpanComparer.Instance);
     private readonly MemoryBudget _memory = new(maxBytes);
 
     /// <summary>
@@ -51,14 +51,14 @@ internal sealed class LoadLeaseTable(
     /// </summary>
     public long LoadTimeoutMilliseconds { get; } = TimeMath.ToMilliseconds(loadTimeout);
 
-    /// <summary>Returns the load lease for <paramref name="key"/>, or null if the key has none.</summary>
-    public LoadLease? Find(in CacheKey key) => _memory.UsedBytes == 0 ? null : _leases.GetValueOrDefault(key);
+    /// <summary>Returns the load lease of a key whose lock the caller holds, or null if it has none.</summary>
+    public LoadLease? FindLocked(in KeySpan key) =>
+        _memory.UsedBytes > 0 && _leases.GetAlternateLookup<KeySpan>().TryGetValue(key, out var lease) ? lease : null;
 
     /// <summary>Returns whether a caller holds an unexpired load lease for <paramref name="key"/>.</summary>
     public bool IsHeld(in CacheKey key)
     {
-        if (Find(key) is not { } lease) return false;
-        lock (lease.Lock) return lease.ExpiresAt > node.Time.Now;
+        lock (GetLock(key)) return FindLocked(key)?.ExpiresAt > node.Time.Now;
     }
 
     /// <summary>
@@ -115,24 +115,20 @@ internal sealed class LoadLeaseTable(
         }
     }
 
-    /// <summary>Revokes a load lease and removes it from the table. The caller must hold the lease's lock.</summary>
-    /// <returns>The signal that wakes the waiting callers. Pass it to <see cref="Wake"/> afterward.</returns>
-    public TaskCompletionSource<LoadLeaseRelease?> RevokeLocked(in CacheKey key, LoadLease lease)
+    /// <summary>Removes a load lease under its key's lock. Call <see cref="Wake"/> afterward.</summary>
+    public void RevokeLocked(LoadLease lease)
     {
-        lease.IsRevoked = true;
-        if (_leases.TryRemove(new(key, lease))) _memory.Release(SizeOf(key));
-        return lease.Changed;
+        if (_leases.TryRemove(new(lease.Key, lease))) _memory.Release(SizeOf(lease.Key));
     }
 
     /// <summary>
     /// Wakes the callers that wait for a revoked lease. They resume on this thread, unless it holds the key's lock, as
-    /// it does in a procedure. The caller must not hold the lease's lock.
+    /// it does in a procedure.
     /// </summary>
-    public void Wake(in CacheKey key, TaskCompletionSource<LoadLeaseRelease?> waiters)
+    public void Wake(LoadLease lease)
     {
-        bool holdsKeyLock = reader.KeyLocks.GetLock(key.Hash).IsHeldByCurrentThread;
-        if (holdsKeyLock) node.Tasks.Defer(() => waiters.TrySetResult(null));
-        else waiters.TrySetResult(null);
+        if (GetLock(lease.Key).IsHeldByCurrentThread) node.Tasks.Defer(() => lease.Changed.TrySetResult(null));
+        else lease.Changed.TrySetResult(null);
     }
 
     /// <summary>
@@ -142,15 +138,14 @@ internal sealed class LoadLeaseTable(
     /// <returns>"Found" if no write or invalidation has superseded the caller's load; otherwise "not found".</returns>
     public PeerStatus Release(in PeerItem item, LoadLeaseRelease release)
     {
-        if (Find(item.Key) is not { } lease) return PeerStatus.NotFound;
         TaskCompletionSource<LoadLeaseRelease?> changed;
-        lock (lease.Lock)
+        lock (GetLock(item.Key))
         {
-            if (!lease.HasToken(release.Token)) return PeerStatus.NotFound;
+            if (FindLocked(item.Key) is not { } lease || !lease.HasToken(release.Token)) return PeerStatus.NotFound;
             lease.Release(release.Token);
             changed = lease.Changed;
             lease.Changed = new TaskCompletionSource<LoadLeaseRelease?>();
-            if (lease.ExpiresAt == 0) RevokeLocked(item.Key, lease);
+            if (lease.ExpiresAt == 0) RevokeLocked(lease);
         }
 
         changed.TrySetResult(release);
@@ -159,23 +154,17 @@ internal sealed class LoadLeaseTable(
         return isCurrent ? PeerStatus.Ok : PeerStatus.NotFound;
     }
 
-    /// <summary>Revokes the load lease of a key that was just written, if the key has a lease.</summary>
-    public void Revoke(in CacheKey key)
-    {
-        if (Find(key) is { } lease) RevokeIf(key, lease, static (_, _) => true);
-    }
-
     /// <summary>
     /// Revokes the load leases of all keys that match a predicate, such as keys that this node no longer owns.
     /// </summary>
-    public void RevokeWhere(Predicate<CacheKey> predicate) => RevokeWhere((key, _) => predicate(key));
+    public void RevokeWhere(Predicate<CacheKey> predicate) => RevokeWhere((LoadLease lease) => predicate(lease.Key));
 
     /// <summary>Removes the load leases that expired more than ten seconds ago.</summary>
     public void Tick()
     {
         if (_memory.UsedBytes > 0)
         {
-            RevokeWhere((_, lease) => lease.ExpiresAt + RetentionMilliseconds < node.Time.Now);
+            RevokeWhere((LoadLease lease) => lease.ExpiresAt + RetentionMilliseconds < node.Time.Now);
         }
     }
 
@@ -197,20 +186,18 @@ internal sealed class LoadLeaseTable(
     {
         changed = Task.FromResult<LoadLeaseRelease?>(null);
         availableAt = 0;
-        if ((Find(key) ?? Add(key)) is not { } lease) return new PeerResult(PeerStatus.Busy);
-        lock (lease.Lock)
+        lock (GetLock(key))
         {
-            if (lease.IsRevoked) return null;
+            if ((FindLocked(key) ?? AddLocked(key)) is not { } lease) return new PeerResult(PeerStatus.Busy);
 
-            // Look up the key again under the lease's lock, and grant no lease if a value was stored meanwhile.
-            // Storing takes the same lock, so the previous lease holder either has stored its value or still holds the
-            // lease.
-            EntryLookupResult lookup = reader.Peek(key, out _);
-            if (wanted.IsReadThrough) reader.ApplyStaleIfError(key.Hash, ref lookup);
-            bool isCached = lookup.VisibleVersion != 0 || (wanted.IsReadThrough && !lookup.IsMissing);
-            if (isCached && lookup.Version != wanted.ReplacedVersion && !wanted.ReplacesAnyVersion)
+            // Look up the key again, and grant no lease if a value was stored meanwhile. Storing takes the same lock,
+            // so the previous lease holder either has stored its value or still holds the lease.
+            EntryHeader entry = reader.Peek(key);
+            if (wanted.IsReadThrough) reader.ApplyStaleIfError(key.Hash, ref entry);
+            bool isCached = entry.VisibleVersion != 0 || (wanted.IsReadThrough && !entry.IsMissing);
+            if (isCached && entry.Version != wanted.ReplacedVersion && !wanted.ReplacesAnyVersion)
             {
-                if (lease.ExpiresAt == 0) RevokeLocked(key, lease);
+                if (lease.ExpiresAt == 0) RevokeLocked(lease);
                 return new PeerResult(PeerStatus.Found);
             }
 
@@ -220,48 +207,50 @@ internal sealed class LoadLeaseTable(
             if (availableAt > now) return null;
             if (wanted.OnlyWaits)
             {
-                if (lease.ExpiresAt == 0) RevokeLocked(key, lease);
+                if (lease.ExpiresAt == 0) RevokeLocked(lease);
                 return new PeerResult(PeerStatus.NotFound);
             }
 
-            ulong leaseToken = node.Clock.Next(lookup.Version);
+            ulong leaseToken = node.Clock.Next(entry.Version);
             lease.Grant(leaseToken, wanted.FixedDuration, now);
             return ToResult(new LoadLeaseGrant(
                 leaseToken,
-                HasEntry: lookup.VisibleVersion != 0,
+                HasEntry: entry.VisibleVersion != 0,
                 HasPreviousLoadFailed: previous is { HasFailed: true }));
         }
     }
 
-    private LoadLease? Add(in CacheKey key)
+    private Lock GetLock(in CacheKey key) => reader.KeyLocks.GetLock(key.Hash);
+
+    private LoadLease? AddLocked(in CacheKey key)
     {
-        // Create the lease with its own copy of the key, because the key is a slice of a message that may be large.
-        var created = new LoadLease(LoadTimeoutMilliseconds);
         if (!_memory.TryReserve(SizeOf(key))) return null;
-        LoadLease lease = _leases.GetOrAdd(key.Copy(), created);
-        if (lease != created) _memory.Release(SizeOf(key));
-        return lease;
+
+        // Copy the key, because it is a slice of a message that may be large.
+        var lease = new LoadLease(key.Copy(), LoadTimeoutMilliseconds);
+        return _leases[lease.Key] = lease;
     }
 
     private PeerStatus Renew(in CacheKey key, ulong token)
     {
-        if (Find(key) is not { } lease) return PeerStatus.NotFound;
-        lock (lease.Lock)
+        lock (GetLock(key))
         {
-            if (!lease.HasToken(token)) return PeerStatus.NotFound;
+            if (FindLocked(key) is not { } lease || !lease.HasToken(token)) return PeerStatus.NotFound;
             return lease.Renew(token, node.Time.Now) ? PeerStatus.LoadLeaseGranted : PeerStatus.LoadOverdue;
         }
     }
 
-    private void RevokeWhere(Func<CacheKey, LoadLease, bool> predicate)
+    private void RevokeWhere(Predicate<LoadLease> predicate)
     {
-        foreach ((CacheKey key, LoadLease lease) in _leases) RevokeIf(key, lease, predicate);
-    }
+        foreach ((CacheKey key, LoadLease lease) in _leases)
+        {
+            lock (GetLock(key))
+            {
+                if (!predicate(lease)) continue;
+                RevokeLocked(lease);
+            }
 
-    private void RevokeIf(CacheKey key, LoadLease lease, Func<CacheKey, LoadLease, bool> predicate)
-    {
-        TaskCompletionSource<LoadLeaseRelease?>? changed;
-        lock (lease.Lock) changed = predicate(key, lease) ? RevokeLocked(key, lease) : null;
-        if (changed is not null) Wake(key, changed);
+            Wake(lease);
+        }
     }
 }

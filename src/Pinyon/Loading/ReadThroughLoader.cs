@@ -12,7 +12,7 @@ namespace Pinyon.Loading;
 /// </remarks>
 internal sealed class ReadThroughLoader(
     GroupOptions options,
-    ILoadTarget entries,
+    LoadResultStore entries,
     FlightTable flights,
     OriginHealth origin,
     IFlightObserver observer,
@@ -105,17 +105,16 @@ internal sealed class ReadThroughLoader(
     public void Refresh(in CacheKey key)
     {
         if (_limiter.BackgroundQueueLength >= MaxQueuedRefreshes || !origin.AllowsReload(key.Hash)) return;
-        FlightStripe stripe = flights[key];
         Flight flight;
-        lock (stripe.Lock)
+        lock (flights.GetLock(key))
         {
-            if (stripe.FindLocked(key) is not null || !entries.IsRefreshDue(key))
+            if (flights.FindLocked(key) is not null || !entries.IsRefreshDue(key))
             {
                 return;
             }
 
             flight = CreateFlight(key);
-            stripe.AddLocked(flight);
+            flights.AddLocked(flight);
         }
 
         Start([flight], deadline: null);
@@ -212,13 +211,12 @@ internal sealed class ReadThroughLoader(
         CacheKey key = waiter.Key;
         Flight? previous = waiter.Flight;
         bool isPrivate = waiter.IsPrivate || _privateKeys[key.Hash % MaxPrivateKeys] == key.Hash;
-        FlightStripe stripe = flights[key];
-        lock (stripe.Lock)
+        lock (flights.GetLock(key))
         {
             waiter.Outcome = entries.Lookup(key);
             if (waiter.Outcome is not null) return;
 
-            Flight? running = stripe.FindLocked(key);
+            Flight? running = flights.FindLocked(key);
             if (running is not null && !isPrivate)
             {
                 running.WaiterCount++;
@@ -229,7 +227,7 @@ internal sealed class ReadThroughLoader(
 
             // Writes find only one flight per key, so a further flight must not store its result.
             Flight flight = CreateFlight(key);
-            if (running is null) stripe.AddLocked(flight);
+            if (running is null) flights.AddLocked(flight);
             else flight.IsDetached = true;
             waiter.Start(flight);
             started.Add(flight);
@@ -338,8 +336,7 @@ internal sealed class ReadThroughLoader(
 
     private LoadOutcome? StoreResult(Flight flight, LoadResult loaded)
     {
-        FlightStripe stripe = flights[flight.Key];
-        lock (stripe.Lock)
+        lock (flights.GetLock(flight.Key))
         {
             try
             {
@@ -356,7 +353,7 @@ internal sealed class ReadThroughLoader(
             }
             finally
             {
-                stripe.RemoveLocked(flight);
+                flights.RemoveLocked(flight);
             }
         }
     }
@@ -405,15 +402,14 @@ internal sealed class ReadThroughLoader(
     // queued is abandoned and removed from the table, so that later callers do not join a cancelled load.
     private void RemoveWaiter(Flight flight)
     {
-        FlightStripe stripe = flights[flight.Key];
-        lock (stripe.Lock)
+        lock (flights.GetLock(flight.Key))
         {
             if (--flight.WaiterCount > 0 || flight.IsCompleted || flight.Call is { HasStarted: true })
             {
                 return;
             }
 
-            stripe.RemoveLocked(flight);
+            flights.RemoveLocked(flight);
             flight.IsDetached = true;
         }
 

@@ -57,7 +57,4 @@ internal sealed record PeerRequest(
         PingGroup,
         new PeerHeader(RingChecksum: 0, clock, IsRedirected: false, NotAfter: 0),
         []);
-
-    /// <summary>Whether <see cref="CreatePing"/> has created this request.</summary>
-    public bool IsPing => Operation is PeerOperation.RenewReadLease && Header.RingChecksum == 0;
 }

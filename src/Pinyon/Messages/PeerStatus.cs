@@ -132,7 +132,10 @@ internal enum PeerStatus : byte
     /// </summary>
     NotShared,
 
-    /// <summary>The operation did not run, because a distributed transaction kept one of its keys locked.</summary>
+    /// <summary>
+    /// The operation did not run, because a distributed transaction kept one of its keys locked. Within a node, a write
+    /// also gets this status if its key's lock is not enough, so that it must be repeated in a <c>WriteSequence</c>.
+    /// </summary>
     Locked,
 
     /// <summary>

@@ -54,7 +54,12 @@ internal sealed class HotKeyTracker(EntryStore store, double minReadsPerSecond)
     /// <param name="isHot">Whether the latest write marked the key as hot.</param>
     public void Mark(ulong key, bool isHot)
     {
-        if (_marked.ContainsKey(key) == isHot) return;
+        bool isMarked = Volatile.Read(ref _markSequence) > 0 && _marked.ContainsKey(key);
+        if (isMarked != isHot) ChangeMark(key, isHot);
+    }
+
+    private void ChangeMark(ulong key, bool isHot)
+    {
         if (!isHot)
         {
             _marked.TryRemove(key, out _);

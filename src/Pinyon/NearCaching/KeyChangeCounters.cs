@@ -39,12 +39,12 @@ internal sealed class KeyChangeCounters(InvalidationWatermarks watermarks)
     public void Increment(PeerItem[] items)
     {
         if (items.Length == 0) Interlocked.Increment(ref _groupCounter);
-        for (int i = 0; i < items.Length; i++) Increment(items[i].Key);
+        for (int i = 0; i < items.Length; i++) Increment(items[i].Key.Hash);
     }
 
-    public void Increment(in CacheKey key)
+    public void Increment(ulong keyHash)
     {
-        if (Volatile.Read(ref _counters) is { } counters) Interlocked.Increment(ref counters[(ushort)key.Hash]);
+        if (Volatile.Read(ref _counters) is { } counters) Interlocked.Increment(ref counters[(ushort)keyHash]);
     }
 
     private int[] Allocate() => Interlocked.CompareExchange(ref _counters, new int[CounterCount], null) ?? _counters;

@@ -101,48 +101,29 @@ internal sealed class NearCache : IDisposable
     /// </param>
     /// <param name="now">The current time in monotonic milliseconds, read after the request started.</param>
     /// <param name="entryTime">The same moment on the clock by which entries expire.</param>
-    /// <param name="maxBytes">The maximum number of bytes to copy, not counting the near cache's own header.</param>
-    /// <param name="sink">Receives the value.</param>
-    /// <param name="entry">The entry's metadata, if a valid entry was found.</param>
-    /// <returns><see cref="LocalReadStatus.NeedsRequest"/> if there is no valid entry within the size limit.</returns>
-    public LocalReadStatus Read<TSink>(
-        scoped EntryKey key,
-        HeldLease lease,
-        long now,
-        long entryTime,
-        int maxBytes,
-        ref TSink sink,
-        out LocalEntry entry)
-        where TSink : IValueSink, allows ref struct
+    /// <param name="buffer">Receives the entry's bytes.</param>
+    /// <param name="entry">Describes the entry, if a valid one was found.</param>
+    /// <returns>False if there is no valid entry that fits the buffer.</returns>
+    public bool TryRead(
+        scoped EntryKey key, HeldLease lease, long now, long entryTime, ref EntryBuffer buffer, out EntryHeader entry)
     {
         entry = default;
-        var cached = new ValueSinkAdapter<TSink>(sink, (long)NearCacheHeader.Length + maxBytes);
-        if (_store.Read(key, now, ref cached) is not ReadStatus.Found) return LocalReadStatus.NeedsRequest;
+        buffer.PrefixOffset = NearCacheHeader.Length;
+        if (_store.Read(key, now, ref buffer) is not ReadStatus.Found) return false;
 
-        NearCacheHeader header = cached.IsTooLarge ? default : MemoryMarshal.Read<NearCacheHeader>(cached.Stored);
-        EntryInfo info = cached.Info;
-        bool hasPrefix = info.IsMarked && !cached.IsTooLarge;
-        EntryPrefix prefix = hasPrefix ? EntryPrefix.Read(cached.Stored[NearCacheHeader.Length..]) : default;
-        if (cached.IsTooLarge
-            || _removals.Affects(info.Version, key.Bytes, prefix.Tags)
+        buffer.Decode(entryTime, out entry);
+        NearCacheHeader header = MemoryMarshal.Read<NearCacheHeader>(buffer.Stored);
+        if (buffer.IsTooLarge
+            || _removals.Affects(entry.Version, key.Bytes, buffer.Prefix.Tags)
             || !IsValid(header, lease, entryTime))
         {
             Interlocked.Increment(ref _invalidHits);
-            return LocalReadStatus.NeedsRequest;
+            return false;
         }
 
         lease.MarkUsed(now);
-        entry = new LocalEntry(info.Version, info.Flags, TimeMath.ToRemaining(header.ExpiresAt, entryTime));
-        int valueOffset = NearCacheHeader.Length;
-        if (hasPrefix)
-        {
-            entry = entry with { Type = prefix.Type, ContentType = ContentTypeCodec.Decode(prefix.ContentType) };
-            valueOffset += prefix.Length;
-        }
-
-        cached.CommitValue(entry.Type, valueOffset);
-        sink = cached.Sink;
-        return entry.Status;
+        entry.ExpiresAt = header.ExpiresAt;
+        return true;
     }
 
     /// <summary>

@@ -5,6 +5,7 @@ using Pinyon.Entries;
 using Pinyon.FrontEnds;
 using Pinyon.Messages;
 using Pinyon.NearCaching.Leases;
+using Pinyon.Operations;
 using Pinyon.Store;
 
 namespace Pinyon.NearCaching;
@@ -38,6 +39,7 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
     /// The group's share of the node's memory, which includes the near cache and the tracking table.
     /// </param>
     /// <param name="hotKeys">The set of this node's hot keys, which other members may cache.</param>
+    /// <param name="keyLocks">The locks under which the group's keys are written.</param>
     /// <param name="watermarks">The group's invalidation watermarks.</param>
     /// <param name="analyzer">Counts the hits in the near cache.</param>
     /// <param name="views">The source of the current cluster view.</param>
@@ -46,6 +48,7 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
         string group,
         BudgetShare share,
         HotKeyTracker hotKeys,
+        KeyLockTable keyLocks,
         InvalidationWatermarks watermarks,
         GroupAnalyzer analyzer,
         ViewPublisher views,
@@ -57,7 +60,7 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
         _analyzer = analyzer;
         _changeCounters = new KeyChangeCounters(watermarks);
         _share = share;
-        _table = new TrackingTable(GetTableBudget(share.PlannedBytes));
+        _table = new TrackingTable(GetTableBudget(share.PlannedBytes), keyLocks);
         Removals = new RemovalFilter(watermarks, node.Time);
         Cache = new NearCache(share, CacheFraction, Removals);
         Invalidator = new NearCacheInvalidator(group, _table, _changeCounters, views, node);
@@ -94,32 +97,27 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
     /// Reads a key from the near cache. Succeeds only if the entry is cached and this node holds a valid read lease
     /// from <paramref name="owner"/>.
     /// </summary>
-    public LocalReadStatus Read<TSink>(
-        ClusterView view, MemberLink owner, scoped EntryKey key, int maxBytes, ref TSink sink, out LocalEntry entry)
-        where TSink : IValueSink, allows ref struct
+    public bool TryRead(
+        ClusterView view, MemberLink owner, scoped EntryKey key, ref EntryBuffer buffer, out EntryHeader entry)
     {
         // Read the time once, and check both the lease and the entry against it. Even if the process is paused after
         // this line, the returned value was valid at this moment, which is within the caller's request.
         long now = _node.Time.Now;
         entry = default;
-        LocalReadStatus status = owner.HeldLeases.GetValidLease(view.RingChecksum, now) is { } lease
-            ? Cache.Read(key, lease, now, _node.GetEntryTime(now), maxBytes, ref sink, out entry)
-            : LocalReadStatus.NeedsRequest;
-        if (status is not LocalReadStatus.NeedsRequest) _analyzer.RecordCopyHit(key.Bytes);
-        return status;
+        bool isFound = owner.HeldLeases.GetValidLease(view.RingChecksum, now) is { } lease
+            && Cache.TryRead(key, lease, now, _node.GetEntryTime(now), ref buffer, out entry);
+        if (isFound) _analyzer.RecordCopyHit(key.Bytes);
+        return isFound;
     }
 
-    /// <summary>Reads a key like <see cref="Read"/>, and returns the entry as its owner would.</summary>
+    /// <summary>Reads a key from the near cache, and returns the entry as its owner would.</summary>
     public bool TryRead(ClusterView view, MemberLink owner, in CacheKey key, out PeerResult cached)
     {
-        ArraySink sink = default;
-        LocalReadStatus status = Read(view, owner, key.StoreKey, int.MaxValue, ref sink, out LocalEntry entry);
-        cached = new PeerResult(PeerStatus.Found, sink.Value, entry.Flags, entry.Version, entry.TimeToLive)
-        {
-            Type = entry.Type,
-            ContentType = entry.ContentType,
-        };
-        return status is not LocalReadStatus.NeedsRequest;
+        var buffer = new EntryBuffer(int.MaxValue);
+        bool isFound = TryRead(view, owner, key.StoreKey, ref buffer, out EntryHeader entry);
+        PeerResult read = isFound ? PeerResultMapper.ToResult(entry, buffer.ContentType, buffer.Value) : default;
+        cached = read with { NearCacheMilliseconds = 0 };
+        return isFound;
     }
 
     /// <summary>

@@ -60,7 +60,8 @@ internal sealed class NearCacheHitReporter(
     private void Touch(ClusterView view, in CacheKey key)
     {
         period.CountReports(1);
-        if (view.IsServing(key.Slot)) reader.Touch(key, out _);
+        var buffer = new EntryBuffer(maxLength: 0);
+        if (view.IsServing(key.Slot)) reader.Read(key, ref buffer, out _);
         else if (view.FindLink(view.GetCurrentOwner(key.Slot).Name) is { } owner) _sender.Add(owner, new PeerItem(key));
     }
 }

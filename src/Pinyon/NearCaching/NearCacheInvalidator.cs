@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Runtime.CompilerServices;
 using Pinyon.Cluster;
 using Pinyon.Messages;
 using Pinyon.NearCaching.Leases;
@@ -54,7 +55,19 @@ internal sealed class NearCacheInvalidator(
     public bool TryBeginWrite(in CacheKey key)
     {
         if (!table.TryBeginWrite(key.Hash, node.Time)) return false;
-        changeCounters.Increment(key);
+        changeCounters.Increment(key.Hash);
+        return true;
+    }
+
+    /// <summary>
+    /// Invalidates this node's own L1 copy of a key, for a write that ends before the key's lock is released.
+    /// </summary>
+    /// <returns>False if another member has a copy. Nothing has then changed.</returns>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    public bool TryInvalidateLocked(ulong keyHash)
+    {
+        if (!table.TryCountWriteLocked(keyHash, node.Time)) return false;
+        changeCounters.Increment(keyHash);
         return true;
     }
 
@@ -89,7 +102,7 @@ internal sealed class NearCacheInvalidator(
     /// </summary>
     public void InvalidateAfterLoad(in CacheKey key)
     {
-        changeCounters.Increment(key);
+        changeCounters.Increment(key.Hash);
 
         // Send no invalidation if no member has the key in its near cache. This check cannot miss a member that is
         // reading the old value right now, because members are registered before they read (see TrackingTable).

@@ -12,7 +12,8 @@ namespace Pinyon.NearCaching;
 internal sealed class TrackingTable
 {
     // A get can grant the requesting member (the holder) permission to cache the entry. Such a get can race with a
-    // write of the same key. The keys are divided by hash into stripes, and the lock of the stripe orders the two:
+    // write of the same key. The key's lock (see KeyLockTable) orders the two. Most writes find no holder, and keep
+    // that lock until they are applied. A write that waits marks the key's stripe of this table instead:
     //
     //   get    register the holder │ read the store │ reply with a grant
     //   write                      │ mark the stripe │ invalidate the holders │ apply │ acknowledge │ unmark
@@ -45,27 +46,28 @@ internal sealed class TrackingTable
     private const int MinBalance = -256;
 
     private readonly Stripe[] _stripes;
-    private int _maxRecordsPerStripe;
+    private int _maxRecords;
+    private int _count;
     private int _sweepCursor;
 
     /// <summary>Creates an empty tracking table.</summary>
     /// <param name="bytes">
     /// The table's memory budget, in bytes. A full table does not grant near caching for new keys.
     /// </param>
-    public TrackingTable(long bytes)
+    /// <param name="keyLocks">The locks under which keys are written. Each guards one or more stripes.</param>
+    public TrackingTable(long bytes, KeyLockTable keyLocks)
     {
-        long records = Math.Max(1, bytes / BytesPerRecord);
-        int stripes = 1 << BitOperations.Log2((ulong)Math.Clamp(records / RecordsPerStripe, 1, MaxStripes));
-        _stripes = [.. Enumerable.Range(0, stripes).Select(_ => new Stripe())];
+        long wanted = Math.Clamp(bytes / BytesPerRecord / RecordsPerStripe, KeyLockTable.StripeCount, MaxStripes);
+        int count = 1 << BitOperations.Log2((ulong)wanted);
+        _stripes = [.. Enumerable.Range(0, count).Select(index => new Stripe(keyLocks.GetLock((ulong)index)))];
         SetBudget(bytes);
     }
 
     /// <summary>The number of records in the table, including expired records that have not been swept yet.</summary>
-    public int Count => _stripes.Sum(stripe => stripe.Count());
+    public int Count => Volatile.Read(ref _count);
 
     /// <summary>Sets the table's memory budget, in bytes. Excess records stay until they expire.</summary>
-    public void SetBudget(long bytes) =>
-        _maxRecordsPerStripe = (int)Math.Clamp(bytes / BytesPerRecord / _stripes.Length, 1, int.MaxValue);
+    public void SetBudget(long bytes) => _maxRecords = (int)Math.Clamp(bytes / BytesPerRecord, 1, int.MaxValue);
 
     /// <summary>
     /// Decides whether a member may put a key in its near cache and, if so, registers the member as a lease holder.
@@ -87,11 +89,8 @@ internal sealed class TrackingTable
             ref TrackingRecord record = ref CollectionsMarshal.GetValueRefOrNullRef(stripe.Records, keyHash);
             if (Unsafe.IsNullRef(ref record))
             {
-                if (!isHot || (stripe.Records.Count >= _maxRecordsPerStripe && !stripe.TryFreeSpaceLocked(now)))
-                {
-                    return false;
-                }
-
+                if (!isHot || !TryMakeSpace(keyHash, now)) return false;
+                Interlocked.Increment(ref _count);
                 record = ref CollectionsMarshal.GetValueRefOrAddDefault(stripe.Records, keyHash, out _);
             }
 
@@ -120,7 +119,7 @@ internal sealed class TrackingTable
         {
             TrackingRecord record = stripe.Records.GetValueOrDefault(keyHash);
             bool isHeld = (record.GetHolders(now) & holderBit) != 0;
-            bool hasSpace = record.IsExtended(now) || stripe.Records.Count <= _maxRecordsPerStripe * 3L / 4;
+            bool hasSpace = record.IsExtended(now) || Count <= _maxRecords * 3L / 4;
             if (!isHeld || !hasSpace) return Math.Min(lifetime, ExpirationPolicy.MaxNearCacheLifetime);
 
             stripe.Records[keyHash] = record.WithGrant(holderBit, now + lifetime);
@@ -173,17 +172,24 @@ internal sealed class TrackingTable
         Stripe stripe = GetStripe(keyHash);
         lock (stripe.Lock)
         {
-            if (!stripe.Records.ContainsKey(keyHash))
-            {
-                stripe.ActiveWrites++;
-                return true;
-            }
-
-            long now = time.Now;
-            if (GetHolders(keyHash, now) != 0) return false;
-            BeginWrite(keyHash, now);
+            if (!TryCountWriteLocked(keyHash, time)) return false;
+            stripe.ActiveWrites++;
             return true;
         }
+    }
+
+    /// <summary>Subtracts a write from a key's balance, or returns false if a member has cached the key.</summary>
+    /// <inheritdoc cref="TryBeginWrite" path="/param"/>
+    public bool TryCountWriteLocked(ulong keyHash, MonotonicTime time)
+    {
+        if (Count == 0) return true;
+        ref TrackingRecord record = ref CollectionsMarshal.GetValueRefOrNullRef(GetStripe(keyHash).Records, keyHash);
+        if (Unsafe.IsNullRef(ref record)) return true;
+
+        long now = time.Now;
+        if (record.GetHolders(now) != 0) return false;
+        record = record.WithAccess(holders: 0, Math.Max(MinBalance, record.Balance - 1), now);
+        return true;
     }
 
     /// <summary>
@@ -264,61 +270,51 @@ internal sealed class TrackingTable
     public void Sweep(long now)
     {
         Stripe stripe = _stripes[Interlocked.Increment(ref _sweepCursor) & (_stripes.Length - 1)];
-        lock (stripe.Lock)
-        {
-            stripe.SweepLocked(now);
-        }
+        lock (stripe.Lock) SweepLocked(stripe, now);
     }
 
     // Returns the stripe (a separately locked part of this table) for a key, selected by the low bits of the key's
     // hash.
     private Stripe GetStripe(ulong keyHash) => _stripes[(int)keyHash & (_stripes.Length - 1)];
 
-    private sealed class Stripe
+    // Sweeps a key's stripe in a full table, and the next ones if they have few records. Each stripe is swept at most
+    // once per second, and only if its lock is free, because the caller holds another one.
+    private bool TryMakeSpace(ulong keyHash, long now)
     {
-        public Lock Lock { get; } = new();
+        if (Count < _maxRecords) return true;
+        for (int i = 0, seen = 0; i < _stripes.Length && seen < RecordsPerStripe; i++)
+        {
+            Stripe stripe = GetStripe(keyHash + (ulong)i);
+            seen += stripe.Records.Count;
+            if (now - stripe.SweptAt < TrackingRecord.RetentionMilliseconds || !stripe.Lock.TryEnter()) continue;
+            SweepLocked(stripe, now);
+            stripe.Lock.Exit();
+        }
+
+        return Count < _maxRecords;
+    }
+
+    private void SweepLocked(Stripe stripe, long now)
+    {
+        int countBefore = stripe.Records.Count;
+        stripe.SweptAt = now;
+        foreach ((ulong keyHash, TrackingRecord record) in stripe.Records)
+        {
+            bool isUnused = record.Holders == 0 && record.IsExtended(now);
+            if (record.ExpiresAt <= now || isUnused) stripe.Records.Remove(keyHash);
+        }
+
+        Interlocked.Add(ref _count, stripe.Records.Count - countBefore);
+    }
+
+    private sealed class Stripe(Lock keyLock)
+    {
+        public Lock Lock => keyLock;
 
         public Dictionary<ulong, TrackingRecord> Records { get; } = [];
 
         public int ActiveWrites { get; set; }
 
-        private long SweptAt { get; set; }
-
-        public int Count()
-        {
-            lock (Lock)
-            {
-                return Records.Count;
-            }
-        }
-
-        /// <summary>
-        /// Removes expired records from a full stripe, at most once per second, and returns whether any space was
-        /// freed.
-        /// </summary>
-        public bool TryFreeSpaceLocked(long now)
-        {
-            if (now - SweptAt < TrackingRecord.RetentionMilliseconds)
-            {
-                return false;
-            }
-
-            int before = Records.Count;
-            SweepLocked(now);
-            return Records.Count < before;
-        }
-
-        public void SweepLocked(long now)
-        {
-            SweptAt = now;
-            foreach ((ulong keyHash, TrackingRecord record) in Records)
-            {
-                bool isUnused = record.Holders == 0 && record.IsExtended(now);
-                if (record.ExpiresAt <= now || isUnused)
-                {
-                    Records.Remove(keyHash);
-                }
-            }
-        }
+        public long SweptAt { get; set; }
     }
 }

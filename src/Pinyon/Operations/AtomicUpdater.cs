@@ -33,49 +33,49 @@ internal sealed class AtomicUpdater(EntryEditor entries, HybridClock clock, Mono
         while (true)
         {
             // A value that is too long for a number is returned as empty, which is not a number either.
-            EntryLookupResult lookup = item.Update!.ChangesExpiration
-                ? entries.Reader.Peek(item.Key, out EntryMetadata metadata)
-                : entries.Reader.Lookup(item.Key, ValueTransforms.MaxNumberLength, out metadata);
-            if (TryApply(item, lookup, metadata, notAfter) is { } result) return result;
+            var buffer = new EntryBuffer(ValueTransforms.MaxNumberLength);
+            EntryHeader entry;
+            if (item.Update!.ChangesExpiration) entries.Reader.Peek(item.Key, ref buffer, out entry);
+            else entries.Reader.Read(item.Key, ref buffer, out entry);
+            if (TryApply(item, entry, buffer, notAfter) is { } result) return result;
         }
     }
 
     // Runs steps 2 to 4, and returns null if the update must start again.
-    private PeerResult? TryApply(
-        in PeerItem item, in EntryLookupResult lookup, in EntryMetadata metadata, ulong notAfter)
+    private PeerResult? TryApply(in PeerItem item, in EntryHeader entry, in EntryBuffer buffer, ulong notAfter)
     {
-        if (CheckPreconditions(item, lookup) is { } rejection) return rejection;
+        if (CheckPreconditions(item, entry) is { } rejection) return rejection;
         ReadOnlyMemory<byte> sum = default;
         if (item.Update!.Kind is PeerUpdateKind.Increment)
         {
-            ReadOnlyMemory<byte>? old = lookup.VisibleVersion == 0 ? default(ReadOnlyMemory<byte>?) : lookup.Value;
+            ReadOnlyMemory<byte>? old = entry.VisibleVersion == 0 ? default(ReadOnlyMemory<byte>?) : buffer.Value;
             PeerStatus? failure = ValueTransforms.TryIncrement(item, old, out sum);
-            if (failure is { } status) return new PeerResult(status, Version: lookup.VisibleVersion);
+            if (failure is { } status) return new PeerResult(status, Version: entry.VisibleVersion);
         }
 
-        WriteOptions options = EntryEditor.CompareAndSet(lookup.Version, clock.Next(lookup.Version));
+        WriteOptions options = EntryEditor.CompareAndSet(entry.Version, clock.Next(entry.Version));
         if (entries.IsTooLate(options.Version, notAfter)) return WriteRules.DeadlineExceeded(options.Version);
-        if (entries.Reader.WasInvalidatedSince(item.Key, lookup, metadata)) return null;
+        if (entries.Reader.WasInvalidatedSince(item.Key, entry, buffer.Prefix.Tags)) return null;
 
-        PeerStatus success = lookup.VisibleVersion == 0 ? PeerStatus.Stored : PeerStatus.Updated;
-        return Write(item, lookup, metadata, sum.Span, options) switch
+        PeerStatus success = entry.VisibleVersion == 0 ? PeerStatus.Stored : PeerStatus.Updated;
+        return Write(item, entry, buffer, sum.Span, options) switch
         {
             WriteStatus.Stored => new PeerResult(success, sum, Version: options.Version),
             WriteStatus.ConditionFailed or WriteStatus.NotFound => null,
-            var refusal => WriteRules.Refused(refusal),
+            var refusal => new PeerResult(WriteRules.ToStatus(refusal)),
         };
     }
 
-    private static PeerResult? CheckPreconditions(in PeerItem item, in EntryLookupResult lookup)
+    private static PeerResult? CheckPreconditions(in PeerItem item, in EntryHeader entry)
     {
         PeerUpdate update = item.Update!;
-        bool exists = lookup.VisibleVersion != 0;
-        if (!WriteRules.IsConditionMet(item, lookup.VisibleVersion))
+        bool exists = entry.VisibleVersion != 0;
+        if (!WriteRules.IsConditionMet(item, entry.VisibleVersion))
         {
-            return WriteRules.ConditionFailed(lookup.VisibleVersion);
+            return WriteRules.ConditionFailed(entry.VisibleVersion);
         }
 
-        if (exists && lookup.Type is not EntryType.String && !update.ChangesExpiration)
+        if (exists && entry.Type is not EntryType.String && !update.ChangesExpiration)
         {
             return new PeerResult(PeerStatus.WrongType);
         }
@@ -84,19 +84,15 @@ internal sealed class AtomicUpdater(EntryEditor entries, HybridClock clock, Mono
     }
 
     private WriteStatus Write(
-        in PeerItem item,
-        in EntryLookupResult lookup,
-        in EntryMetadata metadata,
-        ReadOnlySpan<byte> sum,
-        in WriteOptions options)
+        in PeerItem item, in EntryHeader entry, in EntryBuffer buffer, ReadOnlySpan<byte> sum, in WriteOptions options)
     {
         if (item.Update!.ChangesExpiration)
         {
-            return entries.SetExpiration(item.Key, lookup, metadata, WithExpiration(item, metadata, options));
+            return entries.SetExpiration(item.Key, entry, WithExpiration(item, entry, options));
         }
 
-        bool isNew = lookup.VisibleVersion == 0;
-        EntryAttributes attributes = isNew ? CreateAttributes(item) : EntryAttributes.Of(lookup, metadata);
+        bool isNew = entry.VisibleVersion == 0;
+        EntryAttributes attributes = isNew ? CreateAttributes(item) : EntryAttributes.Of(entry, buffer);
         return entries.Write(item.Key, sum, attributes, options).Status;
     }
 
@@ -109,14 +105,14 @@ internal sealed class AtomicUpdater(EntryEditor entries, HybridClock clock, Mono
             Tags = item.Tags.IsDefaultOrEmpty ? default : TagList.Encode(item.Tags),
         };
 
-    private WriteOptions WithExpiration(in PeerItem item, in EntryMetadata metadata, in WriteOptions options)
+    private WriteOptions WithExpiration(in PeerItem item, in EntryHeader entry, in WriteOptions options)
     {
         PeerUpdateKind kind = item.Update!.Kind;
         long expiresAt = TimeMath.ToAbsolute(item.TimeToLive, time.Now);
         return options with
         {
-            ExpiresAt = kind is PeerUpdateKind.Idle ? metadata.ExpiresAt : expiresAt,
-            TimeToIdle = kind is PeerUpdateKind.Expire ? metadata.TimeToIdle : item.TimeToIdle,
+            ExpiresAt = kind is PeerUpdateKind.Idle ? entry.ExpiresAt : expiresAt,
+            TimeToIdle = kind is PeerUpdateKind.Expire ? entry.TimeToIdle : item.TimeToIdle,
         };
     }
 }

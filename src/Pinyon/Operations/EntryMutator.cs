@@ -26,27 +26,12 @@ internal sealed class EntryMutator(
 
     private AtomicUpdater Updater => field ??= new(Editor, clock, time);
 
-    /// <summary>Applies a set, a delete, an update or a set with a load lease, and returns the result.</summary>
-    public PeerResult Apply(in KeyWrite write)
+    /// <summary>Applies a set, a delete, an update or a set with a load lease.</summary>
+    public void Apply(ref KeyWrite write)
     {
-        // A switch expression would copy the large result of each branch.
-        switch (write.Operation)
-        {
-            case PeerOperation.Update:
-                return Updater.Apply(write.Item, write.NotAfter);
-            case PeerOperation.Set when IsSuperseded(write.Item):
-                return new PeerResult(PeerStatus.ConditionFailed);
-            case PeerOperation.Set when write.Item.When is Condition.Always:
-                return Set(write);
-            case PeerOperation.Set:
-                return SetIf(write);
-            case PeerOperation.Delete:
-                return Delete(write.Item, write.NotAfter);
-            case PeerOperation.SetWithLoadLease:
-                return SetWithLease(write);
-            default:
-                throw new ArgumentOutOfRangeException(nameof(write), write.Operation, "The operation is not a write.");
-        }
+        bool isUnconditional = write.Operation is PeerOperation.Set && write.Item.When is Condition.Always;
+        if (isUnconditional && (write.Item.Detail is null || !IsSuperseded(write.Item))) Set(ref write);
+        else ApplyConditional(ref write);
     }
 
     /// <summary>
@@ -70,25 +55,40 @@ internal sealed class EntryMutator(
             ? leased.Reload.GetTimes(times.GetTimeToLive(item.TimeToLive), time.Now)
             : null;
 
+    // Applies a write that depends on the existing entry.
+    private void ApplyConditional(ref KeyWrite write) => write.Result = write.Operation switch
+    {
+        PeerOperation.Update => Updater.Apply(write.Item, write.NotAfter),
+        PeerOperation.Set => IsSuperseded(write.Item) ? WriteRules.ConditionFailed(0) : SetIf(write),
+        PeerOperation.Delete => Delete(write.Item, write.NotAfter),
+        PeerOperation.SetWithLoadLease => SetWithLease(write),
+        _ => throw new ArgumentOutOfRangeException(nameof(write), write.Operation, "The operation is not a write."),
+    };
+
     private bool IsSuperseded(in PeerItem item) =>
         item.Detail is ComputationStart start && reader.IsSuperseded(start.Version, item.Key, CreatePrefix(item).Tags);
 
-    private PeerResult Set(in KeyWrite write)
+    private void Set(ref KeyWrite write)
     {
         ulong conflictingVersion = 0;
         ulong version = clock.Next();
         while (version > conflictingVersion && version <= write.NotAfter)
         {
-            WriteResult result = Write(write, new WriteOptions(version, When: Condition.IfNewer));
-            if (result.Status is not WriteStatus.ConditionFailed) return ToResult(result.Status, version);
+            WriteResult written = Write(write, new WriteOptions(version, When: Condition.IfNewer));
+            if (written.Status is not WriteStatus.ConditionFailed)
+            {
+                write.Status = WriteRules.ToStatus(written.Status);
+                write.Version = written.Status is WriteStatus.Stored ? version : 0;
+                return;
+            }
 
             // The write was refused because the stored entry has a higher version. Retry with a version above that one,
             // because a set must replace the existing entry.
-            conflictingVersion = result.CurrentVersion;
+            conflictingVersion = written.CurrentVersion;
             version = clock.Next(conflictingVersion);
         }
 
-        return WriteRules.DeadlineExceeded(version);
+        write.Result = WriteRules.DeadlineExceeded(version);
     }
 
     // Stores a value that a caller computed while it held the key's load lease (the exclusive right to load the key).
@@ -111,15 +111,15 @@ internal sealed class EntryMutator(
         ref readonly PeerItem item = ref write.Item;
         while (true)
         {
-            EntryLookupResult lookup = reader.Peek(item.Key, out EntryMetadata metadata);
-            if (!WriteRules.IsConditionMet(item, lookup.VisibleVersion))
+            EntryHeader entry = reader.Peek(item.Key, out EntryAttributes attributes);
+            if (!WriteRules.IsConditionMet(item, entry.VisibleVersion))
             {
-                return WriteRules.ConditionFailed(lookup.VisibleVersion);
+                return WriteRules.ConditionFailed(entry.VisibleVersion);
             }
 
-            WriteOptions options = EntryEditor.CompareAndSet(lookup.Version, clock.Next(lookup.Version));
+            WriteOptions options = EntryEditor.CompareAndSet(entry.Version, clock.Next(entry.Version));
             if (Editor.IsTooLate(options.Version, write.NotAfter)) return WriteRules.DeadlineExceeded(options.Version);
-            if (reader.WasInvalidatedSince(item.Key, lookup, metadata)) continue;
+            if (reader.WasInvalidatedSince(item.Key, entry, attributes.Tags.Span)) continue;
 
             WriteResult result = Write(write, options);
             if (result.Status is not WriteStatus.ConditionFailed) return ToResult(result.Status, options.Version);
@@ -130,19 +130,19 @@ internal sealed class EntryMutator(
     {
         while (true)
         {
-            EntryLookupResult lookup = reader.Peek(item.Key, out _);
-            if (!WriteRules.IsConditionMet(item, lookup.VisibleVersion))
+            EntryHeader entry = reader.Peek(item.Key);
+            if (!WriteRules.IsConditionMet(item, entry.VisibleVersion))
             {
-                return WriteRules.ConditionFailed(lookup.VisibleVersion);
+                return WriteRules.ConditionFailed(entry.VisibleVersion);
             }
 
-            WriteOptions options = EntryEditor.CompareAndSet(lookup.Version, clock.Next(lookup.Version));
+            WriteOptions options = EntryEditor.CompareAndSet(entry.Version, clock.Next(entry.Version));
             if (options.Version > notAfter) return WriteRules.DeadlineExceeded(options.Version);
 
             WriteStatus status = Editor.Remove(item.Key, options);
-            if (status == (lookup.Version == 0 ? WriteStatus.NotFound : WriteStatus.Removed))
+            if (status == (entry.Version == 0 ? WriteStatus.NotFound : WriteStatus.Removed))
             {
-                PeerStatus outcome = lookup.VisibleVersion == 0 ? PeerStatus.NotFound : PeerStatus.Removed;
+                PeerStatus outcome = entry.VisibleVersion == 0 ? PeerStatus.NotFound : PeerStatus.Removed;
                 return new PeerResult(outcome, Version: options.Version);
             }
         }
@@ -151,26 +151,31 @@ internal sealed class EntryMutator(
     private WriteResult Write(in KeyWrite write, in WriteOptions options)
     {
         ref readonly PeerItem item = ref write.Item;
-        long timeToLive = times.GetTimeToLive(item.TimeToLive);
-        long expiresAt = timeToLive == 0 ? 0 : TimeMath.ToAbsolute(timeToLive, time.Now);
-        ReloadTimes? reload = write.ReceivedTimes ?? GetReloadTimes(item);
+        long now = reader.KeyLocks.GetTime(write.Key.Hash);
         WriteOptions completeOptions = options with
         {
             Flags = item.Flags,
-            ExpiresAt = reload?.RemoveAt ?? expiresAt,
+            ExpiresAt = TimeMath.ToAbsolute(times.GetTimeToLive(write.TimeToLive), now),
             TimeToIdle = times.GetTimeToIdle(item.TimeToIdle),
         };
-        EntryPrefix prefix = CreatePrefix(item, reload);
+        if (write.Operation is PeerOperation.SetWithLoadLease) return WriteLoad(write, completeOptions, now);
+
+        bool needsPrefix = item.Type is not EntryType.String || item.ContentType is not null || !item.Tags.IsDefault;
+        EntryPrefix prefix = needsPrefix ? CreatePrefix(item) : default;
+        return writer.Write(write.Key, prefix, write.Value, completeOptions, now, write.Received);
+    }
+
+    private WriteResult WriteLoad(in KeyWrite write, WriteOptions options, long now)
+    {
+        ReloadTimes? reload = write.ReceivedTimes ?? GetReloadTimes(write.Item);
+        options = options with { ExpiresAt = reload?.RemoveAt ?? options.ExpiresAt };
+        EntryPrefix prefix = CreatePrefix(write.Item, reload);
 
         // A large value has been received together with its prefix.
-        bool isSmallLoad = write.Operation is PeerOperation.SetWithLoadLease && write.Received is null;
-        if (isSmallLoad && IsLoadProvisional(item.Key)) prefix = prefix with { IsProvisional = true };
-        return writer.Write(item.Key, prefix, write.Value, completeOptions, write.Received);
+        if (write.Received is null && IsLoadProvisional(write.Item.Key)) prefix = prefix with { IsProvisional = true };
+        return writer.Write(write.Key, prefix, write.Value, options, now, write.Received);
     }
 
-    private static PeerResult ToResult(WriteStatus status, ulong version)
-    {
-        if (status is not WriteStatus.Stored) return WriteRules.Refused(status);
-        return new PeerResult(PeerStatus.Stored, Version: version);
-    }
+    private static PeerResult ToResult(WriteStatus status, ulong version) =>
+        new(WriteRules.ToStatus(status), Version: status is WriteStatus.Stored ? version : 0);
 }

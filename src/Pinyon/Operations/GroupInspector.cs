@@ -39,32 +39,30 @@ internal sealed class GroupInspector(
     /// </summary>
     public PeerResult Explain(in CacheKey key)
     {
-        EntryLookupResult lookup = reader.Peek(key, out EntryMetadata metadata);
+        EntryHeader entry = reader.Peek(key, out EntryAttributes attributes);
         // Update the hot keys here, because the periodic update runs only if the group has a near cache.
         hotKeys.Tick(node.EntryTime.Now);
-        PeerResult result = lookup.State is EntryState.Found
-            ? PeerResultMapper.ToResult(lookup)
-            : new PeerResult(PeerStatus.NotFound);
+        PeerResult result = PeerResultMapper.ToResult(entry, attributes.ContentType);
         var usage = new KeyUsage(hotKeys.Contains(key.Hash), [.. group.NearCache?.GetHolderNames(key) ?? []]);
-        return result with { Detail = Describe(usage, key, lookup, metadata), NearCacheMilliseconds = 0 };
+        return result with { Detail = Describe(usage, key, entry, attributes.Tags.Span), NearCacheMilliseconds = 0 };
     }
 
-    private KeyUsage Describe(KeyUsage usage, in CacheKey key, in EntryLookupResult lookup, in EntryMetadata metadata)
+    private KeyUsage Describe(KeyUsage usage, in CacheKey key, in EntryHeader entry, ReadOnlySpan<byte> tags)
     {
         Removal removal = group.Analyzer.FindRemoval(key.Hash);
         KeyHistory history = node.KeyHistory;
-        return lookup switch
+        return entry switch
         {
             { State: EntryState.Found } => usage with
             {
-                Length = (uint)metadata.Length,
-                Tags = metadata.Tags.IsEmpty ? default : TagList.Decode(metadata.Tags.Span),
+                Length = (uint)entry.Length,
+                Tags = tags.IsEmpty ? default : TagList.Decode(tags),
             },
             { State: EntryState.NegativeHit } => usage with { IsNegative = true },
             { State: EntryState.Stale } => usage with
             {
                 MissCause = MissCause.Expired,
-                MissingSeconds = (uint)((node.EntryTime.Now - metadata.ExpiresAt) / TimeSpan.MillisecondsPerSecond),
+                MissingSeconds = (uint)((node.EntryTime.Now - entry.ExpiresAt) / TimeSpan.MillisecondsPerSecond),
             },
 
             // The sweep has not reached the entry yet, so the invalidation is recent.
@@ -77,5 +75,5 @@ internal sealed class GroupInspector(
         };
     }
 
-    private bool IsMissing(ReadOnlySpan<byte> key) => reader.Peek(reader.CreateKey(key), out _).IsMissing;
+    private bool IsMissing(ReadOnlySpan<byte> key) => reader.Peek(reader.CreateKey(key)).IsMissing;
 }

@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using Pinyon.Analysis;
 using Pinyon.Entries;
 using Pinyon.Entries.LargeValues;
@@ -18,59 +19,43 @@ internal sealed class KeyReader(
     GroupCounters counters,
     GroupAnalyzer analyzer)
 {
-    /// <summary>
-    /// Looks up a key in the local store without waiting or loading. A hit is counted, and starts a background refresh
-    /// if one is due.
-    /// </summary>
-    /// <param name="key">The key to look up.</param>
-    /// <param name="maxBytes">
-    /// The maximum number of bytes to copy. A larger entry is reported as <see cref="EntryState.TooLarge"/>.
-    /// </param>
-    /// <param name="isRepeated">See <see cref="PeerItem.IsRepeated"/>.</param>
-    public EntryLookupResult Lookup(in CacheKey key, int maxBytes = int.MaxValue, bool isRepeated = false)
-    {
-        EntryLookupResult lookup = reader.Lookup(key, maxBytes, servesStale: true);
-        RecordHit(key.StoreKey, lookup, counters.Hits, isRepeated);
-        return lookup;
-    }
-
     /// <inheritdoc cref="EntryStore.Prefetch"/>
     public void Prefetch(ReadOnlySpan<ulong> hashes) => store.Prefetch(hashes);
 
-    /// <summary>Looks up a key like <see cref="Lookup"/>, but copies the value into a sink.</summary>
-    /// <inheritdoc cref="EntryReader.Read{TSink}" path="/param"/>
-    public EntryLookupResult Read<TSink>(scoped EntryKey key, int slot, int maxBytes, ref TSink sink)
-        where TSink : IValueSink, allows ref struct
+    /// <summary>Prefetches the entries of a request ahead of a loop. Call it with the index of each item.</summary>
+    public void Prefetch(PeerItem[] items, int index)
     {
-        EntryLookupResult lookup = reader.Read(key, slot, maxBytes, ref sink, servesStale: true);
-        RecordHit(key, lookup, counters.DirectHits, isRepeated: false);
-        return lookup;
+        int count = Math.Min(items.Length - index, EntryStore.PrefetchCount);
+        if (count < 2 || index % EntryStore.PrefetchCount != 0) return;
+        Span<ulong> hashes = stackalloc ulong[count];
+        for (int i = 0; i < count; i++) hashes[i] = items[index + i].Key.Hash;
+        store.Prefetch(hashes);
     }
 
-    /// <summary>
-    /// Looks up an item's key like <see cref="Lookup"/>, but omits the value if it is longer than the item's
-    /// <see cref="PeerReadOptions.MaxLength"/>.
-    /// </summary>
-    public EntryLookupResult LookupWithinLimit(in PeerItem item, int maxBytes = int.MaxValue)
+    /// <summary>Looks up a key for a client, without waiting, loading or counting.</summary>
+    public void Read(in KeySpan key, ref EntryBuffer buffer, out EntryHeader entry)
     {
-        if (item.ReadOptions is not { HasMaxLength: true, MaxLength: int maxLength })
-        {
-            return Lookup(item.Key, maxBytes, item.IsRepeated);
-        }
+        reader.Read(key, ref buffer, out entry);
+        reader.ApplyStaleIfError(key.Hash, ref entry);
+    }
 
-        EntryLookupResult lookup = Lookup(item.Key, Math.Min(maxBytes, maxLength), item.IsRepeated);
-        if (lookup.State is not EntryState.TooLarge) return lookup;
+    /// <summary>Looks up the key of a request's item, and counts a hit.</summary>
+    /// <param name="item">The item. A value above its <see cref="PeerReadOptions.MaxLength"/> is omitted.</param>
+    /// <param name="maxLength">The length above which a value gets the status "not sent".</param>
+    /// <param name="entry">The result of the lookup.</param>
+    public PeerResult Read(in PeerItem item, int maxLength, out EntryHeader entry)
+    {
+        KeySpan key = item.Key;
+        int wantedLength = item.ReadOptions is { HasMaxLength: true } options ? options.MaxLength : int.MaxValue;
+        var buffer = new EntryBuffer(Math.Min(maxLength, wantedLength));
+        Read(key, ref buffer, out entry);
+        if (entry.IsMissing) return new PeerResult(PeerStatus.NotFound);
 
-        lookup = reader.Lookup(item.Key, Math.Min(maxBytes, maxLength), out EntryMetadata metadata);
-        reader.ApplyStaleIfError(item.Key.Hash, ref lookup);
-        bool isOmitted = metadata.Length > maxLength;
-        if (!isOmitted && metadata.Length > maxBytes)
-        {
-            return new EntryLookupResult(EntryState.TooLarge, Version: lookup.Version);
-        }
-
-        RecordHit(item.Key.StoreKey, lookup, counters.Hits, item.IsRepeated);
-        return isOmitted ? lookup with { OmittedLength = (int)metadata.Length } : lookup;
+        bool isOmitted = entry.Length > wantedLength;
+        if (entry.Length > maxLength && !isOmitted) return new PeerResult(PeerStatus.NotSent);
+        RecordHit(key, entry, counters.Hits, item.IsRepeated);
+        PeerResult result = PeerResultMapper.ToResult(entry, buffer.ContentType, buffer.Value);
+        return isOmitted ? MarkIncomplete(result, entry) : result;
     }
 
     /// <summary>
@@ -81,8 +66,8 @@ internal sealed class KeyReader(
     /// <summary>Returns how many milliseconds a version of an entry may be cached, or 0 if it is outdated.</summary>
     public long GetCopyLifetime(in CacheKey key, ulong version)
     {
-        EntryLookupResult lookup = reader.Peek(key, out _);
-        return lookup.VisibleVersion == version && !lookup.IsExpired ? lookup.NearCacheLifetime : 0;
+        EntryHeader entry = reader.Peek(key);
+        return entry.VisibleVersion == version && !entry.IsExpired ? entry.GetCopyLifetime() : 0;
     }
 
     /// <summary>
@@ -92,10 +77,11 @@ internal sealed class KeyReader(
     public PeerResult? CheckUnchanged(in PeerItem item)
     {
         if (item.Detail is not CachedCopy { Version: > 0 } copy) return null;
-        EntryLookupResult lookup = reader.Touch(item.Key, out _);
-        if (lookup.VisibleVersion != copy.Version || lookup.Flags != copy.Flags) return null;
-        RecordHit(item.Key.StoreKey, lookup, counters.Hits, item.IsRepeated);
-        return PeerResultMapper.ToResult(lookup) with { Status = PeerStatus.Unchanged };
+        var buffer = new EntryBuffer(maxLength: 0);
+        reader.Read(item.Key, ref buffer, out EntryHeader entry);
+        if (entry.VisibleVersion != copy.Version || entry.Flags != copy.Flags) return null;
+        RecordHit(item.Key, entry, counters.Hits, item.IsRepeated);
+        return PeerResultMapper.ToResult(entry, buffer.ContentType) with { Status = PeerStatus.Unchanged };
     }
 
     /// <summary>
@@ -105,45 +91,54 @@ internal sealed class KeyReader(
     public PeerResult AddTags(in CacheKey key, in PeerResult result)
     {
         if (result.NearCacheMilliseconds == 0) return result;
-        ulong version = reader.Peek(key, out EntryMetadata metadata).Version;
+        ulong version = reader.Peek(key, out EntryAttributes attributes).Version;
         if (version != result.Version) return result with { NearCacheMilliseconds = 0 };
-        if (metadata.Tags.IsEmpty) return result;
-        return result with { Detail = new EntryTags(TagList.Decode(metadata.Tags.Span)) };
+        if (attributes.Tags.IsEmpty) return result;
+        return result with { Detail = new EntryTags(TagList.Decode(attributes.Tags.Span)) };
     }
 
     /// <summary>
     /// Looks up a large value and returns it as a stream that reads directly from the store, from the item's
     /// <see cref="PeerReadOptions.Start"/>. The result has no stream if no bytes follow that position.
     /// </summary>
-    public async ValueTask<EntryLookupResult> OpenAsync(PeerItem item, CancellationToken cancellationToken)
+    public async ValueTask<(PeerResult Result, EntryHeader Entry)> OpenAsync(PeerItem item, CancellationToken token)
     {
         Index start = item.ReadOptions?.Start ?? Index.Start;
-        EntryLookupResult lookup = await largeValues.OpenAsync(item.Key, start, cancellationToken);
-        RecordHit(item.Key.StoreKey, lookup, counters.Hits, item.IsRepeated);
-        if (lookup.Stream is not { Length: 0 }) return lookup;
+        (EntryHeader entry, string? contentType, ValueStream? stream) =
+            await largeValues.OpenAsync(item.Key, start, token);
+        if (!entry.IsMissing) RecordHit(item.Key, entry, counters.Hits, item.IsRepeated);
+        PeerResult result = PeerResultMapper.ToResult(entry, contentType);
+        if (stream?.Length < entry.Length) result = MarkIncomplete(result, entry);
+        if (stream is not { Length: 0 }) return (result with { Stream = stream }, entry);
 
-        await lookup.Stream.DisposeAsync();
-        return lookup with { Stream = null };
+        await stream.DisposeAsync();
+        return (result, entry);
     }
 
     /// <summary>Resets the idle timer of a key's entry and returns the entry's metadata without the value.</summary>
     public PeerResult Touch(in CacheKey key)
     {
-        EntryLookupResult lookup = reader.Touch(key, out EntryMetadata metadata);
-        return lookup.State is EntryState.Found
-            ? PeerResultMapper.ToResult(lookup) with
-            {
-                Metadata = new PeerEntryMetadata(metadata.Length, TimeToIdle: metadata.TimeToIdle),
-                NearCacheMilliseconds = 0,
-            }
-            : new PeerResult(PeerStatus.NotFound);
+        var buffer = new EntryBuffer(maxLength: 0);
+        reader.Read(key, ref buffer, out EntryHeader entry);
+        if (entry.State is not EntryState.Found) return new PeerResult(PeerStatus.NotFound);
+        return PeerResultMapper.ToResult(entry, buffer.ContentType) with
+        {
+            Metadata = new PeerEntryMetadata(entry.Length, TimeToIdle: entry.TimeToIdle),
+            NearCacheMilliseconds = 0,
+        };
     }
 
-    private void RecordHit(scoped EntryKey key, in EntryLookupResult lookup, StripedCounter counter, bool isRepeated)
+    /// <summary>Counts a hit in <paramref name="counter"/>, and starts a background refresh if one is due.</summary>
+    public void RecordHit(in KeySpan key, in EntryHeader entry, StripedCounter counter, bool isRepeated = false)
     {
-        if (lookup.State is not (EntryState.Found or EntryState.NegativeHit)) return;
         long number = counter.Increment();
-        if (!isRepeated) analyzer.RecordHit(key, number);
-        if (lookup.IsRefreshDue) loader?.Refresh(reader.CreateKey(key.Bytes));
+        if (!isRepeated) analyzer.RecordHit(key.StoreKey, number);
+        if (entry.IsRefreshDue) Refresh(key);
     }
+
+    [MethodImpl(MethodImplOptions.NoInlining)]
+    private void Refresh(in KeySpan key) => loader?.Refresh(key.Copy(reader.SlotMapping));
+
+    private static PeerResult MarkIncomplete(in PeerResult result, in EntryHeader entry) =>
+        result with { Metadata = new PeerEntryMetadata(entry.Length), NearCacheMilliseconds = 0 };
 }

@@ -4,33 +4,54 @@ using Pinyon.Store;
 
 namespace Pinyon.Operations;
 
-/// <summary>The write of one key, on its way from the <see cref="OperationExecutor"/> to the store.</summary>
-internal readonly ref struct KeyWrite
+/// <summary>The write of one key, on its way through the <see cref="KeyWriter"/> to the store.</summary>
+internal ref struct KeyWrite
 {
+    public readonly KeySpan Key;
+
+    private static readonly PeerItem NoMetadata = new(Key: default);
+
     private readonly ref readonly PeerItem _item;
+    private PeerResult _result;
 
     /// <summary>Creates a write that refers to <paramref name="item"/> without copying it.</summary>
-    /// <param name="operation">The kind of write.</param>
-    /// <param name="item">The key, with the condition and the metadata of the write.</param>
-    /// <param name="value">The value of a set. It takes the place of the item's value.</param>
-    public KeyWrite(PeerOperation operation, in PeerItem item, ReadOnlySpan<byte> value)
+    public KeyWrite(PeerOperation operation, in PeerItem item)
     {
         _item = ref item;
         Operation = operation;
+        Key = item.Key;
+        Value = item.Value.Span;
+        TimeToLive = item.TimeToLive;
+    }
+
+    /// <summary>Creates an unconditional set of borrowed bytes, which cannot have a <see cref="Sequence"/>.</summary>
+    public KeyWrite(KeySpan key, ReadOnlySpan<byte> value, long timeToLive)
+    {
+        _item = ref NoMetadata;
+        Operation = PeerOperation.Set;
+        Key = key;
         Value = value;
+        TimeToLive = timeToLive;
     }
 
     public PeerOperation Operation { get; }
 
-    public ref readonly PeerItem Item => ref _item;
+    /// <summary>The condition and the metadata. A set of borrowed bytes has an empty item.</summary>
+    public readonly ref readonly PeerItem Item => ref _item;
+
+    /// <summary>The time to live in milliseconds, or 0 for the group's default.</summary>
+    public long TimeToLive { get; }
 
     public ReadOnlySpan<byte> Value { get; }
 
-    /// <summary>
-    /// The request that contains the item, or null for a caller on this node whose write has not waited for anything
-    /// since its ownership was checked.
-    /// </summary>
+    /// <summary>The request that contains the item, or null for a local caller that has not needed one.</summary>
     public PeerRequest? Request { get; init; }
+
+    /// <summary>The position of the item in <see cref="Request"/>.</summary>
+    public int Index { get; init; }
+
+    /// <summary>The sequence that has admitted the key, or null for a write that cannot wait.</summary>
+    public WriteSequence? Sequence { get; set; }
 
     /// <summary>A large value that has already been received into the store, or null.</summary>
     public UncommittedEntry? Received { get; init; }
@@ -38,6 +59,24 @@ internal readonly ref struct KeyWrite
     /// <summary>The times with which the prefix of <see cref="Received"/> was created, or null.</summary>
     public ReloadTimes? ReceivedTimes { get; init; }
 
+    /// <summary>The status of <see cref="Result"/>.</summary>
+    public PeerStatus Status { get; set; }
+
+    /// <summary>The version of <see cref="Result"/>.</summary>
+    public ulong Version { get; set; }
+
+    /// <summary>The outcome. A successful set has only a status and a version, which are cheaper to copy.</summary>
+    public PeerResult Result
+    {
+        readonly get => _result with { Status = Status, Version = Version };
+        set
+        {
+            _result = value;
+            Status = value.Status;
+            Version = value.Version;
+        }
+    }
+
     /// <summary>The write deadline as a clock value. If the new version would be higher, nothing is changed.</summary>
-    public ulong NotAfter => Request?.Header.NotAfter ?? ulong.MaxValue;
+    public readonly ulong NotAfter => Request?.Header.NotAfter ?? ulong.MaxValue;
 }

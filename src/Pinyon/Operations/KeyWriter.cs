@@ -1,6 +1,6 @@
+using System.Runtime.CompilerServices;
 using Pinyon.Cluster;
 using Pinyon.Entries;
-using Pinyon.Invalidation;
 using Pinyon.Loading;
 using Pinyon.Messages;
 using Pinyon.NearCaching;
@@ -9,162 +9,189 @@ using Pinyon.Transactions;
 
 namespace Pinyon.Operations;
 
-/// <summary>
-/// Applies a write to one key, and in the same atomic step prevents any load of that key that is in progress from
-/// storing its result. An older loaded value therefore cannot overwrite the write.
-/// </summary>
+/// <summary>Checks, applies and records the write of a key in one hold of the key's lock.</summary>
 /// <param name="mutator">Applies callers' writes to the store.</param>
-/// <param name="intake">Applies the entries that other members replicate to this node.</param>
-/// <param name="invalidator">Applies clears, and removals by tag or prefix.</param>
+/// <param name="receiver">Applies the entries that other members replicate to this node.</param>
+/// <param name="replicas">Sends the writes to replicas, and to the target of a migration.</param>
+/// <param name="copies">Invalidates near-cache and L1 copies, or null if the group has none.</param>
 /// <param name="flights">The group's loads in progress, or null if the group has no loader.</param>
 /// <param name="hotKeys">The hot-key set, which records the keys that writers mark as hot.</param>
-/// <param name="views">The source of the current cluster view and the write barrier.</param>
+/// <param name="views">The source of the current cluster view.</param>
 internal sealed class KeyWriter(
     EntryMutator mutator,
-    ReplicationReceiver intake,
-    GroupInvalidator invalidator,
+    ReplicationReceiver receiver,
+    GroupReplicator replicas,
+    NearCacheInvalidator? copies,
     FlightTable? flights,
     HotKeyTracker hotKeys,
     ViewPublisher views)
 {
-    /// <summary>
-    /// The load leases, each of which allows one caller to load a key and store the result. A write to a key revokes
-    /// the key's lease.
-    /// </summary>
-    public required LoadLeaseTable LoadLeases { get; init; }
+    // Two rules make the key's lock (see KeyLockTable) the only synchronization that most writes need:
+    //
+    // * One hold of the lock covers the ownership check, the write, and queuing the write for other members. A view
+    //   change takes each lock once, so a migration has either every step of a write or none.
+    // * A copy, a load lease or a load is registered under the lock before its entry is read. A write therefore either
+    //   finds the registration, or is visible to that read.
+    //
+    // A write that has to wait cannot keep the lock, and is protected by a WriteSequence instead.
 
-    /// <summary>The locks under which keys are written.</summary>
-    public required KeyLockTable KeyLocks { get; init; }
+    /// <inheritdoc cref="LocalGroup.LoadLeases"/>
+    public required LoadLeaseTable LoadLeases { private get; init; }
+
+    /// <inheritdoc cref="LocalGroup.KeyLocks"/>
+    public required KeyLockTable KeyLocks { private get; init; }
 
     /// <inheritdoc cref="LocalGroup.TransactionLocks"/>
-    public required TransactionLockManager TransactionLocks { get; init; }
+    public required TransactionLockManager TransactionLocks { private get; init; }
 
     /// <summary>Receives the changes that callers make, or null if nobody listens.</summary>
     public IKeyObserver? Observer { get; set; }
 
-    /// <summary>Applies one write to the local store.</summary>
-    /// <param name="write">The write.</param>
-    /// <param name="result">
-    /// The result of the write, or a redirect if the slot migrated away after the item entered the barrier. It is not
-    /// a return value, because every method that inspects and returns this large struct copies it.
-    /// </param>
-    public void Apply(in KeyWrite write, out PeerResult result)
+    /// <summary>Applies one write, or changes nothing and reports it as locked if it has to wait.</summary>
+    public void Apply(ref KeyWrite write)
     {
-        ref readonly PeerItem item = ref write.Item;
-        if (write.Operation.IsBroadcast())
+        ref readonly KeySpan key = ref write.Key;
+        LoadLease? lease;
+        lock (KeyLocks.GetLock(key.Hash))
         {
-            result = invalidator.Apply(write.Operation, item, write.NotAfter);
-            return;
-        }
-
-        if (LoadLeases.Find(item.Key) is { } lease && TryApplyUnderLoadLease(write, lease, out result)) return;
-        if (write.Operation is PeerOperation.SetWithLoadLease)
-        {
-            result = new PeerResult(PeerStatus.NotFound);
-            return;
-        }
-
-        lock (KeyLocks.GetLock(item.Key.Hash)) ApplyLocked(write, out result);
-
-        // Revoke any load lease that was granted during the write, so that its holder cannot store an older value.
-        if (write.Operation.IsApplied(result.Status)) LoadLeases.Revoke(item.Key);
-    }
-
-    /// <summary>
-    /// Completes a write that did not pass through <see cref="Apply"/>: prevents the key's loads in progress from
-    /// storing their results. The caller must hold the key's lock, and notify the observer.
-    /// </summary>
-    public void OnWritten(in CacheKey key)
-    {
-        OnWrittenLocked(key, change: null);
-        LoadLeases.Revoke(key);
-    }
-
-    /// <summary>
-    /// Applies a write under the lock of the key's load lease, and revokes the lease if the write succeeds.
-    /// </summary>
-    /// <returns>False if the lease has already been revoked and nothing was written.</returns>
-    private bool TryApplyUnderLoadLease(in KeyWrite write, LoadLease lease, out PeerResult result)
-    {
-        ref readonly PeerItem item = ref write.Item;
-        result = new PeerResult(PeerStatus.NotFound);
-        var leased = item.Detail as LoadLeaseWrite;
-        TaskCompletionSource<LoadLeaseRelease?>? waiters = null;
-        lock (KeyLocks.GetLock(item.Key.Hash))
-        {
-            lock (lease.Lock)
+            // 1. Check that this node may write the key now, and invalidate this node's own L1 copy.
+            if (!TryBeginLocked(write))
             {
-                // If the lease was revoked before this lock was acquired, continue as if the key had no lease. The key
-                // may have a new lease by now, but this lock does not protect that one.
-                if (lease.IsRevoked) return false;
-                if (leased is not null && !lease.HasToken(leased.Token)) return true;
-                ApplyLocked(write, out result);
-                bool isWritten = result.Status is PeerStatus.Stored || write.Operation.IsApplied(result.Status);
-                if (isWritten) waiters = LoadLeases.RevokeLocked(item.Key, lease);
+                Refuse(ref write);
+                return;
+            }
+
+            // 2. Change the store.
+            if (write.Operation is PeerOperation.Replicate) Receive(ref write);
+            else mutator.Apply(ref write);
+            if (!write.Operation.IsApplied(write.Status)) return;
+
+            // 3. Queue the change for other members. Record whether the writer of a whole value calls it hot.
+            if (write.Operation is not PeerOperation.Replicate)
+            {
+                bool isRemoval = write.Operation is PeerOperation.Delete;
+                if (write.Sequence is null) QueueLocked(key, write.Version, isRemoval);
+                else write.Sequence.Record(new ReplicaWrite(write.Item.Key, write.Version, isRemoval, write.Index));
+                if (write.Operation is not PeerOperation.Update) hotKeys.Mark(key.Hash, write.Item.IsHot);
+            }
+
+            // 4. Keep the loads in progress from storing an older value.
+            lease = EndLoadsLocked(key);
+            if (Observer is { } observer) Report(write, observer);
+        }
+
+        if (lease is not null) LoadLeases.Wake(lease);
+    }
+
+    /// <summary>Stores the value of a load lease's holder, unless a write has revoked the lease.</summary>
+    public void ApplyLoad(ref KeyWrite write)
+    {
+        var load = (LoadLeaseWrite)write.Item.Detail!;
+        LoadLease? lease;
+        lock (KeyLocks.GetLock(write.Key.Hash))
+        {
+            write.Status = PeerStatus.NotFound;
+            lease = LoadLeases.FindLocked(write.Key);
+            if (!views.Current.IsServing(write.Key.Slot)) Refuse(ref write);
+            if (lease?.HasToken(load.Token) is not true) return;
+
+            if (TryBeginLocked(write)) mutator.Apply(ref write);
+            else Refuse(ref write);
+            if (write.Status is PeerStatus.Locked && write.Sequence is null) return;
+            if (write.Status is PeerStatus.Stored)
+            {
+                LoadLeases.RevokeLocked(lease);
+                replicas.ReplicateLoads([new Flight(lease.Key, write.Version) { IsStored = true }]);
             }
         }
 
-        if (waiters is null)
+        if (write.Status is not PeerStatus.Stored)
         {
-            if (leased is not null) LoadLeases.Release(item, new LoadLeaseRelease(leased.Token));
-            return true;
+            LoadLeases.Release(write.Item, new LoadLeaseRelease(load.Token));
+            return;
         }
 
-        if (leased is not null) Observer?.OnChanged(item.Key.Bytes.Span, KeyChange.Loaded);
-        if (leased is { Reload.IsExpired: true })
+        // The waiters cannot use an expired value, so they all load the key at once instead of in turn.
+        Observer?.OnChanged(write.Key.Bytes, KeyChange.Loaded);
+        lease.Changed.TrySetResult(load.Reload.IsExpired ? new(load.Token, ReleasesAllWaiters: true) : null);
+    }
+
+    /// <summary>
+    /// Returns whether this node owns a key, and can write it without waiting for a replica or for the holder of a
+    /// copy. If so, invalidates this node's own L1 copy. The answer is valid until the key's lock is released.
+    /// </summary>
+    public bool TryAdmitLocked(ulong keyHash, int slot) =>
+        views.Current.IsServing(slot) && !replicas.MustWait(slot) && copies?.TryInvalidateLocked(keyHash) is not false;
+
+    /// <summary>Takes steps 3 and 4 of <see cref="Apply"/> for a procedure's write, but notifies no observer.</summary>
+    public void OnWrittenLocked(in CacheKey key, ulong version, bool isRemoval, WriteSequence? sequence)
+    {
+        KeyLocks.AssertHeld(key.Hash);
+        KeySpan span = key;
+        if (sequence is null) QueueLocked(span, version, isRemoval);
+        else sequence.Record(new ReplicaWrite(key, version, isRemoval));
+        if (EndLoadsLocked(span) is { } lease) LoadLeases.Wake(lease);
+    }
+
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    private bool TryBeginLocked(in KeyWrite write)
+    {
+        ref readonly KeySpan key = ref write.Key;
+        bool isAdmitted = write.Sequence is not null;
+        if (write.Operation is PeerOperation.Replicate)
         {
-            // The waiters cannot use an expired value, so they all load the key at once instead of in turn.
-            waiters.TrySetResult(new LoadLeaseRelease(leased.Token, ReleasesAllWaiters: true));
+            return isAdmitted || copies?.TryInvalidateLocked(key.Hash) is not false;
         }
 
-        LoadLeases.Wake(item.Key, waiters);
-        return true;
+        if (TransactionLocks.BlocksWrite(key.Hash)) return false;
+        return isAdmitted ? views.Current.IsServing(key.Slot) : TryAdmitLocked(key.Hash, key.Slot);
     }
 
-    private void ApplyLocked(in KeyWrite write, out PeerResult result)
+    // A request whose slot has moved since its admission gets a redirect.
+    private void Refuse(ref KeyWrite write) =>
+        write.Result = write is { Sequence: not null, Request: { } request }
+            && FallbackWritePolicy.FindRefusal(views.Current, request, write.Item) is { } refusal
+                ? refusal
+                : new PeerResult(PeerStatus.Locked);
+
+    [MethodImpl(MethodImplOptions.NoInlining)]
+    private void Receive(ref KeyWrite write) =>
+        write.Result = receiver.ReceiveLocked(write.Request!, write.Item, write.Received);
+
+    // Looks for recipients only after the store has changed. A later recipient gets the entry from a scan.
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    private void QueueLocked(in KeySpan key, ulong version, bool isRemoval)
     {
-        ref readonly PeerItem item = ref write.Item;
-        result = ApplyIfStillOwner(write);
-        if (!write.Operation.IsApplied(result.Status)) return;
-
-        OnWrittenLocked(item.Key, GetChange(write, result.Status));
-
-        // Update whether the key is marked as hot (eligible for near caches), but only if the write replaces or removes
-        // the whole entry. Partial updates such as increment leave the mark unchanged.
-        bool replacesEntry = write.Operation.IsForOwner() && item.Update is null;
-        if (replacesEntry) hotKeys.Mark(item.Key.Hash, item.IsHot);
+        Invariant.Assert(version != 0, "Every applied write has a version.");
+        if (isRemoval) replicas.Sender.RecordDelete(version);
+        if (replicas.HasRecipient(key.Slot)) Forward(key, version, isRemoval);
     }
 
-    private void OnWrittenLocked(in CacheKey key, KeyChange? change)
+    [MethodImpl(MethodImplOptions.NoInlining)]
+    private void Forward(in KeySpan key, ulong version, bool isRemoval) =>
+        replicas.ForwardToReplicas(new ReplicaWrite(key.Copy(mutator.Editor.Reader.SlotMapping), version, isRemoval));
+
+    // Returns the revoked lease, whose waiters the caller must wake.
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    private LoadLease? EndLoadsLocked(in KeySpan key)
     {
-        KeyLocks.AssertHeld(key);
-        flights?[key].DetachLocked(key);
-        if (change is { } reported) Observer?.OnChanged(key.Bytes.Span, reported);
+        flights?.DetachLocked(key);
+        LoadLease? lease = LoadLeases.FindLocked(key);
+        if (lease is not null) LoadLeases.RevokeLocked(lease);
+        return lease;
     }
 
-    private PeerResult ApplyIfStillOwner(in KeyWrite write)
+    // Neither a replica's copy nor the removal of a missing key is a change.
+    private void Report(in KeyWrite write, IKeyObserver observer)
     {
-        bool isLocked = TransactionLocks.BlocksWrite(write.Item.Key.Hash) && write.Operation.IsForOwner();
-        if (isLocked) return new PeerResult(PeerStatus.Locked);
-        if (write.Request is not { } request) return mutator.Apply(write);
-        return ApplyRequested(write, request);
+        KeyChange? change = write.Operation switch
+        {
+            PeerOperation.Set => write.TimeToLive > 0 ? KeyChange.SetWithExpiration : KeyChange.Set,
+            PeerOperation.Replicate when views.Current.IsServing(write.Key.Slot) => KeyChange.Replicated,
+            PeerOperation.Delete when write.Status is PeerStatus.Removed => KeyChange.Removed,
+            PeerOperation.Update => write.Item.Update!.Change,
+            _ => null,
+        };
+        if (change is not null) observer.OnChanged(write.Key.Bytes, change.Value);
     }
-
-    private PeerResult ApplyRequested(in KeyWrite write, PeerRequest request)
-    {
-        if (write.Operation is PeerOperation.Replicate) return intake.Receive(request, write.Item, write.Received);
-        if (FallbackWritePolicy.FindRefusal(views.Current, request, write.Item) is { } refusal) return refusal;
-        return mutator.Apply(write);
-    }
-
-    // Returns the change that an applied write has made. It is null for a replica's copy, or a missing key's removal.
-    private KeyChange? GetChange(in KeyWrite write, PeerStatus status) => write.Operation switch
-    {
-        PeerOperation.Set => write.Item.TimeToLive > 0 ? KeyChange.SetWithExpiration : KeyChange.Set,
-        PeerOperation.Replicate when Observer is not null && views.Current.IsServing(write.Item.Key.Slot) =>
-            KeyChange.Replicated,
-        PeerOperation.Delete when status is PeerStatus.Removed => KeyChange.Removed,
-        PeerOperation.Update => write.Item.Update!.Change,
-        _ => null,
-    };
 }

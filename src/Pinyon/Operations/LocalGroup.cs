@@ -101,7 +101,7 @@ internal sealed class LocalGroup : IAsyncDisposable
         Scans = new ScanHandler(new LocalKeyScanner(_store, reader, writer, node.EntryTime), views, node);
 
         // 2. Loading, near caching and invalidation.
-        FlightTable? flights = options.HasLoader ? new FlightTable(KeyLocks.Stripes) : null;
+        FlightTable? flights = options.HasLoader ? new FlightTable(KeyLocks) : null;
         LoadResults = new LoadResultStore(reader, writer, times, node.Clock, node.EntryTime)
         {
             MayMissWrites = slot => options.ReplicaCount > 0 || views.Current.IsServingAsFallback(slot),
@@ -114,7 +114,7 @@ internal sealed class LocalGroup : IAsyncDisposable
         }
 
         NearCache = hasNearCache
-            ? new NearCacheCoordinator(options.Name, _share, hotKeys, Watermarks, Analyzer, views, node)
+            ? new NearCacheCoordinator(options.Name, _share, hotKeys, KeyLocks, Watermarks, Analyzer, views, node)
             : null;
         LoadLeases = new LoadLeaseTable(reader, options.LoadTimeout, node.MemoryPlan.QueueBytes, views, node);
         var pruner = new WatermarkPruner(Watermarks, sweeper, NearCache?.Cache, replication.Outages, views, node);
@@ -153,7 +153,7 @@ internal sealed class LocalGroup : IAsyncDisposable
         Receiver = new ReplicationReceiver(replicated, Watermarks, Replicas, replication.Outages, views, node);
 
         // 4. The execution of requests.
-        KeyWriter = new KeyWriter(entries, Receiver, Invalidator, flights, hotKeys, views)
+        KeyWriter = new KeyWriter(entries, Receiver, Replicas, NearCache?.Invalidator, flights, hotKeys, views)
         {
             LoadLeases = LoadLeases,
             KeyLocks = KeyLocks,
@@ -209,9 +209,7 @@ internal sealed class LocalGroup : IAsyncDisposable
     /// <summary>Executes the requests of local callers and of other members.</summary>
     public OperationExecutor Executor { get; }
 
-    public BatchPrefetcher Prefetcher => new(_store);
-
-    /// <summary>Applies the writes that have passed the first steps of <see cref="Executor"/>.</summary>
+    /// <summary>Applies the writes of single keys.</summary>
     public KeyWriter KeyWriter { get; }
 
     /// <summary>The locks that a thread holds while it changes keys.</summary>

@@ -4,7 +4,6 @@ using Pinyon.Entries;
 using Pinyon.FrontEnds;
 using Pinyon.Loading;
 using Pinyon.Messages;
-using Pinyon.Replication;
 using Pinyon.Transactions;
 
 namespace Pinyon.Operations;
@@ -46,52 +45,12 @@ internal sealed class OperationExecutor(
     public async ValueTask<PeerResult[]> ExecuteAsync(PeerRequest request, CancellationToken cancellation) =>
         (await ExecuteAsync(request, caller: default, cancellation)).Results;
 
-    /// <summary>Executes a local caller's write of one key without a request, if steps 1 and 2 need no wait.</summary>
-    /// <param name="write">A set, delete or update.</param>
-    /// <param name="mayWait">Whether the write may wait for replicas. The key must then outlive the call.</param>
-    /// <param name="result">The result of applying the write on this node.</param>
-    /// <param name="unreplicated">
-    /// The sequence that the caller must finish with <see cref="WriteSequence.ReplicateAndEndAsync"/>, or null if the
-    /// write is complete.
-    /// </param>
-    /// <returns>False if the write needs a request. Nothing has then changed.</returns>
-    public bool TryWrite(in KeyWrite write, bool mayWait, out PeerResult result, out WriteSequence? unreplicated)
-    {
-        result = default;
-        unreplicated = null;
-        CacheKey key = write.Item.Key;
-        if (!views.Current.IsServing(key.Slot)) return false;
-
-        var sequence = WriteSequence.Begin(group.NearCache, group.Replicas, views);
-        try
-        {
-            if (!sequence.TryAdmit(new(in key), out _)) return false;
-            bool awaitsReplicas = sequence.AwaitsReplicas;
-            if ((awaitsReplicas && !mayWait) || !sequence.TryInvalidate()) return false;
-
-            Apply(write, sequence, index: 0, out result);
-            if (result.Status is PeerStatus.Locked or PeerStatus.DeadlineExceeded) return false;
-            if (node.RequestLog.IsEnabled)
-            {
-                node.RequestLog.LogTarget(
-                    write.Operation, group.Name, key.Bytes.Span, key.Slot, views.Current, node.Self!);
-            }
-
-            if (awaitsReplicas) unreplicated = sequence;
-            return true;
-        }
-        finally
-        {
-            if (unreplicated is null) sequence.Dispose();
-        }
-    }
-
-    /// <summary>Executes a write request in the steps of <see cref="WriteSequence"/>.</summary>
+    /// <summary>Executes a write request. From the first item that has to wait, it needs a sequence.</summary>
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     private async ValueTask<PeerResult[]> WriteAsync(
         PeerRequest request, long maxReplyBytes, CancellationToken cancellationToken)
     {
-        // 0. As a fallback node, ping the owner to see whether it is really down. Receive a large value into the store
+        // 1. As a fallback node, ping the owner to see whether it is really down. Receive a large value into the store
         //    now, because the later steps delay other operations, and so must not wait for a slow sender.
         if (request.Header.FallbackRank > 0) await FallbackWritePolicy.ProbePredecessorsAsync(views.Current, request);
         using ReceivedValue? received = request.Items is [{ Stream: not null }]
@@ -100,16 +59,10 @@ internal sealed class OperationExecutor(
         if (received?.Rejection is { } rejection) return [rejection];
         request = received?.Request ?? request;
 
-        // 1. Admit the items. Each of the others gets a redirect or a refusal.
         using var sequence = WriteSequence.Begin(group.NearCache, group.Replicas, views);
         var results = new PeerResult[request.Items.Length];
-        bool[]? isRefused = Admit(request, sequence, results);
-
-        // 2. Invalidate near caches.
-        await sequence.InvalidateAsync(request);
-
-        // 3. Apply each item, unless its deadline has passed or its slot has moved meanwhile. If a distributed
-        //    transaction has locked a key, wait for that transaction first.
+        bool[]? isRefused = null;
+        bool isAdmitted = false;
         var turn = new BatchYield(request, node.TimeProvider);
         Deadline? deadline = null;
         long replyBytes = 0;
@@ -117,12 +70,22 @@ internal sealed class OperationExecutor(
         bool isCancelled = false;
         for (int i = 0; i < results.Length && !isCancelled; i++)
         {
-            group.Prefetcher.Advance(request.Items, i);
-            bool hasRoom = replyBytes < maxReplyBytes;
-            WriteSequence? writes = IsReadOnly(request.Items[i]) ? null : sequence;
+            // 2. Apply each item, unless its deadline has passed or its slot has moved.
+            group.KeyReader.Prefetch(request.Items, i);
             if (MustSkip(request.Items[i], areExecuted, replyBytes)) results[i] = new(PeerStatus.Skipped);
-            else if (isRefused?[i] is not true) results[i] = Run(request, i, writes, received, hasRoom);
-            if (results[i].Status is PeerStatus.Locked or PeerStatus.TookTooLong)
+            else if (isRefused?[i] is not true) results[i] = RunItem(i);
+
+            // 3. If the item has to wait, admit or redirect all remaining items, and invalidate their copies.
+            if (!isAdmitted && MustWait(results[i]))
+            {
+                isAdmitted = true;
+                isRefused = Admit(request, first: i, sequence, results);
+                await sequence.InvalidateAsync(request);
+                if (results[i].Status is PeerStatus.Locked) results[i] = RunItem(i);
+            }
+
+            // 4. Wait for the transaction that has locked a key, or for a worker.
+            if (MustWait(results[i]))
             {
                 deadline ??= group.TransactionLocks.CreateDeadline(request.Header);
                 var retry = new Retry(request, i, deadline.Value, sequence, received);
@@ -134,18 +97,21 @@ internal sealed class OperationExecutor(
             if (turn.IsDueAfter(i)) isCancelled = await BatchYield.YieldAsync(cancellationToken);
         }
 
-        // 4. Replicate. First release the store memory that was reserved for receiving a large value. Otherwise two
+        // 5. Replicate. First release the store memory that was reserved for receiving a large value. Otherwise two
         //    owners that replicate large values to each other could each wait for the other's reservation.
         received?.Dispose();
         await sequence.ReplicateAsync(results);
-
-        // 5. End the sequence, and acknowledge.
         if (isCancelled) cancellationToken.ThrowIfCancellationRequested();
         return results;
+
+        PeerResult RunItem(int index) =>
+            Run(request, index, isAdmitted ? sequence : null, received, hasRoom: replyBytes < maxReplyBytes);
     }
 
     private static long CountBytes(in PeerResult result) =>
         result.Value.Length + (result.Detail?.Bytes ?? 0) + (result.ContentType?.Length ?? 0);
+
+    private static bool MustWait(in PeerResult result) => result.Status is PeerStatus.Locked or PeerStatus.TookTooLong;
 
     private static bool IsReadOnly(in PeerItem item) => item.Procedure is { Kind: ProcedureKind.ReadOnly };
 
@@ -201,13 +167,13 @@ internal sealed class OperationExecutor(
             if (!isRemoved) return;
 
             group.Events.Observer?.OnChanged(key.Bytes.Span, KeyChange.Loaded);
-            OnReplacedByLeaseHolder(key, release.Token);
+            group.Replicas.ReplicateLoads([new Flight(key, release.Token) { IsStored = true }]);
+            RecordOriginSuccess(key, release.Token);
         }
     }
 
-    private void OnReplacedByLeaseHolder(in CacheKey key, ulong token)
+    private void RecordOriginSuccess(in CacheKey key, ulong token)
     {
-        group.Replicas.ReplicateLoads([new Flight(key, token) { IsStored = true }]);
         if (group.Origin.FailingKeyCount == 0) return;
         group.Origin.RecordSuccess(key.Hash, HybridClock.Between(token, node.Clock.Now));
     }
@@ -293,7 +259,7 @@ internal sealed class OperationExecutor(
             results[i] = MustSkip(request.Items[i], areExecuted, replyBytes)
                 ? new(PeerStatus.Skipped)
                 : Run(request, i, sequence: null, received: null, hasRoom: replyBytes < maxReplyBytes);
-            if (results[i].Status is PeerStatus.Locked or PeerStatus.TookTooLong)
+            if (MustWait(results[i]))
             {
                 deadline ??= group.TransactionLocks.CreateDeadline(request.Header);
                 results[i] = await RetryAsync(new Retry(request, i, deadline.Value), results[i], token);
@@ -334,17 +300,18 @@ internal sealed class OperationExecutor(
         PeerResult RunAgain() => Run(request, index, writes, received, hasRoom: true);
     }
 
-    // Only a write has a sequence. An item for whose result the reply has no room does not run.
+    // An item for whose result the reply has no room does not run.
     private PeerResult Run(
         PeerRequest request, int index, WriteSequence? sequence, ReceivedValue? received, bool hasRoom)
     {
         if (!hasRoom) return new PeerResult(PeerStatus.NotSent);
-        return sequence is null ? Inspect(request, request.Items[index]) : Apply(request, index, sequence, received);
+        bool isWrite = request.Operation.IsWrite() && !IsReadOnly(request.Items[index]);
+        return isWrite ? Apply(request, index, sequence, received) : Inspect(request, request.Items[index]);
     }
 
     private PeerResult Inspect(PeerRequest request, in PeerItem item)
     {
-        if (item.Procedure is not null) return group.Procedures.Run(request, item, sequence: null);
+        if (item.Procedure is not null) return group.Procedures.Read(request, item);
         if (views.Current.ShouldRedirect(item.Key.Slot, request.Header, out PeerResult moved)) return moved;
         if (group.TransactionLocks.BlocksRead(item.Key.Hash)) return new PeerResult(PeerStatus.Locked);
         return request.Operation is PeerOperation.Touch
@@ -353,10 +320,10 @@ internal sealed class OperationExecutor(
     }
 
     // Returns which items are refused, or null if none is.
-    private bool[]? Admit(PeerRequest request, WriteSequence sequence, PeerResult[] results)
+    private bool[]? Admit(PeerRequest request, int first, WriteSequence sequence, PeerResult[] results)
     {
         bool[]? isRefused = null;
-        for (int i = 0; i < results.Length && !request.Operation.IsBroadcast(); i++)
+        for (int i = first; i < results.Length && !request.Operation.IsBroadcast(); i++)
         {
             ref readonly PeerItem item = ref request.Items[i];
             if (IsReadOnly(item)) continue;
@@ -380,37 +347,39 @@ internal sealed class OperationExecutor(
         return isRefused;
     }
 
-    private PeerResult Apply(PeerRequest request, int index, WriteSequence sequence, ReceivedValue? received)
+    private PeerResult Apply(PeerRequest request, int index, WriteSequence? sequence, ReceivedValue? received)
     {
         ref readonly PeerItem item = ref request.Items[index];
-        var write = new KeyWrite(request.Operation, item, item.Value.Span)
+        var write = new KeyWrite(request.Operation, item)
         {
             Request = request,
+            Index = index,
+            Sequence = sequence,
             Received = received?.Uncommitted,
             ReceivedTimes = received?.ReloadTimes,
         };
-        PeerResult result;
-        if (item.Procedure is null) Apply(write, sequence, index, out result);
-        else result = group.Procedures.Run(request, item, sequence);
-        Count(result.Status);
-        return result;
+        if (item.Procedure is not null) write.Result = group.Procedures.Write(request, item, sequence);
+        else if (request.Operation.IsBroadcast()) write.Result = ApplyBroadcast(write);
+        else if (request.Operation is PeerOperation.SetWithLoadLease) ApplyLoad(ref write);
+        else group.KeyWriter.Apply(ref write);
+
+        bool isHash = item.Type is EntryType.Hash && request.Operation is PeerOperation.Set;
+        if (isHash && write.Status is PeerStatus.Stored) node.OnHashImported?.Invoke(group.Name, item.Key);
+        Count(write.Status);
+        return write.Result;
     }
 
-    private void Apply(in KeyWrite write, WriteSequence sequence, int index, out PeerResult result)
+    // A clear, or a removal by tag or prefix, always needs a sequence to invalidate the group's copies.
+    private PeerResult ApplyBroadcast(in KeyWrite write) => write.Sequence is null
+        ? new PeerResult(PeerStatus.Locked)
+        : group.Invalidator.Apply(write.Operation, write.Item, write.NotAfter);
+
+    private void ApplyLoad(ref KeyWrite write)
     {
-        ref readonly PeerItem item = ref write.Item;
-        group.KeyWriter.Apply(write, out result);
-        if (write.Operation is PeerOperation.SetWithLoadLease && result.Status is PeerStatus.Stored)
-        {
-            OnReplacedByLeaseHolder(item.Key, result.Version);
-            RecordLeasedLoad(item.Key, result.Version, write.Request!.Items.Length);
-        }
-        else if (write.Operation.IsForOwner() && write.Operation.IsApplied(result.Status))
-        {
-            bool isRemoval = write.Operation is PeerOperation.Delete;
-            sequence.Record(new ReplicaWrite(item.Key, result.Version, isRemoval, index));
-            if (item.Type is EntryType.Hash) node.OnHashImported?.Invoke(group.Name, item.Key);
-        }
+        group.KeyWriter.ApplyLoad(ref write);
+        if (write.Status is not PeerStatus.Stored) return;
+        RecordOriginSuccess(write.Item.Key, write.Version);
+        RecordLeasedLoad(write.Item.Key, write.Version, write.Request!.Items.Length);
     }
 
     private void Count(PeerStatus status)

@@ -11,22 +11,18 @@ namespace Pinyon.Operations;
 /// </summary>
 internal static class PeerResultMapper
 {
-    public static PeerResult ToResult(in EntryLookupResult lookup) => lookup.State switch
+    public static PeerResult ToResult(in EntryHeader entry, string? contentType, ReadOnlyMemory<byte> value = default)
     {
-        EntryState.Found =>
-            new PeerResult(PeerStatus.Found, lookup.Value, lookup.Flags, lookup.Version, lookup.TimeToLive)
-            {
-                Type = lookup.Type,
-                ContentType = lookup.ContentType,
-                CacheStatus = lookup.CacheStatus,
-                NearCacheMilliseconds = lookup.OmittedLength == 0 ? lookup.NearCacheLifetime : 0,
-                Metadata = lookup.OmittedLength == 0 ? null : new(lookup.OmittedLength + (lookup.Stream?.Length ?? 0)),
-                IsExpired = lookup.IsExpired,
-                Stream = lookup.Stream,
-            },
-        EntryState.TooLarge => new PeerResult(PeerStatus.NotSent),
-        _ => new PeerResult(PeerStatus.NotFound),
-    };
+        if (entry.State is not EntryState.Found) return new PeerResult(PeerStatus.NotFound);
+        return new PeerResult(PeerStatus.Found, value, entry.Flags, entry.Version, entry.TimeToLive)
+        {
+            Type = entry.Type,
+            ContentType = contentType,
+            CacheStatus = entry.CacheStatus,
+            NearCacheMilliseconds = entry.GetCopyLifetime(),
+            IsExpired = entry.IsExpired,
+        };
+    }
 
     public static PeerResult ToResult(LoadOutcome outcome) => outcome.Status switch
     {

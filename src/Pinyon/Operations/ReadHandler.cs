@@ -45,7 +45,7 @@ internal sealed class ReadHandler(LocalGroup group, ViewPublisher views, NodeCon
             var turn = new BatchYield(request, node.TimeProvider);
             while (reply.NextIndex < reply.Results.Length)
             {
-                group.Prefetcher.Advance(request.Items, reply.NextIndex);
+                group.KeyReader.Prefetch(request.Items, reply.NextIndex);
                 if (locked?.Contains(request.Items[reply.NextIndex].Key) is true)
                 {
                     reply.Add(new PeerResult(PeerStatus.Locked));
@@ -83,12 +83,13 @@ internal sealed class ReadHandler(LocalGroup group, ViewPublisher views, NodeCon
             if (reply.Results[0].Status is PeerStatus.NotSent)
             {
                 bool isGranted = request.Items[0].IsForL1 && TryGrant(caller, request.Items[0]);
-                EntryLookupResult lookup = await group.KeyReader.OpenAsync(request.Items[0], cancellationToken);
+                (PeerResult opened, EntryHeader entry) =
+                    await group.KeyReader.OpenAsync(request.Items[0], cancellationToken);
 
                 // The slot can have migrated, and lost its entries here, while the read waited for a pin.
                 CacheKey key = request.Items[0].Key;
-                bool isLost = views.Current.ShouldRedirect(key.Slot, request.Header, out var moved) && lookup.IsMissing;
-                reply.SetFirst(isLost ? moved : ToResult(caller, request, request.Items[0], lookup, isGranted));
+                bool isLost = views.Current.ShouldRedirect(key.Slot, request.Header, out var moved) && entry.IsMissing;
+                reply.SetFirst(isLost ? moved : ToResult(caller, request, request.Items[0], entry, opened, isGranted));
             }
 
             // 3. Load the missing keys. Count the loaded values against the memory budget for replies until this reply
@@ -170,7 +171,9 @@ internal sealed class ReadHandler(LocalGroup group, ViewPublisher views, NodeCon
         // to find the record and invalidate the requester's copy (see TrackingTable).
         bool isGranted = TryGrant(caller, item);
         if (group.KeyReader.CheckUnchanged(item) is { } unchanged) return WithGrant(caller, item, unchanged, isGranted);
-        return ToResult(caller, request, item, group.KeyReader.LookupWithinLimit(item, maxValueBytes), isGranted);
+        PeerResult result = group.KeyReader.Read(item, maxValueBytes, out EntryHeader entry);
+        if (result.Status is PeerStatus.NotSent) return result;
+        return ToResult(caller, request, item, entry, result, isGranted);
     }
 
     private bool TryGrant(Caller caller, in PeerItem item)
@@ -202,23 +205,23 @@ internal sealed class ReadHandler(LocalGroup group, ViewPublisher views, NodeCon
 
     /// <summary>Returns the result of a lookup, or null if this node must load the key.</summary>
     private PeerResult? ToResult(
-        Caller caller, PeerRequest request, in PeerItem item, in EntryLookupResult lookup, bool isGranted)
+        Caller caller, PeerRequest request, in PeerItem item, in EntryHeader entry, in PeerResult read, bool isGranted)
     {
-        if (lookup.IsMissing && !item.IsRepeated) group.Analyzer.RecordMiss(item.Key.StoreKey, lookup.KnownMissCause);
-        if (lookup.IsMissing && item.WantsLoadLease)
+        if (entry.IsMissing && !item.IsRepeated) group.Analyzer.RecordMiss(item.Key.StoreKey, entry.KnownMissCause);
+        if (entry.IsMissing && item.WantsLoadLease)
         {
             return new PeerResult(PeerStatus.NotFound) { Detail = group.LoadLeases.TryGrant(item.Key) };
         }
 
-        if (lookup.IsRefreshDue && ShouldCallerRefresh(item.Key))
+        if (entry.IsRefreshDue && ShouldCallerRefresh(item.Key))
         {
-            return PeerResultMapper.ToResult(lookup) with { IsNotLoaded = true, NearCacheMilliseconds = 0 };
+            return read with { IsNotLoaded = true, NearCacheMilliseconds = 0 };
         }
 
-        bool needsLoad = lookup.IsMissing && request.Operation is PeerOperation.Load;
-        if (!needsLoad) return WithGrant(caller, item, PeerResultMapper.ToResult(lookup), isGranted);
+        bool needsLoad = entry.IsMissing && request.Operation is PeerOperation.Load;
+        if (!needsLoad) return WithGrant(caller, item, read, isGranted);
         if (group.HasLoader) return null;
-        return new PeerResult(PeerStatus.NotFound) { IsNotLoaded = true, CacheStatus = lookup.CacheStatus };
+        return new PeerResult(PeerStatus.NotFound) { IsNotLoaded = true, CacheStatus = entry.CacheStatus };
     }
 
     private bool ShouldCallerRefresh(in CacheKey key) =>

@@ -25,9 +25,13 @@ internal static class WriteRules
     public static PeerResult ConditionFailed(ulong visibleVersion) =>
         new(PeerStatus.ConditionFailed, Version: visibleVersion);
 
-    /// <summary>Returns the result for a value that the store has refused for lack of space.</summary>
-    public static PeerResult Refused(WriteStatus status) =>
-        new(status is WriteStatus.OutOfMemory ? PeerStatus.OutOfMemory : PeerStatus.TooLarge);
+    /// <summary>Returns the status for a value that the store has accepted, or has refused for lack of space.</summary>
+    public static PeerStatus ToStatus(WriteStatus status) => status switch
+    {
+        WriteStatus.Stored => PeerStatus.Stored,
+        WriteStatus.OutOfMemory => PeerStatus.OutOfMemory,
+        _ => PeerStatus.TooLarge,
+    };
 
     /// <summary>
     /// Returns the "deadline exceeded" result for a write that came too late: the version (a timestamp) that it would

@@ -9,10 +9,13 @@ using Pinyon.Replication;
 namespace Pinyon.Operations;
 
 /// <summary>
-/// The steps that every write takes at the owner, whether it is a set, an update, a procedure or a replicated entry,
-/// and whether its caller is local or another member. Each step is taken for all keys before the next step.
+/// The steps of a write that has to wait for another member, a transaction or a worker, and so cannot keep the locks of
+/// its keys (see <see cref="KeyWriter"/>). Each step is taken for all keys before the next step.
 /// </summary>
-/// <remarks>Instances are pooled, and must not be used after disposal. Not thread-safe.</remarks>
+/// <remarks>
+/// Instances are pooled, and must not be used after disposal. Steps 2 and 5 take the locks of the
+/// keys, so their caller must hold none. Not thread-safe.
+/// </remarks>
 internal sealed class WriteSequence : IDisposable
 {
     //   1 admit        keep the keys' slots from migrating, and check that this node owns them
@@ -20,9 +23,6 @@ internal sealed class WriteSequence : IDisposable
     //   3 apply        the caller changes the store under the key locks, and records each change
     //   4 replicate    send the changes to the replicas, and to the target of a migration
     //   5 end          let the keys be cached and migrated again; the caller then acknowledges the write
-    //
-    // Only steps 2 and 4 can wait, and most writes wait for neither. A caller that cannot wait, because its arguments
-    // are spans, finds that out before step 3, and then disposes the sequence without having changed anything.
 
     private const int MaxPooledSequences = 256;
     private const int MaxPooledKeys = 128;
@@ -48,21 +48,6 @@ internal sealed class WriteSequence : IDisposable
 
     private WriteSequence()
     {
-    }
-
-    /// <summary>Whether step 4 would wait for another member.</summary>
-    public bool AwaitsReplicas
-    {
-        get
-        {
-            if (!_replicas.HasRecipients) return false;
-            foreach ((CacheKey key, _) in Keys)
-            {
-                if (_replicas.MustWait(key.Slot)) return true;
-            }
-
-            return false;
-        }
     }
 
     /// <summary>Whether this node has stopped serving an admitted key, so that a migration waits for step 5.</summary>
@@ -117,7 +102,7 @@ internal sealed class WriteSequence : IDisposable
     public ValueTask InvalidateAsync(PeerRequest request) =>
         TryInvalidate() && !request.Operation.IsBroadcast() ? default : SendInvalidationsAsync(request);
 
-    /// <summary>Steps 1 and 2 for a key that a script finds in step 3. Returns false instead of waiting.</summary>
+    /// <summary>Steps 1 and 2 for a key that a script locks in step 3. Returns false instead of waiting.</summary>
     public bool TryExtend(in CacheKey key)
     {
         if (!_views.Current.IsServing(key.Slot)) return false;

@@ -1,4 +1,5 @@
 using System.Numerics;
+using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
 
 namespace Pinyon.Placement;
@@ -97,6 +98,7 @@ internal sealed class SlotSet : IEquatable<SlotSet>
         return bytes;
     }
 
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public bool Contains(int slot) =>
         _bits is null ? _array.AsSpan().Contains((ushort)slot) : (_bits[slot >> 6] & (1UL << (slot & 63))) != 0;
 

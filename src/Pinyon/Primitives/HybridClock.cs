@@ -44,7 +44,7 @@ internal sealed class HybridClock
     private const ulong MaxAcceptedLeadMilliseconds = MaxLeadMilliseconds + MaxSkewMilliseconds;
 
     private readonly TimeProvider _time;
-    private readonly long _start;
+    private readonly MonotonicTime _monotonic;
     private ulong _last;
     private ulong _offsetTicks;
     private long _timesAhead;
@@ -53,7 +53,7 @@ internal sealed class HybridClock
     {
         _time = time;
         DateTimeOffset now = time.GetUtcNow();
-        _start = time.GetTimestamp();
+        _monotonic = new MonotonicTime(time);
         _offsetTicks = (ulong)(now - DateTimeOffset.UnixEpoch).Ticks;
     }
 
@@ -70,7 +70,7 @@ internal sealed class HybridClock
     private ulong Physical =>
         ((ElapsedTicks + Volatile.Read(ref _offsetTicks)) / TimeSpan.TicksPerMillisecond) << CounterBits;
 
-    private ulong ElapsedTicks => (ulong)_time.GetElapsedTime(_start).Ticks;
+    private ulong ElapsedTicks => (ulong)_monotonic.ElapsedTicks;
 
     private ulong WallMilliseconds => (ulong)_time.GetUtcNow().ToUnixTimeMilliseconds();
 

@@ -16,7 +16,7 @@ internal static class StrictUtf8
     private const char FirstSurrogate = '\uD800';
     private const char LastSurrogate = '\uDFFF';
 
-    /// <summary>Encodes <paramref name="text"/> as UTF-8. Allocates only the result.</summary>
+    /// <summary>Encodes <paramref name="text"/> as UTF-8.</summary>
     /// <exception cref="ArgumentNullException">The text is null.</exception>
     /// <exception cref="ArgumentException">
     /// The text contains an unpaired surrogate. The message gives its position.
@@ -24,7 +24,10 @@ internal static class StrictUtf8
     public static byte[] GetBytes(string text, [CallerArgumentExpression(nameof(text))] string? name = null)
     {
         ArgumentNullException.ThrowIfNull(text, name);
-        byte[] bytes = new byte[Encoding.UTF8.GetByteCount(text)];
+        byte[] bytes = new byte[text.Length];
+        if (Ascii.FromUtf16(text, bytes, out _) is OperationStatus.Done) return bytes;
+
+        bytes = new byte[Encoding.UTF8.GetByteCount(text)];
         OperationStatus status = Utf8.FromUtf16(text, bytes, out _, out _, replaceInvalidSequences: false);
         return status is OperationStatus.Done
             ? bytes

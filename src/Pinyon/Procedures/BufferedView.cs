@@ -18,6 +18,7 @@ internal sealed class BufferedView(int maxBytes, Func<long, bool>? tryReserve = 
     private const int BytesPerObject = 256;
 
     private readonly Dictionary<ulong, BufferedWrite> _writes = [];
+    private byte[] _readBuffer = [];
     private List<Action>? _deferred;
     private Action<long>? _reserve;
     private IProcedureView _store = null!;
@@ -192,7 +193,7 @@ internal sealed class BufferedView(int maxBytes, Func<long, bool>? tryReserve = 
             long length = Math.Clamp(entry.Length - offset, 0, maxLength);
             if (length > limit) throw new WriteBufferFullException();
             Meter.AddCopy(length);
-            byte[] range = new byte[length];
+            Span<byte> range = GetReadBuffer((int)length);
             if (!TryCopy(key, entry.Version, offset, range)) continue;
             value = range;
             return true;
@@ -272,6 +273,14 @@ internal sealed class BufferedView(int maxBytes, Func<long, bool>? tryReserve = 
     {
         entry = write.Entry.GetValueOrDefault();
         return write.Entry is not null;
+    }
+
+    private Span<byte> GetReadBuffer(int length)
+    {
+        const int MaxRetainedLength = 8 << 10;
+        if (length > MaxRetainedLength) return new byte[length];
+        if (length > _readBuffer.Length) _readBuffer = new byte[length];
+        return _readBuffer.AsSpan(0, length);
     }
 
     private bool TryPeekStored(ReadOnlySpan<byte> key, out ProcedureEntry entry)

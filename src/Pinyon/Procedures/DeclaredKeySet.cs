@@ -1,4 +1,6 @@
 using System.Runtime.InteropServices;
+using Pinyon.Entries;
+using Pinyon.Placement;
 using Pinyon.Store;
 
 namespace Pinyon.Procedures;
@@ -17,7 +19,7 @@ internal sealed class DeclaredKeySet
     private DeclaredKey[] _keys = new DeclaredKey[MaxUnindexedKeys];
     private int _count;
 
-    /// <summary>The position after the key that <see cref="Get"/> has returned last.</summary>
+    /// <summary>The position after the key that <see cref="Get"/> has returned last, wrapping around.</summary>
     private int _nextPosition;
 
     /// <summary>The array into which <see cref="Copy"/> copies the next key.</summary>
@@ -26,9 +28,13 @@ internal sealed class DeclaredKeySet
 
     public Span<DeclaredKey> All => _keys.AsSpan(0, _count);
 
+    /// <summary>The stripes of the keys in the <see cref="KeyLockTable"/>.</summary>
+    public ulong StripeMask { get; private set; }
+
     /// <summary>Returns a key whose bytes are a copy that is valid until <see cref="Clear"/>.</summary>
-    public CacheKey Copy(ReadOnlySpan<byte> bytes)
+    public CacheKey Copy(EntryKey key, SlotMapping mapping)
     {
+        ReadOnlySpan<byte> bytes = key.Bytes;
         if (bytes.Length > _chunk.Length - _usedBytes)
         {
             _chunk = new byte[Math.Max(bytes.Length, ChunkLength)];
@@ -36,15 +42,16 @@ internal sealed class DeclaredKeySet
         }
 
         Memory<byte> copy = _chunk.AsMemory(_usedBytes, bytes.Length);
-        bytes.CopyTo(copy.Span);
+        bytes.CopyTo(_chunk.AsSpan(_usedBytes));
         _usedBytes += bytes.Length;
-        return new CacheKey(copy);
+        return new CacheKey(copy, key.Hash, mapping.GetSlot(bytes), mapping.Source);
     }
 
     /// <summary>Adds a key unless the set already contains it.</summary>
     public void Add(in CacheKey key)
     {
-        if (IndexOf(key.Bytes.Span, key.Hash) >= 0) return;
+        if (_count > 0 && IndexOf(key.Bytes.Span, key.Hash) >= 0) return;
+        StripeMask |= KeyLockTable.MaskOf(key);
         if (_count == _keys.Length) Array.Resize(ref _keys, 2 * _count);
         _keys[_count++] = new DeclaredKey(key);
         if (_count <= MaxUnindexedKeys) return;
@@ -62,7 +69,7 @@ internal sealed class DeclaredKeySet
         bool isNext = _nextPosition < _count && key.SequenceEqual(_keys[_nextPosition].Key.Bytes.Span);
         int index = isNext ? _nextPosition : IndexOf(key);
         if (index < 0) throw new InvalidOperationException("The procedure uses a key that it has not declared.");
-        _nextPosition = index + 1;
+        _nextPosition = index + 1 < _count ? index + 1 : 0;
         return ref _keys[index];
     }
 
@@ -75,10 +82,11 @@ internal sealed class DeclaredKeySet
         }
         else
         {
-            All.Clear();
-            _positions.Clear();
+            foreach (ref DeclaredKey key in All) key = default;
+            if (_count > MaxUnindexedKeys) _positions.Clear();
         }
 
+        StripeMask = 0;
         _count = 0;
         _nextPosition = 0;
         _usedBytes = 0;

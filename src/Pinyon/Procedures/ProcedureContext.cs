@@ -1,6 +1,8 @@
+using System.Runtime.CompilerServices;
 using Pinyon.Entries;
 using Pinyon.FrontEnds;
 using Pinyon.Messages;
+using Pinyon.Operations;
 using Pinyon.Store;
 
 namespace Pinyon.Procedures;
@@ -32,7 +34,7 @@ internal sealed class ProcedureContext : IProcedureContext
     private const int MaxRetainedBufferLength = PeerResult.MaxInlineValueLength;
 
     /// <summary>The stored bytes that a lookup copies, so that reading a small value takes a single step.</summary>
-    private const int StartLength = EntryPrefix.MaxLength + (4 << 10);
+    private const int StartLength = EntryPrefix.MaxLength;
 
     [ThreadStatic]
     private static ProcedureContext? _unused;
@@ -41,9 +43,10 @@ internal sealed class ProcedureContext : IProcedureContext
     private readonly byte[] _startBuffer = new byte[StartLength];
     private readonly WorkMeter _inlineMeter = new();
     private WorkMeter? _workerMeter;
-    private IProcedureHost? _host;
+    private ProcedureRunner? _host;
     private byte[] _readBuffer = [];
     private bool _isOpen;
+    private bool _hasRefusedKey;
 
     private ProcedureContext()
     {
@@ -60,11 +63,11 @@ internal sealed class ProcedureContext : IProcedureContext
     /// <summary>Replaces the locks of the keys' stripes if the procedure runs on a worker. Otherwise null.</summary>
     public WorkerKeyScope? WorkerScope { get; private set; }
 
-    /// <inheritdoc cref="IProcedureHost.BufferBudget"/>
+    /// <inheritdoc cref="ProcedureRunner.BufferBudget"/>
     public MemoryBudget BufferBudget => Host.BufferBudget;
 
-    /// <summary>The state that the host needs to extend and to end the procedure.</summary>
-    public object? HostState { get; set; }
+    /// <summary>The sequence that has admitted the keys, or null if the procedure has not had to wait.</summary>
+    public WriteSequence? Sequence { get; set; }
 
     /// <summary>The version of the procedure's writes, or 0 if it is read-only.</summary>
     public ulong Version { get; private set; }
@@ -72,7 +75,7 @@ internal sealed class ProcedureContext : IProcedureContext
     /// <summary>The write deadline, as a clock value.</summary>
     public ulong NotAfter { get; set; }
 
-    /// <inheritdoc cref="IProcedureHost.Store"/>
+    /// <inheritdoc cref="ProcedureRunner.Store"/>
     public EntryStore Store => Host.Store;
 
     /// <inheritdoc/>
@@ -90,6 +93,9 @@ internal sealed class ProcedureContext : IProcedureContext
     /// <summary>The declared keys, each with the procedure's last write to it.</summary>
     public Span<DeclaredKey> Keys => _keys.All;
 
+    /// <inheritdoc cref="DeclaredKeySet.StripeMask"/>
+    public ulong StripeMask => _keys.StripeMask;
+
     /// <inheritdoc/>
     public string GroupName => Host.GroupName;
 
@@ -105,12 +111,12 @@ internal sealed class ProcedureContext : IProcedureContext
     /// <inheritdoc/>
     public int MaxResultLength => Host.MaxResultLength;
 
-    private IProcedureHost Host => _host ?? throw new ObjectDisposedException(nameof(ProcedureContext));
+    private ProcedureRunner Host => _host!;
 
     private EntryEditor Entries => Host.Entries;
 
     /// <summary>Returns a context without keys. Reuses this thread's previous context if possible.</summary>
-    public static ProcedureContext Create(IProcedureHost host, bool isReadOnly)
+    public static ProcedureContext Create(ProcedureRunner host, bool isReadOnly)
     {
         ProcedureContext context = _unused ?? new ProcedureContext();
         _unused = null;
@@ -118,7 +124,7 @@ internal sealed class ProcedureContext : IProcedureContext
         context.IsReadOnly = isReadOnly;
         context.MaxCopiedBytes = int.MaxValue;
         context.RefusedBytes = 0;
-        context.HostState = null;
+        context.Sequence = null;
         context.NotAfter = ulong.MaxValue;
         context.HasReservedMemory = false;
         context._inlineMeter.Reset();
@@ -126,14 +132,10 @@ internal sealed class ProcedureContext : IProcedureContext
     }
 
     /// <inheritdoc/>
-    public void Declare(ReadOnlySpan<byte> key) => Declare(_keys.Copy(key));
+    public void Declare(EntryKey key) => DeclareSlotted(_keys.Copy(key, Host.SlotMapping));
 
     /// <inheritdoc/>
-    public void Declare(in CacheKey key)
-    {
-        if (_isOpen) throw new InvalidOperationException("Declare all keys before the procedure begins.");
-        _keys.Add(key.WithSlot(Host.SlotMapping));
-    }
+    public void Declare(in CacheKey key) => DeclareSlotted(key.WithSlot(Host.SlotMapping));
 
     /// <inheritdoc/>
     public void Prefetch()
@@ -171,12 +173,14 @@ internal sealed class ProcedureContext : IProcedureContext
     /// <inheritdoc/>
     public bool TryUse(ReadOnlySpan<byte> key)
     {
-        if (_keys.Contains(key)) return true;
+        // A refused key can stay in the set, because its stripe has been locked.
+        if (_keys.Contains(key)) return !_hasRefusedKey;
         if (Keys.Length >= MaxExtendedKeys || WorkerScope is not null) return false;
 
         // Replication can outlast the procedure, and with it the buffer of the key set.
-        CacheKey copy = IsSynchronous ? _keys.Copy(key) : new CacheKey(key.ToArray());
-        return Host.TryExtend(this, copy.WithSlot(Host.SlotMapping));
+        CacheKey copy = IsSynchronous ? _keys.Copy(new EntryKey(key), Host.SlotMapping) : new CacheKey(key.ToArray());
+        _hasRefusedKey |= !Host.TryExtend(this, copy.WithSlot(Host.SlotMapping));
+        return !_hasRefusedKey;
     }
 
     /// <summary>Adds a key that the host has locked after the procedure began.</summary>
@@ -208,15 +212,14 @@ internal sealed class ProcedureContext : IProcedureContext
 
     /// <inheritdoc/>
     public bool TryPeek(ReadOnlySpan<byte> key, out ProcedureEntry entry) =>
-        TryConvert(Entries.Reader.Peek(GetKey(key).Key, out EntryMetadata metadata), metadata, out entry);
+        TryConvert(Entries.Reader.Peek(GetKey(key).Key, out EntryAttributes attributes), attributes, out entry);
 
     /// <inheritdoc/>
+    [SkipLocalsInit]
     public bool TryTouch(ReadOnlySpan<byte> key, out ProcedureEntry entry)
     {
-        ref DeclaredKey declared = ref GetKey(key);
-        bool exists = TryConvert(Entries.Reader.Touch(declared.Key, out EntryMetadata metadata), metadata, out entry);
-        declared.Located = (entry.Version, metadata.PrefixLength);
-        return exists;
+        var buffer = new EntryBuffer(stackalloc byte[EntryPrefix.MaxLength]);
+        return TryLocate(ref GetKey(key), ref buffer, out entry);
     }
 
     /// <inheritdoc/>
@@ -229,10 +232,11 @@ internal sealed class ProcedureContext : IProcedureContext
     {
         ArgumentOutOfRangeException.ThrowIfNegative(offset);
         ref DeclaredKey declared = ref GetKey(key);
-        EntryReader reader = Entries.Reader;
-        while (TryConvert(reader.ReadStart(declared.Key, _startBuffer, out var found, out value), found, out entry))
+        var buffer = new EntryBuffer(_startBuffer);
+        while (TryLocate(ref declared, ref buffer, out entry))
         {
-            declared.Located = (entry.Version, found.PrefixLength);
+            int prefixLength = declared.Located.PrefixLength;
+            value = buffer.Stored[prefixLength..];
             int length = (int)Math.Clamp(entry.Length - offset, 0, maxLength);
             if (length == 0 || offset + length <= value.Length)
             {
@@ -242,7 +246,7 @@ internal sealed class ProcedureContext : IProcedureContext
 
             Meter.AddCopy(length);
             Span<byte> range = GetReadBuffer(length);
-            if (!reader.TryReadRange(declared.Key, entry.Version, found.PrefixLength + offset, range)) continue;
+            if (!Entries.Reader.TryReadRange(declared.Key, entry.Version, prefixLength + offset, range)) continue;
             value = range;
             return true;
         }
@@ -260,8 +264,9 @@ internal sealed class ProcedureContext : IProcedureContext
         Meter.AddCopy(destination.Length);
         if (declared.Located.Version != version)
         {
-            if (Entries.Reader.Peek(declared.Key, out EntryMetadata metadata).VisibleVersion != version) return false;
-            declared.Located = (version, metadata.PrefixLength);
+            EntryHeader entry = Entries.Reader.Peek(declared.Key);
+            if (entry.VisibleVersion != version) return false;
+            declared.Located = (version, entry.PrefixLength);
         }
 
         return Entries.Reader.TryReadRange(declared.Key, version, declared.Located.PrefixLength + offset, destination);
@@ -270,10 +275,15 @@ internal sealed class ProcedureContext : IProcedureContext
     /// <inheritdoc/>
     public void CountRead(ReadOnlySpan<byte> key, bool isHit)
     {
+        KeySpan declared = GetKey(key).Key;
+        if (isHit)
+        {
+            Host.Analyzer.RecordHit(declared.StoreKey, Host.Counters.DirectHits.Increment());
+            return;
+        }
+
         Host.Counters.Gets.Add(1);
-        var hashed = new EntryKey(key);
-        if (isHit) Host.Analyzer.RecordHit(hashed, Host.Counters.Hits.Increment());
-        else Host.Analyzer.RecordMiss(hashed, Entries.Reader.FindMissCause(hashed));
+        Host.Analyzer.RecordMiss(declared.StoreKey, Entries.Reader.Peek(declared).KnownMissCause);
     }
 
     /// <inheritdoc/>
@@ -322,14 +332,15 @@ internal sealed class ProcedureContext : IProcedureContext
     public WriteStatus WriteRange(ReadOnlySpan<byte> key, long offset, ReadOnlySpan<byte> bytes)
     {
         ArgumentOutOfRangeException.ThrowIfNegative(offset);
+        if (offset > MaxValueLength - bytes.Length) return WriteStatus.TooLarge;
         ref DeclaredKey declared = ref BeginWrite(key, GetCopiedBytes(key, offset + bytes.Length) + bytes.Length);
         while (true)
         {
-            WriteOptions options = PrepareChange(declared, out EntryLookupResult lookup, out EntryMetadata metadata);
-            EntryAttributes attributes =
-                lookup.VisibleVersion == 0 ? CreateAttributes() : EntryAttributes.Of(lookup, metadata);
-            WriteStatus status = Entries.WriteRange(
-                declared.Key, lookup.VisibleVersion, metadata, offset, bytes, attributes, options, MaxResultLength);
+            WriteOptions options = PrepareChange(declared, out EntryHeader old, out EntryAttributes attributes);
+            if (old.VisibleVersion == 0) attributes = CreateAttributes();
+            int length = Math.Max(old.VisibleVersion == 0 ? 0 : old.Length, (int)offset + bytes.Length);
+            var range = new PatchRanges((int)offset, bytes);
+            WriteStatus status = Entries.Patch(declared.Key, old, length, range, attributes, options, MaxResultLength);
             if (status is not WriteStatus.ConditionFailed) return Record(ref declared, status, options);
         }
     }
@@ -338,11 +349,10 @@ internal sealed class ProcedureContext : IProcedureContext
     public WriteStatus Patch(ReadOnlySpan<byte> key, ulong version, ValuePatch patch)
     {
         ref DeclaredKey declared = ref BeginWrite(key, GetCopiedBytes(key, patch.Length) + patch.Ranges.EncodedLength);
-        WriteOptions options = PrepareChange(declared, out EntryLookupResult lookup, out EntryMetadata metadata);
-        if (version == 0 || lookup.VisibleVersion != version) return WriteStatus.NotFound;
-        var attributes = EntryAttributes.Of(lookup, metadata);
-        WriteStatus status = Entries.Patch(
-            declared.Key, version, metadata, patch.Length, patch.Ranges, attributes, options, MaxResultLength);
+        WriteOptions options = PrepareChange(declared, out EntryHeader old, out EntryAttributes attributes);
+        if (version == 0 || old.VisibleVersion != version) return WriteStatus.NotFound;
+        WriteStatus status =
+            Entries.Patch(declared.Key, old, patch.Length, patch.Ranges, attributes, options, MaxResultLength);
         return status is WriteStatus.ConditionFailed ? WriteStatus.NotFound : Record(ref declared, status, options);
     }
 
@@ -352,10 +362,10 @@ internal sealed class ProcedureContext : IProcedureContext
         ref DeclaredKey declared = ref BeginWrite(key, copiedBytes: 0);
         while (true)
         {
-            WriteOptions options = PrepareChange(declared, out EntryLookupResult lookup, out EntryMetadata metadata);
-            if (lookup.VisibleVersion == 0) return WriteStatus.NotFound;
+            WriteOptions options = PrepareChange(declared, out EntryHeader old, out _);
+            if (old.VisibleVersion == 0) return WriteStatus.NotFound;
             WriteStatus status = Entries.SetExpiration(
-                declared.Key, lookup, metadata, options with { ExpiresAt = expiresAt, TimeToIdle = timeToIdle });
+                declared.Key, old, options with { ExpiresAt = expiresAt, TimeToIdle = timeToIdle });
             if (status is not WriteStatus.ConditionFailed) return Record(ref declared, status, options);
         }
     }
@@ -366,12 +376,12 @@ internal sealed class ProcedureContext : IProcedureContext
         ref DeclaredKey declared = ref BeginWrite(key, copiedBytes: 0);
         while (true)
         {
-            WriteOptions options = PrepareChange(declared, out EntryLookupResult lookup, out _);
-            WriteStatus expected = lookup.Version == 0 ? WriteStatus.NotFound : WriteStatus.Removed;
+            WriteOptions options = PrepareChange(declared, out EntryHeader old, out _);
+            WriteStatus expected = old.Version == 0 ? WriteStatus.NotFound : WriteStatus.Removed;
             if (Entries.Remove(declared.Key, options) != expected) continue;
             Record(ref declared, WriteStatus.Removed, options);
-            declared.HasChanged |= lookup.State is not EntryState.Absent;
-            return lookup.VisibleVersion != 0;
+            declared.HasChanged |= old.State is not EntryState.Absent;
+            return old.VisibleVersion != 0;
         }
     }
 
@@ -389,6 +399,7 @@ internal sealed class ProcedureContext : IProcedureContext
         if (_host is not { } host) return;
         _host = null;
         _isOpen = false;
+        _hasRefusedKey = false;
         if (IsSynchronous)
         {
             IsSynchronous = false;
@@ -402,11 +413,20 @@ internal sealed class ProcedureContext : IProcedureContext
         _unused = this;
     }
 
-    private static bool TryConvert(in EntryLookupResult lookup, in EntryMetadata metadata, out ProcedureEntry entry)
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    private static bool TryConvert(in EntryHeader header, in EntryAttributes attributes, out ProcedureEntry entry)
     {
-        bool exists = lookup.State is EntryState.Found;
-        entry = exists ? new(metadata.Length, lookup.Version, EntryAttributes.Of(lookup, metadata)) : default;
+        bool exists = header.State is EntryState.Found;
+        entry = exists ? new(header.Length, header.Version, attributes) : default;
         return exists;
+    }
+
+    // Reads the start of an entry, and remembers where its value begins.
+    private bool TryLocate(scoped ref DeclaredKey key, ref EntryBuffer buffer, out ProcedureEntry entry)
+    {
+        Entries.Reader.ReadLocked(key.Key, Now, ref buffer, out EntryHeader header);
+        key.Located = (header.VisibleVersion, header.PrefixLength);
+        return TryConvert(header, EntryAttributes.Of(header, buffer), out entry);
     }
 
     private static WriteStatus Record(ref DeclaredKey key, WriteStatus status, in WriteOptions options)
@@ -416,6 +436,12 @@ internal sealed class ProcedureContext : IProcedureContext
         key.IsRemoved = status is WriteStatus.Removed;
         key.HasChanged |= status is WriteStatus.Stored;
         return status;
+    }
+
+    private void DeclareSlotted(in CacheKey key)
+    {
+        if (_isOpen) throw new InvalidOperationException("Declare all keys before the procedure begins.");
+        _keys.Add(key);
     }
 
     private bool HasWritten()
@@ -448,9 +474,14 @@ internal sealed class ProcedureContext : IProcedureContext
         return ref declared;
     }
 
-    // A value is copied if a change makes it longer. Only for a large value is it worth finding that out.
-    private long GetCopiedBytes(ReadOnlySpan<byte> key, long newLength) =>
-        newLength > WorkMeter.SliceCost && newLength > Entries.Reader.GetLength(GetKey(key).Key) ? newLength : 0;
+    // A value is copied if a change outgrows its memory. Only for a large value is it worth finding that out.
+    private long GetCopiedBytes(ReadOnlySpan<byte> key, long newLength)
+    {
+        if (newLength <= WorkMeter.SliceCost) return 0;
+        CacheKey declared = GetKey(key).Key;
+        long addedBytes = newLength - Entries.Reader.Peek(declared).Length;
+        return addedBytes > Store.GetSpareBytes(declared.StoreKey, Now) ? newLength : Math.Max(addedBytes, 0);
+    }
 
     private Span<byte> GetReadBuffer(int length)
     {
@@ -466,10 +497,10 @@ internal sealed class ProcedureContext : IProcedureContext
     }
 
     // Looks up a key, and returns the options for a write that succeeds only if the stored entry is still the same.
-    private WriteOptions PrepareChange(in DeclaredKey key, out EntryLookupResult lookup, out EntryMetadata metadata)
+    private WriteOptions PrepareChange(in DeclaredKey key, out EntryHeader old, out EntryAttributes attributes)
     {
-        lookup = Entries.Reader.Peek(key.Key, out metadata);
-        WriteOptions options = EntryEditor.CompareAndSet(lookup.Version, NextVersion(key, lookup.Version));
+        old = Entries.Reader.Peek(key.Key, out attributes);
+        WriteOptions options = EntryEditor.CompareAndSet(old.Version, NextVersion(key, old.Version));
         return options with { IsReserved = HasReservedMemory };
     }
 

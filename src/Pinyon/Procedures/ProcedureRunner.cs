@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using Pinyon.Analysis;
 using Pinyon.Cluster;
 using Pinyon.Entries;
@@ -13,8 +14,8 @@ using Pinyon.Transactions;
 namespace Pinyon.Procedures;
 
 /// <summary>
-/// Runs a group's procedures while their keys are locked. For a procedure that writes, this is step 3 of
-/// its <see cref="WriteSequence"/>.
+/// Runs a group's procedures while their keys are locked. Their writes follow the rules of
+/// <see cref="KeyWriter"/>.
 /// </summary>
 /// <remarks>
 /// A procedure first runs inline, under the locks of its keys' stripes. If it exceeds a slice of its
@@ -26,7 +27,7 @@ internal sealed class ProcedureRunner(
     NearCacheCoordinator? nearCache,
     GroupReplicator replicas,
     ViewPublisher views,
-    NodeContext node) : IProcedureHost
+    NodeContext node)
 {
     /// <summary>The work of locking and looking up one key, in the units of <see cref="WorkMeter"/>.</summary>
     private const int KeyCost = 128;
@@ -36,31 +37,26 @@ internal sealed class ProcedureRunner(
 
     private const long MaxInlineKeys = WorkMeter.SliceCost / KeyCost;
 
-    /// <inheritdoc/>
     public required string GroupName { get; init; }
 
-    /// <inheritdoc/>
     public SlotMapping SlotMapping => entries.Reader.SlotMapping;
 
-    /// <inheritdoc/>
+    /// <inheritdoc cref="IProcedureView.MaxResultLength"/>
     public int MaxResultLength { get; } = node.MemoryPlan.MaxProcedureResultBytes;
 
-    /// <inheritdoc/>
     public EntryEditor Entries => entries;
 
-    /// <inheritdoc/>
+    /// <summary>The store, in which buffered writes reserve their memory.</summary>
     public required EntryStore Store { get; init; }
 
-    /// <inheritdoc/>
+    /// <summary>The memory for large write buffers.</summary>
     public MemoryBudget BufferBudget => node.TransactionMemory;
 
-    /// <inheritdoc/>
+    /// <summary>The clock that issues entry versions.</summary>
     public HybridClock Clock => node.Clock;
 
-    /// <inheritdoc/>
     public required GroupCounters Counters { get; init; }
 
-    /// <inheritdoc/>
     public required GroupAnalyzer Analyzer { get; init; }
 
     /// <summary>The locks that distributed transactions hold between their calls.</summary>
@@ -71,15 +67,25 @@ internal sealed class ProcedureRunner(
     /// <summary>Starts the sequence of a write to this group.</summary>
     public WriteSequence BeginWrite() => WriteSequence.Begin(nearCache, replicas, views);
 
-    /// <summary>Runs one procedure of a request inline, or redirects it if this node does not serve its keys.</summary>
+    /// <summary>Runs a read-only procedure inline, or redirects it if this node does not serve its keys.</summary>
+    /// <returns><see cref="PeerStatus.TookTooLong"/> if the procedure needs <see cref="RunOnWorkerAsync"/>.</returns>
+    public PeerResult Read(PeerRequest request, in PeerItem item) =>
+        FindRefusal(request, item, sequence: null) ?? RunInline(item, notAfter: 0, isReadOnly: true, sequence: null);
+
+    /// <summary>Runs a procedure that may write inline.</summary>
     /// <param name="request">The request.</param>
     /// <param name="item">The procedure.</param>
-    /// <param name="sequence">The sequence that has admitted the keys, or null for a read-only procedure.</param>
-    /// <returns><see cref="PeerStatus.TookTooLong"/> if the procedure needs <see cref="RunOnWorkerAsync"/>.</returns>
-    public PeerResult Run(PeerRequest request, in PeerItem item, WriteSequence? sequence) =>
-        FindRefusal(request, item, sequence) ?? RunInline(item, request.Header.NotAfter, sequence);
+    /// <param name="sequence">
+    /// The sequence that has admitted the keys. If the procedure needs one and has none, it is reported as locked.
+    /// </param>
+    /// <inheritdoc cref="Read" path="/returns"/>
+    public PeerResult Write(PeerRequest request, in PeerItem item, WriteSequence? sequence)
+    {
+        if (sequence is not null && FindRefusal(request, item, sequence) is { } refusal) return refusal;
+        return RunInline(item, request.Header.NotAfter, isReadOnly: false, sequence);
+    }
 
-    /// <summary>Runs a procedure that is too long for <see cref="Run"/> on a worker, with its keys locked.</summary>
+    /// <summary>Runs a procedure that is too long to run inline on a worker, with its keys locked.</summary>
     /// <param name="request">The request.</param>
     /// <param name="item">The procedure.</param>
     /// <param name="sequence">The sequence that has admitted the keys, or null for a read-only procedure.</param>
@@ -103,7 +109,8 @@ internal sealed class ProcedureRunner(
     /// Runs a read-only procedure on the empty store of a node that has not joined its cluster, so that it
     /// returns its result for missing keys.
     /// </summary>
-    public PeerResult ReadBeforeJoin(in PeerItem item) => RunInline(item, notAfter: 0, sequence: null);
+    public PeerResult ReadBeforeJoin(in PeerItem item) =>
+        RunInline(item, notAfter: 0, isReadOnly: true, sequence: null);
 
     /// <summary>
     /// Opens keys for one step of a transaction, at the time when that began. The step runs inline, and
@@ -178,24 +185,19 @@ internal sealed class ProcedureRunner(
         return Math.Min(bytes, limit);
     }
 
-    /// <inheritdoc/>
-    bool IProcedureHost.TryBegin(ProcedureContext context)
+    /// <summary>
+    /// Locks a procedure's keys and opens its context, or returns false if it cannot complete on this node without
+    /// waiting.
+    /// </summary>
+    public bool TryBegin(ProcedureContext context)
     {
         Span<DeclaredKey> keys = context.Keys;
         if (!node.StartGate.IsOpen || IsGroupDisabled()) return false;
         if (keys.Length > MaxInlineKeys) return false;
         if (!IsServingAll(keys)) return false;
 
-        WriteSequence? sequence = context.IsReadOnly ? null : BeginWrite();
-        if (sequence is not null && !TryPrepare(sequence, keys))
-        {
-            sequence.Dispose();
-            return false;
-        }
-
-        context.HostState = sequence;
         LockKeys(context);
-        if (IsBlocked(context) || views.Current.IsOutdatedByPause())
+        if (IsBlocked(context) || !TryAdmitLocked(context) || views.Current.IsOutdatedByPause())
         {
             End(context);
             return false;
@@ -210,15 +212,16 @@ internal sealed class ProcedureRunner(
         return true;
     }
 
-    /// <inheritdoc/>
-    bool IProcedureHost.TryExtend(ProcedureContext context, in CacheKey key)
+    /// <inheritdoc cref="ProcedureContext.TryUse"/>
+    public bool TryExtend(ProcedureContext context, in CacheKey key)
     {
-        // 1. Admit the key and lock it.
-        bool isAdmitted = context.HostState is WriteSequence sequence
-            ? !(context.IsSynchronous && replicas.MustWait(key.Slot)) && sequence.TryExtend(key)
-            : context.IsReadOnly && views.Current.IsServing(key.Slot);
-        if (!isAdmitted || !entries.Reader.KeyLocks.TryExtend(key, context.Now)) return false;
+        // 1. Lock the key and admit it.
+        if (!views.Current.IsServing(key.Slot) || !entries.Reader.KeyLocks.TryExtend(key, context.Now)) return false;
         context.AddLocked(key);
+        bool isAdmitted = context.Sequence is { } sequence
+            ? sequence.TryExtend(key)
+            : context.IsReadOnly || keyWriter.TryAdmitLocked(key.Hash, key.Slot);
+        if (!isAdmitted) return false;
 
         // 2. The key may have been written since the procedure began, so the writes need a newer version.
         Open(context, context.Now);
@@ -232,29 +235,20 @@ internal sealed class ProcedureRunner(
         return entry.Attributes.ExpiresAt == 0 || entry.Attributes.ExpiresAt > now;
     }
 
-    /// <inheritdoc/>
-    public void End(ProcedureContext context)
-    {
-        using var sequence = (WriteSequence?)context.HostState;
-        UnlockKeys(context, origin: 0);
-    }
+    /// <summary>Unlocks the keys that <see cref="TryBegin"/> has locked, which makes the writes visible.</summary>
+    public void End(ProcedureContext context) => UnlockKeys(context, origin: 0);
 
-    // Takes steps 1 and 2, unless any step would have to wait.
-    private static bool TryPrepare(WriteSequence sequence, ReadOnlySpan<DeclaredKey> keys)
+    // Returns false if a procedure has no sequence, and its writes would need one.
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    private bool TryAdmitLocked(ProcedureContext context)
     {
-        foreach (ref readonly DeclaredKey key in keys)
+        if (context.IsReadOnly || context.Sequence is not null) return true;
+        foreach (ref readonly DeclaredKey key in context.Keys)
         {
-            if (!sequence.TryAdmit(new(in key.Key), out _)) return false;
+            if (!keyWriter.TryAdmitLocked(key.Key.Hash, key.Key.Slot)) return false;
         }
 
-        return !sequence.AwaitsReplicas && sequence.TryInvalidate();
-    }
-
-    private static ulong GetLockMask(ProcedureContext context)
-    {
-        ulong mask = 0;
-        foreach (ref readonly DeclaredKey key in context.Keys) mask |= KeyLockTable.MaskOf(key.Key);
-        return mask;
+        return true;
     }
 
     // Returns whether the keys share a slot, or this node is the owner of all their slots. A fallback node has been
@@ -262,12 +256,13 @@ internal sealed class ProcedureRunner(
     private static bool AreColocated(ClusterView view, CacheKey[] keys) =>
         view.IsServingAll(keys) || keys.DistinctBy(static key => key.Slot).Count() == 1;
 
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private bool IsServingAll(ReadOnlySpan<DeclaredKey> keys)
     {
         ClusterView view = views.Current;
         foreach (ref readonly DeclaredKey key in keys)
         {
-            if (!view.IsServing(key.Key.Slot)) return false;
+            if (!view.ServedSlots.Contains(key.Key.Slot)) return false;
         }
 
         return true;
@@ -281,23 +276,24 @@ internal sealed class ProcedureRunner(
         return AreColocated(view, item.Procedure!.Keys) ? null : new PeerResult(PeerStatus.SeveralOwners);
     }
 
-    private ProcedureContext CreateContext(CacheKey[] keys, WriteSequence? sequence)
+    private ProcedureContext CreateContext(CacheKey[] keys, bool isReadOnly, WriteSequence? sequence)
     {
-        var context = ProcedureContext.Create(this, isReadOnly: sequence is null);
+        var context = ProcedureContext.Create(this, isReadOnly);
         foreach (CacheKey key in keys) context.Declare(key);
-        context.HostState = sequence;
+        context.Sequence = sequence;
         return context;
     }
 
-    private PeerResult RunInline(in PeerItem item, ulong notAfter, WriteSequence? sequence)
+    private PeerResult RunInline(in PeerItem item, ulong notAfter, bool isReadOnly, WriteSequence? sequence)
     {
         PeerProcedure call = item.Procedure!;
         if (call.Keys.Length > MaxInlineKeys) return new PeerResult(PeerStatus.TookTooLong);
-        using ProcedureContext context = CreateContext(call.Keys, sequence);
+        using ProcedureContext context = CreateContext(call.Keys, isReadOnly, sequence);
         LockKeys(context);
         try
         {
-            return IsBlocked(context) ? new PeerResult(PeerStatus.Locked) : InvokeAlone(item, context, notAfter);
+            bool mustWait = IsBlocked(context) || !TryAdmitLocked(context);
+            return mustWait ? new PeerResult(PeerStatus.Locked) : InvokeAlone(item, context, notAfter);
         }
         catch (WorkInterruptedException)
         {
@@ -311,7 +307,7 @@ internal sealed class ProcedureRunner(
 
     private PeerResult? TryRunInline(Step step)
     {
-        using ProcedureContext context = CreateContext(step.Keys, step.Sequence);
+        using ProcedureContext context = CreateContext(step.Keys, isReadOnly: step.Sequence is null, step.Sequence);
         LockKeys(context, step.Time);
         try
         {
@@ -380,7 +376,7 @@ internal sealed class ProcedureRunner(
 
     private PeerResult RunAttemptOnWorker(Step step, WorkMeter meter)
     {
-        using ProcedureContext context = CreateContext(step.Keys, step.Sequence);
+        using ProcedureContext context = CreateContext(step.Keys, isReadOnly: step.Sequence is null, step.Sequence);
         CacheKey[] keys = Array.ConvertAll(context.Keys.ToArray(), static declared => declared.Key);
         using var scope = new WorkerKeyScope(entries.Reader, keys, step.Time!.Value);
         context.MoveToWorker(meter, scope);
@@ -416,8 +412,9 @@ internal sealed class ProcedureRunner(
     }
 
     private void LockKeys(ProcedureContext context, long? heldTime = null) =>
-        Open(context, entries.Reader.KeyLocks.Enter(GetLockMask(context), heldTime));
+        Open(context, entries.Reader.KeyLocks.Enter(context.StripeMask, heldTime));
 
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private void Open(ProcedureContext context, long now) =>
         context.Open(now, version: context.IsReadOnly ? 0 : node.Clock.Next());
 
@@ -425,11 +422,11 @@ internal sealed class ProcedureRunner(
     {
         try
         {
-            ReportWrites(context, origin);
+            if (!context.IsReadOnly) ReportWrites(context, origin);
         }
         finally
         {
-            entries.Reader.KeyLocks.Exit(GetLockMask(context));
+            entries.Reader.KeyLocks.Exit(context.StripeMask);
         }
     }
 
@@ -440,8 +437,7 @@ internal sealed class ProcedureRunner(
         {
             if (key.Version == 0) continue;
             context.WorkerScope?.LockForWrite(key.Key);
-            ((WriteSequence)context.HostState!).Record(new ReplicaWrite(key.Key, key.Version, key.IsRemoved));
-            keyWriter.OnWritten(key.Key);
+            keyWriter.OnWrittenLocked(key.Key, key.Version, key.IsRemoved, context.Sequence);
             if (key.HasChanged && keyWriter.Observer is not null) (written ??= []).Add(key.Key);
         }
 

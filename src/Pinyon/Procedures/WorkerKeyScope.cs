@@ -31,7 +31,7 @@ internal sealed class WorkerKeyScope : IDisposable
         reader.KeyLocks.Enter(mask, time);
         reader.KeyLocks.Exit(mask);
         foreach (CacheKey key in keys) reader.Retain(key);
-        _versions = Array.ConvertAll(keys, key => reader.Peek(key, out _).VisibleVersion);
+        _versions = Array.ConvertAll(keys, key => reader.Peek(key).VisibleVersion);
     }
 
     /// <summary>
@@ -43,7 +43,7 @@ internal sealed class WorkerKeyScope : IDisposable
     {
         for (int i = 0; i < _keys.Length; i++)
         {
-            if (_reader.Peek(_keys[i], out _).VisibleVersion != _versions[i]) throw new WorkInterruptedException();
+            if (_reader.Peek(_keys[i]).VisibleVersion != _versions[i]) throw new WorkInterruptedException();
         }
     }
 

@@ -1,4 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
+using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
 using Pinyon.Cluster;
 using Pinyon.Cluster.Slots;
@@ -74,6 +75,7 @@ internal sealed class GroupReplicator(
     public bool HasRecipients => views.Current.States.Recipients.Length > 0;
 
     /// <summary>Returns whether another member receives this group's writes to a slot.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public bool HasRecipient(int slot)
     {
         foreach (PeerSlots peer in views.Current.States.Recipients)
@@ -88,6 +90,7 @@ internal sealed class GroupReplicator(
     /// Returns whether the owner's write to a slot must wait for another member. Otherwise
     /// <see cref="ForwardToReplicas"/> is enough.
     /// </summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public bool MustWait(int slot)
     {
         foreach (PeerSlots peer in views.Current.States.Recipients)

@@ -18,7 +18,7 @@ internal sealed class ReplicaCall
 }
 
 /// <summary>A member's answer to one replicated entry.</summary>
-/// <param name="Status">Whether the member has stored the entry; see <see cref="ReplicationReceiver.Receive"/>.</param>
+/// <param name="Status">The result of <see cref="ReplicationReceiver.ReceiveLocked"/>.</param>
 /// <param name="Version">The version of the key that the member has now, or 0.</param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct ReplicaResult(PeerStatus Status, ulong Version = 0)

@@ -67,22 +67,21 @@ internal sealed class ReplicaPatcher(
         // Wait for a concurrent writer, who changes the entry before logging the patch.
         CacheKey key = write.Key;
         using Lock.Scope scope = Reader.KeyLocks.GetLock(key.Hash).EnterScope();
-        EntryLookupResult lookup = Reader.Peek(key, out EntryMetadata entry);
-        ulong version = lookup.VisibleVersion;
+        EntryHeader entry = Reader.Peek(key);
+        ulong version = entry.VisibleVersion;
         long maxBytes = Math.Min(entry.Length, PeerPatchChain.MaxBytes);
         if (log.Take(group, key, version, member, memberVersion, maxBytes) is not { } patches) return null;
         ulong oldestBase = patches.Length > 0 ? patches[0].BaseVersion : version;
         if (memberVersion is not null && memberVersion != oldestBase) return null;
         if (Reader.GetChecksum(key, version) is not { } checksum) return null;
 
-        long timeToLive = TimeMath.ToRemaining(entry.ExpiresAt, node.EntryTime.Now);
-        return new PeerItem(key, Flags: lookup.Flags, TimeToLive: timeToLive)
+        return new PeerItem(key, Flags: entry.Flags, TimeToLive: entry.TimeToLive)
         {
             TimeToIdle = entry.TimeToIdle,
             State = new PeerEntryState(version)
             {
                 IdleRemaining = entry.TimeToIdle == 0 ? 0 : Reader.GetUsage(key)?.IdleRemaining ?? 1,
-                Chain = new PeerPatchChain((int)entry.Length, checksum, patches),
+                Chain = new PeerPatchChain(entry.Length, checksum, patches),
             },
         };
     }
@@ -96,11 +95,11 @@ internal sealed class ReplicaPatcher(
     /// </returns>
     public PeerResult Apply(in PeerItem item, out bool hasChanged)
     {
-        Reader.KeyLocks.AssertHeld(item.Key);
+        Reader.KeyLocks.AssertHeld(item.Key.Hash);
         PeerEntryState state = item.State!;
         PeerPatchChain chain = state.Chain!;
-        EntryLookupResult lookup = Reader.Peek(item.Key, out EntryMetadata entry);
-        ulong version = lookup.VisibleVersion;
+        EntryHeader entry = Reader.Peek(item.Key, out EntryAttributes attributes);
+        ulong version = entry.VisibleVersion;
         hasChanged = false;
         if (version > state.Version) return new PeerResult(PeerStatus.ConditionFailed, Version: version);
 
@@ -115,7 +114,7 @@ internal sealed class ReplicaPatcher(
         if (first < 0) return new PeerResult(PeerStatus.NotFound, Version: version);
         if (Reader.GetChecksum(item.Key, version) != chain.Patches[first].BaseChecksum) return needsValue;
 
-        EntryAttributes attributes = EntryAttributes.Of(lookup, entry) with
+        attributes = attributes with
         {
             Flags = item.Flags,
             ExpiresAt = TimeMath.ToAbsolute(item.TimeToLive, node.EntryTime.Now),
@@ -125,7 +124,7 @@ internal sealed class ReplicaPatcher(
             EntryEditor.CompareAndSet(version, state.Version) with { IdleRemaining = state.IdleRemaining };
         PatchRanges ranges = Concatenate(chain.Patches.AsSpan(first));
         int maxBufferLength = node.MemoryPlan.MaxProcedureResultBytes;
-        hasChanged = editor.Patch(item.Key, version, entry, chain.Length, ranges, attributes, options, maxBufferLength)
+        hasChanged = editor.Patch(item.Key, entry, chain.Length, ranges, attributes, options, maxBufferLength)
             is WriteStatus.Stored;
         return hasChanged ? stored : needsValue;
     }

@@ -59,7 +59,7 @@ internal sealed class ReplicaStore(
     }
 
     /// <summary>Returns whether a key's entry is a collection.</summary>
-    public bool IsCollection(in CacheKey key) => reader.Peek(key, out _).Type is not EntryType.String;
+    public bool IsCollection(in CacheKey key) => reader.Peek(key).Type is not EntryType.String;
 
     /// <summary>Returns whether a replicated entry is outside the group's eviction scope.</summary>
     public bool IsUnevictable(in PeerItem item) => !writer.IsEvictable(item.TimeToLive, item.TimeToIdle);
@@ -132,11 +132,11 @@ internal sealed class ReplicaStore(
             return writer.Remove(write.Key, tombstoneOptions).Status is WriteStatus.NotFound ? version : 0;
         }
 
-        EntryLookupResult lookup = reader.Peek(write.Key, out EntryMetadata entry);
-        previousVersion = lookup.Version;
+        EntryHeader entry = reader.Peek(write.Key);
+        previousVersion = entry.Version;
         // Otherwise a later write is already above the replica's version.
         bool isRefused = previousVersion == write.Version || previousVersion < conflictingVersion;
-        return lookup.State is not EntryState.Absent && isRefused
+        return entry.State is not EntryState.Absent && isRefused
             && writer.Expire(
                 write.Key,
                 new WriteOptions(
@@ -202,7 +202,7 @@ internal sealed class ReplicaStore(
     public void DropUnstored(in PeerItem item, bool isTooLarge)
     {
         ulong version = item.State!.Version;
-        if (reader.Peek(item.Key, out _).Version >= version) return;
+        if (reader.Peek(item.Key).Version >= version) return;
         writer.Remove(item.Key, new WriteOptions(version, When: Condition.IfNewer));
         UnstoredCopies?.Count(item, isTooLarge);
     }
@@ -263,10 +263,10 @@ internal sealed class ReplicaStore(
     {
         bool mayConflict = item.State!.IsProvisional ? isMerge : writer.HasLoadedEntries;
         if (!mayConflict || item.State.Version == MissingCopyVersion) return true;
-        EntryLookupResult lookup = reader.Peek(item.Key, out EntryMetadata entry);
-        bool isReplaceable = entry.IsProvisional || lookup is { State: EntryState.Absent, Version: > 0 };
+        EntryHeader entry = reader.Peek(item.Key);
+        bool isReplaceable = entry.IsProvisional || entry is { State: EntryState.Absent, Version: > 0 };
         if (item.State.IsProvisional) return isReplaceable || writer.HasNoEntryOrTombstone(item.Key);
-        if (entry.IsProvisional) RemoveIfUnchanged(new ReplicaWrite(item.Key, lookup.Version));
+        if (entry.IsProvisional) RemoveIfUnchanged(new ReplicaWrite(item.Key, entry.Version));
         return true;
     }
 
@@ -373,7 +373,7 @@ internal sealed class ReplicaStore(
             Frequency = state.Frequency,
             IdleRemaining = state.IdleRemaining,
         };
-        WriteResult result = writer.Write(item.Key, prefix, item.Value.Span, options, received);
+        WriteResult result = writer.Write(item.Key, prefix, item.Value.Span, options, time.Now, received);
         if (result.Status is WriteStatus.Stored)
         {
             Patcher?.OnReplaced(item.Key);
@@ -411,5 +411,5 @@ internal sealed class ReplicaStore(
     // Returns true if this node already has the same entry, which can arrive twice. A tombstone with the same version
     // does not match, and wins over the entry.
     private bool HasVersion(in PeerItem item, PeerEntryState state, ulong current) =>
-        current == state.Version && reader.Peek(item.Key, out _).Version == state.Version;
+        current == state.Version && reader.Peek(item.Key).Version == state.Version;
 }

@@ -45,61 +45,53 @@ internal sealed class ReplicationReceiver(
     /// <c>DeadlineExceeded</c>; <c>NotFound</c> if the patches do not apply; or <c>Refused</c> if the sender
     /// should retry.
     /// </returns>
-    public PeerResult Receive(PeerRequest request, in PeerItem item, UncommittedEntry? received)
+    public PeerResult ReceiveLocked(PeerRequest request, in PeerItem item, UncommittedEntry? received)
     {
-        // Like a write, the entry must be forwarded before the slot can be sealed.
+        // The caller holds the key's lock, so the entry is forwarded before its slot can be sealed.
         int slot = item.Key.Slot;
-        int epoch = views.WriteBarrier.Enter(slot);
-        try
+        SlotStates states = views.Current.States;
+        bool isOwner = states.Served.Contains(slot);
+        bool isAccepted = isOwner
+            ? !WasHeldByOutage(states, request)
+            : IsReplica(states, request.Header.Sender, item);
+        if (!isAccepted || watermarks.HasSlotWatermark(slot)) return new PeerResult(PeerStatus.Refused);
+
+        // A replica follows its owner. Any other copy may have diverged from the sender's.
+        bool isMerge = isOwner || states.Draining.Contains(slot) || states.Yielded.Contains(slot);
+        if (!entries.ResolveProvisional(item, isMerge)) return new PeerResult(PeerStatus.Stored);
+
+        if (isOwner && PrecedesTakeover(states, request.Header.Sender, item) && entries.MayHaveBeenEvicted(item))
         {
-            SlotStates states = views.Current.States;
-            bool isOwner = states.Served.Contains(slot);
-            bool isAccepted = isOwner
-                ? !WasHeldByOutage(states, request)
-                : IsReplica(states, request.Header.Sender, item);
-            if (!isAccepted || watermarks.HasSlotWatermark(slot)) return new PeerResult(PeerStatus.Refused);
+            return new PeerResult(PeerStatus.Stored);
+        }
 
-            // A replica follows its owner. Any other copy may have diverged from the sender's.
-            bool isMerge = isOwner || states.Draining.Contains(slot) || states.Yielded.Contains(slot);
-            if (!entries.ResolveProvisional(item, isMerge)) return new PeerResult(PeerStatus.Stored);
-
-            if (isOwner && PrecedesTakeover(states, request.Header.Sender, item) && entries.MayHaveBeenEvicted(item))
+        bool knowsRemovals = isOwner || GetOnlyCopies(states).Contains(slot);
+        if (knowsRemovals && outages.FindPeriod(request.Header.Sender) is { } outage
+            && entries.MayHaveBeenRemoved(item, outage))
+        {
+            // The sender and other replicas may still have the entry, and would serve it after a failover.
+            if (OutranksSender(request, item))
             {
-                return new PeerResult(PeerStatus.Stored);
+                replicator.ForwardToReplicas(entries.RepeatForgottenRemoval(item.Key, outage.End));
             }
 
-            bool knowsRemovals = isOwner || GetOnlyCopies(states).Contains(slot);
-            if (knowsRemovals && outages.FindPeriod(request.Header.Sender) is { } outage
-                && entries.MayHaveBeenRemoved(item, outage))
-            {
-                // The sender and other replicas may still have the entry, and would serve it after a failover.
-                if (OutranksSender(request, item))
-                {
-                    replicator.ForwardToReplicas(entries.RepeatForgottenRemoval(item.Key, outage.End));
-                }
-
-                node.Counters.EntriesDroppedAfterOutage.Add(1);
-                return new PeerResult(PeerStatus.Stored);
-            }
-
-            PeerResult result = entries.Apply(item, request.Header.NotAfter, received, out bool hasChanged);
-
-            // Read the states again, because this node may have taken the slot over meanwhile.
-            states = views.Current.States;
-            isOwner |= states.Served.Contains(slot);
-            if (isOwner && hasChanged) Forward(item, request.Header.Sender);
-
-            // Report no conflict if the higher version may be this node's or another owner's write. The sender would
-            // reissue its older value above that version, and so undo the write.
-            if (result.Status is not PeerStatus.ConditionFailed) return result;
-            bool isFromOwner = states.FindPeer(request.Header.Sender)?.Served.Contains(slot) is true;
-            bool hasOwnWrites = isMerge || isOwner || states.Draining.Contains(slot);
-            return isFromOwner && !hasOwnWrites ? result : new(PeerStatus.Stored);
+            node.Counters.EntriesDroppedAfterOutage.Add(1);
+            return new PeerResult(PeerStatus.Stored);
         }
-        finally
-        {
-            views.WriteBarrier.Exit(slot, epoch);
-        }
+
+        PeerResult result = entries.Apply(item, request.Header.NotAfter, received, out bool hasChanged);
+
+        // Read the states again, because this node may have taken the slot over meanwhile.
+        states = views.Current.States;
+        isOwner |= states.Served.Contains(slot);
+        if (isOwner && hasChanged) Forward(item, request.Header.Sender);
+
+        // Report no conflict if the higher version may be this node's or another owner's write. The sender would
+        // reissue its older value above that version, and so undo the write.
+        if (result.Status is not PeerStatus.ConditionFailed) return result;
+        bool isFromOwner = states.FindPeer(request.Header.Sender)?.Served.Contains(slot) is true;
+        bool hasOwnWrites = isMerge || isOwner || states.Draining.Contains(slot);
+        return isFromOwner && !hasOwnWrites ? result : new(PeerStatus.Stored);
     }
 
     /// <summary>Drops the entries that a member may have removed while it could not reach this node.</summary>

@@ -139,13 +139,13 @@ internal sealed class SlotScanner(
         foreach (HotKey hot in store.GetHotKeys(MaxHotKeys, node.EntryTime.Now))
         {
             CacheKey key = reader.CreateKey(hot.Key.Span);
-            ulong version = reader.Peek(key, out EntryMetadata entry).Version;
-            if (version == 0 || !slots.Contains(key.Slot)) continue;
-            yield return new ReplicaWrite(key, version)
+            EntryHeader entry = reader.Peek(key);
+            if (entry.Version == 0 || !slots.Contains(key.Slot)) continue;
+            yield return new ReplicaWrite(key, entry.Version)
             {
                 IsCopy = true,
                 IsCounted = true,
-                Bytes = key.Bytes.Length + (int)entry.Length,
+                Bytes = key.Bytes.Length + entry.Length,
             };
         }
     }

@@ -1,4 +1,5 @@
 using System.Text;
+using Pinyon.Entries;
 using Pinyon.FrontEnds;
 using Pinyon.Messages;
 
@@ -105,14 +106,14 @@ internal static class ItemMapper
         };
     }
 
-    public static CacheEntry ToEntry(in LocalEntry entry, ReadOnlyMemory<byte> value) =>
+    public static CacheEntry ToEntry(in EntryHeader entry, in EntryBuffer buffer) =>
         new()
         {
-            Bytes = value,
+            Bytes = buffer.Value,
             Flags = entry.Flags,
             Version = entry.Version,
             TimeToLive = ToTimeSpan(entry.TimeToLive),
-            ContentType = entry.ContentType,
+            ContentType = buffer.ContentType,
             CacheStatus = entry.CacheStatus,
         };
 

@@ -113,8 +113,7 @@ internal sealed class RequestRouter(
     private ValueTask<bool> ReadCoreAsync(
         CacheKey key, IBufferWriter<byte> destination, CancellationToken cancellationToken)
     {
-        var sink = new BufferWriterSink(destination);
-        return Local.Read(key.StoreKey, key.Slot, load: true, PeerResult.MaxInlineValueLength, ref sink, out _) switch
+        return Local.CopyTo(key, destination) switch
         {
             LocalReadStatus.Hit => new(true),
             LocalReadStatus.Miss => new(false),
@@ -127,18 +126,24 @@ internal sealed class RequestRouter(
     }
 
     private ValueTask<CacheEntry?> ReadCoreAsync(
-        CacheKey key, bool load, bool streamLargeValue, PeerReadOptions? options, CancellationToken cancellationToken)
+        in CacheKey key, bool load, bool streamLargeValue, PeerReadOptions? options, CancellationToken cancellation)
     {
-        ArraySink sink = default;
-        int maxLength = streamLargeValue ? PeerResult.MaxInlineValueLength : int.MaxValue;
-        return Local.Read(key.StoreKey, key.Slot, load, maxLength, ref sink, out LocalEntry entry) switch
-        {
-            LocalReadStatus.Hit => new(ItemMapper.ToEntry(entry, sink.Value)),
-            LocalReadStatus.Miss => new((CacheEntry?)null),
-            LocalReadStatus.WrongType => ValueTask.FromException<CacheEntry?>(FailureMapper.CreateWrongTypeException()),
-            _ => RequestEntryAsync(new(key) { ReadOptions = options }, load, streamLargeValue, cancellationToken),
-        };
+        var buffer = new EntryBuffer(streamLargeValue ? PeerResult.MaxInlineValueLength : int.MaxValue);
+        LocalReadStatus status = Local.Read(key, load, ref buffer, out EntryHeader entry);
+        if (status is LocalReadStatus.Hit) return new(ItemMapper.ToEntry(entry, buffer));
+        return CompleteAsync(status, key, load, streamLargeValue, options, cancellation);
     }
+
+    // Not inlined, so that a hit does not clear the stack space of a request.
+    [MethodImpl(MethodImplOptions.NoInlining)]
+    private ValueTask<CacheEntry?> CompleteAsync(
+        LocalReadStatus status, in CacheKey key, bool load, bool streams, PeerReadOptions? options,
+        CancellationToken cancellationToken) => status switch
+        {
+            LocalReadStatus.Miss => default,
+            LocalReadStatus.WrongType => ValueTask.FromException<CacheEntry?>(FailureMapper.CreateWrongTypeException()),
+            _ => RequestEntryAsync(new(key) { ReadOptions = options }, load, streams, cancellationToken),
+        };
 
     public ValueTask<CacheEntry?> RequestEntryAsync(
         in PeerItem item, bool load, bool streamLargeValue, CancellationToken cancellationToken)

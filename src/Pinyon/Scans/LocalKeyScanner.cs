@@ -78,21 +78,22 @@ internal sealed class LocalKeyScanner(EntryStore store, EntryReader reader, Entr
 
     private PeerScanEntry? ReadEntry(in CacheKey key)
     {
-        EntryLookupResult lookup = reader.PeekValue(key, PeerResult.MaxInlineValueLength, out EntryMetadata metadata);
-        if (lookup.State is not EntryState.Found) return null;
+        var buffer = new EntryBuffer(PeerResult.MaxInlineValueLength);
+        reader.Peek(key, ref buffer, out EntryHeader entry);
+        if (entry.State is not EntryState.Found) return null;
 
         return new PeerScanEntry(
             key.Bytes,
-            lookup.Value,
-            (int)metadata.Length,
-            lookup.Version,
-            lookup.Flags,
-            lookup.TimeToLive,
-            metadata.TimeToIdle,
-            lookup.ContentType,
-            metadata.Tags.IsEmpty ? default : TagList.Decode(metadata.Tags.Span))
+            buffer.Value,
+            entry.Length,
+            entry.Version,
+            entry.Flags,
+            entry.TimeToLive,
+            entry.TimeToIdle,
+            buffer.ContentType,
+            buffer.Prefix.Tags.IsEmpty ? default : TagList.Decode(buffer.Prefix.Tags))
         {
-            Type = lookup.Type,
+            Type = entry.Type,
         };
     }
 

@@ -20,8 +20,11 @@ internal sealed class WorkMeter(Action? checkpoint = null)
 
     private const int CopiedBytesPerUnit = 8;
 
-    private long _remaining = SliceCost;
+    private long _sliceEnd = SliceCost;
     private bool _isUnlimited;
+
+    /// <summary>The work that has been counted.</summary>
+    public long Cost { get; private set; }
 
     /// <summary>Whether the computation runs on a thread that other clients' requests need.</summary>
     public bool IsInline => checkpoint is null && !_isUnlimited;
@@ -39,8 +42,8 @@ internal sealed class WorkMeter(Action? checkpoint = null)
     /// <exception cref="WorkInterruptedException">The computation must end without an effect.</exception>
     public void Add(long cost)
     {
-        _remaining -= cost;
-        if (_remaining < 0) EndSlice();
+        Cost += cost;
+        if (Cost > _sliceEnd) EndSlice();
     }
 
     /// <summary>Counts the work of copying memory.</summary>
@@ -51,7 +54,7 @@ internal sealed class WorkMeter(Action? checkpoint = null)
     /// <inheritdoc cref="Add" path="/exception"/>
     public void EndSlice()
     {
-        _remaining = SliceCost;
+        _sliceEnd = Cost + SliceCost;
         if (IsSealed || _isUnlimited) return;
         if (checkpoint is null) throw new WorkInterruptedException();
         checkpoint();
@@ -63,7 +66,8 @@ internal sealed class WorkMeter(Action? checkpoint = null)
     /// <summary>Prepares the meter for another computation.</summary>
     public void Reset()
     {
-        _remaining = SliceCost;
+        Cost = 0;
+        _sliceEnd = SliceCost;
         IsSealed = false;
     }
 }

@@ -4,7 +4,6 @@ using Pinyon.FrontEnds;
 using Pinyon.Messages;
 using Pinyon.Operations;
 using Pinyon.Procedures;
-using Pinyon.Store;
 
 namespace Pinyon.Transactions;
 
@@ -77,7 +76,8 @@ internal sealed class LockingWorkspace : TransactionWorkspace
         foreach (CacheKey key in keys)
         {
             if (_buffer.Find(key.Bytes.Span) is not { } write) continue;
-            if (_reservation.Add(write) is not WriteStatus.Stored and var refusal) return WriteRules.Refused(refusal);
+            PeerStatus status = WriteRules.ToStatus(_reservation.Add(write));
+            if (status is not PeerStatus.Stored) return new PeerResult(status);
         }
 
         return result;

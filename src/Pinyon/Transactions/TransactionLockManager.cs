@@ -42,14 +42,13 @@ internal sealed class TransactionLockManager
     public bool IsPaused => _table.IsPaused;
 
     /// <summary>Returns whether a read of a key must wait, because the stored value may have been replaced.</summary>
-    public bool BlocksRead(ulong keyHash) =>
-        !IsEmpty && Array.Exists(_table.FindHolders(keyHash), static holder => holder.BlocksReads);
+    public bool BlocksRead(ulong keyHash) => !IsEmpty && HasReadBlocker(keyHash);
 
     /// <summary>
     /// Returns whether a transaction or a long procedure has locked a key. Call this method under the key's lock in the
     /// <c>KeyLockTable</c>, so that no transaction reads the key before the write is applied.
     /// </summary>
-    public bool BlocksWrite(ulong keyHash) => _table.FindHolders(keyHash) is [{ IsTransaction: true }, ..];
+    public bool BlocksWrite(ulong keyHash) => !IsEmpty && _table.FindHolders(keyHash) is [{ IsTransaction: true }, ..];
 
     /// <summary>Returns whether a transaction has locked a key, and began before the key's entry expired.</summary>
     public bool Retains(ulong keyHash, long expirationTime)
@@ -171,4 +170,7 @@ internal sealed class TransactionLockManager
     {
         lock (_lock) _table.Cancel(request);
     }
+
+    private bool HasReadBlocker(ulong keyHash) =>
+        Array.Exists(_table.FindHolders(keyHash), static holder => holder.BlocksReads);
 }

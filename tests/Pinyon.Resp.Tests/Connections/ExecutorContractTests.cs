@@ -120,7 +120,7 @@ public sealed class ExecutorContractTests
 
         public bool HasPending => _pending is not null;
 
-        public bool TryExecute(Command command, CommandArguments arguments, RespWriter output)
+        public bool TryExecute(Command command, in CommandArguments arguments, RespWriter output)
         {
             if (HasPending) return false;
             StoredCommand stored = session.Store(arguments);

@@ -58,7 +58,7 @@ public sealed class ProcedureTimeTests
         var other = new Thread(() =>
         {
             group.Maintenance.Tick(maxWork: 1000);
-            lengthForOthers = group.Procedures.Entries.Reader.GetLength("k");
+            lengthForOthers = group.Procedures.Entries.Reader.GetLength(new CacheKey("k"));
         });
 
         using IProcedureContext transaction = node.GetGroup("default").Api.CreateProcedureContext(ProcedureKind.Update);

@@ -9,6 +9,8 @@ namespace Pinyon.Tests.Entries;
 [Collection(typeof(RunsAlone))]
 public sealed class EntryReaderTests : IDisposable
 {
+    private static readonly CacheKey Key = "k";
+
     private readonly FakeTimeProvider _time = new();
     private readonly EntryStore _store = new(new StoreOptions { BudgetBytes = 1 << 20 });
 
@@ -30,9 +32,9 @@ public sealed class EntryReaderTests : IDisposable
         byte[] value = prefix.IsNeeded ? prefix.Encode("v"u8) : "v"u8.ToArray();
         _store.Write(new EntryKey("k"u8), value, options, now: 1);
 
-        EntryLookupResult lookup = reader.Lookup("k");
+        EntryHeader entry = reader.Peek(Key);
 
-        (lookup.State, lookup.NearCacheLifetime).ShouldBe((EntryState.Found, expected));
+        (entry.State, entry.GetCopyLifetime()).ShouldBe((EntryState.Found, expected));
     }
 
     [Theory]
@@ -47,17 +49,18 @@ public sealed class EntryReaderTests : IDisposable
         var prefix = new EntryPrefix { RefreshAt = isTagged ? 5000 : 0, ExpiresAt = 9000, Tags = isTagged ? tags : [] };
         var options = new WriteOptions(7, Flags: 3, ExpiresAt: 9000, TimeToIdle: 8000) { IsMarked = isTagged };
         store.Write(new EntryKey("k"u8), isTagged ? prefix.Encode(value) : value, options, now: 1);
-        EntryLookupResult whole = reader.Lookup("k");
+        var buffer = new EntryBuffer(int.MaxValue);
+        reader.Read(Key, ref buffer, out EntryHeader whole);
 
         long before = Allocations.OnThisThread();
-        EntryLookupResult lookup = reader.Peek("k", out EntryMetadata metadata);
+        EntryHeader entry = reader.Peek(Key, out EntryAttributes attributes);
         long allocated = Allocations.OnThisThread() - before;
 
         allocated.ShouldBeLessThan(8 << 10);
-        lookup.ShouldBe(whole with { Value = default });
-        (metadata.Length, metadata.TimeToIdle, metadata.ExpiresAt, metadata.RefreshAt)
+        entry.ShouldBe(whole);
+        (entry.Length, entry.TimeToIdle, entry.ExpiresAt, entry.RefreshAt)
             .ShouldBe((4 << 20, 8000, 9000, prefix.RefreshAt));
-        metadata.Tags.ToArray().ShouldBe(isTagged ? tags : []);
+        attributes.Tags.ToArray().ShouldBe(isTagged ? tags : []);
     }
 
     [Fact]
@@ -68,21 +71,25 @@ public sealed class EntryReaderTests : IDisposable
         byte[] stored = new EntryPrefix { RefreshAt = 5, ExpiresAt = 9000, Tags = tags }.Encode(new byte[10_000]);
         _store.Write(new EntryKey("k"u8), stored, new WriteOptions(7) { IsMarked = true }, now: 1);
 
-        reader.Peek("k", out EntryMetadata metadata);
+        EntryHeader entry = reader.Peek(Key, out EntryAttributes attributes);
 
-        metadata.Tags.ToArray().ShouldBe(tags);
-        metadata.Length.ShouldBe(10_000);
+        attributes.Tags.ToArray().ShouldBe(tags);
+        entry.Length.ShouldBe(10_000);
     }
 
     [Fact]
-    public void Lookup_reports_a_value_above_the_length_limit_as_too_large()
+    public void A_read_reports_a_value_above_the_length_limit_as_too_large()
     {
         var reader = new EntryReader(_store, new InvalidationWatermarks(bytes: 1 << 16), new MonotonicTime(_time));
         _store.Write(new EntryKey("k"u8), "value"u8, new WriteOptions(7), now: 1);
 
-        reader.GetLength("k").ShouldBe(5);
-        reader.GetLength("absent").ShouldBe(0);
-        reader.Lookup("k", maxBytes: 5).State.ShouldBe(EntryState.Found);
-        reader.Lookup("k", maxBytes: 4).ShouldBe(new EntryLookupResult(EntryState.TooLarge, Version: 7));
+        reader.GetLength(Key).ShouldBe(5);
+        reader.GetLength(new CacheKey("absent")).ShouldBe(0);
+        foreach (int maxLength in new[] { 4, 5 })
+        {
+            var buffer = new EntryBuffer(maxLength);
+            reader.Read(Key, ref buffer, out _);
+            (buffer.IsTooLarge, buffer.Value.Length).ShouldBe(maxLength == 4 ? (true, 0) : (false, 5));
+        }
     }
 }

@@ -14,6 +14,7 @@ public sealed class InvalidationSweeperTests : IDisposable
     private readonly FakeTimeProvider _time = new();
     private readonly EntryStore _store = new(new StoreOptions { BudgetBytes = 4 << 20 });
     private readonly InvalidationWatermarks _watermarks = new(bytes: 1 << 16);
+    private readonly MonotonicTime _entryTime;
     private readonly HybridClock _clock;
     private readonly EntryReader _reader;
     private readonly EntryWriter _writer;
@@ -21,11 +22,11 @@ public sealed class InvalidationSweeperTests : IDisposable
 
     public InvalidationSweeperTests()
     {
-        var time = new MonotonicTime(_time);
+        _entryTime = new MonotonicTime(_time);
         _clock = new HybridClock(_time);
-        _reader = new EntryReader(_store, _watermarks, time);
+        _reader = new EntryReader(_store, _watermarks, _entryTime);
         _writer = new EntryWriter(_store, _reader.KeyLocks);
-        _sweep = new InvalidationSweeper(_store, _reader, _watermarks, time);
+        _sweep = new InvalidationSweeper(_store, _reader, _watermarks, _entryTime);
     }
 
     public void Dispose() => _store.Dispose();
@@ -85,7 +86,8 @@ public sealed class InvalidationSweeperTests : IDisposable
     [InlineData(false)]
     public void A_lower_watermark_that_arrives_late_is_swept_before_being_dropped(bool isTag)
     {
-        _writer.Write("tree", new EntryPrefix { Tags = TagList.Encode(["tree"]) }, [], new WriteOptions(_clock.Next()));
+        var prefix = new EntryPrefix { Tags = TagList.Encode(["tree"]) };
+        _writer.Write(new CacheKey("tree"), prefix, [], new WriteOptions(_clock.Next()), _entryTime.Now);
         ulong missed = _clock.Next();
         _watermarks.RaiseTag("bush"u8, _clock.Next());
         ForgottenWatermarks selected = _watermarks.BeginForgetting(_clock.Now, _clock);
@@ -125,6 +127,7 @@ public sealed class InvalidationSweeperTests : IDisposable
     private void Write(string key, int length, params string[] tags)
     {
         var prefix = new EntryPrefix { Tags = tags.Length == 0 ? default : TagList.Encode(tags) };
-        _writer.Write(key, prefix, new byte[length], new WriteOptions(_clock.Next(), TimeToIdle: 2500));
+        var options = new WriteOptions(_clock.Next(), TimeToIdle: 2500);
+        _writer.Write(new CacheKey(key), prefix, new byte[length], options, _entryTime.Now);
     }
 }

@@ -258,7 +258,7 @@ internal sealed class ChangingCluster : IAsyncDisposable
         this[name].GetLocalGroup(PinyonNodeOptions.DefaultGroup).KeyReader
             .Lookup(key.WithSlot(SlotMapping.Create(Groups[0].SlotSource, Groups[0].Name)))
             is { State: EntryState.Found } found
-            ? Encoding.ASCII.GetString(found.Value.Span)
+            ? Encoding.ASCII.GetString(found.Result.Value.Span)
             : null;
 
     /// <summary>Asserts that each slot is served only by the owner that the slot table names.</summary>

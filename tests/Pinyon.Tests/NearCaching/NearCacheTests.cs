@@ -1,6 +1,5 @@
 using System.Text;
 using Pinyon.Entries;
-using Pinyon.FrontEnds;
 using Pinyon.Messages;
 using Pinyon.NearCaching;
 using Pinyon.NearCaching.Leases;
@@ -29,11 +28,11 @@ public sealed class NearCacheTests : IDisposable
         HeldLease lease = Lease(7);
         Store("k", "v", lease, expiresAt: 9000);
 
-        ArraySink sink = default;
-        _nearCache.Read(KeyOf("k"), lease, now: 5100, entryTime: 5100, int.MaxValue, ref sink, out LocalEntry copy)
-            .ShouldBe(LocalReadStatus.Hit);
+        var buffer = new EntryBuffer(int.MaxValue);
+        _nearCache.TryRead(KeyOf("k"), lease, now: 5100, entryTime: 5100, ref buffer, out EntryHeader copy)
+            .ShouldBeTrue();
 
-        Encoding.ASCII.GetString(sink.Value.Span).ShouldBe("v");
+        Encoding.ASCII.GetString(buffer.Value.Span).ShouldBe("v");
         (copy.Flags, copy.Version, copy.TimeToLive).ShouldBe((3u, 11ul, 3900));
         _nearCache.Statistics.ShouldBe(
             new NearCacheStatistics
@@ -139,8 +138,8 @@ public sealed class NearCacheTests : IDisposable
         long before = Allocations.OnThisThread();
         for (int i = 0; i < 100; i++)
         {
-            ArraySink sink = default;
-            _nearCache.Read(new EntryKey(key), lease, now: 5100, entryTime: 5100, int.MaxValue, ref sink, out _);
+            var buffer = new EntryBuffer(int.MaxValue);
+            _nearCache.TryRead(new EntryKey(key), lease, now: 5100, entryTime: 5100, ref buffer, out _);
         }
 
         long allocated = (Allocations.OnThisThread() - before) / 100;
@@ -192,8 +191,7 @@ public sealed class NearCacheTests : IDisposable
 
     private bool Reads(string key, HeldLease lease, long now = 5200)
     {
-        ArraySink sink = default;
-        return _nearCache.Read(KeyOf(key), lease, now, entryTime: now, int.MaxValue, ref sink, out _)
-            is LocalReadStatus.Hit;
+        var buffer = new EntryBuffer(int.MaxValue);
+        return _nearCache.TryRead(KeyOf(key), lease, now, entryTime: now, ref buffer, out _);
     }
 }

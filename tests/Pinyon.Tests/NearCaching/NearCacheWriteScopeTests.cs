@@ -1,3 +1,4 @@
+using Pinyon.Entries;
 using Pinyon.Messages;
 using Pinyon.NearCaching;
 
@@ -11,7 +12,9 @@ public sealed class NearCacheWriteScopeTests
     private const ulong Holder = 2;
 
     private readonly PeerItem[] _items = [new("k")];
-    private readonly TrackingTable _table = new(bytes: 100 * TrackingTable.BytesPerRecord);
+    private static readonly KeyLockTable Locks = new(new MonotonicTime(TimeProvider.System));
+
+    private readonly TrackingTable _table = new(bytes: 100 * TrackingTable.BytesPerRecord, Locks);
 
     [Theory]
     [InlineData(true, Holder)] // the lease holder may have missed the invalidation, so the next write repeats it

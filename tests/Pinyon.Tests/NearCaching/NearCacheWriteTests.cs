@@ -168,7 +168,13 @@ public sealed class NearCacheWriteTests : IAsyncDisposable
                 if (--readsLeft == 0)
                 {
                     interrupted++;
-                    get = _cluster.GetAsync('b', key);
+
+                    // The key's lock is reentrant, so only another thread has to wait for the write.
+                    var reading = new Task<Task>(() => _cluster.GetAsync('b', key));
+                    var thread = new Thread(reading.RunSynchronously);
+                    get = reading.Unwrap();
+                    thread.Start();
+                    SpinWait.SpinUntil(() => thread.ThreadState is ThreadState.Stopped or ThreadState.WaitSleepJoin);
                 }
             };
 

@@ -12,13 +12,15 @@ public sealed class TrackingTableTests
     private const ulong B = 1;
     private const ulong C = 2;
 
-    private readonly TrackingTable _table = new(bytes: 1 << 20);
+    private static readonly KeyLockTable Locks = new(new MonotonicTime(TimeProvider.System));
+
+    private readonly TrackingTable _table = new(bytes: 1 << 20, Locks);
 
     [Fact]
     public void Extended_grants_leave_a_quarter_of_the_table_to_keys_that_become_hot_later()
     {
         const long Hour = ExpirationPolicy.MaxL1Lifetime;
-        var table = new TrackingTable(bytes: 20 * TrackingTable.BytesPerRecord);
+        var table = new TrackingTable(bytes: 20 * TrackingTable.BytesPerRecord, Locks);
 
         int extended = Enumerable.Range(0, 100).Count(key => table.TryGrant((ulong)key, B, isHot: true, now: 0)
             && table.ExtendGrant((ulong)key, B, Hour, now: 0) == Hour);
@@ -121,7 +123,7 @@ public sealed class TrackingTableTests
     [Fact]
     public void A_full_table_rejects_new_keys_until_records_expire()
     {
-        var table = new TrackingTable(bytes: 10 * TrackingTable.BytesPerRecord);
+        var table = new TrackingTable(bytes: 10 * TrackingTable.BytesPerRecord, Locks);
         for (ulong key = 0; key < 10; key++)
         {
             table.TryGrant(key, B, isHot: true, now: 5000).ShouldBeTrue();

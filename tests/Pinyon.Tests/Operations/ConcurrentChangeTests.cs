@@ -82,9 +82,10 @@ public sealed class ConcurrentChangeTests : IDisposable
         _store.Write(new EntryKey("k"u8), new byte[100_000], new WriteOptions(1), now: 0);
 
         _time.Interrupt(skippedReads, () => _store.Write(new EntryKey("k"u8), "nut"u8, new WriteOptions(2), now: 0));
-        EntryLookupResult lookup = reader.PeekValue("k", maxLength: 1000, out EntryMetadata metadata);
+        var buffer = new EntryBuffer(maxLength: 1000);
+        reader.Peek(new CacheKey("k"), ref buffer, out EntryHeader entry);
 
-        (metadata.Length, lookup.Value.Length).ShouldBe(lookup.Version == 1 ? (100_000L, 0) : (3L, 3));
+        (entry.Length, buffer.Value.Length).ShouldBe(entry.Version == 1 ? (100_000, 0) : (3, 3));
     }
 
     /// <summary>A clock that stands still, and runs an action in the middle of the operation that reads it.</summary>

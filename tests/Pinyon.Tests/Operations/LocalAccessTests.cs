@@ -2,6 +2,7 @@ using System.Buffers;
 using System.Text;
 using Pinyon.Entries;
 using Pinyon.FrontEnds;
+using Pinyon.Messages;
 using Pinyon.Operations;
 using Pinyon.TestKit;
 using Pinyon.Tests.NearCaching;
@@ -46,7 +47,7 @@ public sealed class LocalAccessTests
         Read(group, key).ShouldBe((LocalReadStatus.Miss, ""));
         await group.SetAsync(key, Nut with { Tags = ["tag"], ContentType = "text/plain" }, Token);
         Read(group, key).ShouldBe((LocalReadStatus.Hit, "nut"));
-        Read(group, key, maxLength: 2).ShouldBe((LocalReadStatus.TooLarge, ""));
+        Read(group, key, maxLength: 2).ShouldBe((LocalReadStatus.NeedsRequest, ""));
         Read(cluster.On('b'), key).ShouldBe((LocalReadStatus.NeedsRequest, ""));
         await group.RemoveByTagAsync("tag", Token);
         Read(group, key).ShouldBe((LocalReadStatus.Miss, ""));
@@ -74,7 +75,7 @@ public sealed class LocalAccessTests
         {
             output.Clear();
             long before = Allocations.OnThisThread();
-            isSynchronous &= owner.Api.Local.TrySet(key.Bytes.Span, "pine"u8, timeToLive: 1000, out _);
+            isSynchronous &= owner.Api.Local.TrySet(key.StoreKey, "pine"u8, timeToLive: 1000, out _);
 #pragma warning disable CA2012 // The calls must complete synchronously, so there is nothing to await.
             isSynchronous &= owner.CopyToAsync(key, output, token).IsCompletedSuccessfully;
             isSynchronous &= holder.CopyToAsync(cluster.Key, output, token).IsCompletedSuccessfully;
@@ -174,6 +175,47 @@ public sealed class LocalAccessTests
         });
 
     [Fact]
+    public async Task A_loaded_value_that_reaches_another_member_than_the_owner_is_redirected()
+    {
+        await using var cluster = new NearCacheCluster();
+        var item = new PeerItem(cluster.Key, Nut.Bytes) { Detail = new LoadLeaseWrite(Token: 7) };
+        var request = new PeerRequest(PeerOperation.SetWithLoadLease, PinyonNodeOptions.DefaultGroup, default, [item]);
+
+        PeerResult[] results = await cluster['b'].GetLocalGroup(request.Group).Executor.ExecuteAsync(request, Token);
+
+        (results[0].Status, results[0].Owner?.Name).ShouldBe((PeerStatus.Moved, "a"));
+    }
+
+    [Fact]
+    public async Task An_append_to_a_large_value_needs_a_worker_only_if_it_copies_the_value()
+    {
+        await using var node = new PinyonNode(new PinyonNodeOptions { Name = "alone", MemoryBytes = 128 << 20 });
+        CacheGroup group = node.GetGroup(PinyonNodeOptions.DefaultGroup);
+        int length = 3 << 20;
+        await group.SetAsync("k", new CacheValue(new byte[length]), Token);
+
+        Should.Throw<WorkInterruptedException>(() => Append(mayCopy: false));
+        Append(mayCopy: true);
+        Append(mayCopy: false);
+        await using (await group.OpenReadAsync("k", cancellationToken: Token))
+        {
+            Should.Throw<WorkInterruptedException>(() => Append(mayCopy: false));
+        }
+
+        (await group.GetAsync("k", Token))!.Value.Bytes[(3 << 20)..].ToArray().ShouldBe("nutnut"u8.ToArray());
+
+        void Append(bool mayCopy)
+        {
+            using IProcedureContext context = group.Api.CreateProcedureContext(ProcedureKind.Update);
+            context.Declare("k"u8);
+            context.TryBegin().ShouldBeTrue();
+            if (mayCopy) context.Meter.Seal();
+            context.WriteRange("k"u8, length, "nut"u8);
+            length += 3;
+        }
+    }
+
+    [Fact]
     public void Each_change_is_reported_once_across_the_observers_of_all_nodes() => Run(
         options =>
         {
@@ -247,13 +289,15 @@ public sealed class LocalAccessTests
     private static (LocalReadStatus Status, string Value) Read(CacheGroup group, CacheKey key, int maxLength = 1 << 16)
     {
         var output = new ArrayBufferWriter<byte>();
-        var sink = new BufferWriterSink(output);
-        LocalReadStatus status = group.Api.Local.Read(key.Bytes.Span, load: true, maxLength, ref sink, out _);
+        var buffer = new EntryBuffer(maxLength, output);
+        var slotted = new KeySpan(key.StoreKey, group.Api.Local.GetSlot(key.Bytes.Span));
+        LocalReadStatus status = group.Api.Local.Read(slotted, load: true, ref buffer, out _);
+        if (status is LocalReadStatus.Hit) buffer.AdvanceWriter();
         return (status, Encoding.ASCII.GetString(output.WrittenSpan));
     }
 
     private static bool TrySet(CacheGroup group, CacheKey key, string value) =>
-        group.Api.Local.TrySet(key.Bytes.Span, Encoding.ASCII.GetBytes(value), timeToLive: 0, out _);
+        group.Api.Local.TrySet(key.StoreKey, Encoding.ASCII.GetBytes(value), timeToLive: 0, out _);
 
     private sealed class RecordingObserver : IKeyObserver
     {

@@ -83,7 +83,7 @@ internal sealed class TestCluster : IAsyncDisposable
     public Task<PeerResult> StoredAtAsync(string name, CacheKey key)
     {
         LocalGroup group = _nodes[name].GetLocalGroup(PinyonNodeOptions.DefaultGroup);
-        return Task.FromResult(PeerResultMapper.ToResult(group.KeyReader.Lookup(key.WithSlot(group.SlotMapping))));
+        return Task.FromResult(group.KeyReader.Lookup(key.WithSlot(group.SlotMapping)).Result);
     }
 
     /// <summary>Makes every node ping its members now, instead of a moment later.</summary>

@@ -32,10 +32,11 @@ internal sealed class TestEntries
     /// <summary>Writes a range of a value, as a transaction does.</summary>
     public WriteStatus WriteRange(CacheKey key, long offset, byte[] bytes)
     {
-        EntryLookupResult lookup = _reader.Peek(key, out EntryMetadata metadata);
-        EntryAttributes attributes = lookup.VisibleVersion == 0 ? default : EntryAttributes.Of(lookup, metadata);
-        WriteOptions options = EntryEditor.CompareAndSet(lookup.Version, _clock.Next(lookup.Version));
-        return _entries.Editor.WriteRange(key, lookup.VisibleVersion, metadata, offset, bytes, attributes, options);
+        EntryHeader old = _reader.Peek(key, out EntryAttributes attributes);
+        WriteOptions options = EntryEditor.CompareAndSet(old.Version, _clock.Next(old.Version));
+        int length = Math.Max(old.IsMissing ? 0 : old.Length, (int)offset + bytes.Length);
+        var range = new PatchRanges((int)offset, bytes);
+        return _entries.Editor.Patch(key, old, length, range, old.IsMissing ? default : attributes, options);
     }
 
     public PeerResult Apply(PeerOperation operation, in PeerItem item, ulong notAfter = ulong.MaxValue)
@@ -44,12 +45,15 @@ internal sealed class TestEntries
         {
             var header = new PeerHeader(RingChecksum: 0, Clock: 0, IsRedirected: false, notAfter);
             var request = new PeerRequest(operation, PinyonNodeOptions.DefaultGroup, header, [item]);
-            return _entries.Apply(new KeyWrite(operation, item, item.Value.Span) { Request = request });
+            var write = new KeyWrite(operation, item) { Request = request };
+            _entries.Apply(ref write);
+            return write.Result;
         }
 
-        EntryLookupResult lookup = _reader.Lookup(item.Key);
-        return lookup.State is EntryState.Found
-            ? new PeerResult(PeerStatus.Found, lookup.Value, lookup.Flags, lookup.Version, lookup.TimeToLive)
+        var buffer = new EntryBuffer(int.MaxValue);
+        _reader.Read(item.Key, ref buffer, out EntryHeader entry);
+        return entry.State is EntryState.Found
+            ? new PeerResult(PeerStatus.Found, buffer.Value, entry.Flags, entry.Version, entry.TimeToLive)
             : new PeerResult(PeerStatus.NotFound);
     }
 }

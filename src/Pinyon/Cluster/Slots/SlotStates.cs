@@ -47,7 +47,7 @@ internal sealed record SlotStates(SlotSet Served, SlotSet Importing)
     public ImmutableArray<PeerSlots> Peers { get; init; } = [];
 
     /// <summary>The members to which this node replicates any slot.</summary>
-    public PeerSlots[] Recipients => field ??= [.. Peers.Where(peer => !peer.Outgoing.Any.IsEmpty)];
+    public PeerSlots[] Recipients => field ??= FindRecipients();
 
     private Dictionary<string, PeerSlots> PeersByName =>
         field ??= Peers.ToDictionary(peer => peer.Member.Name, StringComparer.Ordinal);
@@ -64,4 +64,6 @@ internal sealed record SlotStates(SlotSet Served, SlotSet Importing)
         && Peers.SequenceEqual(other.Peers);
 
     public override int GetHashCode() => Served.GetHashCode();
+
+    private PeerSlots[] FindRecipients() => [.. Peers.Where(peer => !peer.Outgoing.Any.IsEmpty)];
 }

@@ -4,7 +4,8 @@ namespace Pinyon.Cluster.Slots;
 
 /// <summary>
 /// A per-slot write barrier. It lets a view change wait for the in-flight writes to slots that this node stops serving,
-/// so that no write is applied or acknowledged after its slot has migrated.
+/// so that no write is applied or acknowledged after its slot has migrated. Only a write that waits enters the barrier;
+/// any other write holds its key's lock throughout (see <see cref="IViewObserver.DrainWrites"/>).
 /// </summary>
 internal sealed class SlotWriteBarrier
 {

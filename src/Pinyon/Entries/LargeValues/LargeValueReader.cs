@@ -30,36 +30,38 @@ internal sealed class LargeValueReader(EntryReader reader, TimeProvider time)
     /// <param name="key">The key to look up.</param>
     /// <param name="start">The position in the value at which the stream starts.</param>
     /// <param name="cancellationToken">Cancels waiting for a pin.</param>
-    /// <returns>The lookup result, which includes a stream if the entry was found.</returns>
-    public async ValueTask<EntryLookupResult> OpenAsync(CacheKey key, Index start, CancellationToken cancellationToken)
+    public async ValueTask<OpenedValue> OpenAsync(CacheKey key, Index start, CancellationToken cancellationToken)
     {
-        if (TryOpenPinned(key, start, out EntryLookupResult lookup)
-            || await Queue.WaitAsync(() => TryOpenPinned(key, start, out lookup), GracePeriod, cancellationToken))
+        if (TryOpenPinned(key, start, out OpenedValue value)
+            || await Queue.WaitAsync(() => TryOpenPinned(key, start, out value), GracePeriod, cancellationToken))
         {
-            if (lookup.Stream is not PinnedValueStream stream) return lookup;
+            if (value.Stream is not PinnedValueStream stream) return value;
             // Add the stream to the list of streams that may be unpinned, with a callback that removes it when it is
             // closed. Setting the callback needs no lock, because no other thread has the stream yet.
             stream.Closed = OnStreamClosed;
             stream.PinnedAt = time.GetTimestamp();
             lock (_lock) stream.ListNode = _pinned.AddLast(stream);
-            return lookup;
+            return value;
         }
 
-        lookup = reader.Locate(key, out EntryInfo info, out int valueOffset);
-        if (lookup.State is not EntryState.Found) return lookup;
+        var buffer = new EntryBuffer(maxLength: 0);
+        reader.Read(key, ref buffer, out EntryHeader entry);
+        reader.ApplyStaleIfError(key.Hash, ref entry);
+        if (entry.State is not EntryState.Found) return new OpenedValue(entry);
 
-        int skipped = ValueStream.GetOffset(start, info.Length - valueOffset);
-        var unpinned = new PinnedValueStream(reader, key, info, valueOffset + skipped);
-        return lookup with { Stream = unpinned, OmittedLength = skipped };
+        int offset = entry.PrefixLength + ValueStream.GetOffset(start, entry.Length);
+        return new OpenedValue(entry, buffer.ContentType, new PinnedValueStream(reader, key, buffer.Info, offset));
     }
 
     /// <summary>Opens a key's value as a pinned stream.</summary>
     /// <returns>False if the limit on pinned memory is reached and no stream can be unpinned.</returns>
-    private bool TryOpenPinned(in CacheKey key, Index start, out EntryLookupResult lookup)
+    private bool TryOpenPinned(in CacheKey key, Index start, out OpenedValue value)
     {
+        var buffer = new EntryBuffer(maxLength: 0);
+        EntryHeader entry;
         EntryPin? pin;
-        int valueOffset;
-        while (!reader.TryPin(key, out lookup, out pin, out valueOffset))
+        value = default;
+        while (!reader.TryPin(key, ref buffer, out entry, out pin))
         {
             if (!UnpinOldest(GracePeriod)) return false;
         }
@@ -69,11 +71,12 @@ internal sealed class LargeValueReader(EntryReader reader, TimeProvider time)
             // Wake any caller that waits for pinned memory, because TryPin may have briefly pinned an invalid or stale
             // entry.
             Queue.SignalRelease();
+            value = new OpenedValue(entry);
             return true;
         }
 
-        int skipped = ValueStream.GetOffset(start, pin.Info.Length - valueOffset);
-        lookup = lookup with { Stream = CreateStream(key, pin, valueOffset + skipped), OmittedLength = skipped };
+        int offset = entry.PrefixLength + ValueStream.GetOffset(start, entry.Length);
+        value = new OpenedValue(entry, buffer.ContentType, CreateStream(key, pin, offset));
         return true;
     }
 
@@ -155,6 +158,12 @@ internal sealed class LargeValueReader(EntryReader reader, TimeProvider time)
         Queue.SignalRelease();
     }
 }
+
+/// <summary>The result of opening a large value.</summary>
+/// <param name="Entry">The result of the lookup.</param>
+/// <param name="ContentType">The entry's content type, or null.</param>
+/// <param name="Stream">The requested end of the value, if the entry was found. The caller must dispose it.</param>
+internal readonly record struct OpenedValue(EntryHeader Entry, string? ContentType = null, ValueStream? Stream = null);
 
 /// <summary>A stored entry whose memory is pinned, so that its value can be streamed without copying.</summary>
 /// <param name="Info">The store's metadata for the entry, or <c>default</c> if the key has no entry.</param>

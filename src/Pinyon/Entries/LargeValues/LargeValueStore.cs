@@ -35,6 +35,7 @@ internal sealed class LargeValueStore
     /// <param name="version">The version of the value to modify, or 0 if the key has no entry.</param>
     /// <param name="prefix">The encoded entry prefix of the new value, or an empty span.</param>
     /// <param name="length">The new length. The value is truncated, or padded with zeros.</param>
+    /// <param name="spareBytes">The bytes by which the copy should be able to grow in place.</param>
     /// <param name="ranges">The ranges to write.</param>
     /// <param name="ignoresQuota">Whether the two values may exceed the store's limit for values in transfer.</param>
     /// <returns>
@@ -47,6 +48,7 @@ internal sealed class LargeValueStore
         ulong version,
         ReadOnlySpan<byte> prefix,
         int length,
+        int spareBytes,
         PatchRanges ranges,
         bool ignoresQuota)
     {
@@ -59,9 +61,12 @@ internal sealed class LargeValueStore
 
             int start = oldPrefix.Length > 0 ? EntryPrefix.Read(oldPrefix).Length : 0;
             long oldLength = old is null ? 0 : old.Info.Length - start;
-            if (prefix.Length + length > LargeValueWriter.GetMaxLength(prefix)) return null;
-            if (Writer.TryReserve(target, prefix.Length + length, ignoresQuota) is not { } uncommitted) return null;
+            int storedLength = prefix.Length + length;
+            int capacity = Math.Min(storedLength + spareBytes, LargeValueWriter.GetMaxLength(prefix));
+            if (storedLength > capacity) return null;
+            if (Writer.TryReserve(target, capacity, ignoresQuota) is not { } uncommitted) return null;
 
+            uncommitted.SpareBytes = capacity - storedLength;
             uncommitted.Append(prefix);
             Copy(old, start, Math.Min(length, oldLength), uncommitted);
             for (long gap = length - oldLength; gap > 0;) gap -= AppendZeros(uncommitted, gap);
