@@ -245,8 +245,9 @@ internal sealed unsafe class EntryRegistry : IDisposable
     /// </summary>
     public void Replace(uint entry, uint replacement, ulong hash, long now)
     {
-        int charge = ((IEntryPropertySource)Charges).GetCharge(entry);
-        _counters.Bytes += Charges.GetBytes(replacement) - Charges.GetBytes(entry);
+        int oldBytes = Charges.GetBytes(entry);
+        int bytes = Charges.GetBytes(replacement);
+        _counters.Bytes += bytes - oldBytes;
         UnscheduleExpiration(entry);
         Memory.CopyPolicyState(entry, replacement);
         _sequence.BeginWrite();
@@ -255,15 +256,8 @@ internal sealed unsafe class EntryRegistry : IDisposable
         _sequence.EndWrite();
         ScheduleExpiration(replacement);
         Policy.Move(entry, replacement);
-        if (((IEntryPropertySource)Charges).GetCharge(replacement) != charge)
-        {
-            Policy.Resize(replacement, charge, hash, now);
-        }
-        else
-        {
-            Policy.RecordHit(replacement, hash, now);
-        }
-
+        if (bytes == oldBytes || CountsEntries) Policy.RecordHit(replacement, hash, now);
+        else Policy.Resize(replacement, oldBytes, hash, now);
         Scoped?.Reclassify(replacement, hash, now);
     }
 

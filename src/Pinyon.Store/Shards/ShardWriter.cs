@@ -333,17 +333,16 @@ internal sealed class ShardWriter(
 
         BlockPlan plan = shape.PlanBlocks(_memory.Classes);
         bool replaces = existing != 0;
-        bool isShortOfPages = replaces && !_reclaimer.HasEnoughPages(in plan, key.Hash);
-        bool isUnevictable = isShortOfPages && _registry.Scoped is { } scoped && scoped.IsUnevictable(existing);
-
-        // A failed write must not lose an unevictable entry, so its pages are reused only if the write cannot fail.
-        if (isUnevictable && _reclaimer.FitsInPlaceOf(existing, in plan, key))
+        if (!_reclaimer.HasEnoughPages(in plan, key.Hash))
         {
-            _registry.Remove(existing, key.Hash, RemovalReason.Replaced);
+            // A failed write must not lose an unevictable entry, so its pages are reused only if the write cannot fail.
+            bool isUnevictable = replaces && _registry.Scoped?.IsUnevictable(existing) is true;
+            bool reusesPages = isUnevictable && _reclaimer.FitsInPlaceOf(existing, in plan, key);
+            if (reusesPages) _registry.Remove(existing, key.Hash, RemovalReason.Replaced);
+            if (!_reclaimer.CanFitAfterEviction(in plan, key.Hash)) return StoreOutcome.NoSpace;
+            if (replaces && !isUnevictable) PrepareToReplace(existing, key.Hash, now);
         }
 
-        if (!_reclaimer.CanFitAfterEviction(in plan, key.Hash)) return StoreOutcome.NoSpace;
-        if (isShortOfPages && !isUnevictable) PrepareToReplace(existing, key.Hash, now);
         if (!_reclaimer.TryMakeSpace(in plan, key, _registry.GetWeight(in plan), replaces, now))
         {
             return StoreOutcome.NoSpace;

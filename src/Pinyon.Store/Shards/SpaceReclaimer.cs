@@ -84,6 +84,7 @@ internal sealed class SpaceReclaimer(EntryRegistry registry, SequenceLock sequen
             // Enough memory pages are free, but the new entry must also fit the eviction policy's capacity and the
             // memory budget. If it does not, raise the capacity if there are spare pages, and otherwise evict. If
             // nothing is left to evict, accept the entry anyway, unless unevictable entries fill the shard.
+            if (FitsCapacity(added)) return true; // Saves looking up the replaced entry.
             EntryWeight growth = GetNetWeight(key, added, replaces);
             if (FitsCapacity(growth)) return true;
             if (TryRaiseCapacity(GetPagesNeeded(in plan, key.Hash))) continue;

@@ -22,7 +22,7 @@ internal ref struct EntryBuffer : IEntrySink
     /// <param name="writer">Supplies the memory instead of a new array. See <see cref="AdvanceWriter"/>.</param>
     public EntryBuffer(int maxLength, IBufferWriter<byte>? writer = null)
     {
-        // Only a collection can be longer than the limit, and no reader copies such a collection at once.
+        // Only a collection can be longer than the longest string, and no reader copies such a collection at once.
         _maxLength = Math.Min(maxLength, StoreOptions.MaxValueBytesLimit);
         _writer = writer;
     }
