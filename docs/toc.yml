@@ -140,6 +140,8 @@
       href: internals/updates.md
     - name: Scheduling
       href: internals/scheduling.md
+    - name: Forwarding in shared frames
+      href: internals/forwarding.md
     - name: Distributed transactions
       href: internals/transactions.md
     - name: The store

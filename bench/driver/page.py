@@ -335,6 +335,8 @@ def render_proxy(page, data):
     page.comparisons("CPU time, three servers", [
         compare(case, subjects, "cpu", pinyon=resp.THREE_NODES, rivals=[proxy.PROXY])
         for case, subjects in cases.items()])
+    page.comparisons("CPU time, other clusters", [
+        compare(case, subjects, "cpu") for case, subjects in data["variants"].items()])
     page.comparisons("CPU time, one server", [
         compare(case, subjects, "cpu", pinyon=proxy.ONE_NODE, rivals=[proxy.REDIS])
         for case, subjects in cases.items() if proxy.ONE_NODE in subjects])

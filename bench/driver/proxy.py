@@ -33,7 +33,7 @@ GET, SET = ("-t", "get"), ("-t", "set")
 HSET = ("hset", "hash:__rand_int__", "a", "1", "b", "2", "c", "__rand_int__")
 CASES = {
     f"GET, pipeline {PIPELINE}": Case(GET, PIPELINE),
-    f"SET, pipeline {PIPELINE}": Case(SET, PIPELINE, with_replica=True),
+    f"SET, pipeline {PIPELINE}": Case(SET, PIPELINE, with_replica=True, with_one_node=True),
     "GET, no pipeline": Case(GET),
     "MGET of 20": Case(("mget", *[KEY] * 20), with_one_node=True),
     f"HSET of three fields, pipeline {PIPELINE}": Case(HSET, PIPELINE, with_one_node=True),
@@ -44,6 +44,9 @@ CASES = {
     "GET of 1 MB": Case(GET, value_bytes=1 << 20),
     "SET of 1 MB": Case(SET, value_bytes=1 << 20),
 }
+# Further clusters, in which only these cases are measured: the number of servers, and the round trip in milliseconds.
+VARIANTS = {"1 ms between servers": (3, 1), "12 servers": (12, 0)}
+VARIANT_CASES = (f"GET, pipeline {PIPELINE}", f"SET, pipeline {PIPELINE}", "MGET of 20")
 
 
 def measure(plan):
@@ -62,7 +65,20 @@ def measure(plan):
             servers = cluster | (replicated if case.with_replica else {}) | (single if case.with_one_node else {})
             subjects = {label: prepare(server, case, cores[-1]) for label, server in servers.items()}
             cases[name] = interleave(plan, name, subjects, warmup=0.4, seconds=0.8)
-        return {"redis": read_name(redis), "cases": cases}
+    return {"redis": read_name(redis), "cases": cases, "variants": dict(measure_variants(plan, redis, cores))}
+
+
+def measure_variants(plan, redis, cores):
+    """Yields the name and the samples of each case in each variant. The relay's CPU time is not counted."""
+    for variant, (count, round_trip_ms) in VARIANTS.items():
+        with Processes(core=cores[-1]) as helpers, Processes(core=cores[0]) as processes:
+            relay = helpers.start_relay(round_trip_ms) if round_trip_ms else None
+            flags = ("--groups", "default;near-cache=off;replicas=0", "--memory", "256MB")
+            servers = [start_pinyon(processes, count, *flags, build=NATIVE, relay=relay),
+                       start_proxy(processes, redis, count, relay)]
+            for name in VARIANT_CASES:
+                subjects = {server.name: prepare(server, CASES[name], cores[-1]) for server in servers}
+                yield f"{name}, {variant}", interleave(plan, f"{name}, {variant}", subjects, warmup=0.4, seconds=0.8)
 
 
 def prepare(server, case, core):
@@ -73,12 +89,13 @@ def prepare(server, case, core):
     return redis_benchmark(server, case.command, case.depth, core, connections, case.value_bytes, keys)
 
 
-def start_proxy(processes, redis):
-    """Starts three Redis servers behind twemproxy, which has its default buffer size."""
-    backends = [start_other(processes, redis) for _ in range(3)]
+def start_proxy(processes, redis, count=3, relay=None):
+    """Starts Redis servers behind twemproxy, which has its default buffer size."""
+    backends = [start_other(processes, redis) for _ in range(count)]
+    ports = [relay.add(backend.port, backend.port) if relay else backend.port for backend in backends]
     port, statistics_port = free_ports(2)
     lines = ["cache:", f"  listen: 127.0.0.1:{port}", "  redis: true", "  hash: murmur", "  servers:",
-             *(f"   - 127.0.0.1:{backend.port}:1" for backend in backends)]
+             *(f"   - 127.0.0.1:{backend_port}:1" for backend_port in ports)]
     configuration = Path(processes.directory.name, "proxy.yml")
     configuration.write_text("\n".join(lines) + "\n")
     process = processes.start("nutcracker", "-c", configuration, "-a", "127.0.0.1", "-s", statistics_port)

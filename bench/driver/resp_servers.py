@@ -76,10 +76,10 @@ def start_other(processes, program, *options):
     return server
 
 
-def start_pinyon(processes, count, *flags, build=CURRENT):
+def start_pinyon(processes, count, *flags, build=CURRENT, relay=None):
     """Starts a cluster, whose clients all connect to the first node."""
     ports = free_ports(count)
-    nodes, http_ports = processes.start_cluster(build, count, *flags, resp_ports=ports)
+    nodes, http_ports = processes.start_cluster(build, count, *flags, resp_ports=ports, relay=relay)
     return Server(PINYON, nodes, ports[0], http_ports[0])
 
 

@@ -37,7 +37,6 @@ public sealed class CacheGroup : ICacheGroup
     /// <summary>The maximum length of the prefix in <see cref="RemoveByPrefixAsync"/>, in bytes.</summary>
     public const int MaxPrefixLength = PeerItem.MaxPrefixLength;
 
-    private readonly RequestRouter _router;
     private readonly Broadcaster _broadcaster;
     private readonly KeyExplainer _explainer;
     private readonly AtomicUpdateSender _updater;
@@ -48,7 +47,7 @@ public sealed class CacheGroup : ICacheGroup
     internal CacheGroup(
         RequestRouter router, LeaseWaiterLimiter waiters, ScanPassCache scans, ViewPublisher views, NodeContext node)
     {
-        _router = router;
+        Router = router;
         _broadcaster = new Broadcaster(router.LocalGroup, views, node);
         _explainer = new KeyExplainer(router, views, node);
         _scanner = new ClusterScanner(router, scans, views);
@@ -72,19 +71,21 @@ public sealed class CacheGroup : ICacheGroup
     public static TimeSpan MaxLeaseDuration => LoadLeaseRequester.MaxDuration;
 
     /// <inheritdoc/>
-    public string Name => _router.LocalGroup.Options.ShortName;
+    public string Name => Router.LocalGroup.Options.ShortName;
 
     /// <summary>A snapshot of this node's counters and memory usage for the group.</summary>
-    public GroupStatistics Statistics => _router.LocalGroup.Statistics;
+    public GroupStatistics Statistics => Router.LocalGroup.Statistics;
 
     /// <summary>The further operations that front ends may use.</summary>
     internal GroupApi Api { get; }
+
+    internal RequestRouter Router { get; }
 
     /// <inheritdoc/>
     public ValueTask<CacheEntry?> GetAsync(CacheKey key, CancellationToken cancellationToken = default)
     {
         using var scope = CallerContext.Leave();
-        return _router.ReadAsync(key, load: true, streamLargeValue: false, cancellationToken);
+        return Router.ReadAsync(key, load: true, streamLargeValue: false, cancellationToken);
     }
 
     /// <summary>
@@ -109,7 +110,7 @@ public sealed class CacheGroup : ICacheGroup
     {
         using var scope = CallerContext.Leave();
         ArgumentNullException.ThrowIfNull(destination);
-        return _router.ReadAsync(key, destination, cancellationToken);
+        return Router.ReadAsync(key, destination, cancellationToken);
     }
 
     /// <summary>
@@ -149,7 +150,7 @@ public sealed class CacheGroup : ICacheGroup
     public ValueTask<CacheEntry?> GetIfPresentAsync(CacheKey key, CancellationToken cancellationToken = default)
     {
         using var scope = CallerContext.Leave();
-        return _router.ReadAsync(key, load: false, streamLargeValue: false, cancellationToken);
+        return Router.ReadAsync(key, load: false, streamLargeValue: false, cancellationToken);
     }
 
     /// <inheritdoc/>
@@ -181,7 +182,7 @@ public sealed class CacheGroup : ICacheGroup
     public async ValueTask SetAsync(CacheKey key, CacheValue value, CancellationToken cancellationToken = default)
     {
         CallerContext.LeaveInAsyncMethod();
-        await _router.ExecuteAsync(PeerOperation.Set, ItemMapper.ToItem(key, value), cancellationToken);
+        await Router.ExecuteAsync(PeerOperation.Set, ItemMapper.ToItem(key, value), cancellationToken);
     }
 
     /// <inheritdoc/>
@@ -192,7 +193,7 @@ public sealed class CacheGroup : ICacheGroup
         PeerItem item = ItemMapper.WithCondition(ItemMapper.ToItem(key, value), condition);
         PeerResult result = await (condition.Lease is { } lease
             ? _leases.SetAsync(item, lease, cancellationToken)
-            : _router.ExecuteAsync(PeerOperation.Set, item, cancellationToken));
+            : Router.ExecuteAsync(PeerOperation.Set, item, cancellationToken));
         return new SetResult { IsStored = result.Status is PeerStatus.Stored, Version = result.Version };
     }
 
@@ -210,7 +211,7 @@ public sealed class CacheGroup : ICacheGroup
     public async ValueTask<bool> RemoveAsync(CacheKey key, CancellationToken cancellationToken = default)
     {
         CallerContext.LeaveInAsyncMethod();
-        PeerResult result = await _router.ExecuteAsync(PeerOperation.Delete, ItemMapper.ToItem(key), cancellationToken);
+        PeerResult result = await Router.ExecuteAsync(PeerOperation.Delete, ItemMapper.ToItem(key), cancellationToken);
         return result.Status is PeerStatus.Removed;
     }
 
@@ -224,7 +225,7 @@ public sealed class CacheGroup : ICacheGroup
     {
         CallerContext.LeaveInAsyncMethod();
         PeerItem item = ItemMapper.ToItem(key) with { When = Store.Condition.IfVersion, ExpectedVersion = version };
-        PeerResult result = await _router.ExecuteAsync(PeerOperation.Delete, item, cancellationToken);
+        PeerResult result = await Router.ExecuteAsync(PeerOperation.Delete, item, cancellationToken);
         return result.Status is PeerStatus.Removed;
     }
 
@@ -355,7 +356,7 @@ public sealed class CacheGroup : ICacheGroup
     {
         using var scope = CallerContext.Leave();
         return _broadcaster.BroadcastAsync(
-            PeerOperation.RemoveTag, ItemMapper.ToTagItem(tag), _router.CreateDeadline(), cancellationToken);
+            PeerOperation.RemoveTag, ItemMapper.ToTagItem(tag), Router.CreateDeadline(), cancellationToken);
     }
 
     /// <inheritdoc/>
@@ -363,14 +364,14 @@ public sealed class CacheGroup : ICacheGroup
     {
         using var scope = CallerContext.Leave();
         return _broadcaster.BroadcastAsync(
-            PeerOperation.RemovePrefix, ItemMapper.ToPrefixItem(prefix), _router.CreateDeadline(), cancellationToken);
+            PeerOperation.RemovePrefix, ItemMapper.ToPrefixItem(prefix), Router.CreateDeadline(), cancellationToken);
     }
 
     /// <inheritdoc/>
     public ValueTask ClearAsync(CancellationToken cancellationToken = default)
     {
         using var scope = CallerContext.Leave();
-        return _broadcaster.BroadcastAsync(PeerOperation.Clear, default, _router.CreateDeadline(), cancellationToken);
+        return _broadcaster.BroadcastAsync(PeerOperation.Clear, default, Router.CreateDeadline(), cancellationToken);
     }
 
     /// <summary>Returns the member that owns <paramref name="key"/> according to this node's slot table.</summary>

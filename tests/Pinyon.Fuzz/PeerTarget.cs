@@ -1,4 +1,5 @@
 using System.Buffers;
+using System.Runtime.InteropServices;
 using Pinyon.FrontEnds;
 using Pinyon.Membership.Gossip.Messages;
 using Pinyon.Messages;
@@ -23,6 +24,7 @@ internal sealed class PeerTarget : IFuzzTarget
     private const int StreamedLength = 100;
 
     private readonly UnixClock _clock = new(new MonotonicTime(TimeProvider.System), TimeProvider.System);
+    private readonly Lazy<PinyonNode> _owner = new(() => new(new PinyonNodeOptions { Name = "a" }));
 
     private enum Kind : byte
     {
@@ -37,6 +39,7 @@ internal sealed class PeerTarget : IFuzzTarget
         TransferStart,
         Snapshots,
         Report,
+        FrameResults,
     }
 
     public string[] Assemblies => ["Pinyon", "Pinyon.Peering"];
@@ -53,6 +56,18 @@ internal sealed class PeerTarget : IFuzzTarget
         byte[] value = new byte[StreamedLength];
         var set = new PeerRequest(PeerOperation.Set, "group", new PeerHeader(1, 2, false, 3), [new("key", value)]);
         yield return Seed(Kind.StreamedRequest, RandomMessages.BytesOf(set)[..^StreamedLength]);
+        foreach (PeerOperation operation in RandomMessages.Operations.Where(SharedFrame.Supports))
+        {
+            var frame = new ArrayBufferWriter<byte>();
+            PeerProcedure? call = operation.IsProcedure() ? new("resp2", [default]) : null;
+            for (int i = 0; i < 3; i++) SharedFrame.Write("key"u8, value.AsSpan(0, i), i, call, i != 1, frame);
+            PeerItem[] items = [new(default, frame.WrittenMemory) { Procedure = call }];
+            var request = new PeerRequest(operation, "default", set.Header with { IsSharedFrame = true }, items);
+            yield return Seed(Kind.Request, RandomMessages.BytesOf(request));
+        }
+
+        FrameResult[] results = [new() { Status = PeerStatus.Found, ValueLength = 1, ContentTypeLength = 3 }, default];
+        yield return Seed(Kind.FrameResults, [2, .. MemoryMarshal.AsBytes(results.AsSpan()), .. "xa/b"u8]);
         var found = new PeerReply(1, 2, [new PeerResult(PeerStatus.Ok, value)]);
         yield return Seed(Kind.StreamedReply, RandomMessages.BytesOf(found)[..^StreamedLength]);
         yield return Seed(Kind.TransferStart, Encode(new TransferStart(value, 1000, 10), TransferStart.Write));
@@ -101,6 +116,7 @@ internal sealed class PeerTarget : IFuzzTarget
 
         object? message = null;
         Check.AllocatesLittle(FixedAllocation, bytes.Length, () => message = Decode(kind, bytes));
+        if (message is PeerRequest { Header.IsSharedFrame: true } shared) Execute(shared);
         if (kind is Kind.StreamedRequest or Kind.StreamedReply || Encode(message) is not { } encoded) return;
         Check.That(Encode(Decode(kind, encoded))?.SequenceEqual(encoded) is true);
     }
@@ -174,6 +190,27 @@ internal sealed class PeerTarget : IFuzzTarget
         _ => null,
     };
 
+    private static List<PeerResult>? ReadResults(ReadOnlySpan<byte> reply, int count)
+    {
+        if (!FrameResult.TrySplit(reply, count, out var results, out ReadOnlySpan<byte> values)) return null;
+        byte[] bytes = values.ToArray();
+        List<PeerResult> read = [];
+        for (int i = 0, start = 0; i < count; start += results[i++].Length) read.Add(results[i].ToResult(bytes, start));
+        return read;
+    }
+
+    // An owner must either answer or detach each item of a valid frame.
+    private void Execute(PeerRequest frame)
+    {
+        int count = 0;
+        int detached = 0;
+        for (var reader = new SharedFrame(frame.Items[0].Value); reader.MoveNext();) count++;
+        frame.Detach = (_, request) => detached += request.Items.Length;
+        PeerResult reply = _owner.Value.GetLocalGroup("default").Executor
+            .ExecuteAsync(frame, CancellationToken.None).AsTask().Result[0];
+        Check.That(ReadResults(reply.Value.Span, count)?.Count(each => each.Status is PeerStatus.NotSent) == detached);
+    }
+
     // Returns null if the message is invalid.
     private object? Decode(Kind kind, byte[] bytes)
     {
@@ -205,6 +242,8 @@ internal sealed class PeerTarget : IFuzzTarget
                 return SnapshotCodec.TryDecode(bytes, _clock, out KeySnapshot[]? snapshots) ? snapshots : null;
             case Kind.Report:
                 return ReportCodec.Decode(bytes);
+            case Kind.FrameResults when bytes is [var count, .. var rest]:
+                return ReadResults(rest, count);
             default:
                 return null;
         }

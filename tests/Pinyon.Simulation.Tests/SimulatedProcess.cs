@@ -102,23 +102,39 @@ internal sealed class SimulatedProcess(IPeerTransport network) : IPeerTransport,
         public void OnFailure(PeerException exception) => link?.OnFailure(exception);
     }
 
+    private sealed class Frame(Peer peer, IFrameSender inner) : IFrameSender
+    {
+        public int Count => inner.Count;
+
+        public void OnDetached(int position, ReplyAwaiter awaitReply) =>
+            inner.OnDetached(
+                position, (request, timeout, token) => peer.TrackAsync(awaitReply, request, timeout, token));
+    }
+
     private sealed class Peer(SimulatedProcess process, Member to, IPeer inner) : IPeer
     {
         public TimeSpan? TimeUntilUnresponsive => inner.TimeUntilUnresponsive;
 
-        // Await here, because the node's handling of a reply from a peer connection might continue on the thread pool.
-        public async ValueTask<PeerReply> SendAsync(
+        public ValueTask<PeerReply> SendAsync(
             PeerRequest request, TimeSpan timeout, CancellationToken cancellationToken)
         {
-            if (process.IsStopped) throw Ended();
+            if (process.IsStopped) return ValueTask.FromException<PeerReply>(Ended());
             process.Check(request.Operation, timeout);
+            if (request.FrameSender is { } sender) request = request with { FrameSender = new Frame(this, sender) };
+            return TrackAsync(inner.SendAsync, request, timeout, cancellationToken);
+        }
+
+        // Await here, because the node's handling of a reply from a peer connection might continue on the thread pool.
+        public async ValueTask<PeerReply> TrackAsync(
+            ReplyAwaiter send, PeerRequest request, TimeSpan timeout, CancellationToken cancellationToken)
+        {
             bool isWrite = request.Operation is PeerOperation.Set or PeerOperation.Delete
                 or PeerOperation.WriteProcedure or PeerOperation.UpdateProcedure or PeerOperation.ControlTransaction;
             if (isWrite) process.Writes.Add((to.Name, request));
             process.Trace?.Invoke($"{MessageText.Of(to, request)} is sent");
             try
             {
-                PeerReply reply = await inner.SendAsync(request, timeout, cancellationToken);
+                PeerReply reply = await send(request, timeout, cancellationToken);
                 process.Trace?.Invoke(MessageText.Of(to, request, reply));
                 return reply;
             }

@@ -43,6 +43,8 @@ internal static class Simulation
     private static async Task<TimeSpan> ExecuteAsync(
         Scenario scenario, ManualTimeProvider time, int seed, HistoryRecorder history, EventLog events)
     {
+        // With odd seeds, even single operations travel in shared frames, as on a busy node.
+        ((VirtualTimeContext)SynchronizationContext.Current!).HasTurns = int.IsOddInteger(seed);
         await using var world = new World(scenario, time, seed, history, events);
         await world.BeginAsync();
         for (int round = 0; round < scenario.Rounds; round++)

@@ -28,7 +28,7 @@ internal static class PeerProtocolBytes
         byte[] cluster = Encoding.UTF8.GetBytes("pinyon");
         writer.Write("pinyon peer "u8);
         writer.Write((ushort)1);
-        writer.Write((ushort)1);
+        writer.Write(ushort.MaxValue);
         writer.Write((ushort)(24 + name.Length + cluster.Length));
         writer.Write(0UL);
         writer.Write(0UL);

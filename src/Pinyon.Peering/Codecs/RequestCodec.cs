@@ -42,7 +42,8 @@ internal static class RequestCodec
         Redirected = 1,
         RequestsLease = 2,
         UsesNearCache = 4,
-        All = Redirected | RequestsLease | UsesNearCache,
+        SharedFrame = 8,
+        All = Redirected | RequestsLease | UsesNearCache | SharedFrame,
     }
 
     /// <summary>Encodes a request that has no streamed value into <paramref name="writer"/>.</summary>
@@ -86,8 +87,8 @@ internal static class RequestCodec
         message.Commit();
     }
 
-    /// <summary>Decodes the operation and the fixed header fields from the first bytes of a request.</summary>
-    /// <returns>False if the bytes are too few, or the operation is unknown.</returns>
+    /// <summary>Decodes the operation and the fixed header fields from the first bytes of a large request.</summary>
+    /// <returns>False if the bytes are too few, the operation is unknown, or it is a shared frame.</returns>
     public static bool TryReadHeader(ReadOnlySpan<byte> start, out PeerOperation operation, out PeerHeader header)
     {
         operation = default;
@@ -95,7 +96,7 @@ internal static class RequestCodec
         if (start.Length < sizeof(ushort) + HeaderLength) return false;
         operation = (PeerOperation)start[sizeof(ushort)];
         header = ReadHeader(start[sizeof(ushort)..]);
-        return Enum.IsDefined(operation);
+        return Enum.IsDefined(operation) && !header.IsSharedFrame;
     }
 
     /// <summary>
@@ -137,13 +138,16 @@ internal static class RequestCodec
 
         ProtocolError error = ReadItems(operation, ref reader, out PeerItem[] items);
         if (streamedPayload is not null && items.Length != 1) return ProtocolError.Malformed;
-        if (error is ProtocolError.None) request = new PeerRequest(operation, group, header, items);
+        if (error is not ProtocolError.None) return error;
+        if (header.IsSharedFrame && !SharedFrame.IsValid(operation, items)) return ProtocolError.Malformed;
+        request = new PeerRequest(operation, group, header, items);
         return error;
     }
 
     private static HeaderFlags FlagsOf(in PeerHeader header) =>
         (header.IsRedirected ? HeaderFlags.Redirected : HeaderFlags.None)
         | (header.RequestsLease ? HeaderFlags.RequestsLease : HeaderFlags.None)
+        | (header.IsSharedFrame ? HeaderFlags.SharedFrame : HeaderFlags.None)
         | (header.UsesNearCache ? HeaderFlags.UsesNearCache : HeaderFlags.None);
 
     private static PeerHeader ReadHeader(ReadOnlySpan<byte> fields)
@@ -158,6 +162,7 @@ internal static class RequestCodec
         {
             RequestsLease = flags.HasFlag(HeaderFlags.RequestsLease),
             UsesNearCache = flags.HasFlag(HeaderFlags.UsesNearCache),
+            IsSharedFrame = flags.HasFlag(HeaderFlags.SharedFrame),
             FallbackRank = fields[FallbackRankOffset],
         };
     }

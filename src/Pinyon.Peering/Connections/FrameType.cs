@@ -52,4 +52,10 @@ internal enum FrameType : byte
 
     /// <summary>The <see cref="Transfers.TransferStart"/> of a reply that does not fit in one frame.</summary>
     LargeReply = 0x84,
+
+    /// <summary>
+    /// Precedes the reply to a <see cref="Messages.SharedFrame"/>: the item at a position (u8) and its caller's later
+    /// items have become a request of their own. That request's ID is this ID plus one plus the position.
+    /// </summary>
+    Detached = 0x85,
 }

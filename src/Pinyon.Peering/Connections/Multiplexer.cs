@@ -78,6 +78,9 @@ internal sealed class Multiplexer(FrameWriter writer, int windowBytes, TimeProvi
             case FrameType.Pong:
                 if (id == BarrierPingId) TakePongWaiters()?.ForEach(static waiter => waiter.SetResult());
                 return true;
+            case FrameType.Detached when message.Span is [var position]:
+                Requester?.OnDetached(id, position);
+                return true;
             case > FrameType.Pong:
                 Requester?.OnResponse(frame, message);
                 return true;

@@ -122,12 +122,7 @@ internal sealed class PendingRequest(PendingRequests owner) : IValueTaskSource<P
         ResumeCaller();
     }
 
-    private void ResumeCaller()
-    {
-        if (_caller!.Value.Context is { } context) context.Post(static self => ((PendingRequest)self!).Execute(), this);
-        else if (SynchronizationContext.Current is IoThread thread) thread.ResumeOnThreadPool(this);
-        else ThreadPool.UnsafeQueueUserWorkItem(this, preferLocal: false);
-    }
+    private void ResumeCaller() => IoThread.Resume(this, _caller!.Value.Context);
 
     private void OnCancelled(CancellationToken cancellationToken) =>
         owner.TryFail(Id, new OperationCanceledException(cancellationToken));

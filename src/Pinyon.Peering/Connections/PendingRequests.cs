@@ -60,14 +60,15 @@ internal sealed class PendingRequests(
         }
     }
 
-    /// <summary>Registers a pending request, assigns its ID and starts its timeout.</summary>
+    /// <summary>Registers a pending request, assigns its ID unless it has one, and starts its timeout.</summary>
     /// <returns>False if <see cref="MaxCount"/> requests are already pending or the connection has closed.</returns>
-    public bool TryAdd(PeerRequest request, TimeSpan timeout, [NotNullWhen(true)] out PendingRequest? pending)
+    public bool TryAdd(
+        PeerRequest request, TimeSpan timeout, [NotNullWhen(true)] out PendingRequest? pending, uint id = 0)
     {
         long now = time.GetTimestamp();
         lock (_lock)
         {
-            if (_isClosed || _pending.Count >= MaxCount)
+            if (_isClosed || _pending.Count >= MaxCount || _pending.ContainsKey(id))
             {
                 pending = null;
                 return false;
@@ -77,14 +78,15 @@ internal sealed class PendingRequests(
             pending.Request = request;
             pending.DueTimestamp = now + ToTimestampTicks(timeout);
 
-            // Find an unused request ID. Zero is reserved, and IDs wrap around after 2^31 requests.
-            do
+            // Find an unused request ID, and skip the IDs of the requests that a shared frame can turn into.
+            while (id == 0 || !_pending.TryAdd(id, pending))
             {
-                _lastId = IdPrefix | ((_lastId + 1) & ~FrameHeader.AcceptorIdBit);
+                if (_lastId >= FrameHeader.AcceptorIdBit - (2 * SharedFrame.MaxItems)) _lastId = 0;
+                id = IdPrefix | ++_lastId;
+                _lastId += (uint)(request.FrameSender?.Count ?? 0);
             }
-            while (_lastId == 0 || !_pending.TryAdd(_lastId, pending));
 
-            pending.Id = _lastId;
+            pending.Id = id;
             ScheduleSweepLocked(pending.DueTimestamp, now);
             return true;
         }

@@ -94,6 +94,23 @@ internal sealed class Requester
         }
     }
 
+    /// <summary>Lets the sender of a shared frame await a request that the member has detached from it.</summary>
+    public void OnDetached(uint frameId, byte position)
+    {
+        if (_pending.Find(frameId)?.Request.FrameSender is not { } sender || position >= sender.Count) return;
+        sender.OnDetached(position, (request, timeout, token) =>
+        {
+            if (!_pending.TryAdd(request, timeout, out PendingRequest? pending, frameId + 1 + position))
+            {
+                return FailImmediately(_closeException
+                    ?? CreateException(PeerFailure.Busy, "too many replies are due", isReplyFailure: true));
+            }
+
+            pending.RegisterCancellation(token);
+            return pending.ReplyTask;
+        });
+    }
+
     /// <summary>Starts receiving a large reply, and takes ownership of its transfer.</summary>
     public void OnLargeReply(IncomingTransfer transfer)
     {

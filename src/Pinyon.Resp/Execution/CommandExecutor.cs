@@ -151,7 +151,7 @@ internal sealed class CommandExecutor(RespSession session) : ICommandExecutor
         if (forwardable.Forward(session, command, arguments) is not { } forwarded) return false;
         if (_pipeline?.CanAdd(forwarded) is false) return false;
 
-        OpenPipeline().Add(forwarded, session.NextCommandStartsAt);
+        OpenPipeline().Add(forwarded, arguments, session.NextCommandStartsAt);
         return true;
     }
 

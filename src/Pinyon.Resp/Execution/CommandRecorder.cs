@@ -43,9 +43,9 @@ internal sealed class CommandRecorder(RespSession session)
     /// <summary>Returns the timestamp of a command that starts now.</summary>
     public long GetTimestamp() => session.Server.Time.GetTimestamp();
 
-    public void Record(Command command, in CommandArguments arguments, long startedAt, bool isError)
+    public void Record(Command command, in CommandArguments arguments, long startedAt, bool isError, long? end = null)
     {
-        long now = GetTimestamp();
+        long now = end ?? GetTimestamp();
         session.NextCommandStartsAt = now;
         _monitor.Record(session, command, arguments, now - startedAt, isError);
         if (command.Has(CommandFlags.Write)) RecordWrite(command, arguments, startedAt, isError);

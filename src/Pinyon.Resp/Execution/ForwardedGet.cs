@@ -14,33 +14,25 @@ namespace Pinyon.Resp.Execution;
 internal sealed class ForwardedGet(DataCommand row, StoredCommand stored, bool isMissing)
     : ForwardedCommand(row, stored)
 {
-    private readonly CacheKey _key = new(stored[1]);
-    private int _index;
-    private bool _isInBatch;
+    private bool IsInBatch => Index >= 0;
 
     public override void AddTo(Pipeline pipeline)
     {
         // A lone GET stays outside the batch, which would ask for the length of a large value before the value.
-        _isInBatch = !isMissing && !pipeline.HasOneCommand;
-        if (_isInBatch) _index = pipeline.Batch.AddLoad(_key);
+        if (!isMissing && !pipeline.HasOneCommand) Index = pipeline.Batch.AddLoad(GetKey(pipeline));
     }
 
-    public override ValueTask WriteReplyAsync(Pipeline pipeline, RespWriter output)
-    {
-        // Most GETs have been answered together with the first command of their pipeline.
-        if (!_isInBatch || !pipeline.Batch.IsFinished(_index)) return RunAndWriteReplyAsync(pipeline, output);
-
-        ValueTask write = ValueReplies.WriteAsync(pipeline, pipeline.Batch[_index], isOtherTypeAnError: true, output);
-        pipeline.Batch.Release(_index);
-        return write;
-    }
+    public override ValueTask WriteReplyAsync(Pipeline pipeline, RespWriter output) =>
+        IsInBatch && pipeline.Batch.TryTake(Index, out ReadOnlyMemory<byte>? value)
+            ? ValueReplies.WriteAsync(pipeline, value, output)
+            : RunAndWriteReplyAsync(pipeline, output);
 
     private async ValueTask RunAndWriteReplyAsync(Pipeline pipeline, RespWriter output)
     {
         try
         {
             ItemOutcome outcome = ItemOutcome.Miss;
-            if (_isInBatch) outcome = await pipeline.GetOutcomeAsync(_index);
+            if (IsInBatch) outcome = await pipeline.GetOutcomeAsync(Index);
             else if (!isMissing) outcome = await ReadAloneAsync(pipeline);
 
             if (outcome is { Error: null, IsFound: false } && await WaitForValueAsync(pipeline))
@@ -52,15 +44,17 @@ internal sealed class ForwardedGet(DataCommand row, StoredCommand stored, bool i
         }
         finally
         {
-            if (_isInBatch) pipeline.Batch.Release(_index);
+            if (IsInBatch) pipeline.Batch.Release(Index);
         }
     }
 
+    private CacheKey GetKey(Pipeline pipeline) => pipeline.Group.Api.Local.CreateKey(Stored[1], KeyHash);
+
     private ValueTask<ItemOutcome> ReadAloneAsync(Pipeline pipeline, bool isRepeated = false) =>
-        pipeline.Group.Api.LoadAtOwnerAsync(_key, isRepeated, pipeline.Session.Closed);
+        pipeline.Group.Api.LoadAtOwnerAsync(GetKey(pipeline), isRepeated, pipeline.Session.Closed);
 
     private ValueTask<bool> WaitForValueAsync(Pipeline pipeline) => pipeline.WaitsForMissingKeys
         ? pipeline.Session.Features.GetOrAdd<StampedeGuard>()
-            .WaitForValueAsync(pipeline.Session, pipeline.Group, _key, pipeline.StampedeDeadline)
+            .WaitForValueAsync(pipeline.Session, pipeline.Group, GetKey(pipeline), pipeline.StampedeDeadline)
         : new(false);
 }

@@ -1,5 +1,6 @@
 using Pinyon.FrontEnds;
 using Pinyon.Resp.Codec;
+using Pinyon.Resp.Connections;
 using Pinyon.Resp.Keyspaces;
 
 namespace Pinyon.Resp.Execution;
@@ -8,7 +9,6 @@ namespace Pinyon.Resp.Execution;
 internal sealed class ForwardedProcedure(DataCommand row, StoredCommand stored) : ForwardedCommand(row, stored)
 {
     private ProcedureCall _call = null!;
-    private int _index;
 
     private new DataCommand Row { get; } = row;
 
@@ -16,20 +16,18 @@ internal sealed class ForwardedProcedure(DataCommand row, StoredCommand stored) 
     {
         CommandArguments arguments = Stored.Arguments;
         bool copies = Row.CopiesValues(arguments);
+        CacheKey[] keys = Row.Keys == KeyPositions.One
+            ? [pipeline.Group.Api.Local.CreateKey(arguments[1].ToArray(), KeyHash)]
+            : Row.GetKeys(arguments);
         _call = RespProcedure.CreateCall(
-            Row.GetKind(arguments), Row.GetKeys(arguments), Stored.Encoded, pipeline.Session.Protocol, copies);
-        _index = pipeline.Batch.AddCall(_call, returnsValues: Row.ReturnsValue && copies);
+            Row.GetKind(arguments), keys, Stored.Encoded, pipeline.Session.Protocol, copies);
+        Index = pipeline.Batch.AddCall(_call, returnsValues: Row.ReturnsValue && copies);
     }
 
-    public override ValueTask WriteReplyAsync(Pipeline pipeline, RespWriter output)
-    {
-        // Most commands have been answered together with the first command of their pipeline.
-        if (!pipeline.Batch[_index].IsExecuted) return ReceiveAndWriteReplyAsync(pipeline, output);
-
-        ReadOnlyMemory<byte> reply = pipeline.Batch[_index].Value;
-        pipeline.Batch.Release(_index);
-        return CopyReplyAsync(pipeline, reply, output);
-    }
+    public override ValueTask WriteReplyAsync(Pipeline pipeline, RespWriter output) =>
+        pipeline.Batch.TryTake(Index, out ReadOnlyMemory<byte>? reply)
+            ? CopyReplyAsync(pipeline, reply!.Value, output)
+            : ReceiveAndWriteReplyAsync(pipeline, output);
 
     private static ValueTask CopyReplyAsync(Pipeline pipeline, ReadOnlyMemory<byte> reply, RespWriter output) =>
         ReplyFrames.GetLength(reply.Span) == reply.Length
@@ -41,7 +39,7 @@ internal sealed class ForwardedProcedure(DataCommand row, StoredCommand stored) 
         ReadOnlyMemory<byte> reply;
         try
         {
-            ItemOutcome outcome = await pipeline.GetOutcomeAsync(_index);
+            ItemOutcome outcome = await pipeline.GetOutcomeAsync(Index);
             if (Row.Route is DataRoute.Get && (outcome.NeedsMemory || outcome.CannotRunAtOwner))
             {
                 // An ordinary read streams a large value instead of copying it.
@@ -54,7 +52,7 @@ internal sealed class ForwardedProcedure(DataCommand row, StoredCommand stored) 
         }
         finally
         {
-            pipeline.Batch.Release(_index);
+            pipeline.Batch.Release(Index);
         }
 
         pipeline.Session.Memory.ShrinkToReply(reply.Length);

@@ -11,39 +11,17 @@ namespace Pinyon.Resp.Execution;
 internal sealed class ForwardedSet(DataCommand row, StoredCommand stored, int valueIndex, long timeToLive)
     : ForwardedCommand(row, stored)
 {
-    private int _index;
-
     public override void AddTo(Pipeline pipeline)
     {
         // A large command is in the input buffer, which its key may outlive.
-        var key = new CacheKey(Stored.Encoded.Length > Pipeline.MaxCommandBytes ? Stored[1].ToArray() : Stored[1]);
-        _index = pipeline.Batch.AddSet(key, Stored[valueIndex], timeToLive);
+        ReadOnlyMemory<byte> key = Stored.Encoded.Length > Pipeline.MaxCommandBytes ? Stored[1].ToArray() : Stored[1];
+        Index = pipeline.Batch.AddSet(pipeline.Group.Api.Local.CreateKey(key, KeyHash), Stored[valueIndex], timeToLive);
     }
 
     public override ValueTask WriteReplyAsync(Pipeline pipeline, RespWriter output)
     {
-        if (!pipeline.Batch.IsFinished(_index)) return RunAndWriteReplyAsync(pipeline, output);
-        WriteReply(pipeline, output);
-        return default;
-    }
-
-    private async ValueTask RunAndWriteReplyAsync(Pipeline pipeline, RespWriter output)
-    {
-        try
-        {
-            await pipeline.RunUntilAsync(_index);
-        }
-        finally
-        {
-            pipeline.Batch.Release(_index);
-        }
-
-        WriteReply(pipeline, output);
-    }
-
-    private void WriteReply(Pipeline pipeline, RespWriter output)
-    {
-        if (pipeline.Batch[_index].Error is { } error) output.WriteError(FailureErrors.ToError(error));
+        if (pipeline.Batch.GetError(Index) is { } error) output.WriteError(FailureErrors.ToError(error));
         else output.WriteOk();
+        return default;
     }
 }

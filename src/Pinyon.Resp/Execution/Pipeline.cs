@@ -1,4 +1,3 @@
-using System.Runtime.CompilerServices;
 using Pinyon.FrontEnds;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
@@ -45,7 +44,7 @@ internal sealed class Pipeline(RespSession session, CacheGroup group, RespProced
     private int _keyCount;
     private long _commandBytes;
     private RespWriter? _earlyReplies;
-    private SlotFilter _pendingSlots;
+    private KeyFilter _pendingKeys;
     private PipelineOrder _order;
     private int _position;
 
@@ -89,7 +88,7 @@ internal sealed class Pipeline(RespSession session, CacheGroup group, RespProced
     private bool LacksReservation => _keyCount > 1 && !_isFullSized;
 
     /// <summary>Returns whether a data command may join the pending commands.</summary>
-    public bool CanAdd(DataCommand command, CommandArguments arguments)
+    public bool CanAdd(DataCommand command, in CommandArguments arguments)
     {
         // In a cluster of one node, the other commands wait instead, because they then run in order and atomically.
         if (command.Route is not DataRoute.Get && group.Api.Local.IsOnlyMember) return false;
@@ -105,16 +104,16 @@ internal sealed class Pipeline(RespSession session, CacheGroup group, RespProced
     /// Returns whether a data command may run at once, because it has one key, which this node serves and no pending
     /// command uses.
     /// </summary>
-    public bool CanOvertake(DataCommand command, CommandArguments arguments)
+    public bool CanOvertake(DataCommand command, in CommandArguments arguments)
     {
         if (IsSequential || command.Keys != KeyPositions.One || WaitsForMissingKeys) return false;
         if (!_order.MayOvertake(command, arguments)) return false;
-        int slot = group.Api.Local.GetSlot(arguments[1]);
-        return group.Api.Local.Serves(slot) && !_pendingSlots.MayContain(slot);
+        LocalAccessor local = group.Api.Local;
+        return local.Serves(local.GetSlot(arguments[1])) && !_pendingKeys.MayContain(arguments.FirstKey.Hash);
     }
 
     /// <summary>Records the keys of a data command that is about to run or to be added.</summary>
-    public void RecordKeys(DataCommand command, CommandArguments arguments)
+    public void RecordKeys(DataCommand command, in CommandArguments arguments)
     {
         if (_lastUses is null || PipelineOrder.GetSeries(command, arguments) is not null) return;
         _position++;
@@ -133,19 +132,22 @@ internal sealed class Pipeline(RespSession session, CacheGroup group, RespProced
     /// <param name="arguments">The command's arguments.</param>
     /// <param name="startedAt">The timestamp at which the command arrived.</param>
     /// <param name="isMissing">Whether the command is a GET that has already missed.</param>
-    public void Add(DataCommand command, CommandArguments arguments, long startedAt, bool isMissing)
+    public void Add(DataCommand command, in CommandArguments arguments, long startedAt, bool isMissing)
     {
         StoredCommand stored = IsLargeSet(command, arguments) ? session.Borrow(arguments) : session.Store(arguments);
-        Add(CreateCommand(command, stored, isMissing), startedAt);
+        ForwardedCommand forwarded = CreateCommand(command, arguments, stored, isMissing);
+        forwarded.Series = PipelineOrder.GetSeries(command, arguments);
+        Add(forwarded, arguments, startedAt);
     }
 
     /// <summary>Appends a command that arrived at the timestamp <paramref name="startedAt"/>.</summary>
-    public void Add(ForwardedCommand command, long startedAt)
+    public void Add(ForwardedCommand command, in CommandArguments arguments, long startedAt)
     {
         // A lone GET or SET is cheaper as a typed operation, but only procedures can share an ordered request.
         if (IsSequential && _commands is [{ Row: DataCommand first } lone] && CanBeProcedure(first, lone.Stored))
         {
-            _commands[0] = new ForwardedProcedure(first, lone.Stored) { StartedAt = lone.StartedAt };
+            _commands[0] =
+                new ForwardedProcedure(first, lone.Stored) { StartedAt = lone.StartedAt, KeyHash = lone.KeyHash };
         }
 
         command.StartedAt = startedAt;
@@ -154,17 +156,18 @@ internal sealed class Pipeline(RespSession session, CacheGroup group, RespProced
         _commands.Add(command);
         _keyCount += command.KeyCount;
         _commandBytes += command.Bytes;
+        if (command.Row.Keys.First == 1) command.KeyHash = arguments.FirstKey.Hash;
         command.OnAdded(session);
         if (IsSequential) return;
 
-        _order.Add(command);
+        _order.Add(command, arguments);
         if (command.Row is not DataCommand && command.CanBeOvertaken) _lastUses ??= [];
 
         // No further command joins a pipeline with more keys.
-        CommandArguments arguments = command.Stored.Arguments;
         for (int i = Math.Min(command.Row.Keys.Count(arguments), MaxKeys) - 1; i >= 0; i--)
         {
-            _pendingSlots.Add(group.Api.Local.GetSlot(command.Row.Keys.GetKey(arguments, i)));
+            bool isHashed = i == 0 && command.KeyHash != 0;
+            _pendingKeys.Add(isHashed ? command.KeyHash : new EntryKey(command.Row.Keys.GetKey(arguments, i)).Hash);
         }
     }
 
@@ -194,22 +197,32 @@ internal sealed class Pipeline(RespSession session, CacheGroup group, RespProced
             command.AddTo(this);
         }
 
+        long? now = null;
         foreach (ForwardedCommand command in _commands)
         {
-            await ValueReplies.CopyAsync(session, early[copied..command.EarlyRepliesEnd], output);
-            copied = command.EarlyRepliesEnd;
+            int earlyEnd = command.EarlyRepliesEnd;
+            if (earlyEnd > copied) await ValueReplies.CopyAsync(session, early[copied..earlyEnd], output);
+            copied = earlyEnd;
             long errorCount = output.ErrorCount;
             await FlushIfFullAsync(output);
             try
             {
-                await command.WriteReplyAsync(this, output);
+                ValueTask running = command.Index < 0 ? default : RunUntilAsync(command.Index);
+                if (!running.IsCompleted) now = null;
+                await running;
+                ValueTask writing = command.WriteReplyAsync(this, output);
+                if (!writing.IsCompleted) now = null;
+                await writing;
             }
             catch (CacheException exception)
             {
                 output.WriteError(FailureErrors.ToError(exception));
             }
 
-            recorder.Record(command.Row, command.Stored.Arguments, command.StartedAt, output.ErrorCount != errorCount);
+            // Commands that were answered together share one reading of the clock.
+            now ??= recorder.GetTimestamp();
+            bool isError = output.ErrorCount != errorCount;
+            recorder.Record(command.Row, command.Stored.Arguments, command.StartedAt, isError, now);
         }
 
         await ValueReplies.CopyAsync(session, early[copied..], output);
@@ -253,14 +266,14 @@ internal sealed class Pipeline(RespSession session, CacheGroup group, RespProced
     }
 
     // Nothing refers to the value of a plain SET after its reply, so the value can stay in the input buffer.
-    private static bool IsLargeSet(DataCommand command, CommandArguments arguments) =>
+    private static bool IsLargeSet(DataCommand command, in CommandArguments arguments) =>
         arguments.Encoded.Length > MaxCommandBytes
         && command.Route is DataRoute.Set
         && SetOptions.TryParsePlain(command, arguments, out _, out _);
 
-    private ForwardedCommand CreateCommand(DataCommand command, StoredCommand stored, bool isMissing)
+    private ForwardedCommand CreateCommand(
+        DataCommand command, in CommandArguments arguments, StoredCommand stored, bool isMissing)
     {
-        CommandArguments arguments = stored.Arguments;
         bool isProcedure = NeedsProcedure(command, arguments) && CanBeProcedure(command, stored);
         return (isProcedure ? DataRoute.Procedure : command.Route) switch
         {
@@ -281,25 +294,25 @@ internal sealed class Pipeline(RespSession session, CacheGroup group, RespProced
     }
 
     // Returns whether a command that has a typed operation needs the atomicity or the order of a procedure.
-    private bool NeedsProcedure(DataCommand command, CommandArguments arguments)
+    private bool NeedsProcedure(DataCommand command, in CommandArguments arguments)
     {
         bool hasOneKey = command.Route is DataRoute.Get or DataRoute.Set;
         if (IsSequential) return !hasOneKey || _commands.Count > 0;
         if (command.Route is DataRoute.Procedure or DataRoute.MultiGet) return false;
 
         // On a single node, a command such as MSET stays atomic when it is too long to run at once.
-        return hasOneKey ? FollowsOtherCommand(command, arguments[1]) : group.Api.Local.IsOnlyMember;
+        return hasOneKey ? FollowsOtherCommand(command, arguments.FirstKey) : group.Api.Local.IsOnlyMember;
     }
 
     // Gets share a round trip with gets of the same key, and sets with sets. Any other sequence needs procedures.
-    private bool FollowsOtherCommand(DataCommand command, ReadOnlySpan<byte> key)
+    private bool FollowsOtherCommand(DataCommand command, EntryKey key)
     {
-        if (!_pendingSlots.MayContain(group.Api.Local.GetSlot(key))) return false;
+        if (!_pendingKeys.MayContain(key.Hash)) return false;
         for (int i = _commands.Count - 1; i >= 0; i--)
         {
             ForwardedCommand earlier = _commands[i];
             if (earlier.Row.Keys == KeyPositions.None) continue;
-            if (!earlier.Row.Keys.GetKey(earlier.Stored.Arguments, 0).SequenceEqual(key)) continue;
+            if (!earlier.Row.Keys.GetKey(earlier.Stored.Arguments, 0).SequenceEqual(key.Bytes)) continue;
             return command.Route is DataRoute.Get ? earlier is not ForwardedGet : earlier is not ForwardedSet;
         }
 
@@ -373,18 +386,5 @@ internal sealed class Pipeline(RespSession session, CacheGroup group, RespProced
         _isFullSized = session.Server.HasSpareMemory() && session.Server.Buffers.TryReserve(MaxValueBytes);
         if (_isFullSized) _reservedBytes += MaxValueBytes;
         return _isFullSized;
-    }
-
-    /// <summary>A Bloom filter of slots, with one hash function.</summary>
-    [InlineArray(Words)]
-    private struct SlotFilter
-    {
-        private const int Words = 16;
-
-        private ulong _word;
-
-        public void Add(int slot) => this[slot / 64 % Words] |= 1UL << slot;
-
-        public readonly bool MayContain(int slot) => (this[slot / 64 % Words] & (1UL << slot)) != 0;
     }
 }

@@ -34,36 +34,36 @@ internal struct PipelineOrder
     }
 
     /// <summary>Returns the <see cref="ForwardedCommand.Series"/> of a data command.</summary>
-    public static object? GetSeries(Command command, CommandArguments arguments)
+    public static object? GetSeries(DataCommand command, in CommandArguments arguments)
     {
-        if (!command.Has(CommandFlags.Write)) return null;
+        if (!command.Has(CommandFlags.Write) || command.Route is DataRoute.Set) return null;
         bool isDelete = command.Name is "del" or "unlink" or "getdel" or "hdel" or "srem" or "zrem" or "lrem"
             || (command.Name is "expire" or "pexpire" && arguments[2] is [(byte)'0' or (byte)'-', ..]);
         return isDelete ? command : null;
     }
 
     /// <summary>Returns whether a data command may be sent before the pipeline's commands have completed.</summary>
-    public readonly bool MayJoin(DataCommand command, CommandArguments arguments) =>
+    public readonly bool MayJoin(DataCommand command, in CommandArguments arguments) =>
         _fence is not { } fence || fence == (command, GetCondition(command, arguments));
 
     /// <summary>Returns the same for a script or a transaction.</summary>
     public readonly bool MayJoin(ForwardedCommand command) => _fence is not { } fence || fence.Series == command.Series;
 
     /// <summary>Returns whether a data command that may join may also take effect before all earlier ones.</summary>
-    public readonly bool MayOvertake(DataCommand command, CommandArguments arguments) =>
+    public readonly bool MayOvertake(DataCommand command, in CommandArguments arguments) =>
         GetSeries(command, arguments) is not { } series || series == _commonSeries;
 
-    public void Add(ForwardedCommand command)
+    public void Add(ForwardedCommand command, in CommandArguments arguments)
     {
         object? series = command.Series;
         _commonSeries = !_hasCommands || series == _commonSeries ? series : null;
         _hasCommands = true;
-        Condition condition = GetCondition(command.Row, command.Stored.Arguments);
+        Condition condition = GetCondition(command.Row, arguments);
         if (condition is not Condition.None) _fence = (command.Row, condition);
         else if (!command.CanBeOvertaken) _fence = (series!, Condition.None);
     }
 
-    private static Condition GetCondition(Command command, CommandArguments arguments)
+    private static Condition GetCondition(Command command, in CommandArguments arguments)
     {
         if (!command.Has(CommandFlags.Write)) return Condition.None;
         if (command.Name is "setnx" or "msetnx" or "hsetnx" or "renamenx") return Condition.IfAbsent;

@@ -1,6 +1,7 @@
 using Pinyon.FrontEnds;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Keyspaces;
+using Pinyon.Store;
 
 namespace Pinyon.Resp.Execution;
 
@@ -55,6 +56,8 @@ internal abstract class SplitCommand(DataCommand row, StoredCommand stored) : Fo
             bool isPlain = part.KeyNumbers is null && Row.Route is not DataRoute.Count;
             part.Index = isPlain ? AddOperation(pipeline, part.FirstKeyNumber) : AddProcedure(pipeline, part);
         }
+
+        Index = Parts[0].Index;
     }
 
     /// <summary>Starts the next step, or returns false if no keys remain.</summary>
@@ -70,8 +73,11 @@ internal abstract class SplitCommand(DataCommand row, StoredCommand stored) : Fo
 
     private int GetPosition(int keyNumber) => 1 + (keyNumber * Row.Keys.Step);
 
-    private CacheKey GetKey(CacheGroup group, int keyNumber) =>
-        group.Api.AssignSlot(new CacheKey(Stored[GetPosition(keyNumber)]));
+    private CacheKey GetKey(CacheGroup group, int keyNumber)
+    {
+        ReadOnlyMemory<byte> key = Stored[GetPosition(keyNumber)];
+        return group.Api.Local.CreateKey(key, new EntryKey(key.Span).Hash);
+    }
 
     private bool HasOneSlot(CacheGroup group)
     {

@@ -27,7 +27,7 @@ internal sealed class SplitRead(DataCommand row, StoredCommand stored) : SplitCo
             foreach (Part part in Parts)
             {
                 await pipeline.RunUntilAsync(part.Index);
-                if (pipeline.Batch[part.Index].Error is not { } error) continue;
+                if (pipeline.Batch.GetError(part.Index) is not { } error) continue;
                 output.WriteError(FailureErrors.ToError(error));
                 return;
             }
@@ -51,15 +51,10 @@ internal sealed class SplitRead(DataCommand row, StoredCommand stored) : SplitCo
         }
     }
 
-    private ValueTask WriteValueAsync(Pipeline pipeline, CacheKey key, Part part, RespWriter output)
-    {
-        OrderedBatch batch = pipeline.Batch;
-        if (part.IsProcedure || !batch.IsFinished(part.Index)) return ReadAndWriteAsync(pipeline, key, part, output);
-
-        ValueTask write = ValueReplies.WriteAsync(pipeline, batch[part.Index], isOtherTypeAnError: false, output);
-        batch.Release(part.Index);
-        return write;
-    }
+    private ValueTask WriteValueAsync(Pipeline pipeline, CacheKey key, Part part, RespWriter output) =>
+        !part.IsProcedure && pipeline.Batch.TryTake(part.Index, out ReadOnlyMemory<byte>? value)
+            ? ValueReplies.WriteAsync(pipeline, value, output)
+            : ReadAndWriteAsync(pipeline, key, part, output);
 
     private async ValueTask ReadAndWriteAsync(Pipeline pipeline, CacheKey key, Part part, RespWriter output)
     {

@@ -38,15 +38,22 @@ internal static class ValueReplies
             if (isOtherTypeAnError) output.WriteError(RespErrors.WrongType);
             else output.WriteNull();
         }
-        else if (outcome.Stream is null && outcome.Value.Length <= MinChunkBytes)
-        {
-            output.WriteBulkString(outcome.Value.Span);
-        }
         else
         {
-            return WriteLargeValueAsync(pipeline, outcome, output);
+            return outcome.Stream is { } stream
+                ? WriteLargeValueAsync(pipeline, value: default, stream, output)
+                : WriteAsync(pipeline, outcome.Value, output);
         }
 
+        return default;
+    }
+
+    /// <summary>Writes a string, or nil if <paramref name="value"/> is null.</summary>
+    public static ValueTask WriteAsync(Pipeline pipeline, in ReadOnlyMemory<byte>? value, RespWriter output)
+    {
+        if (value is not { } bytes) output.WriteNull();
+        else if (bytes.Length <= MinChunkBytes) output.WriteBulkString(bytes.Span);
+        else return WriteLargeValueAsync(pipeline, bytes, stream: null, output);
         return default;
     }
 
@@ -83,11 +90,12 @@ internal static class ValueReplies
         return Math.Max(ChunkBytes - output.Length, MinChunkBytes);
     }
 
-    private static async ValueTask WriteLargeValueAsync(Pipeline pipeline, ItemOutcome outcome, RespWriter output)
+    private static async ValueTask WriteLargeValueAsync(
+        Pipeline pipeline, ReadOnlyMemory<byte> value, ValueStream? stream, RespWriter output)
     {
-        await using ValueStream? stream = outcome.Stream;
-        output.WriteBulkHeader(stream?.Length ?? outcome.Value.Length);
-        await CopyAsync(pipeline.Session, outcome.Value, output);
+        await using ValueStream? owned = stream;
+        output.WriteBulkHeader(stream?.Length ?? value.Length);
+        await CopyAsync(pipeline.Session, value, output);
         while (stream is not null && stream.Position < stream.Length)
         {
             int length = await MakeRoomAsync(pipeline.Session, output);

@@ -11,7 +11,6 @@ internal sealed class ForwardedScript(Command row, StoredCommand stored, ScriptC
     : ForwardedCommand(row, stored)
 {
     private ScriptCall _call = script;
-    private int _index;
 
     public override object Series => _call.Script;
 
@@ -24,19 +23,19 @@ internal sealed class ForwardedScript(Command row, StoredCommand stored, ScriptC
     public override void AddTo(Pipeline pipeline)
     {
         if (pipeline.FindOvertakingKeys(this) is { } isUsed) _call = _call with { WasOvertakenBy = isUsed };
-        _index = pipeline.Batch.AddCall(ScriptProcedure.Encode(_call, Stored), returnsValues: true);
+        Index = pipeline.Batch.AddCall(ScriptProcedure.Encode(_call, Stored), returnsValues: true);
     }
 
     public override async ValueTask WriteReplyAsync(Pipeline pipeline, RespWriter output)
     {
         try
         {
-            ItemOutcome attempt = await pipeline.GetOutcomeAsync(_index);
+            ItemOutcome attempt = await pipeline.GetOutcomeAsync(Index);
             await new ScriptExecutor(pipeline.Session, _call, Stored).WriteReplyAsync(output, attempt);
         }
         finally
         {
-            pipeline.Batch.Release(_index);
+            pipeline.Batch.Release(Index);
 
             // The next script may wait for a lock whose holder needs this memory.
             pipeline.Session.Memory.Release();

@@ -11,7 +11,6 @@ namespace Pinyon.Resp.Transactions;
 internal sealed class ForwardedExec(Command row, StoredCommand stored, MultiState state) : ForwardedCommand(row, stored)
 {
     private TransactionPart _part = null!;
-    private int _index;
 
     public override object Series => typeof(MultiState);
 
@@ -51,19 +50,19 @@ internal sealed class ForwardedExec(Command row, StoredCommand stored, MultiStat
     {
         int[] all = [.. Enumerable.Range(0, state.Commands.Count)];
         _part = new TransactionPart(state.Commands, all, watches: [], pipeline.Session.Protocol);
-        _index = pipeline.Batch.AddCall(_part.StandaloneCall, _part.ReturnsValues);
+        Index = pipeline.Batch.AddCall(_part.StandaloneCall, _part.ReturnsValues);
     }
 
     public override async ValueTask WriteReplyAsync(Pipeline pipeline, RespWriter output)
     {
         try
         {
-            ItemOutcome outcome = await pipeline.GetOutcomeAsync(_index);
+            ItemOutcome outcome = await pipeline.GetOutcomeAsync(Index);
             await new MultiExecutor(pipeline.Session, state, output).WriteReplyAsync(_part, outcome);
         }
         finally
         {
-            pipeline.Batch.Release(_index);
+            pipeline.Batch.Release(Index);
             pipeline.Session.Memory.Release();
         }
     }

@@ -28,6 +28,8 @@ internal sealed class InProcessPeer(
     private (IPeerHandler? Receiver, GroupAnnouncement? Announcement) _announced;
     private (IPeerHandler Receiver, IClientNodeSession Session)? _client;
 
+    private delegate Task<PeerReply> Exchange(CancellationToken cancellationToken);
+
     /// <summary>For a member's requests to a client: the client's handler, and an action to disconnect it.</summary>
     private (IPeerHandler Handler, Action Close)? Reverse { get; init; }
 
@@ -46,12 +48,15 @@ internal sealed class InProcessPeer(
         return true;
     }
 
-    public async ValueTask<PeerReply> SendAsync(
-        PeerRequest request, TimeSpan timeout, CancellationToken cancellationToken)
+    public ValueTask<PeerReply> SendAsync(PeerRequest request, TimeSpan timeout, CancellationToken cancellationToken) =>
+        AwaitReplyAsync(request, timeout, token => DeliverAsync(request, token), cancellationToken);
+
+    private async ValueTask<PeerReply> AwaitReplyAsync(
+        PeerRequest request, TimeSpan timeout, Exchange exchange, CancellationToken cancellationToken)
     {
         try
         {
-            PeerReply reply = await SendWithTimeoutAsync(request, timeout, cancellationToken);
+            PeerReply reply = await SendWithTimeoutAsync(request, timeout, exchange, cancellationToken);
             _lastReplyTimestamp = time.GetTimestamp();
             observer?.OnReply(reply);
             return reply;
@@ -66,10 +71,9 @@ internal sealed class InProcessPeer(
     }
 
     private async ValueTask<PeerReply> SendWithTimeoutAsync(
-        PeerRequest request, TimeSpan timeout, CancellationToken cancellationToken)
+        PeerRequest request, TimeSpan timeout, Exchange exchange, CancellationToken cancellationToken)
     {
         cancellationToken.ThrowIfCancellationRequested();
-        transport.CountRequest(member, request.Operation);
         using var timedOut = new CancellationTokenSource(timeout, time);
         // Create the token source that the keep-alive timer cancels when the member is unreachable. Do not dispose it,
         // because a timer callback may still run and cancel it after this method has returned.
@@ -81,7 +85,7 @@ internal sealed class InProcessPeer(
             time.CreateTimer(_ => CheckKeepAlive(), state: null, KeepAliveTimeout, KeepAliveTimeout / 10);
         try
         {
-            PeerReply reply = await DeliverAsync(request, linked.Token);
+            PeerReply reply = await exchange(linked.Token);
             return reply.Results.Length == request.Items.Length
                 ? reply
                 : throw PeerExceptionFactory.Create(PeerFailure.InvalidMessage, member, "the result count is wrong");
@@ -110,8 +114,9 @@ internal sealed class InProcessPeer(
         }
     }
 
-    private async ValueTask<PeerReply> DeliverAsync(PeerRequest request, CancellationToken cancellationToken)
+    private async Task<PeerReply> DeliverAsync(PeerRequest request, CancellationToken cancellationToken)
     {
+        transport.CountRequest(member, request.Operation);
         if (transport.GetLinkState(sender, member) is InProcessLinkState.Refused
             || (Reverse?.Handler ?? transport.GetHandler(member)) is not { } handler)
         {
@@ -140,11 +145,12 @@ internal sealed class InProcessPeer(
             received = received with { Items = [item] };
         }
 
-        return await ExchangeAsync(handler, received!, cancellationToken).WaitAsync(cancellationToken);
+        return await ExchangeAsync(handler, received!, request.FrameSender, cancellationToken)
+            .WaitAsync(cancellationToken);
     }
 
     private async Task<PeerReply> ExchangeAsync(
-        IPeerHandler handler, PeerRequest request, CancellationToken cancellationToken)
+        IPeerHandler handler, PeerRequest request, IFrameSender? frame, CancellationToken cancellationToken)
     {
         await transport.TransmitAsync(sender, member);
         if (transport.BeforeDelivery is { } hook)
@@ -156,6 +162,15 @@ internal sealed class InProcessPeer(
         ExchangeGroups(handler);
         if (!_isOpen) Open(handler);
         else if (request.NeedsWatermarks) SendWatermarks(handler);
+        request.Detach = (position, detached) => frame!.OnDetached(position, (sent, timeout, cancellation) =>
+            AwaitReplyAsync(
+                sent, timeout, token => ReplyAsync(receiver, detached, token).WaitAsync(token), cancellation));
+        return await ReplyAsync(receiver, request, cancellationToken);
+    }
+
+    private async Task<PeerReply> ReplyAsync(
+        IPeerHandler receiver, PeerRequest request, CancellationToken cancellationToken)
+    {
         PeerReply reply = await receiver.HandleAsync(request, cancellationToken);
         using BudgetReservation share = reply.Reservation;
         if (reply.IsStreamed) reply = await reply.ReadToEndAsync(cancellationToken);

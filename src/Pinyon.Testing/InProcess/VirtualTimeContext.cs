@@ -18,6 +18,7 @@ internal sealed class VirtualTimeContext : PinyonContext
 
     private readonly object _postSignal = new();
     private readonly ConcurrentQueue<(SendOrPostCallback Callback, object? State)> _ready = new();
+    private readonly WriteCoalescer _turn = new();
     private readonly int _threadId = Environment.CurrentManagedThreadId;
     private volatile bool _usedOtherThread;
     private volatile bool _allowsOtherThreads;
@@ -26,6 +27,9 @@ internal sealed class VirtualTimeContext : PinyonContext
     private VirtualTimeContext()
     {
     }
+
+    /// <summary>Whether the code of each instant is one turn of a thread, whose callers share frames.</summary>
+    public bool HasTurns { get; set; }
 
     /// <summary>Runs <paramref name="main"/> to completion on the calling thread, and rethrows its exception.</summary>
     /// <param name="time">The virtual clock that all simulated code uses.</param>
@@ -47,6 +51,7 @@ internal sealed class VirtualTimeContext : PinyonContext
         }
         finally
         {
+            context._turn.Flush();
             SetSynchronizationContext(outer);
         }
     }
@@ -91,6 +96,8 @@ internal sealed class VirtualTimeContext : PinyonContext
     {
         while (!main.IsCompleted)
         {
+            if (_ready.IsEmpty) _turn.Flush();
+            if (HasTurns) _turn.Begin();
             if (_ready.TryDequeue(out (SendOrPostCallback Callback, object? State) next))
             {
                 next.Callback(next.State);

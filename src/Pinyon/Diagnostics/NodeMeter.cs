@@ -59,6 +59,9 @@ internal sealed class NodeMeter : IDisposable
     /// </summary>
     public bool IsMeasuringPeerCalls => _peerCallDuration.Enabled || Activities.HasListeners();
 
+    /// <summary>Whether anything listens to the traces of requests.</summary>
+    public static bool IsTracing => Activities.HasListeners();
+
     /// <summary>Starts measuring and tracing a cache request from a caller of this node.</summary>
     /// <returns>
     /// The measurement, which must be disposed when the request completes, or null if no listener is attached.

@@ -207,10 +207,7 @@ internal sealed class GroupApi(
         router.LoadAtOwnerAsync(key, isRepeated, token);
 
     /// <summary>Returns the slot that <paramref name="key"/> has in this group.</summary>
-    public int GetSlot(in CacheKey key) => AssignSlot(key).Slot;
-
-    /// <summary>Returns <paramref name="key"/> with the slot that it has in this group.</summary>
-    public CacheKey AssignSlot(in CacheKey key) => key.WithSlot(router.LocalGroup.SlotMapping);
+    public int GetSlot(in CacheKey key) => key.WithSlot(router.LocalGroup.SlotMapping).Slot;
 
     /// <summary>Returns the default attributes of an entry that is created at <paramref name="now"/>.</summary>
     public EntryAttributes CreateAttributes(long now) => router.LocalGroup.Procedures.Entries.CreateAttributes(now);

@@ -1,3 +1,5 @@
+using Pinyon.Messages;
+
 namespace Pinyon.FrontEnds;
 
 /// <summary>
@@ -41,4 +43,12 @@ internal sealed class GroupCounters
     public StripedCounter PeerErrors { get; } = new();
 
     public StripedCounter ServerRequests { get; } = new();
+
+    /// <summary>Counts the items of another member's request, if they are gets or loads.</summary>
+    public void RecordPeerItems(PeerOperation operation, int count)
+    {
+        if (operation is not (PeerOperation.Get or PeerOperation.Load)) return;
+        Gets.Add(count);
+        ServerRequests.Add(count);
+    }
 }

@@ -40,10 +40,15 @@ internal sealed class LocalAccessor(LocalGroup group, ViewPublisher views, NodeC
     /// <summary>The number of replicas that an entry can have with the present members.</summary>
     public int MaxReplicas => Math.Min(group.Replicas.ReplicaCount, views.Current.Links.Length);
 
-    private bool AcceptsWrites => node.StartGate.IsOpen && group.DisabledReason is null;
+    /// <summary>Whether the node has joined its cluster, and the group is enabled.</summary>
+    public bool IsOpen => node.StartGate.IsOpen && group.DisabledReason is null;
 
     /// <summary>Returns the slot that a key has in this group.</summary>
     public int GetSlot(ReadOnlySpan<byte> key) => group.SlotMapping.GetSlot(key);
+
+    /// <summary>Returns a key whose hash is known with the slot that it has in this group.</summary>
+    public CacheKey CreateKey(ReadOnlyMemory<byte> bytes, ulong hash) =>
+        new(bytes, hash, GetSlot(bytes.Span), group.SlotMapping.Source);
 
     /// <summary>Returns whether this node serves a slot at present.</summary>
     public bool Serves(int slot) => views.Current.IsServing(slot);
@@ -159,7 +164,7 @@ internal sealed class LocalAccessor(LocalGroup group, ViewPublisher views, NodeC
     private bool TryWrite(ref KeyWrite write)
     {
         // Do not take a lock for another member's key.
-        if (!AcceptsWrites || !views.Current.ServedSlots.Contains(write.Key.Slot)) return false;
+        if (!IsOpen || !views.Current.ServedSlots.Contains(write.Key.Slot)) return false;
 
         group.KeyWriter.Apply(ref write);
         if (write.Status is PeerStatus.Locked or PeerStatus.DeadlineExceeded) return false;

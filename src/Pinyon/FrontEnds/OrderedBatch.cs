@@ -1,7 +1,6 @@
 using System.Runtime.InteropServices;
 using Pinyon.Messages;
 using Pinyon.Requests;
-using Pinyon.Store;
 
 namespace Pinyon.FrontEnds;
 
@@ -45,6 +44,7 @@ internal sealed class OrderedBatch(RequestRouter router, int capacity)
     private const int MaxLookahead = 1024;
 
     private readonly List<Entry> _entries = new(capacity);
+    private BatchItem[] _items = new BatchItem[Math.Max(capacity, 1)];
     private int _firstUnfinished;
     private int _unsentReads;
     private long _valueBytes;
@@ -98,23 +98,40 @@ internal sealed class OrderedBatch(RequestRouter router, int capacity)
     private Span<Entry> Entries => CollectionsMarshal.AsSpan(_entries);
 
     /// <summary>Returns the outcome of an operation that has run.</summary>
-    public ref readonly ItemOutcome this[int index] => ref Entries[Entries[index].SentAs].Outcome;
+    public ItemOutcome this[int index] => _items[Entries[index].SentAs].Outcome;
 
-    /// <summary>Returns whether an operation has its final outcome, and blocks no other operation.</summary>
-    public bool IsFinished(int index) => Entries[Entries[index].SentAs].State is State.Finished;
+    /// <summary>Returns the error of an operation that has run, or null.</summary>
+    public CacheException? GetError(int index) => _items[index].FrameStatus is null ? this[index].Error : null;
+
+    /// <summary>Releases an operation and returns true, if it has succeeded and its value is in memory.</summary>
+    /// <param name="index">The operation.</param>
+    /// <param name="value">The string that was read or the procedure's result, or null if the key is missing.</param>
+    public bool TryTake(int index, out ReadOnlyMemory<byte>? value)
+    {
+        int sentAs = Entries[index].SentAs;
+        value = null;
+        if (Entries[sentAs].State is not State.Finished || !_items[sentAs].TryGetValue(out value)) return false;
+        Release(index);
+        return true;
+    }
 
     /// <summary>Returns whether <see cref="GetOutcomeAsync"/> repeats an operation that has run.</summary>
     public bool NeedsRepeat(int index) => !Entries[index].IsWrite && Entries[index].FitsOutsideBatch;
 
     /// <summary>Appends a read that loads a missing key, and returns its index.</summary>
-    public int AddLoad(in CacheKey key) => Add(PeerOperation.Load, new PeerItem(key));
+    public int AddLoad(in CacheKey key) => Add(PeerOperation.Load, key);
 
     /// <summary>Appends a plain set, with a time to live in milliseconds or 0, and returns its index.</summary>
-    public int AddSet(in CacheKey key, ReadOnlyMemory<byte> value, long timeToLive) =>
-        Add(PeerOperation.Set, new PeerItem(key, value, TimeToLive: timeToLive));
+    public int AddSet(in CacheKey key, ReadOnlyMemory<byte> value, long timeToLive)
+    {
+        int index = Add(PeerOperation.Set, key);
+        _items[index].Value = value;
+        _items[index].TimeToLive = timeToLive;
+        return index;
+    }
 
     /// <summary>Appends a delete, and returns its index.</summary>
-    public int AddDelete(in CacheKey key) => Add(PeerOperation.Delete, new PeerItem(key));
+    public int AddDelete(in CacheKey key) => Add(PeerOperation.Delete, key);
 
     /// <summary>Appends a procedure call, and returns its index.</summary>
     /// <param name="call">The procedure and its keys.</param>
@@ -130,17 +147,9 @@ internal sealed class OrderedBatch(RequestRouter router, int capacity)
     /// <summary>Appends a get, a load, a set, a delete or a procedure call, and returns its index.</summary>
     public int Add(PeerOperation operation, in PeerItem item, bool returnsValues = false)
     {
-        int index = _entries.Count;
-        CollectionsMarshal.SetCount(_entries, index + 1);
-        ref Entry entry = ref Entries[index];
-        entry.Operation = operation;
-        entry.Item = item;
-        entry.SentAs = index;
-        entry.Series = IsSequential ? null : Series;
-        entry.IsWrite = operation.IsWrite();
-        entry.ReturnsValues = returnsValues || !entry.IsWrite;
-        _hasOrder |= entry.IsWrite || IsSequential;
-        if (entry.ReturnsValues) _unsentReads++;
+        int index = Add(operation, item.Key, returnsValues);
+        _items[index] = new BatchItem(item, _items[index].Key);
+        Entries[index].Procedure = item.Procedure;
         return index;
     }
 
@@ -165,10 +174,10 @@ internal sealed class OrderedBatch(RequestRouter router, int capacity)
     {
         ref Entry entry = ref Entries[index];
         entry.State = State.Finished;
-        if (!entry.ReturnsValues || entry.Outcomes is null) return;
+        if (!entry.ReturnsValues) return;
 
-        _valueBytes -= entry.Outcome.Result.Length;
-        entry.Outcomes[entry.OutcomeIndex] = default;
+        _valueBytes -= _items[index].ResultLength;
+        _items[index].ClearOutcome();
     }
 
     /// <summary>
@@ -183,9 +192,28 @@ internal sealed class OrderedBatch(RequestRouter router, int capacity)
         if (!NeedsRepeat(index)) return this[index];
 
         PeerOperation read = Entries[index].Operation;
-        PeerItem item = Entries[index].Item with { IsRepeated = true };
-        RoutedRequest call = router.CreateRequest(read, [item]) with { StreamsLargeValue = read.IsNearCacheable() };
-        return (await SendAsync(call, cancellationToken))[0];
+        PeerItem item = _items[index].ToPeerItem() with { Detail = Entries[index].Procedure, IsRepeated = true };
+        RoutedRequest call = router.CreateRequest(read, [item], streams: read.IsNearCacheable());
+        if (!read.IsNearCacheable()) return (await router.ExecuteWhileConnectedAsync(call, Disconnected))[0];
+        router.LocalGroup.Counters.Gets.Add(1);
+        return (await router.ExecuteBatchAsync(call, cancellationToken))[0];
+    }
+
+    private int Add(PeerOperation operation, in CacheKey key, bool returnsValues = false)
+    {
+        int index = _entries.Count;
+        CollectionsMarshal.SetCount(_entries, index + 1);
+        if (index == _items.Length) Array.Resize(ref _items, 2 * index);
+        _items[index].Key = key.WithSlot(router.LocalGroup.SlotMapping);
+        ref Entry entry = ref Entries[index];
+        entry.Operation = operation;
+        entry.SentAs = index;
+        entry.Series = IsSequential ? null : Series;
+        entry.IsWrite = operation.IsWrite();
+        entry.ReturnsValues = returnsValues || !entry.IsWrite;
+        _hasOrder |= entry.IsWrite || IsSequential;
+        if (entry.ReturnsValues) _unsentReads++;
+        return index;
     }
 
     private bool NeedsRound(int index) => CanSend(Entries[Entries[index].SentAs], MaxValueBytes - _valueBytes);
@@ -203,7 +231,9 @@ internal sealed class OrderedBatch(RequestRouter router, int capacity)
         {
             List<Lane> round = PlanRound();
             if (round.Count == 0) throw new InvalidOperationException("A held operation blocks the awaited one.");
-            await RunRoundAsync(round, router.CreateDeadline(), cancellationToken);
+            Deadline deadline = router.CreateDeadline();
+            if (round is [var lane]) Record(lane, await SendAsync(lane, deadline, cancellationToken));
+            else await RunRoundAsync(round, deadline, cancellationToken);
         }
     }
 
@@ -218,7 +248,7 @@ internal sealed class OrderedBatch(RequestRouter router, int capacity)
 
         int remaining = entries.Length - _firstUnfinished;
         int expected = Math.Min(remaining, MaxLookahead);
-        Dictionary<ulong, KeyUse>? uses = _hasOrder && remaining > 1 ? new(IsSequential ? 1 : expected) : null;
+        Dictionary<ulong, KeyUse>? uses = MayConflict() ? new(IsSequential ? 1 : expected) : null;
         List<Lane> round = [];
         long freeBytes = MaxValueBytes - _valueBytes;
         int repeatedReads = 0;
@@ -232,7 +262,7 @@ internal sealed class OrderedBatch(RequestRouter router, int capacity)
             if (uses is not null && TryMergeSet(i, uses)) continue;
 
             isOneSeries &= entry.Series == entries[_firstUnfinished].Series;
-            Conflict conflict = uses is null ? Conflict.None : FindConflict(entry, uses);
+            Conflict conflict = uses is null ? Conflict.None : FindConflict(i, uses);
             if (entry.Series is not null && !isOneSeries) conflict = Conflict.Blocked;
             bool isSent = conflict is not Conflict.Blocked && CanSend(entry, freeBytes);
             if (uses is not null) RegisterKeys(i, isSent, uses);
@@ -252,8 +282,23 @@ internal sealed class OrderedBatch(RequestRouter router, int capacity)
         if (IsSequential && hasFollowers) shares = 2;
         long share = Math.Max(freeBytes, 0) / shares;
         if (hasFollowers) MergeProcedureLanes(round);
-        foreach (Lane lane in round) lane.Items = CreateItems(lane, share);
+        foreach (Lane lane in round) SetLimits(lane, share);
         return round;
+    }
+
+    // Returns false if the operations certainly have distinct keys, or only read. That saves a table of the keys.
+    private bool MayConflict()
+    {
+        if (!_hasOrder) return false;
+        KeyFilter seen = default;
+        for (int i = _firstUnfinished; i < _entries.Count; i++)
+        {
+            ulong hash = GetConflictHash(_items[i].Key);
+            if (seen.MayContain(hash) || Entries[i].Procedure?.Keys.Length > 1) return true;
+            seen.Add(hash);
+        }
+
+        return false;
     }
 
     // If a plain set directly follows another on the same key, gives its value to the earlier set, and lets both share
@@ -261,33 +306,35 @@ internal sealed class OrderedBatch(RequestRouter router, int capacity)
     private bool TryMergeSet(int index, Dictionary<ulong, KeyUse> uses)
     {
         ref Entry entry = ref Entries[index];
-        if (!entry.IsPlainSet || !uses.TryGetValue(GetConflictHash(entry.Item.Key), out KeyUse use)) return false;
+        ref BatchItem item = ref _items[index];
+        if (!IsPlainSet(index) || !uses.TryGetValue(GetConflictHash(item.Key), out KeyUse use)) return false;
+        if (!IsPlainSet(use.LastIndex) || _items[use.LastIndex].Key != item.Key) return false;
 
-        ref Entry previous = ref Entries[use.LastIndex];
-        if (!previous.IsPlainSet || previous.Item.Key != entry.Item.Key) return false;
-        previous.Item = entry.Item;
+        _items[use.LastIndex] = item;
         entry.SentAs = use.LastIndex;
         entry.State = State.Finished;
         return true;
     }
 
+    private bool IsPlainSet(int index) =>
+        Entries[index].Operation is PeerOperation.Set && _items[index].IsUnconditional;
+
     private ulong GetConflictHash(in CacheKey key) => IsSequential ? 0 : key.Hash;
 
-    private bool IsExclusive(in Entry entry) => entry.IsWrite || (IsSequential && entry.Item.Procedure is not null);
+    private bool IsExclusive(in Entry entry) => entry.IsWrite || (IsSequential && entry.Procedure is not null);
 
-    private ReadOnlySpan<CacheKey> GetKeys(in Entry entry, in CacheKey firstKey) =>
-        entry.Item.Procedure is { } procedure && !IsSequential
-            ? procedure.Keys.AsSpan()
-            : new ReadOnlySpan<CacheKey>(in firstKey);
+    private ReadOnlySpan<CacheKey> GetKeys(int index) => Entries[index].Procedure is { } procedure && !IsSequential
+        ? procedure.Keys.AsSpan()
+        : new ReadOnlySpan<CacheKey>(in _items[index].Key);
 
     // Only procedures on one key each are certain to travel in the same request, unless the group has one owner.
     private bool CanShareRequest(in Entry entry) =>
-        entry.Item.Procedure is { } procedure && (IsSequential || procedure.Keys.Length == 1) && !entry.IsHeld;
+        entry.Procedure is { } procedure && (IsSequential || procedure.Keys.Length == 1) && !entry.IsHeld;
 
-    private Conflict FindConflict(in Entry entry, Dictionary<ulong, KeyUse> uses)
+    private Conflict FindConflict(int index, Dictionary<ulong, KeyUse> uses)
     {
-        CacheKey firstKey = entry.Item.Key;
-        foreach (ref readonly CacheKey key in GetKeys(entry, firstKey))
+        ref Entry entry = ref Entries[index];
+        foreach (ref readonly CacheKey key in GetKeys(index))
         {
             if (!uses.TryGetValue(GetConflictHash(key), out KeyUse use)) continue;
             if (!use.IsExclusive && !IsExclusive(entry)) continue;
@@ -300,9 +347,8 @@ internal sealed class OrderedBatch(RequestRouter router, int capacity)
     private void RegisterKeys(int index, bool isSent, Dictionary<ulong, KeyUse> uses)
     {
         ref Entry entry = ref Entries[index];
-        CacheKey firstKey = entry.Item.Key;
         bool canBeFollowed = isSent && CanShareRequest(entry);
-        foreach (ref readonly CacheKey key in GetKeys(entry, firstKey))
+        foreach (ref readonly CacheKey key in GetKeys(index))
         {
             ulong hash = GetConflictHash(key);
             ref KeyUse use = ref CollectionsMarshal.GetValueRefOrAddDefault(uses, hash, out bool isUsed);
@@ -331,68 +377,57 @@ internal sealed class OrderedBatch(RequestRouter router, int capacity)
         return round[^1];
     }
 
-    private PeerItem[] CreateItems(Lane lane, long share)
+    // Sets the limits with which a lane's items are sent in this round.
+    private void SetLimits(Lane lane, long share)
     {
-        var items = new PeerItem[lane.Indexes.Count];
         PeerReadOptions? options = null;
-        for (int i = 0; i < items.Length; i++)
+        foreach (int index in lane.Indexes)
         {
-            ref Entry entry = ref Entries[lane.Indexes[i]];
+            ref Entry entry = ref Entries[index];
+            ref BatchItem item = ref _items[index];
             bool isLimited = entry.ReturnsValues && MaxValueBytes != long.MaxValue;
             int maxLength = isLimited ? (int)Math.Min(entry.OmittedLength + share, MaxValueLength) : int.MaxValue;
-            if (!isLimited && !entry.IsFollower)
-            {
-                items[i] = entry.Item;
-                continue;
-            }
-
-            if (entry.Item.Procedure is { } procedure)
+            if (entry.Procedure is { } procedure)
             {
                 int maxEarlierBytes = IsSequential ? int.CreateSaturating(share) : int.MaxValue;
-                procedure = procedure with
+                item.Detail = !isLimited && !entry.IsFollower ? procedure : procedure with
                 {
                     MaxCopiedBytes = Math.Min(maxLength, procedure.MaxCopiedBytes),
                     MaxEarlierBytes = entry.IsFollower ? maxEarlierBytes : null,
                 };
-                items[i] = entry.Item with { Procedure = procedure };
-                continue;
             }
-
-            if (options?.MaxLength != maxLength) options = new PeerReadOptions(MaxLength: maxLength);
-            items[i] = entry.Item with { ReadOptions = options, IsRepeated = entry.OmittedLength > 0 };
+            else if (isLimited)
+            {
+                if (options?.MaxLength != maxLength) options = new PeerReadOptions(MaxLength: maxLength);
+                item.Detail = options;
+                item.IsRepeated = entry.OmittedLength > 0;
+            }
         }
 
-        if (lane.Operation is PeerOperation.UpdateProcedure) ForbidRepeatingOvertakenReads(items);
-        return items;
+        if (lane.Operation is PeerOperation.UpdateProcedure) ForbidRepeatingOvertakenReads(lane.Indexes);
     }
 
     // The router repeats a read whose reply was lost, but the read would then see the later writes of its request.
-    private static void ForbidRepeatingOvertakenReads(PeerItem[] items)
+    private void ForbidRepeatingOvertakenReads(List<int> indexes)
     {
-        if (!Array.Exists(items, static item => item.Procedure!.Kind is ProcedureKind.ReadOnly)) return;
+        if (indexes.TrueForAll(index => Entries[index].IsWrite)) return;
         HashSet<ulong> writtenLater = [];
-        for (int i = items.Length - 1; i >= 0; i--)
+        for (int i = indexes.Count - 1; i >= 0; i--)
         {
-            PeerProcedure call = items[i].Procedure!;
+            var call = (PeerProcedure)_items[indexes[i]].Detail!;
             if (call.Kind is not ProcedureKind.ReadOnly)
             {
                 writtenLater.UnionWith(call.Keys.Select(static key => key.Hash));
             }
             else if (Array.Exists(call.Keys, key => writtenLater.Contains(key.Hash)))
             {
-                items[i] = items[i] with { Procedure = call with { Kind = ProcedureKind.Update } };
+                _items[indexes[i]].Detail = call with { Kind = ProcedureKind.Update };
             }
         }
     }
 
     private async ValueTask RunRoundAsync(List<Lane> round, Deadline deadline, CancellationToken cancellationToken)
     {
-        if (round is [var onlyLane])
-        {
-            Record(onlyLane, await SendAsync(onlyLane, deadline, cancellationToken));
-            return;
-        }
-
         Task<ItemOutcome[]>[] requests = StartTogether(round, deadline, cancellationToken);
         try
         {
@@ -424,47 +459,46 @@ internal sealed class OrderedBatch(RequestRouter router, int capacity)
 
     private ValueTask<ItemOutcome[]> SendAsync(Lane lane, Deadline deadline, CancellationToken cancellationToken)
     {
-        RoutedRequest call = router.CreateRequest(lane.Operation, lane.Items);
-        call.Deadline = deadline;
-        return SendAsync(call, cancellationToken);
+        bool endsWithClient = lane.Operation is PeerOperation.ReadProcedure && Disconnected.CanBeCanceled;
+        CancellationToken token = endsWithClient ? Disconnected : cancellationToken;
+        ValueTask<ItemOutcome[]> sending =
+            router.ExecuteBatchAsync(lane.Operation, _items, lane.Indexes, deadline, token);
+        return endsWithClient ? RequestRouter.FailIfDisconnectedAsync(sending, lane.Indexes.Count, token) : sending;
     }
 
-    private ValueTask<ItemOutcome[]> SendAsync(RoutedRequest call, CancellationToken cancellationToken)
-    {
-        if (call.Operation.IsNearCacheable()) return router.ReadManyAsync(call, cancellationToken);
-        return Disconnected.CanBeCanceled
-            ? router.ExecuteWhileConnectedAsync(call, Disconnected)
-            : router.ExecuteBatchAsync(call, cancellationToken);
-    }
-
+    // There are no outcomes if shared frames have written their results into the items.
     private void Record(Lane lane, ItemOutcome[] outcomes)
     {
-        for (int i = 0; i < outcomes.Length; i++)
+        for (int i = 0; i < lane.Indexes.Count; i++)
         {
             ref Entry entry = ref Entries[lane.Indexes[i]];
+            ref BatchItem item = ref _items[lane.Indexes[i]];
             Invariant.Assert(entry.State is State.Waiting or State.Omitted, "A batch never repeats an answered write.");
-            if (outcomes[i].Result.Status is PeerStatus.Skipped) continue;
-            entry.Outcomes = outcomes;
-            entry.OutcomeIndex = i;
+            if (outcomes.Length > 0 && outcomes[i].Result.Status is PeerStatus.Skipped) continue;
+            if (outcomes.Length > 0) item.SetOutcome(outcomes, i);
             if (entry.ReturnsValues)
             {
                 if (entry.State is State.Waiting) _unsentReads--;
-                _valueBytes += outcomes[i].Result.Length;
-                entry.OmittedLength = outcomes[i].OmittedLength;
+                _valueBytes += item.ResultLength;
+                entry.OmittedLength = item.FrameStatus is null ? item.Outcome.OmittedLength : 0;
             }
 
-            entry.State = GetNextState(entry);
+            entry.State = item.FrameStatus is { } status ? GetState(entry, status) : GetState(entry, item.Outcome);
         }
     }
 
-    private State GetNextState(in Entry entry)
+    private State GetState(in Entry entry, in ItemOutcome outcome)
     {
         // The caller may continue a procedure that found its keys locked, and later operations must not overtake it.
-        if (entry.Outcome.IsLocked && entry.Item.Procedure is not null) return State.Held;
-        if (entry.Outcome.Error is not null) return State.Finished;
+        if (outcome.IsLocked && entry.Procedure is not null) return State.Held;
+        if (outcome.Error is not null) return State.Finished;
         if (entry.OmittedLength > 0) return entry.State is State.Waiting ? State.Omitted : State.Held;
+        return GetState(entry, outcome.Result.Status);
+    }
 
-        bool isHeld = entry.Outcome.Result.Status switch
+    private State GetState(in Entry entry, PeerStatus status)
+    {
+        bool isHeld = status switch
         {
             PeerStatus.SeveralOwners or PeerStatus.NoSuchProcedure or PeerStatus.NeedsMemory => true,
             PeerStatus.NotFound => HoldsMisses && !entry.IsWrite,
@@ -476,22 +510,16 @@ internal sealed class OrderedBatch(RequestRouter router, int capacity)
     [StructLayout(LayoutKind.Auto)]
     private struct Entry
     {
-        private static readonly ItemOutcome NoOutcome;
-
         public PeerOperation Operation;
-        public PeerItem Item;
+
+        /// <summary>The call as it was added, without the limits of a round. Null for other operations.</summary>
+        public PeerProcedure? Procedure;
         public State State;
         public bool IsHeld;
         public bool IsWrite;
 
         /// <summary>Whether the outcome counts against <see cref="MaxValueBytes"/>.</summary>
         public bool ReturnsValues;
-
-        /// <summary>The outcomes of the request that last sent the operation, or null if none has.</summary>
-        public ItemOutcome[]? Outcomes;
-
-        /// <summary>The position of the operation in <see cref="Outcomes"/>.</summary>
-        public int OutcomeIndex;
 
         /// <summary>The index of the operation that is sent for this one. It differs only for a merged set.</summary>
         public int SentAs;
@@ -505,14 +533,9 @@ internal sealed class OrderedBatch(RequestRouter router, int capacity)
         /// <summary>Whether the round that is being planned sends this operation behind a conflicting one.</summary>
         public bool IsFollower;
 
-        public readonly ref readonly ItemOutcome Outcome =>
-            ref Outcomes is null ? ref NoOutcome : ref Outcomes[OutcomeIndex];
-
         /// <summary>Whether a value was omitted only because of the batch's limits, and not the item's own.</summary>
         public readonly bool FitsOutsideBatch =>
-            OmittedLength > 0 && OmittedLength <= (Item.Procedure?.MaxCopiedBytes ?? int.MaxValue);
-
-        public readonly bool IsPlainSet => Operation is PeerOperation.Set && Item.When is Condition.Always;
+            OmittedLength > 0 && OmittedLength <= (Procedure?.MaxCopiedBytes ?? int.MaxValue);
     }
 
     /// <summary>The unfinished operations on one key, as far as the planning of a round has come.</summary>
@@ -523,8 +546,5 @@ internal sealed class OrderedBatch(RequestRouter router, int capacity)
     private readonly record struct KeyUse(int LastIndex, bool IsExclusive, bool CanBeFollowed);
 
     /// <summary>The operations of one kind in a round, which the router sends as one request for each owner.</summary>
-    private sealed record Lane(PeerOperation Operation, List<int> Indexes)
-    {
-        public PeerItem[] Items { get; set; } = [];
-    }
+    private sealed record Lane(PeerOperation Operation, List<int> Indexes);
 }

@@ -18,7 +18,7 @@ public sealed record Member
     public const int MaxWeight = 100;
 
     /// <summary>The version of the peer protocol that this library implements.</summary>
-    internal const int CurrentProtocolVersion = 1;
+    internal const int CurrentProtocolVersion = 2;
 
     /// <summary>The maximum length of a member name, in characters.</summary>
     internal const int MaxNameLength = 255;

@@ -43,6 +43,9 @@ internal readonly record struct PeerHeader(
     /// </summary>
     public bool RequestsLease { get; init; }
 
+    /// <summary>Whether the value of the request's only item is a <see cref="SharedFrame"/>.</summary>
+    public bool IsSharedFrame { get; init; }
+
     /// <summary>
     /// The W3C <c>traceparent</c> value that links the request to a distributed trace, or null if the request is not
     /// traced.

@@ -30,6 +30,15 @@ internal sealed record PeerRequest(
     /// </summary>
     public TimeSpan BudgetTimeout { get; set; }
 
+    /// <summary>On the node that sends a <see cref="SharedFrame"/>: the frame's sender. Otherwise null.</summary>
+    public IFrameSender? FrameSender { get; init; }
+
+    /// <summary>
+    /// Executes the items that start at a position of a <see cref="SharedFrame"/> as a request with its own reply. Set
+    /// by the transport that received the frame.
+    /// </summary>
+    public Action<int, PeerRequest>? Detach { get; set; }
+
     /// <summary>
     /// Whether the sender's invalidation watermarks must precede this request, because the receiver is taking over
     /// slots or may have missed a clear.

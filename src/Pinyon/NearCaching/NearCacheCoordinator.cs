@@ -230,6 +230,10 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
         return isGranted;
     }
 
+    /// <summary>Returns false if <see cref="TryGrant"/> would refuse a near-cache copy. Records nothing.</summary>
+    public bool MayGrant(GrantedLease lease, ulong keyHash) => _hotKeys.Contains(keyHash)
+        || (_table.Count > 0 && (_table.GetHolders(keyHash, _node.Time.Now) & lease.HolderBit) != 0);
+
     /// <inheritdoc cref="TrackingTable.ExtendGrant"/>
     public long ExtendGrant(GrantedLease lease, in CacheKey key, long lifetime) =>
         _table.ExtendGrant(key.Hash, lease.HolderBit, lifetime, _node.Time.Now);

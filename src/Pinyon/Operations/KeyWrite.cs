@@ -16,19 +16,21 @@ internal ref struct KeyWrite
 
     /// <summary>Creates a write that refers to <paramref name="item"/> without copying it.</summary>
     public KeyWrite(PeerOperation operation, in PeerItem item)
+        : this(operation, in item, item.Key, item.Value.Span, item.TimeToLive)
     {
-        _item = ref item;
-        Operation = operation;
-        Key = item.Key;
-        Value = item.Value.Span;
-        TimeToLive = item.TimeToLive;
     }
 
     /// <summary>Creates an unconditional set of borrowed bytes, which cannot have a <see cref="Sequence"/>.</summary>
     public KeyWrite(KeySpan key, ReadOnlySpan<byte> value, long timeToLive)
+        : this(PeerOperation.Set, in NoMetadata, key, value, timeToLive)
     {
-        _item = ref NoMetadata;
-        Operation = PeerOperation.Set;
+    }
+
+    /// <summary>Creates a write of borrowed bytes, with the condition and the metadata of an item.</summary>
+    public KeyWrite(PeerOperation operation, in PeerItem item, KeySpan key, ReadOnlySpan<byte> value, long timeToLive)
+    {
+        _item = ref item;
+        Operation = operation;
         Key = key;
         Value = value;
         TimeToLive = timeToLive;
@@ -46,9 +48,6 @@ internal ref struct KeyWrite
 
     /// <summary>The request that contains the item, or null for a local caller that has not needed one.</summary>
     public PeerRequest? Request { get; init; }
-
-    /// <summary>The position of the item in <see cref="Request"/>.</summary>
-    public int Index { get; init; }
 
     /// <summary>The sequence that has admitted the key, or null for a write that cannot wait.</summary>
     public WriteSequence? Sequence { get; set; }

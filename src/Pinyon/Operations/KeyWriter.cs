@@ -71,7 +71,7 @@ internal sealed class KeyWriter(
             {
                 bool isRemoval = write.Operation is PeerOperation.Delete;
                 if (write.Sequence is null) QueueLocked(key, write.Version, isRemoval);
-                else write.Sequence.Record(new ReplicaWrite(write.Item.Key, write.Version, isRemoval, write.Index));
+                else write.Sequence.Record(new ReplicaWrite(write.Item.Key, write.Version, isRemoval));
                 if (write.Operation is not PeerOperation.Update) hotKeys.Mark(key.Hash, write.Item.IsHot);
             }
 

@@ -26,6 +26,7 @@ internal sealed class OperationExecutor(
     /// <exception cref="OperationCanceledException">The caller cancelled. Writes may have been applied.</exception>
     public ValueTask<OperationResults> ExecuteAsync(PeerRequest request, Caller caller, CancellationToken cancellation)
     {
+        if (request.Header.IsSharedFrame) return new FrameExecutor(request, caller, group, views, node).ExecuteAsync();
         if (request.Header.FallbackRank > 0)
         {
             // A request to a fallback node must not find outdated entries.
@@ -100,7 +101,8 @@ internal sealed class OperationExecutor(
         // 5. Replicate. First release the store memory that was reserved for receiving a large value. Otherwise two
         //    owners that replicate large values to each other could each wait for the other's reservation.
         received?.Dispose();
-        await sequence.ReplicateAsync(results);
+        await sequence.ReplicateAsync();
+        for (int i = 0; sequence.HasReissued && i < results.Length; i++) results[i] = sequence.Finish(results[i]);
         if (isCancelled) cancellationToken.ThrowIfCancellationRequested();
         return results;
 
@@ -353,7 +355,6 @@ internal sealed class OperationExecutor(
         var write = new KeyWrite(request.Operation, item)
         {
             Request = request,
-            Index = index,
             Sequence = sequence,
             Received = received?.Uncommitted,
             ReceivedTimes = received?.ReloadTimes,

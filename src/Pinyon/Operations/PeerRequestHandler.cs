@@ -118,12 +118,7 @@ internal sealed class PeerRequestHandler(
     private ValueTask<OperationResults> ExecuteAsync(
         LocalGroup group, PeerRequest request, GrantedLease? readLease, CancellationToken cancellationToken)
     {
-        if (request.Operation is PeerOperation.Get or PeerOperation.Load)
-        {
-            group.Counters.Gets.Add(request.Items.Length);
-            group.Counters.ServerRequests.Add(request.Items.Length);
-        }
-
+        if (!request.Header.IsSharedFrame) group.Counters.RecordPeerItems(request.Operation, request.Items.Length);
         return group.Executor.ExecuteAsync(request, new(budget, StreamsLargeValue: true, readLease), cancellationToken);
     }
 

@@ -24,8 +24,8 @@ internal sealed class WriteSequence : IDisposable
     //   4 replicate    send the changes to the replicas, and to the target of a migration
     //   5 end          let the keys be cached and migrated again; the caller then acknowledges the write
 
-    private const int MaxPooledSequences = 256;
-    private const int MaxPooledKeys = 128;
+    private const int MaxPooledSequences = 128;
+    private const int MaxPooledKeys = SharedFrame.MaxItems;
 
     // A write that waits ends on another thread than it began on, so a spare instance per thread is not enough.
     private static readonly ConcurrentQueue<WriteSequence> Pool = new();
@@ -36,7 +36,9 @@ internal sealed class WriteSequence : IDisposable
     private readonly List<(CacheKey Key, int? Epoch)> _keys = [];
     private readonly List<ReplicaWrite> _changes = [];
     private readonly List<ReplicaCall> _calls = [];
-    private readonly PeerResult[] _onlyResult = new PeerResult[1];
+
+    /// <summary>The new version of each write that a replica's higher version has forced, by its old version.</summary>
+    private readonly Dictionary<ulong, ulong> _reissued = [];
     private NearCacheCoordinator? _nearCache;
     private GroupReplicator _replicas = null!;
     private ViewPublisher _views = null!;
@@ -52,6 +54,9 @@ internal sealed class WriteSequence : IDisposable
 
     /// <summary>Whether this node has stopped serving an admitted key, so that a migration waits for step 5.</summary>
     public bool HasLostSlot => _keys.Exists(each => each.Epoch is not null && !_views.Current.IsServing(each.Key.Slot));
+
+    /// <summary>Whether step 4 has changed the version of a write.</summary>
+    public bool HasReissued => _reissued.Count > 0;
 
     private Span<(CacheKey Key, int? Epoch)> Keys => CollectionsMarshal.AsSpan(_keys);
 
@@ -102,7 +107,7 @@ internal sealed class WriteSequence : IDisposable
     public ValueTask InvalidateAsync(PeerRequest request) =>
         TryInvalidate() && !request.Operation.IsBroadcast() ? default : SendInvalidationsAsync(request);
 
-    /// <summary>Steps 1 and 2 for a key that a script locks in step 3. Returns false instead of waiting.</summary>
+    /// <summary>Steps 1 and 2 for one more key, even during step 3. Returns false instead of waiting.</summary>
     public bool TryExtend(in CacheKey key)
     {
         if (!_views.Current.IsServing(key.Slot)) return false;
@@ -111,6 +116,7 @@ internal sealed class WriteSequence : IDisposable
             && _nearCache?.Invalidator.TryBeginWrite(key) is not false;
         if (mayApply && _nearCache is not null) _keys.Insert(_unleasedKeys++, admitted);
         else _keys.Add(admitted);
+        _mayApply |= mayApply;
         return mayApply;
     }
 
@@ -124,16 +130,19 @@ internal sealed class WriteSequence : IDisposable
     }
 
     /// <summary>Step 4. Completes when every awaited replica has stored the changes or has timed out.</summary>
-    /// <param name="results">The results of the items. The version of a reissued write is updated here.</param>
-    public ValueTask<PeerResult> ReplicateAsync(PeerResult[] results) =>
-        _changes.Count == 0 ? default : ReplicateAsync(results, endsSequence: false);
+    public ValueTask<PeerResult> ReplicateAsync() =>
+        _changes.Count == 0 ? default : ReplicateAsync(result: default, endsSequence: false);
 
     /// <summary>Steps 4 and 5 for the write of one key. Returns <paramref name="result"/> with its version.</summary>
-    public ValueTask<PeerResult> ReplicateAndEndAsync(in PeerResult result)
-    {
-        _onlyResult[0] = result;
-        return ReplicateAsync(_onlyResult, endsSequence: true);
-    }
+    public ValueTask<PeerResult> ReplicateAndEndAsync(in PeerResult result) =>
+        ReplicateAsync(result, endsSequence: true);
+
+    /// <summary>Returns the version that a write has after step 4.</summary>
+    public ulong GetFinalVersion(ulong version) =>
+        _reissued.TryGetValue(version, out ulong higher) ? GetFinalVersion(higher) : version;
+
+    /// <summary>Returns the result of a write with the version that it has after step 4.</summary>
+    public PeerResult Finish(in PeerResult result) => result with { Version = GetFinalVersion(result.Version) };
 
     /// <summary>Step 5. Without step 4, the changes are replicated in the background.</summary>
     public void Dispose()
@@ -157,20 +166,19 @@ internal sealed class WriteSequence : IDisposable
     }
 
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
-    private async ValueTask<PeerResult> ReplicateAsync(PeerResult[] results, bool endsSequence)
+    private async ValueTask<PeerResult> ReplicateAsync(PeerResult result, bool endsSequence)
     {
         using WriteSequence? ending = endsSequence ? this : null;
-        GroupReplicator replicas = _replicas;
-        Deadline deadline = replicas.CreateDeadline();
+        Deadline deadline = _replicas.CreateDeadline();
         for (int attempt = 1; _changes.Count > 0; attempt++)
         {
-            int callCount = replicas.StartCalls(_changes, _calls, deadline);
+            int callCount = _replicas.StartCalls(_changes, _calls, deadline);
             for (int i = 0; i < callCount; i++) await _calls[i].Completion;
             _changes.Clear();
-            await replicas.PlanRetriesAsync(_calls, _changes, results, deadline, attempt);
+            await _replicas.PlanRetriesAsync(_calls, _changes, _reissued, deadline, attempt);
         }
 
-        return results[0];
+        return Finish(result);
     }
 
     private async ValueTask SendInvalidationsAsync(PeerRequest request)
@@ -198,6 +206,7 @@ internal sealed class WriteSequence : IDisposable
         // After an exception in step 4, a call may still be running.
         if (_changes.Count > 0) _calls.Clear();
         _changes.Clear();
+        _reissued.Clear();
         _nearCache = null;
         _replicas = null!;
         _views = null!;

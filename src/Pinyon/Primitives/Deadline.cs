@@ -50,5 +50,9 @@ internal readonly struct Deadline
     /// </summary>
     public static TimeSpan GetQueueTimeout(TimeSpan timeout) => timeout - (timeout / 3);
 
+    /// <summary>Returns the time between this deadline and another one on the same clock, in either order.</summary>
+    public TimeSpan GetDistance(in Deadline other) =>
+        (_time.GetElapsedTime(other._start, _start) + _timeout - other._timeout).Duration();
+
     public static Deadline After(TimeSpan timeout, TimeProvider time) => new(time, timeout);
 }

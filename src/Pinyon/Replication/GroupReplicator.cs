@@ -61,6 +61,9 @@ internal sealed class GroupReplicator(
     /// </summary>
     public int ReplicaCount => options.ReplicaCount;
 
+    /// <summary>The number of replicas that a write normally waits for.</summary>
+    public int AwaitedCount => options.WaitForReplicas ? options.ReplicaCount : 0;
+
     /// <summary>The number of keys read from a fallback node because their owner was unreachable.</summary>
     public StripedCounter FallbackReads { get; } = new();
 
@@ -90,16 +93,10 @@ internal sealed class GroupReplicator(
     /// Returns whether the owner's write to a slot must wait for another member. Otherwise
     /// <see cref="ForwardToReplicas"/> is enough.
     /// </summary>
-    [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    public bool MustWait(int slot)
-    {
-        foreach (PeerSlots peer in views.Current.States.Recipients)
-        {
-            if (Sender.IsRecipient(peer, slot) && IsAwaited(peer, slot)) return true;
-        }
+    public bool MustWait(int slot) => CountAwaited(slot) > 0;
 
-        return false;
-    }
+    /// <summary>Returns whether a write to a slot must wait for replicas, and not also for a migration.</summary>
+    public bool AwaitsOnlyReplicas(int slot) => CountAwaited(slot) is > 0 and int count && count <= AwaitedCount;
 
     /// <summary>Returns the time until which a write that starts now waits for its replicas.</summary>
     public Deadline CreateDeadline() => Deadline.After(timeout, node.TimeProvider);
@@ -139,14 +136,14 @@ internal sealed class GroupReplicator(
     /// <summary>Finds the writes that must be sent again, and completes when they may be sent.</summary>
     /// <param name="calls">The completed calls, which are emptied.</param>
     /// <param name="retries">Receives the writes.</param>
-    /// <param name="results">
-    /// The results that <see cref="ReplicaWrite.ItemIndex"/> refers to. If a replica had a higher version, the write is
-    /// reissued above that version, and its result is updated.
+    /// <param name="reissued">
+    /// If a replica had a higher version, the write is reissued above it. Receives each new version, by the old one.
     /// </param>
     /// <param name="deadline">The time until which the writer waits.</param>
     /// <param name="attempt">The number of the attempt that the calls belong to, starting at 1.</param>
     public Task PlanRetriesAsync(
-        List<ReplicaCall> calls, List<ReplicaWrite> retries, PeerResult[] results, Deadline deadline, int attempt)
+        List<ReplicaCall> calls, List<ReplicaWrite> retries, Dictionary<ulong, ulong> reissued, Deadline deadline,
+        int attempt)
     {
         List<Rejection>? rejections = null;
         foreach (ReplicaCall call in calls) TakeRejections(call, deadline, ref rejections);
@@ -154,7 +151,7 @@ internal sealed class GroupReplicator(
 
         foreach (IGrouping<ReplicaWrite, Rejection> ofWrite in rejections.GroupBy(static each => each.Write))
         {
-            ReplicaWrite retry = Reissue(ofWrite.Key, ofWrite.Max(each => each.ConflictingVersion), results);
+            ReplicaWrite retry = Reissue(ofWrite.Key, ofWrite.Max(each => each.ConflictingVersion), reissued);
             if (retry != ofWrite.Key || ofWrite.Any(each => each.IsRefusal)) retries.Add(retry);
         }
 
@@ -193,6 +190,18 @@ internal sealed class GroupReplicator(
         return isEarly && Sender.FindStream(member) is { IsEmpty: true };
     }
 
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    private int CountAwaited(int slot)
+    {
+        int count = 0;
+        foreach (PeerSlots peer in views.Current.States.Recipients)
+        {
+            if (Sender.IsRecipient(peer, slot) && IsAwaited(peer, slot)) count++;
+        }
+
+        return count;
+    }
+
     // Even without WaitForReplicas, writers wait while a member's stream is backed up, so that it does not overflow.
     // They also wait while a large collection is being sent, so that they do not outrun the transfer.
     private bool IsAwaited(PeerSlots peer, int slot)
@@ -215,17 +224,14 @@ internal sealed class GroupReplicator(
         Sender.Mark(member, write);
     }
 
-    // Returns the write with a version above a replica's conflicting version, and records that version in the write's
-    // result. Returns the write unchanged if there is no conflict to resolve.
-    private ReplicaWrite Reissue(in ReplicaWrite write, ulong conflictingVersion, PeerResult[] results)
+    // Returns the write with a version above a replica's conflicting version, or unchanged without a conflict.
+    private ReplicaWrite Reissue(in ReplicaWrite write, ulong conflictingVersion, Dictionary<ulong, ulong> reissued)
     {
         if (conflictingVersion == 0) return write;
         ulong version = entries.Reissue(write, conflictingVersion, out ulong previousVersion);
         if (version == 0) return write;
 
-        // The result of a procedure has no version.
-        ref PeerResult result = ref results[write.ItemIndex];
-        if (result.Version != 0 && result.Version == previousVersion) result = result with { Version = version };
+        if (version > previousVersion) reissued[previousVersion] = version;
         return write with { Version = version };
     }
 

@@ -9,8 +9,7 @@ namespace Pinyon.Replication;
 /// <param name="IsRemoval">
 /// True if the key was removed. Otherwise the replica receives the entry as it is stored at the time of sending.
 /// </param>
-/// <param name="ItemIndex">The index of the corresponding item in the original request.</param>
-internal readonly record struct ReplicaWrite(CacheKey Key, ulong Version, bool IsRemoval = false, int ItemIndex = 0)
+internal readonly record struct ReplicaWrite(CacheKey Key, ulong Version, bool IsRemoval = false)
 {
     /// <summary>
     /// Whether an existing entry is being copied, instead of a new write. A copy is sent with its access frequency, and

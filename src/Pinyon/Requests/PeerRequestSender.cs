@@ -49,8 +49,12 @@ internal sealed class PeerRequestSender(
         {
             while (pending.Count > 0)
             {
-                SentRequest sent = CreateRequest(call, pending, batch.Target, ++attempts);
-                PeerReply reply = await SendAsync(call, batch.Target, sent.Request, cancellationToken);
+                StartedRequest? started = ++attempts == 1 ? batch.Started : null;
+                SentRequest sent = started?.Frame ?? CreateRequest(call, pending, batch.Target, attempts);
+                call.RecordWriteAttempt(sent.WritesExpireAt);
+                PeerReply reply =
+                    await (started?.Reply ?? SendAsync(call, batch.Target, sent.Request, cancellationToken));
+                if (started is not null) sent = sent.WithItems(call.GetItems(pending));
                 if (!call.StreamsLargeValue && reply.IsStreamed)
                 {
                     reply = await ReadToEndAsync(call, reply, cancellationToken);
@@ -112,7 +116,8 @@ internal sealed class PeerRequestSender(
     /// Builds the request to one member for the given items, including the write deadline and any request for a read
     /// lease.
     /// </summary>
-    public SentRequest CreateRequest(RoutedRequest call, List<int> indexes, RequestTarget target, int attempts)
+    public SentRequest CreateRequest(
+        RoutedRequest call, List<int> indexes, RequestTarget target, int attempts, IFrameSender? frame = null)
     {
         ulong now = node.Clock.Now;
         ulong baseClock = Math.Max(now, call.GetHighestRejectionClock(indexes));
@@ -124,6 +129,7 @@ internal sealed class PeerRequestSender(
         var header = new PeerHeader(call.View.RingChecksum, now, target.IsRedirected, notAfter, wait)
         {
             FallbackRank = target.Rank,
+            IsSharedFrame = frame is not null,
         };
         NearCacheRequest nearCacheRequest = default;
         bool keepsCopy = call.Operation.IsNearCacheable() || call.Items[0].IsForL1;
@@ -132,8 +138,8 @@ internal sealed class PeerRequestSender(
             nearCacheRequest = nearCache.PrepareRequest(call.View, link, ref header);
         }
 
-        var request = new PeerRequest(call.Operation, group, header, call.GetItems(indexes));
-        return new SentRequest(request, nearCacheRequest, attempts);
+        var request = new PeerRequest(call.Operation, group, header, call.GetItems(indexes)) { FrameSender = frame };
+        return new SentRequest(request, nearCacheRequest, attempts, call.WritesExpireAt);
     }
 
     /// <summary>
@@ -245,5 +251,11 @@ internal sealed class PeerRequestSender(
     /// <param name="Request">The request that was sent.</param>
     /// <param name="NearCacheRequest">The near-cache state that was captured before sending.</param>
     /// <param name="Attempts">The number of attempts to this member, including this request.</param>
-    public readonly record struct SentRequest(PeerRequest Request, NearCacheRequest NearCacheRequest, int Attempts);
+    /// <param name="WritesExpireAt">See <see cref="RoutedRequest.WritesExpireAt"/>.</param>
+    public readonly record struct SentRequest(
+        PeerRequest Request, NearCacheRequest NearCacheRequest, int Attempts, long WritesExpireAt)
+    {
+        public SentRequest WithItems(PeerItem[] items) =>
+            this with { Request = Request with { Items = items, FrameSender = null } };
+    }
 }

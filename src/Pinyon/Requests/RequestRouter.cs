@@ -43,12 +43,15 @@ internal sealed class RequestRouter(
     private static readonly TimeSpan MaxRedirectDelay = TimeSpan.FromMilliseconds(50);
 
     private readonly NearCacheCoordinator? _nearCache = localGroup.NearCache;
-    private readonly PeerRequestSender _sender =
-        new(localGroup.Name, localGroup.Counters, localGroup.NearCache, reassemblyBudget, views, node);
     private readonly LocalRequestHandler _localHandler = new(localGroup, node);
     private readonly FailoverPolicy _failover = new(views, node);
 
     public LocalGroup LocalGroup { get; } = localGroup;
+
+    public ClusterView View => views.Current;
+
+    public PeerRequestSender Sender { get; } =
+        new(localGroup.Name, localGroup.Counters, localGroup.NearCache, reassemblyBudget, views, node);
 
     /// <summary>Serves the reads and writes that need no request.</summary>
     public LocalAccessor Local { get; } = new(localGroup, views, node);
@@ -63,10 +66,10 @@ internal sealed class RequestRouter(
     public Deadline CreateDeadline() => Deadline.After(timeout, node.TimeProvider);
 
     /// <summary>Creates a request that starts now, and gives each item's key its slot in this group.</summary>
-    public RoutedRequest CreateRequest(PeerOperation operation, PeerItem[] items)
+    public RoutedRequest CreateRequest(PeerOperation operation, PeerItem[] items, bool streams = false)
     {
         PeerItem.AssignSlots(items, LocalGroup.SlotMapping);
-        return new RoutedRequest(views.Current, operation, items, CreateDeadline());
+        return new RoutedRequest(views.Current, operation, items, CreateDeadline()) { StreamsLargeValue = streams };
     }
 
     /// <summary>
@@ -150,24 +153,13 @@ internal sealed class RequestRouter(
     {
         LocalGroup.Counters.Gets.Add(1);
         PeerOperation operation = load ? PeerOperation.Load : PeerOperation.Get;
-        PeerItem[] items = [item];
-        var call = new RoutedRequest(views.Current, operation, items, CreateDeadline())
-        {
-            StreamsLargeValue = streamLargeValue,
-        };
-        return RouteSingleAsync(call, static result => ItemMapper.ToEntry(result), cancellationToken);
+        return SendAsync(
+            operation, item, streamLargeValue, static result => ItemMapper.ToEntry(result), cancellationToken);
     }
 
     /// <summary>Reads an entry of any type without loading it. A large value is returned as a stream.</summary>
-    public ValueTask<CacheEntry?> ReadAnyTypeAsync(CacheKey key, CancellationToken cancellationToken)
-    {
-        PeerItem[] items = [ItemMapper.ToItem(key.WithSlot(LocalGroup.SlotMapping))];
-        var call = new RoutedRequest(views.Current, PeerOperation.Get, items, CreateDeadline())
-        {
-            StreamsLargeValue = true,
-        };
-        return RouteSingleAsync(call, ItemMapper.ToEntryOfAnyType, cancellationToken);
-    }
+    public ValueTask<CacheEntry?> ReadAnyTypeAsync(CacheKey key, CancellationToken token) =>
+        SendAsync(PeerOperation.Get, ItemMapper.ToItem(key), streams: true, ItemMapper.ToEntryOfAnyType, token);
 
     /// <summary>
     /// Reads or loads an entry of any type that <see cref="Local"/> could not serve. A large value is returned as a
@@ -177,26 +169,14 @@ internal sealed class RequestRouter(
     public ValueTask<ItemOutcome> LoadAtOwnerAsync(CacheKey key, bool isRepeated, CancellationToken cancellationToken)
     {
         LocalGroup.Counters.Gets.Add(1);
-        PeerItem[] items = [new PeerItem(key.WithSlot(LocalGroup.SlotMapping)) { IsRepeated = isRepeated }];
-        var call = new RoutedRequest(views.Current, PeerOperation.Load, items, CreateDeadline())
-        {
-            StreamsLargeValue = true,
-        };
+        var item = new PeerItem(key) { IsRepeated = isRepeated };
         return node.Meter.StartRequest("get", LocalGroup.Name) is { } watch
             ? watch.CompleteAsync(RouteAsync(), static outcome => ResultTags.ForPresence(outcome.IsFound))
             : RouteAsync();
 
         ValueTask<ItemOutcome> RouteAsync() =>
-            RouteSingleAsync(call, static result => new ItemOutcome(result), cancellationToken);
-    }
-
-    /// <summary>Executes a get or a load on a batch of keys, with one request per owner.</summary>
-    public ValueTask<ItemOutcome[]> ReadManyAsync(RoutedRequest call, CancellationToken cancellationToken)
-    {
-        LocalGroup.Counters.Gets.Add(call.Items.Length);
-        return node.Meter.StartRequest("get_many", LocalGroup.Name) is { } watch
-            ? watch.CompleteAsync(RouteBatchAsync(call, cancellationToken), ResultTags.ForBatch)
-            : RouteBatchAsync(call, cancellationToken);
+            SendAsync(
+                PeerOperation.Load, item, streams: true, static result => new ItemOutcome(result), cancellationToken);
     }
 
     /// <summary>Executes one operation on one key at the key's owner, and returns the result.</summary>
@@ -227,25 +207,38 @@ internal sealed class RequestRouter(
             ? watch.CompleteAsync(RouteBatchAsync(call, cancellationToken), ResultTags.ForBatch)
             : RouteBatchAsync(call, cancellationToken);
 
+    /// <summary>Executes one operation on the items with the given indexes, in shared frames if possible.</summary>
+    /// <returns>The outcomes in the order of the indexes, or none if the items themselves have them.</returns>
+    public ValueTask<ItemOutcome[]> ExecuteBatchAsync(
+        PeerOperation operation, BatchItem[] items, List<int> indexes, Deadline deadline, CancellationToken token)
+    {
+        bool isRead = operation.IsNearCacheable();
+        if (isRead) LocalGroup.Counters.Gets.Add(indexes.Count);
+        return node.Meter.StartRequest(isRead ? PeerOperation.Get : operation, LocalGroup.Name, "_many") is { } watch
+            ? watch.CompleteAsync(ForwardAsync(operation, items, indexes, deadline, token), ResultTags.ForBatch)
+            : ForwardAsync(operation, items, indexes, deadline, token);
+    }
+
     /// <summary>
     /// Executes a batch whose caller may go away. Read-only procedures then end with an error each, and all other
     /// operations continue, because a client may disconnect right after its writes.
     /// </summary>
-    public ValueTask<ItemOutcome[]> ExecuteWhileConnectedAsync(RoutedRequest call, CancellationToken disconnected)
-    {
-        if (call.Operation is not PeerOperation.ReadProcedure) return ExecuteBatchAsync(call, CancellationToken.None);
-        return ReadAsync();
+    public ValueTask<ItemOutcome[]> ExecuteWhileConnectedAsync(RoutedRequest call, CancellationToken disconnected) =>
+        call.Operation is PeerOperation.ReadProcedure
+            ? FailIfDisconnectedAsync(ExecuteBatchAsync(call, disconnected), call.Items.Length, disconnected)
+            : ExecuteBatchAsync(call, CancellationToken.None);
 
-        async ValueTask<ItemOutcome[]> ReadAsync()
+    /// <summary>Turns the cancellation of a batch by its client's disconnection into an error for each item.</summary>
+    public static async ValueTask<ItemOutcome[]> FailIfDisconnectedAsync(
+        ValueTask<ItemOutcome[]> outcomes, int count, CancellationToken disconnected)
+    {
+        try
         {
-            try
-            {
-                return await ExecuteBatchAsync(call, disconnected);
-            }
-            catch (OperationCanceledException) when (disconnected.IsCancellationRequested)
-            {
-                return Array.ConvertAll(call.Items, static _ => ItemOutcome.FromError(ItemOutcome.CreateGoneError()));
-            }
+            return await outcomes;
+        }
+        catch (OperationCanceledException) when (disconnected.IsCancellationRequested)
+        {
+            return [.. Enumerable.Repeat(ItemOutcome.FromError(ItemOutcome.CreateGoneError()), count)];
         }
     }
 
@@ -262,7 +255,7 @@ internal sealed class RequestRouter(
     {
         if (!Local.TryStartWrite(operation, item, out ValueTask<PeerResult> write))
         {
-            return RouteSingleAsync(CreateRequest(operation, [item]), static result => result, cancellationToken);
+            return SendAsync(operation, item, streams: false, static result => result, cancellationToken);
         }
 
         // A write that is waiting for replicas has been applied, so only a completed write can have a failure status.
@@ -271,15 +264,87 @@ internal sealed class RequestRouter(
         return outcome.Error is { } error ? ValueTask.FromException<PeerResult>(error) : new(outcome.Result);
     }
 
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
+    private async ValueTask<ItemOutcome[]> ForwardAsync(
+        PeerOperation operation, BatchItem[] items, List<int> indexes, Deadline deadline, CancellationToken token)
+    {
+        var framed = new FramedCall(this, operation, items, indexes) { Deadline = deadline, Token = token };
+        bool readsNearCache = _nearCache is not null && operation.IsNearCacheable();
+        bool isFramed = UsesFrames(operation, indexes.Count) && framed.TryStart(readsNearCache);
+        if (isFramed)
+        {
+            bool waits = !framed.IsCompleted;
+            await framed;
+            if (framed.IsAnswered && waits) Observe(operation, deadline, framed[0].Key, indexes.Count);
+            if (framed.IsAnswered) return [];
+        }
+
+        var routed = new PeerItem[indexes.Count];
+        for (int i = 0; i < routed.Length; i++) routed[i] = framed[i].ToPeerItem();
+        RoutedRequest call = CreateRequest(operation, routed);
+        call.Deadline = deadline;
+        if (isFramed) framed.HandOver(call);
+        return await RouteBatchAsync(call, token);
+    }
+
+    // Executes one item, in a shared frame if possible.
+    private ValueTask<T> SendAsync<T>(
+        PeerOperation operation, in PeerItem item, bool streams, Func<PeerResult, T> convert, CancellationToken token)
+    {
+        if (UsesFrames(operation, itemCount: 1))
+        {
+            BatchItem[] items = [new BatchItem(item, item.Key.WithSlot(LocalGroup.SlotMapping))];
+            var framed = new FramedCall(this, operation, items, RoutedRequest.SingleIndex)
+            {
+                Deadline = CreateDeadline(),
+                Token = token,
+            };
+            bool isRemote = !framed.View.ServedSlots.Contains(items[0].Key.Slot);
+            if (isRemote && framed.TryStart(readsNearCache: false)) return FinishAsync(framed, streams, convert);
+        }
+
+        return RouteSingleAsync(CreateRequest(operation, [item], streams), convert, token);
+    }
+
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
+    private async ValueTask<T> FinishAsync<T>(FramedCall framed, bool streams, Func<PeerResult, T> convert)
+    {
+        await framed;
+        if (framed.IsAnswered)
+        {
+            Observe(framed.Operation, framed.Deadline, framed[0].Key, itemCount: 1);
+            return convert(framed[0].Outcome.Result);
+        }
+
+        RoutedRequest call = CreateRequest(framed.Operation, [framed[0].ToPeerItem()], streams);
+        framed.HandOver(call);
+        ItemOutcome outcome = (await RouteBatchAsync(call, framed.Token))[0];
+        return outcome.Error is { } error ? throw error : convert(outcome.Result);
+    }
+
+    private bool UsesFrames(PeerOperation operation, int itemCount)
+    {
+        // A frame gains nothing for a lone item. A request that is logged or traced needs a header of its own.
+        if (itemCount == 1 && !OpenFrameTable.IsShared) return false;
+        if (!Local.IsOpen || node.RequestLog.IsEnabled || NodeMeter.IsTracing) return false;
+
+        // A procedure can change a large value, whose replication would delay the other callers.
+        bool writesAnyValue = operation is PeerOperation.WriteProcedure or PeerOperation.UpdateProcedure;
+        return writesAnyValue ? LocalGroup.Replicas.AwaitedCount == 0 : SharedFrame.Supports(operation);
+    }
+
     // Routes a batch: sends each item to its owner, then resolves redirects and failures.
     private async ValueTask<ItemOutcome[]> RouteBatchAsync(RoutedRequest call, CancellationToken cancellationToken)
     {
-        if (!node.StartGate.IsOpen && !await PassStartGateAsync(call, cancellationToken)) return call.Outcomes;
-        LocalGroup.ThrowIfDisabled();
+        if (call.FirstBatches is null)
+        {
+            if (!node.StartGate.IsOpen && !await PassStartGateAsync(call, cancellationToken)) return call.Outcomes;
+            LocalGroup.ThrowIfDisabled();
+        }
 
         // 1. Serve the keys that are in the near cache, and send all other items to their owners in parallel.
-        ValueTask sending = SendBatchesAsync(call, PlanFirstAttempt(call), cancellationToken);
-        bool hasWaited = !sending.IsCompleted;
+        ValueTask sending = SendBatchesAsync(call, call.FirstBatches ?? PlanFirstAttempt(call), cancellationToken);
+        bool hasWaited = !sending.IsCompleted || call.FirstBatches is not null;
         await sending;
 
         // 2. Retry the items that were redirected to another member, or whose member was unreachable.
@@ -293,16 +358,17 @@ internal sealed class RequestRouter(
         return call.Outcomes;
     }
 
-    private void Observe(RoutedRequest call)
+    private void Observe(RoutedRequest call) =>
+        Observe(call.Operation, call.Deadline, call.Items[0].Key, call.Items.Length);
+
+    private void Observe(PeerOperation operation, in Deadline deadline, in CacheKey firstKey, int itemCount)
     {
         // A request for a load lease waits for another caller's load on purpose.
-        if (!call.Operation.IsLoadLeaseOperation()) LocalGroup.Analyzer.RecordRequest(call.Deadline);
+        if (!operation.IsLoadLeaseOperation()) LocalGroup.Analyzer.RecordRequest(deadline);
 
         // Members audit the hits that they serve, but servers do not have the loaders of their clients.
-        if (node.IsClient && call is { Operation: PeerOperation.Load, Items: [var first, ..] })
-        {
-            LocalGroup.Analyzer.HitSampled?.Invoke(first.Key.Bytes.Span, call.Items.Length);
-        }
+        bool isAudited = node.IsClient && operation is PeerOperation.Load;
+        if (isAudited) LocalGroup.Analyzer.HitSampled?.Invoke(firstKey.Bytes.Span, itemCount);
     }
 
     // Sends a single item to its owner, then follows redirects and fails over as RouteBatchAsync does. The first
@@ -326,20 +392,20 @@ internal sealed class RequestRouter(
             List<int> pending = RoutedRequest.SingleIndex;
             try
             {
-                PeerRequestSender.SentRequest sent = _sender.CreateRequest(call, pending, target, attempts: 1);
+                PeerRequestSender.SentRequest sent = Sender.CreateRequest(call, pending, target, attempts: 1);
                 PeerReply reply = await link.SendAsync(sent.Request, call.Deadline.Remaining, cancellationToken);
                 bool isReadyForCaller = call.StreamsLargeValue || !reply.IsStreamed;
-                if (!isReadyForCaller) reply = await _sender.ReadToEndAsync(call, reply, cancellationToken);
-                pending = _sender.ProcessReply(call, pending, target, sent, reply);
+                if (!isReadyForCaller) reply = await Sender.ReadToEndAsync(call, reply, cancellationToken);
+                pending = Sender.ProcessReply(call, pending, target, sent, reply);
             }
             catch (PeerException exception)
             {
-                pending = _sender.RecordFailure(call, pending, target, exception);
+                pending = Sender.RecordFailure(call, pending, target, exception);
             }
 
             if (pending.Count > 0)
             {
-                await _sender.SendBatchAsync(
+                await Sender.SendBatchAsync(
                     call, RoutedRequest.CreateSingleBatch(target), attempts: 1, cancellationToken);
             }
         }
@@ -523,9 +589,9 @@ internal sealed class RequestRouter(
     private ValueTask SendBatchAsync(RoutedRequest call, Batch batch, CancellationToken cancellationToken)
     {
         if (node.RequestLog.IsEnabled) LogTarget(call, batch);
-        ValueTask sending = batch.Target.IsLocal
+        ValueTask sending = batch is { Target.IsLocal: true, Started: null }
             ? _localHandler.HandleAsync(call, batch, cancellationToken)
-            : _sender.SendBatchAsync(call, batch, attempts: 0, cancellationToken);
+            : Sender.SendBatchAsync(call, batch, attempts: 0, cancellationToken);
         return call.TrackBatchAsync is { } trackAsync ? trackAsync(batch, sending) : sending;
     }
 

@@ -76,6 +76,9 @@ internal sealed record RoutedRequest(
     /// <summary>Awaits each batch in the router's place, to learn when a member is called and has answered.</summary>
     public Func<Batch, ValueTask, ValueTask>? TrackBatchAsync { get; set; }
 
+    /// <summary>The batches that a <see cref="FramedCall"/> has left unanswered, or null without one.</summary>
+    public List<Batch>? FirstBatches { get; set; }
+
     /// <summary>The number of redirects after which an item fails with an ownership conflict.</summary>
     public int MaxRedirects { get; set; } = int.MaxValue;
 

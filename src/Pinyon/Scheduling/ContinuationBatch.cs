@@ -16,6 +16,9 @@ internal sealed class ContinuationBatch : IThreadPoolWorkItem
     private volatile bool _isClosed;
     private long? _startedAt;
 
+    /// <summary>Whether the current thread is running a batch.</summary>
+    public static bool IsActive => _current is not null;
+
     /// <summary>Adds an item to the batch that the current thread is running, or returns false.</summary>
     public static bool TryAddToCurrent(IThreadPoolWorkItem item) => _current?.TryAdd(item) is true;
 

@@ -53,6 +53,14 @@ internal sealed class IoThread : PinyonContext
         return Task.Yield();
     }
 
+    /// <summary>Resumes a waiting caller on its context, or else on the thread pool, but never on this stack.</summary>
+    public static void Resume(IThreadPoolWorkItem caller, SynchronizationContext? context)
+    {
+        if (context is not null) context.Post(static state => ((IThreadPoolWorkItem)state!).Execute(), caller);
+        else if (Current is IoThread thread) thread.ResumeOnThreadPool(caller);
+        else ThreadPool.UnsafeQueueUserWorkItem(caller, preferLocal: false);
+    }
+
     /// <summary>Runs a callback on this thread, after the sockets that are ready now. It must not throw.</summary>
     public override void Post(SendOrPostCallback d, object? state)
     {

@@ -16,6 +16,9 @@ internal sealed class WriteCoalescer
 
     private readonly List<IFlushable> _pendingWriters = [];
 
+    /// <summary>Whether the current thread is coalescing writes.</summary>
+    public static bool IsActive => _current is not null;
+
     /// <summary>
     /// If the current thread is coalescing writes, registers <paramref name="writer"/> to be flushed later and returns
     /// true. Otherwise returns false, and the caller must send immediately.

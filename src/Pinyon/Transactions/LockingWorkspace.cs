@@ -44,7 +44,7 @@ internal sealed class LockingWorkspace : TransactionWorkspace
 
         // The next holder of the locks need not wait for the replicas.
         base.Release();
-        await _sequences[0].ReplicateAsync([default]);
+        await _sequences[0].ReplicateAsync();
         return result.Status;
     }
 

@@ -47,7 +47,7 @@ public sealed class PeerListenerTests
 
     [Theory]
     [InlineData("")]
-    [InlineData("pinyon peer \x1\0\x1\0\x1E\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\x6\0pinyon")]
+    [InlineData("pinyon peer \x1\0\x7F\0\x1E\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\x6\0pinyon")]
     public async Task A_connection_beyond_the_limit_closes_the_oldest_connection(string said)
     {
         await using PeerHost host = await PeerHost.StartAsync(

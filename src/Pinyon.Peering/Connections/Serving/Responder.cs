@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Collections.Concurrent;
 using Pinyon.Messages;
 using Pinyon.Peering.Codecs;
@@ -64,6 +65,19 @@ internal sealed class Responder(Multiplexer connection, PeerPortContext context,
             return;
         }
 
+        if (request.Header.IsSharedFrame) request.Detach = CreateDetach(requestId);
+        Start(requestId, request, message.Length);
+    }
+
+    private Action<int, PeerRequest> CreateDetach(uint frameId) => (position, request) =>
+    {
+        _writer.TryAdd(frameId, FrameType.Detached, (byte)position, static (first, frame) => frame.Write([first]));
+        long bytes = request.Items.Sum(static item => FrameItem.Size + item.KeyBytes + item.Length);
+        Start(frameId + 1 + (uint)position, request, (int)bytes);
+    };
+
+    private void Start(uint requestId, PeerRequest request, int requestBytes)
+    {
         // 2. Reject the request if too many of its category are in progress. A rejected request has no effect.
         PeerOperation operation = request.Operation;
         if (!_limiter.HasPermit(operation))
@@ -81,13 +95,13 @@ internal sealed class Responder(Multiplexer connection, PeerPortContext context,
         ValueTask<PeerReply> reply = mustWait ? HandleWhenReadAsync(request, token) : HandleAsync(request, token);
         if (reply.IsCompletedSuccessfully)
         {
-            SendReply(requestId, reply.Result, message.Length);
+            SendReply(requestId, reply.Result, requestBytes);
             if (cancellation is not null) ReturnCancellationSource(cancellation);
             return;
         }
 
         // 4. The handler is still running. Send its reply later, so that this thread can continue reading.
-        _ = ReplyWhenCompletedAsync(requestId, operation, message.Length, reply, cancellation);
+        _ = ReplyWhenCompletedAsync(requestId, operation, requestBytes, reply, cancellation);
     }
 
     public void OnLargeRequest(IncomingTransfer transfer)

@@ -1,0 +1,164 @@
+using System.Runtime.CompilerServices;
+using Pinyon.Cluster;
+using Pinyon.FrontEnds;
+using Pinyon.Messages;
+
+namespace Pinyon.Requests;
+
+/// <summary>
+/// The first attempt of a caller's small items, which travel in shared frames. Start the call, await it, and unless it
+/// <see cref="IsAnswered"/>, hand it over to the <see cref="RequestRouter"/>.
+/// </summary>
+/// <param name="router">The router of the items' group.</param>
+/// <param name="operation">The operation of all items.</param>
+/// <param name="items">The caller's items, which receive their results.</param>
+/// <param name="indexes">The indexes of the items to send.</param>
+internal sealed class FramedCall(RequestRouter router, PeerOperation operation, BatchItem[] items, List<int> indexes)
+    : ICriticalNotifyCompletion, IThreadPoolWorkItem
+{
+    private readonly List<FramedBatch> _batches = [];
+    private CancellationTokenRegistration _registration;
+    private Action? _continuation;
+    private SynchronizationContext? _context;
+
+    /// <summary>The number of unanswered batches, plus one until the caller has begun to wait.</summary>
+    private int _pending = 1;
+
+    public RequestRouter Router => router;
+
+    public PeerOperation Operation => operation;
+
+    public ClusterView View { get; } = router.View;
+
+    public required Deadline Deadline { get; init; }
+
+    /// <summary>Cancels the wait for the results.</summary>
+    public required CancellationToken Token { get; init; }
+
+    public string? ProcedureName => (this[0].Detail as PeerProcedure)?.Name;
+
+    /// <summary>Whether each item has its final outcome, once the call has been awaited.</summary>
+    public bool IsAnswered { get; private set; } = true;
+
+    public bool IsCompleted => Volatile.Read(ref _pending) == 1;
+
+    public ref BatchItem this[int position] => ref items[indexes[position]];
+
+    /// <summary>Appends each item to the open frame of its owner, or returns false if they do not all fit.</summary>
+    /// <param name="readsNearCache">Whether the items that are in the near cache are served from there.</param>
+    public bool TryStart(bool readsNearCache)
+    {
+        if (Token.IsCancellationRequested || !FitsFrames()) return false;
+
+        // Writes share a frame only if they wait for the same replicas, so that a slow replica delays no other write.
+        int replicaCount = operation.IsWrite() && OpenFrameTable.IsInTurn ? router.LocalGroup.Replicas.AwaitedCount : 0;
+        for (int i = 0; i < indexes.Count; i++)
+        {
+            ref BatchItem item = ref this[i];
+            int rank = View.ChooseTarget(item.Key.Slot, out MemberLink? link);
+            if (readsNearCache && rank == 0 && link is not null && TryReadNearCache(link, ref item)) continue;
+
+            long replicas = 0;
+            for (int r = 1; r <= replicaCount; r++) replicas = (replicas << 16) + View.Slots.MemberAt(item.Key.Slot, r);
+            GetBatch(link, rank, replicas).Add(i);
+        }
+
+        _pending += _batches.Count;
+        foreach (FramedBatch batch in _batches)
+        {
+            if (batch.Target.Rank == 0) OpenFrameTable.Append(batch);
+            else batch.Complete([], []);
+        }
+
+        _registration = Token.UnsafeRegister(static call => ((FramedCall)call!).OnCancelled(), this);
+        return true;
+    }
+
+    /// <summary>Records that a batch waits no longer, and resumes the caller after the last one.</summary>
+    /// <param name="results">The results that the batch's frame has returned.</param>
+    /// <param name="isWhole">Whether each item of the batch has one.</param>
+    public void OnBatchEnded(ReadOnlySpan<FrameResult> results, bool isWhole)
+    {
+        if (!isWhole) IsAnswered = false;
+        foreach (ref readonly FrameResult result in results)
+        {
+            bool needsLoad = result.IsNotLoaded && router.LocalGroup.HasLoader;
+            if (needsLoad || !IsSuccess(result.Status)) IsAnswered = false;
+        }
+
+        if (Interlocked.Decrement(ref _pending) == 0) IoThread.Resume(this, _context);
+    }
+
+    /// <summary>Lets a request with the same items continue from the results and replies of this call.</summary>
+    public void HandOver(RoutedRequest request)
+    {
+        request.View = View;
+        request.Deadline = Deadline;
+        request.FirstBatches =
+            [.. _batches.Where(each => each.FramedCount < each.Count).Select(each => each.GetRest())];
+        for (int i = 0; i < indexes.Count; i++)
+        {
+            request.Outcomes[i] = this[i].FrameStatus is null
+                ? this[i].Outcome
+                : FailureMapper.ToOutcome(this[i].Outcome.Result, operation, request.Items[i]);
+        }
+    }
+
+    public FramedCall GetAwaiter() => this;
+
+    public void GetResult() => _registration.Unregister();
+
+    public void OnCompleted(Action continuation) => UnsafeOnCompleted(continuation);
+
+    public void UnsafeOnCompleted(Action continuation)
+    {
+        _continuation = continuation;
+        _context = SynchronizationContext.Current;
+        OnBatchEnded([], isWhole: true);
+    }
+
+    void IThreadPoolWorkItem.Execute() => _continuation!();
+
+    private bool FitsFrames()
+    {
+        if (indexes.Count > SharedFrame.MaxBatchItems) return false;
+        string? procedureName = ProcedureName;
+        long bytes = 0;
+        foreach (int index in indexes)
+        {
+            ref BatchItem item = ref items[index];
+            if (!item.FitsFrame || (item.Detail is PeerProcedure call && call.Name != procedureName)) return false;
+            bytes += FrameItem.Size + item.Key.Bytes.Length + item.Value.Length;
+        }
+
+        return bytes <= SharedFrame.MaxBatchBytes;
+    }
+
+    private bool IsSuccess(PeerStatus status) => operation switch
+    {
+        PeerOperation.Get or PeerOperation.Load => status is PeerStatus.Found or PeerStatus.NotFound,
+        PeerOperation.Set => status is PeerStatus.Stored,
+        PeerOperation.Delete => status is PeerStatus.Removed or PeerStatus.NotFound,
+        _ => status is PeerStatus.Executed,
+    };
+
+    private bool TryReadNearCache(MemberLink owner, ref BatchItem item)
+    {
+        if (!router.LocalGroup.NearCache!.TryRead(View, owner, item.Key, out PeerResult cached)) return false;
+        item.SetOutcome([new ItemOutcome(cached.Trim(item.Detail as PeerReadOptions))], index: 0);
+        return true;
+    }
+
+    private FramedBatch GetBatch(MemberLink? link, int rank, long replicas)
+    {
+        foreach (FramedBatch batch in _batches)
+        {
+            if (batch.Target.Link == link && batch.Target.Rank == rank && batch.Replicas == replicas) return batch;
+        }
+
+        _batches.Add(new FramedBatch(this, new RequestTarget(link, Rank: rank), replicas));
+        return _batches[^1];
+    }
+
+    private void OnCancelled() => _batches.ForEach(batch => batch.Fail(new OperationCanceledException(Token), default));
+}
