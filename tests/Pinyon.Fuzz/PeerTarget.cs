@@ -206,7 +206,7 @@ internal sealed class PeerTarget : IFuzzTarget
         int detached = 0;
         for (var reader = new SharedFrame(frame.Items[0].Value); reader.MoveNext();) count++;
         frame.Detach = (_, request) => detached += request.Items.Length;
-        PeerResult reply = _owner.Value.GetLocalGroup("default").Executor
+        PeerResult reply = _owner.Value.GetGroup("default").Router.LocalGroup.Executor
             .ExecuteAsync(frame, CancellationToken.None).AsTask().Result[0];
         Check.That(ReadResults(reply.Value.Span, count)?.Count(each => each.Status is PeerStatus.NotSent) == detached);
     }

@@ -1,3 +1,5 @@
+using Pinyon.Messages;
+
 namespace Pinyon.Simulation.Tests;
 
 /// <summary>Changes the members of a simulation, and reports each change to <see cref="FailureWindows"/>.</summary>
@@ -130,7 +132,10 @@ internal sealed class MemberChanges(World world)
         // Otherwise the writes would be retried and applied twice.
         while (node.OpenTransactions > 0) await world.PassAsync(DrainStep);
         var open = world.Callers.SelectMany(each => each.Process.Writes).Where(write => write.To == node.Member.Name);
-        for (var before = open.ToArray(); open.Any(before.Contains);) await world.PassAsync(DrainStep);
+
+        // A request that is detached from an open frame has the frame's header.
+        IEnumerable<PeerHeader> headers = open.Select(write => write.Request.Header);
+        for (PeerHeader[] before = [.. headers]; headers.Any(before.Contains);) await world.PassAsync(DrainStep);
         world.Events.Add($"{node.Member.Name} exits");
         world.Stop(node);
     }

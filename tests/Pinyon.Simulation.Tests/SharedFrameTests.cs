@@ -31,6 +31,7 @@ public sealed class SharedFrameTests
     private readonly List<string> _calls = [];
     private int _frameDelay;
     private int _frameReplyDelay;
+    private int _callsBeforeFrameReply;
     private int _nextKey;
 
     public SharedFrameTests() =>
@@ -188,15 +189,64 @@ public sealed class SharedFrameTests
     public void A_cancellation_ends_only_its_own_callers_wait() => Run(async () =>
     {
         CacheKey key = (await StoreAsync(1))[0];
+        CacheKey otherKey = NextKey();
+        await _nodes[2].GetGroup("g").SetAsync(otherKey, Value);
         _frameDelay = 300;
         using var cancellation = new CancellationTokenSource(TimeSpan.FromMilliseconds(10), _time);
         Task cancelled = Callers[0].GetAsync(key, cancellation.Token).AsTask();
-        Task other = TimeHitAsync(Callers[0], key);
+        Task<CacheEntry?> other = Callers[0].GetAsync(otherKey).AsTask();
 
         await EndAsync(cancelled);
 
         (cancelled.IsCanceled, other.IsCompleted).ShouldBe((true, false));
-        await other;
+        (await other)!.Value.Bytes.ToArray().ShouldBe(Value.Bytes.ToArray());
+    });
+
+    [Fact]
+    public void A_cancelled_caller_frees_the_large_value_that_was_detached_for_it() => Run(async () =>
+    {
+        CacheKey[] keys = [.. await StoreAsync(1), .. await StoreAsync(1, length: 4 << 20)];
+        _frameReplyDelay = 300;
+        using var cancellation = new CancellationTokenSource(TimeSpan.FromMilliseconds(100), _time);
+
+        await EndAsync(Callers[0].GetManyAsync(keys, cancellation.Token).AsTask());
+        await PassAsync(10);
+
+        _nodes[0].Budgets.RepliesReceived.UsedBytes.ShouldBe(0);
+    });
+
+    [Fact]
+    public void A_slow_owner_does_not_delay_the_callers_own_loads() => Run(async () =>
+    {
+        CacheKey local = Enumerable.Range(0, 99).Select(i => $"{i}").First(key => _nodes[0].GetOwner(key).Name == "a");
+        _frameDelay = 4000;
+
+        (await Callers[0].GetManyAsync([local, NextKey()]))[0].Entry.ShouldNotBeNull();
+    });
+
+    [Fact]
+    public void Writes_of_a_key_that_are_not_awaited_reach_its_owner_in_order() => Run(async () =>
+    {
+        foreach (CacheGroup caller in Callers)
+        {
+            CacheKey key = NextKey();
+            Task[] writes = [caller.SetAsync(key, Value).AsTask(), caller.RemoveAsync(key).AsTask()];
+            await Task.WhenAll([.. writes, caller.SetAsync(key, Value).AsTask()]);
+            _nodes[2].GetLocalGroup("g").KeyReader.Contains(key).ShouldBeTrue();
+
+            await Task.WhenAll(
+                caller.RemoveAsync(key).AsTask(), caller.SetAsync(key, Value with { Flags = 1 }).AsTask());
+            _nodes[2].GetLocalGroup("g").KeyReader.Contains(key).ShouldBeTrue();
+        }
+    });
+
+    [Fact]
+    public void A_frame_is_answered_after_one_time_slice_and_before_its_detached_items() => Run(async () =>
+    {
+        await Task.WhenAll(Enumerable.Range(0, 8).Select(_ => CallAsync(Callers[0], NextKey(), "slow")));
+
+        _callsBeforeFrameReply.ShouldBe(1);
+        _calls.Count.ShouldBe(8);
     });
 
     [Fact]
@@ -301,6 +351,7 @@ public sealed class SharedFrameTests
     private void Start(Member member, Action<GroupOptions>? configure)
     {
         var group = new GroupOptions { Name = "g", EnableNearCache = false };
+        group.LoadScheduler = TaskScheduler.FromCurrentSynchronizationContext();
         group.Loader = async (key, _, _) =>
         {
             await PassAsync(LoadMilliseconds);
@@ -320,6 +371,7 @@ public sealed class SharedFrameTests
         {
             string argument = Encoding.ASCII.GetString(input.Span);
             if (argument.EndsWith("long", StringComparison.Ordinal)) view.Meter.Add(2 * WorkMeter.SliceCost);
+            if (argument is "slow") _time.Advance(TimeSpan.FromMilliseconds(2));
             _calls.Add(argument);
             return argument is "failing" ? throw new InvalidOperationException(argument) : default;
         });
@@ -338,7 +390,9 @@ public sealed class SharedFrameTests
             test._received.Add((member, request));
             if (request.Header.IsSharedFrame) await test.PassAsync(test._frameDelay);
             PeerReply reply = await inner.HandleAsync(request, cancellationToken);
-            if (request.Header.IsSharedFrame) await test.PassAsync(test._frameReplyDelay);
+            if (!request.Header.IsSharedFrame) return reply;
+            test._callsBeforeFrameReply = test._calls.Count;
+            await test.PassAsync(test._frameReplyDelay);
             return reply;
         }
     }

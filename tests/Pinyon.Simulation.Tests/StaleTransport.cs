@@ -19,7 +19,7 @@ internal sealed class StaleTransport(IPeerTransport inner, TimeProvider time, Ti
         public async ValueTask<PeerReply> SendAsync(
             PeerRequest request, TimeSpan timeout, CancellationToken cancellationToken)
         {
-            if (request.Operation is not PeerOperation.Get || request.Items.Length != 1)
+            if (request.Operation is not PeerOperation.Get || request.Items.Length != 1 || request.Header.IsSharedFrame)
             {
                 return await inner.SendAsync(request, timeout, cancellationToken);
             }

@@ -68,7 +68,7 @@ internal static class ScriptCommands
         if (FindShortCall(session, row, arguments) is not { } call) return null;
         CacheGroup group = session.Server.Node.GetGroup(session.GroupName);
         bool hasOwner = call.Keys.Length > 0 || group.Api.Local.HasSingleOwner;
-        return hasOwner ? new ForwardedScript(row, session.Store(arguments), call) : null;
+        return hasOwner ? new ForwardedScript(row, session.Store(arguments), call) { Series = call.Script } : null;
     }
 
     // Returns the call of a small script that this node knows, or null if the call needs preparation or is invalid.

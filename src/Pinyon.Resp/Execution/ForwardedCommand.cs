@@ -16,7 +16,7 @@ internal abstract class ForwardedCommand(Command row, StoredCommand stored)
     /// <summary>The length that <see cref="Pipeline.EarlyReplies"/> had when the command arrived.</summary>
     public int EarlyRepliesEnd { get; set; }
 
-    /// <summary>The index of the command's first operation in its pipeline's batch, or -1 if it has none.</summary>
+    /// <summary>The index of the command's operation in its pipeline's batch, or -1 for none or several.</summary>
     public int Index { get; protected set; } = -1;
 
     /// <summary>The hash of the argument after the name if that is a key, and otherwise 0.</summary>
@@ -28,7 +28,7 @@ internal abstract class ForwardedCommand(Command row, StoredCommand stored)
     /// <summary>
     /// Null if the command may overtake any command on other keys. Otherwise it overtakes only those of its series.
     /// </summary>
-    public virtual object? Series { get; set; }
+    public object? Series { get; set; }
 
     /// <summary>Whether later commands outside the <see cref="Series"/> may take effect first.</summary>
     public virtual bool CanBeOvertaken => true;
@@ -46,7 +46,7 @@ internal abstract class ForwardedCommand(Command row, StoredCommand stored)
     /// <summary>Adds the command's operations to the pipeline's batch.</summary>
     public abstract void AddTo(Pipeline pipeline);
 
-    /// <summary>Writes one reply and releases the command's operations, of which the first has run.</summary>
+    /// <summary>Writes one reply and releases the operations. That of <see cref="Index"/> has run.</summary>
     /// <exception cref="CacheException">The command failed, and nothing has been written.</exception>
     public abstract ValueTask WriteReplyAsync(Pipeline pipeline, RespWriter output);
 }

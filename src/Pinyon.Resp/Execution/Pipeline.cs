@@ -216,6 +216,7 @@ internal sealed class Pipeline(RespSession session, CacheGroup group, RespProced
             }
             catch (CacheException exception)
             {
+                if (command.Index >= 0) Batch.Release(command.Index);
                 output.WriteError(FailureErrors.ToError(exception));
             }
 

@@ -56,8 +56,6 @@ internal abstract class SplitCommand(DataCommand row, StoredCommand stored) : Fo
             bool isPlain = part.KeyNumbers is null && Row.Route is not DataRoute.Count;
             part.Index = isPlain ? AddOperation(pipeline, part.FirstKeyNumber) : AddProcedure(pipeline, part);
         }
-
-        Index = Parts[0].Index;
     }
 
     /// <summary>Starts the next step, or returns false if no keys remain.</summary>

@@ -12,8 +12,6 @@ internal sealed class ForwardedScript(Command row, StoredCommand stored, ScriptC
 {
     private ScriptCall _call = script;
 
-    public override object Series => _call.Script;
-
     public override bool CanBeOvertaken { get; } = script.Script.UsesOnlyDeclaredKeys;
 
     public override int KeyCount => Math.Max(_call.Keys.Length, 1);

@@ -12,8 +12,6 @@ internal sealed class ForwardedExec(Command row, StoredCommand stored, MultiStat
 {
     private TransactionPart _part = null!;
 
-    public override object Series => typeof(MultiState);
-
     public override bool CanBeOvertaken => false;
 
     public override int KeyCount => state.QueuedKeys;
@@ -36,7 +34,8 @@ internal sealed class ForwardedExec(Command row, StoredCommand stored, MultiStat
             if (session.FindAccessError(data, call.Arguments) is not null) return null;
         }
 
-        return open.Commands.Count > 0 ? new ForwardedExec(row, session.Store(arguments), open) : null;
+        if (open.Commands.Count == 0) return null;
+        return new ForwardedExec(row, session.Store(arguments), open) { Series = typeof(MultiState) };
     }
 
     public override void OnAdded(RespSession session)

@@ -162,9 +162,11 @@ internal sealed class InProcessPeer(
         ExchangeGroups(handler);
         if (!_isOpen) Open(handler);
         else if (request.NeedsWatermarks) SendWatermarks(handler);
-        request.Detach = (position, detached) => frame!.OnDetached(position, (sent, timeout, cancellation) =>
-            AwaitReplyAsync(
-                sent, timeout, token => ReplyAsync(receiver, detached, token).WaitAsync(token), cancellation));
+        request.Detach = (position, detached) =>
+        {
+            Task<PeerReply> reply = ReplyAsync(receiver, detached, CancellationToken.None);
+            frame!.OnDetached(position, (sent, time, token) => AwaitReplyAsync(sent, time, reply.WaitAsync, token));
+        };
         return await ReplyAsync(receiver, request, cancellationToken);
     }
 

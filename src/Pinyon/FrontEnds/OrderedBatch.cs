@@ -176,6 +176,7 @@ internal sealed class OrderedBatch(RequestRouter router, int capacity)
         entry.State = State.Finished;
         if (!entry.ReturnsValues) return;
 
+        entry.ReturnsValues = false;
         _valueBytes -= _items[index].ResultLength;
         _items[index].ClearOutcome();
     }

@@ -73,6 +73,13 @@ internal ref struct SharedFrame(ReadOnlyMemory<byte> frame)
         return reader._end == reader._bytes.Length;
     }
 
+    public static int CountCallers(ReadOnlyMemory<byte> frame)
+    {
+        int count = 0;
+        for (var reader = new SharedFrame(frame); reader.MoveNext();) count += reader.Item.StartsBatch ? 1 : 0;
+        return count;
+    }
+
     public bool MoveNext()
     {
         if (_bytes.Length - _end < FrameItem.Size) return false;

@@ -18,7 +18,7 @@ namespace Pinyon.Operations;
 internal sealed class FrameExecutor(
     PeerRequest request, Caller caller, LocalGroup group, ViewPublisher views, NodeContext node)
 {
-    /// <summary>The length of the values with which a reply still needs neither a transfer nor a budget.</summary>
+    /// <summary>The limit for a reply's values, which keeps it below the 64 KB from which it is streamed.</summary>
     private const int MaxValueBytes = 56 << 10;
 
     [ThreadStatic]
@@ -29,13 +29,19 @@ internal sealed class FrameExecutor(
     private WriteSequence? _sequence;
     private int _count;
 
-    /// <summary>The length of the current caller's results, which exceeds any limit after a failed procedure.</summary>
+    /// <summary>The length of the current caller's results.</summary>
     private long _batchBytes;
 
-    /// <summary>The timestamp at which the current caller's procedures have used a time slice, or 0 before.</summary>
+    /// <summary>Whether a procedure of the current caller has failed, so that its followers are skipped.</summary>
+    private bool _hasBatchFailed;
+
+    /// <summary>The timestamp at which the frame's procedures have used a time slice, or 0 before the first.</summary>
     private long _sliceEndsAt;
 
     private int FreeBytes => MaxValueBytes - _values.WrittenCount;
+
+    /// <summary>What a follower compares with its <see cref="PeerProcedure.MaxEarlierBytes"/>.</summary>
+    private long EarlierBytes => _hasBatchFailed ? long.MaxValue : _batchBytes;
 
     public async ValueTask<OperationResults> ExecuteAsync()
     {
@@ -87,7 +93,7 @@ internal sealed class FrameExecutor(
             {
                 rest = null;
                 _batchBytes = 0;
-                _sliceEndsAt = 0;
+                _hasBatchFailed = false;
             }
 
             var key = new KeySpan(new EntryKey(frame.Key, hashes[i]), group.SlotMapping.GetSlot(frame.Key));
@@ -100,7 +106,7 @@ internal sealed class FrameExecutor(
             if (rest is null) _detached.Add((i, rest = []));
 
             // Copy the item, because the limit for waiting requests does not count the rest of the frame.
-            PeerItem item = frame.ToItem(request, key.Copy(group.SlotMapping), _batchBytes);
+            PeerItem item = frame.ToItem(request, key.Copy(group.SlotMapping), EarlierBytes);
             rest.Add(item with { Value = frame.Value.ToArray() });
             results[i].Status = PeerStatus.NotSent;
         }
@@ -176,7 +182,7 @@ internal sealed class FrameExecutor(
         if (_sliceEndsAt == 0) _sliceEndsAt = now + TimeSlice.GetTicks(node.TimeProvider);
         if (now > _sliceEndsAt) return false;
 
-        PeerItem item = frame.ToItem(request, frame.GetKey(key.Hash, key.Slot, group.SlotMapping), _batchBytes);
+        PeerItem item = frame.ToItem(request, frame.GetKey(key.Hash, key.Slot, group.SlotMapping), EarlierBytes);
         PeerProcedure call = item.Procedure!;
         if (call.MaxEarlierBytes < 0 || FreeBytes <= 0) return false;
 
@@ -190,7 +196,8 @@ internal sealed class FrameExecutor(
 
         ReadOnlySpan<byte> value = hasFailed ? Encoding.UTF8.GetBytes(run.ErrorMessage) : run.Value.Span;
         _values.Write(value);
-        _batchBytes += hasFailed ? uint.MaxValue : value.Length;
+        _batchBytes += value.Length;
+        _hasBatchFailed |= hasFailed;
         result.Status = run.Status;
         result.ValueLength = value.Length;
         return true;

@@ -26,7 +26,7 @@ internal struct BatchItem
     /// <inheritdoc cref="PeerItem.IsRepeated"/>
     public bool IsRepeated;
 
-    /// <summary>The next item that its <see cref="FramedBatch"/> has, as a position in the caller's indexes.</summary>
+    /// <summary>Links the items of a <see cref="FramedBatch"/>: the position of the next one in their call.</summary>
     public byte Next;
 
     /// <summary>The boxed <see cref="PeerItem"/> if it has a condition or metadata, and otherwise null.</summary>
@@ -77,7 +77,7 @@ internal struct BatchItem
     public readonly PeerItem ToPeerItem() => (_options as PeerItem? ?? new(Key, Value, TimeToLive: TimeToLive))
         with { Key = Key, Detail = Detail, IsRepeated = IsRepeated };
 
-    /// <summary>Gets the value of an outcome that is a success or a miss, unless it is a collection.</summary>
+    /// <summary>Gets the value of an outcome that is a string, a miss or the result of a procedure.</summary>
     /// <param name="value">The string that was read or the procedure's result, or null if the key is missing.</param>
     public readonly bool TryGetValue(out ReadOnlyMemory<byte>? value)
     {
@@ -86,7 +86,7 @@ internal struct BatchItem
         if (_outcomes?[_position] is { Error: not null } or { Type: not EntryType.String }) return false;
         if (status is PeerStatus.NotFound) return true;
         value = _outcomes?[_position].Value ?? new ReadOnlyMemory<byte>(_resultBytes, _position, _result.ValueLength);
-        return status is PeerStatus.Found or PeerStatus.Stored or PeerStatus.Executed;
+        return status is PeerStatus.Found or PeerStatus.Executed;
     }
 
     public void SetResult(in FrameResult result, byte[] bytes, int start)

@@ -1,13 +1,14 @@
 using System.Buffers;
+using Pinyon.Cluster;
 using Pinyon.Messages;
 
 namespace Pinyon.Requests;
 
 /// <summary>The items of a <see cref="FramedCall"/> that go into one <see cref="OpenFrame"/>.</summary>
 /// <param name="call">The caller's request.</param>
-/// <param name="target">The member that serves the items.</param>
+/// <param name="owner">The link to the member that serves the items, or null for this node.</param>
 /// <param name="replicas">Identifies the replicas that the items wait for.</param>
-internal sealed class FramedBatch(FramedCall call, RequestTarget target, long replicas)
+internal sealed class FramedBatch(FramedCall call, MemberLink? owner, long replicas)
 {
     private int _first;
     private int _last;
@@ -16,13 +17,13 @@ internal sealed class FramedBatch(FramedCall call, RequestTarget target, long re
 
     public FramedCall Call => call;
 
-    public RequestTarget Target => target;
+    public MemberLink? Owner => owner;
 
     public long Replicas => replicas;
 
     public int Count { get; private set; }
 
-    /// <summary>The number of leading items that the frame's reply answers. The router takes the others.</summary>
+    /// <summary>The number of leading items whose outcomes come from the frame. The router takes the others.</summary>
     public int FramedCount { get; private set; }
 
     /// <summary>The position of the first item in the frame.</summary>
@@ -65,10 +66,11 @@ internal sealed class FramedBatch(FramedCall call, RequestTarget target, long re
         }
     }
 
-    /// <summary>Records the results of the first <see cref="FramedCount"/> items, and their bytes.</summary>
+    /// <summary>Records the batch's part of the frame's reply: its results, and their values.</summary>
     public void Complete(ReadOnlySpan<FrameResult> results, byte[] bytes)
     {
         if (!TryEnd()) return;
+        results = results[..FramedCount];
         int position = _first;
         int start = 0;
         foreach (ref readonly FrameResult result in results)
@@ -88,7 +90,7 @@ internal sealed class FramedBatch(FramedCall call, RequestTarget target, long re
         if (!TryEnd()) return;
 
         // Detached items fail together with the earlier ones, whose retry must not take effect after them.
-        if (FramedCount > 0) _rest = new(frame, ValueTask.FromException<PeerReply>(error));
+        if (FramedCount > 0) _rest = new(frame, FailAfterAsync(_rest, error));
         FramedCount = 0;
         call.OnBatchEnded([], isWhole: false);
     }
@@ -102,7 +104,21 @@ internal sealed class FramedBatch(FramedCall call, RequestTarget target, long re
             if (i >= FramedCount) positions.Add(position);
         }
 
-        return new Batch(target, positions) { Started = _rest };
+        return new Batch(new RequestTarget(owner), positions) { Started = _rest };
+    }
+
+    private static async ValueTask<PeerReply> FailAfterAsync(StartedRequest? detached, Exception error)
+    {
+        try
+        {
+            if (detached is not null) (await detached.Reply).Dispose();
+        }
+        catch (PeerException)
+        {
+            // Report the frame's error, which also concerns the items that were not detached.
+        }
+
+        throw error;
     }
 
     // The reply, a timeout and a cancellation arrive on different threads.

@@ -2,6 +2,7 @@ using System.Runtime.CompilerServices;
 using Pinyon.Cluster;
 using Pinyon.FrontEnds;
 using Pinyon.Messages;
+using Pinyon.Operations;
 
 namespace Pinyon.Requests;
 
@@ -60,16 +61,11 @@ internal sealed class FramedCall(RequestRouter router, PeerOperation operation, 
 
             long replicas = 0;
             for (int r = 1; r <= replicaCount; r++) replicas = (replicas << 16) + View.Slots.MemberAt(item.Key.Slot, r);
-            GetBatch(link, rank, replicas).Add(i);
+            GetBatch(link, replicas).Add(i);
         }
 
         _pending += _batches.Count;
-        foreach (FramedBatch batch in _batches)
-        {
-            if (batch.Target.Rank == 0) OpenFrameTable.Append(batch);
-            else batch.Complete([], []);
-        }
-
+        foreach (FramedBatch batch in _batches) OpenFrameTable.Append(batch);
         _registration = Token.UnsafeRegister(static call => ((FramedCall)call!).OnCancelled(), this);
         return true;
     }
@@ -86,7 +82,7 @@ internal sealed class FramedCall(RequestRouter router, PeerOperation operation, 
             if (needsLoad || !IsSuccess(result.Status)) IsAnswered = false;
         }
 
-        if (Interlocked.Decrement(ref _pending) == 0) IoThread.Resume(this, _context);
+        CountDown();
     }
 
     /// <summary>Lets a request with the same items continue from the results and replies of this call.</summary>
@@ -114,10 +110,23 @@ internal sealed class FramedCall(RequestRouter router, PeerOperation operation, 
     {
         _continuation = continuation;
         _context = SynchronizationContext.Current;
-        OnBatchEnded([], isWhole: true);
+        CountDown();
     }
 
     void IThreadPoolWorkItem.Execute() => _continuation!();
+
+    private void CountDown()
+    {
+        if (Interlocked.Decrement(ref _pending) == 0) IoThread.Resume(this, _context);
+    }
+
+    // The router takes over only after all frames, which must not delay a fallback node or a load on this node.
+    private bool NeedsRouter(in CacheKey key)
+    {
+        if (View.GetOwnerLink(key.Slot) is { } owner) return owner.State is LinkState.Down;
+        LocalGroup group = router.LocalGroup;
+        return operation is PeerOperation.Load && group.HasLoader && !group.KeyReader.Contains(key);
+    }
 
     private bool FitsFrames()
     {
@@ -127,7 +136,8 @@ internal sealed class FramedCall(RequestRouter router, PeerOperation operation, 
         foreach (int index in indexes)
         {
             ref BatchItem item = ref items[index];
-            if (!item.FitsFrame || (item.Detail is PeerProcedure call && call.Name != procedureName)) return false;
+            if (!item.FitsFrame || NeedsRouter(item.Key)) return false;
+            if (item.Detail is PeerProcedure call && call.Name != procedureName) return false;
             bytes += FrameItem.Size + item.Key.Bytes.Length + item.Value.Length;
         }
 
@@ -149,14 +159,14 @@ internal sealed class FramedCall(RequestRouter router, PeerOperation operation, 
         return true;
     }
 
-    private FramedBatch GetBatch(MemberLink? link, int rank, long replicas)
+    private FramedBatch GetBatch(MemberLink? link, long replicas)
     {
         foreach (FramedBatch batch in _batches)
         {
-            if (batch.Target.Link == link && batch.Target.Rank == rank && batch.Replicas == replicas) return batch;
+            if (batch.Owner == link && batch.Replicas == replicas) return batch;
         }
 
-        _batches.Add(new FramedBatch(this, new RequestTarget(link, Rank: rank), replicas));
+        _batches.Add(new FramedBatch(this, link, replicas));
         return _batches[^1];
     }
 

@@ -55,7 +55,7 @@ internal sealed class OpenFrame : IFrameSender
     // Never throws: the callers get every error.
     private async Task SendAsync()
     {
-        RequestTarget target = _batches[0].Target;
+        var target = new RequestTarget(_batches[0].Owner);
         PeerProcedure? procedure = _batches[0].Call.ProcedureName is { } name ? new(name, [default]) : null;
         _call.Items[0] = new PeerItem(Key: default, _bytes.WrittenSpan.ToArray()) { Procedure = procedure };
         _bytes.ResetWrittenCount();
@@ -69,11 +69,10 @@ internal sealed class OpenFrame : IFrameSender
             }
 
             _sent = _router.Sender.CreateRequest(_call, RoutedRequest.SingleIndex, target, attempts: 1, frame: this);
-            ValueTask<PeerReply> sending = link.SendAsync(_sent.Request, _call.Deadline.Remaining, default);
 
             // Continue on the I/O thread instead of the thread pool, so that it can resume the callers in one turn.
             if (SynchronizationContext.Current is null) SynchronizationContext.SetSynchronizationContext(Inline);
-            PeerReply reply = await sending;
+            PeerReply reply = await link.SendAsync(_sent.Request, _call.Deadline.Remaining, CancellationToken.None);
             if (SynchronizationContext.Current == Inline) SynchronizationContext.SetSynchronizationContext(null);
 
             if (reply.IsStreamed) reply = await _router.Sender.ReadToEndAsync(_call, reply, CancellationToken.None);
@@ -116,10 +115,10 @@ internal sealed class OpenFrame : IFrameSender
         int answered = 0;
         foreach (FramedBatch batch in _batches)
         {
-            ReadOnlySpan<FrameResult> own = results.Slice(batch.Start, batch.FramedCount);
+            ReadOnlySpan<FrameResult> own = results.Slice(batch.Start, batch.Count);
             int length = 0;
             foreach (ref readonly FrameResult result in own) length += result.Length;
-            answered += own.Length;
+            answered += batch.FramedCount;
 
             // Copy the values, so that a slow caller retains only the memory that it has reserved.
             batch.Complete(own, bytes[..length].ToArray());

@@ -17,6 +17,7 @@ internal sealed class OpenFrameTable : IFlushable, IThreadPoolWorkItem
     // Another thread flushes the table if a caller blocks its ContinuationBatch.
     private readonly Lock _lock = new();
     private readonly Dictionary<Key, OpenFrame> _frames = [];
+    private KeyFilter _writtenKeys;
 
     /// <summary>Whether other callers can run on this thread before its frames are sent.</summary>
     public static bool IsInTurn => (WriteCoalescer.IsActive || ContinuationBatch.IsActive)
@@ -33,6 +34,18 @@ internal sealed class OpenFrameTable : IFlushable, IThreadPoolWorkItem
         else new OpenFrame(batch).Send();
     }
 
+    /// <summary>
+    /// Sends this thread's frames if they may contain a write of a key, so that the application's next call on that key
+    /// follows the write even if the write was not awaited.
+    /// </summary>
+    public static void FlushWriteOf(in CacheKey key)
+    {
+        if (_ofThread is { } table && table._writtenKeys.MayContain(key.Hash)) table.Flush();
+    }
+
+    /// <summary>Records a write in this thread's frames for <see cref="FlushWriteOf"/>.</summary>
+    public static void RecordWrite(in CacheKey key) => _ofThread!._writtenKeys.Add(key.Hash);
+
     public void Flush()
     {
         OpenFrame[] frames;
@@ -40,6 +53,7 @@ internal sealed class OpenFrameTable : IFlushable, IThreadPoolWorkItem
         {
             frames = [.. _frames.Values];
             _frames.Clear();
+            _writtenKeys = default;
         }
 
         var coalescer = frames.Length > 1 ? WriteCoalescer.BeginUnlessCoalescing() : null;
@@ -52,7 +66,7 @@ internal sealed class OpenFrameTable : IFlushable, IThreadPoolWorkItem
     private void Add(FramedBatch batch)
     {
         FramedCall call = batch.Call;
-        var key = new Key(call.Router, batch.Target.Link, batch.Replicas, call.Operation, call.ProcedureName);
+        var key = new Key(call.Router, batch.Owner, batch.Replicas, call.Operation, call.ProcedureName);
         OpenFrame? previous;
         bool isFirst;
         lock (_lock)

@@ -291,6 +291,7 @@ internal sealed class RequestRouter(
     private ValueTask<T> SendAsync<T>(
         PeerOperation operation, in PeerItem item, bool streams, Func<PeerResult, T> convert, CancellationToken token)
     {
+        OpenFrameTable.FlushWriteOf(item.Key);
         if (UsesFrames(operation, itemCount: 1))
         {
             BatchItem[] items = [new BatchItem(item, item.Key.WithSlot(LocalGroup.SlotMapping))];
@@ -300,7 +301,11 @@ internal sealed class RequestRouter(
                 Token = token,
             };
             bool isRemote = !framed.View.ServedSlots.Contains(items[0].Key.Slot);
-            if (isRemote && framed.TryStart(readsNearCache: false)) return FinishAsync(framed, streams, convert);
+            if (isRemote && framed.TryStart(readsNearCache: false))
+            {
+                if (operation.IsWrite()) OpenFrameTable.RecordWrite(item.Key);
+                return FinishAsync(framed, streams, convert);
+            }
         }
 
         return RouteSingleAsync(CreateRequest(operation, [item], streams), convert, token);

@@ -1,3 +1,4 @@
+using System.Runtime.InteropServices;
 using Pinyon.Messages;
 using Pinyon.Testing.InProcess;
 using Pinyon.Tests.Migration;
@@ -202,6 +203,23 @@ public sealed class LyingOwnerTests : IAsyncDisposable
             chain[1..].Sum(name => cluster.Transport.GetRequestCount(TestCluster.MemberNamed(name)))
                 .ShouldBe(64);
         });
+
+    [Theory]
+    [InlineData(1, 0, false)] // too few results
+    [InlineData(2, 5, false)] // values that are not there
+    [InlineData(2, -1, false)]
+    [InlineData(2, 0, true)]
+    public async Task A_bogus_reply_to_a_shared_frame_fails_each_item(int count, int valueLength, bool isForWrite)
+    {
+        PeerStatus status = isForWrite ? PeerStatus.Stored : PeerStatus.Found;
+        FrameResult[] results =
+            [.. Enumerable.Repeat(new FrameResult { Status = status, ValueLength = valueLength }, count)];
+        Answer(_ => new PeerResult(PeerStatus.Executed, MemoryMarshal.AsBytes(results.AsSpan()).ToArray()));
+
+        var read = await _cluster['b'].GetGroup("default").GetManyAsync([_cluster.Key, _cluster.Key], Cancellation);
+
+        read.ShouldAllBe(result => result.Error!.Failure == CacheFailure.InvalidReply);
+    }
 
     private static PeerResult Moved(string name) => new(PeerStatus.Moved, Owner: TestCluster.MemberNamed(name));
 

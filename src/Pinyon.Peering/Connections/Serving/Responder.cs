@@ -38,7 +38,7 @@ internal sealed class Responder(Multiplexer connection, PeerPortContext context,
     /// <summary>Executes the requests. The handshake of a client replaces it with the session.</summary>
     public IPeerHandler Handler { get; set; } = context.Handler;
 
-    /// <summary>The number of admitted requests for keys, groups and channels, which excludes heartbeats.</summary>
+    /// <summary>The number of requests for keys, groups and channels, which excludes heartbeats.</summary>
     public long DataRequests { get; private set; }
 
     /// <summary>Called when <see cref="BufferedBytes"/> may have changed.</summary>
@@ -56,8 +56,7 @@ internal sealed class Responder(Multiplexer connection, PeerPortContext context,
 
     public void OnRequest(uint requestId, ReadOnlyMemory<byte> message)
     {
-        // 1. Decode the request. The message is copied, because the request holds slices of it and the receive buffer
-        //    is reused.
+        // Copy the message, because the request holds slices of it and the receive buffer is reused.
         ProtocolError error = RequestCodec.Read(message.ToArray(), out PeerRequest? request);
         if (request is null)
         {
@@ -66,42 +65,8 @@ internal sealed class Responder(Multiplexer connection, PeerPortContext context,
         }
 
         if (request.Header.IsSharedFrame) request.Detach = CreateDetach(requestId);
-        Start(requestId, request, message.Length);
-    }
-
-    private Action<int, PeerRequest> CreateDetach(uint frameId) => (position, request) =>
-    {
-        _writer.TryAdd(frameId, FrameType.Detached, (byte)position, static (first, frame) => frame.Write([first]));
-        long bytes = request.Items.Sum(static item => FrameItem.Size + item.KeyBytes + item.Length);
-        Start(frameId + 1 + (uint)position, request, (int)bytes);
-    };
-
-    private void Start(uint requestId, PeerRequest request, int requestBytes)
-    {
-        // 2. Reject the request if too many of its category are in progress. A rejected request has no effect.
-        PeerOperation operation = request.Operation;
-        if (!_limiter.HasPermit(operation))
-        {
-            RejectAsBusy(requestId);
-            return;
-        }
-
-        // 3. Run the handler. Most requests complete synchronously and are answered here.
-        Count(operation);
-        request.BudgetTimeout = GetBudgetTimeout(request.Header);
-        CancellationTokenSource? cancellation = operation.IsCancellable() ? RentCancellationSource() : null;
-        CancellationToken token = cancellation?.Token ?? closing;
-        bool mustWait = operation.HasLargeReplies() && (IsReaderSlow || connection.IsAwaitingReader);
-        ValueTask<PeerReply> reply = mustWait ? HandleWhenReadAsync(request, token) : HandleAsync(request, token);
-        if (reply.IsCompletedSuccessfully)
-        {
-            SendReply(requestId, reply.Result, requestBytes);
-            if (cancellation is not null) ReturnCancellationSource(cancellation);
-            return;
-        }
-
-        // 4. The handler is still running. Send its reply later, so that this thread can continue reading.
-        _ = ReplyWhenCompletedAsync(requestId, operation, requestBytes, reply, cancellation);
+        Count(request.Operation, request.Header.IsSharedFrame ? SharedFrame.CountCallers(request.Items[0].Value) : 1);
+        Start(requestId, request, message.Length, isDetached: false);
     }
 
     public void OnLargeRequest(IncomingTransfer transfer)
@@ -145,6 +110,41 @@ internal sealed class Responder(Multiplexer connection, PeerPortContext context,
         ? Deadline.GetQueueTimeout(TimeSpan.FromMilliseconds(Math.Min(header.WaitMilliseconds, int.MaxValue)))
         : DefaultBudgetTimeout;
 
+    private Action<int, PeerRequest> CreateDetach(uint frameId) => (position, request) =>
+    {
+        _writer.TryAdd(frameId, FrameType.Detached, (byte)position, static (first, frame) => frame.Write([first]));
+        long bytes = request.Items.Sum(static item => FrameItem.Size + item.KeyBytes + item.Length);
+        Start(frameId + 1 + (uint)position, request, (int)bytes, isDetached: true);
+    };
+
+    private void Start(uint requestId, PeerRequest request, int requestBytes, bool isDetached)
+    {
+        // 1. Reject the request if too many of its category are in progress. A rejected request has no effect.
+        PeerOperation operation = request.Operation;
+        if (!_limiter.HasPermit(operation))
+        {
+            RejectAsBusy(requestId);
+            return;
+        }
+
+        // 2. Run the handler. Most requests complete synchronously and are answered here.
+        request.BudgetTimeout = GetBudgetTimeout(request.Header);
+        CancellationTokenSource? cancellation = operation.IsCancellable() ? RentCancellationSource() : null;
+        CancellationToken token = cancellation?.Token ?? closing;
+        bool mustWait = isDetached || MustAwaitReader(operation);
+        ValueTask<PeerReply> reply =
+            mustWait ? HandleLaterAsync(request, isDetached, token) : HandleAsync(request, token);
+        if (reply.IsCompletedSuccessfully)
+        {
+            SendReply(requestId, reply.Result, requestBytes);
+            if (cancellation is not null) ReturnCancellationSource(cancellation);
+            return;
+        }
+
+        // 3. The handler is still running. Send its reply later, so that this thread can continue reading.
+        _ = ReplyWhenCompletedAsync(requestId, operation, requestBytes, reply, cancellation);
+    }
+
     // A synchronous exception becomes a failed task, so that it fails only this request and not the connection.
     private ValueTask<PeerReply> HandleAsync(PeerRequest request, CancellationToken cancellationToken)
     {
@@ -158,16 +158,20 @@ internal sealed class Responder(Multiplexer connection, PeerPortContext context,
         }
     }
 
-    private async ValueTask<PeerReply> HandleWhenReadAsync(PeerRequest request, CancellationToken cancellationToken)
+    private bool MustAwaitReader(PeerOperation operation) =>
+        operation.HasLargeReplies() && (IsReaderSlow || connection.IsAwaitingReader);
+
+    private async ValueTask<PeerReply> HandleLaterAsync(PeerRequest request, bool isDetached, CancellationToken token)
     {
-        do
+        // A detached request lets its frame be answered first.
+        if (isDetached) await Task.Yield();
+        for (bool mustWait = MustAwaitReader(request.Operation); mustWait; mustWait = IsReaderSlow)
         {
             await connection.WhenReadAsync();
-            cancellationToken.ThrowIfCancellationRequested();
+            token.ThrowIfCancellationRequested();
         }
-        while (IsReaderSlow);
 
-        return await Handler.HandleAsync(request, cancellationToken);
+        return await Handler.HandleAsync(request, token);
     }
 
     // A single value is passed to the handler as a stream, and any other message is read into memory first.
@@ -293,9 +297,9 @@ internal sealed class Responder(Multiplexer connection, PeerPortContext context,
         connection.Reject(requestId, RejectionCode.ReplyLost, "The value was replaced, or was read too slowly.");
     }
 
-    private void Count(PeerOperation operation)
+    private void Count(PeerOperation operation, int requests = 1)
     {
-        if (operation.IsForOwner() || operation.IsBroadcast()) DataRequests++;
+        if (operation.IsForOwner() || operation.IsBroadcast()) DataRequests += requests;
     }
 
     private void AddTransferBytes(long bytes)
