@@ -256,11 +256,11 @@ public sealed class SharedFrameTests
         var sets = Task.WhenAll(Callers.Select(caller => caller.SetAsync(NextKey(), Value).AsTask()));
         var updates = Task.WhenAll(Callers.Select(caller => CallAsync(caller, NextKey(), "update")));
         await PassAsync(10);
-        foreach (Member other in Members.Except([Owner]))
+
+        // Connections that keep breaking mark the owner as down long before the write deadline.
+        for (; !sets.IsCompleted; await PassAsync(1))
         {
-            _network.SetLink(other, Owner, InProcessLinkState.Silent);
-            _network.SetLink(Owner, other, InProcessLinkState.Silent);
-            _network.BreakConnections(other, Owner);
+            foreach (Member other in Members.Except([Owner])) _network.BreakConnections(other, Owner);
         }
 
         await sets;

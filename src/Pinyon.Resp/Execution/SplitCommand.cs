@@ -18,6 +18,9 @@ internal abstract class SplitCommand(DataCommand row, StoredCommand stored) : Fo
     /// <summary>The space that a writer needs beyond its contents in order to write a length.</summary>
     private const int MaxHeaderBytes = 32;
 
+    /// <summary>The 64-bit words of a bitmap that tells which slots a step may already have.</summary>
+    private const int SlotFilterWords = 128;
+
     private int _nextKey;
     private bool? _hasOneSlot;
 
@@ -40,7 +43,8 @@ internal abstract class SplitCommand(DataCommand row, StoredCommand stored) : Fo
         bool isOneLargePart = joinsKeys && KeyCount > MaxKeysPerStep && (_hasOneSlot ??= HasOneSlot(group));
         int stepKeys = isOneLargePart ? pipeline.Session.Server.Options.MaxTransactionKeys : MaxKeysPerStep;
         int end = Math.Min(KeyCount, _nextKey + stepKeys);
-        Dictionary<int, Part>? partsBySlot = joinsKeys ? new(Math.Min(KeyCount, MaxKeysPerStep)) : null;
+        Span<ulong> seenSlots = stackalloc ulong[SlotFilterWords];
+        seenSlots.Clear();
         Parts.Clear();
         Keys.Clear();
         Keys.EnsureCapacity(end - _nextKey);
@@ -48,7 +52,9 @@ internal abstract class SplitCommand(DataCommand row, StoredCommand stored) : Fo
         for (; _nextKey < end; _nextKey++)
         {
             CacheKey key = GetKey(group, _nextKey);
-            Keys.Add((key, AddToPart(partsBySlot, key.Slot, _nextKey)));
+            ref ulong seen = ref seenSlots[key.Slot / 64 % SlotFilterWords];
+            Keys.Add((key, AddToPart(key.Slot, mayJoin: joinsKeys && (seen & (1UL << key.Slot)) != 0)));
+            seen |= 1UL << key.Slot;
         }
 
         foreach (Part part in Parts)
@@ -85,18 +91,18 @@ internal abstract class SplitCommand(DataCommand row, StoredCommand stored) : Fo
 
     private CacheKey GetKeyOfStep(int keyNumber) => Keys[keyNumber - _nextKey + Keys.Count].Key;
 
-    private Part AddToPart(Dictionary<int, Part>? partsBySlot, int slot, int keyNumber)
+    // Adds the next key to the operation for its slot, or else to a new one.
+    private Part AddToPart(int slot, bool mayJoin)
     {
-        var part = new Part(keyNumber);
-        if (partsBySlot is null || partsBySlot.TryAdd(slot, part))
+        for (int i = Parts.Count - 1; mayJoin && i >= 0; i--)
         {
-            Parts.Add(part);
-            return part;
+            if (Parts[i].Slot != slot) continue;
+            (Parts[i].KeyNumbers ??= [Parts[i].FirstKeyNumber]).Add(_nextKey);
+            return Parts[i];
         }
 
-        part = partsBySlot[slot];
-        (part.KeyNumbers ??= [part.FirstKeyNumber]).Add(keyNumber);
-        return part;
+        Parts.Add(new Part(_nextKey, slot));
+        return Parts[^1];
     }
 
     private int AddOperation(Pipeline pipeline, int keyNumber) => Row.Route switch
@@ -126,8 +132,10 @@ internal abstract class SplitCommand(DataCommand row, StoredCommand stored) : Fo
     }
 
     /// <summary>One operation of a split command.</summary>
-    protected sealed class Part(int firstKeyNumber)
+    protected sealed class Part(int firstKeyNumber, int slot)
     {
+        public int Slot => slot;
+
         /// <summary>The position of the operation's first key among the command's keys.</summary>
         public int FirstKeyNumber => firstKeyNumber;
 
