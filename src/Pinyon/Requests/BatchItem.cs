@@ -74,8 +74,11 @@ internal struct BatchItem
     public readonly ItemOutcome Outcome =>
         _resultBytes is null ? _outcomes?[_position] ?? default : new(_result.ToResult(_resultBytes, _position));
 
-    public readonly PeerItem ToPeerItem() => (_options as PeerItem? ?? new(Key, Value, TimeToLive: TimeToLive))
-        with { Key = Key, Detail = Detail, IsRepeated = IsRepeated };
+    public readonly PeerItem ToPeerItem()
+    {
+        PeerItem item = _options as PeerItem? ?? new(Key, Value, TimeToLive: TimeToLive);
+        return item with { Key = Key, Detail = Detail, IsRepeated = IsRepeated };
+    }
 
     /// <summary>Gets the value of an outcome that is a string, a miss or the result of a procedure.</summary>
     /// <param name="value">The string that was read or the procedure's result, or null if the key is missing.</param>
