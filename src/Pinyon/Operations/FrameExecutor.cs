@@ -32,7 +32,7 @@ internal sealed class FrameExecutor(
     /// <summary>The length of the current caller's results.</summary>
     private long _batchBytes;
 
-    /// <summary>Whether a procedure of the current caller has failed, so that its followers are skipped.</summary>
+    /// <summary>Whether a procedure of the current caller has failed, so that dependent ones are skipped.</summary>
     private bool _hasBatchFailed;
 
     /// <summary>The timestamp at which the frame's procedures have used a time slice, or 0 before the first.</summary>
@@ -40,7 +40,7 @@ internal sealed class FrameExecutor(
 
     private int FreeBytes => MaxValueBytes - _values.WrittenCount;
 
-    /// <summary>What a follower compares with its <see cref="PeerProcedure.MaxEarlierBytes"/>.</summary>
+    /// <summary>The length that is checked against <see cref="PeerProcedure.MaxEarlierBytes"/>.</summary>
     private long EarlierBytes => _hasBatchFailed ? long.MaxValue : _batchBytes;
 
     public async ValueTask<OperationResults> ExecuteAsync()

@@ -55,7 +55,7 @@ internal sealed class WriteSequence : IDisposable
     /// <summary>Whether this node has stopped serving an admitted key, so that a migration waits for step 5.</summary>
     public bool HasLostSlot => _keys.Exists(each => each.Epoch is not null && !_views.Current.IsServing(each.Key.Slot));
 
-    /// <summary>Whether step 4 has changed the version of a write.</summary>
+    /// <summary>Whether replication has raised the version of a write.</summary>
     public bool HasReissued => _reissued.Count > 0;
 
     private Span<(CacheKey Key, int? Epoch)> Keys => CollectionsMarshal.AsSpan(_keys);
@@ -137,11 +137,11 @@ internal sealed class WriteSequence : IDisposable
     public ValueTask<PeerResult> ReplicateAndEndAsync(in PeerResult result) =>
         ReplicateAsync(result, endsSequence: true);
 
-    /// <summary>Returns the version that a write has after step 4.</summary>
+    /// <summary>Returns a write's version, which replication may have raised above a replica's.</summary>
     public ulong GetFinalVersion(ulong version) =>
         _reissued.TryGetValue(version, out ulong higher) ? GetFinalVersion(higher) : version;
 
-    /// <summary>Returns the result of a write with the version that it has after step 4.</summary>
+    /// <summary>Returns the result of a write with the version that it has after replication.</summary>
     public PeerResult Finish(in PeerResult result) => result with { Version = GetFinalVersion(result.Version) };
 
     /// <summary>Step 5. Without step 4, the changes are replicated in the background.</summary>

@@ -221,6 +221,20 @@ public sealed class LyingOwnerTests : IAsyncDisposable
         read.ShouldAllBe(result => result.Error!.Failure == CacheFailure.InvalidReply);
     }
 
+    [Fact]
+    public void An_owner_that_refuses_a_frame_after_detaching_a_part_fails_each_item() => _cluster.Run(async () =>
+    {
+        _cluster.Transport.Listen(TestCluster.MemberNamed("a"), new ScriptedPeer(request =>
+        {
+            if (request.Header.IsSharedFrame) request.Detach!(1, request with { Header = default });
+            return Reply(request, _ => new PeerResult(PeerStatus.NoSuchGroup));
+        }));
+
+        var read = await _cluster['b'].GetGroup("default").GetManyAsync([_cluster.Key, _cluster.Key], Cancellation);
+
+        read.ShouldAllBe(result => result.Error!.Failure == CacheFailure.InvalidReply);
+    });
+
     private static PeerResult Moved(string name) => new(PeerStatus.Moved, Owner: TestCluster.MemberNamed(name));
 
     private int Calls(string name) => _cluster.Transport.GetRequestCount(TestCluster.MemberNamed(name));
