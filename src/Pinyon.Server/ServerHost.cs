@@ -224,7 +224,6 @@ internal static class ServerHost
         AddFrontEnds(services, options, time);
         services.AddHostedService<HeapTrimmer>();
         services.AddHostedService<LoaderChecker>();
-        services.AddSingleton<HeartbeatScheduler>();
     }
 
     /// <summary>
@@ -325,7 +324,6 @@ internal static class ServerHost
             // connection limit.
             listen.Protocols = HttpProtocols.Http1;
             listen.UseConnectionPermits();
-            kestrel.ApplicationServices.GetRequiredService<HeartbeatScheduler>().ConfigureEndpoint(listen);
             kestrel.ApplicationServices.GetService<HttpsCertificateProvider>()?.ConfigureEndpoint(listen);
             listen.UseHalfCloseSupport(); // Add this after TLS, because it has to wrap the decrypted stream.
         }

@@ -455,7 +455,7 @@ public sealed class PinyonNode : IAsyncDisposable, IDisposable
     {
         try
         {
-            Context.LocalHealth.Tick(isLargeCluster: !_slots.Pacer.IsSmallCluster);
+            Context.LocalHealth.Tick(Views.Current.Slots.IsLargeCluster);
             Context.KeyHistory.Tick(Context.EntryTime.Now);
             _slots.Tick();
             Views.Tick();

@@ -34,6 +34,7 @@ internal static class DetailCodecs
         [33] = new ForgottenRemovalsCodec(),
         [34] = new UpcomingRemovalCodec(),
         [35] = new TopologyCodec(),
+        [36] = new SlotInvalidationCodec(),
 
         // Details of results.
         [64] = new EntryMetadataCodec(),

@@ -90,6 +90,14 @@ internal sealed class ForgottenRemovalsCodec : DetailCodec<ForgottenRemovals>
     }
 }
 
+/// <summary>Wire format: bitmap of slots.</summary>
+internal sealed class SlotInvalidationCodec : DetailCodec<SlotInvalidation>
+{
+    public override SlotInvalidation? Read(ref MessageReader message) => new(message.ReadSlots());
+
+    protected override void Write(SlotInvalidation detail, ref MessageWriter message) => message.Write(detail.Slots);
+}
+
 /// <summary>Wire format: version u64.</summary>
 internal sealed class ComputationStartCodec : DetailCodec<ComputationStart>
 {

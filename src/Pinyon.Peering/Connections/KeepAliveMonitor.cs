@@ -18,11 +18,10 @@ internal sealed class KeepAliveMonitor(OutboundConnection connection, PeerConnec
     private readonly TimeProvider _time = options.Time;
     private readonly TimeSpan _responseTimeout = options.KeepAliveTimeout;
     private readonly TimeSpan _pingDelay = options.KeepAliveTimeout / 2;
-    private ITimer? _timer;
+    private ConnectionTimer? _timer;
     private long _lastReceived;
     private long _awaitingSince;
-    private long _timerSetAt;
-    private TimeSpan _timerDelay;
+    private long _checkDueAt;
     private int _state;
     private bool _isIdle;
     private int _unansweredChecks;
@@ -52,14 +51,9 @@ internal sealed class KeepAliveMonitor(OutboundConnection connection, PeerConnec
     public void Start()
     {
         if (_responseTimeout == Timeout.InfiniteTimeSpan) return;
-        _timer = _time.CreateTimer(
-            static monitor => ((KeepAliveMonitor)monitor!).Check(),
-            this,
-            Timeout.InfiniteTimeSpan,
-            Timeout.InfiniteTimeSpan);
+        _timer = new ConnectionTimer(_time, TryStopTimer, Check);
         OnDataReceived();
         CheckAfter(_pingDelay);
-        if (_isStopped) _timer.Dispose();
     }
 
     /// <summary>Records that data has been received from the member, which resets the keep-alive timeout.</summary>
@@ -78,14 +72,13 @@ internal sealed class KeepAliveMonitor(OutboundConnection connection, PeerConnec
     public void Stop()
     {
         _isStopped = true;
-        _timer?.Dispose();
+        _timer?.Stop();
     }
 
     private void CheckAfter(TimeSpan delay)
     {
-        _timerSetAt = _time.GetTimestamp();
-        _timerDelay = delay;
-        _timer!.Change(delay, Timeout.InfiniteTimeSpan);
+        _checkDueAt = _time.GetTimestamp() + (long)(delay.TotalSeconds * _time.TimestampFrequency);
+        if (!_isStopped) _timer!.Set(_checkDueAt);
     }
 
     // A ping is due at each multiple of the ping delay since the last received data. A millisecond is added, because
@@ -96,11 +89,29 @@ internal sealed class KeepAliveMonitor(OutboundConnection connection, PeerConnec
         CheckAfter(_pingDelay - sinceLastDue + TimeSpan.FromMilliseconds(1));
     }
 
+    // A ping stays unanswered until the next check, even if its requests time out meanwhile.
+    private bool TryStopTimer()
+    {
+        if (Volatile.Read(ref _state) != AwaitingNothing || connection.HasPendingRequests) return _isStopped;
+        BecomeIdle();
+        return true;
+    }
+
+    private void BecomeIdle()
+    {
+        Volatile.Write(ref _state, AwaitingNothing);
+        connection.EndTest();
+        Interlocked.Exchange(ref _isIdle, true);
+
+        // A request that was added just before the flag was set has not restarted the timer.
+        if (connection.HasPendingRequests) OnRequestAdded();
+    }
+
     private void Check()
     {
         // Detect a pause of this process, which makes the timer fire much too late. After a pause the connection is not
         // closed, because the member's response may have arrived without having been read yet.
-        bool wasPaused = _time.GetElapsedTime(_timerSetAt) - _timerDelay > _responseTimeout / 2;
+        bool wasPaused = _time.GetElapsedTime(_checkDueAt) > _responseTimeout / 2;
         int state = Volatile.Read(ref _state);
         TimeSpan idleTime = IdleTime;
         if (state == AwaitingNothing && idleTime < _pingDelay)
@@ -111,12 +122,7 @@ internal sealed class KeepAliveMonitor(OutboundConnection connection, PeerConnec
 
         if (!connection.HasPendingRequests)
         {
-            Volatile.Write(ref _state, AwaitingNothing);
-            connection.EndTest();
-            Interlocked.Exchange(ref _isIdle, true);
-
-            // A request that was added just before the flag was set has not restarted the timer.
-            if (connection.HasPendingRequests) OnRequestAdded();
+            BecomeIdle();
             return;
         }
 

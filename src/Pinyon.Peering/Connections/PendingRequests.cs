@@ -33,7 +33,7 @@ internal sealed class PendingRequests(
     private readonly Lock _lock = new();
     private readonly Dictionary<uint, PendingRequest> _pending = [];
     private readonly Stack<PendingRequest> _pool = [];
-    private ITimer? _timer;
+    private ConnectionTimer? _timer;
     private long _sweepAt = long.MaxValue;
     private uint _lastId;
     private bool _isClosed;
@@ -87,7 +87,7 @@ internal sealed class PendingRequests(
             }
 
             pending.Id = id;
-            ScheduleSweepLocked(pending.DueTimestamp, now);
+            ScheduleSweepLocked(pending.DueTimestamp);
             return true;
         }
     }
@@ -127,7 +127,7 @@ internal sealed class PendingRequests(
             _isClosed = true;
             remaining = [.. _pending.Values];
             _pending.Clear();
-            _timer?.Dispose();
+            _timer?.Stop();
         }
 
         foreach (PendingRequest pending in remaining)
@@ -149,7 +149,7 @@ internal sealed class PendingRequests(
 
     private long ToTimestampTicks(TimeSpan span) => (long)(span.TotalSeconds * time.TimestampFrequency);
 
-    private void ScheduleSweepLocked(long dueTimestamp, long now)
+    private void ScheduleSweepLocked(long dueTimestamp)
     {
         if (dueTimestamp >= _sweepAt || _isClosed)
         {
@@ -157,13 +157,18 @@ internal sealed class PendingRequests(
         }
 
         _sweepAt = dueTimestamp;
-        _timer ??= time.CreateTimer(
-            static state => ((PendingRequests)state!).Sweep(),
-            this,
-            Timeout.InfiniteTimeSpan,
-            Timeout.InfiniteTimeSpan);
-        double milliseconds = Math.Ceiling(time.GetElapsedTime(now, dueTimestamp).TotalMilliseconds);
-        _timer.Change(TimeSpan.FromMilliseconds(Math.Max(0, milliseconds)), Timeout.InfiniteTimeSpan);
+        _timer ??= new ConnectionTimer(time, TryCancelSweep, Sweep);
+        _timer.Set(dueTimestamp);
+    }
+
+    private bool TryCancelSweep()
+    {
+        lock (_lock)
+        {
+            if (_pending.Count > 0) return false;
+            _sweepAt = long.MaxValue;
+            return true;
+        }
     }
 
     /// <summary>Fails all requests whose deadline has passed, and schedules the next scan.</summary>
@@ -188,8 +193,7 @@ internal sealed class PendingRequests(
 
             overdue.ForEach(pending => _pending.Remove(pending.Id));
             _sweepAt = long.MaxValue;
-            ScheduleSweepLocked(
-                next == long.MaxValue ? next : Math.Max(next, now + ToTimestampTicks(SweepInterval)), now);
+            ScheduleSweepLocked(Math.Max(next, now + ToTimestampTicks(SweepInterval)));
         }
 
         overdue.ForEach(pending => pending.Abandon(createTimeoutException()));

@@ -45,7 +45,6 @@ internal sealed class GrpcEndpoint(int maxCalls, TimeProvider time)
             var certificate = kestrel.ApplicationServices.GetService<HttpsCertificateProvider>();
             listen.Protocols = certificate is null ? HttpProtocols.Http2 : HttpProtocols.Http1AndHttp2;
             listen.UseConnectionPermits();
-            kestrel.ApplicationServices.GetRequiredService<HeartbeatScheduler>().ConfigureEndpoint(listen);
             certificate?.ConfigureEndpoint(listen);
             listen.Use(next => connection => ServeAsync(connection, next));
         });

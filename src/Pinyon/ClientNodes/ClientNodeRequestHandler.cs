@@ -36,7 +36,7 @@ internal sealed class ClientNodeRequestHandler(
         bool isConfirmed = true;
         switch (request.Operation)
         {
-            case PeerOperation.Invalidate:
+            case PeerOperation.Invalidate or PeerOperation.InvalidateSlots:
                 group?.NearCache?.Invalidate(request.Items);
                 break;
             case PeerOperation.AnnounceRemoval:

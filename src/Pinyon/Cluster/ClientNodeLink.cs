@@ -51,7 +51,7 @@ internal sealed class ClientNodeLink(IPeer peer, GrantedLease lease, NodeContext
     {
         bool isInformed =
             announcement.SentAt > Volatile.Read(ref _informedSince) && node.Clock.IsPlausible(announcement.SentAt);
-        return (_isClosed || !isInformed) && lease.IsActive(node.Time.Now);
+        return _isClosed ? lease.IsActive(node.Time.Now) : !isInformed;
     }
 
     public async ValueTask<PeerReply> SendAsync(
@@ -86,9 +86,8 @@ internal sealed class ClientNodeLink(IPeer peer, GrantedLease lease, NodeContext
     /// <summary>Closes the connection. The read lease stays valid until it expires.</summary>
     public void Close()
     {
-        if (Interlocked.Exchange(ref _isClosed, true)) return;
         lease.Retire();
-        peer.Dispose();
+        if (!Interlocked.Exchange(ref _isClosed, true)) peer.Dispose();
     }
 
     private async Task<bool> TrySendAsync(PeerRequest request)

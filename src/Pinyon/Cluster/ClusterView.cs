@@ -31,7 +31,6 @@ internal sealed class ClusterView
     private readonly MembershipSnapshot _owners;
     private readonly ImmutableArray<MemberLink?> _links;
     private readonly int _selfIndex;
-    private SlotSet? _displacedSlots;
 
     /// <summary>Creates a view from a slot table and the links to the other members.</summary>
     /// <param name="self">This node. If the membership no longer lists this node, no slots are assigned to it.</param>
@@ -85,6 +84,9 @@ internal sealed class ClusterView
     /// The slots that the slot table assigns to this node. Some of them may not have been imported yet.
     /// </summary>
     public SlotSet AssignedSlots => Slots.SlotsAtRank(_selfIndex, rank: 0);
+
+    /// <summary>The slots that another member serves instead of their assigned owner.</summary>
+    private SlotSet DisplacedSlots => field ??= GetDisplacedSlots();
 
     /// <summary>Returns the number of links that are in the given state.</summary>
     public int CountLinks(LinkState state) => Links.Count(link => link.State == state);
@@ -174,6 +176,18 @@ internal sealed class ClusterView
     public Member GetCurrentOwner(int slot) =>
         IsServing(slot) ? Self : FindOtherOwner(slot) ?? GetAssignedOwner(slot);
 
+    /// <summary>Returns the slots whose current owner is the link's member, or none if the link is retired.</summary>
+    public SlotSet GetSlotsOwnedBy(MemberLink link)
+    {
+        if (FindLink(link.Member.Name) != link) return SlotSet.Empty;
+        SlotSet served = States.FindPeer(link.Member.Name)?.Served ?? SlotSet.Empty;
+        return (GetSlotsAssignedTo(link) - DisplacedSlots) | (served & DisplacedSlots);
+    }
+
+    /// <summary>Returns the slots whose current owner is another process than in an earlier view.</summary>
+    public SlotSet GetSlotsMovedSince(ClusterView before) => (ServedSlots ^ before.ServedSlots)
+        | SlotSet.Union(Links.Union(before.Links), link => GetSlotsOwnedBy(link) ^ before.GetSlotsOwnedBy(link));
+
     /// <summary>Returns the link to the slot's assigned owner, or null if the slot is assigned to this node.</summary>
     public MemberLink? GetOwnerLink(int slot) => _links[Slots.OwnerOf(slot)];
 
@@ -257,13 +271,13 @@ internal sealed class ClusterView
     /// <param name="header">The request's header.</param>
     /// <param name="client">The sender's link if it is a client.</param>
     /// <returns>
-    /// The lease, or null if the sender must not cache the results: it is unknown or has a different member list, or
-    /// the request was redirected or addresses this node as a fallback node.
+    /// The lease, or null if the sender must not cache the results: the sender is unknown, the request was redirected
+    /// or addresses this node as a fallback node, or this node may have lost its slots during a pause.
     /// </returns>
     public GrantedLease? FindReadLease(PeerHeader header, ClientNodeLink? client = null)
     {
         bool isRerouted = header.IsRedirected || header.FallbackRank > 0;
-        if (!header.UsesNearCache || isRerouted || header.RingChecksum != RingChecksum) return null;
+        if (!header.UsesNearCache || isRerouted || IsOutdatedByPause()) return null;
         return client?.Lease ?? FindLink(header.Sender)?.GrantedLease;
     }
 
@@ -283,7 +297,7 @@ internal sealed class ClusterView
     // Returns the member that serves a slot instead of its assigned owner, as far as this node knows.
     private Member? FindOtherOwner(int slot)
     {
-        if (!(_displacedSlots ??= GetDisplacedSlots()).Contains(slot)) return null;
+        if (!DisplacedSlots.Contains(slot)) return null;
         foreach (PeerSlots peer in States.Peers)
         {
             if (peer.Served.Contains(slot)) return peer.Member;

@@ -373,8 +373,8 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
     /// </summary>
     public void Retire()
     {
-        _isClosed = true;
         GrantedLease.Retire();
+        _isClosed = true;
     }
 
     /// <summary>Closes the connections to the member, which aborts the calls that are still in flight.</summary>

@@ -24,20 +24,17 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
     // 1. Create links, not yet connected, for new members. Members that stay keep their links.
     // 2. Notify the observers that the view is changing. In each slot that this node stores again, groups drop the
     //    entries that are left over from an earlier role.
-    // 3. Publish the view. A failure before this step undoes the change, which is retried. After this step, the
-    //    remaining steps run even if an observer fails.
+    // 3. Publish the view, and end this node's cached copies in the slots that have another owner. A failure before
+    //    this step undoes the change, which is retried. After it, the remaining steps run even if an observer fails.
     // 4. Wait at the write barrier for in-flight writes to the slots that this node has lost. Each one either completes
     //    or is answered with `moved`.
-    // 5. Notify the observers that the view has changed. Groups detach the in-flight loads of those slots.
-    // 6. If slots were lost, give the read leases new numbers. Other members then drop their near-cache copies of this
-    //    node's entries when they get the next reply, or when their lease expires.
-    // 7. Retire the links of departed members. They are closed once no request that uses the old view can still be
+    // 5. Notify the observers that the view has changed. Groups detach the in-flight loads of those slots, and
+    //    invalidate the copies that other nodes have cached in them.
+    // 6. Retire the links of departed members. They are closed once no request that uses the old view can still be
     //    running.
     //
-    // A change of slot states, as in a migration, runs steps 2 to 7 with the same slot table. Changes run one at a
+    // A change of slot states, as in a migration, runs steps 2 to 6 with the same slot table. Changes run one at a
     // time.
-
-    private const int MaxMembersWithoutMergeDelay = 8;
 
     private static readonly TimeSpan MergeDelayPerMember = TimeSpan.FromMilliseconds(30);
 
@@ -70,7 +67,6 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
     private IReadOnlyList<IViewObserver> _observers = [];
     private ClusterView _current;
     private Task _watchTask = Task.CompletedTask;
-    private long _changeCount;
     private volatile bool _isChanging;
 
     /// <summary>Creates the publisher and its first view, from the membership provider's current snapshot.</summary>
@@ -108,11 +104,8 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
     /// <summary>The latest published cluster view, which new requests use.</summary>
     public ClusterView Current => Volatile.Read(ref _current);
 
-    /// <summary>
-    /// A counter that increases when a view is published, before the change has any other effect, and when a link goes
-    /// down. Comparing two readings shows whether routing may have changed in between.
-    /// </summary>
-    public long ChangeCount => Volatile.Read(ref _changeCount);
+    /// <summary>Records when this node has seen a slot get another owner, or the slot's owner go down.</summary>
+    public SlotChangeTable OwnerChanges { get; } = new();
 
     /// <summary>The membership provider that this publisher watches.</summary>
     public IMembershipProvider Membership => _membership;
@@ -209,7 +202,8 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
 
     void ILinkObserver.OnLinkDown(MemberLink link, PeerException reason)
     {
-        Interlocked.Increment(ref _changeCount);
+        ClusterView view = Current;
+        OwnerChanges.Record(view.GetSlotsOwnedBy(link) | view.GetSlotsAssignedTo(link));
         _linkObserver.OnLinkDown(link, reason);
         if (_node.IsClient)
         {
@@ -277,7 +271,7 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
                     if (snapshot is null) throw CreateNullResultException();
                     ClusterView before = Current;
                     await RefreshAsync();
-                    if (Current.Slots != before.Slots) await DelayAsync(GetMergeDelay(Current.Members.Length));
+                    if (Current.Slots != before.Slots) await DelayAsync(GetMergeDelay(Current));
                 }
 
                 return; // The sequence has completed, so the membership will not change again.
@@ -299,10 +293,10 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
 
     // Returns how long further changes of the member list are collected, so that a burst of them moves each slot only a
     // few times. In a small cluster, a change is too cheap to be worth a delay.
-    private TimeSpan GetMergeDelay(int members)
+    private TimeSpan GetMergeDelay(ClusterView view)
     {
-        if (members <= MaxMembersWithoutMergeDelay) return TimeSpan.Zero;
-        TimeSpan delay = (members * MergeDelayPerMember) + _node.LocalHealth.GracePeriod;
+        if (!view.Slots.IsLargeCluster) return TimeSpan.Zero;
+        TimeSpan delay = (view.Members.Length * MergeDelayPerMember) + _node.LocalHealth.GracePeriod;
         return delay < MaxMergeDelay ? delay : MaxMergeDelay;
     }
 
@@ -452,13 +446,14 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
     private async ValueTask PublishAsync(ClusterView before, ClusterView after)
     {
         MemberLink[] departed = before.Slots == after.Slots ? [] : [.. before.Links.Except(after.Links)];
+        SlotSet movedSlots = after.GetSlotsMovedSince(before);
         // Add the departed members to the retired links before publishing the view that omits them. Clears and tag
         // removals go to both sets of links, so they never miss a departed member that still serves slots.
         lock (_retiredLinksLock) _retiredLinks.AddRange(departed.Select(link => (link, _node.Time.Now)));
-        Volatile.Write(ref _current, after);
-        // Count the view change. The interlocked increment is also the memory fence that SlotWriteBarrier requires
-        // between publishing the view above and counting the writes in progress below.
-        Interlocked.Increment(ref _changeCount);
+
+        // SlotWriteBarrier requires a full fence between publishing the view and counting the writes in progress.
+        Interlocked.Exchange(ref _current, after);
+        OwnerChanges.Record(movedSlots);
         SlotSet lostSlots = before.ServedSlots - after.ServedSlots;
         foreach (IViewObserver observer in lostSlots.IsEmpty ? [] : _observers) observer.DrainWrites();
         await WriteBarrier.DrainAsync(lostSlots);
@@ -474,7 +469,6 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
             }
         }
 
-        if (!lostSlots.IsEmpty) ReadLeases.Renumber();
         foreach (MemberLink link in departed) link.Retire();
     }
 

@@ -17,12 +17,13 @@ namespace Pinyon.FrontEnds;
 /// <param name="changeCounters">The group's per-key change counters.</param>
 /// <param name="removals">Knows the group's removals by tag or prefix.</param>
 /// <param name="hits">Receives the key once per report period while the object is being served.</param>
-/// <param name="views">The source of the cluster view. Any view change invalidates the token.</param>
+/// <param name="views">Knows when the key's slot has changed its owner, and when this node has been paused.</param>
 internal sealed class EntryChangeToken(
     CacheKey key, KeyChangeCounters changeCounters, RemovalFilter removals, L1HitQueue hits, ViewPublisher views)
 {
-    private readonly long _viewChanges = views.ChangeCount;
     private readonly long _changeCount = changeCounters.GetCount(key.Hash);
+    private long _checkedOwnerChanges = views.OwnerChanges.Sequence;
+    private long _checkedSlotInvalidations = changeCounters.Slots.Sequence;
     private HeldLease? _lease;
     private long _expiresAt;
     private long _expiresAtEntryTime;
@@ -39,7 +40,7 @@ internal sealed class EntryChangeToken(
     public long ConfirmedUntil => Math.Min(_expiresAt, _lease?.ExpiresAt ?? long.MaxValue);
 
     /// <summary>Whether this node has learned of a write or a removal that may concern the entry.</summary>
-    public bool IsInvalidated => changeCounters.GetCount(key.Hash) != _changeCount || !CheckRemovals();
+    public bool IsInvalidated => HasKeyChanged() || !CheckRemovals();
 
     /// <summary>Describes a value that was current at <paramref name="readAt"/>, without a grant.</summary>
     public void Describe(ulong version, string[] tags, long readAt)
@@ -67,8 +68,8 @@ internal sealed class EntryChangeToken(
     }
 
     /// <summary>
-    /// Returns whether the cached object may still be served: the token has not expired, neither the key nor the
-    /// cluster view has changed, and the read lease is still held. An owner has no lease, and must not have been
+    /// Returns whether the cached object may still be served: the token has not expired, neither the key nor its
+    /// slot's owner has changed, and the read lease is still held. An owner has no lease, and must not have been
     /// paused. The call counts as a read of the entry.
     /// </summary>
     /// <param name="now">The current time in monotonic milliseconds, read after the request started.</param>
@@ -77,7 +78,7 @@ internal sealed class EntryChangeToken(
     public bool IsValid(long now, long entryTime)
     {
         if (now >= _expiresAt || entryTime >= _expiresAtEntryTime) return false;
-        if (changeCounters.GetCount(key.Hash) != _changeCount || views.ChangeCount != _viewChanges) return false;
+        if (HasKeyChanged() || views.OwnerChanges.HasChanged(key.Slot, ref _checkedOwnerChanges)) return false;
         if (removals.ChangeCount != _checkedRemovals && !CheckRemovals()) return false;
 
         if (_reportedPeriod != hits.Period) ReportHit();
@@ -97,6 +98,10 @@ internal sealed class EntryChangeToken(
         _checkedRaiseCount = raiseCount;
         return true;
     }
+
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    private bool HasKeyChanged() => changeCounters.GetCount(key.Hash) != _changeCount
+        || changeCounters.Slots.HasChanged(key.Slot, ref _checkedSlotInvalidations);
 
     [MethodImpl(MethodImplOptions.NoInlining)]
     private void ReportHit()

@@ -194,7 +194,7 @@ internal sealed class LocalAccessor(LocalGroup group, ViewPublisher views, NodeC
     {
         bool isFound = view.ChooseTarget(key.Slot, out MemberLink? owner) == 0
             && owner is not null
-            && group.NearCache?.TryRead(view, owner, key.StoreKey, ref buffer, out entry) is true;
+            && group.NearCache?.TryRead(owner, key, ref buffer, out entry) is true;
         if (!isFound) return LocalReadStatus.NeedsRequest;
 
         group.Counters.Gets.Add(1);

@@ -135,11 +135,9 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
 
     private IEnumerable<IViewObserver> Observers => All.Select(group => group.Invalidator);
 
-    /// <summary>Waits until no other node serves a copy that it has cached of this node's entries so far.</summary>
-    public Task InvalidateCopiesAsync() => Task.WhenAll(All.Select(async group =>
-    {
-        if (group.NearCache is { } nearCache) (await nearCache.Invalidator.BeginWriteAllAsync()).Dispose();
-    }));
+    /// <inheritdoc cref="NearCaching.NearCacheInvalidator.InvalidateSlotsAsync"/>
+    public Task InvalidateCopiesAsync(SlotSet slots) =>
+        Task.WhenAll(All.Select(group => group.NearCache?.Invalidator.InvalidateSlotsAsync(slots)).OfType<Task>());
 
     /// <summary>Returns the group with the given name, or null if this node does not store it.</summary>
     public LocalGroup? Find(string name) => _groups.GetValueOrDefault(name);

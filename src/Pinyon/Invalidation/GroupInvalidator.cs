@@ -178,7 +178,7 @@ internal sealed class GroupInvalidator(
         if (prefixes.Length == 0 && !watermarks.IsBehind(all, otherTags, tags)) return;
         using NearCacheWriteScope writeScope = nearCache is null
             ? default
-            : await nearCache.Invalidator.BeginWriteAllAsync();
+            : await nearCache.Invalidator.BeginSlotWriteAsync(SlotSet.All);
         var raisedPrefixes = new PrefixWatermarks();
         KeyLocks.Enter(KeyLockTable.AllStripes);
         try
@@ -214,8 +214,15 @@ internal sealed class GroupInvalidator(
     void IViewObserver.OnViewChanging(ClusterView before, ClusterView after) =>
         DetachLoads((after.ServedSlots - before.ServedSlots).Where(slot => !after.IsServingAsFallback(slot)));
 
-    void IViewObserver.OnViewChanged(ClusterView before, ClusterView after) =>
+    void IViewObserver.OnViewChanged(ClusterView before, ClusterView after)
+    {
         DetachLoads(before.ServedSlots - after.ServedSlots);
+
+        // A migration invalidates the copies in its sealed slots itself, but an outage can take any slot away.
+        SlotSet lost = (before.ServedSlots | before.States.Sealed) - (after.ServedSlots | after.States.Sealed);
+        if (lost.IsEmpty || nearCache is null) return;
+        node.Tasks.Observe(nearCache.Invalidator.InvalidateSlotsAsync(lost));
+    }
 
     private void DetachLoads(SlotSet slots)
     {

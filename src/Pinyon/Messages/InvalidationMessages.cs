@@ -73,6 +73,10 @@ internal sealed record ForgottenRemovals(SlotSet Slots, ulong Version) : PeerDet
     public ulong ReplacedAt { get; init; }
 }
 
+/// <summary>The detail of <see cref="PeerOperation.InvalidateSlots"/>.</summary>
+/// <param name="Slots">The slots in which the receiver's cached copies end.</param>
+internal sealed record SlotInvalidation(SlotSet Slots) : PeerDetail;
+
 /// <summary>Makes a set fail if a clear, or a removal by tag or prefix, has overtaken its value.</summary>
 /// <param name="Version">A version that the sender took before it began to compute the value.</param>
 internal sealed record ComputationStart(ulong Version) : PeerDetail;

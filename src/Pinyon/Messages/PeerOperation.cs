@@ -36,8 +36,8 @@ internal enum PeerOperation : byte
     Explain,
 
     /// <summary>
-    /// Removes the given keys from the receiver's near cache, or the whole group if the request has no keys. An owner
-    /// sends this request to the members that cache copies of its entries.
+    /// Removes the given keys from the receiver's near cache. An owner sends this request to the members that cache
+    /// copies of its entries.
     /// </summary>
     Invalidate,
 
@@ -208,4 +208,9 @@ internal enum PeerOperation : byte
 
     /// <summary>Tells a client that routing has changed. The single item has a <see cref="Topology"/>.</summary>
     UpdateTopology,
+
+    /// <summary>
+    /// Ends the receiver's cached copies in whole slots. The single item has a <see cref="SlotInvalidation"/>.
+    /// </summary>
+    InvalidateSlots,
 }

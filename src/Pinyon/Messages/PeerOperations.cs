@@ -59,7 +59,7 @@ internal static class PeerOperations
             MaxKeyLength = PeerItem.MaxTagLength,
         },
         new(PeerOperation.Explain, ForOwner, [Found, NotFound, NotSent, Busy]),
-        new(PeerOperation.Invalidate, Urgent, [Ok]) { MinItems = 0 },
+        new(PeerOperation.Invalidate, Urgent, [Ok]),
         new(PeerOperation.Replicate,
             Writes | Urgent, [Stored, NotFound, ConditionFailed, DeadlineExceeded, Refused, .. NoSpace])
         {
@@ -167,6 +167,12 @@ internal static class PeerOperations
         new(PeerOperation.UpdateTopology, Urgent, [Ok])
         {
             Detail = typeof(Topology),
+            MaxItems = 1,
+            MaxKeyLength = 0,
+        },
+        new(PeerOperation.InvalidateSlots, Urgent, [Ok])
+        {
+            Detail = typeof(SlotInvalidation),
             MaxItems = 1,
             MaxKeyLength = 0,
         },

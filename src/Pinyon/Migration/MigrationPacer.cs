@@ -12,11 +12,8 @@ namespace Pinyon.Migration;
 /// </remarks>
 internal sealed class MigrationPacer(ViewPublisher views, NodeContext node)
 {
-    /// <summary>The largest cluster in which a change is so cheap that no status waits.</summary>
-    private const int SmallClusterSize = 8;
-
     /// <summary>A node publishes (this size ÷ the cluster's size)² times per tick, and at least once.</summary>
-    private const int LargeClusterSize = 64;
+    private const int OncePerTickSize = 64;
 
     /// <summary>The most statuses that are sent in one tick, together with the unanswered earlier ones.</summary>
     private const int MaxStatusesPerTick = 8;
@@ -35,7 +32,7 @@ internal sealed class MigrationPacer(ViewPublisher views, NodeContext node)
     private long _publishedAt;
 
     /// <summary>Whether an event may be published now, instead of by a tick.</summary>
-    public bool MayPublishNow => !IsStarved && _publications * Size * Size < LargeClusterSize * LargeClusterSize;
+    public bool MayPublishNow => !IsStarved && _publications * Size * Size < OncePerTickSize * OncePerTickSize;
 
     /// <summary>Whether a tick may publish events for which no request waits.</summary>
     public bool MayPublishOnTick => !IsStarved || SincePublication >= StarvedInterval;
@@ -43,10 +40,10 @@ internal sealed class MigrationPacer(ViewPublisher views, NodeContext node)
     /// <summary>Whether a tick should publish the statuses that are not urgent.</summary>
     public bool AreDeferredStatusesDue => SincePublication >= DeferralPerMember * Size;
 
-    public bool IsSmallCluster => Size <= SmallClusterSize;
-
     /// <summary>Whether this node is short of processor time, in a cluster whose statuses can be the cause.</summary>
-    public bool IsStarved => !IsSmallCluster && node.LocalHealth.IsStarved;
+    public bool IsStarved => IsLargeCluster && node.LocalHealth.IsStarved;
+
+    private bool IsLargeCluster => views.Current.Slots.IsLargeCluster;
 
     private int Size => views.Current.Members.Length;
 
@@ -67,5 +64,5 @@ internal sealed class MigrationPacer(ViewPublisher views, NodeContext node)
     }
 
     /// <summary>Returns true if a status may be sent now, and counts that status.</summary>
-    public bool TryTakeStatusPermit() => IsSmallCluster || Interlocked.Decrement(ref _statusPermits) >= 0;
+    public bool TryTakeStatusPermit() => !IsLargeCluster || Interlocked.Decrement(ref _statusPermits) >= 0;
 }

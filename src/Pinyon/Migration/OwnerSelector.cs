@@ -9,12 +9,6 @@ namespace Pinyon.Migration;
 /// </summary>
 internal sealed class OwnerSelector
 {
-    /// <summary>
-    /// The most members for which whole sets of slots are selected at once. That is much faster than selecting each
-    /// slot, but computes a rank for all slots, which takes too long in a large cluster.
-    /// </summary>
-    private const int SmallClusterSize = 8;
-
     private readonly SlotTable _table;
     private readonly Presence[] _presences;
     private readonly Dictionary<string, SlotSet> _preferred;
@@ -152,8 +146,8 @@ internal sealed class OwnerSelector
     // Returns, for each member, the subset of the slots that have the member at the given rank.
     private IEnumerable<SlotSet> GroupByMember(SlotSet slots, int rank)
     {
-        int memberCount = _presences.Length;
-        if (rank > 0 && memberCount > SmallClusterSize) return _table.GroupByMember(slots, rank);
-        return Enumerable.Range(0, memberCount).Select(member => _table.SlotsAtRank(member, rank) & slots);
+        // Selecting whole sets is much faster than selecting each slot, but computes the rank for all slots.
+        if (rank > 0 && _table.IsLargeCluster) return _table.GroupByMember(slots, rank);
+        return Enumerable.Range(0, _presences.Length).Select(member => _table.SlotsAtRank(member, rank) & slots);
     }
 }

@@ -340,9 +340,7 @@ internal sealed class PeerSession(Member member, SlotCoordinator coordinator, Vi
         var request = new PeerRequest(PeerOperation.ExchangeSlotStatus, PinyonNodeOptions.DefaultGroup, header, items);
         if (link is not null) CloseUnlistedConnection();
 
-        // In a large cluster, the retries of many slow statuses would slow the others down too.
-        TimeSpan grace = coordinator.Pacer.IsSmallCluster ? node.LocalHealth.GracePeriod : LocalHealth.MaxGracePeriod;
-        TimeSpan timeout = ReplyTimeout + grace;
+        TimeSpan timeout = ReplyTimeout + node.LocalHealth.GracePeriod;
         PeerReply reply = await (link?.SendAsync(request, timeout, CancellationToken.None)
             ?? GetUnlistedConnection().SendAsync(request, timeout, CancellationToken.None));
         return reply.Results[0].Detail is SlotStatusMessage status && status.Sender.Name == Member.Name ? status : null;

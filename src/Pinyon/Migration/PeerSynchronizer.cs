@@ -136,7 +136,7 @@ internal sealed class PeerSynchronizer(
                 await flush.WaitAsync(timeout, node.TimeProvider, cancellationToken);
 
                 // The next owner does not know who has cached the sealed keys, so its writes could not invalidate them.
-                if (request.IsMigration) await coordinator.InvalidateCopiesAsync();
+                if (request.IsMigration) await coordinator.InvalidateCopiesAsync(request.Slots);
                 await coordinator.ApplyAsync(machine => machine.OnFlushCompleted(name, request));
             }
             catch (TimeoutException)

@@ -15,13 +15,13 @@ namespace Pinyon.Migration;
 /// </summary>
 /// <param name="views">Publishes the cluster view.</param>
 /// <param name="scanners">The scanners of all groups. Each enumeration reflects the groups at that time.</param>
-/// <param name="invalidateCopies">Invalidates the copies that other nodes have cached of this node's entries.</param>
+/// <param name="invalidateCopies">Invalidates the copies that other nodes have cached in some slots.</param>
 /// <param name="replication">The replication streams and the history of outages.</param>
 /// <param name="node">The shared services of this node.</param>
 internal sealed class SlotCoordinator(
     ViewPublisher views,
     IEnumerable<SlotScanner> scanners,
-    Func<Task> invalidateCopies,
+    Func<SlotSet, Task> invalidateCopies,
     ReplicationContext replication,
     NodeContext node)
     : ISlotCoordinator, IViewObserver, IDisposable
@@ -412,7 +412,7 @@ internal sealed class SlotCoordinator(
 
     internal ulong GetOutageStart(string member) => replication.Outages.GetOwnStart(member);
 
-    internal Task InvalidateCopiesAsync() => invalidateCopies();
+    internal Task InvalidateCopiesAsync(SlotSet slots) => invalidateCopies(slots);
 
     /// <summary>
     /// Returns whether a scan to a joining member is throttled. It is not while entries have fewer copies than usual.

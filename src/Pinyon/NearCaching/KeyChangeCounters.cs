@@ -1,3 +1,4 @@
+using Pinyon.Cluster.Slots;
 using Pinyon.Entries;
 using Pinyon.Messages;
 
@@ -24,21 +25,18 @@ internal sealed class KeyChangeCounters(InvalidationWatermarks watermarks)
     /// The change counters, indexed by key hash. The 256 KB array is allocated when an L1 cache first reads a counter.
     /// </summary>
     private int[]? _counters;
-    private int _groupCounter;
 
-    /// <summary>
-    /// Returns a key's current change count, which also increases with every group-wide invalidation.
-    /// </summary>
+    /// <summary>Records the invalidations of whole slots, which the counters of their keys do not include.</summary>
+    public SlotChangeTable Slots { get; } = new();
+
+    /// <summary>Returns a key's current change count, which also increases with every clear.</summary>
     /// <param name="key">The hash of the key.</param>
     public long GetCount(ulong key) =>
-        watermarks.ClearCount + Volatile.Read(ref _groupCounter)
-        + Volatile.Read(ref (_counters ?? Allocate())[(ushort)key]);
+        watermarks.ClearCount + Volatile.Read(ref (_counters ?? Allocate())[(ushort)key]);
 
     /// <summary>Increments the change counters of the given keys, which invalidates their L1 objects.</summary>
-    /// <param name="items">The keys that are about to change. An empty array means all keys.</param>
     public void Increment(PeerItem[] items)
     {
-        if (items.Length == 0) Interlocked.Increment(ref _groupCounter);
         for (int i = 0; i < items.Length; i++) Increment(items[i].Key.Hash);
     }
 

@@ -1,4 +1,5 @@
 using System.Runtime.InteropServices;
+using Pinyon.Cluster.Slots;
 using Pinyon.Entries;
 using Pinyon.FrontEnds;
 using Pinyon.Messages;
@@ -53,6 +54,12 @@ internal sealed class NearCache : IDisposable
         _store = new EntryStore(options, share, fraction);
     }
 
+    /// <inheritdoc cref="Cluster.ViewPublisher.OwnerChanges"/>
+    public SlotChangeTable OwnerChanges { private get; init; } = new();
+
+    /// <inheritdoc cref="KeyChangeCounters.Slots"/>
+    public SlotChangeTable SlotInvalidations { private get; init; } = new();
+
     /// <summary>
     /// The sequence number of the most recent invalidation. A get records this number before it is sent, so that its
     /// reply is not cached if the key is invalidated in the meantime.
@@ -105,16 +112,17 @@ internal sealed class NearCache : IDisposable
     /// <param name="entry">Describes the entry, if a valid one was found.</param>
     /// <returns>False if there is no valid entry that fits the buffer.</returns>
     public bool TryRead(
-        scoped EntryKey key, HeldLease lease, long now, long entryTime, ref EntryBuffer buffer, out EntryHeader entry)
+        scoped KeySpan key, HeldLease lease, long now, long entryTime, ref EntryBuffer buffer, out EntryHeader entry)
     {
         entry = default;
         buffer.PrefixOffset = NearCacheHeader.Length;
-        if (_store.Read(key, now, ref buffer) is not ReadStatus.Found) return false;
+        if (_store.Read(key.StoreKey, now, ref buffer) is not ReadStatus.Found) return false;
 
         buffer.Decode(entryTime, out entry);
         NearCacheHeader header = MemoryMarshal.Read<NearCacheHeader>(buffer.Stored);
         if (buffer.IsTooLarge
             || _removals.Affects(entry.Version, key.Bytes, buffer.Prefix.Tags)
+            || HasSlotChanged(key.Slot, header)
             || !IsValid(header, lease, entryTime))
         {
             Interlocked.Increment(ref _invalidHits);
@@ -195,6 +203,14 @@ internal sealed class NearCache : IDisposable
         && header.LeaseId == lease.Id
         && entryTime < header.ValidUntil;
 
+    private bool HasSlotChanged(int slot, in NearCacheHeader header)
+    {
+        long ownerChange = header.LastOwnerChange;
+        long slotInvalidation = header.LastSlotInvalidation;
+        return OwnerChanges.HasChanged(slot, ref ownerChange)
+            || SlotInvalidations.HasChanged(slot, ref slotInvalidation);
+    }
+
     private Stripe GetStripe(scoped EntryKey key) =>
         LazyInitializer.EnsureInitialized(ref _stripes[(int)key.Hash & (StripeCount - 1)], static () => new Stripe());
 
@@ -221,5 +237,11 @@ internal sealed class NearCache : IDisposable
 [StructLayout(LayoutKind.Sequential)]
 internal readonly record struct NearCacheHeader(long LeaseId, long LastInvalidation, long ExpiresAt, long ValidUntil)
 {
-    public const int Length = 4 * sizeof(long);
+    public const int Length = 6 * sizeof(long);
+
+    /// <summary>The sequence number of <see cref="NearCache.OwnerChanges"/> when the entry was requested.</summary>
+    public long LastOwnerChange { get; init; }
+
+    /// <summary>The sequence number of <see cref="NearCache.SlotInvalidations"/> at the same time.</summary>
+    public long LastSlotInvalidation { get; init; }
 }

@@ -6,6 +6,7 @@ using Pinyon.FrontEnds;
 using Pinyon.Messages;
 using Pinyon.NearCaching.Leases;
 using Pinyon.Operations;
+using Pinyon.Placement;
 using Pinyon.Store;
 
 namespace Pinyon.NearCaching;
@@ -62,7 +63,11 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
         _share = share;
         _table = new TrackingTable(GetTableBudget(share.PlannedBytes), keyLocks);
         Removals = new RemovalFilter(watermarks, node.Time);
-        Cache = new NearCache(share, CacheFraction, Removals);
+        Cache = new NearCache(share, CacheFraction, Removals)
+        {
+            OwnerChanges = views.OwnerChanges,
+            SlotInvalidations = _changeCounters.Slots,
+        };
         Invalidator = new NearCacheInvalidator(group, _table, _changeCounters, views, node);
     }
 
@@ -97,24 +102,23 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
     /// Reads a key from the near cache. Succeeds only if the entry is cached and this node holds a valid read lease
     /// from <paramref name="owner"/>.
     /// </summary>
-    public bool TryRead(
-        ClusterView view, MemberLink owner, scoped EntryKey key, ref EntryBuffer buffer, out EntryHeader entry)
+    public bool TryRead(MemberLink owner, scoped KeySpan key, ref EntryBuffer buffer, out EntryHeader entry)
     {
         // Read the time once, and check both the lease and the entry against it. Even if the process is paused after
         // this line, the returned value was valid at this moment, which is within the caller's request.
         long now = _node.Time.Now;
         entry = default;
-        bool isFound = owner.HeldLeases.GetValidLease(view.RingChecksum, now) is { } lease
+        bool isFound = owner.HeldLeases.GetValidLease(now) is { } lease
             && Cache.TryRead(key, lease, now, _node.GetEntryTime(now), ref buffer, out entry);
         if (isFound) _analyzer.RecordCopyHit(key.Bytes);
         return isFound;
     }
 
     /// <summary>Reads a key from the near cache, and returns the entry as its owner would.</summary>
-    public bool TryRead(ClusterView view, MemberLink owner, in CacheKey key, out PeerResult cached)
+    public bool TryRead(MemberLink owner, in CacheKey key, out PeerResult cached)
     {
         var buffer = new EntryBuffer(int.MaxValue);
-        bool isFound = TryRead(view, owner, key.StoreKey, ref buffer, out EntryHeader entry);
+        bool isFound = TryRead(owner, key, ref buffer, out EntryHeader entry);
         PeerResult read = isFound ? PeerResultMapper.ToResult(entry, buffer.ContentType, buffer.Value) : default;
         cached = read with { NearCacheMilliseconds = 0 };
         return isFound;
@@ -133,16 +137,24 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
         {
             Sender = _node.IsClient ? "" : view.Self.Name, // The connection identifies a client.
             UsesNearCache = true,
-            RequestsLease = owner.HeldLeases.ShouldRequestLease(header.RingChecksum, now),
+            RequestsLease = owner.HeldLeases.ShouldRequestLease(now),
         };
-        return new NearCacheRequest(now, _node.GetEntryTime(now), Cache.LastInvalidation);
+        return new NearCacheRequest(now, _node.GetEntryTime(now), Cache.LastInvalidation)
+        {
+            LastOwnerChange = _views.OwnerChanges.Sequence,
+            LastSlotInvalidation = _changeCounters.Slots.Sequence,
+        };
     }
 
     /// <summary>
     /// Creates the change token for an object in an L1 cache. Call this method before reading the cluster view, so that
-    /// the token detects any later view change.
+    /// the token detects any later change of the key's owner.
     /// </summary>
-    public EntryChangeToken CreateChangeToken(in CacheKey key) => new(key, _changeCounters, Removals, L1Hits, _views);
+    public EntryChangeToken CreateChangeToken(in CacheKey key)
+    {
+        AllocateSlotTables();
+        return new EntryChangeToken(key, _changeCounters, Removals, L1Hits, _views);
+    }
 
     /// <inheritdoc cref="TrackingTable.IsWriteInProgress"/>
     public bool IsWriteInProgress(in CacheKey key) => _table.IsWriteInProgress(key.Hash);
@@ -157,12 +169,11 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
     /// </returns>
     public HeldLease? ProcessReply(in NearCacheRequest sent, MemberLink owner, PeerRequest request, PeerReply reply)
     {
-        ulong ring = request.Header.RingChecksum;
-        if (sent.SentAt == 0 || reply.LeaseId == 0 || reply.RingChecksum != ring) return null;
+        if (sent.SentAt == 0 || reply.LeaseId == 0) return null;
 
         long now = _node.Time.Now;
         var grant = new ReadLeaseGrant(reply.LeaseId, reply.LeaseMilliseconds);
-        if (owner.HeldLeases.ApplyGrant(ring, grant, sent.SentAt, now) is not { } lease) return null;
+        if (owner.HeldLeases.ApplyGrant(grant, sent.SentAt, now) is not { } lease) return null;
         if (request.Items is [{ IsForL1: true }, ..])
         {
             lease.MarkUsed(now);
@@ -181,14 +192,19 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
     }
 
     /// <summary>
-    /// Handles an invalidation from an owner: invalidates the listed keys in the near cache and in L1, including
-    /// replies that are still in flight. A request without keys invalidates everything.
+    /// Handles an invalidation from an owner: invalidates the listed keys or slots in the near cache and in L1,
+    /// including replies that are still in flight.
     /// </summary>
-    public void Invalidate(PeerItem[] keys)
+    public void Invalidate(PeerItem[] items)
     {
-        _changeCounters.Increment(keys);
-        if (keys.Length == 0) Cache.InvalidateAll();
-        for (int i = 0; i < keys.Length; i++) Cache.Invalidate(keys[i].Key.StoreKey, _node.Time.Now);
+        if (items is [{ Detail: SlotInvalidation invalidation }])
+        {
+            _changeCounters.Slots.Record(invalidation.Slots);
+            return;
+        }
+
+        _changeCounters.Increment(items);
+        for (int i = 0; i < items.Length; i++) Cache.Invalidate(items[i].Key.StoreKey, _node.Time.Now);
     }
 
     /// <summary>
@@ -201,12 +217,12 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
             && _node.Clock.Now <= announcement.ValidUntil
             && announcement.Includes(StableHash.OfName(_views.Current.Self.Name)))
         {
-            return Invalidator.BeginWriteAllAsync(_views.ReadLeases.GetUninformedHolders(announcement));
+            return Invalidator.BeginRemovalAsync(_views.ReadLeases.GetUninformedHolders(announcement));
         }
 
         // Also invalidate this node's copies of other members' entries, because an owner that is down cannot.
-        Cache.InvalidateAll();
-        return Invalidator.BeginWriteAllAsync();
+        _changeCounters.Slots.Record(SlotSet.All);
+        return Invalidator.BeginSlotWriteAsync(SlotSet.All);
     }
 
     // The following methods concern this node's own keys: they allow other members to cache them, and list those
@@ -224,8 +240,9 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
     public bool TryGrant(GrantedLease lease, in CacheKey key, bool isForL1)
     {
         long now = _node.Time.Now;
+        bool isHot = isForL1 || _hotKeys.Contains(key.Hash);
         bool isGranted = lease.GetGrantableNumber(now) != 0
-            && _table.TryGrant(key.Hash, lease.HolderBit, isForL1 || _hotKeys.Contains(key.Hash), now, isForL1 ? 2 : 1);
+            && _table.TryGrant(key.Hash, key.Slot, lease.HolderBit, isHot, now, isForL1 ? 2 : 1);
         if (isGranted) _granted.Add(1);
         return isGranted;
     }
@@ -244,7 +261,8 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
     public IEnumerable<string> GetHolderNames(in CacheKey key)
     {
         long now = _node.Time.Now;
-        return _views.ReadLeases.GetActiveLeases(_table.GetHolders(key.Hash, now), now)
+        return _views.ReadLeases.GetLeases(_table.GetHolders(key.Hash, now))
+            .Where(lease => lease.IsActive(now))
             .Select(lease => lease.HolderName)
             .Distinct(StringComparer.Ordinal)
             .Order(StringComparer.Ordinal);
@@ -265,6 +283,12 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
         await Invalidator.DisposeAsync();
     }
 
+    private void AllocateSlotTables()
+    {
+        _views.OwnerChanges.EnsureAllocated();
+        _changeCounters.Slots.EnsureAllocated();
+    }
+
     private void AddToCache(in CacheKey key, in PeerResult result, in NearCacheRequest sent, HeldLease lease, long now)
     {
         long lifetime = Math.Min(result.NearCacheMilliseconds, ExpirationPolicy.MaxNearCacheLifetime);
@@ -273,7 +297,12 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
         if (cacheUntil <= now) return;
 
         long expiresAt = TimeMath.ToAbsolute(result.TimeToLive, sent.EntryTime);
-        var header = new NearCacheHeader(lease.Id, sent.LastInvalidation, expiresAt, sent.EntryTime + lifetime);
+        var header = new NearCacheHeader(lease.Id, sent.LastInvalidation, expiresAt, sent.EntryTime + lifetime)
+        {
+            LastOwnerChange = sent.LastOwnerChange,
+            LastSlotInvalidation = sent.LastSlotInvalidation,
+        };
+        AllocateSlotTables();
         Cache.Add(key.StoreKey, result, header, cacheUntil, now);
     }
 }
@@ -290,4 +319,11 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
 /// The latest invalidation number at that time. A later invalidation of a key prevents caching its result.
 /// </param>
 [StructLayout(LayoutKind.Auto)]
-internal readonly record struct NearCacheRequest(long SentAt, long EntryTime, long LastInvalidation);
+internal readonly record struct NearCacheRequest(long SentAt, long EntryTime, long LastInvalidation)
+{
+    /// <inheritdoc cref="NearCacheHeader.LastOwnerChange"/>
+    public long LastOwnerChange { get; init; }
+
+    /// <inheritdoc cref="NearCacheHeader.LastSlotInvalidation"/>
+    public long LastSlotInvalidation { get; init; }
+}

@@ -3,6 +3,7 @@ using System.Runtime.CompilerServices;
 using Pinyon.Cluster;
 using Pinyon.Messages;
 using Pinyon.NearCaching.Leases;
+using Pinyon.Placement;
 
 namespace Pinyon.NearCaching;
 
@@ -40,11 +41,12 @@ internal sealed class NearCacheInvalidator(
     /// Invalidates the near-cache entries for the keys that are about to be written, and prevents members from caching
     /// those keys again until the returned scope is disposed. Apply the write before disposing it.
     /// </summary>
+    /// <param name="items">The keys, without values or details.</param>
     public ValueTask<NearCacheWriteScope> BeginWriteAsync(PeerItem[] items)
     {
         var write = NearCacheWriteScope.Begin(table, items, node.Time.Now);
         changeCounters.Increment(items);
-        return write.Holders == 0 ? new(write) : InvalidateAsync(write, ToKeyItems(items), CancellationToken.None);
+        return write.Holders == 0 ? new(write) : InvalidateAsync(write, CancellationToken.None);
     }
 
     /// <summary>
@@ -75,25 +77,28 @@ internal sealed class NearCacheInvalidator(
     public void EndWrite(in CacheKey key) => table.EndWrite(key.Hash, invalidatedHolders: 0);
 
     /// <summary>
-    /// Invalidates all near-cache entries of the group before a clear or a slot transfer, and prevents members from
-    /// caching entries again until the returned scope is disposed.
+    /// Invalidates all copies of this node's entries in the given slots, including those in its own L1 cache. Members
+    /// cannot cache further entries until the returned scope is disposed.
     /// </summary>
-    public ValueTask<NearCacheWriteScope> BeginWriteAllAsync()
+    public ValueTask<NearCacheWriteScope> BeginSlotWriteAsync(SlotSet slots)
     {
-        var write = NearCacheWriteScope.BeginAll(table, only: null, node.Time.Now);
-        changeCounters.Increment([]);
-        return write.Holders == 0 ? new(write) : InvalidateAsync(write, keys: [], CancellationToken.None);
+        var write = NearCacheWriteScope.Begin(table, slots, only: null, node.Time.Now);
+        changeCounters.Slots.Record(slots & views.Current.ServedSlots);
+        return InvalidateAsync(write, CancellationToken.None);
     }
 
+    /// <summary>Waits until no node serves a copy that this node has granted so far in the given slots.</summary>
+    public async Task InvalidateSlotsAsync(SlotSet slots) => (await BeginSlotWriteAsync(slots)).Dispose();
+
     /// <summary>
-    /// Invalidates all near-cache entries of the given lease holders, and prevents members from caching entries again
-    /// until the returned scope is disposed.
+    /// Invalidates all copies that this node has granted to the lease holders that do not know of a removal by tag or
+    /// prefix. Members cannot cache further entries until the returned scope is disposed.
     /// </summary>
-    public ValueTask<NearCacheWriteScope> BeginWriteAllAsync(GrantedLease[] holders)
+    public ValueTask<NearCacheWriteScope> BeginRemovalAsync(GrantedLease[] uninformedHolders)
     {
-        if (holders.Length == 0) return default;
-        var write = NearCacheWriteScope.BeginAll(table, holders, node.Time.Now);
-        return write.Holders == 0 ? new(write) : InvalidateAsync(write, keys: [], CancellationToken.None);
+        if (uninformedHolders.Length == 0) return default;
+        var write = NearCacheWriteScope.Begin(table, SlotSet.All, uninformedHolders, node.Time.Now);
+        return InvalidateAsync(write, CancellationToken.None);
     }
 
     /// <summary>
@@ -115,12 +120,14 @@ internal sealed class NearCacheInvalidator(
 
     public ValueTask DisposeAsync()
     {
+        // Nobody tracks the group's copies from now on, so their expired leases must not resume.
+        long now = node.Time.Now;
+        ulong holders = table.BeginSlotWrite(SlotSet.All, now, out _);
+        foreach (GrantedLease lease in views.ReadLeases.GetLeases(holders)) lease.BeginInvalidation(now);
+
         _shutdown.Cancel();
         return new ValueTask(Task.WhenAll(_backgroundInvalidations.Keys));
     }
-
-    private static PeerItem[] ToKeyItems(PeerItem[] items) =>
-        [.. items.Select(item => new PeerItem(item.Key))];
 
     private async Task RemoveWhenCompletedAsync(Task invalidation)
     {
@@ -140,7 +147,7 @@ internal sealed class NearCacheInvalidator(
         try
         {
             using NearCacheWriteScope scope = await InvalidateAsync(
-                NearCacheWriteScope.Begin(table, items, node.Time.Now), items, _shutdown.Token);
+                NearCacheWriteScope.Begin(table, items, node.Time.Now), _shutdown.Token);
         }
         catch (OperationCanceledException)
         {
@@ -152,14 +159,16 @@ internal sealed class NearCacheInvalidator(
     // Sends an invalidation to every member that has cached any of the written keys, and waits for all of them. Each
     // member gets one message that lists all the keys.
     private async ValueTask<NearCacheWriteScope> InvalidateAsync(
-        NearCacheWriteScope write, PeerItem[] keys, CancellationToken cancellationToken)
+        NearCacheWriteScope write, CancellationToken cancellationToken)
     {
         try
         {
-            IReadOnlyList<GrantedLease> holders = views.ReadLeases.GetActiveLeases(write.Holders, node.Time.Now);
-            if (write.Only is { } only) holders = [.. holders.Intersect(only)];
-            Invalidations.Add(holders.Count);
-            await Task.WhenAll(holders.Select(holder => InvalidateAsync(holder, keys, cancellationToken)));
+            long now = node.Time.Now;
+            IEnumerable<GrantedLease> leases = views.ReadLeases.GetLeases(write.Holders);
+            if (write.Only is { } only) leases = leases.Intersect(only);
+            GrantedLease[] holders = [.. leases.Where(lease => lease.BeginInvalidation(now))];
+            Invalidations.Add(holders.Length);
+            await Task.WhenAll(holders.Select(holder => InvalidateAsync(holder, write.Items, cancellationToken)));
             return write;
         }
         catch
@@ -170,25 +179,27 @@ internal sealed class NearCacheInvalidator(
     }
 
     private async Task InvalidateAsync(
-        GrantedLease holder, PeerItem[] keys, CancellationToken cancellationToken)
+        GrantedLease holder, PeerItem[] items, CancellationToken cancellationToken)
     {
-        if (await TrySendInvalidationAsync(holder, keys).WaitAsync(cancellationToken)) return;
+        if (await TrySendInvalidationAsync(holder, items).WaitAsync(cancellationToken)) return;
         node.Counters.LeaseWaits.Add(1);
         await node.Time.DelayUntilAsync(holder.StopRenewing(), cancellationToken);
     }
 
-    private async Task<bool> TrySendInvalidationAsync(GrantedLease holder, PeerItem[] keys)
+    private async Task<bool> TrySendInvalidationAsync(GrantedLease holder, PeerItem[] items)
     {
         if (holder.Link is not { IsClosed: false } link) return false;
 
+        PeerOperation operation =
+            items[0].Detail is SlotInvalidation ? PeerOperation.InvalidateSlots : PeerOperation.Invalidate;
         var header = new PeerHeader(views.Current.RingChecksum, node.Clock.Now, IsRedirected: false, NotAfter: 0);
         try
         {
             PeerReply reply = await link.SendAsync(
-                new PeerRequest(PeerOperation.Invalidate, group, header, keys),
+                new PeerRequest(operation, group, header, items),
                 ReadLeaseTimes.AcknowledgementTimeout,
                 CancellationToken.None);
-            return reply.Results.All(static result => PeerOperation.Invalidate.IsValidResult(default, result.Status));
+            return reply.Results.All(result => operation.IsValidResult(default, result.Status));
         }
         catch (PeerException)
         {

@@ -1,6 +1,7 @@
 using System.Runtime.InteropServices;
 using Pinyon.Messages;
 using Pinyon.NearCaching.Leases;
+using Pinyon.Placement;
 
 namespace Pinyon.NearCaching;
 
@@ -12,12 +13,11 @@ namespace Pinyon.NearCaching;
 internal readonly struct NearCacheWriteScope : IDisposable
 {
     private readonly TrackingTable? _table;
-    private readonly PeerItem[]? _items;
 
-    private NearCacheWriteScope(TrackingTable table, PeerItem[]? items, ulong holders)
+    private NearCacheWriteScope(TrackingTable table, PeerItem[] items, ulong holders)
     {
         _table = table;
-        _items = items;
+        Items = items;
         Holders = holders;
     }
 
@@ -25,6 +25,9 @@ internal readonly struct NearCacheWriteScope : IDisposable
     /// A bit mask of the members whose near-cache entries must be invalidated before the write is applied.
     /// </summary>
     public ulong Holders { get; }
+
+    /// <summary>The written keys, or a single item with a <see cref="SlotInvalidation"/>.</summary>
+    public PeerItem[] Items { get; }
 
     /// <summary>The only lease holders to invalidate, or null for all. Others may share their bits.</summary>
     public GrantedLease[]? Only { get; private init; }
@@ -42,10 +45,13 @@ internal readonly struct NearCacheWriteScope : IDisposable
 
     /// <summary>
     /// Prevents members from caching any key of the group until the returned scope ends, and collects the members
-    /// that have already cached any.
+    /// that have already cached keys of the given slots.
     /// </summary>
-    public static NearCacheWriteScope BeginAll(TrackingTable table, GrantedLease[]? only, long now) =>
-        new(table, items: null, table.BeginWriteAll(now)) { Only = only };
+    public static NearCacheWriteScope Begin(TrackingTable table, SlotSet slots, GrantedLease[]? only, long now)
+    {
+        ulong holders = table.BeginSlotWrite(slots, now, out SlotSet copiedSlots);
+        return new(table, [new PeerItem { Detail = new SlotInvalidation(copiedSlots) }], holders) { Only = only };
+    }
 
     /// <summary>
     /// Ends the write after all near-cache copies were invalidated: removes the record of those copies, and allows
@@ -61,12 +67,13 @@ internal readonly struct NearCacheWriteScope : IDisposable
 
     private void End(ulong invalidatedHolders)
     {
-        if (_items is null)
+        if (_table is null) return;
+        if (Items is [{ Detail: SlotInvalidation invalidation }])
         {
-            _table?.EndWriteAll(invalidatedHolders);
+            _table.EndSlotWrite(invalidation.Slots, invalidatedHolders);
             return;
         }
 
-        for (int i = 0; i < _items.Length; i++) _table!.EndWrite(_items[i].Key.Hash, invalidatedHolders);
+        for (int i = 0; i < Items.Length; i++) _table.EndWrite(Items[i].Key.Hash, invalidatedHolders);
     }
 }

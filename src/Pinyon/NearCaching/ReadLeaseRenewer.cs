@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using Pinyon.Cluster;
 using Pinyon.Messages;
 using Pinyon.NearCaching.Leases;
+using Pinyon.Scheduling;
 
 namespace Pinyon.NearCaching;
 
@@ -30,7 +31,7 @@ internal sealed class ReadLeaseRenewer(ViewPublisher views, NodeContext node) : 
 
         foreach (MemberLink link in view.Links)
         {
-            if (link.HeldLeases.Tick(view.RingChecksum, node.Time.Now) && !_pendingRenewals.ContainsKey(link))
+            if (link.HeldLeases.Tick(node.Time.Now) && !_pendingRenewals.ContainsKey(link))
             {
                 _pendingRenewals[link] = RenewAsync(view, link);
             }
@@ -54,23 +55,18 @@ internal sealed class ReadLeaseRenewer(ViewPublisher views, NodeContext node) : 
         };
         try
         {
+            InlineContext.Enter();
             PeerReply reply = await link.SendAsync(
                 new PeerRequest(PeerOperation.RenewReadLease, PinyonNodeOptions.DefaultGroup, header, []),
                 RenewalTimeout,
                 _disposed.Token);
-            if (reply.LeaseId != 0 && reply.RingChecksum == view.RingChecksum)
-            {
-                link.HeldLeases.ApplyGrant(
-                    view.RingChecksum,
-                    new ReadLeaseGrant(reply.LeaseId, reply.LeaseMilliseconds),
-                    sentAt,
-                    node.Time.Now);
-            }
+            var grant = new ReadLeaseGrant(reply.LeaseId, reply.LeaseMilliseconds);
+            if (grant.Number != 0) link.HeldLeases.ApplyGrant(grant, sentAt, node.Time.Now);
         }
         catch (Exception exception) when (exception is PeerException or OperationCanceledException)
         {
-            // The next tick retries the renewal. If the lease expires first, its near-cache
-            // entries become invalid and reads go to the owner. A client checks for an outage before those reads do.
+            // Once the lease has expired, reads go to the owner. A client checks for an outage before those reads do.
+            InlineContext.Exit();
             if (node.IsClient && link.State is LinkState.Open && exception is PeerException) link.StartProbe();
         }
     }

@@ -1,6 +1,7 @@
 using Pinyon.Entries;
 using Pinyon.FrontEnds;
 using Pinyon.Messages;
+using Pinyon.Placement;
 
 namespace Pinyon.NearCaching;
 
@@ -80,7 +81,7 @@ internal sealed class RemovalFilter(InvalidationWatermarks watermarks, Monotonic
         foreach (Removal removal in _announced)
         {
             if (time.Now < removal.ExpiresAt) continue;
-            changeCounters.Increment([]);
+            changeCounters.Slots.Record(SlotSet.All);
             Complete(removal.Id);
         }
     }

@@ -13,8 +13,9 @@ namespace Pinyon.NearCaching;
 /// <param name="Balance">
 /// The reads seen by the owner minus the cost of writes. Near caching is granted only while the balance is positive.
 /// </param>
+/// <param name="Slot">The key's slot.</param>
 [StructLayout(LayoutKind.Auto)]
-internal readonly record struct TrackingRecord(ulong Holders, long ExpiresAt, int Balance)
+internal readonly record struct TrackingRecord(ulong Holders, long ExpiresAt, int Balance, int Slot)
 {
     /// <summary>
     /// The time for which the owner retains a record after the near-cache entry has expired, in milliseconds. A member
@@ -30,11 +31,11 @@ internal readonly record struct TrackingRecord(ulong Holders, long ExpiresAt, in
     /// <see cref="RetentionMilliseconds"/> from now.
     /// </summary>
     public TrackingRecord WithAccess(ulong holders, int balance, long now) =>
-        new(holders, Math.Max(ExpiresAt, now + RetentionMilliseconds), balance);
+        new(holders, Math.Max(ExpiresAt, now + RetentionMilliseconds), balance, Slot);
 
     /// <summary>Returns the record with a holder whose copy expires at <paramref name="copyExpiresAt"/>.</summary>
     public TrackingRecord WithGrant(ulong holder, long copyExpiresAt) =>
-        new(Holders | holder, Math.Max(ExpiresAt, copyExpiresAt + RetentionMilliseconds), Balance);
+        new(Holders | holder, Math.Max(ExpiresAt, copyExpiresAt + RetentionMilliseconds), Balance, Slot);
 
     /// <summary>Returns whether the record outlasts any near-cache entry, because of an object in L1.</summary>
     public bool IsExtended(long now) => ExpiresAt > now + ExpirationPolicy.MaxNearCacheLifetime + RetentionMilliseconds;

@@ -2,6 +2,7 @@ using System.Numerics;
 using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
 using Pinyon.Entries;
+using Pinyon.Placement;
 
 namespace Pinyon.NearCaching;
 
@@ -74,6 +75,7 @@ internal sealed class TrackingTable
     /// Call this method before reading the value from the store.
     /// </summary>
     /// <param name="keyHash">The hash of the key.</param>
+    /// <param name="slot">The key's slot.</param>
     /// <param name="holderBit">The bit that identifies the member's read lease.</param>
     /// <param name="isHot">
     /// Whether the key is hot. A key that is not hot is granted only to members that held it recently.
@@ -81,7 +83,7 @@ internal sealed class TrackingTable
     /// <param name="now">The current time in monotonic milliseconds.</param>
     /// <param name="readWeight">The amount that this read adds to the key's balance.</param>
     /// <returns>True if the member may cache the entry.</returns>
-    public bool TryGrant(ulong keyHash, ulong holderBit, bool isHot, long now, int readWeight = 1)
+    public bool TryGrant(ulong keyHash, int slot, ulong holderBit, bool isHot, long now, int readWeight = 1)
     {
         Stripe stripe = GetStripe(keyHash);
         lock (stripe.Lock)
@@ -92,6 +94,7 @@ internal sealed class TrackingTable
                 if (!isHot || !TryMakeSpace(keyHash, now)) return false;
                 Interlocked.Increment(ref _count);
                 record = ref CollectionsMarshal.GetValueRefOrAddDefault(stripe.Records, keyHash, out _);
+                record = record with { Slot = slot };
             }
 
             ulong holders = record.GetHolders(now);
@@ -214,12 +217,16 @@ internal sealed class TrackingTable
     }
 
     /// <summary>
-    /// Marks the start of a write that affects the whole group, such as a clear. Until that write ends, this node does
-    /// not allow other members to add any of its keys to their near caches.
+    /// Marks the start of a write that affects whole slots, such as a clear or a transfer. Until that write ends, this
+    /// node does not allow other members to add any of its keys to their near caches.
     /// </summary>
-    /// <returns>A bit mask of all members that have any of this node's keys in their near caches.</returns>
-    public ulong BeginWriteAll(long now)
+    /// <param name="slots">The affected slots.</param>
+    /// <param name="now">The current time in monotonic milliseconds.</param>
+    /// <param name="copiedSlots">Those of the slots in which any member has cached a key.</param>
+    /// <returns>A bit mask of the members that have cached keys of the slots.</returns>
+    public ulong BeginSlotWrite(SlotSet slots, long now, out SlotSet copiedSlots)
     {
+        var copied = new SlotSet.Builder(stackalloc byte[SlotSet.ByteLength]);
         ulong holders = 0;
         foreach (Stripe stripe in _stripes)
         {
@@ -228,28 +235,32 @@ internal sealed class TrackingTable
                 stripe.ActiveWrites++;
                 foreach (TrackingRecord record in stripe.Records.Values)
                 {
-                    holders |= record.GetHolders(now);
+                    if (record.GetHolders(now) == 0 || !slots.Contains(record.Slot)) continue;
+                    holders |= record.Holders;
+                    copied.Add(record.Slot);
                 }
             }
         }
 
+        copiedSlots = copied.ToSet();
         return holders;
     }
 
-    /// <summary>Marks the end of a group-wide write, and allows near-cache grants again.</summary>
-    /// <param name="invalidatedHolders">
-    /// A bit mask of the lease holders whose near-cache entries were all invalidated.
-    /// </param>
-    public void EndWriteAll(ulong invalidatedHolders)
+    /// <summary>Ends the write that <see cref="BeginSlotWrite"/> has marked, and allows grants again.</summary>
+    /// <param name="slots">The slots whose copies were invalidated.</param>
+    /// <param name="invalidatedHolders">A bit mask of the lease holders that have no more copies in the slots.</param>
+    public void EndSlotWrite(SlotSet slots, ulong invalidatedHolders)
     {
         foreach (Stripe stripe in _stripes)
         {
             lock (stripe.Lock)
             {
                 stripe.ActiveWrites--;
+                if (invalidatedHolders == 0) continue;
                 foreach (ulong keyHash in stripe.Records.Keys)
                 {
                     ref TrackingRecord record = ref CollectionsMarshal.GetValueRefOrNullRef(stripe.Records, keyHash);
+                    if (!slots.Contains(record.Slot)) continue;
                     record = record with { Holders = record.Holders & ~invalidatedHolders };
                 }
             }

@@ -150,7 +150,8 @@ internal sealed class LocalGroup : IAsyncDisposable
         NearCacheHitReporter? hitReporter = NearCache is null
             ? null
             : new NearCacheHitReporter(Name, NearCache, reader, new ReadReportPeriod(_store), views, node);
-        Receiver = new ReplicationReceiver(replicated, Watermarks, Replicas, replication.Outages, views, node);
+        Receiver = new ReplicationReceiver(
+            replicated, Watermarks, Replicas, replication.Outages, NearCache?.Invalidator, views, node);
 
         // 4. The execution of requests.
         KeyWriter = new KeyWriter(entries, Receiver, Replicas, NearCache?.Invalidator, flights, hotKeys, views)

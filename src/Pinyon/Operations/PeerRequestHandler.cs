@@ -139,7 +139,7 @@ internal sealed class PeerRequestHandler(
             PeerOperation.GetTopology => new(views.Clients.HandleHeartbeat(client, request)),
             PeerOperation.UpdateTopology => new(new PeerResult(PeerStatus.Ok)), // Only clients need it.
             _ when group is null => new(HandleUnknownGroup(view, request)),
-            PeerOperation.Invalidate => new(InvalidateNearCache(group, request)),
+            PeerOperation.Invalidate or PeerOperation.InvalidateSlots => new(InvalidateNearCache(group, request)),
             PeerOperation.AnnounceRemoval =>
                 new(new PeerResult(await new RemovalAnnouncer(group, views, node).HandleAsync(request))),
             PeerOperation.ReportReads => new(group.ReadReporter.Receive(request)),

@@ -52,11 +52,8 @@ internal sealed class SlotTable
     // algorithms get different checksums.
     private const byte AlgorithmVersion = 1;
 
-    /// <summary>
-    /// The most members or zones for which the ranks after the first fallback node respect the cap. That takes one
-    /// assignment for each combination of preceding members, and so seconds in a large cluster.
-    /// </summary>
-    private const int MaxSizeForExactRanks = 8;
+    /// <summary>The most members of a cluster that is not large; see <see cref="IsLargeCluster"/>.</summary>
+    private const int MaxSmallClusterSize = 8;
 
     private const ushort Unknown = ushort.MaxValue;
 
@@ -112,6 +109,12 @@ internal sealed class SlotTable
     /// included.
     /// </summary>
     public ulong RingChecksum { get; }
+
+    /// <summary>
+    /// Whether work that grows with the square of the number of members is too expensive to do at once. A large cluster
+    /// computes ranks only on demand, and paces its membership changes and slot statuses.
+    /// </summary>
+    public bool IsLargeCluster => Members.Members.Length > MaxSmallClusterSize;
 
     /// <inheritdoc cref="ZoneMap.AffectsPlacement"/>
     public bool UsesZones => _zones.AffectsPlacement;
@@ -206,7 +209,9 @@ internal sealed class SlotTable
         ushort[] found = Rank(rank);
         int[] excluded = excludesZones ? sameZones : prefix;
         int size = excludesZones ? _zones.Count : Members.Members.Length;
-        if (rank > 1 && size > MaxSizeForExactRanks)
+
+        // Respecting the cap at later ranks takes one assignment for each combination of preceding members or zones.
+        if (rank > 1 && size > MaxSmallClusterSize)
         {
             return found[slot] = (ushort)FindNextMember(slot, member => !excluded.Contains(member));
         }

@@ -2,6 +2,7 @@ using Pinyon.Cluster;
 using Pinyon.Cluster.Slots;
 using Pinyon.Entries;
 using Pinyon.Messages;
+using Pinyon.NearCaching;
 using Pinyon.Placement;
 using Pinyon.Store;
 
@@ -15,6 +16,7 @@ namespace Pinyon.Replication;
 /// <param name="watermarks">The group's invalidation watermarks.</param>
 /// <param name="replicator">Forwards accepted entries to other members.</param>
 /// <param name="outages">Tells whether a sender may have missed removals.</param>
+/// <param name="copies">Invalidates the cached copies of entries, or is null without a near cache.</param>
 /// <param name="views">Publishes the cluster view.</param>
 /// <param name="node">The shared services of this node.</param>
 internal sealed class ReplicationReceiver(
@@ -22,6 +24,7 @@ internal sealed class ReplicationReceiver(
     InvalidationWatermarks watermarks,
     GroupReplicator replicator,
     OutageHistory outages,
+    NearCacheInvalidator? copies,
     ViewPublisher views,
     NodeContext node)
 {
@@ -139,7 +142,7 @@ internal sealed class ReplicationReceiver(
 
         // Remove the dropped entries from near caches and replicas too.
         node.Counters.EntriesDroppedAfterOutage.Add(dropped);
-        views.ReadLeases.Renumber();
+        if (copies is not null) node.Tasks.Observe(copies.InvalidateSlotsAsync(served));
         await Task.WhenAll(states.Recipients
             .Where(replica => replica.Member.Name != sender)
             .Select(replica => replicator.Sender.TrySendAsync(

@@ -24,8 +24,9 @@ internal sealed class SlotScanner(
     // The most frequently read keys are sent first, so that they survive even if the migration times out. Each
     // entry carries its access frequency, so that a full member evicts the entries that were never read.
 
-    private const int KeysPerStep = 512;
     private const int MaxHotKeys = 4_096;
+
+    private readonly SharedScan _sharedScan = new(store, reader, node.EntryTime);
 
     /// <inheritdoc cref="ReplicationSender.Counts"/>
     public ReplicaCounts Counts => sender.Counts;
@@ -43,7 +44,7 @@ internal sealed class SlotScanner(
     {
         var counter = new EntryCounter(slots, maxVersion, reader);
         ulong position = 0;
-        do position = store.Scan(position, KeysPerStep, node.EntryTime.Now, ref counter, ref counter);
+        do position = store.Scan(position, SharedScan.KeysPerStep, node.EntryTime.Now, ref counter, ref counter);
         while (position != 0);
         return counter.Entries;
     }
@@ -80,30 +81,33 @@ internal sealed class SlotScanner(
     {
         if (sender.IsDisposed) return;
         var window = new SendWindow(sender, scan, context.Scans, node);
-        List<ReplicaWrite> found = includesEntries ? [.. FindHotKeys(selection.Slots - selection.Covered)] : [];
-        var collector = new KeyCollector(selection, includesEntries, found, reader);
+        ReplicaWrite[] hotKeys = includesEntries ? [.. FindHotKeys(selection.Slots - selection.Covered)] : [];
+        HashSet<(CacheKey, ulong)> hotEntries = [.. hotKeys.Select(hot => (hot.Key, hot.Version))];
+        SharedScan.Consumer consumer = _sharedScan.Add(
+            (slot, in info) => (includesEntries || info.IsTombstone) && selection.Contains(slot, info.Version));
         try
         {
-            ulong position = 0;
-            do
+            for (List<ReplicaWrite>? found = [.. hotKeys]; found is not null;)
             {
-                // Do not scan on a peer connection's thread, where that would delay replies to clients.
-                await IoThread.LeaveAsync();
-                scan.CancellationToken.ThrowIfCancellationRequested();
-                if (sender.IsDisposed) return;
-                position = store.Scan(position, KeysPerStep, node.EntryTime.Now, ref collector, ref collector);
                 for (int i = 0; i < found.Count; i++)
                 {
                     while (!window.TryAdd(found[i])) await window.StartBatchAsync();
                 }
 
-                found.Clear();
+                // Do not scan on a peer connection's thread, where that would delay replies to clients.
+                await IoThread.LeaveAsync();
+                scan.CancellationToken.ThrowIfCancellationRequested();
+                if (sender.IsDisposed) return;
+                found = _sharedScan.TakeNext(consumer);
+
+                // If hot keys were sent again, a full member would count them as lost twice.
+                found?.RemoveAll(write => write.IsCounted && hotEntries.Contains((write.Key, write.Version)));
             }
-            while (position != 0);
             await window.StartBatchAsync();
         }
         finally
         {
+            _sharedScan.Remove(consumer);
             await window.WhenSentAsync();
         }
     }
@@ -173,30 +177,6 @@ internal sealed class SlotScanner(
 
         public void Visit(scoped in VisitedEntry entry)
         {
-        }
-    }
-
-    /// <summary>A scan filter and sink that adds the keys and tombstones of some slots to a list.</summary>
-    private sealed class KeyCollector(
-        Selection selection, bool includesEntries, List<ReplicaWrite> found, EntryReader reader)
-        : IEntryFilter, IScanSink
-    {
-        // The list starts with the hot keys. If they were sent again, a full member would count them as lost twice.
-        private readonly HashSet<(CacheKey, ulong)> _hotEntries = [.. found.Select(hot => (hot.Key, hot.Version))];
-
-        public uint GetConsumerMask(scoped ReadOnlySpan<byte> key, scoped in EntryInfo info) =>
-            (includesEntries || info.IsTombstone) && selection.Contains(reader.GetSlot(key), info.Version) ? 1u : 0u;
-
-        public void Visit(scoped in VisitedEntry entry)
-        {
-            CacheKey key = reader.CreateKey(entry.Key);
-            if (!entry.Info.IsTombstone && _hotEntries.Contains((key, entry.Info.Version))) return;
-            found.Add(new ReplicaWrite(key, entry.Info.Version, entry.Info.IsTombstone)
-            {
-                IsCopy = true,
-                IsCounted = !entry.Info.IsTombstone,
-                Bytes = entry.Key.Length + (int)entry.Info.Length,
-            });
         }
     }
 }

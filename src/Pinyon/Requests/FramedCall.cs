@@ -154,7 +154,7 @@ internal sealed class FramedCall(RequestRouter router, PeerOperation operation, 
 
     private bool TryReadNearCache(MemberLink owner, ref BatchItem item)
     {
-        if (!router.LocalGroup.NearCache!.TryRead(View, owner, item.Key, out PeerResult cached)) return false;
+        if (!router.LocalGroup.NearCache!.TryRead(owner, item.Key, out PeerResult cached)) return false;
         item.SetOutcome([new ItemOutcome(cached.Trim(item.Detail as PeerReadOptions))], index: 0);
         return true;
     }

@@ -12,8 +12,6 @@ internal sealed class OpenFrame : IFrameSender
     /// <summary>The largest difference between the deadlines in one frame: the precision of request timeouts.</summary>
     private static readonly TimeSpan MaxDeadlineSpread = TimeSpan.FromMilliseconds(10);
 
-    private static readonly InlineContext Inline = new();
-
     [ThreadStatic]
     private static Stack<ArrayBufferWriter<byte>>? _spareBuffers;
 
@@ -71,9 +69,9 @@ internal sealed class OpenFrame : IFrameSender
             _sent = _router.Sender.CreateRequest(_call, RoutedRequest.SingleIndex, target, attempts: 1, frame: this);
 
             // Continue on the I/O thread instead of the thread pool, so that it can resume the callers in one turn.
-            if (SynchronizationContext.Current is null) SynchronizationContext.SetSynchronizationContext(Inline);
+            InlineContext.Enter();
             PeerReply reply = await link.SendAsync(_sent.Request, _call.Deadline.Remaining, CancellationToken.None);
-            if (SynchronizationContext.Current == Inline) SynchronizationContext.SetSynchronizationContext(null);
+            InlineContext.Exit();
 
             if (reply.IsStreamed) reply = await _router.Sender.ReadToEndAsync(_call, reply, CancellationToken.None);
             _router.LocalGroup.NearCache?.ProcessReply(_sent.NearCacheRequest, link, _sent.Request, reply);
@@ -127,10 +125,5 @@ internal sealed class OpenFrame : IFrameSender
         }
 
         return answered;
-    }
-
-    private sealed class InlineContext : PinyonContext
-    {
-        public override void Post(SendOrPostCallback d, object? state) => d(state);
     }
 }

@@ -558,7 +558,7 @@ internal sealed class RequestRouter(
         RequestTarget target = call.GetTarget(index);
         bool readsNearCache = call.Operation.IsNearCacheable() && call.ReadLeases is null;
         if (readsNearCache && target is { Rank: 0, Link: { } link } && _nearCache is not null
-            && _nearCache.TryRead(call.View, link, key, out PeerResult cached))
+            && _nearCache.TryRead(link, key, out PeerResult cached))
         {
             if (node.RequestLog.IsEnabled) node.RequestLog.LogNearCacheHit(LocalGroup.Name, key.Bytes.Span);
             call.Outcomes[index] = new ItemOutcome(cached.Trim(call.Items[index].ReadOptions));

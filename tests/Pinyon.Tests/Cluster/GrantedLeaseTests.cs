@@ -9,25 +9,30 @@ public sealed class GrantedLeaseTests
 {
     private readonly GrantedLease _lease = new("b", index: 0);
 
-    [Fact]
-    public void A_lease_that_has_expired_without_delaying_a_write_is_replaced_at_once()
+    [Theory]
+    [InlineData(false, 7UL)]
+    [InlineData(true, 8UL)]
+    public void An_expired_lease_resumes_unless_it_has_missed_an_invalidation(bool hasMissed, ulong number)
     {
         _lease.GrantOrRenew(now: 5000, newNumber: 7);
+        if (hasMissed) _lease.BeginInvalidation(now: 6001).ShouldBeFalse();
 
-        _lease.GrantOrRenew(now: 6001, newNumber: 8).Number.ShouldBe(8UL);
+        _lease.GrantOrRenew(now: 6001, newNumber: 8).Number.ShouldBe(number);
     }
 
     [Theory]
     [InlineData(900, true)]
     [InlineData(1100, false)]
-    public void A_reply_has_no_lease_if_the_lease_has_lapsed_since_the_read(int stall, bool hasLease)
+    public void A_reply_has_no_lease_if_a_write_has_found_it_expired_since_the_read(int stall, bool hasLease)
     {
         var time = new ManualTimeProvider();
-        var grantor = new ReadLeaseGrantor(new HybridClock(time), new MonotonicTime(time));
+        var clock = new MonotonicTime(time);
+        var grantor = new ReadLeaseGrantor(new HybridClock(time), clock);
         PeerRequest request = PeerRequest.CreatePing(0) with { Header = new PeerHeader { RequestsLease = true } };
 
         ulong number = grantor.BeginRequest(_lease, request);
         time.Advance(TimeSpan.FromMilliseconds(stall));
+        _lease.BeginInvalidation(clock.Now);
 
         (grantor.EndRequest(_lease, request, number).Number != 0).ShouldBe(hasLease);
     }
@@ -101,15 +106,10 @@ public sealed class GrantedLeaseTests
         var time = new ManualTimeProvider();
         var grants = new ReadLeaseGrantor(new HybridClock(time), new MonotonicTime(time));
         GrantedLease[] leases = [.. Enumerable.Range(0, 65).Select(i => grants.Add($"holder-{i}"))];
-        foreach (GrantedLease lease in leases)
-        {
-            lease.GrantOrRenew(now: 5000, newNumber: 7);
-        }
 
         leases[..64].Select(lease => lease.HolderBit).Distinct().Count().ShouldBe(64);
-        grants.GetActiveLeases(leases[64].HolderBit, now: 5000).Select(lease => lease.HolderName)
+        grants.GetLeases(leases[64].HolderBit).Select(lease => lease.HolderName)
             .ShouldBe(["holder-0", "holder-64"], ignoreOrder: true);
-        grants.GetActiveLeases(leases[64].HolderBit, now: 7000).ShouldBeEmpty();
         grants.Count.ShouldBe(65);
     }
 }

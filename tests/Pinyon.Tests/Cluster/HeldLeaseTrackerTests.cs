@@ -5,8 +5,6 @@ namespace Pinyon.Tests.Cluster;
 /// <summary>Tests the lease holder's side of a read lease, with explicit times.</summary>
 public sealed class HeldLeaseTrackerTests
 {
-    private const ulong Ring = 1;
-
     private readonly ReadLeaseCounters _counts = new();
     private readonly HeldLeaseTracker _leases;
 
@@ -18,9 +16,9 @@ public sealed class HeldLeaseTrackerTests
     [InlineData(5990, false)]   // a hundredth less than was granted
     public void A_lease_counts_from_the_request_and_expires_slightly_early(long now, bool isHeld)
     {
-        _leases.ApplyGrant(Ring, new ReadLeaseGrant(7, 1000), sentAt: 5000, now: 5900);
+        _leases.ApplyGrant(new ReadLeaseGrant(7, 1000), sentAt: 5000, now: 5900);
 
-        (_leases.GetValidLease(Ring, now) is not null).ShouldBe(isHeld);
+        (_leases.GetValidLease(now) is not null).ShouldBe(isHeld);
     }
 
     [Fact]
@@ -32,13 +30,13 @@ public sealed class HeldLeaseTrackerTests
     }
 
     [Theory]
-    [InlineData(5332, false)]
-    [InlineData(5333, true)]
+    [InlineData(5323, false)]
+    [InlineData(5324, true)]
     public void A_lease_is_due_for_renewal_after_a_third_of_its_duration(long now, bool isDue)
     {
         Take(7, sentAt: 5000);
 
-        _leases.ShouldRequestLease(Ring, now).ShouldBe(isDue);
+        _leases.ShouldRequestLease(now).ShouldBe(isDue);
     }
 
     [Fact]
@@ -59,7 +57,7 @@ public sealed class HeldLeaseTrackerTests
         HeldLease second = Take(8, sentAt: 5100).ShouldNotBeNull();
 
         second.Id.ShouldNotBe(first.Id);
-        _leases.GetValidLease(Ring, 5200).ShouldBeSameAs(second);
+        _leases.GetValidLease(5200).ShouldBeSameAs(second);
     }
 
     [Fact]
@@ -69,7 +67,7 @@ public sealed class HeldLeaseTrackerTests
 
         Take(7, sentAt: 5000).ShouldBeNull();
 
-        _leases.GetValidLease(Ring, 5200).ShouldBeSameAs(second);
+        _leases.GetValidLease(5200).ShouldBeSameAs(second);
     }
 
     [Fact]
@@ -77,7 +75,7 @@ public sealed class HeldLeaseTrackerTests
     {
         Take(8, sentAt: 5000);
 
-        _leases.ApplyGrant(Ring, new ReadLeaseGrant(7, 1000), sentAt: 6000, now: 6000).ShouldNotBeNull();
+        _leases.ApplyGrant(new ReadLeaseGrant(7, 1000), sentAt: 6000, now: 6000).ShouldNotBeNull();
     }
 
     [Fact]
@@ -88,33 +86,31 @@ public sealed class HeldLeaseTrackerTests
         Take(7, sentAt: 5000);
 
         lease.IsValid(6300).ShouldBeTrue();
-        lease.IsRenewalDue(5700).ShouldBeFalse();
+        _leases.ShouldRequestLease(5700).ShouldBeFalse();
     }
 
     [Fact]
-    public void A_ring_change_invalidates_a_lease_permanently()
+    public void An_expired_lease_resumes_with_a_grant_of_the_same_number()
     {
         HeldLease first = Take(7, sentAt: 5000).ShouldNotBeNull();
+        _leases.Tick(7000);
 
-        _leases.GetValidLease(ringChecksum: 2, 5100).ShouldBeNull();
-        _leases.ShouldRequestLease(ringChecksum: 2, 5100).ShouldBeTrue();
-        _leases.ApplyGrant(ringChecksum: 2, new ReadLeaseGrant(7, 1000), sentAt: 5100, now: 5100);
-        Take(7, sentAt: 5200).ShouldNotBeNull().Id.ShouldNotBe(first.Id);
+        Take(7, sentAt: 8000).ShouldBeSameAs(first);
     }
 
     [Fact]
     public void Only_leases_in_use_are_renewed_by_a_tick_or_counted_as_lost()
     {
         var unused = new HeldLeaseTracker(_counts);
-        unused.ApplyGrant(Ring, new ReadLeaseGrant(7, 1000), sentAt: 5000, now: 5000).ShouldNotBeNull();
+        unused.ApplyGrant(new ReadLeaseGrant(7, 1000), sentAt: 5000, now: 5000).ShouldNotBeNull();
         Take(7, sentAt: 5000).ShouldNotBeNull().MarkUsed(5001);
 
-        _leases.Tick(Ring, 5332).ShouldBeFalse();
-        _leases.Tick(Ring, 5333).ShouldBeTrue();
-        _leases.Tick(ringChecksum: 2, 5333).ShouldBeFalse();
-        _leases.Tick(Ring, 5990).ShouldBeFalse();
-        unused.Tick(Ring, 5333).ShouldBeFalse();
-        unused.Tick(Ring, 5990).ShouldBeFalse();
+        _leases.Tick(5569).ShouldBeFalse();
+        _leases.Tick(5570).ShouldBeTrue();
+        _leases.Tick(5990).ShouldBeFalse();
+        _leases.Tick(6090).ShouldBeFalse();
+        unused.Tick(5570).ShouldBeFalse();
+        unused.Tick(5990).ShouldBeFalse();
         _counts.Lost.Value.ShouldBe(1);
     }
 
@@ -123,12 +119,12 @@ public sealed class HeldLeaseTrackerTests
     {
         HeldLease lease = Take(7, sentAt: 5000).ShouldNotBeNull();
         lease.MarkUsed(5000);
-        Take(7, sentAt: 14_500);
+        Take(7, sentAt: 14_400);
 
-        _leases.Tick(Ring, 14_999).ShouldBeTrue();
-        _leases.Tick(Ring, 15_000).ShouldBeFalse();
+        _leases.Tick(14_999).ShouldBeTrue();
+        _leases.Tick(15_000).ShouldBeFalse();
     }
 
     private HeldLease? Take(ulong number, long sentAt, long milliseconds = 1000) =>
-        _leases.ApplyGrant(Ring, new ReadLeaseGrant(number, milliseconds), sentAt, now: sentAt);
+        _leases.ApplyGrant(new ReadLeaseGrant(number, milliseconds), sentAt, now: sentAt);
 }

@@ -26,11 +26,10 @@ public sealed class ReadLeaseGrantorTests
         left.Retire();
 
         _grants.Add("c");
-        _grants.GetActiveLeases(left.GrantedLease.HolderBit, _node.Time.Now).ShouldBe([left.GrantedLease]);
+        _grants.GetLeases(left.GrantedLease.HolderBit).ShouldBe([left.GrantedLease]);
         _grants.Count.ShouldBe(2);
 
         _time.Advance(TimeSpan.FromMilliseconds(ReadLeaseTimes.Duration + 1));
-        _grants.GetActiveLeases(left.GrantedLease.HolderBit, _node.Time.Now).ShouldBeEmpty();
         _grants.Add("d");
         _grants.Count.ShouldBe(2, "c and d");
     }
@@ -43,8 +42,7 @@ public sealed class ReadLeaseGrantorTests
 
         left.GrantedLease.GrantOrRenew(_node.Time.Now, newNumber: 7).ShouldBe(default);
         left.GrantedLease.GetGrantableNumber(_node.Time.Now).ShouldBe(0ul);
-        _grants.GetActiveLeases(left.GrantedLease.HolderBit, _node.Time.Now)
-            .ShouldBeEmpty("a write has nobody to wait for");
+        left.GrantedLease.BeginInvalidation(_node.Time.Now).ShouldBeFalse("a write has nobody to wait for");
     }
 
     [Fact]
@@ -58,30 +56,6 @@ public sealed class ReadLeaseGrantorTests
 
         d.HolderBit.ShouldBe(b.GrantedLease.HolderBit);
         d.HolderBit.ShouldNotBe(c.GrantedLease.HolderBit);
-    }
-
-    [Fact]
-    public void Renumbering_gives_a_held_lease_a_new_number_and_keeps_the_lease_active()
-    {
-        GrantedLease lease = LinkTo("b").GrantedLease;
-        lease.GrantOrRenew(_node.Time.Now, newNumber: 7);
-
-        _grants.Renumber();
-
-        ulong number = lease.GetGrantableNumber(_node.Time.Now);
-        number.ShouldNotBe(7ul);
-        lease.GrantOrRenew(_node.Time.Now, newNumber: 9).Number.ShouldBe(number, "it is renewed under the new one");
-        lease.IsActive(_node.Time.Now).ShouldBeTrue();
-    }
-
-    [Fact]
-    public void Renumbering_does_not_block_the_first_grant_of_a_lease()
-    {
-        GrantedLease lease = LinkTo("b").GrantedLease;
-
-        _grants.Renumber();
-
-        lease.GrantOrRenew(_node.Time.Now, newNumber: 9).Number.ShouldBe(9ul);
     }
 
     private MemberLink LinkTo(string name)

@@ -29,7 +29,7 @@ public sealed class NearCacheTests : IDisposable
         Store("k", "v", lease, expiresAt: 9000);
 
         var buffer = new EntryBuffer(int.MaxValue);
-        _nearCache.TryRead(KeyOf("k"), lease, now: 5100, entryTime: 5100, ref buffer, out EntryHeader copy)
+        _nearCache.TryRead(new(KeyOf("k"), slot: 0), lease, now: 5100, entryTime: 5100, ref buffer, out EntryHeader copy)
             .ShouldBeTrue();
 
         Encoding.ASCII.GetString(buffer.Value.Span).ShouldBe("v");
@@ -139,7 +139,7 @@ public sealed class NearCacheTests : IDisposable
         for (int i = 0; i < 100; i++)
         {
             var buffer = new EntryBuffer(int.MaxValue);
-            _nearCache.TryRead(new EntryKey(key), lease, now: 5100, entryTime: 5100, ref buffer, out _);
+            _nearCache.TryRead(new(new EntryKey(key), slot: 0), lease, now: 5100, entryTime: 5100, ref buffer, out _);
         }
 
         long allocated = (Allocations.OnThisThread() - before) / 100;
@@ -178,7 +178,7 @@ public sealed class NearCacheTests : IDisposable
     private static EntryKey KeyOf(string key) => new(Encoding.ASCII.GetBytes(key));
 
     private HeldLease Lease(ulong number) =>
-        _leases.ApplyGrant(Ring, new ReadLeaseGrant(number, 1000), sentAt: 5000, now: 5000)!;
+        _leases.ApplyGrant(new ReadLeaseGrant(number, 1000), sentAt: 5000, now: 5000)!;
 
     private void Store(
         string key, string value, HeldLease lease, long? asked = null, long endsAt = 15_000, long expiresAt = 0) =>
@@ -192,6 +192,6 @@ public sealed class NearCacheTests : IDisposable
     private bool Reads(string key, HeldLease lease, long now = 5200)
     {
         var buffer = new EntryBuffer(int.MaxValue);
-        return _nearCache.TryRead(KeyOf(key), lease, now, entryTime: now, ref buffer, out _);
+        return _nearCache.TryRead(new(KeyOf(key), slot: 0), lease, now, entryTime: now, ref buffer, out _);
     }
 }

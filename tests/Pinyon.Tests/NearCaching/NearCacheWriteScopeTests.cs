@@ -39,5 +39,5 @@ public sealed class NearCacheWriteScopeTests
         Enumerable.Range(0, 4).Any(_ => Grant()).ShouldBeTrue("it is over, and reads buy back what it cost");
     }
 
-    private bool Grant() => _table.TryGrant(_items[0].Key.Hash, Holder, isHot: true, now: 100);
+    private bool Grant() => _table.TryGrant(_items[0].Key.Hash, slot: 0, Holder, isHot: true, now: 100);
 }

@@ -1,5 +1,6 @@
 using Pinyon.Entries;
 using Pinyon.NearCaching;
+using Pinyon.Placement;
 
 namespace Pinyon.Tests.NearCaching;
 
@@ -22,12 +23,12 @@ public sealed class TrackingTableTests
         const long Hour = ExpirationPolicy.MaxL1Lifetime;
         var table = new TrackingTable(bytes: 20 * TrackingTable.BytesPerRecord, Locks);
 
-        int extended = Enumerable.Range(0, 100).Count(key => table.TryGrant((ulong)key, B, isHot: true, now: 0)
+        int extended = Enumerable.Range(0, 100).Count(key => table.TryGrant((ulong)key, slot: 0, B, isHot: true, now: 0)
             && table.ExtendGrant((ulong)key, B, Hour, now: 0) == Hour);
 
         extended.ShouldBe(15);
-        table.TryGrant(keyHash: 100, B, isHot: true, now: 20_000).ShouldBeTrue();
-        table.TryGrant(keyHash: 0, B, isHot: true, now: 20_000).ShouldBeTrue();
+        table.TryGrant(keyHash: 100, slot: 0, B, isHot: true, now: 20_000).ShouldBeTrue();
+        table.TryGrant(keyHash: 0, slot: 0, B, isHot: true, now: 20_000).ShouldBeTrue();
         table.GetHolders(keyHash: 0, now: Hour).ShouldBe(B);
     }
 
@@ -126,28 +127,28 @@ public sealed class TrackingTableTests
         var table = new TrackingTable(bytes: 10 * TrackingTable.BytesPerRecord, Locks);
         for (ulong key = 0; key < 10; key++)
         {
-            table.TryGrant(key, B, isHot: true, now: 5000).ShouldBeTrue();
+            table.TryGrant(key, slot: 0, B, isHot: true, now: 5000).ShouldBeTrue();
         }
 
-        table.TryGrant(10, B, isHot: true, now: 5000).ShouldBeFalse();
-        table.TryGrant(9, C, isHot: true, now: 5000).ShouldBeTrue("tracked keys can have more lease holders");
+        table.TryGrant(10, slot: 0, B, isHot: true, now: 5000).ShouldBeFalse();
+        table.TryGrant(9, slot: 0, C, isHot: true, now: 5000).ShouldBeTrue("tracked keys can have more lease holders");
         table.BeginWrite(10, now: 5000).ShouldBe(0ul);
         table.EndWrite(10, invalidatedHolders: 0);
-        table.TryGrant(10, B, isHot: true, now: 16_000).ShouldBeTrue();
+        table.TryGrant(10, slot: 0, B, isHot: true, now: 16_000).ShouldBeTrue();
         table.Count.ShouldBe(1);
     }
 
     [Fact]
-    public void BeginWriteAll_returns_every_lease_holder_and_blocks_all_grants()
+    public void BeginSlotWrite_returns_every_lease_holder_and_blocks_all_grants()
     {
         Grant(B, now: 100, key: 1);
         Grant(C, now: 100, key: 2);
 
-        ulong holders = _table.BeginWriteAll(now: 200);
+        ulong holders = _table.BeginSlotWrite(SlotSet.All, now: 200, out SlotSet copied);
 
         holders.ShouldBe(B | C);
         GrantOften(B, key: 3).ShouldBeFalse();
-        _table.EndWriteAll(holders);
+        _table.EndSlotWrite(copied, holders);
         _table.GetHolders(1, now: 300).ShouldBe(0ul);
         _table.GetHolders(2, now: 300).ShouldBe(0ul);
         GrantOften(B, key: 3).ShouldBeTrue();
@@ -170,7 +171,7 @@ public sealed class TrackingTableTests
     }
 
     private bool Grant(ulong holder, long now, bool isHot = true, ulong key = Key) =>
-        _table.TryGrant(key, holder, isHot, now);
+        _table.TryGrant(key, slot: 0, holder, isHot, now);
 
     private bool GrantOften(ulong holder, ulong key = Key) =>
         Enumerable.Range(0, 10).Any(_ => Grant(holder, now: 250, key: key));

@@ -12,7 +12,7 @@ namespace Pinyon.AspNetCore.Hybrid.Calls;
 /// <remarks>
 /// A watch is like an L1 copy without a value. A key without an entry gets an <see cref="EntryMarker"/>, and a tag is
 /// watched through a marker that has only that tag. A periodic check keeps the read leases in use, has the owners
-/// confirm the watches after a membership change, and runs the callbacks.
+/// confirm the watches whose slots have moved, and runs the callbacks.
 /// </remarks>
 /// <param name="components">The components of the cache.</param>
 /// <param name="maxWatches">The most keys and tags that are watched. Near the limit, the oldest watches change.</param>

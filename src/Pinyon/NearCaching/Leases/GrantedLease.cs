@@ -9,21 +9,16 @@ namespace Pinyon.NearCaching.Leases;
 /// </summary>
 internal sealed class GrantedLease
 {
-    // The life cycle of a read lease:
-    //
-    //            grant            renew                 not renewed, or stopped         10 s if stopped
-    //   none ──────────► active ─────────► active ──────────────────────────► expired ────────────► none
-    //        new number        same number, later expiry                   (no grants)
-    //
-    // As long as the lease number is unchanged, the owner has notified the lease holder of every write to a near-cached
-    // key, or has delayed the write until the lease expired. When the owner can no longer guarantee that, the next
-    // lease gets a new number, which invalidates all near-cache entries under the old one. A slot that migrates away
-    // and back therefore cannot revive old near-cache entries, which another owner may have overwritten meanwhile.
+    // As long as the lease number is unchanged, the holder has confirmed every invalidation of its copies. A lease that
+    // has expired can therefore resume under the same number, and its copies become usable again. If the holder misses
+    // an invalidation, the next grant has a new number, which ends all earlier copies. This is a volume lease (Yin,
+    // Alvisi, Dahlin and Lin, IEEE TKDE 1999).
 
     private readonly Lock _lock = new();
+
+    /// <summary>The lease number, or 0 if the next grant must have a new one.</summary>
     private ulong _number;
     private long _expiresAt;
-    private bool _isRenewalStopped;
     private bool _isRetired;
 
     /// <summary>The end of the cooldown, which the leases of a client's successive connections share.</summary>
@@ -74,12 +69,11 @@ internal sealed class GrantedLease
     {
         lock (_lock)
         {
-            bool isActive = now < _expiresAt;
             if (_isRetired) return default;
             if (IsInCooldown(now)) return default;
 
-            _number = isActive ? _number : newNumber;
-            _isRenewalStopped = false;
+            if (_number == 0) _number = newNumber;
+
             // Add 1 ms because `now` is rounded down. The lease must not expire here while the holder still relies on
             // it.
             _expiresAt = now + ReadLeaseTimes.Duration + 1;
@@ -93,7 +87,7 @@ internal sealed class GrantedLease
     /// </summary>
     public ulong GetGrantableNumber(long now)
     {
-        lock (_lock) return now < _expiresAt && !_isRenewalStopped && !_isRetired ? _number : 0;
+        lock (_lock) return now < _expiresAt && !_isRetired ? _number : 0;
     }
 
     /// <summary>
@@ -111,15 +105,15 @@ internal sealed class GrantedLease
     public void ShareCooldownWith(GrantedLease previous) => _refusedUntil = previous._refusedUntil;
 
     /// <summary>
-    /// Changes the lease number, so that the lease holder invalidates its near-cache entries when it receives the next
-    /// reply. This is needed after slots migrate, because their new owners do not track those entries.
+    /// Returns true if the holder must be sent an invalidation. An expired lease needs none, but then cannot resume.
     /// </summary>
-    /// <param name="newNumber">The new lease number.</param>
-    public void Renumber(ulong newNumber)
+    public bool BeginInvalidation(long now)
     {
         lock (_lock)
         {
-            if (_number != 0) _number = newNumber;
+            if (now < _expiresAt) return true;
+            _number = 0;
+            return false;
         }
     }
 
@@ -150,7 +144,7 @@ internal sealed class GrantedLease
     {
         lock (_lock)
         {
-            _isRenewalStopped = true;
+            _number = 0;
             Atomic.Raise(ref _refusedUntil.Value, _expiresAt + ReadLeaseTimes.Cooldown);
             return _expiresAt;
         }

@@ -4,24 +4,18 @@ namespace Pinyon.NearCaching.Leases;
 /// A read lease that this node holds from one owner. While it is valid, this node may serve that owner's entries from
 /// the near cache.
 /// </summary>
-/// <param name="ringChecksum">
-/// The ring checksum under which the lease was granted. The lease is invalid under any other checksum.
-/// </param>
 /// <param name="number">The lease number that the owner assigned.</param>
 /// <param name="id">
 /// An ID that is unique among all leases on this node, by which a near-cache entry refers to its lease.
 /// </param>
-internal sealed class HeldLease(ulong ringChecksum, ulong number, long id)
+internal sealed class HeldLease(ulong number, long id)
 {
     // The lease must expire on this node before it expires on the owner. This node therefore counts from when it sent
     // the request, while the owner counts from its later reply. This node also subtracts 1% to allow for clock drift.
 
     private long _expiresAt;
-    private long _renewAt;
     private long _usedAt = long.MinValue / 2;
     private volatile bool _isReplaced;
-
-    public ulong RingChecksum { get; } = ringChecksum;
 
     public ulong Number { get; } = number;
 
@@ -37,9 +31,6 @@ internal sealed class HeldLease(ulong ringChecksum, ulong number, long id)
 
     /// <summary>Invalidates this lease before it expires, because the owner has granted a new one.</summary>
     public void MarkReplaced() => _isReplaced = true;
-
-    /// <summary>Returns true if the lease should be renewed, because a third of its duration has passed.</summary>
-    public bool IsRenewalDue(long now) => now >= Volatile.Read(ref _renewAt);
 
     /// <summary>
     /// Returns true if a near-cache entry under this lease was read within the last
@@ -64,6 +55,5 @@ internal sealed class HeldLease(ulong ringChecksum, ulong number, long id)
     {
         long duration = Math.Min(milliseconds, ReadLeaseTimes.Duration);
         Atomic.Raise(ref _expiresAt, sentAt + duration - duration / 100);
-        Atomic.Raise(ref _renewAt, sentAt + duration / 3);
     }
 }

@@ -9,41 +9,34 @@ internal sealed class HeldLeaseTracker(ReadLeaseCounters counters)
     private HeldLease? _current;
     private bool _isReleased;
 
+    /// <summary>The latest expiration of a lease that <see cref="Tick"/> has seen, in monotonic milliseconds.</summary>
+    private long _seenExpiration;
+
     /// <summary>Returns whether this node or the owner is leaving, in which case a lease is expected to end.</summary>
     public Func<bool> IsEndExpected { get; init; } = static () => false;
 
-    /// <summary>
-    /// Returns the current read lease if it is unexpired and was granted under the member list that
-    /// <paramref name="ringChecksum"/> identifies, or null otherwise.
-    /// </summary>
-    public HeldLease? GetValidLease(ulong ringChecksum, long now) =>
-        Volatile.Read(ref _current) is { } lease && lease.RingChecksum == ringChecksum && lease.IsValid(now)
-            ? lease
-            : null;
+    /// <summary>Returns the current read lease, or null if there is none or it has expired.</summary>
+    public HeldLease? GetValidLease(long now) =>
+        Volatile.Read(ref _current) is { } lease && lease.IsValid(now) ? lease : null;
 
-    /// <summary>
-    /// Returns true if the next request to the owner should ask for a read lease. That is the case if this node has
-    /// none for the member list that <paramref name="ringChecksum"/> identifies, or if the lease is due for renewal.
-    /// </summary>
-    public bool ShouldRequestLease(ulong ringChecksum, long now) =>
-        Volatile.Read(ref _current) is not { } lease || lease.RingChecksum != ringChecksum || lease.IsRenewalDue(now);
+    /// <summary>Returns true if the next get from the owner should ask for a new or renewed read lease.</summary>
+    public bool ShouldRequestLease(long now) => GetValidLease(now + ReadLeaseTimes.PiggybackMargin) is null;
 
     /// <summary>
     /// Applies the read lease grant in a reply from the owner, by extending the current lease or replacing it.
     /// </summary>
-    /// <param name="ringChecksum">The ring checksum with which the request was sent.</param>
     /// <param name="grant">The grant from the reply. Its lease number must not be 0.</param>
     /// <param name="sentAt">The monotonic time at which the request was sent, in milliseconds.</param>
     /// <param name="now">The current monotonic time, in milliseconds.</param>
     /// <returns>
     /// The lease that covers the entries in the same reply, or null if the reply belongs to an older lease.
     /// </returns>
-    public HeldLease? ApplyGrant(ulong ringChecksum, ReadLeaseGrant grant, long sentAt, long now)
+    public HeldLease? ApplyGrant(ReadLeaseGrant grant, long sentAt, long now)
     {
         while (true)
         {
             HeldLease? current = Volatile.Read(ref _current);
-            if (current is not null && current.RingChecksum == ringChecksum)
+            if (current is not null)
             {
                 if (current.Number == grant.Number) return Extend(current, grant, sentAt);
 
@@ -55,32 +48,26 @@ internal sealed class HeldLeaseTracker(ReadLeaseCounters counters)
 
             // Replace the current lease with one that has a new ID. Each near-cache entry stores the ID of its lease,
             // so all entries that were cached under earlier leases become invalid.
-            var replacement = new HeldLease(ringChecksum, grant.Number, counters.NextId());
+            var replacement = new HeldLease(grant.Number, counters.NextId());
             if (Interlocked.CompareExchange(ref _current, replacement, current) == current)
             {
-                // An owner replaces an unexpired lease when it has handed over slots, which is not a loss.
-                if (current?.IsValid(now) is false) CountIfLost(current, ringChecksum, now);
                 current?.MarkReplaced();
                 return Extend(replacement, grant, sentAt);
             }
         }
     }
 
-    /// <summary>
-    /// Discards the current read lease if it has expired, and checks whether it needs a background renewal.
-    /// </summary>
-    /// <param name="ringChecksum">The current ring checksum.</param>
+    /// <summary>Counts a lease that has expired while in use, and checks whether a renewal is due.</summary>
     /// <param name="now">The current monotonic time, in milliseconds.</param>
-    /// <returns>True if the lease is valid, recently used and due for renewal.</returns>
-    public bool Tick(ulong ringChecksum, long now)
+    /// <returns>True if the lease is valid, recently used and about to expire.</returns>
+    public bool Tick(long now)
     {
         if (Volatile.Read(ref _current) is not { } lease) return false;
-        if (lease.IsValid(now))
-        {
-            return lease.RingChecksum == ringChecksum && lease.IsRenewalDue(now) && lease.WasRecentlyUsed(now);
-        }
+        if (lease.IsValid(now)) return lease.WasRecentlyUsed(now) && !lease.IsValid(now + ReadLeaseTimes.RenewalMargin);
+        if (lease.ExpiresAt <= _seenExpiration) return false;
 
-        if (Interlocked.CompareExchange(ref _current, null, lease) == lease) CountIfLost(lease, ringChecksum, now);
+        _seenExpiration = lease.ExpiresAt;
+        if (lease.WasRecentlyUsed(now) && !IsEndExpected()) counters.Lost.Add(1);
         return false;
     }
 
@@ -95,10 +82,5 @@ internal sealed class HeldLeaseTracker(ReadLeaseCounters counters)
     {
         if (grant.Milliseconds > 0 && !Volatile.Read(ref _isReleased)) lease.Extend(sentAt, grant.Milliseconds);
         return lease;
-    }
-
-    private void CountIfLost(HeldLease lease, ulong ringChecksum, long now)
-    {
-        if (lease.RingChecksum == ringChecksum && lease.WasRecentlyUsed(now) && !IsEndExpected()) counters.Lost.Add(1);
     }
 }

@@ -7,7 +7,7 @@ namespace Pinyon.NearCaching.Leases;
 /// cache for a limited time.
 /// </summary>
 /// <param name="Number">
-/// The lease number, which stays the same while the lease is renewed without a gap. 0 means that no lease was granted.
+/// The lease number, which stays the same until the holder misses an invalidation. 0 means that no lease was granted.
 /// </param>
 /// <param name="Milliseconds">
 /// The lease duration, counted from when the request was sent. 0 means that the existing lease is not extended.

@@ -42,25 +42,13 @@ internal sealed class ReadLeaseGrantor(HybridClock clock, MonotonicTime time)
         }
     }
 
-    /// <summary>
-    /// Returns the unexpired read leases of the members whose bits are set in <paramref name="holderMask"/>. These
-    /// members may be serving near-cache entries now.
-    /// </summary>
-    public IReadOnlyList<GrantedLease> GetActiveLeases(ulong holderMask, long now) =>
-        Array.FindAll(Volatile.Read(ref _leases), lease => (lease.HolderBit & holderMask) != 0 && lease.IsActive(now));
+    /// <summary>Returns the read leases, expired or not, whose bits are set in <paramref name="holderMask"/>.</summary>
+    public GrantedLease[] GetLeases(ulong holderMask) =>
+        Array.FindAll(Volatile.Read(ref _leases), lease => (lease.HolderBit & holderMask) != 0);
 
     /// <summary>Returns the leases whose holders may serve copies without knowing of an announced removal.</summary>
     public GrantedLease[] GetUninformedHolders(RemovalAnnouncement announcement) =>
         Array.FindAll(Volatile.Read(ref _leases), lease => lease.Link?.MayMiss(announcement) is true);
-
-    /// <summary>
-    /// Gives every read lease a new number, which invalidates all near-cache entries that were cached under the old
-    /// numbers. Called when this node stops serving some slots.
-    /// </summary>
-    public void Renumber()
-    {
-        foreach (GrantedLease lease in Volatile.Read(ref _leases)) lease.Renumber(clock.Next());
-    }
 
     /// <summary>
     /// Starts or renews <paramref name="lease"/> if <paramref name="request"/> asks for a read lease.

@@ -10,6 +10,15 @@ internal static class ReadLeaseTimes
     /// </summary>
     public const long Duration = 1000;
 
+    /// <summary>The remaining time of a read lease below which any get also renews it, in milliseconds.</summary>
+    public const long PiggybackMargin = 2 * Duration / 3;
+
+    /// <summary>
+    /// The remaining time of a read lease below which the next tick sends a renewal, in milliseconds. With ten ticks
+    /// per second, a lease is renewed every 600 ms.
+    /// </summary>
+    public const long RenewalMargin = 420;
+
     /// <summary>
     /// How long a member is refused a new read lease after it has delayed a write, in milliseconds. A member that
     /// repeatedly becomes unresponsive can therefore delay writes at most once in this period.
