@@ -5,7 +5,7 @@ using Microsoft.Extensions.Logging;
 
 namespace Pinyon.Benchmarks;
 
-/// <summary>A web application with an embedded node and the server's routes that the scale section uses.</summary>
+/// <summary>A web application with an embedded node and some of the server's routes, for the scale section.</summary>
 internal static class EmbeddedApplication
 {
     private const string Group = "default";
@@ -28,6 +28,11 @@ internal static class EmbeddedApplication
             byte[] value = new byte[Keys.ValueBytes];
             await body.ReadExactlyAsync(value);
             await cache.SetAsync(key, new CacheValue(value));
+            return Results.NoContent();
+        });
+        app.MapPost($"/v1/groups/{Group}/invalidate", async (string tag) =>
+        {
+            await cache.RemoveByTagAsync(tag);
             return Results.NoContent();
         });
         return app.RunAsync();

@@ -33,8 +33,7 @@ internal sealed class CallSeries(IServiceProvider services, string database)
         List<Task> started = [];
         foreach (string call in calls)
         {
-            string[] parts = call.Split(':');
-            started.Add(CountAsync(parts[0], int.Parse(parts[1])));
+            started.Add(CountAsync(call));
             await (perSecond == 0 ? started[^1] : WaitUntilAsync((double)started.Count / perSecond));
         }
 
@@ -46,13 +45,21 @@ internal sealed class CallSeries(IServiceProvider services, string database)
             Task.Delay(TimeSpan.FromSeconds(Math.Max(0, seconds - Time.GetElapsedTime(start).TotalSeconds)), Time);
     }
 
-    private async Task CountAsync(string operation, int number)
+    /// <summary>Makes one call, such as "read:7".</summary>
+    public Task CallAsync(string call)
+    {
+        string[] parts = call.Split(':');
+        int number = int.Parse(parts[1]);
+        return CallAsync(parts[0], $"product:{number}", $"category:{number % TagCount}");
+    }
+
+    private async Task CountAsync(string call)
     {
         try
         {
-            Task call = CallAsync(operation, $"product:{number}", $"category:{number % TagCount}");
-            if (!call.IsCompleted) _waited++;
-            await call;
+            Task task = CallAsync(call);
+            if (!task.IsCompleted) _waited++;
+            await task;
         }
         catch (Exception exception) when (exception is not ArgumentException)
         {
@@ -66,6 +73,7 @@ internal sealed class CallSeries(IServiceProvider services, string database)
         "read-short-lived" => ReadAsync(key, tag, ShortLived),
         "remove" => _cache.RemoveAsync(key).AsTask(),
         "remove-tag" => _cache.RemoveByTagAsync(tag).AsTask(),
+        "remove-unused-tag" => _cache.RemoveByTagAsync($"unused:{tag}").AsTask(),
         "get-session" => Sessions.GetAsync($"session:{key}"),
         "set-session" => Sessions.SetAsync($"session:{key}", new byte[100]),
         _ => throw new ArgumentOutOfRangeException(nameof(operation)),

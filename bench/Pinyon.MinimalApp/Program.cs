@@ -14,11 +14,32 @@ if (app.Configuration["WriteAtStartup"] is { } key)
 await app.StartAsync();
 Console.WriteLine("ready");
 using var input = new StreamReader(Console.OpenStandardInput());
-while (await input.ReadLineAsync() is { } line)
+Stack<BackgroundCalls> background = [];
+while (await ReadLineAsync() is { } line)
 {
-    string[] words = line.Split(' ');
-    var series = new CallSeries(app.Services, database: words[0]);
-    Console.WriteLine(await series.RunAsync(perSecond: int.Parse(words[1]), calls: words[2..]));
+    Console.WriteLine(await ExecuteAsync(line.Split(' ')));
 }
 
 await app.StopAsync();
+
+// StreamReader.ReadLineAsync would block a pool thread, which the cache needs, until the next line arrives.
+Task<string?> ReadLineAsync() => Task.Factory.StartNew(
+    input.ReadLine, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+
+async Task<string> ExecuteAsync(string[] words)
+{
+    if (words is ["start", string database, string perSecond, .. string[] calls])
+    {
+        background.Push(new BackgroundCalls(new CallSeries(app.Services, database), int.Parse(perSecond), calls));
+        return "{}";
+    }
+
+    if (words is ["stop"])
+    {
+        using BackgroundCalls latest = background.Pop();
+        return await latest.StopAsync();
+    }
+
+    var series = new CallSeries(app.Services, database: words[0]);
+    return await series.RunAsync(perSecond: int.Parse(words[1]), calls: words[2..]);
+}

@@ -27,6 +27,7 @@ import outages
 import page
 import paired
 import proxy
+import quiet
 import resp
 import resp_collections
 import resp_servers
@@ -61,6 +62,7 @@ SECTIONS = {
     "clients": (clients.measure, ["redis-server"]),
     "startup": (startup.measure, ["redis-server"]),
     "outages": (outages.measure, ["redis-server"]),
+    "quiet": (quiet.measure, ["redis-server", "unshare", "ip"]),
     "analysis": (analysis.measure, ["redis-benchmark", "taskset"]),
     "local": (speed.measure_local, ["go"]),
     "eviction": (eviction.measure, []),
@@ -115,7 +117,7 @@ def measure(names, plan, results_directory, target, build):
         names = [name for name in names if name != "eviction"]
     if build:
         builds.build_current()
-        if {"dependencies", "outages", "scale", "shop", "startup"} & set(names):
+        if {"dependencies", "outages", "quiet", "scale", "shop", "startup"} & set(names):
             builds.build_precompiled()
         if NATIVE_SECTIONS & set(names):
             builds.build_native()

@@ -1,4 +1,4 @@
-"""Starts and controls Pinyon.MinimalApp and its cache servers, for the startup and outages sections."""
+"""Starts and controls Pinyon.MinimalApp and its cache servers, for the startup, outages and quiet sections."""
 
 import json
 import socket
@@ -12,8 +12,8 @@ from shop import CLIENT, FUSION
 class Server:
     """The Pinyon or Redis server of a cache, optionally behind a relay. `settings` connect an application to it."""
 
-    def __init__(self, processes, cache, relay=None):
-        self.processes, self.cache = processes, cache
+    def __init__(self, processes, cache, relay=None, redis="redis-server"):
+        self.processes, self.cache, self.redis = processes, cache, redis
         port = next_port()
         self.address = f"127.0.0.1:{relay.add(self, port) if relay else port}"
         self.process = self.start(port)
@@ -26,7 +26,7 @@ class Server:
             process = self.processes.start_node(CURRENT, "server", http_port, port, "--advertise", self.address)
             wait_until_ready(process, lambda: http_request(http_port, "/healthz/ready"))
         else:
-            process = self.processes.start("redis-server", "--bind", "127.0.0.1", "--port", port, "--save", "")
+            process = self.processes.start(self.redis, "--bind", "127.0.0.1", "--port", port, "--save", "")
             wait_until_ready(process, lambda: socket.create_connection(("127.0.0.1", port)).close())
         return process
 
@@ -50,6 +50,16 @@ class Application(Worker):
 
     def run(self, series, **options):
         self.begin(series, **options)
+        return self.finish()
+
+    def start_background(self, series, per_second):
+        """Makes random calls from a series until `stop_background`."""
+        print("start old", per_second, " ".join(series), file=self.process.stdin, flush=True)
+        self.finish()
+
+    def stop_background(self):
+        """Stops the background calls that were started last, and returns their outcomes. See BackgroundCalls.cs."""
+        print("stop", file=self.process.stdin, flush=True)
         return self.finish()
 
 

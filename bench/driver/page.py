@@ -17,6 +17,7 @@ import join
 import outages
 import page_update
 import proxy
+import quiet
 import resp
 import resp_collections
 import scale
@@ -431,6 +432,38 @@ def render_outages(page, data):
             [row, *(whole(rows[row]) for rows in counts.values())] for row in next(iter(counts.values()))])
 
 
+def render_quiet(page, data):
+    page.prose(f"""
+        Instances of a minimal web application read the same {len(quiet.READS)} warm, tagged entries through
+        HybridCache. They embed Pinyon, are clients of one Pinyon server, or use FusionCache with one Redis server as L2
+        and backplane. The runtime has the same settings as in the shop. A read waits if it does not complete
+        synchronously. The figures are from one run, and lower is better.
+
+        Each instance reads {quiet.READS_PER_SECOND} random entries per second, and one instance removes an unused tag
+        {quiet.REMOVALS_PER_SECOND} times per second. An instance joins, or is paused for {quiet.PAUSE_SECONDS} seconds.
+        The other instances' reads count for {quiet.WINDOW_SECONDS} seconds from the join or the start of the pause.
+        Only embedded nodes have a failover. FusionCache's removals do not wait for the other instances.
+
+        An idle instance reads {quiet.IDLE_READS_PER_SECOND} entries per second. The CPU time excludes the server. The
+        packets include those of the server, and TCP acknowledgements. The JIT compiler still optimizes code in these
+        new processes, so its background thread is counted separately.""")
+    rows = [("Join: reads that wait", "join_waited", percent),
+            ("Join: slowest tag removal", "join_removal", duration),
+            ("Join: failed tag removals", "join_failed", whole),
+            ("Pause: reads that wait", "pause_waited", percent),
+            ("Pause: slowest tag removal", "pause_removal", duration),
+            ("Pause: slowest tag removal after the failover", "failover_removal", duration),
+            ("Pause: failed tag removals", "pause_failed", whole),
+            ("Idle: share of a core per instance", "cpu", "{:.2%}".format),
+            ("Idle: additional share for the JIT compiler", "jit_cpu", "{:.2%}".format),
+            ("Idle: packets per instance", "packets", rate),
+            ("Idle: reads that wait", "idle_waited", percent)]
+    for count, samples in data.items():
+        page.table([f"{count} instances", *samples], [
+            [label, *("–" if sample[field] is None else format_value(sample[field]) for sample in samples.values())]
+            for label, field, format_value in rows])
+
+
 def render_analysis(page, data):
     error = max(abs(true - reported) for _, true, reported in data["shares"])
     page.prose(f"""
@@ -689,6 +722,7 @@ SECTIONS = {
     "clients": ("Applications as clients", render_clients),
     "startup": ("Application startup", render_startup),
     "outages": ("Outages", render_outages),
+    "quiet": ("Idle, paused and joining instances", render_quiet),
     "analysis": ("Analysis", render_analysis),
     "local": ("Local operations", render_local),
     "eviction": ("Eviction policies", render_eviction),
