@@ -20,15 +20,11 @@ internal sealed class FailureWindows(World world, KeySet[] keySets, ManualTimePr
     //
     // A window depends only on the injected faults and on the times in Guarantees, never on a node's state. The member
     // lists are an input of the nodes. Gossip has its own deadline to make them agree, and can only shorten the window.
-    // The one exception is Lateness.
 
     /// <summary>The number of consecutive messages that may be needed to transfer the few entries of a world.</summary>
     private const int MaxTransferMessages = 20;
 
     private const int MaxRetainedTables = 3000;
-
-    /// <summary>How long after the deadline a large cluster may converge; see <see cref="Lateness"/>.</summary>
-    private static readonly TimeSpan MaxLateness = TimeSpan.FromSeconds(15);
 
     private static readonly TimeSpan Step = TimeSpan.FromMilliseconds(250);
 
@@ -51,13 +47,6 @@ internal sealed class FailureWindows(World world, KeySet[] keySets, ManualTimePr
 
     /// <summary>The number of processes that have been killed.</summary>
     public int Kills { get; private set; }
-
-    /// <summary>
-    /// The longest time by which a large cluster has missed the convergence deadline. This is a known fault: such a
-    /// cluster repeats a lost slot status only after 12 seconds, and starved nodes send statuses slowly. The run is
-    /// reported as late, and continues so that all other checks apply.
-    /// </summary>
-    public TimeSpan Lateness { get; private set; }
 
     /// <summary>The time that the members get to transfer entries.</summary>
     public TimeSpan TransferTime => MaxTransferMessages * world.MaxMessageDelay;
@@ -178,7 +167,7 @@ internal sealed class FailureWindows(World world, KeySet[] keySets, ManualTimePr
     private async Task CloseAsync(FailureWindow window)
     {
         TimeSpan calmSince = time.Elapsed;
-        while (StaysOpen(overdue: time.Elapsed - calmSince - Guarantees.ConvergenceTime - TransferTime))
+        while (time.Elapsed - calmSince < Guarantees.ConvergenceTime + TransferTime)
         {
             await world.PassAsync(Step);
             RetainTables();
@@ -196,22 +185,6 @@ internal sealed class FailureWindows(World world, KeySet[] keySets, ManualTimePr
         world.Events.Add("the members must have converged");
         Record(window);
         foreach (SimulatedNode node in world.Running) CheckConverged(node);
-    }
-
-    private bool StaysOpen(TimeSpan overdue)
-    {
-        if (overdue < TimeSpan.Zero) return true;
-        if (!world.Scenario.IsLarge || overdue >= MaxLateness) return false;
-        if (world.Running.All(node => FindProblem(node) is null) && !IsAnySlotServedTwice()) return false;
-
-        if (overdue + Step > Lateness) Lateness = overdue + Step;
-        return true;
-    }
-
-    private bool IsAnySlotServedTwice()
-    {
-        SlotSet[] served = [.. world.Running.Select(node => node.Node.View.States.Served)];
-        return served.Sum(slots => slots.Count) > SlotSet.Union(served, slots => slots).Count;
     }
 
     private bool DoMemberListsAgree()

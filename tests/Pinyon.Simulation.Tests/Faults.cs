@@ -83,6 +83,19 @@ internal static class Faults
         application.Time.Thaw();
     }
 
+    /// <summary>Cuts off a client from one member, which then cannot invalidate that client's copies.</summary>
+    public static async Task CutOffAnApplicationAsync(World world)
+    {
+        await world.PauseAsync(MaxApplicationFreeze);
+        SimulatedNode application = world.Applications[world.Random.Next(world.Applications.Count)];
+        SimulatedNode member = world.AnyNode();
+        world.Events.AddFault($"{member.Member.Name} -> {application.Member.Name} is cut");
+        world.SetLink(member, application, InProcessLinkState.Silent, isBothWays: false);
+        await world.PauseAsync(world.MaxFaultDuration);
+        world.SetLink(member, application, InProcessLinkState.Up, isBothWays: false);
+        world.Events.Add($"{member.Member.Name} -> {application.Member.Name} works again");
+    }
+
     /// <summary>Freezes <paramref name="node"/> for <paramref name="duration"/>, unless it is frozen.</summary>
     public static async Task FreezeAsync(World world, SimulatedNode node, TimeSpan duration)
     {

@@ -17,10 +17,11 @@ internal sealed class HybridRequest(
     public Task SendAsync(bool isGet) => (isGet ? 0 : world.Random.NextDouble()) switch
     {
         < 0.5 => GetAsync(),
+        _ when world.Scenario.HasNestedEntries => RemoveTagAsync(),
         < 0.7 => SetAsync(world.NextValue()),
         < 0.85 => DeleteAsync(() => _cache.RemoveAsync(key)),
         < 0.9 => DeleteAsync(() => _cache.ExpireAsync(key)),
-        < 0.95 => client.RemoveAllAsync(node, () => _cache.RemoveByTagAsync(SimulatedClient.Tag)),
+        < 0.95 => RemoveTagAsync(),
         _ => client.RemoveAllAsync(node, () => _cache.ClearAsync(allowFailSafe: world.Random.Next(2) == 0)),
     };
 
@@ -31,7 +32,12 @@ internal sealed class HybridRequest(
             .AddLogging().AddMetrics()
             .AddSingleton(new ValueCodecProvider(new ServiceCollection().BuildServiceProvider()))
             .BuildServiceProvider();
-        return new(node.Group, new PinyonHybridCacheOptions { OnEvent = world.Scenario.OnEvent }, services);
+        var options = new PinyonHybridCacheOptions
+        {
+            OnEvent = world.Scenario.OnEvent,
+            TrackDependencies = world.Scenario.HasNestedEntries,
+        };
+        return new(node.Group, options, services);
     }
 
     private Task SetAsync(long value) => client.WriteAsync(
@@ -39,6 +45,8 @@ internal sealed class HybridRequest(
 
     private Task DeleteAsync(Func<ValueTask> remove) =>
         client.WriteAsync(key, client.Begin(node, OperationKind.Delete), remove);
+
+    private Task RemoveTagAsync() => client.RemoveAllAsync(node, () => _cache.RemoveByTagAsync(SimulatedClient.Tag));
 
     private async Task GetAsync()
     {
@@ -48,8 +56,10 @@ internal sealed class HybridRequest(
             leaves ? world.UpTo(_origin.Slowest) + TimeSpan.FromMilliseconds(1) : Timeout.InfiniteTimeSpan, node.Time);
         try
         {
-            string value = await _cache.GetOrCreateAsync(key, get, LoadAsync, options: null, tags: null, timeout.Token)
-                .AsTask().WaitAsync(node.Process.Stopping.Token);
+            ValueTask<string> read = world.Scenario.HasNestedEntries
+                ? _cache.GetOrCreateAsync($"outer:{key}", get, ReadAsync, cancellationToken: timeout.Token)
+                : ReadAsync(get, timeout.Token);
+            string value = await read.AsTask().WaitAsync(node.Process.Stopping.Token);
             history.Add(key, client.Ended(get, error: null) with { Value = long.Parse(value) });
         }
         catch (Exception fault) when (fault is IOException or OperationCanceledException)
@@ -57,6 +67,9 @@ internal sealed class HybridRequest(
             history.Add(key, get with { End = history.Now(), Outcome = OperationOutcome.Unknown });
         }
     }
+
+    private ValueTask<string> ReadAsync(Operation get, CancellationToken cancellationToken) =>
+        _cache.GetOrCreateAsync(key, get, LoadAsync, options: null, tags: null, cancellationToken);
 
     // A load takes its version between the call and the start of its factory, and is ordered at that moment.
     private async ValueTask<string> LoadAsync(Operation get, PinyonEntryContext context, CancellationToken ignored)

@@ -122,6 +122,12 @@ internal sealed record Scenario(string Name)
     /// <summary>The origin of the factories of clients that use HybridCache; null = they use the group.</summary>
     public Origin? Factories { get; init; }
 
+    /// <summary>
+    /// Whether clients read each HybridCache entry through an outer entry. They then write only by removing the inner
+    /// entry's tag, which the outer entry inherits.
+    /// </summary>
+    public bool HasNestedEntries { get; init; }
+
     /// <summary>Receives the events of all HybridCache instances.</summary>
     public Action<HybridCacheEvent>? OnEvent { get; init; }
 

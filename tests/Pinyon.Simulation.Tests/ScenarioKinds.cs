@@ -107,6 +107,22 @@ internal static class ScenarioKinds
         Rule = (_, _) => { },   // callers wait as long as factories take
     };
 
+    /// <summary>
+    /// Moves slots away and back while L1 caches have long-lived copies, and injects a fault at a lease holder that is
+    /// a client. No member fails, so no stale read is excused.
+    /// </summary>
+    public static Scenario MovingCopies(Scenario scenario, Fault holderFault) =>
+        Hybrid(ChangingWithNearCache(scenario with { Faults = [holderFault] }, changes: 3, replicas: 0), new()) with
+        {
+            Applications = 2,
+            RestartShare = 0,
+            Keys = 6,
+            Operations = 60,
+            MoreGets = 0.85,
+            MaxPause = TimeSpan.FromMilliseconds(200),
+            MaxMessageDelay = TimeSpan.FromMilliseconds(20),
+        };
+
     /// <summary>Makes members leave, return and restart.</summary>
     public static Scenario Changing(Scenario scenario, int changes, int replicas, double hotReads = 100) =>
         Group(scenario, hotReads, replicas) with

@@ -30,9 +30,6 @@ internal sealed class SeedRun(IEnumerable<int> seeds, int count)
 
     public ConcurrentQueue<SimulationException> Failures { get; } = [];
 
-    /// <summary>The seeds that passed although their large cluster converged late, and by how much.</summary>
-    public ConcurrentDictionary<int, TimeSpan> LateSeeds { get; } = [];
-
     public void Start(int threads)
     {
         _threads = [.. Enumerable.Range(0, threads).Select(_ => new Thread(Run) { IsBackground = true })];
@@ -77,10 +74,6 @@ internal sealed class SeedRun(IEnumerable<int> seeds, int count)
         }
     }
 
-    /// <summary>Returns a line for each seed in <see cref="LateSeeds"/>.</summary>
-    public IEnumerable<string> SummarizeLateSeeds() => LateSeeds.OrderBy(late => late.Key).Select(late =>
-        $"Seed {late.Key} of '{Worlds.KindOf(late.Key)}' converged {late.Value.TotalSeconds:F1} s late.");
-
     private void Run()
     {
         while (TryTake(out int seed))
@@ -90,7 +83,6 @@ internal sealed class SeedRun(IEnumerable<int> seeds, int count)
             {
                 SimulationResult life = Simulation.Execute(Worlds.Of(seed), seed);
                 ulong trace = life.Trace();
-                if (life.Lateness > TimeSpan.Zero) LateSeeds[seed] = life.Lateness;
                 lock (_lock)
                 {
                     _virtualTime += life.Time;

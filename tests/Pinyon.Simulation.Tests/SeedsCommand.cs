@@ -46,7 +46,7 @@ internal static class SeedsCommand
         };
         seeds.Start(threads);
         Show(seeds);
-        foreach (string line in seeds.SummarizeKinds().Concat(seeds.SummarizeLateSeeds())) Console.WriteLine(line);
+        foreach (string line in seeds.SummarizeKinds()) Console.WriteLine(line);
         Console.WriteLine(seeds.Summary(threads));
         return seeds.Failures.IsEmpty ? 0 : 1;
     }

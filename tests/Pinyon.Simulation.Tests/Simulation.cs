@@ -21,11 +21,9 @@ internal static class Simulation
         var time = new ManualTimeProvider();
         var history = new HistoryRecorder(time);
         var events = new EventLog(time);
-        TimeSpan lateness = default;
         try
         {
-            VirtualTimeContext.Run(
-                time, Limit, async () => lateness = await ExecuteAsync(scenario, time, seed, history, events));
+            VirtualTimeContext.Run(time, Limit, () => ExecuteAsync(scenario, time, seed, history, events));
             history.Check(scenario.Consistency);
             history.Visit(scenario.Rule);
             if (scenario.HasPipelines) Twins.Check(history, scenario.Consistency);
@@ -36,11 +34,10 @@ internal static class Simulation
             throw new SimulationException(scenario, seed, events, fault);
         }
 
-        return new SimulationResult([.. history.Operations], events, time.Elapsed, lateness);
+        return new SimulationResult([.. history.Operations], events, time.Elapsed);
     }
 
-    /// <returns>The value of <see cref="FailureWindows.Lateness"/>.</returns>
-    private static async Task<TimeSpan> ExecuteAsync(
+    private static async Task ExecuteAsync(
         Scenario scenario, ManualTimeProvider time, int seed, HistoryRecorder history, EventLog events)
     {
         // With odd seeds, even single operations travel in shared frames, as on a busy node.
@@ -66,7 +63,6 @@ internal static class Simulation
         world.CheckRequests();
         world.Bystanders.Check();
         world.Visit(scenario.Ended);
-        return world.Windows.Lateness;
     }
 
     /// <summary>Reads keys through every node. After the members have converged, no exception applies.</summary>

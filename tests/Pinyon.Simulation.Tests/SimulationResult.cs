@@ -8,9 +8,7 @@ namespace Pinyon.Simulation.Tests;
 /// <param name="History">The operations of all keys.</param>
 /// <param name="Events">The faults.</param>
 /// <param name="Time">The duration of the run in virtual time.</param>
-/// <param name="Lateness">The value of <see cref="FailureWindows.Lateness"/>.</param>
-internal sealed record SimulationResult(
-    IReadOnlyList<Operation> History, EventLog Events, TimeSpan Time, TimeSpan Lateness)
+internal sealed record SimulationResult(IReadOnlyList<Operation> History, EventLog Events, TimeSpan Time)
 {
     /// <summary>The number of client requests. A request for many keys counts once.</summary>
     public int Requests => History

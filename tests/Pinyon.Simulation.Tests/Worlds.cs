@@ -82,6 +82,10 @@ internal static class Worlds
         new("hybrid-replicas", static basis => Hybrid(Replicas(basis), Factories)),
         new("hybrid-members", static basis => Hybrid(ChangingWithNearCache(basis, 1, 0), Factories)),
         new("hybrid-members-replicas", static basis => Hybrid(ChangingWithNearCache(basis, 1, 1), Factories)),
+        new("hybrid-moves-frozen-holder", static basis => MovingCopies(basis, Faults.FreezeAnApplicationAsync)),
+        new("hybrid-moves-cut-holder", static basis => MovingCopies(basis, Faults.CutOffAnApplicationAsync)),
+        new("hybrid-nested-moves", static basis => Nest(MovingCopies(basis, Faults.CutOffAnApplicationAsync))),
+        new("hybrid-nested-members", static basis => Nest(Hybrid(ChangingWithNearCache(basis, 1, 1), Factories))),
         new("mixed-copies", static basis => Mix(WithNearCache(basis))),
         new("mixed-members", static basis => Mix(Changing(basis, 1, replicas: 0))),
         new("mixed-members-copies", static basis => Mix(ChangingWithNearCache(basis, 1, replicas: 0))),
@@ -152,13 +156,15 @@ internal static class Worlds
     }
 
     /// <summary>Creates the scenario for a seed.</summary>
-    public static Scenario Of(int seed)
+    /// <param name="seed">The seed.</param>
+    /// <param name="kindName">Overrides the kind that the seed selects, which changes when kinds are added.</param>
+    public static Scenario Of(int seed, string? kindName = null)
     {
         // The first numbers of Random are similar for similar seeds, so scramble the seed.
         var random = new Random((int)((ulong)seed * 0x9E3779B97F4A7C15 >> 33));
         if (seed >= ReturnWorlds.FirstSeed) return ReturnWorlds.Of(seed, random);
 
-        Kind kind = Select(seed);
+        Kind kind = kindName is null ? Select(seed) : Ordinary.Concat(Storms).Single(each => each.Name == kindName);
         var basis = new Scenario(kind.Name)
         {
             Nodes = random.Next(8) == 0 ? random.Next(5, Scenario.MaxSmallNodes + 1) : 3,
@@ -194,6 +200,8 @@ internal static class Worlds
     }
 
     private static Scenario Transact(Scenario scenario) => Pipelining(scenario, Updates.Swapping);
+
+    private static Scenario Nest(Scenario scenario) => scenario with { HasNestedEntries = true, MoreGets = 0.9 };
 
     private static Scenario Mix(Scenario scenario) => scenario with
     {

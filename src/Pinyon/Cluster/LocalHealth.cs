@@ -32,7 +32,7 @@ internal sealed class LocalHealth(MonotonicTime time)
     public TimeSpan GracePeriod => TimeSpan.FromMilliseconds(_graceMilliseconds / StepMilliseconds * StepMilliseconds);
 
     /// <summary>Whether recent ticks were later than normal.</summary>
-    public bool IsStarved => _graceMilliseconds > StepMilliseconds / 10;
+    public bool IsStarved => _meanDelay > NormalDelay;
 
     /// <summary>Records when the next tick is due.</summary>
     public void ExpectTickAfter(TimeSpan interval) => _dueAt = time.PreciseNow + interval;

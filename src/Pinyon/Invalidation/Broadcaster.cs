@@ -36,10 +36,10 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
     // accepts a write.
 
     /// <summary>
-    /// The minimum time to wait for a member's reply, even if the request timeout is shorter. The transport needs this
-    /// long to detect that a silent member is down.
+    /// The longest wait for a member's confirmation of one round. A broadcast that fails is applied only in part, so it
+    /// outlasts the request timeout: a slow member either replies within this time, or is marked as down.
     /// </summary>
-    private static readonly TimeSpan MinReplyTimeout = 2 * LinkProber.PingTimeout;
+    private static readonly TimeSpan ReplyTimeout = TimeSpan.FromSeconds(16);
 
     /// <summary>The longest wait for earlier broadcasts, which take some seconds if a member has just frozen.</summary>
     private static readonly TimeSpan PermitTimeout = TimeSpan.FromSeconds(10);
@@ -111,8 +111,7 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
     {
         CancellationToken cancellationToken = node.Tasks.Stopping;
 
-        // 1. Tell the members which cached copies to stop serving. The next step gets the whole timeout again, because
-        //    a removal that times out there is applied only in part.
+        // 1. Tell the members which cached copies to stop serving.
         var deadline = Deadline.After(timeout, node.TimeProvider);
         var announcer = new RemovalAnnouncer(localGroup, views, node);
         var detail = new InvalidationRound
@@ -126,14 +125,12 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
         var header = new PeerHeader(views.Current.RingChecksum, node.Clock.Now, IsRedirected: false, NotAfter: 0);
         var request = new PeerRequest(operation, localGroup.Name, header, [item with { Detail = detail }]);
         var first = new BroadcastRound();
-        await RunRoundAsync(request, first, Deadline.After(timeout, node.TimeProvider), cancellationToken);
+        await RunRoundAsync(request, first, cancellationToken);
 
-        // 3. Send that watermark to all members on which the first round has not failed. Use a new deadline, because an
-        //    unresponsive member may have used up the first one.
+        // 3. Send that watermark to all members on which the first round has not failed.
         request = request with { Items = [item with { Detail = detail with { Watermark = first.HighestWatermark } }] };
-        deadline = Deadline.After(views.OldViewTimeout, node.TimeProvider);
         var second = new BroadcastRound { Failures = first.Failures };
-        await RunRoundAsync(request, second, deadline, cancellationToken);
+        await RunRoundAsync(request, second, cancellationToken);
 
         // 4. Send the watermark to the skipped members anyway. A member that has just reconnected may have exchanged
         //    watermarks with this node before this watermark was raised.
@@ -168,8 +165,12 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
         var round = new BroadcastRound();
         request = WithRelay(request, RelayMode.Never);
         request = request with { Header = request.Header with { RingChecksum = ringChecksum } };
-        var deadline = Deadline.After(views.OldViewTimeout, node.TimeProvider);
-        await SendToAllAsync(request, round, deadline, cancellationToken);
+
+        // The sender itself reaches the members that have confirmed its announcement, unless it has asked for help.
+        RemovalAnnouncement? announcement = isRequested ? null : InvalidationRound.Of(request.Items[0]).Announcement;
+        IEnumerable<MemberLink> known = views.Current.Links
+            .Where(link => announcement?.Includes(StableHash.OfName(link.Member.Name)) is true);
+        await SendToAllAsync(request, round, except: known, cancellationToken);
         if (!isRequested) return result;
 
         return round.Failures.Any(IsRelevant)
@@ -205,12 +206,12 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
 
     /// <summary>Runs one round of the broadcast: executes the request locally and on every other member.</summary>
     private async ValueTask RunRoundAsync(
-        PeerRequest request, BroadcastRound round, Deadline deadline, CancellationToken cancellationToken)
+        PeerRequest request, BroadcastRound round, CancellationToken cancellationToken)
     {
         PeerHeader header = request.Header with { NotAfter = ulong.MaxValue };
         Task<PeerResult[]> local = ExecuteLocallyAsync(request with { Header = header }, cancellationToken);
         await Task.WhenAll(
-            SendToAllAsync(request, round, deadline, cancellationToken),
+            SendToAllAsync(request, round, except: round.Failures.Select(failure => failure.Link), cancellationToken),
             SendToUnlistedOwnersAsync(request, round, cancellationToken));
         round.AddWatermark((await local)[0].Version);
         if (!views.Current.AssignedSlots.IsEmpty) round.HasReachedOwner = true;
@@ -218,9 +219,9 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
     }
 
     private async Task SendToAllAsync(
-        PeerRequest request, BroadcastRound round, Deadline deadline, CancellationToken cancellationToken)
+        PeerRequest request, BroadcastRound round, IEnumerable<MemberLink> except, CancellationToken cancellationToken)
     {
-        HashSet<MemberLink> contacted = [.. round.Failures.Select(failure => failure.Link)];
+        HashSet<MemberLink> contacted = [.. except];
         for (ClusterView? view = null; view != views.Current;)
         {
             view = views.Current;
@@ -229,7 +230,7 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
 
         async Task SendToMemberAsync(MemberLink link)
         {
-            ItemOutcome? outcome = await SendAsync(link, request, deadline, cancellationToken);
+            ItemOutcome? outcome = await SendAsync(link, request, cancellationToken);
             if (outcome is null) round.Skipped.Enqueue(link);
             else if (outcome.Value.Error is { } error) round.Failures.Enqueue(new MemberFailure(link, error));
             else round.AddWatermark(outcome.Value.Result.Version);
@@ -278,9 +279,7 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
             views.Current.Links.Except(round.Skipped).Except(round.Failures.Select(failure => failure.Link));
         foreach (MemberLink relay in candidates)
         {
-            // Allow the relaying member time to find out for itself that a member is down.
-            var deadline = Deadline.After(views.OldViewTimeout + (2 * LinkProber.PingTimeout), node.TimeProvider);
-            if (await SendAsync(relay, request, deadline, cancellationToken) is not { } outcome) continue;
+            if (await SendAsync(relay, request, cancellationToken) is not { } outcome) continue;
 
             round.AddWatermark(outcome.Result.Version);
             round.HasReachedOwner = true;
@@ -298,30 +297,25 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
 
     /// <summary>Sends one round's request to a member, and returns its outcome, or null if it is down.</summary>
     private async ValueTask<ItemOutcome?> SendAsync(
-        MemberLink link, PeerRequest request, Deadline deadline, CancellationToken cancellationToken)
+        MemberLink link, PeerRequest request, CancellationToken cancellationToken)
     {
+        var deadline = Deadline.After(ReplyTimeout, node.TimeProvider);
         ulong memberClock = 0;
         for (int attempt = 1; link.State is not LinkState.Down; attempt++)
         {
             // In the first round, a member uses its current clock as the watermark. A frozen member must not do that
-            // after the broadcast has returned, or it would invalidate later writes. So the first attempt is valid only
+            // after the broadcast has returned, or it would invalidate later writes. So an attempt is valid only
             // briefly, and is waited out if the member turns out to be unresponsive.
-            TimeSpan validity = deadline.Remaining;
-            if (attempt == 1 && validity > FailoverPolicy.WriteAttemptTimeout)
-            {
-                validity = FailoverPolicy.WriteAttemptTimeout;
-            }
-
+            TimeSpan validity = FailoverPolicy.WriteAttemptTimeout * (1 << (attempt - 1));
             var expiration = Deadline.After(validity, node.TimeProvider);
             ulong now = node.Clock.Now;
-            ulong notAfter = HybridClock.Add(Math.Max(now, memberClock), validity);
+            ulong notAfter =
+                IsSecondRound(request) ? ulong.MaxValue : HybridClock.Add(Math.Max(now, memberClock), validity);
             request = request with { Header = request.Header with { Clock = now, NotAfter = notAfter } };
-            Deadline replyDeadline =
-                deadline.Remaining < MinReplyTimeout ? Deadline.After(MinReplyTimeout, node.TimeProvider) : deadline;
             ItemOutcome outcome;
             try
             {
-                if (await link.SendUnlessDownAsync(request, replyDeadline, cancellationToken) is not { } reply)
+                if (await link.SendUnlessDownAsync(request, deadline, cancellationToken) is not { } reply)
                 {
                     bool mayRaiseLater = !IsSecondRound(request) && link is { HasExited: false, IsClosed: false };
                     if (mayRaiseLater) await Task.Delay(expiration.Remaining, node.TimeProvider, cancellationToken);

@@ -41,7 +41,7 @@ internal sealed class MigrationPacer(ViewPublisher views, NodeContext node)
     public bool AreDeferredStatusesDue => SincePublication >= DeferralPerMember * Size;
 
     /// <summary>Whether this node is short of processor time, in a cluster whose statuses can be the cause.</summary>
-    public bool IsStarved => IsLargeCluster && node.LocalHealth.IsStarved;
+    private bool IsStarved => IsLargeCluster && node.LocalHealth.IsStarved;
 
     private bool IsLargeCluster => views.Current.Slots.IsLargeCluster;
 

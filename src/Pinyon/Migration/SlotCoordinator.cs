@@ -230,7 +230,7 @@ internal sealed class SlotCoordinator(
         long now = node.Time.Now;
 
         // A starved node of a large cluster pauses often, and a round after each pause would starve it further.
-        views.Pauses.GracePeriod = Pacer.IsStarved ? node.LocalHealth.GracePeriod : TimeSpan.Zero;
+        views.Pauses.GracePeriod = views.Current.Slots.IsLargeCluster ? node.LocalHealth.GracePeriod : TimeSpan.Zero;
         HandlePause();
         if (_machine is not { } machine) return;
         SendWaitingStatuses();

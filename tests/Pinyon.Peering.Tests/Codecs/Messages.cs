@@ -43,7 +43,6 @@ internal static class Messages
             _ when operation.IsProcedure() => random.Next(1, 5),
             PeerOperation.Clear or PeerOperation.Update or PeerOperation.Scan or PeerOperation.ExchangeSlotStatus
                 or >= PeerOperation.DropEntries => 1,
-            PeerOperation.Invalidate => random.Next(10),
             _ => random.Next(1, 10),
         };
         PeerItem[] items = [.. Enumerable.Range(0, count).Select(_ => AnyItem(random, operation))];
@@ -182,6 +181,7 @@ internal static class Messages
         {
             Outdated = AnyMemberSet(random),
         },
+        PeerOperation.InvalidateSlots => new SlotInvalidation(AnySlots(random)),
         PeerOperation.DropEntries => new ForgottenRemovals(AnySlots(random), AnyNumber(random))
         {
             Replaced = AnySlots(random),
@@ -230,6 +230,7 @@ internal static class Messages
             string.Join(',', topology.Members.Select(each => $"{each} {each.Weight} {each.RunId} {each.Zone}"))
             + string.Join(',', topology.Outdated.Names)
             + string.Join(',', topology.DisplacedSlots.Select(each => $"{each.Owner} {TextOf(each.Slots)}")),
+        SlotInvalidation invalidation => TextOf(invalidation.Slots),
         ForgottenRemovals removals => $"{TextOf(removals.Slots)},{TextOf(removals.Replaced)}",
         SlotStatusMessage message =>
             $"{message.Sender.RunId} {string.Join(',', SetsOf(message.Status).Select(TextOf))} "

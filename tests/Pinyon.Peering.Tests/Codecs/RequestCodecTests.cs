@@ -58,7 +58,7 @@ public sealed class RequestCodecTests
             "AcquireLoadLease", "RenewLoadLease", "ReleaseLoadLease", "SetWithLoadLease", "ReportReads", "RemovePrefix",
             "GetReport", "ReadProcedure", "WriteProcedure", "UpdateProcedure", "CountSubscribers",
             "ListSubscriptions", "WatchKeys", "ReportChanges", "ProbeMembers", "AnnounceRemoval", "ControlTransaction",
-            "ConfirmReplicas", "GetTopology", "UpdateTopology",
+            "ConfirmReplicas", "GetTopology", "UpdateTopology", "InvalidateSlots",
         ]);
         Enum.GetNames<PeerUpdateKind>().ShouldBe(["Increment", "Expire", "ExpireAndIdle", "Idle"]);
         Enum.GetNames<Condition>().ShouldBe(["Always", "IfAbsent", "IfPresent", "IfVersion", "IfNewer"]);
@@ -158,7 +158,7 @@ public sealed class RequestCodecTests
 
         foreach (PeerOperation operation in Messages.Operations)
         {
-            bool takesNone = operation is PeerOperation.Invalidate or PeerOperation.RenewReadLease;
+            bool takesNone = operation is PeerOperation.RenewReadLease;
             Validate(Of(operation)).ShouldBe(takesNone ? ProtocolError.None : ProtocolError.NoItems, $"{operation}");
         }
 

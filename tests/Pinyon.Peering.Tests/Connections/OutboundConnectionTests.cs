@@ -179,7 +179,7 @@ public sealed class OutboundConnectionTests : IAsyncLifetime
 
         await peer.SendAsync(PeerRequests.Set("s"u8, new byte[1000]), LongTimeout, Token);
         await peer.SendAsync(PeerRequests.Delete("d"u8), LongTimeout, Token);
-        await peer.SendAsync(new PeerRequest(PeerOperation.Invalidate, "group", header, []), LongTimeout, Token);
+        await peer.SendAsync(PeerRequests.Get("i"u8) with { Operation = PeerOperation.Invalidate }, LongTimeout, Token);
         await peer.SendAsync(new PeerRequest(PeerOperation.RenewReadLease, "group", header, []), LongTimeout, Token);
 
         _handler.Requests.Select(request => request.Operation).ShouldBe(

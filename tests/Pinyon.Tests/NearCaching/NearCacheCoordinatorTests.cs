@@ -1,6 +1,8 @@
 using Pinyon.Cluster;
+using Pinyon.Cluster.Slots;
 using Pinyon.Messages;
 using Pinyon.NearCaching;
+using Pinyon.Placement;
 using Pinyon.TestKit;
 
 namespace Pinyon.Tests.NearCaching;
@@ -68,31 +70,39 @@ public sealed class NearCacheCoordinatorTests : IAsyncDisposable
     }
 
     [Fact]
-    public void A_reply_with_a_ring_mismatch_or_without_a_lease_is_not_near_cached()
+    public void A_reply_needs_a_lease_to_be_near_cached_but_not_the_same_member_list()
     {
-        Take(leaseTime: 1000, timeToLive: 0, grantedFor: 10_000, lease: 7, otherRing: 1);
-        Reads(out _).ShouldBeFalse();
         Take(leaseTime: 1000, timeToLive: 0, grantedFor: 10_000, lease: 0);
         Reads(out _).ShouldBeFalse();
+        Take(leaseTime: 1000, timeToLive: 0, grantedFor: 10_000, lease: 7, otherRing: 1);
+        Reads(out _).ShouldBeTrue();
     }
 
     [Theory]
-    [InlineData(0, true)]
-    [InlineData(1, false)]
-    public void A_renewal_reply_with_a_ring_mismatch_does_not_extend_the_lease(ulong otherRing, bool isGood)
+    [InlineData(true)]
+    [InlineData(false)]
+    public void A_slot_invalidation_ends_only_the_copies_in_its_slots(bool isAffected)
     {
         Take(leaseTime: 1000, timeToLive: 0, grantedFor: 10_000, lease: 7);
-        _cluster.Advance(500);
-        ulong ring = View.Slots.RingChecksum;
 
-        Coordinator.ProcessReply(
-            new NearCacheRequest(SentAt: 501, EntryTime: 501, 0),
-            Owner,
-            new PeerRequest(PeerOperation.RenewReadLease, PinyonNodeOptions.DefaultGroup, new(ring, 0, false, 0), []),
-            new PeerReply(ring + otherRing, 0, [], LeaseId: 7, LeaseMilliseconds: 1000));
+        Coordinator.Invalidate([new PeerItem { Detail = new SlotInvalidation(GetSlots(withKey: isAffected)) }]);
 
-        _cluster.Advance(500);
-        Reads(out _).ShouldBe(isGood);
+        Reads(out _).ShouldBe(!isAffected);
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task A_copy_ends_for_good_when_its_holder_has_seen_another_owner_of_its_slot(bool isAffected)
+    {
+        Take(leaseTime: 1000, timeToLive: 0, grantedFor: 10_000, lease: 7);
+        SlotStates before = View.States;
+        var other = new PeerSlots(View.FindLink("c")!.Member, IsUp: true) { Served = GetSlots(withKey: isAffected) };
+
+        await _cluster['b'].Views.PublishStatesAsync(before with { Peers = [other] });
+        await _cluster['b'].Views.PublishStatesAsync(before);
+
+        Reads(out _).ShouldBe(!isAffected);
     }
 
     [Fact]
@@ -113,6 +123,8 @@ public sealed class NearCacheCoordinatorTests : IAsyncDisposable
 
     private PeerItem Item => new(_cluster.Key);
 
+    private SlotSet GetSlots(bool withKey) => SlotSet.All.Where(slot => (slot == _cluster.Key.Slot) == withKey);
+
     private void Take(
         long leaseTime, long timeToLive, long grantedFor, ulong lease, ulong otherRing = 0, double inFlight = 0)
     {
@@ -129,5 +141,5 @@ public sealed class NearCacheCoordinatorTests : IAsyncDisposable
     }
 
     private bool Reads(out PeerResult copy) =>
-        Coordinator.TryRead(View, Owner, _cluster.Key, out copy);
+        Coordinator.TryRead(Owner, _cluster.Key, out copy);
 }

@@ -51,7 +51,7 @@ public sealed class NearCacheLeaseTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task One_lease_for_all_entries_is_renewed_three_times_a_second_while_in_use()
+    public async Task One_lease_for_all_entries_is_renewed_every_600_milliseconds_while_in_use()
     {
         CacheKey other = _cluster.KeyOf("other");
         await _cluster.SetAsync('a', "one");
@@ -66,7 +66,7 @@ public sealed class NearCacheLeaseTests : IAsyncDisposable
         }
 
         (await _cluster.ServesFromNearCacheAsync('b', other)).ShouldBeTrue("the same lease");
-        _cluster.Calls('a', PeerOperation.RenewReadLease).ShouldBeInRange(20, 27);
+        _cluster.Calls('a', PeerOperation.RenewReadLease).ShouldBe(15);
         _cluster['b'].Statistics.LeasesLost.ShouldBe(0);
     }
 
@@ -111,7 +111,7 @@ public sealed class NearCacheLeaseTests : IAsyncDisposable
     });
 
     [Fact]
-    public void An_expired_lease_is_not_granted_again_for_ten_seconds() => _cluster.Run(async () =>
+    public void A_lease_that_expires_while_in_use_is_counted_as_lost() => _cluster.Run(async () =>
     {
         await _cluster.SetAsync('a', "one");
         await _cluster.NearCacheAsync('b');
@@ -122,12 +122,6 @@ public sealed class NearCacheLeaseTests : IAsyncDisposable
         await _cluster.PassAsync(1); // b may have taken the slot over, and hands it back
 
         _cluster['b'].Statistics.LeasesLost.ShouldBe(1);
-        for (int i = 0; i < 9; i++)
-        {
-            (await _cluster.ServesFromNearCacheAsync('b')).ShouldBeFalse($"after {i} seconds");
-            _cluster.Advance(1000);
-        }
-
         _cluster.Advance(1000);
         await _cluster.NearCacheAsync('b');
     });
@@ -156,7 +150,7 @@ public sealed class NearCacheLeaseTests : IAsyncDisposable
         await _cluster.SetAsync('a', "one");
         await _cluster.NearCacheAsync('b');
         TaskCompletionSource answer = _cluster.HoldReplies(PeerOperation.RenewReadLease);
-        _cluster.Advance(400);
+        _cluster.Advance(600);
         _cluster.Calls('a', PeerOperation.RenewReadLease).ShouldBe(1);
         _cluster.Advance(300);
         answer.SetResult();
@@ -248,20 +242,15 @@ public sealed class NearCacheLeaseTests : IAsyncDisposable
         reply.Results[0].NearCacheMilliseconds.ShouldBe(2000);
     }
 
-    [Theory]
-    [InlineData(true)]
-    [InlineData(false)]
-    public async Task A_request_that_is_redirected_or_has_a_ring_mismatch_gets_no_lease(bool isRedirected)
+    [Fact]
+    public async Task A_request_with_a_ring_mismatch_gets_a_lease_but_a_redirected_one_does_not()
     {
         await _cluster.SetAsync('a', "one");
 
         PeerReply refused = await CallOwnerAsync(
-            PeerOperation.Get,
-            new PeerItem(_cluster.Key),
-            header => isRedirected
-                ? header with { IsRedirected = true }
-                : header with { RingChecksum = header.RingChecksum + 1 });
-        PeerReply granted = await CallOwnerAsync(PeerOperation.Get, new PeerItem(_cluster.Key), header => header);
+            PeerOperation.Get, new PeerItem(_cluster.Key), header => header with { IsRedirected = true });
+        PeerReply granted = await CallOwnerAsync(
+            PeerOperation.Get, new PeerItem(_cluster.Key), header => header with { RingChecksum = 1 });
 
         (refused.LeaseId, refused.LeaseMilliseconds, refused.Results[0].NearCacheMilliseconds).ShouldBe((0ul, 0, 0));
         refused.Results[0].Status.ShouldBe(PeerStatus.Found);

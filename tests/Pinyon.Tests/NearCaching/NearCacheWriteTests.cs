@@ -86,7 +86,7 @@ public sealed class NearCacheWriteTests : IAsyncDisposable
     public void A_missed_clear_invalidates_all_near_caches_before_the_owner_applies_it() => _cluster.Run(async () =>
     {
         await NearCacheEverywhereAsync();
-        TaskCompletionSource invalidation = _cluster.HoldRequests(PeerOperation.Invalidate);
+        TaskCompletionSource invalidation = _cluster.HoldRequests(PeerOperation.InvalidateSlots);
         ulong watermark = HybridClock.Add(_cluster['b'].Handler.Hello.Clock, TimeSpan.FromMilliseconds(1));
 
         _cluster['a'].Handler.OnWatermarksReceived(
