@@ -10,9 +10,9 @@ internal sealed class SoakLoad(LoadBalancer balancer, SoakChecker checker, SoakR
 {
     public const int HotKeyCount = 300;
 
-    private const int ColdValueLength = 48 << 10;
+    public const int MaxLoggedPerVerdict = 30;
 
-    private const int MaxLoggedPerVerdict = 30;
+    private const int ColdValueLength = 48 << 10;
 
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(100);
 

@@ -7,10 +7,10 @@ internal sealed class SoakLog
     private readonly ITestOutputHelper _output;
     private int _nodeLogCount;
 
-    public SoakLog(int seed, ITestOutputHelper output)
+    public SoakLog(string folderName, ITestOutputHelper output)
     {
         _output = output;
-        Folder = Path.Combine(AppContext.BaseDirectory, $"soak-{seed}");
+        Folder = Path.Combine(AppContext.BaseDirectory, folderName);
         if (Directory.Exists(Folder)) Directory.Delete(Folder, recursive: true);
         Directory.CreateDirectory(Folder);
     }

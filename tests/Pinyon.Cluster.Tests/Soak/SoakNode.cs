@@ -3,7 +3,7 @@ using System.Text.Json;
 
 namespace Pinyon.Cluster.Tests.Soak;
 
-/// <summary>One server process of a soak test, with an HTTP client for its public API.</summary>
+/// <summary>One server or application process of a soak test, with an HTTP client for its public API.</summary>
 internal sealed class SoakNode(PlannedNode plan, int httpPort, int peerPort) : IAsyncDisposable
 {
     private readonly ServerNode _server = new(plan.Name, httpPort, peerPort);
@@ -14,13 +14,15 @@ internal sealed class SoakNode(PlannedNode plan, int httpPort, int peerPort) : I
         Timeout = TimeSpan.FromSeconds(10),
     };
 
+    private RunningProcess? _application;
+
     public PlannedNode Plan => plan;
 
     public string Peer => _server.Peer;
 
-    public RunningProcess Process => _server.Process;
+    public RunningProcess Process => _application ?? _server.Process;
 
-    public string Output => _server.IsStarted ? Process.Output : "";
+    public string Output => _application is not null || _server.IsStarted ? Process.Output : "";
 
     /// <summary>The private memory of the process in bytes, or 0 if the process is not running.</summary>
     public long MemoryBytes
@@ -43,6 +45,12 @@ internal sealed class SoakNode(PlannedNode plan, int httpPort, int peerPort) : I
         "--cluster", plan.Cluster.Name, "--join", seeds, "--zone", plan.Zone,
         "--memory", $"{SoakReport.BudgetBytes}B", .. plan.Release.ToFlags(origin.Address + plan.Cluster.Label),
     ]);
+
+    /// <summary>Starts an application that embeds the node, instead of a server.</summary>
+    public void StartApplication(string program, string seeds, string database) => _application = RunningProcess.Start(
+        "dotnet", program, $"--urls={_server.Http}", $"--contentRoot={Path.GetDirectoryName(program)}",
+        $"--Database={database}", $"--Pinyon:ClusterName={plan.Cluster.Name}", $"--Pinyon:Name={plan.Name}",
+        $"--Pinyon:PeerEndpoint={Peer}", $"--Pinyon:Seeds={seeds}");
 
     /// <summary>Returns the result of the readiness probe.</summary>
     public async Task<bool> IsReadyAsync()
@@ -102,10 +110,10 @@ internal sealed class SoakNode(PlannedNode plan, int httpPort, int peerPort) : I
         await ThrowIfFailedAsync(response);
     }
 
-    /// <summary>Sends a request to the REST API, with a path below <c>/v1/groups/</c>.</summary>
+    /// <summary>Sends a request. A relative path is below the REST API's <c>/v1/groups/</c>.</summary>
     public async Task<(HttpStatusCode Status, string Body)> SendAsync(HttpMethod method, string path)
     {
-        using var request = new HttpRequestMessage(method, $"v1/groups/{path}");
+        using var request = new HttpRequestMessage(method, path.StartsWith('/') ? path : $"v1/groups/{path}");
         if (method == HttpMethod.Put) request.Content = new ByteArrayContent(new byte[500]);
         using HttpResponseMessage response = await _client.SendAsync(request);
         return (response.StatusCode, await response.Content.ReadAsStringAsync());
@@ -114,7 +122,7 @@ internal sealed class SoakNode(PlannedNode plan, int httpPort, int peerPort) : I
     public ValueTask DisposeAsync()
     {
         _client.Dispose();
-        return _server.DisposeAsync();
+        return _application?.DisposeAsync() ?? _server.DisposeAsync();
     }
 
     private static async Task ThrowIfFailedAsync(HttpResponseMessage response)

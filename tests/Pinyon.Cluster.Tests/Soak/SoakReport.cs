@@ -78,16 +78,27 @@ internal sealed class SoakReport
     /// <summary>Returns one sentence for each bound that the results exceed.</summary>
     public List<string> FindViolations()
     {
+        List<string> violations = FindResponseViolations();
+        lock (_lock)
+        {
+            if (HotHitRatio < MinHotHitRatio) violations.Add($"The hot-key hit ratio is below {MinHotHitRatio}.");
+            if (_worstHotKeyLoss > MaxHotKeyLoss) violations.Add($"Over {MaxHotKeyLoss:P0} of the hot keys were lost.");
+            if (_peakMemoryBytes > MaxMemoryBytes) violations.Add($"A node used over {MaxMemoryBytes >> 20} MB.");
+            if (MeanFill < MinMeanFill) violations.Add("The caches were not full.");
+        }
+
+        return violations;
+    }
+
+    /// <summary>Returns the violations that concern neither the hot keys nor the memory of the servers.</summary>
+    public List<string> FindResponseViolations()
+    {
         List<string> violations = [];
         lock (_lock)
         {
             if (CountOf(Verdict.Failed) > 0) violations.Add("Requests failed.");
             if (CountOf(Verdict.Foreign) > 0) violations.Add("Reads returned foreign values.");
             if (CountOf(Verdict.Stale) > 0) violations.Add("Reads were stale.");
-            if (HotHitRatio < MinHotHitRatio) violations.Add($"The hot-key hit ratio is below {MinHotHitRatio}.");
-            if (_worstHotKeyLoss > MaxHotKeyLoss) violations.Add($"Over {MaxHotKeyLoss:P0} of the hot keys were lost.");
-            if (_peakMemoryBytes > MaxMemoryBytes) violations.Add($"A node used over {MaxMemoryBytes >> 20} MB.");
-            if (MeanFill < MinMeanFill) violations.Add("The caches were not full.");
             violations.AddRange(
                 from score in _scores
                 where score.Value.Achieved < score.Key.MinRatio * score.Value.Possible

@@ -1,6 +1,6 @@
 namespace Pinyon.Cluster.Tests.Soak;
 
-/// <summary>Executes a <see cref="SoakPlan"/> with server processes.</summary>
+/// <summary>Executes a <see cref="SoakPlan"/> with servers, beside an <see cref="EmbeddedCluster"/>.</summary>
 internal sealed class SoakRun(int seed, SoakReport report, SoakLog log) : IAsyncDisposable
 {
     private const int MainRequestsPerSecond = 100;
@@ -13,12 +13,14 @@ internal sealed class SoakRun(int seed, SoakReport report, SoakLog log) : IAsync
     private readonly Origin _origin = new() { SlowResponseTime = FeatureLoad.OriginResponseTime };
     private readonly Dictionary<PlannedCluster, SoakCluster> _clusters = [];
     private readonly Dictionary<int, (int Http, int Peer)> _ports = [];
+    private readonly EmbeddedCluster _embedded = new(report, log, seed);
 
     public async Task ExecuteAsync(int days)
     {
-        // 1. Start the main cluster, fill it, and let the hot keys compete for its memory.
+        // 1. Start the clusters, fill the main one, and let the hot keys compete for its memory.
         var plan = new SoakPlan(seed, days);
         _origin.Answer();
+        await _embedded.StartAsync();
         SoakCluster main = AddCluster(PlannedCluster.Main);
         await StartNodesAsync(main, plan.FirstStart);
         await main.Load.FillAsync(main.NodeCount);
@@ -26,11 +28,11 @@ internal sealed class SoakRun(int seed, SoakReport report, SoakLog log) : IAsync
         await main.Load.WarmUpAsync();
         FeatureLoad features = await main.StartFeatureLoadAsync();
 
-        // 2. Run the operations, one at a time.
+        // 2. Run the operations, one at a time. During each, an embedded instance joins on the busy processors.
         foreach ((int index, SoakOperation operation) in plan.Operations.Index())
         {
             log.Write($"Day {(index / SoakPlan.OperationsPerDay) + 1} of {days}: {operation.Description}");
-            foreach (SoakAction action in operation.Actions) await ExecuteAsync(action);
+            await Task.WhenAll(ExecuteAsync(operation), _embedded.ReplaceInstanceAsync());
 
             // 3. Find the hot keys that the operation has lost. Meanwhile, the cluster restores its replicas.
             await main.Load.AwaitHotReadsAsync(passes: 1);
@@ -45,8 +47,14 @@ internal sealed class SoakRun(int seed, SoakReport report, SoakLog log) : IAsync
 
     public async ValueTask DisposeAsync()
     {
-        await Task.WhenAll(_clusters.Values.Select(cluster => cluster.DisposeAsync().AsTask()));
+        IAsyncDisposable[] clusters = [_embedded, .. _clusters.Values];
+        await Task.WhenAll(clusters.Select(cluster => cluster.DisposeAsync().AsTask()));
         await _origin.DisposeAsync();
+    }
+
+    private async Task ExecuteAsync(SoakOperation operation)
+    {
+        foreach (SoakAction action in operation.Actions) await ExecuteAsync(action);
     }
 
     private async Task ExecuteAsync(SoakAction action)

@@ -1,13 +1,10 @@
 namespace Pinyon.Cluster.Tests.Soak;
 
 /// <summary>
-/// Runs a week of operations in a few minutes, with server processes whose caches are full. The environment variables
-/// <c>PINYON_SEED</c> and <c>PINYON_SOAK_DAYS</c> select the operations and their number.
+/// Runs a week of operations in a few minutes, with server processes whose caches are full, and with JIT-compiled
+/// applications that embed their nodes. The environment variables <c>PINYON_SEED</c> and <c>PINYON_SOAK_DAYS</c> select
+/// the operations and their number.
 /// </summary>
-/// <remarks>
-/// The full tier runs this test with the native executable. Without precompiled code, the many starts saturate two
-/// cores, and a joining node can compile for longer than the request timeout. Tag removals then fail with status 504.
-/// </remarks>
 [Trait("Tier", "full")]
 [Trait("Program", "native")]
 [Collection(typeof(RunsAlone))]
@@ -20,7 +17,7 @@ public sealed class SoakTests(ITestOutputHelper output)
         int seed = ReadVariable("PINYON_SEED", defaultValue: 1);
         int days = ReadVariable("PINYON_SOAK_DAYS", defaultValue: 7);
         var report = new SoakReport();
-        var log = new SoakLog(seed, output);
+        var log = new SoakLog($"soak-{seed}", output);
         log.Write($"Seed {seed}, {days} days. Logs: {log.Folder}");
 
         List<string> violations = [];
@@ -44,6 +41,28 @@ public sealed class SoakTests(ITestOutputHelper output)
             The logs are in {log.Folder}. To repeat the operations, run:
             PINYON_SEED={seed} PINYON_SOAK_DAYS={days} ./test.sh all Cluster --filter {nameof(SoakTests)}
             """);
+    }
+
+    [Fact]
+    public async Task Embedded_instances_keep_their_guarantees_through_a_minute_of_deployments()
+    {
+        Assert.SkipWhen(OperatingSystem.IsWindows(), "The test stops processes with signals.");
+        int seed = ReadVariable("PINYON_SEED", defaultValue: 1);
+        var report = new SoakReport();
+        var log = new SoakLog($"soak-embedded-{seed}", output);
+        long start = TimeProvider.System.GetTimestamp();
+        await using (var cluster = new EmbeddedCluster(report, log, seed))
+        {
+            await cluster.StartAsync();
+            do
+            {
+                await cluster.ReplaceInstanceAsync();
+            }
+            while (TimeProvider.System.GetElapsedTime(start) < TimeSpan.FromMinutes(1));
+        }
+
+        log.Write($"Result: {report}");
+        report.FindResponseViolations().ShouldBeEmpty($"The logs are in {log.Folder}.");
     }
 
     private static int ReadVariable(string name, int defaultValue) =>
