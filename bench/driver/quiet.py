@@ -13,7 +13,7 @@ from processes import TIMEOUT_SECONDS, Processes, cpu_seconds, next_port
 from resp_servers import latest_programs, read_name
 from rounds import progress
 from scale import FAILOVER_MESSAGE
-from shop import CLIENT, EMBEDDED, FUSION, SHARED_CORES
+from shop import CLIENT, EMBEDDED, FUSION
 
 CACHES = (EMBEDDED, CLIENT, FUSION)
 SIZES = (3, 16)
@@ -22,7 +22,7 @@ READS_PER_SECOND, IDLE_READS_PER_SECOND, REMOVALS_PER_SECOND = 50, 2, 5
 IDLE_SECONDS, PAUSE_SECONDS, WINDOW_SECONDS = 10, 3, 8
 
 # The JIT compiler's background thread must not exit, so that its CPU time can be read. The value is hexadecimal.
-VARIABLES = SHARED_CORES | {"DOTNET_TC_BackgroundWorkerTimeoutMs": "FFFFFF"}
+VARIABLES = {"DOTNET_TC_BackgroundWorkerTimeoutMs": "FFFFFF"}
 
 # The network namespace has its own packet counters. The process namespace ends all processes with the measurement.
 ISOLATED = ("unshare", "--map-root-user", "--net", "--pid", "--mount-proc", "--kill-child",

@@ -172,6 +172,17 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
     /// <summary>Starts <see cref="ProbeAsync"/> in the background.</summary>
     public void StartProbe() => _node.Tasks.Observe(ProbeAsync());
 
+    /// <summary>Asks the member to start pinging other members. Does not throw.</summary>
+    public Task RequestProbesAsync(IEnumerable<MemberLink> others)
+    {
+        PeerRequest request = PeerRequest.CreatePing(_node.Clock.Now) with
+        {
+            Operation = PeerOperation.ProbeMembers,
+            Items = [.. others.Select(static link => new PeerItem(new CacheKey(link.Member.Name)))],
+        };
+        return TrySendAsync(request, LinkProber.PingTimeout);
+    }
+
     /// <inheritdoc cref="IPeer.TryEchoAsync"/>
     public async Task<bool> TryEchoAsync() => CanAcceptSlots && await _peer.TryEchoAsync();
 

@@ -95,7 +95,7 @@ internal sealed class InvalidationWatermarks : IWatermarks
     /// </summary>
     public long RaiseCount => Volatile.Read(ref _raiseCount);
 
-    /// <summary>The part of <see cref="RaiseCount"/> that does not concern a single tag or key prefix.</summary>
+    /// <summary>The part of <see cref="RaiseCount"/> that concerns all entries of the group.</summary>
     public long ClearCount => Volatile.Read(ref _clearCount);
 
     /// <summary>
@@ -174,7 +174,6 @@ internal sealed class InvalidationWatermarks : IWatermarks
             foreach (int slot in slots) _slots.Raise(slot, version);
             _slotsRaisedDuringSweep |= slots;
             RaiseHighestLocked(version);
-            Interlocked.Increment(ref _clearCount);
         }
     }
 

@@ -120,6 +120,7 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
             FurtherTags = furtherTags,
             Announcement = await announcer.AnnounceAsync(operation, item.Key, furtherTags, deadline, cancellationToken),
         };
+        if (detail.Announcement is { } announcement) PrepareRelay(announcement);
 
         // 2. Collect the highest watermark.
         var header = new PeerHeader(views.Current.RingChecksum, node.Clock.Now, IsRedirected: false, NotAfter: 0);
@@ -168,8 +169,7 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
 
         // The sender itself reaches the members that have confirmed its announcement, unless it has asked for help.
         RemovalAnnouncement? announcement = isRequested ? null : InvalidationRound.Of(request.Items[0]).Announcement;
-        IEnumerable<MemberLink> known = views.Current.Links
-            .Where(link => announcement?.Includes(StableHash.OfName(link.Member.Name)) is true);
+        MemberLink[] known = announcement is null ? [] : GetConfirmingLinks(announcement);
         await SendToAllAsync(request, round, except: known, cancellationToken);
         if (!isRequested) return result;
 
@@ -270,6 +270,17 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
         }
     }
 
+    private MemberLink[] GetConfirmingLinks(RemovalAnnouncement announcement) =>
+        [.. views.Current.Links.Where(link => announcement.Includes(StableHash.OfName(link.Member.Name)))];
+
+    // Lets the likely relay find out together with this node, and not afterwards, whether a silent member is down.
+    private void PrepareRelay(RemovalAnnouncement announcement)
+    {
+        MemberLink[] confirming = GetConfirmingLinks(announcement);
+        MemberLink[] silent = [.. views.Current.Links.Except(confirming).Where(link => link.State is LinkState.Open)];
+        if (silent.Length > 0 && confirming is [var relay, ..]) node.Tasks.Observe(relay.RequestProbesAsync(silent));
+    }
+
     // Asks one member that is up to repeat a round, in case it can reach the members that this node has skipped. If the
     // relay fails, those members may still serve the invalidated entries, so the round has failed on them.
     private async Task RequestRelayAsync(PeerRequest request, BroadcastRound round, CancellationToken cancellationToken)
@@ -306,11 +317,10 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
             // In the first round, a member uses its current clock as the watermark. A frozen member must not do that
             // after the broadcast has returned, or it would invalidate later writes. So an attempt is valid only
             // briefly, and is waited out if the member turns out to be unresponsive.
-            TimeSpan validity = FailoverPolicy.WriteAttemptTimeout * (1 << (attempt - 1));
+            TimeSpan validity = GetValidity(link, attempt, deadline);
             var expiration = Deadline.After(validity, node.TimeProvider);
             ulong now = node.Clock.Now;
-            ulong notAfter =
-                IsSecondRound(request) ? ulong.MaxValue : HybridClock.Add(Math.Max(now, memberClock), validity);
+            ulong notAfter = HybridClock.Add(Math.Max(now, memberClock), validity);
             request = request with { Header = request.Header with { Clock = now, NotAfter = notAfter } };
             ItemOutcome outcome;
             try
@@ -342,6 +352,14 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
         }
 
         return null;
+    }
+
+    // The first attempt expires by the time that a frozen member is marked as down. A slow member then gets more time.
+    private static TimeSpan GetValidity(MemberLink link, int attempt, Deadline deadline)
+    {
+        TimeSpan validity = FailoverPolicy.WriteAttemptTimeout * (1 << (attempt - 1));
+        TimeSpan limit = (attempt == 1 ? link.TimeUntilUnresponsive : null) ?? deadline.Remaining;
+        return validity < limit ? validity : limit;
     }
 
     /// <summary>Throws an exception that lists the failed members, unless <paramref name="failed"/> is empty.</summary>

@@ -176,8 +176,8 @@ internal enum PeerOperation : byte
     ReportChanges,
 
     /// <summary>
-    /// Makes the receiver start pinging members, because it may soon get writes as their fallback node. Each item's key
-    /// is the name of a member.
+    /// Makes the receiver start pinging members, because it may soon be their fallback node, or relay a broadcast to
+    /// them. Each item's key is the name of a member.
     /// </summary>
     ProbeMembers,
 

@@ -138,11 +138,11 @@ internal sealed class ReplicationReceiver(
         // A dropped entry may have replaced a value that the sender still has, and that must not be accepted instead.
         if (dropped > 0) scanner.RaiseTombstoneWatermarks(served, removals.Version);
         watermarks.RaiseSlots(removals.Slots, removals.Version);
+        if (!served.IsEmpty && copies is not null) node.Tasks.Observe(copies.InvalidateSlotsAsync(served));
         if (dropped == 0) return;
 
-        // Remove the dropped entries from near caches and replicas too.
+        // Remove the dropped entries from the replicas too.
         node.Counters.EntriesDroppedAfterOutage.Add(dropped);
-        if (copies is not null) node.Tasks.Observe(copies.InvalidateSlotsAsync(served));
         await Task.WhenAll(states.Recipients
             .Where(replica => replica.Member.Name != sender)
             .Select(replica => replicator.Sender.TrySendAsync(

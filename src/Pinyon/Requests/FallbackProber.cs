@@ -35,7 +35,7 @@ internal static class FallbackProber
         var probes = GetPredecessors(view, slots).ToDictionary(
             static fallback => fallback.Key,
             fallback => call.Operation.NeedsTakeover() || node.IsClient
-                ? PrepareTakeoverAsync(fallback.Key, fallback.Value, node)
+                ? PrepareTakeoverAsync(fallback.Key, fallback.Value)
                 : fallback.Key.ProbeAsync());
         await Task.WhenAll(slots.Select(WaitForFirstResponsiveAsync))
             .CompletesWithinAsync(call.Deadline.Remaining, node.TimeProvider, cancellationToken);
@@ -71,18 +71,10 @@ internal static class FallbackProber
     }
 
     // Pings a fallback node, and asks it to ping its predecessors. Returns whether the fallback node is reachable.
-    private static async Task<bool> PrepareTakeoverAsync(
-        MemberLink fallback, HashSet<MemberLink> predecessors, NodeContext node)
+    private static async Task<bool> PrepareTakeoverAsync(MemberLink fallback, HashSet<MemberLink> predecessors)
     {
         Task<bool> ping = fallback.ProbeAsync();
-        if (predecessors.Count == 0) return await ping;
-
-        PeerRequest request = PeerRequest.CreatePing(node.Clock.Now) with
-        {
-            Operation = PeerOperation.ProbeMembers,
-            Items = [.. predecessors.Select(static link => new PeerItem(new CacheKey(link.Member.Name)))],
-        };
-        await fallback.TrySendAsync(request, LinkProber.PingTimeout);
+        if (predecessors.Count > 0) await fallback.RequestProbesAsync(predecessors);
         return await ping;
     }
 }

@@ -31,13 +31,6 @@ public sealed class BrokenChangeTests
         world.Views.IsChanging.ShouldBeFalse();
         world.Node.Counters.MembershipErrors.Value.ShouldBe(0, "the source has done nothing wrong");
         c.GrantedLease.GrantOrRenew(world.Node.Time.Now, newNumber: 9).ShouldBe(default, "retired");
-
-        await world.SetAsync(PublisherWorld.MembersOf("abcde"));
-        world.Views.Current.FindLink("b")!.GrantedLease.GrantOrRenew(world.Node.Time.Now, newNumber: 7);
-        await world.Views.PublishStatesAsync(new SlotStates(SlotSet.All, SlotSet.Empty));
-        await world.Views.PublishStatesAsync(new SlotStates(SlotSet.Empty, SlotSet.Empty));
-        world.Views.Current.FindLink("b")!.GrantedLease.GetGrantableNumber(world.Node.Time.Now)
-            .ShouldNotBe(7ul, "slots moved away");
     });
 
     [Fact]

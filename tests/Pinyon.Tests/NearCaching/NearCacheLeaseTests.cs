@@ -154,7 +154,7 @@ public sealed class NearCacheLeaseTests : IAsyncDisposable
         _cluster.Calls('a', PeerOperation.RenewReadLease).ShouldBe(1);
         _cluster.Advance(300);
         answer.SetResult();
-        _cluster.Set('a', InProcessLinkState.Refused);
+        _cluster.Set('a', InProcessLinkState.Silent);
 
         _cluster.Advance(680);
         _cluster.IsNearCached('b').ShouldBeTrue("renewed");

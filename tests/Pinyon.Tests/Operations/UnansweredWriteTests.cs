@@ -44,7 +44,7 @@ public sealed class UnansweredWriteTests : IAsyncDisposable
             return ValueTask.CompletedTask;
         };
         Task write = WriteAsync(operation);
-        _cluster.Time.Advance(TimeSpan.FromSeconds(3.1));
+        _cluster.Time.Advance(TimeSpan.FromSeconds(operation.IsBroadcast() ? 17 : 3.1));
         (await Should.ThrowAsync<CacheException>(write)).Failure.ShouldBe(CacheFailure.TimedOut);
 
         var later = new CacheValue("later"u8.ToArray()) { Tags = ["tag"] };
@@ -56,6 +56,24 @@ public sealed class UnansweredWriteTests : IAsyncDisposable
             .Bytes.ToArray().ShouldBe("later"u8.ToArray());
         _cluster.Transport.GetRequestCount(TestCluster.MemberNamed("b"), operation).ShouldBe(1);
         _cluster["b"].Statistics.WritesPastDeadline.ShouldBe(1);
+    }
+
+    [Theory]
+    [InlineData(PeerOperation.Clear)]
+    [InlineData(PeerOperation.RemoveTag)]
+    internal async Task A_broadcast_outlasts_the_request_timeout_for_a_member_that_is_slow(PeerOperation operation)
+    {
+        await On("b").SetAsync(_key, new CacheValue("old"u8.ToArray()) { Tags = ["tag"] }, Cancellation);
+        var compiled = new TaskCompletionSource();
+        _cluster.Transport.BeforeDelivery =
+            (_, request) => new ValueTask(request.Operation == operation ? compiled.Task : Task.CompletedTask);
+
+        Task write = WriteAsync(operation);
+        _cluster.Time.Advance(TimeSpan.FromSeconds(5));
+        compiled.SetResult();
+        await write;
+
+        (await On("b").GetIfPresentAsync(_key, Cancellation)).ShouldBeNull();
     }
 
     [Fact]
