@@ -436,7 +436,7 @@ def render_quiet(page, data):
     page.prose(f"""
         Instances of a minimal web application read the same {len(quiet.READS)} warm, tagged entries through
         HybridCache. They embed Pinyon, are clients of one Pinyon server, or use FusionCache with one Redis server as L2
-        and backplane. The runtime has its default settings. A read waits if it does not complete
+        and backplane. They run without profile-guided compilation. A read waits if it does not complete
         synchronously. The figures are from one run, and lower is better.
 
         Each instance reads {quiet.READS_PER_SECOND} random entries per second, and one instance removes an unused tag

@@ -21,8 +21,9 @@ READS = calls("read", range(300))
 READS_PER_SECOND, IDLE_READS_PER_SECOND, REMOVALS_PER_SECOND = 50, 2, 5
 IDLE_SECONDS, PAUSE_SECONDS, WINDOW_SECONDS = 10, 3, 8
 
-# The JIT compiler's background thread must not exit, so that its CPU time can be read. The value is hexadecimal.
-VARIABLES = {"DOTNET_TC_BackgroundWorkerTimeoutMs": "FFFFFF"}
+# Profile-guided compilation in so many new processes would saturate the cores. The thread pool spins as by default.
+# The JIT compiler's background thread must not exit, so that its CPU time can be read. The timeout is hexadecimal.
+VARIABLES = {"DOTNET_gcServer": "0", "DOTNET_TieredPGO": "0", "DOTNET_TC_BackgroundWorkerTimeoutMs": "FFFFFF"}
 
 # The network namespace has its own packet counters. The process namespace ends all processes with the measurement.
 ISOLATED = ("unshare", "--map-root-user", "--net", "--pid", "--mount-proc", "--kill-child",

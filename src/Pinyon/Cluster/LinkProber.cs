@@ -25,6 +25,9 @@ internal sealed class LinkProber(MemberLink link, TimeProvider time)
     private Task<bool>? _followUpPing;
     private int _generation;
 
+    /// <summary>The latest ping, which is complete unless the member's reachability is in doubt.</summary>
+    public Task LatestPing => Volatile.Read(ref _currentPing);
+
     /// <summary>
     /// Pings the member. Callers that arrive while a ping is in flight share a single follow-up ping.
     /// </summary>

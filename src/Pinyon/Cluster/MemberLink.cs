@@ -110,6 +110,9 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
     /// <inheritdoc cref="IPeer.TimeUntilUnresponsive"/>
     public TimeSpan? TimeUntilUnresponsive => _peer.TimeUntilUnresponsive;
 
+    /// <inheritdoc cref="LinkProber.LatestPing"/>
+    public Task LatestPing => _prober.LatestPing;
+
     public LinkState State => (LinkState)Volatile.Read(ref _state);
 
     /// <inheritdoc/>

@@ -311,6 +311,13 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
         MemberLink link, PeerRequest request, CancellationToken cancellationToken)
     {
         var deadline = Deadline.After(ReplyTimeout, node.TimeProvider);
+
+        // An attempt that is sent just before a ping marks the member as down would have to be waited out.
+        if (link.State is LinkState.Open)
+        {
+            await link.LatestPing.CompletesWithinAsync(LinkProber.PingTimeout, node.TimeProvider, cancellationToken);
+        }
+
         ulong memberClock = 0;
         for (int attempt = 1; link.State is not LinkState.Down; attempt++)
         {

@@ -115,14 +115,14 @@ public sealed class HeldLeaseTrackerTests
     }
 
     [Fact]
-    public void A_lease_that_is_unused_for_ten_seconds_is_no_longer_renewed()
+    public void A_lease_that_is_unused_for_six_seconds_is_no_longer_renewed()
     {
         HeldLease lease = Take(7, sentAt: 5000).ShouldNotBeNull();
         lease.MarkUsed(5000);
-        Take(7, sentAt: 14_400);
+        Take(7, sentAt: 10_400);
 
-        _leases.Tick(14_999).ShouldBeTrue();
-        _leases.Tick(15_000).ShouldBeFalse();
+        _leases.Tick(10_999).ShouldBeTrue();
+        _leases.Tick(11_000).ShouldBeFalse();
     }
 
     private HeldLease? Take(ulong number, long sentAt, long milliseconds = 1000) =>

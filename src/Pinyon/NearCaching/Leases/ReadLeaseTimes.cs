@@ -28,7 +28,7 @@ internal static class ReadLeaseTimes
     /// <summary>
     /// How long a lease holder keeps renewing a read lease after the last near-cache read under it, in milliseconds.
     /// </summary>
-    public const long IdleTimeout = 10_000;
+    public const long IdleTimeout = 6_000;
 
     /// <summary>How long an owner waits for a lease holder to confirm an invalidation.</summary>
     public static readonly TimeSpan AcknowledgementTimeout = TimeSpan.FromMilliseconds(Duration / 3);
