@@ -271,14 +271,15 @@ internal sealed class ClusterView
     /// <param name="header">The request's header.</param>
     /// <param name="client">The sender's link if it is a client.</param>
     /// <returns>
-    /// The lease, or null if the sender must not cache the results: the sender is unknown, the request was redirected
-    /// or addresses this node as a fallback node, or this node may have lost its slots during a pause.
+    /// The lease, or null if the sender must not cache the results: this node cannot send it invalidations, the request
+    /// was redirected or addresses this node as a fallback node, or this node may have lost its slots during a pause.
     /// </returns>
     public GrantedLease? FindReadLease(PeerHeader header, ClientNodeLink? client = null)
     {
         bool isRerouted = header.IsRedirected || header.FallbackRank > 0;
         if (!header.UsesNearCache || isRerouted || IsOutdatedByPause()) return null;
-        return client?.Lease ?? FindLink(header.Sender)?.GrantedLease;
+        if (client is not null) return client.Lease;
+        return FindLink(header.Sender) is { State: not LinkState.Down } link ? link.GrantedLease : null;
     }
 
     /// <summary>

@@ -120,7 +120,6 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
             FurtherTags = furtherTags,
             Announcement = await announcer.AnnounceAsync(operation, item.Key, furtherTags, deadline, cancellationToken),
         };
-        if (detail.Announcement is { } announcement) PrepareRelay(announcement);
 
         // 2. Collect the highest watermark.
         var header = new PeerHeader(views.Current.RingChecksum, node.Clock.Now, IsRedirected: false, NotAfter: 0);
@@ -169,7 +168,8 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
 
         // The sender itself reaches the members that have confirmed its announcement, unless it has asked for help.
         RemovalAnnouncement? announcement = isRequested ? null : InvalidationRound.Of(request.Items[0]).Announcement;
-        MemberLink[] known = announcement is null ? [] : GetConfirmingLinks(announcement);
+        IEnumerable<MemberLink> known = views.Current.Links
+            .Where(link => announcement?.Includes(StableHash.OfName(link.Member.Name)) is true);
         await SendToAllAsync(request, round, except: known, cancellationToken);
         if (!isRequested) return result;
 
@@ -268,17 +268,6 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
                 // An unreachable owner does not fail the broadcast, like a member that is down.
             }
         }
-    }
-
-    private MemberLink[] GetConfirmingLinks(RemovalAnnouncement announcement) =>
-        [.. views.Current.Links.Where(link => announcement.Includes(StableHash.OfName(link.Member.Name)))];
-
-    // Lets the likely relay find out together with this node, and not afterwards, whether a silent member is down.
-    private void PrepareRelay(RemovalAnnouncement announcement)
-    {
-        MemberLink[] confirming = GetConfirmingLinks(announcement);
-        MemberLink[] silent = [.. views.Current.Links.Except(confirming).Where(link => link.State is LinkState.Open)];
-        if (silent.Length > 0 && confirming is [var relay, ..]) node.Tasks.Observe(relay.RequestProbesAsync(silent));
     }
 
     // Asks one member that is up to repeat a round, in case it can reach the members that this node has skipped. If the

@@ -176,7 +176,7 @@ internal sealed class GroupInvalidator(
         IEnumerable<ulong> versions = tags.Select(tag => tag.Value).Concat(prefixes.Select(prefix => prefix.Value));
         node.Clock.Next(versions.Append(Math.Max(all, otherTags)).Max());
         if (prefixes.Length == 0 && !watermarks.IsBehind(all, otherTags, tags)) return;
-        using NearCacheWriteScope writeScope = nearCache is null
+        using NearCacheWriteScope writeScope = nearCache is null || AreAllAnnounced(nearCache.Removals)
             ? default
             : await nearCache.Invalidator.BeginSlotWriteAsync(SlotSet.All);
         var raisedPrefixes = new PrefixWatermarks();
@@ -198,6 +198,10 @@ internal sealed class GroupInvalidator(
 
         DetachLoads(key => raisedPrefixes.Covers(key.Bytes.Span, _createdAt));
         Observer?.OnInvalidated();
+
+        // A connection that opens during a removal brings its watermark early. The removal itself ends the copies.
+        bool AreAllAnnounced(RemovalFilter removals) => prefixes.All(prefix => removals.IsAnnounced(prefix.Key))
+            && !watermarks.IsBehind(all, otherTags, [.. tags.Where(tag => !removals.IsAnnounced(tag.Key))]);
 
         bool IsNeeded(ulong version)
         {

@@ -14,8 +14,13 @@ internal sealed class RemovalAnnouncer(LocalGroup localGroup, ViewPublisher view
 {
     private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(50);
 
-    /// <summary>How long a member may take to confirm. Otherwise the owners invalidate all its copies.</summary>
-    private static readonly TimeSpan ReplyTimeout = TimeSpan.FromMilliseconds(500);
+    /// <summary>
+    /// How long a member that is not down may take to confirm. Otherwise the owners invalidate all its copies.
+    /// </summary>
+    private static readonly TimeSpan ReplyTimeout = RemovalAnnouncement.Lifetime / 2;
+
+    /// <summary>How long a member may be silent before a second member starts pinging it.</summary>
+    private static readonly TimeSpan RelayProbeDelay = TimeSpan.FromMilliseconds(250);
 
     /// <summary>Returns whether an operation clears or expires the whole group, and so is not announced.</summary>
     public static bool ConcernsAllEntries(PeerOperation operation, CacheKey name) =>
@@ -42,8 +47,13 @@ internal sealed class RemovalAnnouncer(LocalGroup localGroup, ViewPublisher view
         var request = new PeerRequest(PeerOperation.AnnounceRemoval, localGroup.Name, header, [item]);
 
         // Begin with this node, so that a removal that has to wait here costs no requests.
-        string?[] confirmed =
-            [await AnnounceToAsync(link: null), .. await Task.WhenAll(view.Links.Select(AnnounceToAsync))];
+        string? self = await AnnounceToAsync(link: null);
+        Task<string?>[] replies = [.. view.Links.Select(AnnounceToAsync)];
+        Task<string?[]> others = Task.WhenAll(replies);
+        bool isPrompt = await others.CompletesWithinAsync(RelayProbeDelay, node.TimeProvider, cancellationToken);
+        if (!isPrompt) PrepareRelay(view, replies);
+
+        string?[] confirmed = [self, .. await others];
         ulong[] members = [.. confirmed.OfType<string>().Select(StableHash.OfName)];
         return new RemovalAnnouncement(id, HybridClock.Add(now, RemovalAnnouncement.Lifetime), members);
 
@@ -73,6 +83,15 @@ internal sealed class RemovalAnnouncer(LocalGroup localGroup, ViewPublisher view
     private static CacheException CreateBusyException(string member) => new(
         CacheFailure.Busy,
         $"Tags or prefixes are being removed faster than {member} can sweep them. Nothing was removed; retry later.");
+
+    // The broadcast is relayed to a member that is down. Lets the likely relay find out together with this node, and
+    // not afterwards, whether the silent members are down.
+    private void PrepareRelay(ClusterView view, Task[] replies)
+    {
+        MemberLink[] silent = [.. view.Links.Where((_, index) => !replies[index].IsCompleted)];
+        MemberLink? relay = view.Links.Except(silent).FirstOrDefault(static link => link.State is LinkState.Open);
+        if (silent.Length > 0 && relay is not null) node.Tasks.Observe(relay.RequestProbesAsync(silent));
+    }
 
     private async ValueTask<PeerStatus> SendAsync(
         MemberLink? link, PeerRequest request, CancellationToken cancellationToken)

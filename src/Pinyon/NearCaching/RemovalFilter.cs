@@ -48,6 +48,12 @@ internal sealed class RemovalFilter(InvalidationWatermarks watermarks, Monotonic
         return version <= watermarks.Highest && watermarks.IsCleared(version, key, tags);
     }
 
+    /// <summary>Returns whether a removal of the tag with the given hash is announced, but not complete.</summary>
+    public bool IsAnnounced(ulong tagHash) => Array.Exists(_announced, removal => removal.TagHash == tagHash);
+
+    /// <summary>Returns whether a removal of all keys with the given prefix is announced, but not complete.</summary>
+    public bool IsAnnounced(ReadOnlySpan<byte> prefix) => MatchesAny(_announced, prefix, tags: default);
+
     /// <summary>Records the item of a <see cref="PeerOperation.AnnounceRemoval"/> request.</summary>
     /// <returns>False if too many removals are in progress.</returns>
     public bool TryAnnounce(in PeerItem item)

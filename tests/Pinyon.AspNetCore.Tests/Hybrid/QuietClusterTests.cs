@@ -54,6 +54,28 @@ public sealed class QuietClusterTests
         });
 
     [Fact]
+    public void Tag_removals_beside_a_slow_and_a_joining_instance_cause_no_further_requests() => Run(4, async () =>
+    {
+        Task reading = ReadAsync([.. _cluster.Nodes.SkipLast(1)], seconds: 8);
+        _cluster.Delay(_cluster.Nodes[1], TimeSpan.FromMilliseconds(20));
+        Task removing = RemoveAsync();
+        VirtualNode added = await _cluster.AddAsync();
+
+        _cluster.Freeze(_cluster.Nodes[3]);
+        await PassAsync(0.7);
+        await Task.WhenAll(_cluster.HealAsync(), reading, removing);
+
+        // The reads that find the slow owner's lease expired wait for it, but its other copies stay valid.
+        _requested.Except(GetKeysOf(added)).Count().ShouldBeLessThan(25);
+
+        async Task RemoveAsync()
+        {
+            HybridCache cache = _cluster.Nodes[0].Get<HybridCache>();
+            for (; !reading.IsCompleted; await PassAsync(0.01)) await cache.RemoveByTagAsync("unused");
+        }
+    });
+
+    [Fact]
     public void After_a_leave_only_the_moved_keys_are_requested() => Run(4, async () =>
     {
         string[] moved = GetKeysOf(_cluster.Nodes[^1]);
