@@ -16,7 +16,7 @@ namespace Pinyon;
 /// routed to the member that owns the key.
 /// </summary>
 /// <remarks>
-/// Every operation except <see cref="GetOrLeaseAsync"/> completes within
+/// Every operation except <see cref="GetOrLeaseAsync"/>, clears, and removals by tag or prefix completes within
 /// <see cref="PinyonNodeOptions.RequestTimeout"/>, either with a result or with a <see cref="CacheException"/>. After a
 /// write has succeeded, no node returns an older value, as long as the members agree on the member list and can reach
 /// each other. All members of this class are thread-safe. Depend on <see cref="ICacheGroup"/> in code that

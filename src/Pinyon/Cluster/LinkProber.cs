@@ -25,7 +25,7 @@ internal sealed class LinkProber(MemberLink link, TimeProvider time)
     private Task<bool>? _followUpPing;
     private int _generation;
 
-    /// <summary>The latest ping, which is complete unless the member's reachability is in doubt.</summary>
+    /// <summary>The latest ping, which may still be in flight.</summary>
     public Task LatestPing => Volatile.Read(ref _currentPing);
 
     /// <summary>

@@ -36,13 +36,19 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
     // accepts a write.
 
     /// <summary>
-    /// The longest wait for a member's confirmation of one round. A broadcast that fails is applied only in part, so it
-    /// outlasts the request timeout: a slow member either replies within this time, or is marked as down.
+    /// The minimum time to wait for a member's reply, even if the request timeout is shorter. The transport needs this
+    /// long to detect that a silent member is down.
     /// </summary>
-    private static readonly TimeSpan ReplyTimeout = TimeSpan.FromSeconds(16);
+    private static readonly TimeSpan MinReplyTimeout = 2 * LinkProber.PingTimeout;
+
+    /// <summary>
+    /// The minimum timeout of each round of a removal by tag or prefix. A removal that fails is applied only in part,
+    /// so it waits for a member that is slow but not down, such as a new process on a busy machine.
+    /// </summary>
+    private static readonly TimeSpan MinRoundTimeout = LocalHealth.MaxGracePeriod;
 
     /// <summary>The longest wait for earlier broadcasts, which take some seconds if a member has just frozen.</summary>
-    private static readonly TimeSpan PermitTimeout = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan PermitTimeout = TimeSpan.FromSeconds(15);
 
     /// <summary>Executes a clear, or a removal by tag or prefix, on this node and every member that is up.</summary>
     /// <exception cref="CacheException">
@@ -125,12 +131,12 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
         var header = new PeerHeader(views.Current.RingChecksum, node.Clock.Now, IsRedirected: false, NotAfter: 0);
         var request = new PeerRequest(operation, localGroup.Name, header, [item with { Detail = detail }]);
         var first = new BroadcastRound();
-        await RunRoundAsync(request, first, cancellationToken);
+        await RunRoundAsync(request, first, StartRound(request, timeout), cancellationToken);
 
         // 3. Send that watermark to all members on which the first round has not failed.
         request = request with { Items = [item with { Detail = detail with { Watermark = first.HighestWatermark } }] };
         var second = new BroadcastRound { Failures = first.Failures };
-        await RunRoundAsync(request, second, cancellationToken);
+        await RunRoundAsync(request, second, StartRound(request, views.OldViewTimeout), cancellationToken);
 
         // 4. Send the watermark to the skipped members anyway. A member that has just reconnected may have exchanged
         //    watermarks with this node before this watermark was raised.
@@ -146,7 +152,7 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
     }
 
     /// <summary>
-    /// Forwards another member's invalidation to all members that this node knows, if the sender asks for that because
+    /// Forwards another member's invalidation to the members that this node knows, if the sender asks for that because
     /// it cannot reach them all, or if the sender has a different member list and may not know them all.
     /// </summary>
     /// <param name="request">One round of the other member's broadcast.</param>
@@ -170,7 +176,8 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
         RemovalAnnouncement? announcement = isRequested ? null : InvalidationRound.Of(request.Items[0]).Announcement;
         IEnumerable<MemberLink> known = views.Current.Links
             .Where(link => announcement?.Includes(StableHash.OfName(link.Member.Name)) is true);
-        await SendToAllAsync(request, round, except: known, cancellationToken);
+        Deadline deadline = StartRound(request, views.OldViewTimeout);
+        await SendToAllAsync(request, round, except: known, deadline, cancellationToken);
         if (!isRequested) return result;
 
         return round.Failures.Any(IsRelevant)
@@ -204,14 +211,22 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
             request.Items, item => item with { Detail = InvalidationRound.Of(item) with { Relay = relay } }),
     };
 
+    // A clear keeps to the request timeout, because transactions wait between its rounds.
+    private Deadline StartRound(PeerRequest request, TimeSpan timeout)
+    {
+        bool isClear = request.Operation is PeerOperation.Clear;
+        return Deadline.After(isClear || timeout > MinRoundTimeout ? timeout : MinRoundTimeout, node.TimeProvider);
+    }
+
     /// <summary>Runs one round of the broadcast: executes the request locally and on every other member.</summary>
     private async ValueTask RunRoundAsync(
-        PeerRequest request, BroadcastRound round, CancellationToken cancellationToken)
+        PeerRequest request, BroadcastRound round, Deadline deadline, CancellationToken cancellationToken)
     {
         PeerHeader header = request.Header with { NotAfter = ulong.MaxValue };
         Task<PeerResult[]> local = ExecuteLocallyAsync(request with { Header = header }, cancellationToken);
+        IEnumerable<MemberLink> failed = round.Failures.Select(failure => failure.Link);
         await Task.WhenAll(
-            SendToAllAsync(request, round, except: round.Failures.Select(failure => failure.Link), cancellationToken),
+            SendToAllAsync(request, round, except: failed, deadline, cancellationToken),
             SendToUnlistedOwnersAsync(request, round, cancellationToken));
         round.AddWatermark((await local)[0].Version);
         if (!views.Current.AssignedSlots.IsEmpty) round.HasReachedOwner = true;
@@ -219,7 +234,11 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
     }
 
     private async Task SendToAllAsync(
-        PeerRequest request, BroadcastRound round, IEnumerable<MemberLink> except, CancellationToken cancellationToken)
+        PeerRequest request,
+        BroadcastRound round,
+        IEnumerable<MemberLink> except,
+        Deadline deadline,
+        CancellationToken cancellationToken)
     {
         HashSet<MemberLink> contacted = [.. except];
         for (ClusterView? view = null; view != views.Current;)
@@ -230,7 +249,7 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
 
         async Task SendToMemberAsync(MemberLink link)
         {
-            ItemOutcome? outcome = await SendAsync(link, request, cancellationToken);
+            ItemOutcome? outcome = await SendAsync(link, request, deadline, cancellationToken);
             if (outcome is null) round.Skipped.Enqueue(link);
             else if (outcome.Value.Error is { } error) round.Failures.Enqueue(new MemberFailure(link, error));
             else round.AddWatermark(outcome.Value.Result.Version);
@@ -279,7 +298,10 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
             views.Current.Links.Except(round.Skipped).Except(round.Failures.Select(failure => failure.Link));
         foreach (MemberLink relay in candidates)
         {
-            if (await SendAsync(relay, request, cancellationToken) is not { } outcome) continue;
+            // Allow the relaying member time to find out for itself that a member is down.
+            TimeSpan timeout = StartRound(request, views.OldViewTimeout).Remaining + MinReplyTimeout;
+            var deadline = Deadline.After(timeout, node.TimeProvider);
+            if (await SendAsync(relay, request, deadline, cancellationToken) is not { } outcome) continue;
 
             round.AddWatermark(outcome.Result.Version);
             round.HasReachedOwner = true;
@@ -297,10 +319,8 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
 
     /// <summary>Sends one round's request to a member, and returns its outcome, or null if it is down.</summary>
     private async ValueTask<ItemOutcome?> SendAsync(
-        MemberLink link, PeerRequest request, CancellationToken cancellationToken)
+        MemberLink link, PeerRequest request, Deadline deadline, CancellationToken cancellationToken)
     {
-        var deadline = Deadline.After(ReplyTimeout, node.TimeProvider);
-
         // An attempt that is sent just before a ping marks the member as down would have to be waited out.
         if (link.State is LinkState.Open)
         {
@@ -318,10 +338,12 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
             ulong now = node.Clock.Now;
             ulong notAfter = HybridClock.Add(Math.Max(now, memberClock), validity);
             request = request with { Header = request.Header with { Clock = now, NotAfter = notAfter } };
+            Deadline replyDeadline =
+                deadline.Remaining < MinReplyTimeout ? Deadline.After(MinReplyTimeout, node.TimeProvider) : deadline;
             ItemOutcome outcome;
             try
             {
-                if (await link.SendUnlessDownAsync(request, deadline, cancellationToken) is not { } reply)
+                if (await link.SendUnlessDownAsync(request, replyDeadline, cancellationToken) is not { } reply)
                 {
                     bool mayRaiseLater = !IsSecondRound(request) && link is { HasExited: false, IsClosed: false };
                     if (mayRaiseLater) await Task.Delay(expiration.Remaining, node.TimeProvider, cancellationToken);
@@ -354,8 +376,8 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
     private static TimeSpan GetValidity(MemberLink link, int attempt, Deadline deadline)
     {
         TimeSpan validity = FailoverPolicy.WriteAttemptTimeout * (1 << (attempt - 1));
-        TimeSpan limit = (attempt == 1 ? link.TimeUntilUnresponsive : null) ?? deadline.Remaining;
-        return validity < limit ? validity : limit;
+        if (attempt == 1 && link.TimeUntilUnresponsive is { } limit && limit < validity) validity = limit;
+        return validity < deadline.Remaining ? validity : deadline.Remaining;
     }
 
     /// <summary>Throws an exception that lists the failed members, unless <paramref name="failed"/> is empty.</summary>

@@ -224,6 +224,7 @@ internal sealed class GroupInvalidator(
 
         // A migration invalidates the copies in its sealed slots itself, but an outage can take any slot away.
         SlotSet lost = (before.ServedSlots | before.States.Sealed) - (after.ServedSlots | after.States.Sealed);
+        lost |= after.States.Suspended - before.States.Suspended;
         if (lost.IsEmpty || nearCache is null) return;
         node.Tasks.Observe(nearCache.Invalidator.InvalidateSlotsAsync(lost));
     }

@@ -17,7 +17,7 @@ internal sealed class RemovalAnnouncer(LocalGroup localGroup, ViewPublisher view
     /// <summary>
     /// How long a member that is not down may take to confirm. Otherwise the owners invalidate all its copies.
     /// </summary>
-    private static readonly TimeSpan ReplyTimeout = RemovalAnnouncement.Lifetime / 2;
+    private static readonly TimeSpan ReplyTimeout = RemovalAnnouncement.Lifetime / 3;
 
     /// <summary>How long a member may be silent before a second member starts pinging it.</summary>
     private static readonly TimeSpan RelayProbeDelay = TimeSpan.FromMilliseconds(250);

@@ -10,7 +10,7 @@ namespace Pinyon.Messages;
 internal sealed record RemovalAnnouncement(ulong Id, ulong ValidUntil, ulong[] Members)
 {
     /// <summary>The time from the first request of an announcement to <see cref="ValidUntil"/>.</summary>
-    public static readonly TimeSpan Lifetime = TimeSpan.FromSeconds(10);
+    public static readonly TimeSpan Lifetime = TimeSpan.FromSeconds(15);
 
     /// <summary>The reading of the hybrid logical clock in the announcement's requests.</summary>
     public ulong SentAt => HybridClock.Subtract(ValidUntil, Lifetime);

@@ -55,10 +55,10 @@ internal sealed class NearCache : IDisposable
     }
 
     /// <inheritdoc cref="Cluster.ViewPublisher.OwnerChanges"/>
-    public SlotChangeTable OwnerChanges { private get; init; } = new();
+    public required SlotChangeTable OwnerChanges { private get; init; }
 
     /// <inheritdoc cref="KeyChangeCounters.Slots"/>
-    public SlotChangeTable SlotInvalidations { private get; init; } = new();
+    public required SlotChangeTable SlotInvalidations { private get; init; }
 
     /// <summary>
     /// The sequence number of the most recent invalidation. A get records this number before it is sent, so that its

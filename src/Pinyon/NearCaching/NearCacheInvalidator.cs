@@ -90,6 +90,13 @@ internal sealed class NearCacheInvalidator(
     /// <summary>Waits until no node serves a copy that this node has granted so far in the given slots.</summary>
     public async Task InvalidateSlotsAsync(SlotSet slots) => (await BeginSlotWriteAsync(slots)).Dispose();
 
+    /// <summary>Ends this node's own copies, and starts invalidating all copies that it has granted.</summary>
+    public void InvalidateAll()
+    {
+        changeCounters.Slots.Record(SlotSet.All);
+        node.Tasks.Observe(InvalidateSlotsAsync(SlotSet.All));
+    }
+
     /// <summary>
     /// Invalidates all copies that this node has granted to the lease holders that do not know of a removal by tag or
     /// prefix. Members cannot cache further entries until the returned scope is disposed.
@@ -120,11 +127,6 @@ internal sealed class NearCacheInvalidator(
 
     public ValueTask DisposeAsync()
     {
-        // Nobody tracks the group's copies from now on, so their expired leases must not resume.
-        long now = node.Time.Now;
-        ulong holders = table.BeginSlotWrite(SlotSet.All, now, out _);
-        foreach (GrantedLease lease in views.ReadLeases.GetLeases(holders)) lease.BeginInvalidation(now);
-
         _shutdown.Cancel();
         return new ValueTask(Task.WhenAll(_backgroundInvalidations.Keys));
     }
@@ -166,7 +168,7 @@ internal sealed class NearCacheInvalidator(
             long now = node.Time.Now;
             IEnumerable<GrantedLease> leases = views.ReadLeases.GetLeases(write.Holders);
             if (write.Only is { } only) leases = leases.Intersect(only);
-            GrantedLease[] holders = [.. leases.Where(lease => lease.BeginInvalidation(now))];
+            GrantedLease[] holders = [.. leases.Where(lease => lease.TryBeginInvalidation(now))];
             Invalidations.Add(holders.Length);
             await Task.WhenAll(holders.Select(holder => InvalidateAsync(holder, write.Items, cancellationToken)));
             return write;
@@ -181,9 +183,20 @@ internal sealed class NearCacheInvalidator(
     private async Task InvalidateAsync(
         GrantedLease holder, PeerItem[] items, CancellationToken cancellationToken)
     {
-        if (await TrySendInvalidationAsync(holder, items).WaitAsync(cancellationToken)) return;
+        // Nobody waits for an expired lease. Its holder is only told so that its other copies can be used again.
+        bool isActive = holder.IsActive(node.Time.Now);
+        Task<bool> confirmation = NotifyAsync(holder, items);
+        if (!isActive) node.Tasks.Observe(confirmation);
+        if (!isActive || await confirmation.WaitAsync(cancellationToken)) return;
         node.Counters.LeaseWaits.Add(1);
         await node.Time.DelayUntilAsync(holder.StopRenewing(), cancellationToken);
+    }
+
+    private async Task<bool> NotifyAsync(GrantedLease holder, PeerItem[] items)
+    {
+        bool isConfirmed = await TrySendInvalidationAsync(holder, items);
+        holder.EndInvalidation(isConfirmed);
+        return isConfirmed;
     }
 
     private async Task<bool> TrySendInvalidationAsync(GrantedLease holder, PeerItem[] items)

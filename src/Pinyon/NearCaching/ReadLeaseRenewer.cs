@@ -12,14 +12,14 @@ namespace Pinyon.NearCaching;
 /// </summary>
 internal sealed class ReadLeaseRenewer(ViewPublisher views, NodeContext node) : IAsyncDisposable
 {
-    private static readonly TimeSpan RenewalTimeout = TimeSpan.FromMilliseconds(ReadLeaseTimes.Duration / 3);
+    private static readonly TimeSpan RenewalTimeout = TimeSpan.FromMilliseconds(ReadLeaseTimes.RenewalMargin);
 
     private readonly ConcurrentDictionary<MemberLink, Task> _pendingRenewals = new();
     private readonly CancellationTokenSource _disposed = new();
 
     /// <summary>
-    /// Sends a renewal request to each owner whose read lease is in use and due for renewal. Call this several times
-    /// per third of the lease duration.
+    /// Sends a renewal request to each owner whose read lease is in use and due for renewal. Call this ten times per
+    /// second.
     /// </summary>
     public void Tick()
     {

@@ -1,7 +1,6 @@
 using Pinyon.Entries;
 using Pinyon.FrontEnds;
 using Pinyon.Messages;
-using Pinyon.Placement;
 
 namespace Pinyon.NearCaching;
 
@@ -81,15 +80,14 @@ internal sealed class RemovalFilter(InvalidationWatermarks watermarks, Monotonic
     public void Complete(ulong id) => RetainWhere(removal => removal.Id != id);
 
     /// <summary>Drops the announcements of removals that were abandoned.</summary>
-    /// <param name="changeCounters">Invalidates the objects in L1, which outlive an announcement.</param>
-    public void Tick(KeyChangeCounters changeCounters)
+    /// <param name="copies">Invalidates the objects in L1 caches, which outlive an announcement.</param>
+    public void Tick(NearCacheInvalidator copies)
     {
-        foreach (Removal removal in _announced)
-        {
-            if (time.Now < removal.ExpiresAt) continue;
-            changeCounters.Slots.Record(SlotSet.All);
-            Complete(removal.Id);
-        }
+        long now = time.Now;
+        if (!Array.Exists(_announced, removal => now >= removal.ExpiresAt)) return;
+
+        copies.InvalidateAll();
+        RetainWhere(removal => now < removal.ExpiresAt);
     }
 
     private static bool MatchesAny(Removal[] removals, ReadOnlySpan<byte> key, ReadOnlySpan<byte> tags)

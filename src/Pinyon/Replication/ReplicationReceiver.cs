@@ -138,7 +138,7 @@ internal sealed class ReplicationReceiver(
         // A dropped entry may have replaced a value that the sender still has, and that must not be accepted instead.
         if (dropped > 0) scanner.RaiseTombstoneWatermarks(served, removals.Version);
         watermarks.RaiseSlots(removals.Slots, removals.Version);
-        if (!served.IsEmpty && copies is not null) node.Tasks.Observe(copies.InvalidateSlotsAsync(served));
+        if (copies is not null) node.Tasks.Observe(copies.InvalidateSlotsAsync(removals.Slots));
         if (dropped == 0) return;
 
         // Remove the dropped entries from the replicas too.

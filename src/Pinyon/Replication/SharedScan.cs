@@ -110,9 +110,9 @@ internal sealed class SharedScan(EntryStore store, EntryReader reader, Monotonic
         private readonly List<(ulong First, ulong Last)> _remaining = [(0, ulong.MaxValue)];
         private List<ReplicaWrite> _buffer = [];
 
-        public Selector Wants => selector;
-
         public long BufferedBytes { get; private set; }
+
+        public bool Wants(int slot, in EntryInfo info) => selector(slot, info);
 
         public bool IsUnscanned(ulong hash) => FindNextCursor(hash) == hash;
 

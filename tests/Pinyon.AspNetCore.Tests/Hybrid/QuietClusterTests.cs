@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Caching.Hybrid;
 using Microsoft.Extensions.Primitives;
+using Pinyon.Placement;
 using Pinyon.Testing;
 
 namespace Pinyon.AspNetCore.Tests.Hybrid;
@@ -110,11 +111,12 @@ public sealed class QuietClusterTests
     });
 
     [Fact]
-    public void After_idle_time_one_request_to_each_owner_makes_all_copies_usable_again() => Run(3, async () =>
+    public void After_idle_time_and_a_join_one_request_to_each_owner_revives_its_copies() => Run(3, async () =>
     {
         await PassAsync(30);
+        VirtualNode added = await _cluster.AddAsync();
 
-        foreach (string key in Keys) await GetAsync(_cluster.Nodes[0], key);
+        foreach (string key in Keys.Except(GetKeysOf(added))) await GetAsync(_cluster.Nodes[0], key);
 
         _requested.Count.ShouldBe(2);
     });
@@ -148,6 +150,25 @@ public sealed class QuietClusterTests
 
             foreach (string key in changed) (await GetAsync(holder, key, "new")).ShouldBe("new", key);
         });
+
+    [Fact]
+    public void A_copy_ends_when_its_owner_drops_the_emptied_group() => VirtualCluster.Run(1, _ => { }, async cluster =>
+    {
+        _cluster = cluster;
+        PinyonNode server = cluster.Nodes[0].Node;
+        VirtualNode holder = await cluster.AddClientAsync(pinyon => pinyon.AddHybridCache());
+        VirtualNode writer = await cluster.AddClientAsync(pinyon => pinyon.AddHybridCache());
+        await GetAsync(holder, "changed");
+
+        // Like an eviction, this removes the entry without invalidating its copy.
+        ulong now = server.Context.Clock.Next();
+        foreach (var group in server.LocalGroups.All) group.Watermarks.RaiseSlots(SlotSet.All, now);
+        await PassAsync(70);
+        await writer.Get<HybridCache>().SetAsync("changed", "new");
+        await GetAsync(holder, "other");
+
+        (await GetAsync(holder, "changed")).ShouldBe("new");
+    });
 
     private static async Task<string> GetAsync(VirtualNode node, string key, string value = "old") =>
         await node.Get<HybridCache>().GetOrCreateAsync(key, _ => ValueTask.FromResult(value), tags: ["products"]);

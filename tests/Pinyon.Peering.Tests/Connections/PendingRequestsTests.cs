@@ -33,6 +33,21 @@ public sealed class PendingRequestsTests
     }
 
     [Fact]
+    public void The_answered_requests_of_many_connections_cause_a_single_tick()
+    {
+        for (int i = 1; i <= 100; i++)
+        {
+            var connection = new PendingRequests(static () => new TimeoutException(), observer: null, _time);
+            connection.TryAdd(Request, i * Second, out PendingRequest? call).ShouldBeTrue();
+            connection.Remove(call.Id);
+        }
+
+        _time.AdvanceToNext();
+
+        _time.PendingTimers.ShouldBe(0);
+    }
+
+    [Fact]
     public async Task A_request_that_times_out_does_not_affect_other_requests()
     {
         Task<PeerReply> hasty = Open(Second).ReplyTask.AsTask();

@@ -10,12 +10,14 @@ public sealed class GrantedLeaseTests
     private readonly GrantedLease _lease = new("b", index: 0);
 
     [Theory]
-    [InlineData(false, 7UL)]
-    [InlineData(true, 8UL)]
-    public void An_expired_lease_resumes_unless_it_has_missed_an_invalidation(bool hasMissed, ulong number)
+    [InlineData(true, 7UL)]
+    [InlineData(false, 8UL)]
+    [InlineData(null, 8UL)]
+    public void An_expired_lease_resumes_only_if_all_invalidations_are_confirmed(bool? isConfirmed, ulong number)
     {
         _lease.GrantOrRenew(now: 5000, newNumber: 7);
-        if (hasMissed) _lease.BeginInvalidation(now: 6001).ShouldBeFalse();
+        _lease.TryBeginInvalidation(now: 6001).ShouldBeTrue();
+        if (isConfirmed is { } outcome) _lease.EndInvalidation(outcome);
 
         _lease.GrantOrRenew(now: 6001, newNumber: 8).Number.ShouldBe(number);
     }
@@ -32,7 +34,7 @@ public sealed class GrantedLeaseTests
 
         ulong number = grantor.BeginRequest(_lease, request);
         time.Advance(TimeSpan.FromMilliseconds(stall));
-        _lease.BeginInvalidation(clock.Now);
+        _lease.TryBeginInvalidation(clock.Now);
 
         (grantor.EndRequest(_lease, request, number).Number != 0).ShouldBe(hasLease);
     }

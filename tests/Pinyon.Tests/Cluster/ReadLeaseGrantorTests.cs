@@ -42,7 +42,7 @@ public sealed class ReadLeaseGrantorTests
 
         left.GrantedLease.GrantOrRenew(_node.Time.Now, newNumber: 7).ShouldBe(default);
         left.GrantedLease.GetGrantableNumber(_node.Time.Now).ShouldBe(0ul);
-        left.GrantedLease.BeginInvalidation(_node.Time.Now).ShouldBeFalse("a write has nobody to wait for");
+        left.GrantedLease.TryBeginInvalidation(_node.Time.Now).ShouldBeFalse("a write has nobody to wait for");
     }
 
     [Fact]

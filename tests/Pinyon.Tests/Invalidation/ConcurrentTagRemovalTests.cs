@@ -85,7 +85,7 @@ public sealed class ConcurrentTagRemovalTests
     [InlineData(true)]
     public void A_slow_or_frozen_member_fails_no_removal_of_a_burst(bool isFrozen) => Run(async cluster =>
     {
-        // With the slow member, a broadcast takes 3.3 s. Four groups of 64 can then start within the ten-second wait.
+        // With the slow member, a broadcast takes 4.2 s. Four groups of 64 can then start within the 15-second wait.
         const int Removals = 4 * 64;
         await FillAsync(cluster, Removals);
         if (isFrozen) cluster.Freeze('c');

@@ -201,7 +201,7 @@ public sealed class PreciseInvalidationTests
         await cluster.On('a').RemoveByTagAsync("gone:");
 
         await ShouldHaveAsync(cluster, Removed, null);
-        await cluster.PassAsync(31_000);
+        await cluster.PassAsync(41_000);
         invalidator.Announce(abandoned).ShouldBe(PeerStatus.Ok);
     });
 

@@ -16,7 +16,11 @@ public sealed class NearCacheTests : IDisposable
     private readonly NearCache _nearCache = new(
         new SharedBudget(128 << 10, 0, [1]).AddShare(1),
         fraction: 1,
-        new RemovalFilter(new InvalidationWatermarks(bytes: 1 << 16), new(TimeProvider.System)));
+        new RemovalFilter(new InvalidationWatermarks(bytes: 1 << 16), new(TimeProvider.System)))
+    {
+        OwnerChanges = new(),
+        SlotInvalidations = new(),
+    };
 
     private readonly HeldLeaseTracker _leases = new(new ReadLeaseCounters());
 

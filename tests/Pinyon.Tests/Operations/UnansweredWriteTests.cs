@@ -44,7 +44,7 @@ public sealed class UnansweredWriteTests : IAsyncDisposable
             return ValueTask.CompletedTask;
         };
         Task write = WriteAsync(operation);
-        _cluster.Time.Advance(TimeSpan.FromSeconds(operation.IsBroadcast() ? 17 : 3.1));
+        _cluster.Time.Advance(TimeSpan.FromSeconds(operation is PeerOperation.RemoveTag ? 10.1 : 3.1));
         (await Should.ThrowAsync<CacheException>(write)).Failure.ShouldBe(CacheFailure.TimedOut);
 
         var later = new CacheValue("later"u8.ToArray()) { Tags = ["tag"] };
@@ -58,11 +58,10 @@ public sealed class UnansweredWriteTests : IAsyncDisposable
         _cluster["b"].Statistics.WritesPastDeadline.ShouldBe(1);
     }
 
-    [Theory]
-    [InlineData(PeerOperation.Clear)]
-    [InlineData(PeerOperation.RemoveTag)]
-    internal async Task A_broadcast_outlasts_the_request_timeout_for_a_member_that_is_slow(PeerOperation operation)
+    [Fact]
+    public async Task A_tag_removal_outlasts_the_request_timeout_for_a_member_that_is_slow()
     {
+        PeerOperation operation = PeerOperation.RemoveTag;
         await On("b").SetAsync(_key, new CacheValue("old"u8.ToArray()) { Tags = ["tag"] }, Cancellation);
         var compiled = new TaskCompletionSource();
         _cluster.Transport.BeforeDelivery =

@@ -10,9 +10,9 @@ namespace Pinyon.AspNetCore.Hybrid.Tiers;
 /// </summary>
 internal sealed class TieredReader(L1Cache l1, L2Cache l2, PayloadSerializer serializer, HybridEventReporter events)
 {
-    // An L1 entry is returned without contacting the owner only while its change token is valid. The token becomes
-    // invalid when the key is written, when the read lease expires, when the key's owner changes, when the entry is
-    // removed, and within an hour. The entry then stays in L1: the next read sends its version to the owner, which
+    // An L1 entry is returned without contacting the owner only while its change token is valid. The token is
+    // invalid while the read lease is expired, and for good when the key is written or removed, when the key's owner
+    // changes, and within an hour. The entry then stays in L1: the next read sends its version to the owner, which
     // usually replies "unchanged" and issues a new token. A token that is invalidated unnecessarily therefore costs one
     // small round trip, but no transfer or deserialization of the value.
 

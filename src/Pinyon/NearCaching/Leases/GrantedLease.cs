@@ -19,6 +19,7 @@ internal sealed class GrantedLease
     /// <summary>The lease number, or 0 if the next grant must have a new one.</summary>
     private ulong _number;
     private long _expiresAt;
+    private int _unconfirmedInvalidations;
     private bool _isRetired;
 
     /// <summary>The end of the cooldown, which the leases of a client's successive connections share.</summary>
@@ -72,7 +73,8 @@ internal sealed class GrantedLease
             if (_isRetired) return default;
             if (IsInCooldown(now)) return default;
 
-            if (_number == 0) _number = newNumber;
+            bool mayHaveMissed = now >= _expiresAt && _unconfirmedInvalidations > 0;
+            if (_number == 0 || mayHaveMissed) _number = newNumber;
 
             // Add 1 ms because `now` is rounded down. The lease must not expire here while the holder still relies on
             // it.
@@ -105,15 +107,26 @@ internal sealed class GrantedLease
     public void ShareCooldownWith(GrantedLease previous) => _refusedUntil = previous._refusedUntil;
 
     /// <summary>
-    /// Returns true if the holder must be sent an invalidation. An expired lease needs none, but then cannot resume.
+    /// Returns true if the holder may have usable copies, now or when its lease resumes. In that case, send it the
+    /// invalidation, and then call <see cref="EndInvalidation"/>. Until then, an expired lease cannot resume.
     /// </summary>
-    public bool BeginInvalidation(long now)
+    public bool TryBeginInvalidation(long now)
     {
         lock (_lock)
         {
-            if (now < _expiresAt) return true;
-            _number = 0;
-            return false;
+            if (now >= _expiresAt && _number == 0) return false;
+            _unconfirmedInvalidations++;
+            return true;
+        }
+    }
+
+    /// <summary>Records the outcome of an invalidation. After a failure, the next grant ends all copies.</summary>
+    public void EndInvalidation(bool isConfirmed)
+    {
+        lock (_lock)
+        {
+            _unconfirmedInvalidations--;
+            if (!isConfirmed) _number = 0;
         }
     }
 

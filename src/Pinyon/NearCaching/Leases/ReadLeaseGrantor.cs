@@ -74,7 +74,7 @@ internal sealed class ReadLeaseGrantor(HybridClock clock, MonotonicTime time)
             ? lease.GrantOrRenew(now, clock.Next())
             : new ReadLeaseGrant(lease.GetGrantableNumber(now), 0);
 
-        // A write between two leases sends no invalidation, so the new lease must not cover what was read before it.
+        // A new number follows a missed invalidation, so it must not cover what was read before.
         return grant.Number == initialNumber ? grant : default;
     }
 }
