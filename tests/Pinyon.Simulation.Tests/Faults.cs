@@ -86,7 +86,7 @@ internal static class Faults
     /// <summary>Cuts off a client from one member, which then cannot invalidate that client's copies.</summary>
     public static async Task CutOffAnApplicationAsync(World world)
     {
-        await world.PauseAsync(MaxApplicationFreeze);
+        await world.PauseAsync(LastBegin);
         SimulatedNode application = world.Applications[world.Random.Next(world.Applications.Count)];
         SimulatedNode member = world.AnyNode();
         world.Events.AddFault($"{member.Member.Name} -> {application.Member.Name} is cut");
@@ -213,6 +213,11 @@ internal static class Faults
             await world.PauseAsync(LastBegin);
             await world.Changes.ChangeListAsync();
         }
+    };
+
+    public static Fault Repeat(Fault fault, int times) => async world =>
+    {
+        for (int i = 0; i < times; i++) await fault(world);
     };
 
     private static async Task SplitAsync(World world, TimeSpan duration)

@@ -112,8 +112,9 @@ internal static class ScenarioKinds
     /// a client. No member fails, so no stale read is excused.
     /// </summary>
     public static Scenario MovingCopies(Scenario scenario, Fault holderFault) =>
-        Hybrid(ChangingWithNearCache(scenario with { Faults = [holderFault] }, changes: 3, replicas: 0), new()) with
+        Hybrid(ChangingWithNearCache(scenario, changes: 0, replicas: 0), new Origin()) with
         {
+            Faults = [Faults.ComeAndGo(changes: 3), Faults.Repeat(holderFault, times: 3)],
             Applications = 2,
             RestartShare = 0,
             Keys = 6,

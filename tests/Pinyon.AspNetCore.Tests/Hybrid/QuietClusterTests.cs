@@ -59,21 +59,18 @@ public sealed class QuietClusterTests
     {
         Task reading = ReadAsync([.. _cluster.Nodes.SkipLast(1)], seconds: 8);
         _cluster.Delay(_cluster.Nodes[1], TimeSpan.FromMilliseconds(20));
-        Task removing = RemoveAsync();
-        VirtualNode added = await _cluster.AddAsync();
+        HybridCache cache = _cluster.Nodes[0].Get<HybridCache>();
+        Task<VirtualNode> adding = _cluster.AddAsync();
+        while (!adding.IsCompleted) await cache.RemoveByTagAsync("unused");
+        VirtualNode added = await adding;
 
         _cluster.Freeze(_cluster.Nodes[3]);
+        Task removing = cache.RemoveByTagAsync("unused").AsTask();
         await PassAsync(0.7);
         await Task.WhenAll(_cluster.HealAsync(), reading, removing);
 
         // The reads that find the slow owner's lease expired wait for it, but its other copies stay valid.
         _requested.Except(GetKeysOf(added)).Count().ShouldBeLessThan(25);
-
-        async Task RemoveAsync()
-        {
-            HybridCache cache = _cluster.Nodes[0].Get<HybridCache>();
-            for (; !reading.IsCompleted; await PassAsync(0.01)) await cache.RemoveByTagAsync("unused");
-        }
     });
 
     [Fact]
@@ -151,6 +148,25 @@ public sealed class QuietClusterTests
             foreach (string key in changed) (await GetAsync(holder, key, "new")).ShouldBe("new", key);
         });
 
+    [Theory]
+    [InlineData(0)]
+    [InlineData(30)]
+    public void A_copy_ends_when_its_owner_alone_cannot_reach_its_holder(int idleSeconds) => Run(3, async () =>
+    {
+        VirtualNode owner = _cluster.Nodes[0];
+        VirtualNode holder = _cluster.Nodes[1];
+        string[] keys = GetKeysOf(owner);
+        await PassAsync(idleSeconds);
+
+        _cluster.Partition(owner, holder);
+        await owner.Get<HybridCache>().SetAsync(keys[0], "new");
+        await _cluster.HealAsync();
+        await PassAsync(10);
+        await GetAsync(holder, keys[1]);
+
+        (await GetAsync(holder, keys[0])).ShouldBe("new");
+    });
+
     [Fact]
     public void A_copy_ends_when_its_owner_drops_the_emptied_group() => VirtualCluster.Run(1, _ => { }, async cluster =>
     {
@@ -163,7 +179,8 @@ public sealed class QuietClusterTests
         // Like an eviction, this removes the entry without invalidating its copy.
         ulong now = server.Context.Clock.Next();
         foreach (var group in server.LocalGroups.All) group.Watermarks.RaiseSlots(SlotSet.All, now);
-        await PassAsync(70);
+        await PassAsync(150);
+        server.LocalGroups.All.ShouldHaveSingleItem();
         await writer.Get<HybridCache>().SetAsync("changed", "new");
         await GetAsync(holder, "other");
 

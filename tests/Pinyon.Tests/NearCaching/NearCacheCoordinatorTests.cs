@@ -106,6 +106,17 @@ public sealed class NearCacheCoordinatorTests : IAsyncDisposable
     }
 
     [Fact]
+    public async Task A_copy_ends_when_its_owner_loses_the_slot_without_a_migration()
+    {
+        await _cluster.SetAsync('a', "one");
+        await _cluster.NearCacheAsync('b');
+
+        await _cluster['a'].Views.PublishStatesAsync(_cluster['a'].View.States with { Served = SlotSet.Empty });
+
+        Reads(out _).ShouldBeFalse();
+    }
+
+    [Fact]
     public void A_redirected_request_does_not_ask_for_near_caching()
     {
         var header = new PeerHeader(View.Slots.RingChecksum, 0, IsRedirected: true, NotAfter: 0);

@@ -33,7 +33,7 @@ public sealed class NearCacheTests : IDisposable
         Store("k", "v", lease, expiresAt: 9000);
 
         var buffer = new EntryBuffer(int.MaxValue);
-        _nearCache.TryRead(new(KeyOf("k"), slot: 0), lease, now: 5100, entryTime: 5100, ref buffer, out EntryHeader copy)
+        _nearCache.TryRead(new(KeyOf("k"), 0), lease, now: 5100, entryTime: 5100, ref buffer, out EntryHeader copy)
             .ShouldBeTrue();
 
         Encoding.ASCII.GetString(buffer.Value.Span).ShouldBe("v");
