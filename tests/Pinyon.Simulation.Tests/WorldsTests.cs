@@ -26,6 +26,7 @@ public sealed class WorldsTests(ITestOutputHelper output)
 
     [Theory]
     [Trait("Tier", "integration")]
+    [InlineData(88, "storm-loaders")] // A round of a tag removal is lost.
     [InlineData(130, "pipelines-gossip")] // A joining node's first status is lost.
     [InlineData(550, "splits")] // A large cluster loses a slot status.
     [InlineData(1066, "mixed-members-copies")] // A second replica takes over without the groups that have one replica.

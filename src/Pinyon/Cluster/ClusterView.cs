@@ -180,13 +180,25 @@ internal sealed class ClusterView
     public SlotSet GetSlotsOwnedBy(MemberLink link)
     {
         if (FindLink(link.Member.Name) != link) return SlotSet.Empty;
-        SlotSet served = States.FindPeer(link.Member.Name)?.Served ?? SlotSet.Empty;
+        SlotSet served = GetSlotsServedBy(link.Member.Name);
         return (GetSlotsAssignedTo(link) - DisplacedSlots) | (served & DisplacedSlots);
     }
 
     /// <summary>Returns the slots whose current owner is another process than in an earlier view.</summary>
-    public SlotSet GetSlotsMovedSince(ClusterView before) => (ServedSlots ^ before.ServedSlots)
-        | SlotSet.Union(Links.Union(before.Links), link => GetSlotsOwnedBy(link) ^ before.GetSlotsOwnedBy(link));
+    public SlotSet GetSlotsMovedSince(ClusterView before)
+    {
+        SlotSet own = ServedSlots ^ before.ServedSlots;
+        if (Slots != before.Slots)
+        {
+            IEnumerable<MemberLink> links = Links.Union(before.Links);
+            return own | SlotSet.Union(links, link => GetSlotsOwnedBy(link) ^ before.GetSlotsOwnedBy(link));
+        }
+
+        // Most views change only the claims of a few members, which is much cheaper to compare.
+        IEnumerable<string> peers = States.Peers.Concat(before.States.Peers).Select(peer => peer.Member.Name);
+        var claims = SlotSet.Union(peers.Distinct(), name => GetSlotsServedBy(name) ^ before.GetSlotsServedBy(name));
+        return own | ((claims & (DisplacedSlots | before.DisplacedSlots)) - ServedSlots);
+    }
 
     /// <summary>Returns the link to the slot's assigned owner, or null if the slot is assigned to this node.</summary>
     public MemberLink? GetOwnerLink(int slot) => _links[Slots.OwnerOf(slot)];
@@ -306,6 +318,8 @@ internal sealed class ClusterView
 
         return null;
     }
+
+    private SlotSet GetSlotsServedBy(string member) => States.FindPeer(member)?.Served ?? SlotSet.Empty;
 
     private SlotSet GetDisplacedSlots()
     {

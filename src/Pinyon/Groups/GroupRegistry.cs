@@ -442,9 +442,6 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
         _clientGroups.Remove(group.Name);
         _node.Watermarks.Remove(group.Name);
         group.Replicas.Dispose();
-
-        // Copies can outlive their evicted entries, and a later group with this name would not know of them.
-        if (group.NearCache is { } copies) _node.Tasks.Run(() => copies.Invalidator.InvalidateSlotsAsync(SlotSet.All));
         if (_lastDeclaredAt.Remove(group)) _dropped.Enqueue((group, _node.Time.Now));
     }
 

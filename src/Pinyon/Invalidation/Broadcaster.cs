@@ -338,8 +338,10 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
             ulong now = node.Clock.Now;
             ulong notAfter = HybridClock.Add(Math.Max(now, memberClock), validity);
             request = request with { Header = request.Header with { Clock = now, NotAfter = notAfter } };
-            Deadline replyDeadline =
-                deadline.Remaining < MinReplyTimeout ? Deadline.After(MinReplyTimeout, node.TimeProvider) : deadline;
+            TimeSpan wait = deadline.Remaining;
+            bool mayResend = attempt == 1 && wait > views.OldViewTimeout + MinReplyTimeout;
+            if (mayResend) wait = views.OldViewTimeout;
+            var replyDeadline = Deadline.After(wait < MinReplyTimeout ? MinReplyTimeout : wait, node.TimeProvider);
             ItemOutcome outcome;
             try
             {
@@ -351,6 +353,10 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
                 }
 
                 outcome = FailureMapper.ToOutcome(reply.Results[0], request.Operation, request.Items[0]);
+            }
+            catch (PeerException exception) when (mayResend && exception.Failure is PeerFailure.TimedOut)
+            {
+                continue; // The attempt has expired, so there is no point in waiting for its rejection.
             }
             catch (PeerException exception)
             {

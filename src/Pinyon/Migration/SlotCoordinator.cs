@@ -528,7 +528,24 @@ internal sealed class SlotCoordinator(
         _hasChanged = true;
     }
 
-    private Task PublishSoonAsync() => Pacer.MayPublishNow ? PublishAsync() : Volatile.Read(ref _nextTick).Task;
+    private Task PublishSoonAsync()
+    {
+        Task nextTick = Volatile.Read(ref _nextTick).Task;
+        if (!Pacer.MayPublishNow) return nextTick;
+        bool isIoThread = SynchronizationContext.Current is IoThread;
+        if (!isIoThread || !views.Current.Slots.IsLargeCluster) return PublishAsync();
+
+        // A step of a large cluster would delay the requests on this thread. The tick steps in for a blocked pool.
+        Task publication = PublishOnThreadPoolAsync();
+        node.Tasks.Observe(publication);
+        return Task.WhenAny(publication, nextTick);
+    }
+
+    private async Task PublishOnThreadPoolAsync()
+    {
+        await IoThread.LeaveAsync();
+        await PublishAsync();
+    }
 
     private async Task PublishOnTickAsync()
     {

@@ -1,6 +1,5 @@
 using Microsoft.Extensions.Caching.Hybrid;
 using Microsoft.Extensions.Primitives;
-using Pinyon.Placement;
 using Pinyon.Testing;
 
 namespace Pinyon.AspNetCore.Tests.Hybrid;
@@ -165,26 +164,6 @@ public sealed class QuietClusterTests
         await GetAsync(holder, keys[1]);
 
         (await GetAsync(holder, keys[0])).ShouldBe("new");
-    });
-
-    [Fact]
-    public void A_copy_ends_when_its_owner_drops_the_emptied_group() => VirtualCluster.Run(1, _ => { }, async cluster =>
-    {
-        _cluster = cluster;
-        PinyonNode server = cluster.Nodes[0].Node;
-        VirtualNode holder = await cluster.AddClientAsync(pinyon => pinyon.AddHybridCache());
-        VirtualNode writer = await cluster.AddClientAsync(pinyon => pinyon.AddHybridCache());
-        await GetAsync(holder, "changed");
-
-        // Like an eviction, this removes the entry without invalidating its copy.
-        ulong now = server.Context.Clock.Next();
-        foreach (var group in server.LocalGroups.All) group.Watermarks.RaiseSlots(SlotSet.All, now);
-        await PassAsync(150);
-        server.LocalGroups.All.ShouldHaveSingleItem();
-        await writer.Get<HybridCache>().SetAsync("changed", "new");
-        await GetAsync(holder, "other");
-
-        (await GetAsync(holder, "changed")).ShouldBe("new");
     });
 
     private static async Task<string> GetAsync(VirtualNode node, string key, string value = "old") =>

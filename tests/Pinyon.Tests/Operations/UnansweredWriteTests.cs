@@ -34,13 +34,15 @@ public sealed class UnansweredWriteTests : IAsyncDisposable
     [InlineData(PeerOperation.RemoveTag)]
     internal async Task A_write_that_arrives_after_its_sender_has_given_up_undoes_nothing(PeerOperation operation)
     {
+        int attempts = operation is PeerOperation.RemoveTag ? 2 : 1;
+        int replies = 0;
         var onItsWay = new TaskCompletionSource();
         var arrived = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         _cluster.Transport.BeforeDelivery =
             (_, request) => new ValueTask(request.Operation == operation ? onItsWay.Task : Task.CompletedTask);
         _cluster.Transport.BeforeReply = (_, request) =>
         {
-            if (request.Operation == operation) arrived.SetResult();
+            if (request.Operation == operation && Interlocked.Increment(ref replies) == attempts) arrived.SetResult();
             return ValueTask.CompletedTask;
         };
         Task write = WriteAsync(operation);
@@ -54,8 +56,8 @@ public sealed class UnansweredWriteTests : IAsyncDisposable
 
         (await On("b").GetIfPresentAsync(_key, Cancellation)).ShouldNotBeNull()
             .Bytes.ToArray().ShouldBe("later"u8.ToArray());
-        _cluster.Transport.GetRequestCount(TestCluster.MemberNamed("b"), operation).ShouldBe(1);
-        _cluster["b"].Statistics.WritesPastDeadline.ShouldBe(1);
+        _cluster.Transport.GetRequestCount(TestCluster.MemberNamed("b"), operation).ShouldBe(attempts);
+        _cluster["b"].Statistics.WritesPastDeadline.ShouldBe(attempts);
     }
 
     [Fact]
