@@ -6,7 +6,7 @@ using Microsoft.Extensions.Hosting;
 
 namespace Pinyon.Benchmarks;
 
-/// <summary>L1 hits and EF Core queries outside a factory, which dependency tracking should not slow down.</summary>
+/// <summary>L1 hits, and EF Core queries and saves outside a factory, for the cost of dependency tracking.</summary>
 internal sealed class EntityFrameworkWorkloads(HybridCache cache, IDbContextFactory<ProductDatabase> databases)
 {
     private static readonly int[] Ids = [.. Enumerable.Range(1, 100)];
@@ -51,6 +51,7 @@ internal sealed class EntityFrameworkWorkloads(HybridCache cache, IDbContextFact
         "hit" => Workload.Create([Keys.All.First()], GetTextAsync),
         "hit-beside-factory" => CreateHitsBesideFactory(),
         "query" => Workload.Create(Ids, QueryTextAsync),
+        "save" => Workload.Create(Ids, SaveTextAsync),
         _ => throw new ArgumentException($"Unknown workload '{name}'.", nameof(name)),
     };
 
@@ -66,6 +67,15 @@ internal sealed class EntityFrameworkWorkloads(HybridCache cache, IDbContextFact
 
     private ValueTask<string> GetTextAsync(string key) =>
         cache.GetOrCreateAsync(key, this, static (workloads, _) => workloads.QueryTextAsync(Ids[0]));
+
+    private async ValueTask<string> SaveTextAsync(int id)
+    {
+        await using ProductDatabase database = await databases.CreateDbContextAsync();
+        var product = new Product { Id = id, Text = new string('x', Keys.ValueBytes) };
+        database.Update(product);
+        await database.SaveChangesAsync();
+        return product.Text;
+    }
 
     private async ValueTask<string> QueryTextAsync(int id)
     {

@@ -23,6 +23,9 @@ switch (args)
     case ["efcore", var tracksDependencies, .. var postgres]:
         await EntityFrameworkWorkloads.ServeAsync(bool.Parse(tracksDependencies), postgres.SingleOrDefault());
         return 0;
+    case ["blog", var postgres, var requests]:
+        await Pinyon.Benchmarks.Blog.BlogWorkload.RunAsync(postgres, int.Parse(requests));
+        return 0;
 #endif
     case ["redis", var address]:
         var redis = new RedisCache(new RedisCacheOptions { Configuration = address });

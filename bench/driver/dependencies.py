@@ -1,8 +1,10 @@
-"""The dependencies section: how soon a commit in psql reaches the shop's pages, and what tracking costs elsewhere."""
+"""The dependencies section: how precise automatic tags are, how soon psql's commits arrive, and what tracking costs."""
 
 import asyncio
 import itertools
+import json
 import random
+import subprocess
 import time
 from contextlib import ExitStack
 
@@ -19,10 +21,20 @@ CHANGES_PER_ROUND = 200
 CHANGED_PRODUCTS = 50
 POLL_MS = 1
 MAX_PAUSE_SECONDS = 0.02
+BLOG_REQUESTS = 10_000
 
 
 def measure(plan):
-    return {"freshness": measure_freshness(plan), "overhead": measure_overhead(plan)}
+    return {"blog": measure_blog(plan), "freshness": measure_freshness(plan), "overhead": measure_overhead(plan)}
+
+
+def measure_blog(plan):
+    """Returns {kind of page: counts}. The requests are seeded and sequential, so one run is enough."""
+    progress("  The blog")
+    with Postgres() as database:
+        requests = BLOG_REQUESTS // 10 if plan.quick else BLOG_REQUESTS
+        command = ["dotnet", CURRENT.worker, "blog", database.connection_string(), str(requests)]
+        return json.loads(subprocess.run(command, stdout=subprocess.PIPE, check=True).stdout)
 
 
 def measure_freshness(plan):
@@ -100,11 +112,13 @@ def measure_overhead(plan):
             subjects = {name: worker.in_process(workload) for name, worker in start_workers(processes).items()}
             results[case] = interleave(plan, case, subjects, warmup=2, seconds=0.5, turns=10)
     with Postgres() as database:
-        for case, arguments in (("Query, SQLite", []), ("Query, PostgreSQL", [database.connection_string()])):
+        for product, arguments in (("SQLite", []), ("PostgreSQL", [database.connection_string()])):
             with Processes() as processes:
                 workers = start_workers(processes, *arguments)
-                subjects = {name: worker.remote("query", callers=1) for name, worker in workers.items()}
-                results[case] = interleave(plan, case, subjects, warmup=8, seconds=1, turns=10)
+                for workload in ("query", "save"):
+                    case = f"{workload.capitalize()}, {product}"
+                    subjects = {name: worker.remote(workload, callers=1) for name, worker in workers.items()}
+                    results[case] = interleave(plan, case, subjects, warmup=8, seconds=1, turns=10)
     return results
 
 

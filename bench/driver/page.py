@@ -214,6 +214,17 @@ def add_up_healthy_phases(phases):
 def render_dependencies(page, data):
     freshness, overhead = data["freshness"], data["overhead"]
     page.prose(f"""
+        A blog on PostgreSQL has no tags and no removals. Each of its {dependencies.BLOG_REQUESTS:,} seeded requests
+        begins a transaction and loads its user, and 5% of them write. An article is found by its slug, and shows its
+        author, tags, favorites and comments. A hit is possible if the page has not changed since its previous
+        request.""")
+    blog = dict(sorted(data["blog"].items()))
+    blog["All pages"] = {field: sum(counts[field] for counts in blog.values()) for field in blog["Article"]}
+    page.table(["Page", "Requests", "Possible hits", "Hits", "Hits ÷ possible", "Stale"], [
+        [kind, *(f"{counts[field]:,}" for field in ("requests", "possibleHits", "hits")),
+         number(counts["hits"] / max(1, counts["possibleHits"])), str(counts["stale"])]
+        for kind, counts in blog.items()])
+    page.prose(f"""
         Three otherwise idle instances of the shop embed Pinyon, with a round trip of {shop.ROUND_TRIP_MS} ms between
         them and to PostgreSQL. All have cached a product's page when `psql` changes its price,
         {dependencies.CHANGES_PER_ROUND} times per round. The time runs from `psql`'s acknowledgement until every
@@ -224,8 +235,8 @@ def render_dependencies(page, data):
                [ratio_row(field, *freshness.values(), field) for field in ("p50", "p99")])
     page.prose("""
         Next, one caller works outside any factory, in a single node with or without `AddEntityFrameworkCore`. A query
-        reads one row. SQLite runs in memory, which is the worst case for the ratio, and PostgreSQL has no added
-        delay.""")
+        reads one row. A save updates one row, which tracking then reads back and removes from the cache. SQLite runs in
+        memory, which is the worst case for the ratio, and PostgreSQL has no added delay.""")
     page.table(["Time", dependencies.TRACKED, dependencies.UNTRACKED, "Ratio", "Allocated with", "Allocated without"], [
         [*ratio_row(case, *subjects.values(), "time"), *map(size, medians(subjects, "allocated").values())]
         for case, subjects in overhead.items()])

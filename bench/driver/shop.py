@@ -54,7 +54,7 @@ def count_queries(database):
 
     PostgreSQL counts a price change's lookup together with a product page's, so one is subtracted for each update."""
     lookups, lists, updates = database.count_statements(
-        'SELECT%FROM "Products"%WHERE%"Id" =%', 'SELECT%FROM "Products"%WHERE%"Category" =%', 'UPDATE "Products"%')
+        'SELECT p.%FROM "Products"%WHERE%"Id" =%', 'SELECT%FROM "Products"%WHERE%"Category" =%', 'UPDATE "Products"%')
     return {"product_queries": lookups - updates, "list_queries": lists}
 
 
