@@ -48,11 +48,15 @@ internal sealed class ConnectionTimer(TimeProvider time, Func<bool> tryStop, Act
 
     private sealed class Scheduler
     {
+        /// <summary>Limits the ticks of many busy connections, because each tick checks all of them.</summary>
+        private const int MaxTicksPerSecond = 100;
+
         private readonly Lock _lock = new();
         private readonly TimeProvider _time;
         private readonly ITimer _ticker;
         private readonly Dictionary<ConnectionTimer, long> _dueTimes = [];
         private long _nextTickAt = Never;
+        private long _earliestTickAt;
 
         public Scheduler(TimeProvider time)
         {
@@ -65,6 +69,7 @@ internal sealed class ConnectionTimer(TimeProvider time, Func<bool> tryStop, Act
             lock (_lock)
             {
                 _dueTimes[timer] = Math.Min(dueAt, _dueTimes.GetValueOrDefault(timer, Never));
+                dueAt = Math.Max(dueAt, _earliestTickAt);
                 if (dueAt >= _nextTickAt) return;
 
                 _nextTickAt = dueAt;
@@ -90,6 +95,7 @@ internal sealed class ConnectionTimer(TimeProvider time, Func<bool> tryStop, Act
             {
                 timers = [.. _dueTimes];
                 _dueTimes.Clear();
+                _earliestTickAt = _time.GetTimestamp() + (_time.TimestampFrequency / MaxTicksPerSecond);
                 _nextTickAt = Never;
             }
 

@@ -303,7 +303,8 @@ internal static class Settings
             Default = "128MB", DefaultText = "128MB, or less in a small container",
         },
         new("--request-timeout TIME", "The timeout of one request, including the time to forward it to the member that "
-            + "owns the key. The default is longer than it takes to detect a failed owner.",
+            + "owns the key. The default is longer than it takes to detect a failed owner. A removal by tag or prefix "
+            + "waits longer for a slow member.",
             "A longer timeout tolerates slow loaders and peers, but keeps clients waiting when a node is in trouble.")
             { Default = "3s", Min = "10ms", Max = "30s" },
         new("--drain-timeout TIME", "How long shutdown waits for in-flight requests; 0s aborts them. The default is "

@@ -338,9 +338,8 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
             ulong now = node.Clock.Now;
             ulong notAfter = HybridClock.Add(Math.Max(now, memberClock), validity);
             request = request with { Header = request.Header with { Clock = now, NotAfter = notAfter } };
-            TimeSpan wait = deadline.Remaining;
-            bool mayResend = attempt == 1 && wait > views.OldViewTimeout + MinReplyTimeout;
-            if (mayResend) wait = views.OldViewTimeout;
+            bool mayResend = attempt == 1 && CanResend(request, deadline);
+            TimeSpan wait = mayResend ? views.OldViewTimeout : deadline.Remaining;
             var replyDeadline = Deadline.After(wait < MinReplyTimeout ? MinReplyTimeout : wait, node.TimeProvider);
             ItemOutcome outcome;
             try
@@ -377,6 +376,11 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
 
         return null;
     }
+
+    // A relay keeps sending attempts of its own, so it must be awaited: they could raise a watermark much later.
+    private bool CanResend(PeerRequest request, Deadline deadline) =>
+        InvalidationRound.Of(request.Items[0]).Relay is not RelayMode.Always
+        && deadline.Remaining > views.OldViewTimeout + MinReplyTimeout;
 
     // The first attempt expires by the time that a frozen member is marked as down. A slow member then gets more time.
     private static TimeSpan GetValidity(MemberLink link, int attempt, Deadline deadline)

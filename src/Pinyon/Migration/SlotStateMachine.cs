@@ -81,6 +81,12 @@ internal sealed class SlotStateMachine
     private long _lastId;
     private bool _hasRecordedEvents;
 
+    /// <summary>
+    /// Whether this node is leaving a large cluster, and still waits for the members' answers. Many nodes may leave
+    /// together, and slots that were sealed now would stay unserved while every member recomputes its placement.
+    /// </summary>
+    private bool _isAnnouncingLeave;
+
     /// <summary>Whether a slot has no owner, or this node still has to send or receive a slot or writes.</summary>
     private bool _isMoving = true;
 
@@ -257,6 +263,7 @@ internal sealed class SlotStateMachine
     /// <summary>Starts handing over all slots and replicas.</summary>
     public void OnLeaving()
     {
+        _isAnnouncingLeave |= !IsLeaving && _table.IsLargeCluster;
         IsLeaving = true;
         OnRoundRequested();
     }
@@ -506,7 +513,8 @@ internal sealed class SlotStateMachine
         Suspend();
 
         // 3. Migrate: hand over the slots that another member should own.
-        SlotSet unwanted = Claimed - Wanted;
+        _isAnnouncingLeave &= IsInRound;
+        SlotSet unwanted = _isAnnouncingLeave ? SlotSet.Empty : Claimed - Wanted;
         foreach (PeerState peer in Peers) HandOver(peer, unwanted);
 
         // 4. Replicate: choose the members that receive this node's writes, and send them the entries that they lack.

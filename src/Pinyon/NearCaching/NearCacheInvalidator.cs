@@ -170,7 +170,7 @@ internal sealed class NearCacheInvalidator(
             if (write.Only is { } only) leases = leases.Intersect(only);
             GrantedLease[] holders = [.. leases.Where(lease => lease.TryBeginInvalidation(now))];
             Invalidations.Add(holders.Length);
-            await Task.WhenAll(holders.Select(holder => InvalidateAsync(holder, write.Items, cancellationToken)));
+            await Task.WhenAll(holders.Select(holder => InvalidateAsync(holder, write.Items, now, cancellationToken)));
             return write;
         }
         catch
@@ -181,10 +181,10 @@ internal sealed class NearCacheInvalidator(
     }
 
     private async Task InvalidateAsync(
-        GrantedLease holder, PeerItem[] items, CancellationToken cancellationToken)
+        GrantedLease holder, PeerItem[] items, long begunAt, CancellationToken cancellationToken)
     {
         // Nobody waits for an expired lease. Its holder is only told so that its other copies can be used again.
-        bool isActive = holder.IsActive(node.Time.Now);
+        bool isActive = holder.IsActive(begunAt);
         Task<bool> confirmation = NotifyAsync(holder, items);
         if (!isActive) node.Tasks.Observe(confirmation);
         if (!isActive || await confirmation.WaitAsync(cancellationToken)) return;

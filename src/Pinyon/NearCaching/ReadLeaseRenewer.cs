@@ -2,7 +2,6 @@ using System.Collections.Concurrent;
 using Pinyon.Cluster;
 using Pinyon.Messages;
 using Pinyon.NearCaching.Leases;
-using Pinyon.Scheduling;
 
 namespace Pinyon.NearCaching;
 

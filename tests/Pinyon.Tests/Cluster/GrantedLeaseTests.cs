@@ -22,6 +22,15 @@ public sealed class GrantedLeaseTests
         _lease.GrantOrRenew(now: 6001, newNumber: 8).Number.ShouldBe(number);
     }
 
+    [Fact]
+    public void A_renewal_that_has_read_the_time_before_an_unawaited_invalidation_gets_a_new_number()
+    {
+        _lease.GrantOrRenew(now: 5000, newNumber: 7);
+        _lease.TryBeginInvalidation(now: 6005);
+
+        _lease.GrantOrRenew(now: 6000, newNumber: 8).Number.ShouldBe(8UL);
+    }
+
     [Theory]
     [InlineData(900, true)]
     [InlineData(1100, false)]

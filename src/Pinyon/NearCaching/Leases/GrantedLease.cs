@@ -20,6 +20,7 @@ internal sealed class GrantedLease
     private ulong _number;
     private long _expiresAt;
     private int _unconfirmedInvalidations;
+    private long _invalidatedAt;
     private bool _isRetired;
 
     /// <summary>The end of the cooldown, which the leases of a client's successive connections share.</summary>
@@ -73,7 +74,8 @@ internal sealed class GrantedLease
             if (_isRetired) return default;
             if (IsInCooldown(now)) return default;
 
-            bool mayHaveMissed = now >= _expiresAt && _unconfirmedInvalidations > 0;
+            // The caller may have read the time before an invalidation found the lease expired, and did not wait.
+            bool mayHaveMissed = Math.Max(now, _invalidatedAt) >= _expiresAt && _unconfirmedInvalidations > 0;
             if (_number == 0 || mayHaveMissed) _number = newNumber;
 
             // Add 1 ms because `now` is rounded down. The lease must not expire here while the holder still relies on
@@ -116,6 +118,7 @@ internal sealed class GrantedLease
         {
             if (now >= _expiresAt && _number == 0) return false;
             _unconfirmedInvalidations++;
+            _invalidatedAt = Math.Max(_invalidatedAt, now);
             return true;
         }
     }
