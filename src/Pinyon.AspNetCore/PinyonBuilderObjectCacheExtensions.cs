@@ -180,6 +180,7 @@ public static class PinyonBuilderObjectCacheExtensions
         string name = $"{key}";
         IServiceCollection services = builder.AddGroup(group).Services.AddLogging().AddMetrics();
         services.TryAddSingleton<ValueCodecProvider>();
+        services.TryAddSingleton<DependencyReporter>();
         if (configure is not null) services.Configure(name, configure);
         var registration = ServiceDescriptor.KeyedSingleton<HybridCache>(key, (all, _) =>
             all.GetRequiredKeyedService<PinyonHybridCache>(key));

@@ -1,8 +1,12 @@
 using Microsoft.AspNetCore.OutputCaching;
 using Microsoft.Extensions.Caching.Distributed;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.DependencyInjection.Extensions;
+using Microsoft.Extensions.Options;
 using Pinyon.AspNetCore.Distributed;
 using Pinyon.AspNetCore.Hosting;
+using Pinyon.AspNetCore.Hybrid;
+using Pinyon.AspNetCore.Hybrid.Calls;
 using Pinyon.FrontEnds;
 
 namespace Pinyon;
@@ -45,7 +49,8 @@ public static class PinyonBuilderStoreExtensions
 
     /// <summary>
     /// Adds ASP.NET Core output caching with an <see cref="IOutputCacheStore"/> that all application instances share,
-    /// replacing any other store.
+    /// replacing any other store. If the application tracks dependencies, a page inherits those of the entries and
+    /// queries that it reads.
     /// </summary>
     /// <param name="builder">
     /// The builder of the node. An application has only one output cache store, which is registered without a key even
@@ -58,16 +63,40 @@ public static class PinyonBuilderStoreExtensions
         ArgumentNullException.ThrowIfNull(builder);
         var groupReference = new GroupReference(builder.Key, group);
         groupReference.AddTo(builder.Services, static _ => { });
+        builder.Services.AddMetrics().TryAddSingleton<DependencyReporter>();
         builder.Services
-            .AddSingleton<IOutputCacheStore>(services =>
+            .AddSingleton(services =>
             {
                 CacheGroup pages = groupReference.GetGroup(services);
                 pages.Api.WaitingRequests = WaitingRequests.None;
-                return new PinyonOutputCacheStore(pages);
+                return new DependentPages(pages);
             })
+            .AddSingleton<IOutputCacheStore>(services =>
+                new PinyonOutputCacheStore(services.GetRequiredService<DependentPages>().Group))
             .AddOutputCache();
         builder.Services.AddOptions<OutputCacheOptions>().Configure<IServiceProvider>((options, services) =>
-            options.AddBasePolicy(new EvictionAwarePolicy(groupReference.GetGroup(services).Api.L2)));
+            options.AddBasePolicy(new PageTrackingPolicy(
+                groupReference.GetGroup(services).Api.L2,
+                services.GetRequiredService<DependencyReporter>(),
+                tracksDependencies: services.GetRequiredService<IOptions<PageTrackingOptions>>().Value.TracksQueries
+                    || ClusterHybridCache.FindTracking(services).Length > 0)));
         return builder;
+    }
+
+    /// <summary>
+    /// Keeps a page of the output cache from inheriting the tags and the expiration of the entries and queries that it
+    /// reads. The page is then cached even if it has read uncommitted data, and only its own tags remove it.
+    /// </summary>
+    /// <param name="policy">The builder of the page's policy.</param>
+    /// <returns>The same builder, for chaining.</returns>
+    /// <example>
+    /// <code>
+    /// app.MapGet("/news", RenderNews).CacheOutput(policy => policy.IgnoreDependencies().Tag("news"));
+    /// </code>
+    /// </example>
+    public static OutputCachePolicyBuilder IgnoreDependencies(this OutputCachePolicyBuilder policy)
+    {
+        ArgumentNullException.ThrowIfNull(policy);
+        return policy.AddPolicy<PageTrackingPolicy.OptOut>();
     }
 }

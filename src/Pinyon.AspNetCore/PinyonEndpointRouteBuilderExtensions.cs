@@ -9,6 +9,7 @@ using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Hosting;
 using Pinyon.AspNetCore.Dashboard;
 using Pinyon.AspNetCore.Hosting;
+using Pinyon.AspNetCore.Hybrid;
 using Pinyon.AspNetCore.Monitoring;
 
 namespace Pinyon;
@@ -114,7 +115,10 @@ public static class PinyonEndpointRouteBuilderExtensions
         IServiceProvider services = endpoints.ServiceProvider;
         PinyonNode node = services.GetPinyonNode(key);
         TimeProvider time = services.GetTimeProvider();
-        var api = new DashboardApi(node, GetHealthCheck(services, key), time, DashboardKeyApi.BaseUrl);
+        var api = new DashboardApi(node, GetHealthCheck(services, key), time, DashboardKeyApi.BaseUrl)
+        {
+            Notices = services.GetService<DependencyReporter>(),
+        };
         var keys = new DashboardKeyApi(node);
 
         // Other applications can share the cluster, and their keys may be secret, like the IDs of sessions.

@@ -31,12 +31,14 @@ internal sealed class FollowedDatabase
 
     public required PostgreSqlListenerOptions Options { get; init; }
 
-    /// <exception cref="InvalidOperationException">The context uses another database provider.</exception>
-    public static FollowedDatabase Describe<TContext>(IServiceProvider services, PostgreSqlListenerOptions options)
+    /// <summary>Returns null for a provider that is not relational, whose results are never cached.</summary>
+    /// <exception cref="InvalidOperationException">The context uses another relational provider.</exception>
+    public static FollowedDatabase? Describe<TContext>(IServiceProvider services, PostgreSqlListenerOptions options)
         where TContext : DbContext
     {
         using IServiceScope scope = services.CreateScope();
         TContext context = scope.ServiceProvider.GetRequiredService<TContext>();
+        if (!context.Database.IsRelational()) return null;
         if (context.Database.GetDbConnection() is not NpgsqlConnection connection)
         {
             throw new InvalidOperationException(
@@ -54,12 +56,18 @@ internal sealed class FollowedDatabase
             NoResetOnClose = true,
         };
         settings.Options = $"{settings.Options} {SessionSettings}";
+
+        // Tenants on different servers can have databases of the same name.
+        bool hasOwnSettings = options.ConnectionString is not null;
+        string followed = hasOwnSettings ? settings.Database ?? settings.Username ?? "" : connection.Database;
+        string name = options.DatabaseName ?? followed;
+        string server = hasOwnSettings ? $"{settings.Host}:{settings.Port}" : "";
         string groups = string.Join(',', services.GetRequiredService<ChangeInvalidator>().GroupNames);
         return new FollowedDatabase
         {
-            Name = connection.Database,
+            Name = name,
             ContextName = typeof(TContext).Name,
-            LeaseKey = $"{connection.Database}/{options.Publication}/{typeof(TContext).FullName}/{groups}",
+            LeaseKey = $"{server}/{name}/{options.Publication}/{typeof(TContext).FullName}/{groups}",
             ConnectionString = settings.ConnectionString,
             Tables = [.. context.Model.GetRelationalModel().Tables],
             Options = options,

@@ -38,6 +38,7 @@ internal sealed class ListenerService(
 
         Dictionary<string, object> data = new(StringComparer.Ordinal)
         {
+            ["database"] = database.Name,
             ["lagBytes"] = holder.LagBytes,
             ["retainedBytes"] = holder.RetainedBytes,
         };

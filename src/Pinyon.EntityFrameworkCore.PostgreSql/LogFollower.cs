@@ -300,7 +300,7 @@ internal sealed class LogFollower(
     private async Task InvalidateDatabaseAsync(CancellationToken token)
     {
         var everything = new ChangeSet(database.Name);
-        everything.AddUnknownTables();
+        everything.AddUnknownTables(ChangeNotices.ListenerGap);
         if (!await invalidator.InvalidateAsync(everything).WaitAsync(token)) throw new ListenerException(CacheProblem);
         ListenerLog.InvalidatedDatabase(logger, database.Name);
     }

@@ -26,7 +26,8 @@ public static class PinyonBuilderPostgreSqlExtensions
     /// <remarks>
     /// This includes <c>AddEntityFrameworkCore</c>. It also adds the health check <c>pinyon/postgresql/CONTEXT</c>,
     /// which shows the lag. If the database is not set up, the application still starts, and that check and the log
-    /// name the fix.
+    /// name the fix. If the context uses several databases, call this method for each, with its connection string. The
+    /// names of the further checks end in <c>/2</c>, <c>/3</c> and so on.
     /// </remarks>
     /// <example>
     /// <code>
@@ -55,20 +56,42 @@ public static class PinyonBuilderPostgreSqlExtensions
             group.ReplicaCount = 1;
         });
 
-        services.AddKeyedSingleton(options, (provider, _) => new ListenerService(
-            FollowedDatabase.Describe<TContext>(provider, options),
-            leases.GetGroup(provider),
-            provider.GetRequiredService<ChangeInvalidator>(),
-            provider.GetRequiredService<ILoggerFactory>().CreateLogger("Pinyon.PostgreSql")));
-        services.AddSingleton<IHostedService>(GetListener);
-        services.AddHealthChecks().Add(new HealthCheckRegistration(
-            $"pinyon/postgresql/{typeof(TContext).Name}", GetListener, HealthStatus.Degraded, tags: null));
+        services.AddKeyedSingleton<IHostedService>(options, (provider, _) =>
+            FollowedDatabase.Describe<TContext>(provider, options) is { } database
+                ? new ListenerService(
+                    database,
+                    leases.GetGroup(provider),
+                    provider.GetRequiredService<ChangeInvalidator>(),
+                    provider.GetRequiredService<ILoggerFactory>().CreateLogger("Pinyon.PostgreSql"))
+                : new IdleListener());
+        services.AddSingleton(GetListener);
+        services.AddHealthChecks().Services.Configure<HealthCheckServiceOptions>(health =>
+        {
+            string name = $"pinyon/postgresql/{typeof(TContext).Name}";
+            int count = health.Registrations
+                .Count(each => $"{each.Name}/".StartsWith($"{name}/", StringComparison.Ordinal));
+            health.Registrations.Add(new HealthCheckRegistration(
+                count == 0 ? name : $"{name}/{count + 1}",
+                provider => (IHealthCheck)GetListener(provider),
+                HealthStatus.Degraded,
+                tags: null));
+        });
         return builder;
 
-        ListenerService GetListener(IServiceProvider provider) =>
-            provider.GetRequiredKeyedService<ListenerService>(options);
+        IHostedService GetListener(IServiceProvider provider) =>
+            provider.GetRequiredKeyedService<IHostedService>(options);
     }
 
     private static bool IsPlainIdentifier(string? name) =>
         !string.IsNullOrEmpty(name) && name.All(c => char.IsAsciiLetterLower(c) || char.IsAsciiDigit(c) || c is '_');
+
+    /// <summary>Replaces the listener while a test gives the context the in-memory provider.</summary>
+    private sealed class IdleListener : BackgroundService, IHealthCheck
+    {
+        public Task<HealthCheckResult> CheckHealthAsync(
+            HealthCheckContext context, CancellationToken cancellationToken = default) =>
+            Task.FromResult(HealthCheckResult.Healthy("The context is not relational, so its results are not cached."));
+
+        protected override Task ExecuteAsync(CancellationToken stoppingToken) => Task.CompletedTask;
+    }
 }

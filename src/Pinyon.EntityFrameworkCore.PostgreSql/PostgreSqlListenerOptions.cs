@@ -5,9 +5,16 @@ public sealed class PostgreSqlListenerOptions
 {
     /// <summary>
     /// The connection string of the primary server, for a role with the <c>REPLICATION</c> attribute. The default is
-    /// the context's connection string. Set this option if the context uses a data source or a connection pooler.
+    /// the context's connection string. Set this option if the context uses a data source or a connection pooler, or
+    /// to follow one of several databases that the context uses.
     /// </summary>
     public string? ConnectionString { get; set; }
+
+    /// <summary>
+    /// The name by which the context's connections know the followed database. The default is its name in
+    /// <see cref="ConnectionString"/>. Set this option only if a connection pooler gives the database another name.
+    /// </summary>
+    public string? DatabaseName { get; set; }
 
     /// <summary>
     /// The publication that lists the context's tables, in lower-case letters, digits and underscores. The default is

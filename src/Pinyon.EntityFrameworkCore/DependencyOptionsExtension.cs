@@ -14,7 +14,7 @@ namespace Pinyon.EntityFrameworkCore;
 internal sealed class DependencyOptionsExtension(TransactionTracker transactions) : IDbContextOptionsExtension
 {
     /// <summary>The database provider. EF Core always validates the options before it applies their services.</summary>
-    private RelationalOptionsExtension? _provider;
+    private IDbContextOptionsExtension? _provider;
 
     public DbContextOptionsExtensionInfo Info => field ??= new ExtensionInfo(this);
 
@@ -22,10 +22,7 @@ internal sealed class DependencyOptionsExtension(TransactionTracker transactions
 
     public void Validate(IDbContextOptions options)
     {
-        _provider = options.Extensions.OfType<RelationalOptionsExtension>().FirstOrDefault()
-            ?? throw new InvalidOperationException(
-                "AddEntityFrameworkCore needs a relational database provider. In tests, use SQLite.");
-
+        _provider = options.Extensions.FirstOrDefault(extension => extension.Info.IsDatabaseProvider);
         CoreOptionsExtension? core = options.FindExtension<CoreOptionsExtension>();
         IEnumerable<Type> replaced = core?.ReplacedServices?.Keys.Select(key => key.Item1) ?? [];
         Type[] needed =
@@ -40,9 +37,17 @@ internal sealed class DependencyOptionsExtension(TransactionTracker transactions
 
     public void ApplyServices(IServiceCollection services)
     {
+        if (_provider is null) return; // EF Core reports that itself.
+
         // The provider's services must exist before they can be decorated. Adding them twice has no effect.
-        _provider!.ApplyServices(services);
+        _provider.ApplyServices(services);
         TrackedEntityDetector.AddTo(services);
+        if (_provider is not RelationalOptionsExtension)
+        {
+            Decorate<IQueryContextFactory>(services, static (inner, _) => new UnobservedQueryDetector(inner));
+            return;
+        }
+
         Decorate<IQuerySqlGeneratorFactory>(services, static (inner, provider) =>
             new FootprintRecorder(inner, provider.GetRequiredService<QuerySqlGeneratorDependencies>()));
         Decorate<IBatchExecutor>(services, static (inner, provider) =>

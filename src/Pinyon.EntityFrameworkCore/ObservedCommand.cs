@@ -2,10 +2,11 @@ using System.Data.Common;
 using Microsoft.EntityFrameworkCore;
 using Microsoft.EntityFrameworkCore.Diagnostics;
 using Microsoft.EntityFrameworkCore.Infrastructure;
+using Microsoft.EntityFrameworkCore.Metadata;
 using Microsoft.EntityFrameworkCore.Storage;
-using Pinyon.AspNetCore.Hybrid;
 using Pinyon.AspNetCore.Hybrid.Calls;
 using Pinyon.EntityFrameworkCore.Commits;
+using Pinyon.EntityFrameworkCore.Drivers;
 using Pinyon.EntityFrameworkCore.Queries;
 using Pinyon.EntityFrameworkCore.Tags;
 
@@ -20,7 +21,6 @@ internal sealed class ObservedCommand(RelationalCommandBuilderDependencies depen
     : RelationalCommand(dependencies, template.CommandText, template.LogCommandText, template.Parameters)
 {
     // No field may hold a context, because ToQueryString calls CreateDbCommand on a command that all contexts share.
-    private CommandSource _source;
 
     /// <summary>The changes that the current execution may make, or null if it is known to only read.</summary>
     private ChangeSet? _changes;
@@ -28,31 +28,56 @@ internal sealed class ObservedCommand(RelationalCommandBuilderDependencies depen
     public override DbCommand CreateDbCommand(
         RelationalCommandParameterObject parameterObject, Guid commandId, DbCommandMethod commandMethod)
     {
-        _source = parameterObject.CommandSource;
         _changes = null;
         DbCommand command = base.CreateDbCommand(parameterObject, commandId, commandMethod);
 
-        // A raw command can return data in output parameters, and a raw query can write, as UPDATE ... RETURNING does.
-        RecordRead(command, parameterObject.Connection.Context);
-        bool mayWrite = commandMethod is DbCommandMethod.ExecuteNonQuery || _source is CommandSource.FromSqlQuery;
-        if (mayWrite) _changes = FootprintRecorder.Find(CommandText).GetChanges(command);
+        // A query's CreateDbCommand method passes no logger, and leaves the execution to the application.
+        if (parameterObject.Logger is null) BeginRead(parameterObject)?.Abandon();
+
+        // A raw query can write, as UPDATE ... RETURNING does.
+        CommandSource source = parameterObject.CommandSource;
+        if (commandMethod is DbCommandMethod.ExecuteNonQuery || source is CommandSource.FromSqlQuery)
+        {
+            bool isRaw = source is CommandSource.ExecuteSqlRaw or CommandSource.FromSqlQuery;
+            ITable[]? declared = isRaw ? ChangeDeclarations.Find(parameterObject.Connection.Context) : null;
+            _changes = FootprintRecorder.Find(CommandText).GetChanges(command, declared);
+        }
+
         return command;
+    }
+
+    public override RelationalDataReader ExecuteReader(RelationalCommandParameterObject parameterObject)
+    {
+        FactoryRead? read = BeginRead(parameterObject);
+        using ForeignCommandDetector.Suppression suppression = ForeignCommandDetector.Suppress();
+        return Observe(base.ExecuteReader(parameterObject), read, parameterObject);
+    }
+
+    public override Task<RelationalDataReader> ExecuteReaderAsync(
+        RelationalCommandParameterObject parameterObject, CancellationToken cancellationToken = default)
+    {
+        bool mayWrite = parameterObject.CommandSource is CommandSource.FromSqlQuery;
+        return mayWrite || FactoryScope.Dependencies is not null
+            ? ExecuteObservedReaderAsync(parameterObject, cancellationToken)
+            : base.ExecuteReaderAsync(parameterObject, cancellationToken);
     }
 
     // The connection is opened first, because a command that cannot reach the database has changed nothing.
     public override int ExecuteNonQuery(RelationalCommandParameterObject parameterObject)
     {
         IRelationalConnection connection = parameterObject.Connection;
+        using ForeignCommandDetector.Suppression suppression = ForeignCommandDetector.Suppress();
         int? rowCount = null;
         connection.Open();
         try
         {
+            BeginRead(parameterObject)?.Abandon(); // A raw command can return data in output parameters.
             rowCount = base.ExecuteNonQuery(parameterObject);
             return rowCount.Value;
         }
         finally
         {
-            GetTracker(connection.Context).CloseAndReport(connection, FindChanges(rowCount));
+            CloseAndReportAsync(parameterObject, rowCount, isAsync: false).ThrowIfFailed();
         }
     }
 
@@ -60,48 +85,56 @@ internal sealed class ObservedCommand(RelationalCommandBuilderDependencies depen
         RelationalCommandParameterObject parameterObject, CancellationToken cancellationToken = default)
     {
         CallerContext.LeaveInAsyncMethod();
-        IRelationalConnection connection = parameterObject.Connection;
+        using ForeignCommandDetector.Suppression suppression = ForeignCommandDetector.Suppress();
         int? rowCount = null;
-        await connection.OpenAsync(cancellationToken);
+        await parameterObject.Connection.OpenAsync(cancellationToken);
         try
         {
+            BeginRead(parameterObject)?.Abandon();
             rowCount = await base.ExecuteNonQueryAsync(parameterObject, cancellationToken);
             return rowCount.Value;
         }
         finally
         {
-            await GetTracker(connection.Context).CloseAndReportAsync(connection, FindChanges(rowCount));
+            await CloseAndReportAsync(parameterObject, rowCount, isAsync: true);
         }
     }
 
-    protected override RelationalDataReader CreateRelationalDataReader() => new ObservedReader(this);
+    protected override RelationalDataReader CreateRelationalDataReader() => new ObservedReader();
 
-    private static TransactionTracker GetTracker(DbContext context) => context.GetService<TransactionTracker>();
-
-    private void RecordRead(DbCommand command, DbContext context)
+    private async Task<RelationalDataReader> ExecuteObservedReaderAsync(
+        RelationalCommandParameterObject parameterObject, CancellationToken cancellationToken)
     {
-        if (FactoryScope.Dependencies is not { } factory || _source is CommandSource.SaveChanges) return;
+        CallerContext.LeaveInAsyncMethod();
+        FactoryRead? read = BeginRead(parameterObject);
+        using ForeignCommandDetector.Suppression suppression = ForeignCommandDetector.Suppress();
+        return Observe(await base.ExecuteReaderAsync(parameterObject, cancellationToken), read, parameterObject);
+    }
 
-        if (TransactionTracker.IsInTransaction(context))
-        {
-            factory.Add(Dependency.Unshareable(
-                $"The factory read through a {context.GetType().Name} in an open transaction, so it may have seen "
-                + "uncommitted or old data. Read through the cache before or after the transaction."));
-        }
+    private FactoryRead? BeginRead(in RelationalCommandParameterObject execution) =>
+        FactoryScope.Dependencies is { } factory && execution.CommandSource is not CommandSource.SaveChanges
+            ? new FactoryRead(factory, execution.Connection.Context, CommandText)
+            : null;
 
-        TrackedEntityDetector.OnQuery(context);
-        bool identifiesRows = factory.TagCount < DatabaseTags.MaxRows;
-        factory.Add(new Dependency(FootprintRecorder.Find(command.CommandText).GetReadTags(command, identifiesRows)));
+    private ObservedReader Observe(
+        RelationalDataReader reader, FactoryRead? read, in RelationalCommandParameterObject execution)
+    {
+        var observed = (ObservedReader)reader;
+        observed.Changes = _changes;
+        observed.FactoryRead = read?.TryRecord(reader.DbCommand, execution.ReaderColumns) is true ? read : null;
+        return observed;
     }
 
     // The row count is null after a failure or a cancellation, when the command may still have been applied.
-    private ChangeSet? FindChanges(int? rowCount)
+    private Task CloseAndReportAsync(RelationalCommandParameterObject execution, int? rowCount, bool isAsync)
     {
         // Migrate runs some commands at every start. Only a real migration writes a row, to its history table.
-        if (_source is CommandSource.Migrations && rowCount is not > 0) return null;
-
-        bool hasNoEffect = rowCount == 0 && _changes is { HasUnknownTables: false };
-        return hasNoEffect ? null : _changes;
+        bool hasNoEffect = execution.CommandSource is CommandSource.Migrations
+            ? rowCount is not > 0
+            : rowCount == 0 && FootprintRecorder.Find(CommandText).NeedsAffectedRows;
+        DbContext context = execution.Connection.Context;
+        return context.GetService<TransactionTracker>()
+            .CloseAndReportAsync(execution.Connection, hasNoEffect ? null : _changes, isAsync);
     }
 
     /// <summary>Makes EF Core create an <see cref="ObservedCommand"/> for every statement.</summary>
@@ -115,79 +148,5 @@ internal sealed class ObservedCommand(RelationalCommandBuilderDependencies depen
         : RelationalCommandBuilder(dependencies)
     {
         public override IRelationalCommand Build() => new ObservedCommand(Dependencies, base.Build());
-    }
-
-    private sealed class ObservedReader(ObservedCommand owner) : RelationalDataReader
-    {
-        private DbContext _context = null!;
-        private ChangeSet? _changes;
-
-        public override void Initialize(
-            IRelationalConnection relationalConnection,
-            DbCommand command,
-            DbDataReader reader,
-            Guid commandId,
-            IRelationalCommandDiagnosticsLogger? logger)
-        {
-            base.Initialize(relationalConnection, command, reader, commandId, logger);
-            _context = relationalConnection.Context;
-            _changes = owner._changes;
-            owner.RecordRead(command, _context); // An interceptor may have changed the command or its connection.
-        }
-
-        public override void Dispose()
-        {
-            try
-            {
-                if (_changes is { } changes) CloseAndReport(changes);
-            }
-            finally
-            {
-                base.Dispose();
-            }
-        }
-
-        public override async ValueTask DisposeAsync()
-        {
-            CallerContext.LeaveInAsyncMethod();
-            try
-            {
-                if (_changes is { } changes) await CloseAndReportAsync(changes);
-            }
-            finally
-            {
-                await base.DisposeAsync();
-            }
-        }
-
-        // The number of affected rows is final only after the provider's reader is closed. Close first calls the
-        // application's interceptors, which may throw or keep that reader open.
-        private void CloseAndReport(ChangeSet changes)
-        {
-            _changes = null;
-            try
-            {
-                Close();
-            }
-            finally
-            {
-                DbDataReader.Close();
-                if (DbDataReader.RecordsAffected > 0) GetTracker(_context).OnChanged(_context, changes);
-            }
-        }
-
-        private async ValueTask CloseAndReportAsync(ChangeSet changes)
-        {
-            _changes = null;
-            try
-            {
-                await CloseAsync();
-            }
-            finally
-            {
-                await DbDataReader.CloseAsync();
-                if (DbDataReader.RecordsAffected > 0) await GetTracker(_context).OnChangedAsync(_context, changes);
-            }
-        }
     }
 }

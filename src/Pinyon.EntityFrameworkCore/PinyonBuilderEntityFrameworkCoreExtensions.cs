@@ -4,8 +4,12 @@ using Microsoft.EntityFrameworkCore.Infrastructure;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Options;
+using Pinyon.AspNetCore.Distributed;
+using Pinyon.AspNetCore.Hybrid;
+using Pinyon.AspNetCore.Hybrid.Calls;
 using Pinyon.EntityFrameworkCore;
 using Pinyon.EntityFrameworkCore.Commits;
+using Pinyon.EntityFrameworkCore.Drivers;
 using Pinyon.EntityFrameworkCore.Tags;
 
 namespace Pinyon;
@@ -18,18 +22,19 @@ public static class PinyonBuilderEntityFrameworkCoreExtensions
         | DynamicallyAccessedMemberTypes.NonPublicConstructors | DynamicallyAccessedMemberTypes.PublicProperties;
 
     /// <summary>
-    /// Tags each <c>HybridCache</c> entry with the rows and tables that its factory queries through
-    /// <typeparamref name="TContext"/>, and removes the tags of a change before its commit returns.
+    /// Tags each <c>HybridCache</c> entry and each page of the output cache with the rows and tables that it queries
+    /// through <typeparamref name="TContext"/>, and removes the tags of a change before its commit returns.
     /// </summary>
     /// <typeparam name="TContext">
-    /// A context with a relational provider, which receives its options from <c>AddDbContext</c> or one of its pool and
-    /// factory variants. Call this method for every context type that reads or writes cached data.
+    /// A context that receives its options from <c>AddDbContext</c> or one of its pool and factory variants. Call this
+    /// method for every context type that reads or writes cached data. If the provider is not relational, results that
+    /// query the context are not cached.
     /// </typeparam>
     /// <param name="builder">The builder of the node.</param>
     /// <returns>The same builder, for chaining.</returns>
     /// <remarks>
     /// This turns on <see cref="PinyonHybridCacheOptions.TrackDependencies"/> for all caches of the application. The
-    /// application fails to start if it registers no such cache, or does not register the context.
+    /// application fails to start if it registers no cache, or does not register the context.
     /// </remarks>
     /// <example>
     /// <code>
@@ -42,9 +47,13 @@ public static class PinyonBuilderEntityFrameworkCoreExtensions
     {
         ArgumentNullException.ThrowIfNull(builder);
         IServiceCollection services = builder.Services;
+        services.AddMetrics().TryAddSingleton<DependencyReporter>();
         services.TryAddSingleton<ChangeInvalidator>();
         services.TryAddSingleton<TransactionTracker>();
-        services.ConfigureDbContext<TContext>(Install);
+        services.AddSingleton(new ObservedContext(typeof(TContext))).TryAddEnumerable(
+            ServiceDescriptor.Singleton(typeof(IDbContextOptionsConfiguration<>), typeof(ContextInstaller<>)));
+        services.Configure<PageTrackingOptions>(static pages => pages.TracksQueries = true);
+        ForeignCommandDetector.Start();
 
         // Apply the default first, so that the application can turn tracking off for one cache.
         services.Insert(0, ServiceDescriptor.Singleton<IConfigureOptions<PinyonHybridCacheOptions>>(
@@ -52,23 +61,17 @@ public static class PinyonBuilderEntityFrameworkCoreExtensions
 
         string name = typeof(TContext).Name;
         builder.Options.Validate(
-            node => node.HybridCaches.Count > 0,
-            $"AddEntityFrameworkCore<{name}> has no cache to invalidate. Call AddPinyon().AddHybridCache() too.");
+            node => node.HybridCaches.Count > 0 || services.Any(each => each.ServiceType == typeof(DependentPages)),
+            $"AddEntityFrameworkCore<{name}> has no cache to invalidate. Call AddHybridCache or AddOutputCache too.");
         builder.Options.Validate(
             _ => ReceivesOptions<TContext>(services),
             $"AddEntityFrameworkCore cannot observe {name}. Register it with AddDbContext or AddDbContextFactory, and "
             + $"give it a constructor that passes DbContextOptions<{name}> to its base class.");
+        builder.Options.Validate(
+            _ => services.Any(service => service.ServiceType == typeof(IDbContextOptionsConfiguration<>)),
+            $"The services that observe {name} were removed. To replace the provider in a test, remove only "
+            + $"IDbContextOptionsConfiguration<{name}>.");
         return builder;
-    }
-
-    private static void Install(IServiceProvider services, DbContextOptionsBuilder options)
-    {
-        if (options.Options.FindExtension<DependencyOptionsExtension>() is not null) return;
-
-        var transactions = services.GetRequiredService<TransactionTracker>();
-        options.AddInterceptors(transactions);
-        ((IDbContextOptionsBuilderInfrastructure)options)
-            .AddOrUpdateExtension(new DependencyOptionsExtension(transactions));
     }
 
     private static bool ReceivesOptions<[DynamicallyAccessedMembers(ContextMembers)] TContext>(

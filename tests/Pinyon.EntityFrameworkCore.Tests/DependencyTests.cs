@@ -175,6 +175,40 @@ public sealed class DependencyTests(PostgresServer postgres) : IClassFixture<Pos
     }
 
     [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_query_that_tracks_nothing_is_cached_although_its_context_tracks_entities(bool usesPostgres)
+    {
+        await using Shop shop = await Shop.StartAsync(usesPostgres ? await postgres.NewDatabaseAsync() : null);
+        for (int request = 0; request < 20; request++)
+        {
+            await using ShopContext db = shop.Open();
+            (await db.Products.FindAsync(1))!.Cents = 7;
+            (await shop.Get<PinyonHybridCache>().GetOrCreateAsync("sum", async token =>
+                await db.Products.SumAsync(product => product.Cents, token)
+                + db.Products.AsNoTrackingWithIdentityResolution().Single(product => product.Id == 1).Cents))
+                .ShouldBe(0);
+        }
+
+        shop.Loads.ShouldBe(1);
+    }
+
+    [Fact]
+    public async Task A_page_that_calls_Find_and_then_reads_a_fragment_is_cached_with_its_fragment()
+    {
+        await using Shop shop = await Shop.StartAsync();
+        PinyonHybridCache cache = shop.Get<PinyonHybridCache>();
+        for (int request = 0; request < 20; request++)
+        {
+            await using ShopContext db = shop.Open();
+            await cache.GetOrCreateAsync("page", async _ => (await db.Products.FindAsync(1))!.Cents
+                + await cache.GetOrCreateAsync("fragment", async token => await db.Labels.CountAsync(token)));
+        }
+
+        shop.Loads.ShouldBe(2);
+    }
+
+    [Theory]
     [InlineData("Find")]
     [InlineData("query")]
     [InlineData("Local")]

@@ -27,6 +27,9 @@ public sealed class FreshnessTests(PostgresServer postgres) : IClassFixture<Post
     public static MatrixTheoryData<bool, int> Runs =>
         new([false, true], Enumerable.Range(1, Tier.Size(usual: 1, full: 1, release: 2)));
 
+    public static MatrixTheoryData<string, int> ListRuns =>
+        new(["SQLite", "PostgreSQL", "buffered"], Enumerable.Range(1, Tier.Size(usual: 1, full: 1, release: 5)));
+
     [Theory]
     [MemberData(nameof(Runs))]
     public async Task Every_cached_result_is_fresh_after_each_commit(bool usesPostgres, int seed)
@@ -101,6 +104,39 @@ public sealed class FreshnessTests(PostgresServer postgres) : IClassFixture<Post
             {
                 // The writers conflict.
             }
+        }
+    }
+
+    // Precise tags go wrong only in rare orders of changes, so this test makes many, on one instance.
+    [Theory]
+    [MemberData(nameof(ListRuns))]
+    public async Task Every_list_is_fresh_after_each_of_many_changes(string database, int seed)
+    {
+        await using Shop shop = await Shop.StartAsync(
+            database is "SQLite" ? null : await postgres.NewDatabaseAsync(),
+            configure: pinyon => pinyon.Services.ConfigureDbContext<ShopContext>(options =>
+            {
+                if (database is "buffered") options.UseNpgsql(npgsql => npgsql.EnableRetryOnFailure());
+            }));
+        var random = new Random(seed);
+        string[] changes = [.. ListWorkload.Changes.Keys, "other model"];
+        int steps = Tier.Size(database is "SQLite" ? 150 : 40, 400);
+        for (int step = 0; step < steps; step++)
+        {
+            string change = changes[random.Next(changes.Length)];
+            await using DbContext db = change is "other model"
+                ? shop.Get<IDbContextFactory<PricingContext>>().CreateDbContext()
+                : shop.Open();
+            bool hasTransaction = database is not "buffered" && random.Next(2) == 0;
+            if (hasTransaction) await db.Database.BeginTransactionAsync();
+            int id = random.Next(1, 4);
+            int number = random.Next(1, 1000);
+            if (db is ShopContext full) ListWorkload.Changes[change](full, id, number);
+            else (await db.FindAsync<PriceRow>(2 * id))?.Cents = number;
+            await db.SaveChangesAsync();
+            if (hasTransaction) await db.Database.CommitTransactionAsync();
+
+            await ListWorkload.ShouldBeFreshAsync(shop, $"step {step}, {change}");
         }
     }
 

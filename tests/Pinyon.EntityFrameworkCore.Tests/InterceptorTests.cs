@@ -70,6 +70,24 @@ public sealed class InterceptorTests
         context.IsAlive.ShouldBeFalse();
     }
 
+    [Theory]
+    [InlineData("/* trace 7 */ {0}", true)]
+    [InlineData("-- caller\n{0}; /* a */ -- b", true)]
+    [InlineData("/* a */ SELECT 1, 2, 3 UNION /* b */ {0}", false)]
+    [InlineData("{0} /* a */ AND 1 = 1 /* b */", false)]
+    public async Task A_query_keeps_its_tags_if_an_interceptor_only_adds_comments(string format, bool isKept)
+    {
+        await using Shop shop = await Shop.StartAsync();
+        await using ShopContext db = Open(shop, new TextInterceptor(format));
+        await shop.ReadAsync("rank", _ => db.Labels.Where(label => label.Id == Label.IdOf(1))
+            .Select(label => new { label.Color, Two = label.Color + 2, Three = label.Color + 3 }).ToList().Count);
+
+        await using ShopContext writer = shop.Open();
+        await writer.Stocks.ExecuteDeleteAsync();
+
+        (await shop.Get<PinyonHybridCache>().TryGetAsync<int>("rank")).Found.ShouldBe(isKept);
+    }
+
     [MethodImpl(MethodImplOptions.NoInlining)]
     private static WeakReference FormatQuery(Shop shop)
     {
@@ -82,6 +100,16 @@ public sealed class InterceptorTests
     {
         var options = new DbContextOptionsBuilder<ShopContext>(shop.Get<DbContextOptions<ShopContext>>());
         return new ShopContext(options.AddInterceptors(interceptors).Options);
+    }
+
+    private sealed class TextInterceptor(string format) : DbCommandInterceptor
+    {
+        public override InterceptionResult<DbDataReader> ReaderExecuting(
+            DbCommand command, CommandEventData eventData, InterceptionResult<DbDataReader> result)
+        {
+            command.CommandText = format.Replace("{0}", command.CommandText);
+            return result;
+        }
     }
 
     private sealed class CloseFailureInterceptor : DbConnectionInterceptor

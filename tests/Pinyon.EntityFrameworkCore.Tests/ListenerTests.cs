@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Hosting;
+using Npgsql;
 using Pinyon.TestKit.Processes;
 
 namespace Pinyon.EntityFrameworkCore.Tests;
@@ -52,6 +53,79 @@ public sealed class ListenerTests(PostgresServer postgres) : IClassFixture<Postg
                     async () => await shop.ReadAsync(name, db => $"{query(db, 1)}") == fresh, $"{name}, {changeName}");
             }
         }
+    }
+
+    [Theory]
+    [InlineData("DEFAULT")]
+    [InlineData("FULL")]
+    public async Task Every_list_is_fresh_once_the_listener_has_caught_up_with_psql(string identity)
+    {
+        await using Shop shop = await StartListeningAsync();
+        await ExecuteAsync(shop, $"""ALTER TABLE "Offers" REPLICA IDENTITY {identity}""");
+        var random = new Random(identity.Length);
+        for (int step = 1; step <= Tier.Size(20, 200); step++)
+        {
+            string change = ListWorkload.CreateSql(random);
+            await RunPsqlAsync(shop, change);
+
+            // The listener may remove the first marker's tags together with those of the change.
+            foreach (int marker in new[] { step, -step })
+            {
+                await ExecuteAsync(shop, SetPrice(1, marker));
+                await WaitForPricesAsync(shop, marker);
+            }
+
+            await ListWorkload.ShouldBeFreshAsync(shop, change);
+        }
+    }
+
+    [Theory]
+    [InlineData("", true)]
+    [InlineData("""("Id", "Cents")""", false)]
+    public async Task A_change_keeps_the_lists_of_other_values_unless_the_publication_omits_their_column(
+        string columns, bool isKept)
+    {
+        await using Shop shop = await Shop.StartAsync(await postgres.NewDatabaseAsync(), configure: pinyon =>
+            pinyon.AddPostgreSqlListener<ShopContext>());
+        await ExecuteAsync(shop, $"""CREATE PUBLICATION pinyon FOR TABLE "Offers" {columns}""");
+        await Wait.UntilAsync(() => shop.Log.Any(line => line.Contains("ADD TABLE")));
+        (await ReadShelfAsync(1), await ReadShelfAsync(2), await ReadShelfAsync(3)).ShouldBe((2, 2, 2));
+
+        await ExecuteAsync(shop, """UPDATE "Offers" SET "Shelf" = 3 WHERE "Id" = 1""");
+
+        await Wait.UntilAsync(async () => (await ReadShelfAsync(2), await ReadShelfAsync(3)) == (1, 3));
+        (await shop.Get<PinyonHybridCache>().TryGetAsync<int>("shelf:1")).Found.ShouldBe(isKept);
+
+        Task<int> ReadShelfAsync(int shelf) =>
+            shop.ReadAsync($"shelf:{shelf}", db => db.Offers.Where(offer => offer.Shelf == shelf).ToList().Count);
+    }
+
+    [Fact]
+    public async Task Each_tenant_database_has_its_own_listener_and_tags()
+    {
+        string[] tenants = [await postgres.NewDatabaseAsync(), await postgres.NewDatabaseAsync()];
+        await using Shop second = await Shop.StartAsync(tenants[1], instances: 0);
+        await using Shop first = await Shop.StartAsync(tenants[0], configure: pinyon => Array.ForEach(
+            tenants, each => pinyon.AddPostgreSqlListener<ShopContext>(options => options.ConnectionString = each)));
+        await ExecuteAsync(first, "CREATE PUBLICATION pinyon FOR ALL TABLES");
+        await ExecuteAsync(second, "CREATE PUBLICATION pinyon FOR ALL TABLES");
+        await Wait.UntilAsync(() => GetListeners(first).Length == 2);
+        (await ReadPriceAsync(0), await ReadPriceAsync(1)).ShouldBe((0, 0));
+
+        await RunPsqlAsync(second, SetPrice(1, 7));
+
+        await Wait.UntilAsync(async () => await ReadPriceAsync(1) == 7);
+        (await first.Get<PinyonHybridCache>().TryGetAsync<int>("tenant:0")).Found.ShouldBeTrue();
+        (await first.Get<HealthCheckService>().CheckHealthAsync()).Entries.Keys
+            .ShouldBe(["pinyon/postgresql/ShopContext", "pinyon/postgresql/ShopContext/2"], ignoreOrder: true);
+
+        ValueTask<int> ReadPriceAsync(int tenant) =>
+            first.Get<PinyonHybridCache>().GetOrCreateAsync($"tenant:{tenant}", async token =>
+            {
+                await using var db = new ShopContext(first.Get<DbContextOptions<ShopContext>>());
+                db.Database.SetConnectionString(tenants[tenant]);
+                return (await db.Products.FindAsync([1], token))!.Cents;
+            });
     }
 
     [Fact]
@@ -310,6 +384,15 @@ public sealed class ListenerTests(PostgresServer postgres) : IClassFixture<Postg
         await using ShopContext db = shop.OpenUnobserved();
         db.Database.SetCommandTimeout(TimeSpan.FromMinutes(2));
         await db.Database.ExecuteSqlRawAsync(sql);
+    }
+
+    private static async Task RunPsqlAsync(Shop shop, string sql)
+    {
+        await using ShopContext db = shop.OpenUnobserved();
+        var server = new NpgsqlConnectionStringBuilder(db.Database.GetConnectionString());
+        string url = $"postgresql://{server.Username}:{TestDatabase.Password}@{server.Host}:{server.Port}/";
+        await using var psql = RunningProcess.Start(Tier.RequireProgram("psql"), "-Xc", sql, url + server.Database);
+        (await psql.ExitAsync(TestContext.Current.CancellationToken)).ShouldBe(0, sql);
     }
 
     private static async Task<long> QueryAsync(Shop shop, string sql)

@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using Microsoft.EntityFrameworkCore.Diagnostics;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
+using Pinyon.AspNetCore.Hybrid;
 using Pinyon.TestKit.Processes;
 
 namespace Pinyon.EntityFrameworkCore.Tests;
@@ -23,6 +24,10 @@ internal sealed class Shop : IAsyncDisposable
     public int Loads => _events.GetValueOrDefault(HybridCacheEventKind.Load);
 
     public int RemovedTags => _events.GetValueOrDefault(HybridCacheEventKind.Cleared);
+
+    /// <summary>Returns the causes that an instance has reported so far, each with its table.</summary>
+    public string[] GetNotices(int instance = 0) =>
+        [.. Get<DependencyReporter>(instance).Counts.Select(each => $"{each.Key.Cause} {each.Key.Table}".Trim())];
 
     /// <summary>Creates a database with three products, and starts the instances.</summary>
     /// <param name="postgres">A connection string for PostgreSQL, or null for SQLite.</param>
@@ -46,6 +51,7 @@ internal sealed class Shop : IAsyncDisposable
         pinyon.AddEntityFrameworkCore<ShopContext>().AddHybridCache(options => options.OnEvent = happened =>
             _events.AddOrUpdate(happened.Kind, 1, (_, count) => count + 1));
         pinyon.Services.AddPooledDbContextFactory<ShopContext>(UseDatabase);
+        pinyon.AddEntityFrameworkCore<PricingContext>().Services.AddDbContextFactory<PricingContext>(UseDatabase);
     }
 
     public T Get<T>(int instance = 0)
@@ -91,14 +97,14 @@ internal sealed class Shop : IAsyncDisposable
         _folder.Delete(recursive: true);
     }
 
-    private void UseDatabase(DbContextOptionsBuilder options)
+    public void UseDatabase(DbContextOptionsBuilder options)
     {
         if (_postgres is not null) options.UseNpgsql(_postgres);
         else options.UseSqlite($"Data Source={_folder.FullName}/shop.db");
         options.ConfigureWarnings(warnings => warnings.Ignore(RelationalEventId.AmbientTransactionWarning));
     }
 
-    private IHost Build(Member self, Member[] members, Action<PinyonBuilder>? configure)
+    public IHost Build(Member self, Member[] members, Action<PinyonBuilder>? configure)
     {
         HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(new());
         builder.Logging.AddProvider(new QueueLogger(Log, self.Name)).AddFilter("Microsoft", LogLevel.None);

@@ -25,6 +25,12 @@ internal sealed class ShopContext(DbContextOptions<ShopContext> options) : DbCon
 
     public DbSet<PriceRow> Prices => Set<PriceRow>();
 
+    public DbSet<Brand> Brands => Set<Brand>();
+
+    public DbSet<Offer> Offers => Set<Offer>();
+
+    public DbSet<Follower> Followers => Set<Follower>();
+
     /// <summary>A PostgreSQL function that reads the reviews.</summary>
     public static int CountReviews(int productId) => throw new NotSupportedException();
 
@@ -46,6 +52,8 @@ internal sealed class ShopContext(DbContextOptions<ShopContext> options) : DbCon
             AddRange(new Product { Id = id, Category = new() { Id = id } }, new Label { Id = Label.IdOf(id) });
         }
 
+        AddRange(Enumerable.Range(1, 3).Select(id => new Brand { Id = id, Slug = $"s{id}", Code = $"c{id}" }));
+        AddRange(Enumerable.Range(1, 6).Select(Offer.Create));
         Add(new Stock { Store = 2, Item = 1, Count = 1000 });
         await SaveChangesAsync();
     }
@@ -67,11 +75,75 @@ internal sealed class ShopContext(DbContextOptions<ShopContext> options) : DbCon
         modelBuilder.Entity<Delivery>().ToTable(table => table.HasTrigger("restock"));
         modelBuilder.Entity<PriceRow>().ToView("Prices");
         modelBuilder.HasDbFunction(() => CountReviews(0));
+        modelBuilder.Entity<Brand>().HasIndex(brand => brand.Slug).IsUnique();
+        modelBuilder.Entity<Brand>().HasIndex(brand => brand.Code).IsUnique().HasFilter("\"Rank\" < 0");
+        modelBuilder.Entity<Offer>().HasIndex(offer => offer.Shelf);
+        modelBuilder.Entity<Follower>().HasKey(follower => new { follower.BrandId, follower.Person });
 
         // Both databases ignore trailing spaces in these keys.
         if (Database.IsSqlite()) modelBuilder.Entity<Coupon>().Property(coupon => coupon.Id).UseCollation("RTRIM");
         else modelBuilder.Entity<Coupon>().Property(coupon => coupon.Id).HasColumnType("bpchar");
     }
+}
+
+/// <summary>The model of another service, which knows only the prices of the offers.</summary>
+internal sealed class PricingContext(DbContextOptions<PricingContext> options) : DbContext(options)
+{
+    public DbSet<PriceRow> Offers => Set<PriceRow>();
+}
+
+internal sealed class Brand
+{
+    public int Id { get; set; }
+
+    public string? Slug { get; set; }
+
+    /// <summary>Has a unique index that covers no row.</summary>
+    public string? Code { get; set; }
+
+    public int Rank { get; set; }
+
+    public List<Offer> Offers { get; } = [];
+
+    public List<Follower> Followers { get; } = [];
+}
+
+internal sealed class Offer
+{
+    public int Id { get; set; }
+
+    public int Cents { get; set; }
+
+    public int Shelf { get; set; }
+
+    public DateTime SaleEnds { get; set; }
+
+    public int BrandId { get; set; }
+
+    public Brand Brand { get; set; } = null!;
+
+    public Guid LabelId { get; set; }
+
+    public Label Label { get; set; } = null!;
+
+    public static Offer Create(int id) => new()
+    {
+        Id = id,
+        Cents = 100 * id,
+        Shelf = 1 + (id % 3),
+        SaleEnds = DateTime.UnixEpoch,
+        BrandId = 1 + (id / 2 % 3),
+        LabelId = Label.IdOf(1 + (id / 3 % 3)),
+    };
+
+    public override string ToString() => $"{Id}:{Cents}:{Label?.Color}";
+}
+
+internal sealed class Follower
+{
+    public int BrandId { get; set; }
+
+    public int Person { get; set; }
 }
 
 internal sealed class Category

@@ -9,7 +9,7 @@ internal static class Workload
         [false] = CompilePriceQuery(),
     };
 
-    public static Dictionary<string, Func<ShopContext, int, object?>> Queries { get; } = new()
+    public static Dictionary<string, Func<ShopContext, int, object?>> Queries { get; } = new(ListWorkload.Queries)
     {
         ["find"] = (db, id) => db.Categories.Find(id)?.Rank,
         ["asynchronous"] = (db, _) => db.Labels.SumAsync(label => label.Color).GetAwaiter().GetResult(),
@@ -49,11 +49,12 @@ internal static class Workload
         ["raw"] = (db, _) => db.Database.SqlQuery<int>($"""SELECT "Cents" FROM "Products" """).AsEnumerable().Sum(),
         ["composed raw"] = (db, id) => db.Categories
             .FromSql($"""SELECT "Id", "Cents" AS "Rank" FROM "Products" """).Where(c => c.Id == id).Sum(c => c.Rank),
-        ["many rows"] = (db, id) => id > 1 ? 0 : Enumerable.Range(-100, 104).Sum(key => db.Categories.Find(key)?.Rank),
+        ["many rows"] = (db, id) => id > 1 ? 0 : Enumerable.Range(-300, 304).Chunk(100)
+            .Sum(keys => db.Categories.Where(c => keys.Contains(c.Id)).Sum(c => c.Rank)),
     };
 
     /// <summary>Changes that take an ID and a random number. The caller saves the context afterwards.</summary>
-    public static Dictionary<string, Action<ShopContext, int, int>> Changes { get; } = new()
+    public static Dictionary<string, Action<ShopContext, int, int>> Changes { get; } = new(ListWorkload.Changes)
     {
         ["price"] = (db, id, n) => GetProduct(db, id, n).Cents = n,
         ["rank"] = (db, id, n) => GetCategory(db, id).Rank = n,

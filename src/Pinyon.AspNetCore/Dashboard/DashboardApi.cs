@@ -1,5 +1,6 @@
 using System.Text.Json.Nodes;
 using Microsoft.AspNetCore.Http;
+using Pinyon.AspNetCore.Hybrid;
 using Pinyon.AspNetCore.Monitoring;
 using Pinyon.FrontEnds;
 
@@ -29,6 +30,9 @@ internal sealed class DashboardApi(PinyonNode node, NodeHealthCheck health, Time
     /// <summary>A warning about the configuration, which the dashboard shows after the node's problems.</summary>
     public string? Warning { get; init; }
 
+    /// <summary>The notices of the application's dependency tracking, or null in a server.</summary>
+    public DependencyReporter? Notices { get; init; }
+
     /// <summary>
     /// Handles <c>GET api/state?ring=</c>. Responds with the node's members, its counters, and the owners of the hash
     /// slots. The <c>ring</c> parameter is the checksum of the member list that the dashboard last saw. If that
@@ -43,6 +47,7 @@ internal sealed class DashboardApi(PinyonNode node, NodeHealthCheck health, Time
             state["status"] = health.Status;
             string? problem = Warning is null ? health.Problem : $"{health.Problem} {Warning}".TrimStart();
             state["problem"] = user.SeesNode ? problem : null;
+            state["notices"] = DashboardReports.ToJson(user.SeesNode ? Notices?.Counts ?? [] : []);
             return state.ToJsonString();
         });
 

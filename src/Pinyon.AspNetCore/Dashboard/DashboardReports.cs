@@ -2,6 +2,7 @@ using System.Text;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using System.Text.Unicode;
+using Pinyon.AspNetCore.Hybrid;
 using Pinyon.FrontEnds;
 
 namespace Pinyon.AspNetCore.Dashboard;
@@ -13,6 +14,7 @@ internal static class DashboardReports
 {
     private const int SpokeCount = 128;
     private const int MaxHotKeys = 6;
+    private const int MaxNotices = 12;
 
     public static JsonObject ToJson(PinyonNode node, string? knownRingChecksum, DashboardPermissions user)
     {
@@ -64,6 +66,17 @@ internal static class DashboardReports
         ["length"] = key.Length,
         ["tags"] = ToJsonArray(key.Tags.Select(tag => (JsonNode)tag)),
     };
+
+    /// <summary>Returns the most frequent notices of dependency tracking.</summary>
+    public static JsonArray ToJson(IEnumerable<KeyValuePair<DependencyNotice, long>> counts) => ToJsonArray(counts
+        .OrderByDescending(each => each.Value).Take(MaxNotices)
+        .Select(each => new JsonObject
+        {
+            ["effect"] = SnakeCase<NoticeEffect>.Of(each.Key.Effect),
+            ["table"] = each.Key.Table,
+            ["message"] = each.Key.Message,
+            ["count"] = each.Value,
+        }));
 
     // A client lists itself in its own view of the cluster, although it is not a member.
     private static bool IsMember(Member member, PinyonNode node) => !node.Api.IsClient || member.Name != node.Self.Name;

@@ -46,9 +46,15 @@ internal sealed class PinyonOutputCacheStore(CacheGroup group) : IOutputCacheBuf
         CancellationToken cancellationToken)
     {
         ArgumentNullException.ThrowIfNull(key);
-        var entry = new CacheValue { TimeToLive = validFor, Tags = KeyNormalizer.ToTags(tags.ToArray()) };
+        PageTrackingPolicy.Page? page = PageTrackingPolicy.StoredPage;
+        long remaining = (page?.Inherited.ExpiresAt ?? long.MaxValue) - group.Api.L2.EntryTime.Now;
+        var entry = new CacheValue
+        {
+            TimeToLive = remaining < validFor.TotalMilliseconds ? TimeSpan.FromMilliseconds(remaining) : validFor,
+            Tags = page?.GetTags(tags.ToArray()) ?? KeyNormalizer.ToTags(tags.ToArray()),
+        };
         return GroupBuffers.WriteAsync(
-            group, KeyNormalizer.ToKey(key), value, entry, EvictionAwarePolicy.StartVersion, cancellationToken);
+            group, KeyNormalizer.ToKey(key), value, entry, page?.StartVersion, cancellationToken);
     }
 
     public async ValueTask EvictByTagAsync(string tag, CancellationToken cancellationToken)

@@ -1,23 +1,35 @@
+using System.Runtime.CompilerServices;
 using Pinyon.FrontEnds;
 
 namespace Pinyon.AspNetCore.Hybrid;
 
 /// <summary>
-/// The tags and the earliest expiration of everything that one run of a factory has read. This class is thread-safe.
+/// The tags and the earliest expiration of everything that one run of a factory has read. A page of the output cache
+/// counts as a factory while it renders. This class is thread-safe.
 /// </summary>
 /// <remarks>
 /// An entry's version dates from before its factory ran, so a tag that is recorded here also rejects the entry if it
 /// was removed earlier during the run. The models are TxCache (Ports et al., OSDI 2010) and Drupal's cache tags.
 /// </remarks>
-/// <param name="cache">Identifies the cache that runs the factory.</param>
-internal sealed class EntryDependencies(object cache)
+/// <param name="cache">Identifies the <c>HybridCache</c> that runs the factory, or is null for a page.</param>
+/// <param name="entryTime">The clock by which entries expire.</param>
+internal sealed class EntryDependencies(object? cache, MonotonicTime entryTime)
 {
     private readonly Lock _lock = new();
     private readonly SortedSet<string> _tags = new(StringComparer.Ordinal);
-    private long _expiresAt = long.MaxValue;
-    private string? _unshareableReason;
+    private readonly HashSet<PendingRead> _pendingReads = [];
+    private ConditionalWeakTable<object, object?>? _usedResources;
 
-    public object Cache => cache;
+    /// <summary>The combination of all added dependencies, apart from their tags.</summary>
+    private Dependency _combined = Dependency.None;
+
+    public object? Cache => cache;
+
+    /// <summary>The current time, on the clock of <see cref="Dependency.ExpiresAt"/>.</summary>
+    public long Now => entryTime.Now;
+
+    /// <summary>The system time at which the factory was called.</summary>
+    public DateTimeOffset StartedAt { get; set; } = DateTimeOffset.MaxValue;
 
     public int TagCount
     {
@@ -32,17 +44,64 @@ internal sealed class EntryDependencies(object cache)
     {
         lock (_lock)
         {
-            // One tag beyond the limit already makes the entry depend on all tags.
             if (_tags.Count <= TagList.MaxCombinedTags) _tags.UnionWith(dependency.Tags);
-            _expiresAt = Math.Min(_expiresAt, dependency.ExpiresAt);
-            _unshareableReason ??= dependency.UnshareableReason;
+            else if (dependency.Tags.Length > 0) _tags.Add(TagList.Any);
+            _combined = _combined.LimitedBy(dependency);
         }
+    }
+
+    public bool HasTag(string tag)
+    {
+        lock (_lock) return _tags.Contains(tag);
+    }
+
+    /// <summary>Adds a tag, and drops the tags that are never removed without that one.</summary>
+    public void ReplaceTags(Predicate<string> isCovered, string tag)
+    {
+        lock (_lock)
+        {
+            _tags.RemoveWhere(isCovered);
+            _tags.Add(tag);
+        }
+    }
+
+    /// <summary>Adds a read whose exact dependency is known only when the read has ended.</summary>
+    /// <param name="worstCase">The dependency that applies unless the read is completed in time.</param>
+    public PendingRead BeginRead(in Dependency worstCase)
+    {
+        var read = new PendingRead(this, worstCase);
+        lock (_lock) _pendingReads.Add(read);
+        return read;
+    }
+
+    /// <summary>Returns true at the first call for a resource, such as a database connection.</summary>
+    public bool IsFirstUse(object resource)
+    {
+        lock (_lock) return (_usedResources ??= []).TryAdd(resource, null);
     }
 
     /// <summary>Returns one dependency that combines all that were added.</summary>
     public Dependency Combine()
     {
-        lock (_lock) return new Dependency([.. _tags], _expiresAt) { UnshareableReason = _unshareableReason };
+        lock (_lock)
+        {
+            foreach (PendingRead read in _pendingReads) Add(read.WorstCase);
+            _pendingReads.Clear();
+            return _combined with { Tags = [.. _tags] };
+        }
+    }
+
+    /// <summary>A read that <see cref="BeginRead"/> has added.</summary>
+    internal sealed class PendingRead(EntryDependencies factory, Dependency worstCase)
+    {
+        public Dependency WorstCase => worstCase;
+
+        /// <summary>Replaces the worst case with the exact dependency.</summary>
+        public void Complete(in Dependency dependency)
+        {
+            factory.Add(dependency);
+            lock (factory._lock) factory._pendingReads.Remove(this);
+        }
     }
 }
 
@@ -58,10 +117,19 @@ internal readonly record struct Dependency(string[] Tags, long ExpiresAt = long.
     /// <summary>Data that is stale or cannot be cached, so that a result of it must not be cached either.</summary>
     public static Dependency Uncacheable => new(Tags: [], ExpiresAt: 0);
 
-    /// <summary>
-    /// A log message that says why only the factory's own caller may receive a result of the data, or null.
-    /// </summary>
-    public string? UnshareableReason { get; init; }
+    /// <summary>Says why a result of the data is not cached or is invalidated often, or is null.</summary>
+    public DependencyNotice? Notice { get; init; }
 
-    public static Dependency Unshareable(string reason) => Uncacheable with { UnshareableReason = reason };
+    /// <summary>Whether only the factory's own caller may receive a result of the data.</summary>
+    public bool IsUnshareable => Notice is { Effect: NoticeEffect.NotCached };
+
+    /// <inheritdoc cref="DependencyNotice" path="/param"/>
+    public static Dependency Unshareable(string cause, string message) =>
+        Uncacheable with { Notice = new DependencyNotice(NoticeEffect.NotCached, cause, message) };
+
+    /// <summary>Returns these tags with the earlier expiration and the more severe notice of the two.</summary>
+    public Dependency LimitedBy(in Dependency other) => new(Tags, Math.Min(ExpiresAt, other.ExpiresAt))
+    {
+        Notice = other.IsUnshareable && !IsUnshareable ? other.Notice : Notice ?? other.Notice,
+    };
 }

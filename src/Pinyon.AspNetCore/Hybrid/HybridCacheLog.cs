@@ -37,9 +37,13 @@ internal static partial class HybridCacheLog
     public static partial void LossyValue(ILogger logger, LogLevel level, string reason);
 
     [LoggerMessage(EventId = Id, Level = LogLevel.Warning, Message =
-        "HybridCache neither cached the value for the key '{Key}' nor shared it with other callers. {Reason} This "
-        + "message appears once for each cause.")]
+        "The result for '{Key}' was neither cached nor shared with other callers. {Reason} This message appears once "
+        + "for each cause.")]
     public static partial void UnshareableValue(ILogger logger, string key, string reason);
+
+    [LoggerMessage(EventId = Id, Level = LogLevel.Warning, Message =
+        "Every change to its database invalidates the result for '{Key}'. {Reason} This message appears once.")]
+    public static partial void ImpreciseValue(ILogger logger, string key, string reason);
 
     [LoggerMessage(EventId = Id, Message =
         "The HybridCache factory for the key '{Key}' threw an exception, so no new value was cached." + Total)]

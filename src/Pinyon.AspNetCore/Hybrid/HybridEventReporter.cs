@@ -23,7 +23,6 @@ internal sealed class HybridEventReporter
     private readonly StripedCounter[] _counts = [.. Kinds.Select(_ => new StripedCounter())];
     private readonly long[] _nextLogTimes = new long[Kinds.Length];
     private readonly ConcurrentDictionary<Type, bool> _lossyTypes = new();
-    private readonly ConcurrentDictionary<string, bool> _unshareableReasons = new(StringComparer.Ordinal);
     private readonly LogLevel[] _logLevels;
     private readonly KeyValuePair<string, object?> _groupTag;
     private readonly Action<HybridCacheEvent>? _handler;
@@ -87,14 +86,8 @@ internal sealed class HybridEventReporter
         if (hasListeners) Publish(new() { Kind = kind, Key = key, Exception = exception }, tags ?? []);
     }
 
-    /// <summary>Logs a <see cref="Dependency.UnshareableReason"/> the first time that it occurs.</summary>
-    public void ReportUnshareable(string key, string reason)
-    {
-        if (_unshareableReasons.TryAdd(reason, true)) HybridCacheLog.UnshareableValue(_logger, Sanitize(key), reason);
-    }
-
-    // Keys can come from client requests. Truncate the key and replace control characters to prevent log injection.
-    private static string Sanitize(string key) =>
+    /// <summary>Truncates a key for the log, and replaces control characters to prevent log injection.</summary>
+    public static string Sanitize(string key) =>
         string.Concat(key.Take(MaxLoggedKeyLength).Select(c => char.IsControl(c) ? '?' : c));
 
     private static KeyValuePair<string, object?> GetEventTag(HybridCacheEventKind kind) =>

@@ -129,6 +129,6 @@ public sealed class PinyonEntryContext
     internal Dependency CombineDependencies()
     {
         Dependency combined = Dependencies?.Combine() ?? Dependency.None;
-        return IgnoreDependencies && combined.UnshareableReason is null ? Dependency.None : combined;
+        return IgnoreDependencies && !combined.IsUnshareable ? Dependency.None : combined;
     }
 }

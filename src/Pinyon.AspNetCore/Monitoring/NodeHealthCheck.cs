@@ -25,7 +25,7 @@ internal sealed class NodeHealthCheck(PinyonNode node, IHostApplicationLifetime?
             if (node.Api.Health.IsLeaving || isHostStopping) return Draining;
             if (node.Api.Health.IsSeparated) return Separated;
             if (node.Api.Health.JoinObstacle is not null) return Waiting;
-            return !IsHostStarting && node.Api.Health.HasImportedInitialSlots() ? Ready : Joining;
+            return !IsHostStarting && node.Api.Health.HasFinishedJoining() ? Ready : Joining;
         }
     }
 
@@ -64,6 +64,8 @@ internal sealed class NodeHealthCheck(PinyonNode node, IHostApplicationLifetime?
             _ when migration.SlotsImporting > 0 =>
                 $"The node is still importing {migration.SlotsImporting:N0} slots from their previous owners.",
             _ when IsHostStarting => "The node's application has not finished starting.",
+            _ when Problems.Any(problem => problem.Code is HealthProblem.PendingRemovals) =>
+                "The node is replaying the removals that its application made before the join.",
             _ => "The node is waiting for the other members to confirm which slots they serve.",
         };
     }

@@ -3,6 +3,7 @@ using Microsoft.EntityFrameworkCore;
 using Microsoft.EntityFrameworkCore.Metadata;
 using Microsoft.EntityFrameworkCore.Storage;
 using Microsoft.EntityFrameworkCore.Update;
+using Pinyon.EntityFrameworkCore.Drivers;
 using Pinyon.EntityFrameworkCore.Tags;
 
 namespace Pinyon.EntityFrameworkCore.Commits;
@@ -29,7 +30,8 @@ internal sealed class SaveRecorder(IBatchExecutor inner, TransactionTracker tran
         }
         finally
         {
-            transactions.CloseAndReport(connection, ToChanges(commands, connection));
+            ChangeSet changes = ToChanges(commands, connection);
+            transactions.CloseAndReportAsync(connection, changes, isAsync: false).ThrowIfFailed();
         }
     }
 
@@ -52,7 +54,7 @@ internal sealed class SaveRecorder(IBatchExecutor inner, TransactionTracker tran
         }
         finally
         {
-            await transactions.CloseAndReportAsync(connection, ToChanges(commands, connection));
+            await transactions.CloseAndReportAsync(connection, ToChanges(commands, connection), isAsync: true);
         }
     }
 
@@ -73,7 +75,7 @@ internal sealed class SaveRecorder(IBatchExecutor inner, TransactionTracker tran
         bool isRefused = exception is DbUpdateConcurrencyException
             || exception.InnerException is DbException { IsTransient: false, InnerException: null };
         bool isAtomic = context.Database.AutoTransactionBehavior is not AutoTransactionBehavior.Never
-            && !TransactionTracker.IsInTransaction(context);
+            && !OpenTransactions.Contains(context);
         return isRefused && isAtomic;
     }
 
@@ -84,12 +86,14 @@ internal sealed class SaveRecorder(IBatchExecutor inner, TransactionTracker tran
         {
             if (command is not { Table: { } table, StoreStoredProcedure: null })
             {
-                changes.AddUnknownTables();
+                changes.AddUnknownTables(ChangeNotices.StoredProcedure);
                 continue;
             }
 
-            string? key = RowKey.TryFormat(table, column => FindKeyValue(command, column));
-            changes.AddStatement(table, key, cascades: command.EntityState is EntityState.Deleted);
+            bool deletes = command.EntityState is EntityState.Deleted;
+            string? key = RowKey.TryFormat(table, column => TagValue.TryFormat(FindKeyValue(command, column)));
+            if (key is null) changes.AddStatement(table, ChangeNotices.UnknownKey, cascades: deletes);
+            else changes.AddStatement(table, [key], deletes);
         }
 
         return changes;
@@ -99,6 +103,6 @@ internal sealed class SaveRecorder(IBatchExecutor inner, TransactionTracker tran
     {
         IColumnModification? part = command.ColumnModifications.FirstOrDefault(each => each.ColumnName == column.Name);
         if (part is not { Entry: { } entry, Property: { } property } || entry.HasTemporaryValue(property)) return null;
-        return RowKey.ToProviderValue(entry.GetCurrentValue(property), part.TypeMapping);
+        return TagValue.ToProviderValue(entry.GetCurrentValue(property), part.TypeMapping);
     }
 }

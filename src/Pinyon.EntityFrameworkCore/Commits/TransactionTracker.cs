@@ -4,8 +4,10 @@ using System.Runtime.CompilerServices;
 using System.Transactions;
 using Microsoft.EntityFrameworkCore;
 using Microsoft.EntityFrameworkCore.Diagnostics;
-using Microsoft.EntityFrameworkCore.Infrastructure;
 using Microsoft.EntityFrameworkCore.Storage;
+using Pinyon.AspNetCore.Hybrid;
+using Pinyon.AspNetCore.Hybrid.Calls;
+using Pinyon.EntityFrameworkCore.Drivers;
 using Pinyon.EntityFrameworkCore.Tags;
 
 namespace Pinyon.EntityFrameworkCore.Commits;
@@ -27,52 +29,35 @@ internal sealed class TransactionTracker(ChangeInvalidator invalidator) : DbTran
     /// <summary>The changes of ambient transactions, by database name.</summary>
     private readonly ConditionalWeakTable<Transaction, Dictionary<string, ChangeSet>> _ambient = [];
 
-    /// <summary>Returns whether the commands of a context run in a transaction that is still open.</summary>
-    public static bool IsInTransaction(DbContext context) =>
-        context.Database.CurrentTransaction is not null
-        || FindAmbientTransaction(context) is not null
-        || AdoNetTransactionDetector.HasTransaction(context.Database.GetDbConnection());
-
     /// <summary>Invalidates the changes that a context has just made, or retains them until their commit.</summary>
-    public void OnChanged(DbContext context, ChangeSet changes)
-    {
-        if (!TryDefer(context, changes)) invalidator.Invalidate(changes);
-    }
-
-    /// <inheritdoc cref="OnChanged"/>
-    public Task OnChangedAsync(DbContext context, ChangeSet changes) =>
-        TryDefer(context, changes) ? Task.CompletedTask : invalidator.InvalidateAsync(changes);
+    /// <param name="context">The context.</param>
+    /// <param name="changes">The changes.</param>
+    /// <param name="isAsync">False to block, and to return a completed task.</param>
+    public Task ReportAsync(DbContext context, ChangeSet changes, bool isAsync) =>
+        changes.IsEmpty || TryDefer(context, changes) ? Task.CompletedTask : InvalidateAsync(changes, isAsync);
 
     /// <summary>Closes a connection, and then reports its changes, if any, even if closing has failed.</summary>
     /// <remarks>In this order, a slow cache does not occupy the database's connection pool.</remarks>
-    public void CloseAndReport(IRelationalConnection connection, ChangeSet? changes)
+    public async Task CloseAndReportAsync(IRelationalConnection connection, ChangeSet? changes, bool isAsync)
     {
+        DbContext context = connection.Context;
         try
         {
-            connection.Close();
+            bool isCommitted = changes is not null && !OpenTransactions.Contains(context);
+            if (isCommitted) await NewValueReader.ReadAsync(context, changes!, isAsync);
+            _ = isAsync ? await connection.CloseAsync() : connection.Close();
         }
         finally
         {
-            if (changes is not null) OnChanged(connection.Context, changes);
-        }
-    }
-
-    /// <inheritdoc cref="CloseAndReport"/>
-    public async Task CloseAndReportAsync(IRelationalConnection connection, ChangeSet? changes)
-    {
-        try
-        {
-            await connection.CloseAsync();
-        }
-        finally
-        {
-            if (changes is not null) await OnChangedAsync(connection.Context, changes);
+            if (changes is not null) await ReportAsync(context, changes, isAsync);
         }
     }
 
     public override DbTransaction TransactionStarted(
         DbConnection connection, TransactionEndEventData eventData, DbTransaction result)
     {
+        OpenTransactions.Add(connection, eventData.TransactionId, eventData.StartTime);
+
         // Other remaining changes belong to a transaction that was disposed without a commit, which raises no event.
         ChangeSet? remaining = TakeChanges(connection);
         if (_external.TryGetValue(connection, out _)) invalidator.Invalidate(remaining);
@@ -82,6 +67,7 @@ internal sealed class TransactionTracker(ChangeInvalidator invalidator) : DbTran
     public override DbTransaction TransactionUsed(
         DbConnection connection, TransactionEventData eventData, DbTransaction result)
     {
+        OpenTransactions.Add(connection, eventData.TransactionId, DateTimeOffset.MinValue);
         if (TryAddExternal(connection)) return result;
 
         // The remaining changes are also retained, because a further context may be joining their transaction.
@@ -90,10 +76,10 @@ internal sealed class TransactionTracker(ChangeInvalidator invalidator) : DbTran
     }
 
     public override void TransactionCommitted(DbTransaction transaction, TransactionEndEventData eventData) =>
-        invalidator.Invalidate(TakeChanges(GetConnection(eventData)));
+        OnCommittedAsync(eventData, isAsync: false).ThrowIfFailed();
 
     public override void TransactionRolledBack(DbTransaction transaction, TransactionEndEventData eventData) =>
-        TakeChanges(GetConnection(eventData));
+        End(eventData);
 
     public override void TransactionFailed(DbTransaction transaction, TransactionErrorEventData eventData) =>
         invalidator.Invalidate(FindChangesInDoubt(eventData));
@@ -114,7 +100,7 @@ internal sealed class TransactionTracker(ChangeInvalidator invalidator) : DbTran
 
     public override Task TransactionCommittedAsync(
         DbTransaction transaction, TransactionEndEventData eventData, CancellationToken cancellationToken = default) =>
-        invalidator.InvalidateAsync(TakeChanges(GetConnection(eventData)));
+        OnCommittedAsync(eventData, isAsync: true);
 
     public override Task TransactionRolledBackAsync(
         DbTransaction transaction, TransactionEndEventData eventData, CancellationToken cancellationToken = default)
@@ -129,17 +115,33 @@ internal sealed class TransactionTracker(ChangeInvalidator invalidator) : DbTran
         CancellationToken cancellationToken = default) =>
         invalidator.InvalidateAsync(FindChangesInDoubt(eventData));
 
-    private static Transaction? FindAmbientTransaction(DbContext context)
-    {
-        // SQLite ignores ambient transactions, and commits each command at once.
-        if (context.Database.ProviderName is "Microsoft.EntityFrameworkCore.Sqlite") return null;
-
-        var connection = context.GetService<IRelationalConnection>() as ITransactionEnlistmentManager;
-        return connection?.EnlistedTransaction ?? connection?.CurrentAmbientTransaction;
-    }
-
     private static DbConnection GetConnection(TransactionEventData eventData) =>
         eventData.Context!.Database.GetDbConnection();
+
+    private async Task OnCommittedAsync(TransactionEndEventData eventData, bool isAsync)
+    {
+        if (End(eventData) is not { } changes) return;
+
+        CallerContext.LeaveInAsyncMethod();
+        await NewValueReader.ReadAsync(eventData.Context!, changes, isAsync);
+        await InvalidateAsync(changes, isAsync);
+    }
+
+    private Task InvalidateAsync(ChangeSet changes, bool isAsync)
+    {
+        if (isAsync) return invalidator.InvalidateAsync(changes);
+
+        invalidator.Invalidate(changes);
+        return Task.CompletedTask;
+    }
+
+    // Forgets a transaction, and returns its changes.
+    private ChangeSet? End(TransactionEndEventData eventData)
+    {
+        DbConnection connection = GetConnection(eventData);
+        OpenTransactions.Remove(connection);
+        return TakeChanges(connection);
+    }
 
     private ChangeSet? TakeChanges(DbConnection connection) =>
         _explicit.Remove(connection, out ChangeSet? changes) ? changes : null;
@@ -154,6 +156,10 @@ internal sealed class TransactionTracker(ChangeInvalidator invalidator) : DbTran
     // Retains the changes of an open transaction. Returns whether their invalidation can wait for its commit.
     private bool TryDefer(DbContext context, ChangeSet changes)
     {
+        if (!OpenTransactions.Contains(context)) return false;
+
+        FactoryScope.Dependencies?.Add(Dependency.Unshareable(
+            "transaction", "The factory wrote in an open transaction, which may still be rolled back."));
         DbConnection connection = context.Database.GetDbConnection();
         if (context.Database.CurrentTransaction is not null)
         {
@@ -161,19 +167,15 @@ internal sealed class TransactionTracker(ChangeInvalidator invalidator) : DbTran
             return true;
         }
 
-        if (FindAmbientTransaction(context) is { } transaction)
+        if (OpenTransactions.FindAmbient(context) is { } transaction)
         {
             RetainAmbient(transaction, connection.Database, changes);
             return true;
         }
 
         // EF Core will not see this commit, and the connection may stay open for long, so invalidate now and later.
-        if (AdoNetTransactionDetector.HasTransaction(connection))
-        {
-            TryAddExternal(connection);
-            RetainExplicit(connection, changes);
-        }
-
+        TryAddExternal(connection);
+        RetainExplicit(connection, changes);
         return false;
     }
 

@@ -1,5 +1,6 @@
 using System.Data.Common;
 using Microsoft.EntityFrameworkCore.Metadata;
+using Pinyon.AspNetCore.Hybrid;
 using Pinyon.EntityFrameworkCore.Tags;
 
 namespace Pinyon.EntityFrameworkCore.Queries;
@@ -17,43 +18,56 @@ internal sealed record CommandFootprint(IReadOnlyList<TableAccess>? Reads)
     /// <summary>Whether the statement deletes rows or changes their keys.</summary>
     public bool Cascades { get; init; }
 
-    /// <summary>Returns the tags on which the result of a command depends.</summary>
-    /// <param name="command">The command, with its parameter values.</param>
-    /// <param name="identifiesRows">False to make a lookup by primary key depend on its table.</param>
-    public string[] GetReadTags(DbCommand command, bool identifiesRows)
+    /// <summary>Whether the statement reads the database's clock.</summary>
+    public bool ReadsClock { get; init; }
+
+    /// <summary>Whether the statement sorts its result.</summary>
+    public bool IsOrdered { get; init; }
+
+    /// <summary>Whether the statement is known to change nothing if it affects no row of its target.</summary>
+    public bool NeedsAffectedRows => Target is not null && !Target.Table.Triggers.Any();
+
+    /// <summary>Returns tags that cover any result of the statement.</summary>
+    public string[] GetTableTags(DatabaseTags names) =>
+        [names.WholeDatabase, .. Reads?.Select(read => names.AnyRow(read.Table.Name)) ?? [names.AnyTable]];
+
+    /// <summary>Gives a factory the tags on which one result of the statement depends.</summary>
+    /// <param name="factory">The factory. If it gets too many tags, the accesses with the most use their table.</param>
+    /// <param name="names">The tags of the database.</param>
+    /// <param name="execution">The values in the command and in its result.</param>
+    public void AddTags(EntryDependencies factory, DatabaseTags names, ExecutionValues execution)
     {
-        var names = new DatabaseTags(command.Connection!.Database);
-        if (Reads is null) return [names.WholeDatabase, names.AnyTable];
-
-        List<string> tags = [names.WholeDatabase];
-        foreach (TableAccess read in Reads)
+        factory.Add(new Dependency(Reads is null ? GetTableTags(names) : [names.WholeDatabase]));
+        var accesses = (Reads ?? []).Select(read => (read.Table.Name, Tags: read.FindTags(names, execution)));
+        foreach ((string table, string[]? exact) in accesses.OrderBy(access => access.Tags?.Length))
         {
-            string table = read.Table.Name;
-            string? key = identifiesRows ? read.FindKey(command) : null;
-            tags.AddRange(key is null ? [names.AnyRow(table)] : [names.WholeTable(table), names.Row(table, key)]);
-        }
+            if (factory.HasTag(names.AnyRow(table))) continue;
 
-        return [.. tags];
+            if (factory.TagCount + exact?.Length <= DatabaseTags.MaxEntryTags) factory.Add(new Dependency(exact!));
+            else factory.ReplaceTags(names.IsRowOrValueOf(table), names.AnyRow(table));
+        }
     }
 
     /// <summary>Returns the changes of a command that is known to write.</summary>
-    public ChangeSet GetChanges(DbCommand command)
+    /// <param name="command">The command, with its parameter values.</param>
+    /// <param name="declared">The tables that raw SQL changes, or null if they are unknown.</param>
+    public ChangeSet GetChanges(DbCommand command, ITable[]? declared)
     {
         var changes = new ChangeSet(command.Connection!.Database);
-        if (Target is null) changes.AddUnknownTables();
-        else changes.AddStatement(Target.Table, Target.FindKey(command), Cascades);
+        if (Target is null)
+        {
+            if (declared is null) changes.AddUnknownTables(ChangeNotices.RawCommand);
+            else changes.AddDeclared(declared);
+        }
+        else if (Target.FindKeys(new ExecutionValues(Target.Sources, command)) is { } keys)
+        {
+            changes.AddStatement(Target.Table, keys, deletes: Cascades);
+        }
+        else
+        {
+            changes.AddStatement(Target.Table, ChangeNotices.UnknownKey, Cascades);
+        }
+
         return changes;
     }
-}
-
-/// <summary>One use of a table in a statement.</summary>
-/// <param name="Table">The table.</param>
-/// <param name="FixedColumns">
-/// The columns that must equal a constant or a parameter, by name, each with a function that returns that value.
-/// </param>
-internal sealed record TableAccess(ITable Table, Dictionary<string, Func<DbCommand, object?>> FixedColumns)
-{
-    /// <summary>Returns the key of the only row that a command can access, or null if it can access others.</summary>
-    public string? FindKey(DbCommand command) =>
-        RowKey.TryFormat(Table, column => FixedColumns.GetValueOrDefault(column.Name)?.Invoke(command));
 }

@@ -1,11 +1,9 @@
-using System.Data.Common;
 using System.Diagnostics.CodeAnalysis;
 using System.Linq.Expressions;
 using Microsoft.EntityFrameworkCore;
 using Microsoft.EntityFrameworkCore.Metadata;
 using Microsoft.EntityFrameworkCore.Query.SqlExpressions;
 using Microsoft.EntityFrameworkCore.Storage;
-using Pinyon.EntityFrameworkCore.Tags;
 
 namespace Pinyon.EntityFrameworkCore.Queries;
 
@@ -28,8 +26,10 @@ internal sealed class FootprintAnalyzer(ISqlGenerationHelper sql) : ExpressionVi
 
     /// <summary>The names of the seemingly built-in functions in the statement, and its literal fragments.</summary>
     private readonly HashSet<string> _terms = new(StringComparer.OrdinalIgnoreCase);
-    private SqlExpression? _predicate;
     private bool _readsUnknownTables;
+
+    /// <summary>The scope of the subqueries in the expression that is being visited.</summary>
+    private SelectScope _scope = SelectScope.Statement;
 
     public CommandFootprint Analyze(Expression statement) => statement switch
     {
@@ -41,15 +41,11 @@ internal sealed class FootprintAnalyzer(ISqlGenerationHelper sql) : ExpressionVi
 
     protected override Expression VisitExtension(Expression node)
     {
-        SqlExpression? outerPredicate = _predicate;
         switch (node)
         {
             case SelectExpression select:
-                _predicate = select.Predicate;
-                break;
-            case TableExpression table when FindAccess(table, _predicate) is { } access:
-                _reads.Add(access);
-                break;
+                VisitSelect(select, _scope);
+                return node;
             case SqlFunctionExpression { IsBuiltIn: true } function:
                 _terms.Add(function.Name);
                 break;
@@ -59,27 +55,49 @@ internal sealed class FootprintAnalyzer(ISqlGenerationHelper sql) : ExpressionVi
             case SqlFragmentExpression fragment:
                 _terms.Add(fragment.Sql);
                 break;
-            case JoinExpressionBase or SetOperationBase or ValuesExpression:
+            case SetOperationBase or ValuesExpression:
                 break;
             case TableExpressionBase or SqlFunctionExpression: // Raw SQL, a view or a user-defined function.
                 _readsUnknownTables = true;
                 break;
         }
 
-        base.VisitExtension(node);
-        _predicate = outerPredicate;
-        return node;
+        return base.VisitExtension(node);
     }
 
-    private static IEnumerable<(SqlExpression Left, SqlExpression Right)> GetEqualities(SqlExpression? predicate) =>
-        predicate switch
+    // Returns null for a view, and for a table without a key, because models often map views that way.
+    private static ITable? FindTable(TableExpressionBase source) =>
+        source is TableExpression { Table: ITable { PrimaryKey: not null } table } ? table : null;
+
+    private void VisitSelect(SelectExpression select, SelectScope scope)
+    {
+        SelectScope previous = _scope;
+        var hidden = SelectScope.Hidden(scope.FindParent);
+        var analysis = new SelectAnalysis(select, scope, sql);
+        foreach (TableExpressionBase source in select.Tables)
         {
-            SqlBinaryExpression { OperatorType: ExpressionType.AndAlso } both =>
-                GetEqualities(both.Left).Concat(GetEqualities(both.Right)),
-            SqlBinaryExpression { OperatorType: ExpressionType.Equal } equal =>
-                [(equal.Left, equal.Right), (equal.Right, equal.Left)],
-            _ => [],
-        };
+            TableExpressionBase joined = SelectAnalysis.Unwrap(source);
+            if (FindTable(joined) is { } table) _reads.Add(analysis.GetAccess(source, table));
+            else Visit(joined, joined is SelectExpression ? analysis.GetScope(source) : hidden);
+            Visit((source as PredicateJoinExpressionBase)?.JoinPredicate, hidden);
+        }
+
+        foreach ((int index, ProjectionExpression projection) in select.Projection.Index())
+        {
+            Visit(projection.Expression, analysis.GetScope(index, projection));
+        }
+
+        Expression?[] clauses =
+            [select.Predicate, .. select.GroupBy, select.Having, .. select.Orderings, select.Limit, select.Offset];
+        foreach (Expression? clause in clauses) Visit(clause, hidden);
+        _scope = previous;
+    }
+
+    private void Visit(Expression? node, SelectScope scope)
+    {
+        _scope = scope;
+        Visit(node);
+    }
 
     private CommandFootprint AnalyzeSelect(SelectExpression select)
     {
@@ -87,7 +105,8 @@ internal sealed class FootprintAnalyzer(ISqlGenerationHelper sql) : ExpressionVi
         if (_readsUnknownTables || _reads.Count == 0) return CommandFootprint.Unknown;
 
         IModel model = _reads[0].Table.Model.Model;
-        return model.GetDbFunctions().Any(MayBeCalled) ? CommandFootprint.Unknown : new CommandFootprint(_reads);
+        if (model.GetDbFunctions().Any(MayBeCalled)) return CommandFootprint.Unknown;
+        return new CommandFootprint(_reads) { IsOrdered = select.Orderings.Count > 0 };
     }
 
     // A custom translation can turn a function of the model into any SQL, which then looks built-in.
@@ -115,37 +134,11 @@ internal sealed class FootprintAnalyzer(ISqlGenerationHelper sql) : ExpressionVi
             : CommandFootprint.Unknown;
     }
 
-    private CommandFootprint AnalyzeWrite(TableExpression table, SqlExpression? predicate, bool cascades) =>
-        CommandFootprint.Unknown with { Target = FindAccess(table, predicate), Cascades = cascades };
-
-    // Returns null for a view, and for a table without a key, because models often map views that way.
-    private TableAccess? FindAccess(TableExpression source, SqlExpression? predicate)
+    private CommandFootprint AnalyzeWrite(TableExpression source, SqlExpression? predicate, bool cascades)
     {
-        if (source.Table is not ITable { PrimaryKey: not null } table) return null;
+        if (FindTable(source) is not { } table) return CommandFootprint.Unknown;
 
-        var access = new TableAccess(table, FixedColumns: []);
-        foreach ((SqlExpression left, SqlExpression right) in GetEqualities(predicate))
-        {
-            if (left is not ColumnExpression column || column.TableAlias != source.Alias) continue;
-            if (CreateValueGetter(right) is { } getValue) access.FixedColumns[column.Name] = getValue;
-        }
-
-        return access;
-    }
-
-    private Func<DbCommand, object?>? CreateValueGetter(SqlExpression operand)
-    {
-        switch (operand)
-        {
-            case SqlConstantExpression constant:
-                object? value = RowKey.ToProviderValue(constant.Value, constant.TypeMapping);
-                return _ => value;
-            case SqlParameterExpression parameter:
-                string name = sql.GenerateParameterName(parameter.Name);
-                return command => command.Parameters.Cast<DbParameter>()
-                    .FirstOrDefault(each => each.ParameterName == name)?.Value;
-            default:
-                return null;
-        }
+        var target = new TableAccess(table, SelectAnalysis.FindFixedColumns(source.Alias, predicate, sql), null);
+        return CommandFootprint.Unknown with { Target = target, Cascades = cascades };
     }
 }

@@ -1,23 +1,45 @@
 using System.Linq.Expressions;
 using System.Runtime.CompilerServices;
+using System.Text.RegularExpressions;
 using Microsoft.EntityFrameworkCore.Query;
 using Microsoft.EntityFrameworkCore.Storage;
+using Pinyon.EntityFrameworkCore.Drivers;
 
 namespace Pinyon.EntityFrameworkCore.Queries;
 
 /// <summary>Decorates the provider's SQL generator, and remembers the footprint of each generated statement.</summary>
 /// <remarks>
 /// A footprint belongs to the string instance that holds the SQL, so it lives as long as EF Core caches the statement.
-/// A query that an interceptor has rewritten is another instance, and therefore counts as raw SQL.
+/// A query that an interceptor has rewritten counts as raw SQL, unless it has only put comments around the SQL.
 /// </remarks>
-internal sealed class FootprintRecorder(IQuerySqlGeneratorFactory inner, QuerySqlGeneratorDependencies dependencies)
-    : IQuerySqlGeneratorFactory
+internal sealed partial class FootprintRecorder(
+    IQuerySqlGeneratorFactory inner, QuerySqlGeneratorDependencies dependencies) : IQuerySqlGeneratorFactory
 {
     private static readonly ConditionalWeakTable<string, CommandFootprint> Footprints = [];
 
-    /// <summary>Returns the footprint of a statement, which is unknown unless it stems from a LINQ query.</summary>
-    public static CommandFootprint Find(string sql) =>
-        Footprints.TryGetValue(sql, out CommandFootprint? footprint) ? footprint : CommandFootprint.Unknown;
+    // Only PostgreSQL nests comments, and MySQL executes those that begin with an exclamation mark.
+    [GeneratedRegex(
+        @"\A(?>[\s;]|--[^\r\n]*\r?\n|/\*(?!M?!)(?>(?!/\*|\*/)[\s\S])*\*/)*\z",
+        RegexOptions.ExplicitCapture,
+        Timeout.Infinite)]
+    private static partial Regex Comments { get; }
+
+    /// <summary>Returns the footprint of a statement, whose tables are unknown unless it stems from LINQ.</summary>
+    public static CommandFootprint Find(string sql) => Footprints.TryGetValue(sql, out CommandFootprint? footprint)
+        ? footprint
+        : CommandFootprint.Unknown with { ReadsClock = DatabaseClock.IsReadBy(sql) };
+
+    /// <summary>Returns the footprint of a statement that interceptors may have changed.</summary>
+    /// <param name="generated">The SQL that EF Core has generated.</param>
+    /// <param name="sent">The SQL that was sent to the database.</param>
+    public static CommandFootprint Find(string generated, string sent)
+    {
+        int start = ReferenceEquals(generated, sent) ? -1 : sent.IndexOf(generated, StringComparison.Ordinal);
+        bool hasOnlyComments = start >= 0
+            && Comments.IsMatch(sent.AsSpan(0, start))
+            && Comments.IsMatch($"{sent.AsSpan(start + generated.Length)}\n");
+        return Find(hasOnlyComments ? generated : sent);
+    }
 
     public QuerySqlGenerator Create() => new RecordingGenerator(inner.Create(), dependencies);
 
@@ -28,7 +50,9 @@ internal sealed class FootprintRecorder(IQuerySqlGeneratorFactory inner, QuerySq
         {
             IRelationalCommand command = inner.GetCommand(queryExpression);
             var analyzer = new FootprintAnalyzer(Dependencies.SqlGenerationHelper);
-            Footprints.AddOrUpdate(command.CommandText, analyzer.Analyze(queryExpression));
+            bool readsClock = DatabaseClock.IsReadBy(command.CommandText);
+            CommandFootprint footprint = analyzer.Analyze(queryExpression) with { ReadsClock = readsClock };
+            Footprints.AddOrUpdate(command.CommandText, footprint);
             return command;
         }
     }

@@ -1,7 +1,4 @@
-using System.Runtime.CompilerServices;
-using Microsoft.EntityFrameworkCore;
 using Microsoft.EntityFrameworkCore.ChangeTracking.Internal;
-using Microsoft.EntityFrameworkCore.Infrastructure;
 using Microsoft.EntityFrameworkCore.Metadata;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
@@ -13,23 +10,24 @@ using Pinyon.AspNetCore.Hybrid.Calls;
 namespace Pinyon.EntityFrameworkCore.Queries;
 
 /// <summary>
-/// Extends a context's change tracker to detect a factory that reads through the context while it tracks entities from
+/// Extends a context's change tracker to detect a factory that looks up entities there while it tracks some from
 /// before the factory. EF Core returns such entities as they are, although they may be old or have unsaved changes.
 /// </summary>
 internal sealed class TrackedEntityDetector(StateManagerDependencies dependencies) : StateManager(dependencies)
 {
-    /// <summary>The factories that have read through the context since it was created or taken from its pool.</summary>
-    private ConditionalWeakTable<EntryDependencies, object?>? _readers;
-
     /// <summary>The EF Core service that this class replaces.</summary>
     public static Type ServiceType => typeof(IStateManager);
 
     public static void AddTo(IServiceCollection services) =>
         services.Replace(ServiceDescriptor.Scoped<IStateManager, TrackedEntityDetector>());
 
-    /// <summary>Checks a context that is about to run a query.</summary>
-    public static void OnQuery(DbContext context) =>
-        ((TrackedEntityDetector)context.GetService<IStateManager>()).OnRead();
+    // Called for each entity that a tracking query returns. Other queries do not involve the change tracker.
+    public override InternalEntityEntry? TryGetEntry(
+        IKey key, object?[] keyValues, bool throwOnNullKey, out bool hasNullKey)
+    {
+        OnRead();
+        return base.TryGetEntry(key, keyValues, throwOnNullKey, out hasNullKey);
+    }
 
     // Called by DbSet.Find.
     public override InternalEntityEntry? TryGetEntry(IKey key, IReadOnlyList<object?> keyValues)
@@ -52,24 +50,15 @@ internal sealed class TrackedEntityDetector(StateManagerDependencies dependencie
         return base.GetNonDeletedEntities<TEntity>();
     }
 
-    public override void ResetState()
-    {
-        _readers = null;
-        base.ResetState();
-    }
-
     private void OnRead()
     {
-        if (FactoryScope.Dependencies is not { } reader) return;
-
-        _readers ??= [];
-        bool isFirstRead = _readers.TryAdd(reader, null);
-        if (!isFirstRead || Count == 0) return;
+        if (FactoryScope.Dependencies is not { } reader || !reader.IsFirstUse(this) || Count == 0) return;
 
         string example = Entries.First().EntityType.ShortName();
         reader.Add(Dependency.Unshareable(
-            $"The factory read through a {Context.GetType().Name} that already tracked entities, such as {example}, "
-            + "which may be old or have unsaved changes. Give the factory its own context from IDbContextFactory, or "
-            + "use AsNoTracking in the earlier queries."));
+            "tracked_entities",
+            $"The factory used Find, Local or a tracking query on a {Context.GetType().Name} that already tracked "
+            + $"entities, such as {example}, which may be old or have unsaved changes. Use AsNoTracking in the "
+            + "factory, or give it its own context from IDbContextFactory."));
     }
 }

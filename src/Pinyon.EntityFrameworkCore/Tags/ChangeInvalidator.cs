@@ -1,25 +1,35 @@
+using System.Runtime.CompilerServices;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
+using Pinyon.AspNetCore.Hybrid;
 using Pinyon.AspNetCore.Hybrid.Calls;
 using Pinyon.FrontEnds;
 
 namespace Pinyon.EntityFrameworkCore.Tags;
 
-/// <summary>Removes the tags of committed changes from every <c>HybridCache</c> that tracks dependencies.</summary>
+/// <summary>
+/// Removes the tags of committed changes from every <c>HybridCache</c> that tracks dependencies, and from the output
+/// cache.
+/// </summary>
 /// <remarks>The methods never throw and cannot be cancelled, because the data has already changed.</remarks>
-internal sealed partial class ChangeInvalidator(IServiceProvider services, ILoggerFactory loggers)
+internal sealed partial class ChangeInvalidator(
+    IServiceProvider services, DependencyReporter notices, ILoggerFactory loggers)
 {
     private readonly NonThrowingLogger _logger = new(loggers.CreateLogger("Pinyon.EntityFrameworkCore"));
+    private StrongBox<CancellationToken>? _joinTimeout;
     private bool _isFailing;
 
     /// <summary>The names of the cache groups from which tags are removed, in order.</summary>
-    public IEnumerable<string> GroupNames => Caches.Select(cache => cache.GroupName).Order(StringComparer.Ordinal);
+    public IEnumerable<string> GroupNames =>
+        Groups.Select(group => group.Api.Options.Name).Order(StringComparer.Ordinal);
 
     // Resolved on first use, so that a tool that only inspects a database context does not create a node.
-    private ClusterHybridCache[] Caches => field ??= [.. services.GetServices<PinyonHybridCache>()
-        .Concat(services.GetKeyedServices<PinyonHybridCache>(KeyedService.AnyKey))
-        .OfType<ClusterHybridCache>()
-        .Where(cache => cache.TracksDependencies)];
+    private ClusterHybridCache[] Caches => field ??= ClusterHybridCache.FindTracking(services);
+
+    private DependentPages? Pages => field ??= services.GetService<DependentPages>();
+
+    private CacheGroup[] Groups =>
+        field ??= [.. Caches.Select(cache => cache.Group).Append(Pages?.Group).OfType<CacheGroup>()];
 
     /// <summary>Removes the tags of the changes, if there are any, and blocks until that has ended.</summary>
     public void Invalidate(ChangeSet? changes)
@@ -34,25 +44,48 @@ internal sealed partial class ChangeInvalidator(IServiceProvider services, ILogg
         if (changes is not { IsEmpty: false }) return true;
 
         CallerContext.LeaveInAsyncMethod();
+        CancellationToken stopWaiting = default;
         try
         {
-            List<string> tags = changes.GetTags();
-            await Task.WhenAll(Caches.Select(cache => cache.RemoveByTagAsync(tags, CancellationToken.None).AsTask()));
+            string[] tags = changes.GetTags();
+            stopWaiting = GetJoinTimeout();
+            Task entries = Task.WhenAll(Caches.Select(cache => cache.RemoveEntriesAsync(tags, stopWaiting)));
+            await (Pages?.RemoveAfterAsync(entries, tags, stopWaiting) ?? entries);
             _isFailing = false;
             return true;
         }
         catch (Exception exception)
         {
-            if (!Interlocked.Exchange(ref _isFailing, true)) LogFailure(_logger, exception);
+            if (Interlocked.Exchange(ref _isFailing, true)) return false;
+            if (stopWaiting.CanBeCanceled) LogCommitBeforeJoin(_logger);
+            else LogFailure(_logger, exception);
             return false;
+        }
+        finally
+        {
+            foreach (DependencyNotice notice in changes.Notices) notices.Count(notice);
         }
     }
 
-    /// <inheritdoc cref="ClusterHybridCache.AllowRemovalOverlap"/>
-    public void AllowOverlap() => Array.ForEach(Caches, cache => cache.AllowRemovalOverlap());
+    /// <summary>Lets the next removal start without waiting for one that is running on this node.</summary>
+    public void AllowOverlap() => Array.ForEach(Groups, group => group.Api.Removals.AllowOverlap());
+
+    // All commits before the join share one request timeout, so that an application that seeds its database can start.
+    private CancellationToken GetJoinTimeout()
+    {
+        if (Array.Find(Groups, group => group.Api.L2.IsJoining) is not { Api: var joining }) return default;
+
+        return LazyInitializer.EnsureInitialized(ref _joinTimeout, () => new(
+            new CancellationTokenSource(joining.CreateDeadline().Remaining, joining.L2.TimeProvider).Token)).Value;
+    }
 
     [LoggerMessage(800, LogLevel.Warning,
         "A database change was committed, but the cache could not remove its entries. Other instances can serve them "
         + "until this instance has replayed the removal. Check that the cluster's members are reachable.")]
     private static partial void LogFailure(ILogger logger, Exception exception);
+
+    [LoggerMessage(801, LogLevel.Warning,
+        "A database change was committed before this instance has joined its cluster. Other instances can serve the "
+        + "affected entries until it joins. It removes them before it reports that it is ready.")]
+    private static partial void LogCommitBeforeJoin(ILogger logger);
 }

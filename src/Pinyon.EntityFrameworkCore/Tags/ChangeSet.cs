@@ -1,76 +1,171 @@
 using Microsoft.EntityFrameworkCore.Metadata;
+using Pinyon.AspNetCore.Hybrid;
 
 namespace Pinyon.EntityFrameworkCore.Tags;
 
-/// <summary>The changed rows of one database, in memory that is bounded for each table.</summary>
+/// <summary>The changed rows of one database and their new values, in memory that is bounded for each table.</summary>
 /// <param name="database">The name of the database.</param>
 internal sealed class ChangeSet(string database)
 {
-    /// <summary>The keys of the changed rows by table name. A null key stands for unknown rows.</summary>
-    private readonly Dictionary<string, HashSet<string?>> _rows = new(StringComparer.Ordinal);
+    private readonly Dictionary<string, TableChanges> _tables = new(StringComparer.Ordinal);
 
+    // The tables whose cascades and triggers have been followed.
     private readonly HashSet<ITable> _cascadeSources = [];
+    private readonly HashSet<ITable> _triggerSources = [];
 
-    /// <summary>Whether any row of any table may have changed.</summary>
-    public bool HasUnknownTables { get; private set; }
+    /// <summary>Says why any row of any table may have changed, or is null.</summary>
+    private DependencyNotice? _unknownTables;
 
-    public bool IsEmpty => _rows.Count == 0 && !HasUnknownTables;
+    public bool IsEmpty => _tables.Count == 0 && _unknownTables is null;
+
+    /// <summary>The keys of the inserted or updated rows whose new values are still missing, by table.</summary>
+    public IEnumerable<IGrouping<ITable, string>> UnreadRows => _tables.Values
+        .Where(table => _unknownTables is null && table.UnknownRows is null)
+        .SelectMany(table => table.UnreadRows)
+        .GroupBy(row => row.Table, row => row.Key);
+
+    /// <summary>Explains each change that invalidates more than its own rows and values.</summary>
+    public IEnumerable<DependencyNotice> Notices => _unknownTables is { } notice
+        ? [notice]
+        : _tables.Select(each => each.Value.Notice is { } broad ? broad with { Table = each.Key } : null)
+            .OfType<DependencyNotice>();
 
     /// <summary>Records that any row of any table may have changed.</summary>
-    public void AddUnknownTables() => HasUnknownTables = true;
+    public void AddUnknownTables(DependencyNotice cause) => _unknownTables ??= cause;
 
     /// <summary>Returns whether any row of a table already counts as changed.</summary>
-    public bool HasUnknownRows(string table) => _rows.GetValueOrDefault(table)?.Contains(null) is true;
+    public bool HasUnknownRows(string table) => _tables.GetValueOrDefault(table)?.UnknownRows is not null;
 
-    /// <summary>Records a change to one row, or to unknown rows if <paramref name="key"/> is null.</summary>
-    public void AddRow(string table, string? key)
+    /// <summary>Records that any row of a table may have changed.</summary>
+    public void AddUnknownRows(string table, DependencyNotice cause) => GetTable(table).UnknownRows ??= cause;
+
+    /// <summary>Records a change to a row that is deleted, or whose new values the caller adds.</summary>
+    public void AddRow(ITable table, string key) => GetTable(table.Name).AddRow((table, key), isUnread: false);
+
+    /// <summary>Records the new value of a changed row's column.</summary>
+    public void AddValue(string table, string column, string value) => GetTable(table).AddValue((column, value));
+
+    /// <summary>Records that a changed row has a new value that is unknown.</summary>
+    public void AddUnknownValue(string table) => GetTable(table).HasUnknownValues = true;
+
+    /// <summary>Records that the values of all <see cref="UnreadRows"/> of a table have been added.</summary>
+    public void MarkRead(ITable table) => GetTable(table.Name).UnreadRows.RemoveWhere(row => row.Table == table);
+
+    /// <summary>Records a statement's change to known rows, and the changes that the database derives.</summary>
+    public void AddStatement(ITable table, IEnumerable<string> keys, bool deletes)
     {
-        if (HasUnknownRows(table)) return;
-        if (!_rows.TryGetValue(table, out HashSet<string?>? keys)) _rows[table] = keys = [];
-
-        keys.Add(key);
-        if (key is null || keys.Count > DatabaseTags.MaxRows) _rows[table] = [null];
+        foreach (string key in keys) GetTable(table.Name).AddRow((table, key), isUnread: !deletes);
+        AddDerivedChanges(table, cascades: deletes);
     }
 
-    /// <summary>Records a statement's change, and the changes that the database may derive from it.</summary>
+    /// <summary>Records a statement's change to unknown rows, and the changes that the database derives.</summary>
     /// <param name="table">The changed table.</param>
-    /// <param name="key">The key of the changed row, or null for unknown rows.</param>
-    /// <param name="cascades">Whether the statement deletes rows or changes their keys.</param>
-    public void AddStatement(ITable table, string? key, bool cascades)
+    /// <param name="cause">Says why the rows are unknown.</param>
+    /// <param name="cascades">Whether the statement may delete rows or change their keys.</param>
+    public void AddStatement(ITable table, DependencyNotice cause, bool cascades)
     {
-        AddRow(table.Name, key);
-        if (table.Triggers.Any()) AddUnknownTables();
+        AddUnknownRows(table.Name, cause);
+        AddDerivedChanges(table, cascades);
+    }
+
+    /// <summary>Records any change to the tables that were declared for a raw command or a trigger.</summary>
+    public void AddDeclared(ITable[] tables)
+    {
+        foreach (ITable table in tables) AddStatement(table, ChangeNotices.Declared, cascades: true);
+    }
+
+    public void UnionWith(ChangeSet other)
+    {
+        _unknownTables ??= other._unknownTables;
+        foreach ((string name, TableChanges changes) in other._tables) GetTable(name).UnionWith(changes);
+    }
+
+    /// <summary>Returns the tags of all queries that the changes can affect.</summary>
+    public string[] GetTags()
+    {
+        var names = new DatabaseTags(database);
+        if (_unknownTables is not null) return [names.WholeDatabase];
+
+        IEnumerable<string> tags = _tables.SelectMany(each => each.Value.GetTags(names, each.Key));
+        return [names.AnyTable, .. tags.Distinct(StringComparer.Ordinal)];
+    }
+
+    private TableChanges GetTable(string name) =>
+        _tables.TryGetValue(name, out TableChanges? changes) ? changes : _tables[name] = new TableChanges();
+
+    private void AddDerivedChanges(ITable table, bool cascades)
+    {
+        if (_triggerSources.Add(table))
+        {
+            foreach (ITable[]? declared in table.Triggers.Select(ChangeDeclarations.Find))
+            {
+                if (declared is null) AddUnknownTables(ChangeNotices.Trigger with { Table = table.Name });
+                else AddDeclared(declared);
+            }
+        }
+
         if (!cascades || !_cascadeSources.Add(table)) return;
 
         // Follow every foreign key, because the database can cascade where the model says that it does not.
         foreach (IForeignKeyConstraint foreignKey in table.ReferencingForeignKeyConstraints)
         {
-            AddStatement(foreignKey.Table, key: null, cascades: true);
+            AddStatement(foreignKey.Table, ChangeNotices.Cascade, cascades: true);
         }
     }
 
-    public void UnionWith(ChangeSet other)
+    /// <summary>The changes to all tables that have one name.</summary>
+    private sealed class TableChanges
     {
-        HasUnknownTables |= other.HasUnknownTables;
-        foreach ((string table, HashSet<string?> keys) in other._rows)
+        private readonly HashSet<(ITable Table, string Key)> _rows = [];
+        private readonly HashSet<(string Column, string Value)> _values = [];
+
+        public HashSet<(ITable Table, string Key)> UnreadRows { get; } = [];
+
+        /// <summary>Says why any row may have changed, or is null.</summary>
+        public DependencyNotice? UnknownRows { get; set; }
+
+        public bool HasUnknownValues { get; set; }
+
+        public DependencyNotice? Notice => UnknownRows ?? (LacksValues ? ChangeNotices.UnknownValues : null);
+
+        private bool LacksValues => HasUnknownValues || UnreadRows.Count > 0;
+
+        public void AddRow((ITable Table, string Key) row, bool isUnread)
         {
-            foreach (string? key in keys) AddRow(table, key);
+            if (UnknownRows is not null) return;
+
+            _rows.Add(row);
+            if (isUnread) UnreadRows.Add(row);
+            if (_rows.Count > DatabaseTags.MaxRows) UnknownRows = ChangeNotices.ManyRows;
         }
-    }
 
-    /// <summary>Returns the tags of all queries that the changes can affect.</summary>
-    public List<string> GetTags()
-    {
-        var names = new DatabaseTags(database);
-        if (HasUnknownTables) return [names.WholeDatabase];
-
-        List<string> tags = [names.AnyTable];
-        foreach ((string table, HashSet<string?> keys) in _rows)
+        public void AddValue((string Column, string Value) value)
         {
-            tags.Add(names.AnyRow(table));
-            tags.AddRange(keys.Select(key => key is null ? names.WholeTable(table) : names.Row(table, key)));
+            if (!HasUnknownValues) _values.Add(value);
+            if (_values.Count > DatabaseTags.MaxValues) HasUnknownValues = true;
         }
 
-        return tags;
+        public void UnionWith(TableChanges other)
+        {
+            UnknownRows ??= other.UnknownRows;
+            HasUnknownValues |= other.HasUnknownValues;
+            foreach ((ITable, string) row in other._rows) AddRow(row, other.UnreadRows.Contains(row));
+            foreach ((string, string) value in other._values) AddValue(value);
+        }
+
+        public List<string> GetTags(DatabaseTags names, string table)
+        {
+            if (UnknownRows is not null) return [names.AnyRow(table), names.WholeTable(table)];
+
+            List<string> tags = [names.AnyRow(table), .. _rows.Select(row => names.Row(table, row.Key))];
+            tags.AddRange(_rows
+                .Where(row => row.Table.PrimaryKey!.Columns.Count > 1)
+                .SelectMany(row => RowKey.Split(row.Table, row.Key))
+                .Select(part => names.Value(table, part.Column.Name, part.Value)));
+            tags.AddRange(LacksValues
+                ? [names.AnyValue(table)]
+                : _values.Select(each => names.Value(table, each.Column, each.Value)));
+            return tags;
+        }
     }
 }

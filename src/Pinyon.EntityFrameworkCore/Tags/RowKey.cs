@@ -1,38 +1,29 @@
-using System.Globalization;
 using Microsoft.EntityFrameworkCore.Metadata;
-using Microsoft.EntityFrameworkCore.Storage;
 
 namespace Pinyon.EntityFrameworkCore.Tags;
 
 /// <summary>Formats primary keys so that keys that are equal in the database have the same text.</summary>
-/// <remarks>
-/// Only integers and GUIDs qualify. A database can consider two different strings, decimals or times equal, because of
-/// its collation, padding or precision.
-/// </remarks>
 internal static class RowKey
 {
+    private const char Separator = ',';
+
+    /// <summary>Returns the columns of a table's primary key, in the order of their values in a key's text.</summary>
+    public static IColumn[] GetColumns(ITable table) =>
+        [.. (table.PrimaryKey?.Columns ?? []).OrderBy(column => column.Name, StringComparer.OrdinalIgnoreCase)];
+
     /// <summary>Returns the text of a row's primary key, or null if the row cannot be identified.</summary>
     /// <param name="table">The row's table.</param>
-    /// <param name="getValue">Returns a key column's value after any conversion, or null if it is unknown.</param>
-    public static string? TryFormat(ITable table, Func<IColumn, object?> getValue)
+    /// <param name="getValue">Returns a key column's <see cref="TagValue"/>, or null if it is unknown.</param>
+    public static string? TryFormat(ITable table, Func<IColumn, string?> getValue)
     {
-        if (table.PrimaryKey is not { } key) return null;
-
-        string?[] parts = [.. key.Columns
-            .OrderBy(column => column.Name, StringComparer.OrdinalIgnoreCase)
-            .Select(column => TryFormatValue(getValue(column)))];
-        return parts.Contains(null) ? null : string.Join(',', parts);
+        string?[] parts = Array.ConvertAll(GetColumns(table), column => getValue(column));
+        return parts.Length == 0 || parts.Contains(null) ? null : Join(parts!);
     }
 
-    /// <summary>Applies any value converter of a mapping. Returns null if the converter takes another type.</summary>
-    public static object? ToProviderValue(object? value, RelationalTypeMapping? mapping)
-    {
-        if (mapping?.Converter is not { } converter) return value;
-        return converter.ModelClrType.IsInstanceOfType(value) ? converter.ConvertToProvider(value) : null;
-    }
+    /// <summary>Returns the text of a key with the given values of <see cref="GetColumns"/>.</summary>
+    public static string Join(params IEnumerable<string> parts) => string.Join(Separator, parts);
 
-    private static string? TryFormatValue(object? value) =>
-        value is Guid or int or long or short or byte or uint or ushort or sbyte
-            ? Convert.ToString(value, CultureInfo.InvariantCulture)
-            : null;
+    /// <summary>Returns the columns and values in the text of a key.</summary>
+    public static IEnumerable<(IColumn Column, string Value)> Split(ITable table, string key) =>
+        GetColumns(table).Zip(key.Split(Separator));
 }

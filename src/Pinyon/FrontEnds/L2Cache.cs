@@ -40,6 +40,9 @@ internal sealed class L2Cache(RequestRouter router, ILoadLeases leases, ViewPubl
     /// <inheritdoc cref="ViewPublisher.IsDisconnectedClient"/>
     public bool IsDisconnected => views.IsDisconnectedClient;
 
+    /// <summary>Whether this node is a member that has not joined its cluster yet.</summary>
+    public bool IsJoining => !node.IsClient && !node.StartGate.IsOpen;
+
     public BackgroundTasks Tasks => node.Tasks;
 
     public GroupCounters Counters => router.LocalGroup.Counters;

@@ -20,7 +20,7 @@ internal sealed class NodeHealth(
 
     private readonly NodeHealthLogger _log = new(node.Logger, source, node.DescribeOption);
     private readonly DroppedEntryMonitor _droppedEntries = new();
-    private volatile bool _hasImportedSlots;
+    private volatile bool _hasBeenReady;
 
     /// <summary>Receives the refusals of the front ends' connection limits.</summary>
     public RefusalMonitor Refusals { get; } = new(node.Time);
@@ -43,15 +43,15 @@ internal sealed class NodeHealth(
     public string? DiscoveryProblem => (views.Membership as IDiscoveryHealth)?.Problem;
 
     /// <summary>
-    /// Returns whether this node has received the slots that were assigned to it when it joined, and has finished
-    /// waiting for silent members. Once true, the result stays true during the imports that later membership changes
-    /// cause.
+    /// Returns whether this node has received the slots that were assigned to it when it joined, has finished waiting
+    /// for silent members, and has replayed the removals from before its join. Once true, the result stays true.
     /// </summary>
-    public bool HasImportedInitialSlots()
+    public bool HasFinishedJoining()
     {
-        if (_hasImportedSlots) return true;
-        if (!slots.MayShareSlots() && views.Current.States.Importing.IsEmpty) _hasImportedSlots = true;
-        return _hasImportedSlots;
+        if (_hasBeenReady) return true;
+        if (slots.MayShareSlots() || !views.Current.States.Importing.IsEmpty) return false;
+        if (node.IsClient || CountPendingRemovals() == 0) _hasBeenReady = true;
+        return _hasBeenReady;
     }
 
     /// <summary>Runs <paramref name="action"/> when this node has joined and imported its slots.</summary>
@@ -62,7 +62,7 @@ internal sealed class NodeHealth(
         async Task RunAsync()
         {
             await node.StartGate.Opened;
-            while (!HasImportedInitialSlots()) await Task.Delay(PollInterval, node.TimeProvider, node.Tasks.Stopping);
+            while (!HasFinishedJoining()) await Task.Delay(PollInterval, node.TimeProvider, node.Tasks.Stopping);
             if (!IsLeaving && !IsSeparated) action();
         }
     }
@@ -78,7 +78,7 @@ internal sealed class NodeHealth(
                 $"{foreignNode} No data is exchanged with it. Check the cluster name and the configured addresses.");
         }
 
-        if (groups.All.Sum(group => group.Invalidator.PendingRemovals.Count) is > 0 and var pending)
+        if (CountPendingRemovals() is > 0 and var pending)
         {
             yield return new(
                 HealthProblem.PendingRemovals,
@@ -130,9 +130,11 @@ internal sealed class NodeHealth(
         _droppedEntries.Check(now.Migration.EntriesDropped, node.Time.Now);
         members.Check();
         source.ReplicaMonitor.Check();
-        if (node.StartGate.IsOpen) HasImportedInitialSlots(); // Records the import even if no probe asks.
+        if (node.StartGate.IsOpen) HasFinishedJoining(); // Records the import even if no probe asks.
         if (slots.HasStarted && !IsLeaving) _log.LogImportProgress(now.Migration.SlotsImporting);
     }
 
     private IEnumerable<string> Find(Func<LocalGroup, string?> problem) => groups.All.Select(problem).OfType<string>();
+
+    private int CountPendingRemovals() => groups.All.Sum(group => group.Invalidator.PendingRemovals.Count);
 }

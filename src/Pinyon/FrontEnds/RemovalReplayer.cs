@@ -27,6 +27,9 @@ internal sealed class RemovalReplayer(
 
     public bool HasPending => Pending.Count > 0;
 
+    /// <summary>Runs after the replay of a clear or a removal by tag, while it still counts as pending.</summary>
+    public Action? OnTagsReplayed { get; set; }
+
     private PendingRemovals Pending
     {
         get => router.LocalGroup.Invalidator.PendingRemovals;
@@ -53,6 +56,10 @@ internal sealed class RemovalReplayer(
 
     /// <summary>Removes a key in the background, because a failed write may have left its old value.</summary>
     public void RemoveLater(CacheKey key) => Enqueue(new PendingRemoval(PeerOperation.Delete, key));
+
+    /// <summary>Removes a tag in the background.</summary>
+    public void RemoveTagLater(string tag) =>
+        Enqueue(new PendingRemoval(PeerOperation.RemoveTag, ItemMapper.ToTagItem(tag).Key));
 
     private async Task RunAsync(PendingRemoval removal, CancellationToken cancellationToken)
     {
@@ -151,6 +158,7 @@ internal sealed class RemovalReplayer(
         try
         {
             await SendAsync(removal, node.Tasks.Stopping);
+            if (removal.Operation.IsBroadcast()) OnTagsReplayed?.Invoke();
             lock (_lock) Pending = Pending.Without(removal);
             return true;
         }

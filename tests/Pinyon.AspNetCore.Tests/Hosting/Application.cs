@@ -54,7 +54,7 @@ internal sealed class Application : ILogger, ILoggerProvider
         }
     }
 
-    private bool IsReady => Node.Api.Health.HasImportedInitialSlots();
+    private bool IsReady => Node.Api.Health.HasFinishedJoining();
 
     public Task StartAsync() => _host.StartAsync(Token);
 

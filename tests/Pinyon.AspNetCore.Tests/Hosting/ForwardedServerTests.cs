@@ -168,7 +168,7 @@ public sealed class ForwardedServerTests : IDisposable
         Application a = await StartServerAsync("a", _portOfA, $"Pinyon:AdvertisedEndpoint=localhost:{_portOfA}");
         Application b = await StartServerAsync(
             "b", _portOfB, $"Pinyon:AdvertisedEndpoint=localhost:{_portOfB}", $"Pinyon:Seeds=localhost:{_portOfA}");
-        await Wait.UntilAsync(() => a.Node.Members.Length == 2 && b.Node.Api.Health.HasImportedInitialSlots());
+        await Wait.UntilAsync(() => a.Node.Members.Length == 2 && b.Node.Api.Health.HasFinishedJoining());
         return (a, b);
     }
 

@@ -222,7 +222,7 @@ public sealed class StartingMemberTests
         await cluster['b'].JoinAsync();
         cluster.SetLinks("a", "b", InProcessLinkState.Up);
 
-        while (!cluster['b'].Api.Health.HasImportedInitialSlots()) await cluster.PassAsync(1);
+        while (!cluster['b'].Api.Health.HasFinishedJoining()) await cluster.PassAsync(1);
 
         (await cluster.GetAsync('b', Key)).ShouldBe("written");
         cluster.ShouldBeSettled("ab");
@@ -250,7 +250,7 @@ public sealed class StartingMemberTests
 
         await cluster.CutOffAsync('a', "b");
 
-        cluster['b'].Api.Health.HasImportedInitialSlots().ShouldBeTrue();
+        cluster['b'].Api.Health.HasFinishedJoining().ShouldBeTrue();
     });
 
     [Fact]
@@ -265,7 +265,7 @@ public sealed class StartingMemberTests
         cluster.Transport.BeforeDelivery = (_, _) => throw new PeerException(PeerFailure.Unreachable, "wrong secret");
         await cluster.PassAsync(120);
 
-        cluster['a'].Api.Health.HasImportedInitialSlots().ShouldBeTrue();
+        cluster['a'].Api.Health.HasFinishedJoining().ShouldBeTrue();
     });
 
     private static async Task JoinUntilReadyAsync(PinyonNode node)

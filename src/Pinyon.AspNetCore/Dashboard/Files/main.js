@@ -5,7 +5,7 @@ import { request, hasToken, signIn } from "./api.js";
 import { drawChart, showTraffic } from "./charts.js";
 import { showKeyLists, showLookup } from "./keys.js";
 import { showRing } from "./ring.js";
-import { bar, byId, bytes, element, named, rate, show, showFacts, sum, visible, whole } from "./view.js";
+import { bar, byId, bytes, counted, element, named, rate, show, showFacts, sum, visible, whole } from "./view.js";
 
 /**
  * Behind a load balancer, responses can come from different nodes. The page keeps showing the same node until this
@@ -62,7 +62,7 @@ async function refreshState() {
     document.title = `${visible(shown.name)} · Pinyon`;
     show("name", visible(shown.name));
     showStatus(shown.status, shown.problem);
-    for (const part of [showRole, showRing, showTraffic, showMemory, showLookup]) part(shown);
+    for (const part of [showRole, showRing, showTraffic, showMemory, showNotices, showLookup]) part(shown);
 }
 
 function showRole({ isClient }) {
@@ -89,6 +89,17 @@ function showMemory({ groups }) {
         bar(group.bytes / total("budget")),
         element("p", "note",
             `${whole(group.entries)} ${group.entries === 1 ? "entry" : "entries"}, ${whole(group.evicted)} evicted`))));
+}
+
+/** Shows why dependency tracking has not cached results, or has invalidated whole tables. */
+function showNotices({ notices }) {
+    byId("notice-card").hidden = notices.length === 0;
+    show("notices", ...notices.map(({ effect, table, message, count }) => element("li", "finding",
+        element("div", "",
+            element("h3", "", effect[0].toUpperCase() + effect.slice(1).replaceAll("_", " ")),
+            " ",
+            element("span", "note", ...table ? [named(table), ", "] : [], counted(count, "time"))),
+        element("p", "message", visible(message)))));
 }
 
 function promptForToken(error) {

@@ -17,9 +17,6 @@ namespace Pinyon.AspNetCore.Hybrid.Calls;
 /// </summary>
 internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
 {
-    /// <summary>The maximum number of keys or tags that one batch removal processes concurrently.</summary>
-    private const int MaxConcurrentRemovals = 64;
-
     private static readonly TimeSpan SweepInterval = TimeSpan.FromSeconds(10);
 
     private readonly CancellationTokenSource _disposed = new();
@@ -37,6 +34,9 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
     private readonly HybridCacheWriter _writer;
     private readonly EntryWatcher _watcher;
     private readonly ITimer _sweepTimer;
+
+    /// <summary>The output cache, if its pages inherit the tags of this cache's entries.</summary>
+    private readonly DependentPages? _pages;
 
     public ClusterHybridCache(CacheGroup group, PinyonHybridCacheOptions options, IServiceProvider services)
     {
@@ -60,7 +60,16 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
         _components = new HybridCacheComponents(group, tiers, _events, options.MaxFactoryTime, _disposed.Token)
         {
             TracksDependencies = options.TrackDependencies,
+            Notices = services.GetRequiredService<DependencyReporter>(),
         };
+
+        // Until a failed removal is replayed, other instances can render pages from the entries that it concerns.
+        if (options.TrackDependencies && services.GetService<DependentPages>() is { } pages && pages.Group != group)
+        {
+            _pages = pages;
+            group.Api.Removals.OnTagsReplayed = () => pages.RemoveLater(PageTag);
+        }
+
         _auditor = l2.Auditor is { } auditor ? new FactoryAuditor(auditor, codecs, _components) : null;
         _reader = new HybridCacheReader(_components, _auditor);
         _writer = new HybridCacheWriter(_components);
@@ -70,10 +79,18 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
         _sweepTimer = _components.Time.CreateTimer(_ => Sweep(tiers), state: null, SweepInterval, SweepInterval);
     }
 
-    /// <inheritdoc cref="PinyonHybridCacheOptions.TrackDependencies"/>
-    public bool TracksDependencies => _components.TracksDependencies;
+    public CacheGroup Group => _components.Group;
 
-    public string GroupName => _components.Group.Api.Options.Name;
+    private string PageTag => DependentPages.GetCacheTag(Group);
+
+    /// <summary>Returns all caches of an application that track dependencies.</summary>
+    public static ClusterHybridCache[] FindTracking(IServiceProvider services) =>
+    [
+        .. services.GetServices<PinyonHybridCache>()
+            .Concat(services.GetKeyedServices<PinyonHybridCache>(KeyedService.AnyKey))
+            .OfType<ClusterHybridCache>()
+            .Where(cache => cache._components.TracksDependencies),
+    ];
 
     public override ValueTask<T> GetOrCreateAsync<TState, T>(
         string key,
@@ -189,20 +206,23 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
     }
 
     public override ValueTask RemoveAsync(IEnumerable<string> keys, CancellationToken cancellationToken = default) =>
-        RemoveEachAsync(keys, RemoveAsync, cancellationToken);
+        WaitAsync(() => BatchRemover.RemoveAsync(Group, [.. keys ?? []], RemoveAsync, default), cancellationToken);
 
-    public override ValueTask RemoveByTagAsync(string tag, CancellationToken cancellationToken = default)
+    public override ValueTask RemoveByTagAsync(string tag, CancellationToken cancellationToken = default) =>
+        _pages is null ? RemoveEntriesAsync(tag, cancellationToken) : RemoveByTagAsync([tag], cancellationToken);
+
+    public override ValueTask RemoveByTagAsync(IEnumerable<string> tags, CancellationToken cancellationToken = default)
     {
-        ThrowIfDisposedOrCancelled(CancellationToken.None);
-        return string.IsNullOrEmpty(tag) ? default : _writer.RemoveByTagAsync(tag, cancellationToken);
+        string[] names = [.. (tags ?? []).Where(tag => !string.IsNullOrEmpty(tag))];
+        string[] pageTags = names.Contains(EntryTagValidator.WildcardTag) ? [PageTag, .. names] : names;
+        return WaitAsync(() => IncludePagesAsync(RemoveEntriesAsync(names, default), pageTags), cancellationToken);
     }
 
-    public override ValueTask RemoveByTagAsync(
-        IEnumerable<string> tags, CancellationToken cancellationToken = default) =>
-        RemoveEachAsync(tags, RemoveByTagAsync, cancellationToken);
-
-    /// <summary>Lets the next tag removal start without waiting for one that is running on this node.</summary>
-    public void AllowRemovalOverlap() => _components.Group.Api.Removals.AllowOverlap();
+    /// <summary>Removes the entries that have any of some tags, but not the pages that were built from them.</summary>
+    /// <param name="tags">The tags.</param>
+    /// <param name="stopWaiting">Leaves the remaining removals to their replay.</param>
+    public Task RemoveEntriesAsync(string[] tags, CancellationToken stopWaiting) =>
+        BatchRemover.RemoveAsync(Group, tags, RemoveEntriesAsync, stopWaiting);
 
     public override ValueTask ExpireAsync(string key, CancellationToken cancellationToken = default) =>
         TryCreateCall(key, null, null, CancellationToken.None) is { } call
@@ -214,7 +234,9 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
         if (!allowFailSafe) return RemoveByTagAsync(EntryTagValidator.WildcardTag, cancellationToken);
 
         ThrowIfDisposedOrCancelled(CancellationToken.None);
-        return _writer.ExpireAllAsync(cancellationToken);
+        if (_pages is null) return _writer.ExpireAllAsync(cancellationToken);
+        return WaitAsync(
+            () => IncludePagesAsync(_writer.ExpireAllAsync(default).AsTask(), [PageTag]), cancellationToken);
     }
 
     public override async ValueTask<IChangeToken> GetChangeTokenAsync(
@@ -247,31 +269,22 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
         TState state, Func<TState, PinyonEntryContext, CancellationToken, ValueTask<T>> factory) =>
         (context, token) => factory(state, context, token);
 
-    private async ValueTask RemoveEachAsync(
-        IEnumerable<string>? names, Func<string, CancellationToken, ValueTask> remove, CancellationToken token)
+    private ValueTask RemoveEntriesAsync(string tag, CancellationToken cancellationToken)
     {
-        CallerContext.LeaveInAsyncMethod();
-        Task removals = RemoveInBatchesAsync([.. names ?? []], remove);
-        await removals.CompletesWithinAsync(Timeout.InfiniteTimeSpan, _components.Time, token);
-        await removals;
+        ThrowIfDisposedOrCancelled(CancellationToken.None);
+        return string.IsNullOrEmpty(tag) ? default : _writer.RemoveByTagAsync(tag, cancellationToken);
     }
 
-    // Continues after a failure, so that every removal is either applied or queued for its replay.
-    private async Task RemoveInBatchesAsync(string[] names, Func<string, CancellationToken, ValueTask> remove)
-    {
-        Task? firstFailure = null;
-        Deadline deadline = _components.Group.Api.CreateDeadline();
-        foreach (string[] batch in names.Chunk(MaxConcurrentRemovals))
-        {
-            bool isOverdue = _components.Tiers.L2.IsDisconnected || deadline.Remaining == TimeSpan.Zero;
-            var stopWaiting = new CancellationToken(canceled: firstFailure is not null && isOverdue);
-            Task removals = _components.Group.Api.Removals.StartTogether(
-                () => Task.WhenAll(batch.Select(async name => await remove(name, stopWaiting))));
-            await removals.CompletesWithinAsync(Timeout.InfiniteTimeSpan, _components.Time, CancellationToken.None);
-            if (!removals.IsCompletedSuccessfully) firstFailure ??= removals;
-        }
+    private Task IncludePagesAsync(Task entries, string[] pageTags) =>
+        _pages?.RemoveAfterAsync(entries, pageTags, CancellationToken.None) ?? entries;
 
-        if (firstFailure is not null) await firstFailure;
+    // Cancellation ends only the wait for the removals, because the caller has already changed its data.
+    private async ValueTask WaitAsync(Func<Task> startRemovals, CancellationToken cancellationToken)
+    {
+        CallerContext.LeaveInAsyncMethod();
+        Task removals = startRemovals();
+        await removals.CompletesWithinAsync(Timeout.InfiniteTimeSpan, _components.Time, cancellationToken);
+        await removals;
     }
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]

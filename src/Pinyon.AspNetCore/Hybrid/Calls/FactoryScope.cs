@@ -31,7 +31,12 @@ internal sealed class FactoryScope(object cache, ICollection<string> keys, Entry
     /// <summary>The dependencies of the innermost running factory, or null if none are being tracked.</summary>
     /// <remarks>Every L1 hit reads this property, so it checks the cheapest conditions first.</remarks>
     public static EntryDependencies? Dependencies =>
-        TrackingCount.Value != 0 && IsThreadInFactory ? Current.Value?._dependencies : null;
+        TrackingCount.Value != 0 && IsThreadInFactory ? Current.Value?.TrackedDependencies : null;
+
+    /// <summary>Returns whether reads are recorded at the moment, or is null if they always are.</summary>
+    public Func<bool>? IsTracking { get; set; }
+
+    private EntryDependencies? TrackedDependencies => IsTracking?.Invoke() is false ? null : _dependencies;
 
     // Mirrors whether Current has a value. A thread-static flag is faster to read than the async context.
     [field: ThreadStatic]
@@ -50,7 +55,12 @@ internal sealed class FactoryScope(object cache, ICollection<string> keys, Entry
     /// <summary>Marks the calling async method as running inside a batch factory for all of the keys.</summary>
     public static FactoryScope Enter(object cache, ICollection<string> keys, EntryDependencies? dependencies)
     {
-        if (dependencies is not null) Interlocked.Increment(ref TrackingCount.Value);
+        if (dependencies is not null)
+        {
+            dependencies.StartedAt = TimeProvider.System.GetUtcNow();
+            Interlocked.Increment(ref TrackingCount.Value);
+        }
+
         return Current.Value = new FactoryScope(cache, keys, dependencies);
     }
 

@@ -22,18 +22,25 @@ internal sealed record HybridCacheComponents(
     /// <inheritdoc cref="PinyonHybridCacheOptions.TrackDependencies"/>
     public bool TracksDependencies { get; init; }
 
+    public required DependencyReporter Notices { get; init; }
+
     /// <summary>Returns empty dependencies for one run of a factory, or null if this cache tracks none.</summary>
-    public EntryDependencies? CreateDependencies() => TracksDependencies ? new EntryDependencies(this) : null;
+    public EntryDependencies? CreateDependencies() => TracksDependencies ? new(this, Tiers.L2.EntryTime) : null;
 
     /// <summary>Returns the dependencies of the factory that is about to read an entry of this cache, if any.</summary>
     public EntryDependencies? BeginNestedRead()
     {
         if (!TracksDependencies || FactoryScope.Dependencies is not { } outer) return null;
 
-        // Two caches remove a tag at different times. In between, one could store a result of the other's old entry.
-        if (!ReferenceEquals(outer.Cache, this))
+        if (outer.Cache is null)
         {
+            outer.Add(new Dependency([DependentPages.GetCacheTag(Group)]));
+        }
+        else if (!ReferenceEquals(outer.Cache, this))
+        {
+            // Two caches remove a tag at different times. In between, one could store a result of the other's entry.
             outer.Add(Dependency.Unshareable(
+                "other_cache",
                 "The factory read an entry of another HybridCache. Keep nested entries in the same cache."));
         }
 

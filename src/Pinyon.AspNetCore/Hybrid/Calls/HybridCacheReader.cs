@@ -106,7 +106,7 @@ internal sealed class HybridCacheReader(HybridCacheComponents components, Factor
 
                 if (!flight.Completed.Task.IsCompleted || callerSequence > flight.ValidThroughSequence) continue;
                 var outcome = (LocalFlightResult<T>)await flight.Completed.Task;
-                if (outcome.Dependency.UnshareableReason is not null && !isNew)
+                if (outcome.Dependency.IsUnshareable && !isNew)
                 {
                     call = call with { StartsOwnLoad = true };
                     continue;

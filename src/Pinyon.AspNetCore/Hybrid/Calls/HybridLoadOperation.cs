@@ -61,10 +61,10 @@ internal sealed class HybridLoadOperation<T>(
             outcome = new LocalFlightResult<T>(default!, null, ExceptionDispatchInfo.Capture(reason));
         }
 
-        if (_dependencies?.Combine().UnshareableReason is { } unshareableReason)
+        if (_dependencies?.Combine() is { IsUnshareable: true, Notice: { } notice })
         {
-            components.Events.ReportUnshareable(_call.KeyText, unshareableReason);
-            outcome = outcome with { Dependency = Dependency.Unshareable(unshareableReason) };
+            components.Notices.Report(_call.KeyText, notice);
+            outcome = outcome with { Dependency = Dependency.Uncacheable with { Notice = notice } };
         }
 
         _call.Batch?.Pause();
@@ -107,6 +107,11 @@ internal sealed class HybridLoadOperation<T>(
             Tags = context.Tags.Count == 0 ? _call.Tags : [.. _call.Tags ?? [], .. context.Tags],
         };
         var lifetime = EntryLifetime.Create(call, context, _tiers.Now);
+        if (context.CombineDependencies() is { IsUnshareable: false, Notice: { } notice })
+        {
+            components.Notices.Report(_call.KeyText, notice);
+        }
+
         return _lastLookup.Marker is { } marker && !context.IsOmitted
             ? await StoreUnderMarkerAsync(call, value, lifetime, marker)
             : await StoreAsync(call, value, lifetime, context.IsOmitted);
@@ -277,9 +282,10 @@ internal sealed class HybridLoadOperation<T>(
         EntryDependencies? lateReads = components.CreateDependencies();
         using FactoryScope? scope = lateReads is null ? null : FactoryScope.Enter(components, [], lateReads);
         var serialized = _tiers.Serializer.Serialize(call, value, lifetime, now);
-        if (lateReads is not { TagCount: > 0 }) return serialized;
+        if (lateReads?.Combine() is null or { Tags: [], IsUnshareable: false }) return serialized;
 
         _dependencies!.Add(Dependency.Unshareable(
+            "late_query",
             "Serializing the value ran a query. Load all data inside the factory, with ToList, Include or Select."));
         return serialized with { Item = null };
     }

@@ -1,0 +1,59 @@
+using System.Data.Common;
+using System.Runtime.CompilerServices;
+using System.Transactions;
+using Microsoft.EntityFrameworkCore;
+using Microsoft.EntityFrameworkCore.Infrastructure;
+using Microsoft.EntityFrameworkCore.Storage;
+
+namespace Pinyon.EntityFrameworkCore.Drivers;
+
+/// <summary>Finds the transaction in which a command runs, and the time at which it began.</summary>
+internal static class OpenTransactions
+{
+    /// <summary>The latest transaction that a registered context has begun or joined on each connection.</summary>
+    private static readonly ConditionalWeakTable<DbConnection, Start> Starts = [];
+
+    /// <summary>Records a transaction of EF Core.</summary>
+    /// <param name="connection">The transaction's connection.</param>
+    /// <param name="id">EF Core's ID of the transaction.</param>
+    /// <param name="time">A system time from before the transaction began.</param>
+    public static void Add(DbConnection connection, Guid id, DateTimeOffset time) =>
+        Starts.AddOrUpdate(connection, new Start(id, time));
+
+    public static void Remove(DbConnection connection) => Starts.Remove(connection);
+
+    /// <summary>Returns whether the commands of a context run in a transaction that is still open.</summary>
+    public static bool Contains(DbContext context) =>
+        context.Database.CurrentTransaction is not null
+        || FindAmbient(context) is not null
+        || ConnectionInspector.HasTransaction(context.Database.GetDbConnection());
+
+    /// <summary>Returns whether a PostgreSQL process with the given ID runs a transaction of EF Core.</summary>
+    public static bool ContainsProcess(int id) =>
+        Starts.Any(each => ConnectionInspector.FindTransactionProcess(each.Key) == id);
+
+    /// <summary>Returns whether the transaction of a context is known to have begun after a system time.</summary>
+    public static bool HasBegunAfter(DbContext context, DateTimeOffset time)
+    {
+        if (context.Database.CurrentTransaction is not { } current)
+        {
+            return FindAmbient(context)?.TransactionInformation.CreationTime.ToUniversalTime() > time.UtcDateTime;
+        }
+
+        return Starts.TryGetValue(context.Database.GetDbConnection(), out Start? start)
+            && start.Id == current.TransactionId
+            && start.Time > time;
+    }
+
+    /// <summary>Returns the transaction of a <see cref="TransactionScope"/> in which a context takes part.</summary>
+    public static Transaction? FindAmbient(DbContext context)
+    {
+        // SQLite ignores ambient transactions, and commits each command at once.
+        if (context.Database.ProviderName is ProviderNames.Sqlite) return null;
+
+        var connection = context.GetService<IRelationalConnection>() as ITransactionEnlistmentManager;
+        return connection?.EnlistedTransaction ?? connection?.CurrentAmbientTransaction;
+    }
+
+    private sealed record Start(Guid Id, DateTimeOffset Time);
+}

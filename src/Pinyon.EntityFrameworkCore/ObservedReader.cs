@@ -1,0 +1,110 @@
+using Microsoft.EntityFrameworkCore;
+using Microsoft.EntityFrameworkCore.Infrastructure;
+using Microsoft.EntityFrameworkCore.Storage;
+using Pinyon.EntityFrameworkCore.Commits;
+using Pinyon.EntityFrameworkCore.Drivers;
+using Pinyon.EntityFrameworkCore.Queries;
+using Pinyon.EntityFrameworkCore.Tags;
+
+namespace Pinyon.EntityFrameworkCore;
+
+/// <summary>
+/// A reader that shows its rows to the factory that runs the query, and reports the changes of a raw query that writes.
+/// EF Core reuses a reader for later executions of its command.
+/// </summary>
+internal sealed class ObservedReader : RelationalDataReader
+{
+    /// <summary>The factory's record of the current execution, or null outside factories.</summary>
+    public FactoryRead? FactoryRead { get; set; }
+
+    /// <summary>The changes that the current execution may make, or null if it is known to only read.</summary>
+    public ChangeSet? Changes { get; set; }
+
+    public override bool Read()
+    {
+        if (FactoryRead is not { } read) return base.Read();
+
+        bool mayHaveMissedRows = read.MayHaveMissedRows(DbDataReader);
+        bool hasRow = base.Read();
+        if (hasRow) read.OnRow(DbDataReader);
+        else if (!mayHaveMissedRows) read.OnEnd();
+        return hasRow;
+    }
+
+    public override Task<bool> ReadAsync(CancellationToken cancellationToken = default)
+    {
+        Task<bool> reading = base.ReadAsync(cancellationToken);
+        return FactoryRead is { } read ? RecordAsync(read, reading) : reading;
+    }
+
+    public override void Dispose()
+    {
+        try
+        {
+            if (FactoryRead is not null || Changes is not null) FinishAsync(isAsync: false).ThrowIfFailed();
+        }
+        finally
+        {
+            base.Dispose();
+        }
+    }
+
+    public override ValueTask DisposeAsync() =>
+        FactoryRead is null && Changes is null ? base.DisposeAsync() : FinishAndDisposeAsync();
+
+    private async Task<bool> RecordAsync(FactoryRead read, Task<bool> reading)
+    {
+        CallerContext.LeaveInAsyncMethod();
+        bool hasRow = await reading;
+        if (hasRow) read.OnRow(DbDataReader);
+        else read.OnEnd();
+        return hasRow;
+    }
+
+    private async ValueTask FinishAndDisposeAsync()
+    {
+        CallerContext.LeaveInAsyncMethod();
+        try
+        {
+            await FinishAsync(isAsync: true);
+        }
+        finally
+        {
+            await base.DisposeAsync();
+        }
+    }
+
+    // The connection is free, and the number of affected rows is final, only after the provider's reader is closed.
+    // Close first calls the application's interceptors, which may throw or keep that reader open.
+    private async Task FinishAsync(bool isAsync)
+    {
+        FactoryRead? read = FactoryRead;
+        ChangeSet? changes = Changes;
+        FactoryRead = null;
+        Changes = null;
+        try
+        {
+            if (isAsync) await CloseAsync();
+            else Close();
+        }
+        finally
+        {
+            if (isAsync) await DbDataReader.CloseAsync();
+            else DbDataReader.Close();
+            if (changes is not null && DbDataReader.RecordsAffected > 0) await ReportAsync(changes, isAsync);
+        }
+
+        if (read is null) return;
+
+        // Npgsql ends a command's trace only here, and reuses the reader for the next command.
+        if (isAsync) await DbDataReader.DisposeAsync();
+        else DbDataReader.Dispose();
+        await read.CompleteAsync(isAsync);
+    }
+
+    private Task ReportAsync(ChangeSet changes, bool isAsync)
+    {
+        DbContext context = RelationalConnection.Context;
+        return context.GetService<TransactionTracker>().ReportAsync(context, changes, isAsync);
+    }
+}

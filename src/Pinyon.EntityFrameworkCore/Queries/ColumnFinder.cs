@@ -1,0 +1,36 @@
+using System.Linq.Expressions;
+using Microsoft.EntityFrameworkCore.Query.SqlExpressions;
+
+namespace Pinyon.EntityFrameworkCore.Queries;
+
+/// <summary>Searches a part of a SQL tree, including its subqueries.</summary>
+internal sealed class ColumnFinder : ExpressionVisitor
+{
+    private readonly HashSet<(string Alias, string Name)> _columns = [];
+    private bool _mayHaveWindow;
+
+    /// <summary>Returns the columns to which an expression refers, with the aliases of their sources.</summary>
+    public static HashSet<(string Alias, string Name)> Find(Expression? expression) => Search(expression)._columns;
+
+    /// <summary>Returns whether an expression may have a window function, whose value depends on other rows.</summary>
+    public static bool MayHaveWindow(Expression expression) => Search(expression)._mayHaveWindow;
+
+    protected override Expression VisitExtension(Expression node)
+    {
+        if (node is ColumnExpression column) _columns.Add((column.TableAlias, column.Name));
+
+        // EF Core has only one window function, but libraries add others.
+        string origin = node.GetType().Namespace ?? "";
+        bool isKnown = origin.StartsWith("Microsoft.EntityFrameworkCore", StringComparison.Ordinal)
+            || origin.StartsWith("Npgsql.EntityFrameworkCore", StringComparison.Ordinal);
+        _mayHaveWindow |= node is RowNumberExpression || !isKnown;
+        return base.VisitExtension(node);
+    }
+
+    private static ColumnFinder Search(Expression? expression)
+    {
+        var finder = new ColumnFinder();
+        finder.Visit(expression);
+        return finder;
+    }
+}

@@ -1,0 +1,164 @@
+using System.Data;
+using System.Data.Common;
+using Microsoft.EntityFrameworkCore;
+using Microsoft.EntityFrameworkCore.Storage;
+using Pinyon.AspNetCore.Hybrid;
+using Pinyon.EntityFrameworkCore.Drivers;
+using Pinyon.EntityFrameworkCore.Tags;
+
+namespace Pinyon.EntityFrameworkCore.Queries;
+
+/// <summary>
+/// One command that a factory sends through a registered context. The factory depends on the command's whole tables,
+/// and is not cached in a transaction, unless the end of the command's result proves that less is needed.
+/// </summary>
+internal sealed class FactoryRead
+{
+    // Only the database knows whether a function, a trigger or another library has written in the transaction.
+    private const string ProofQuery =
+        "SELECT pg_current_xact_id_if_assigned() IS NULL, current_setting('transaction_isolation')";
+
+    /// <summary>The first version of PostgreSQL with that function. A failure would abort the transaction.</summary>
+    private const int MinProofVersion = 13;
+
+    private readonly EntryDependencies _factory;
+    private readonly DbContext _context;
+    private readonly string _generatedSql;
+    private bool _isInTransaction;
+    private IDbContextTransaction? _transaction;
+    private EntryDependencies.PendingRead _pending;
+    private CommandFootprint _footprint;
+    private ExecutionValues? _values;
+    private bool _isBuffered;
+    private long _expiresAt;
+    private int _rowCount;
+
+    /// <summary>Adds a command that is about to run to a factory.</summary>
+    /// <param name="factory">The factory.</param>
+    /// <param name="context">The context that sends the command.</param>
+    /// <param name="sql">The command's text before any interceptor has changed it.</param>
+    public FactoryRead(EntryDependencies factory, DbContext context, string sql)
+    {
+        _factory = factory;
+        _context = context;
+        _generatedSql = sql;
+        _footprint = FootprintRecorder.Find(sql);
+
+        DbConnection connection = context.Database.GetDbConnection();
+        _pending = factory.BeginRead(Assess(connection));
+        if (factory.IsFirstUse(connection) && ConnectionInspector.HasOpenSqliteReader(connection))
+        {
+            factory.Add(Dependency.Unshareable(
+                "open_reader",
+                "The factory ran inside a loop over a SQLite query, whose old snapshot its own queries share. Load the "
+                + "outer query with ToList first."));
+        }
+    }
+
+    /// <summary>Starts recording the result of the command, which an interceptor may have changed.</summary>
+    /// <param name="command">The executed command.</param>
+    /// <param name="bufferedColumns">The columns that EF Core has buffered, or null if it streams the result.</param>
+    /// <returns>False if the command was redirected to another connection, whose state is unknown.</returns>
+    public bool TryRecord(DbCommand command, IReadOnlyList<ReaderColumn?>? bufferedColumns)
+    {
+        _footprint = FootprintRecorder.Find(_generatedSql, command.CommandText);
+        EntryDependencies.PendingRead expected = _pending;
+        _pending = _factory.BeginRead(Assess(command.Connection!));
+        bool isRedirected = command.Connection != _context.Database.GetDbConnection();
+        expected.Complete(isRedirected ? expected.WorstCase : Dependency.None);
+        if (isRedirected)
+        {
+            Abandon();
+            return false;
+        }
+
+        _isBuffered = bufferedColumns is not null;
+        IEnumerable<ValueSource> sources = _footprint.Reads?.SelectMany(read => read.Sources) ?? [];
+        _values = new ExecutionValues(sources, command, bufferedColumns);
+        return true;
+    }
+
+    /// <summary>Gives the factory the dependency that covers any result.</summary>
+    public void Abandon() => _pending.Complete(_pending.WorstCase);
+
+    /// <summary>Returns whether rows may have been read unseen. Call this before a synchronous read.</summary>
+    /// <remarks>
+    /// For a query that ends in <c>GroupBy</c>, EF Core reads the first row through its own reader, and all others
+    /// directly from the driver's. It has then already passed the last row when it uses its own reader again.
+    /// </remarks>
+    public bool MayHaveMissedRows(DbDataReader reader)
+    {
+        if (_rowCount != 1 || !_footprint.IsOrdered) return false;
+        if (_isBuffered) return true;
+        try
+        {
+            reader.IsDBNull(0);
+            return false;
+        }
+        catch (InvalidOperationException)
+        {
+            return true;
+        }
+    }
+
+    /// <summary>Records the current row.</summary>
+    public void OnRow(DbDataReader reader)
+    {
+        _rowCount++;
+        _values!.Add(reader);
+    }
+
+    /// <summary>Records that the result has no rows besides those of <see cref="OnRow"/>.</summary>
+    public void OnEnd() => _values!.IsComplete = true;
+
+    /// <summary>Gives the factory the exact dependency. The reader must be disposed, and the connection open.</summary>
+    /// <param name="isAsync">False to return a completed task.</param>
+    public async Task CompleteAsync(bool isAsync)
+    {
+        DbConnection connection = _context.Database.GetDbConnection();
+        if (_isInTransaction && !await IsTransactionCleanAsync(connection, isAsync))
+        {
+            Abandon();
+            return;
+        }
+
+        _footprint.AddTags(_factory, new DatabaseTags(connection.Database), _values!);
+        _pending.Complete(Dependency.None with { ExpiresAt = _expiresAt });
+    }
+
+    // Examines the transaction and the clock, and returns the dependency that covers any result.
+    private Dependency Assess(DbConnection connection)
+    {
+        _isInTransaction = OpenTransactions.Contains(_context);
+        _transaction = _context.Database.CurrentTransaction;
+        _expiresAt = DatabaseClock.GetExpiration(_footprint.ReadsClock, _factory);
+        string[] tags = _footprint.GetTableTags(new DatabaseTags(connection.Database));
+        if (!_isInTransaction) return new Dependency(tags, _expiresAt);
+
+        return Dependency.Unshareable(
+            "transaction",
+            $"The factory read through a {_context.GetType().Name} in an open transaction, so it may have seen "
+            + "uncommitted or old data. On PostgreSQL, read before the transaction writes, and at READ COMMITTED.")
+            with { Tags = tags };
+    }
+
+    // Returns whether the command has seen only committed data, in a snapshot from after the start of the factory.
+    private async Task<bool> IsTransactionCleanAsync(DbConnection connection, bool isAsync)
+    {
+        if (_context.Database.ProviderName is not ProviderNames.PostgreSql || !SupportsProof(connection)) return false;
+
+        // A buffered result can outlive its transaction.
+        if (_context.Database.CurrentTransaction != _transaction || !OpenTransactions.Contains(_context)) return false;
+
+        bool isClean = false;
+        return await SideQuery.TryRunAsync(connection, ProofQuery, ReadProof, isAsync) && isClean;
+
+        void ReadProof(DbDataReader row, int _) => isClean = row.GetBoolean(0)
+            && (row.GetString(1) is "read committed" || OpenTransactions.HasBegunAfter(_context, _factory.StartedAt));
+    }
+
+    private static bool SupportsProof(DbConnection connection) =>
+        connection.State is ConnectionState.Open
+        && int.TryParse([.. connection.ServerVersion.TakeWhile(char.IsAsciiDigit)], provider: null, out int major)
+        && major >= MinProofVersion;
+}

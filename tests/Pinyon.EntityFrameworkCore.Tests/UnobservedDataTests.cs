@@ -1,0 +1,141 @@
+using System.Data.Common;
+using Dapper;
+using Microsoft.EntityFrameworkCore.Infrastructure;
+using Microsoft.Extensions.Diagnostics.HealthChecks;
+using Microsoft.Extensions.Hosting;
+using Npgsql;
+
+namespace Pinyon.EntityFrameworkCore.Tests;
+
+/// <summary>Tests factories whose data changes in ways that no registered relational context shows.</summary>
+public sealed class UnobservedDataTests(PostgresServer postgres) : IClassFixture<PostgresServer>
+{
+    private const string PriceQuery = """SELECT "Cents" FROM "Products" WHERE "Id" = 1""";
+
+    [Theory]
+    [InlineData("Dapper")]
+    [InlineData("ADO.NET")]
+    [InlineData("new context")]
+    public async Task A_command_that_no_registered_context_sent_depends_on_every_table_and_warns_once(string how)
+    {
+        string database = await postgres.NewDatabaseAsync();
+        await using Shop shop = await Shop.StartAsync(database);
+        await using ShopContext writer = shop.Open();
+        foreach (int cents in new[] { 7, 8 })
+        {
+            await writer.Products.Where(p => p.Id == 1).ExecuteUpdateAsync(set => set.SetProperty(p => p.Cents, cents));
+            (await ReadAsync(), await ReadAsync()).ShouldBe((cents, cents));
+        }
+
+        shop.Loads.ShouldBe(2);
+        shop.Log.Count(line => line.Contains("Dapper")).ShouldBe(1);
+
+        ValueTask<int> ReadAsync() => shop.Get<PinyonHybridCache>().GetOrCreateAsync("price", async token =>
+        {
+            await using ShopContext db = shop.Open();
+            await db.Labels.CountAsync(token);
+            if (how is "Dapper") return await db.Database.GetDbConnection().QuerySingleAsync<int>(PriceQuery);
+
+            await using ShopContext other = shop.OpenUnobserved();
+            if (how is "new context") return other.Products.Find(1)!.Cents;
+
+            await using var source = NpgsqlDataSource.Create(database);
+            await using DbCommand command = source.CreateCommand(PriceQuery);
+            return (int)command.ExecuteScalar()!;
+        });
+    }
+
+    [Fact]
+    public async Task A_query_that_the_application_executes_itself_depends_on_its_tables()
+    {
+        await using Shop shop = await Shop.StartAsync();
+        await shop.ReadAsync("price:1", db =>
+        {
+            db.Database.OpenConnection();
+            using DbCommand command = db.Products.Select(product => product.Cents).CreateDbCommand();
+            return (int)(long)command.ExecuteScalar()!;
+        });
+        await using ShopContext writer = shop.Open();
+
+        await writer.Products.ExecuteUpdateAsync(set => set.SetProperty(product => product.Cents, 7));
+
+        (await shop.HasPriceAsync(1)).ShouldBeFalse();
+    }
+
+    [Fact]
+    public async Task A_Dapper_query_in_the_transaction_of_a_context_is_not_cached()
+    {
+        await using Shop shop = await Shop.StartAsync(await postgres.NewDatabaseAsync());
+        await using ShopContext db = shop.Open();
+        await using (await db.Database.BeginTransactionAsync())
+        {
+            await db.Products.ExecuteUpdateAsync(set => set.SetProperty(product => product.Cents, 7));
+            DbConnection connection = db.Database.GetDbConnection();
+            (await shop.ReadAsync("price:1", _ => connection.QuerySingle<int>(PriceQuery))).ShouldBe(7);
+        }
+
+        (await shop.ReadPriceAsync(1)).ShouldBe(0);
+    }
+
+    [Theory]
+    [InlineData(false, "LINQ", true)]
+    [InlineData(true, "LINQ", true)]
+    [InlineData(true, "raw", true)]
+    [InlineData(true, "Dapper", true)]
+    [InlineData(true, "ignored", false)]
+    [InlineData(true, "parameter", false)]
+    public async Task An_entry_that_reads_the_clock_of_the_database_lives_five_seconds(
+        bool usesPostgres, string how, bool isShort)
+    {
+        const string sql = """SELECT count(*)::int FROM "Offers" WHERE "SaleEnds" > CURRENT_TIMESTAMP""";
+        await using Shop shop = await Shop.StartAsync(usesPostgres ? await postgres.NewDatabaseAsync() : null);
+        await using ShopContext db = shop.Open();
+        PinyonHybridCache cache = shop.Get<PinyonHybridCache>();
+        DateTime parameter = DateTime.UnixEpoch;
+
+        await cache.GetOrCreateAsync("page", _ => cache.GetOrCreateAsync("sales", (entry, _) =>
+        {
+            entry.IgnoreDependencies = how is "ignored";
+#pragma warning disable RS0030 // The database evaluates the clock.
+            return new ValueTask<int>(how switch
+            {
+                "raw" => db.Database.SqlQueryRaw<int>(sql).AsEnumerable().Single(),
+                "Dapper" => db.Database.GetDbConnection().QuerySingle<int>(sql),
+                "parameter" => db.Offers.Count(offer => offer.SaleEnds > parameter),
+                _ => db.Offers.Count(offer => offer.SaleEnds > DateTime.UtcNow),
+            });
+#pragma warning restore RS0030
+        }));
+
+        KeyExplanation page = await shop.Get<PinyonNode>().GetGroup("hybrid").ExplainAsync("page");
+        (page.TimeToLive > TimeSpan.FromSeconds(5)).ShouldBe(!isShort);
+    }
+
+    [Fact]
+    public async Task An_application_whose_test_uses_the_in_memory_provider_runs_its_queries_uncached()
+    {
+        HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(new());
+        builder.Services.AddDbContext<PricingContext>(options => options.UseNpgsql("Host=production"));
+        builder.AddPinyon().AddHybridCache().AddPostgreSqlListener<PricingContext>();
+        builder.Services.Remove(builder.Services.Single(
+            service => service.ServiceType == typeof(IDbContextOptionsConfiguration<PricingContext>)));
+        builder.Services.AddDbContext<PricingContext>(options => options.UseInMemoryDatabase("prices"));
+        using IHost host = builder.Build();
+        await host.StartAsync();
+        var cache = host.Services.GetRequiredService<PinyonHybridCache>();
+
+        for (int count = 1; count <= 2; count++)
+        {
+            using IServiceScope scope = host.Services.CreateScope();
+            var db = scope.ServiceProvider.GetRequiredService<PricingContext>();
+            db.Add(new PriceRow());
+            using (db.Database.ChangesOnly(typeof(PriceRow))) await db.SaveChangesAsync();
+            (await cache.GetOrCreateAsync("count", async token => await db.Offers.CountAsync(token))).ShouldBe(count);
+            (await cache.GetOrCreateAsync("first", _ => new ValueTask<int>(count))).ShouldBe(1);
+        }
+
+        (await host.Services.GetRequiredService<HealthCheckService>().CheckHealthAsync())
+            .Status.ShouldBe(HealthStatus.Healthy);
+        await host.StopAsync();
+    }
+}
