@@ -201,8 +201,8 @@ public sealed class DependencyTests(PostgresServer postgres) : IClassFixture<Pos
         for (int request = 0; request < 20; request++)
         {
             await using ShopContext db = shop.Open();
-            await cache.GetOrCreateAsync("page", async _ => (await db.Products.FindAsync(1))!.Cents
-                + await cache.GetOrCreateAsync("fragment", async token => await db.Labels.CountAsync(token)));
+            await cache.GetOrCreateAsync("page", async token => (await db.Products.FindAsync([1], token))!.Cents
+                + await shop.ReadAsync("fragment", _ => db.Labels.Count()));
         }
 
         shop.Loads.ShouldBe(2);

@@ -31,7 +31,7 @@ public sealed class OutputCacheTests : IAsyncLifetime
     public async Task A_page_is_removed_by_a_commit_to_its_own_rows_only(string source)
     {
         await StartAsync(
-            db => source.StartsWith("query") ? QueryPriceAsync(db) : _shop.ReadPriceAsync(1),
+            db => source is not ("new entry" or "L1 hit") ? QueryPriceAsync(db) : _shop.ReadPriceAsync(1),
             hasHybridCache: source is not "query without HybridCache");
         if (source is "L1 hit") await _shop.ReadPriceAsync(1);
         (await GetAsync()).ShouldBe(0);
@@ -113,7 +113,8 @@ public sealed class OutputCacheTests : IAsyncLifetime
             var pages = cluster.Nodes[0].Get<IOutputCacheStore>();
             VirtualNode client = await cluster.AddClientAsync();
             cluster.Partition(client);
-            await Assert.ThrowsAsync<CacheException>(client.Get<PinyonHybridCache>().RemoveByTagAsync("tag").AsTask);
+            var cache = client.Get<PinyonHybridCache>();
+            await Assert.ThrowsAsync<CacheException>(() => cache.RemoveByTagAsync("tag").AsTask());
 
             // Stands for a page that is rendered from an old entry after the pages' own removal has been replayed.
             await pages.SetAsync("page", [1], ["pinyon:hybrid"], TimeSpan.FromHours(1), default);

@@ -93,7 +93,12 @@ public sealed class UnobservedDataTests(PostgresServer postgres) : IClassFixture
         PinyonHybridCache cache = shop.Get<PinyonHybridCache>();
         DateTime parameter = DateTime.UnixEpoch;
 
-        await cache.GetOrCreateAsync("page", _ => cache.GetOrCreateAsync("sales", (entry, _) =>
+        await cache.GetOrCreateAsync("page", _ => ReadSalesAsync());
+
+        KeyExplanation page = await shop.Get<PinyonNode>().GetGroup("hybrid").ExplainAsync("page");
+        (page.TimeToLive > TimeSpan.FromSeconds(5)).ShouldBe(!isShort);
+
+        ValueTask<int> ReadSalesAsync() => cache.GetOrCreateAsync("sales", (entry, _) =>
         {
             entry.IgnoreDependencies = how is "ignored";
 #pragma warning disable RS0030 // The database evaluates the clock.
@@ -105,10 +110,7 @@ public sealed class UnobservedDataTests(PostgresServer postgres) : IClassFixture
                 _ => db.Offers.Count(offer => offer.SaleEnds > DateTime.UtcNow),
             });
 #pragma warning restore RS0030
-        }));
-
-        KeyExplanation page = await shop.Get<PinyonNode>().GetGroup("hybrid").ExplainAsync("page");
-        (page.TimeToLive > TimeSpan.FromSeconds(5)).ShouldBe(!isShort);
+        });
     }
 
     [Fact]

@@ -1,5 +1,4 @@
 using System.Collections.Concurrent;
-using Pinyon.Placement;
 using Pinyon.Testing.InProcess;
 using Pinyon.TestKit;
 using Pinyon.TestKit.Histories;

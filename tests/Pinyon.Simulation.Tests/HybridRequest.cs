@@ -1,4 +1,5 @@
 using Microsoft.Extensions.DependencyInjection;
+using Pinyon.AspNetCore.Hybrid;
 using Pinyon.AspNetCore.Hybrid.Calls;
 using Pinyon.AspNetCore.Serialization;
 using Pinyon.TestKit.Histories;
@@ -29,7 +30,7 @@ internal sealed class HybridRequest(
     {
         // The meter is disposed with the services, so it does not keep the simulation alive.
         using ServiceProvider services = new ServiceCollection()
-            .AddLogging().AddMetrics()
+            .AddLogging().AddMetrics().AddSingleton<DependencyReporter>()
             .AddSingleton(new ValueCodecProvider(new ServiceCollection().BuildServiceProvider()))
             .BuildServiceProvider();
         var options = new PinyonHybridCacheOptions

@@ -44,7 +44,7 @@ internal sealed partial class ChangeInvalidator(
         if (changes is not { IsEmpty: false }) return true;
 
         CallerContext.LeaveInAsyncMethod();
-        CancellationToken stopWaiting = default;
+        var stopWaiting = CancellationToken.None;
         try
         {
             string[] tags = changes.GetTags();

@@ -1,5 +1,4 @@
 using System.Runtime.CompilerServices;
-using Pinyon.Scheduling;
 
 namespace Pinyon.Peering.Connections;
 

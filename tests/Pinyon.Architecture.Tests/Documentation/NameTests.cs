@@ -30,6 +30,7 @@ public sealed partial class NameTests
         // EF Core and PostgreSQL
         "ExecuteDelete", "ExecuteUpdate", "ExecuteSql", "AsNoTracking", "IDbContextFactory", "UseTransaction",
         "HasTrigger", "HasTranslation", "ToTable", "Migrate", "idle_in_transaction_session_timeout",
+        "Distinct", "ToList", "DateTime.UtcNow", "TransactionScope", "search_path",
 
         // The folder of traces
         "reference.csv",

@@ -112,6 +112,29 @@ public sealed class SlotTransitionTests
         SlotRoles.Of(_machine).ShouldBe(next);
     }
 
+    [Theory]
+    [InlineData(8, true)]
+    [InlineData(9, false)]
+    public void A_node_that_leaves_a_large_cluster_migrates_only_after_all_members_have_answered(int size, bool isEarly)
+    {
+        Member[] members = [.. Enumerable.Range(0, size).Select(i => new Member($"n{i}", $"n{i}:7946"))];
+        var table = new SlotTable(new MembershipSnapshot(members));
+        var machine = new SlotStateMachine("n0", RunId, table, replicaCounts: (1, 1), SlotSet.All);
+        machine.OnFounding();
+
+        machine.OnLeaving();
+        machine.Peers.Any(peer => !peer.Migrating.IsEmpty).ShouldBe(isEarly);
+
+        foreach (PeerState peer in machine.Peers.ToArray())
+        {
+            SlotStatus answer = peer.Status! with { AcknowledgedRunId = RunId, AcknowledgedRound = machine.Round };
+            machine.RecordStatus(peer.Name, answer, isReachable: true, introduced: []);
+        }
+
+        machine.ApplyRecordedEvents();
+        machine.Peers.ShouldContain(peer => !peer.Migrating.IsEmpty);
+    }
+
     private void Raise(string events)
     {
         PeerState? earlier = null;

@@ -120,6 +120,26 @@ public sealed class ConcurrentTagRemovalTests
         cluster.On('c').Statistics.TagWatermarks.ShouldBe(20);
     });
 
+    [Fact]
+    public void A_slow_relay_does_not_remove_a_write_that_follows_the_removal() => Run(async cluster =>
+    {
+        CacheKey key = ChangingCluster.KeyInOrder("cba");
+        cluster.SetLinks("a", "c", InProcessLinkState.Refused);
+        int deliveries = 0;
+        cluster.Transport.BeforeDelivery = (member, request) =>
+        {
+            bool isToC = member.Name is "c" && request.Operation is PeerOperation.RemoveTag;
+            if (!isToC) return new(cluster.PassAsync(request.Operation is PeerOperation.RemoveTag ? 300 : 0));
+            return new(cluster.PassAsync(++deliveries == 1 ? 60_000 : 0));
+        };
+
+        await cluster.On('a').RemoveByTagAsync("tag");
+        await cluster.On('c').SetAsync(key, new CacheValue("later"u8.ToArray()) { Tags = ["tag"] });
+        await cluster.PassAsync(2000);
+
+        (await cluster.GetAsync('c', key)).ShouldBe("later");
+    });
+
     [Theory]
     [InlineData('b')]
     [InlineData('X')]

@@ -11,7 +11,6 @@ namespace Pinyon.Tests.NearCaching;
 [Collection(typeof(RunsAlone))]
 public sealed class NearCacheTests : IDisposable
 {
-    private const ulong Ring = 1;
 
     private readonly NearCache _nearCache = new(
         new SharedBudget(128 << 10, 0, [1]).AddShare(1),
