@@ -170,10 +170,11 @@ public sealed class PrecisionTests(PostgresServer postgres) : IClassFixture<Post
             if (isOwn && instrument.Name is "pinyon.dependency.notices") listener.EnableMeasurementEvents(instrument);
         };
         listener.SetMeasurementEventCallback<long>((_, _, tags, _) => measurements.Add(string.Concat(tags.ToArray())));
-        listener.Start();
-
         await using ShopContext db = shop.Open();
         await db.Stocks.ExecuteDeleteAsync();
+
+        listener.Start();
+        listener.RecordObservableInstruments();
 
         measurements.ShouldBe(["[pinyon.effect, invalidates_table][pinyon.cause, unknown_key][pinyon.table, Stocks]"]);
     }

@@ -13,14 +13,10 @@ internal sealed class DependencyReporter(IMeterFactory meters, ILoggerFactory lo
 
     private readonly ConcurrentDictionary<DependencyNotice, long> _counts = new();
     private readonly NonThrowingLogger _logger = new(loggers.CreateLogger("Pinyon.HybridCache"));
+    private bool _hasMetric;
 
     /// <summary>The number of times that each notice has been reported.</summary>
     public IEnumerable<KeyValuePair<DependencyNotice, long>> Counts => _counts;
-
-    private Counter<long> Counter => field ??= meters.Create(NodeApi.MeterName).CreateCounter<long>(
-        "pinyon.dependency.notices",
-        "{notice}",
-        "Results that dependency tracking did not cache, and changes that invalidated a whole table or database.");
 
     /// <summary>Counts a notice about a result, and logs the notice the first time that it occurs.</summary>
     /// <param name="key">The result's cache key, or the path of a page.</param>
@@ -38,11 +34,18 @@ internal sealed class DependencyReporter(IMeterFactory meters, ILoggerFactory lo
     public long Count(DependencyNotice notice)
     {
         if (!_counts.ContainsKey(notice) && _counts.Count >= MaxNamedTables) notice = notice with { Table = null };
-        Counter.Add(
-            1,
-            new("pinyon.effect", SnakeCase<NoticeEffect>.Of(notice.Effect)),
-            new("pinyon.cause", notice.Cause),
-            new("pinyon.table", notice.Table ?? ""));
+        if (!Interlocked.Exchange(ref _hasMetric, true)) CreateMetric();
         return _counts.AddOrUpdate(notice, 1, static (_, count) => count + 1);
     }
+
+    private void CreateMetric() => meters.Create(NodeApi.MeterName).CreateObservableCounter(
+        "pinyon.dependency.notices",
+        () => _counts.GroupBy(each => (each.Key.Effect, each.Key.Cause, each.Key.Table), each => each.Value)
+            .Select(series => new Measurement<long>(
+                series.Sum(),
+                new("pinyon.effect", SnakeCase<NoticeEffect>.Of(series.Key.Effect)),
+                new("pinyon.cause", series.Key.Cause),
+                new("pinyon.table", series.Key.Table ?? ""))),
+        "{notice}",
+        "Results that dependency tracking did not cache, and changes that invalidated a whole table or database.");
 }

@@ -18,8 +18,8 @@ internal static class ChangeNotices
     public static DependencyNotice UnknownKey { get; } = new(
         InvalidatesTable, "unknown_key", "A change did not identify its rows by an integer or GUID primary key.");
 
-    public static DependencyNotice Cascade { get; } =
-        new(InvalidatesTable, "cascade", "A row was deleted or got a new key in a table to which this table refers.");
+    public static DependencyNotice Cascade { get; } = new(
+        InvalidatesTable, "cascade", "A parent row was deleted or got a new key, which can cascade to this table.");
 
     public static DependencyNotice Declared { get; } =
         new(InvalidatesTable, "declared", "ChangesOnly names this table for a raw command or a trigger.");

@@ -135,8 +135,10 @@ public sealed class PackagesTests(NewApplication application) : IClassFixture<Ne
         manifest["description"].Single().Value.ShouldNotBe("Package Description");
         foreach (XElement dependency in manifest["dependency"])
         {
-            bool isOurs = dependency.Attribute("id")!.Value.StartsWith("Pinyon", StringComparison.Ordinal);
-            dependency.Attribute("version")!.Value.StartsWith('[').ShouldBe(isOurs, $"{dependency}");
+            string id = dependency.Attribute("id")!.Value;
+            string range = dependency.Attribute("version")!.Value;
+            if (id is "Microsoft.EntityFrameworkCore.Relational") range.ShouldMatch(@"^\[10\..*, 11\.0\.0-0\)$");
+            else range.StartsWith('[').ShouldBe(id.StartsWith("Pinyon", StringComparison.Ordinal), $"{dependency}");
         }
     }
 }

@@ -97,8 +97,7 @@ function showNotices({ notices }) {
     show("notices", ...notices.map(({ effect, table, message, count }) => element("li", "finding",
         element("div", "",
             element("h3", "", effect[0].toUpperCase() + effect.slice(1).replaceAll("_", " ")),
-            " ",
-            element("span", "note", ...table ? [named(table), ", "] : [], counted(count, "time"))),
+            element("p", "note", ...table ? [named(table), ", "] : [], counted(count, "time"))),
         element("p", "message", visible(message)))));
 }
 
