@@ -32,21 +32,19 @@ public sealed class TransactionReadTests(PostgresServer postgres) : IClassFixtur
     }
 
     [Theory]
-    [InlineData(false)]
-    [InlineData(true)]
-    public async Task A_read_in_a_serializable_scope_is_cached_only_if_the_factory_began_it(bool isBegunByFactory)
+    [InlineData(System.Transactions.IsolationLevel.ReadCommitted, true)]
+    [InlineData(System.Transactions.IsolationLevel.Serializable, false)]
+    public async Task A_read_in_an_ambient_transaction_is_cached_only_at_READ_COMMITTED(
+        System.Transactions.IsolationLevel level, bool isCached)
     {
         await using Shop shop = await Shop.StartAsync(await postgres.NewDatabaseAsync());
-        using (isBegunByFactory ? null : new TransactionScope(TransactionScopeAsyncFlowOption.Enabled))
+        var options = new TransactionOptions { IsolationLevel = level };
+        using (new TransactionScope(TransactionScopeOption.Required, options, TransactionScopeAsyncFlowOption.Enabled))
         {
-            await shop.ReadAsync("price:1", db =>
-            {
-                using var scope = new TransactionScope(TransactionScopeAsyncFlowOption.Enabled);
-                return db.Products.Sum(product => product.Cents);
-            });
+            await shop.ReadPriceAsync(1);
         }
 
-        (await shop.HasPriceAsync(1)).ShouldBe(isBegunByFactory);
+        (await shop.HasPriceAsync(1)).ShouldBe(isCached);
     }
 
     [Theory]

@@ -33,17 +33,11 @@ internal static class OpenTransactions
         Starts.Any(each => ConnectionInspector.FindTransactionProcess(each.Key) == id);
 
     /// <summary>Returns whether the transaction of a context is known to have begun after a system time.</summary>
-    public static bool HasBegunAfter(DbContext context, DateTimeOffset time)
-    {
-        if (context.Database.CurrentTransaction is not { } current)
-        {
-            return FindAmbient(context)?.TransactionInformation.CreationTime.ToUniversalTime() > time.UtcDateTime;
-        }
-
-        return Starts.TryGetValue(context.Database.GetDbConnection(), out Start? start)
-            && start.Id == current.TransactionId
-            && start.Time > time;
-    }
+    /// <remarks>That is never known of an ambient transaction, whose creation time is too coarse.</remarks>
+    public static bool HasBegunAfter(DbContext context, DateTimeOffset time) =>
+        Starts.TryGetValue(context.Database.GetDbConnection(), out Start? start)
+        && start.Id == context.Database.CurrentTransaction?.TransactionId
+        && start.Time > time;
 
     /// <summary>Returns the transaction of a <see cref="TransactionScope"/> in which a context takes part.</summary>
     public static Transaction? FindAmbient(DbContext context)

@@ -135,11 +135,11 @@ internal sealed class FactoryRead
         string[] tags = _footprint.GetTableTags(new DatabaseTags(connection.Database));
         if (!_isInTransaction) return new Dependency(tags, _expiresAt);
 
-        return Dependency.Unshareable(
+        var unproven = Dependency.Unshareable(
             "transaction",
             $"The factory read through a {_context.GetType().Name} in an open transaction, so it may have seen "
-            + "uncommitted or old data. On PostgreSQL, read before the transaction writes, and at READ COMMITTED.")
-            with { Tags = tags };
+            + "uncommitted or old data. On PostgreSQL, read before the transaction writes, and at READ COMMITTED.");
+        return unproven with { Tags = tags };
     }
 
     // Returns whether the command has seen only committed data, in a snapshot from after the start of the factory.

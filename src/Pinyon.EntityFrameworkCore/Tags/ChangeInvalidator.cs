@@ -49,7 +49,7 @@ internal sealed partial class ChangeInvalidator(
         {
             string[] tags = changes.GetTags();
             stopWaiting = GetJoinTimeout();
-            Task entries = Task.WhenAll(Caches.Select(cache => cache.RemoveEntriesAsync(tags, stopWaiting)));
+            var entries = Task.WhenAll(Caches.Select(cache => cache.RemoveEntriesAsync(tags, stopWaiting)));
             await (Pages?.RemoveAfterAsync(entries, tags, stopWaiting) ?? entries);
             _isFailing = false;
             return true;

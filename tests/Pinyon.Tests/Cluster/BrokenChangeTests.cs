@@ -1,5 +1,4 @@
 using Pinyon.Cluster;
-using Pinyon.Placement;
 using Pinyon.Testing.InProcess;
 using Pinyon.Tests.Diagnostics;
 using Pinyon.Tests.Operations;

@@ -244,23 +244,25 @@ public sealed class NearCacheWriteTests : IAsyncDisposable
     });
 
     [Fact]
-    public async Task An_unresponsive_lease_holder_delays_no_further_set_for_ten_seconds()
+    public void An_unresponsive_lease_holder_delays_no_further_set_for_ten_seconds() => _cluster.Run(async () =>
     {
         await _cluster.SetAsync('a', "old");
         await _cluster.NearCacheAsync('b');
         _cluster.Set('b', InProcessLinkState.Refused);
         Task set = _cluster.SetAsync('a', "new");
         set.IsCompleted.ShouldBeFalse();
-        _cluster.Advance(1010);
+        await _cluster.PassAsync(1010);
         await set;
         _cluster.Set('b', InProcessLinkState.Up);
 
         (await _cluster.ServesFromNearCacheAsync('b')).ShouldBeFalse();
         (await _cluster.ServesFromNearCacheAsync('b')).ShouldBeFalse("barred");
         _cluster.Set('b', InProcessLinkState.Refused);
+        DateTimeOffset before = _cluster.Time.GetUtcNow();
         await _cluster.SetAsync('a', "newer");
+        _cluster.Time.GetUtcNow().ShouldBe(before);
         _cluster.Set('b', InProcessLinkState.Up);
-        _cluster.Advance(10_000);
+        await _cluster.PassAsync(10_000);
 
         for (int i = 0; i < 4; i++)
         {
@@ -268,7 +270,7 @@ public sealed class NearCacheWriteTests : IAsyncDisposable
         }
 
         (await _cluster.ServesFromNearCacheAsync('b')).ShouldBeTrue("no longer barred");
-    }
+    });
 
     [Fact]
     public async Task A_set_that_waits_past_its_deadline_fails_and_is_not_applied()
