@@ -448,6 +448,7 @@ public sealed class PinyonNode : IAsyncDisposable, IDisposable
         LocalGroups.Maintain();
         Api.Health.Check();
         Reporter.ClientLoads.Tick();
+        Reporter.LinkMonitor.Tick();
         _keyEvents.Notifier.RepeatSetting();
     }
 

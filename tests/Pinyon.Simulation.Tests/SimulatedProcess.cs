@@ -91,6 +91,8 @@ internal sealed class SimulatedProcess(IPeerTransport network) : IPeerTransport,
 
         public IPeerHandler? ClientHandler => link?.ClientHandler;
 
+        public TimeSpan GracePeriod => link?.GracePeriod ?? TimeSpan.Zero;
+
         public void OnDisconnected() => link?.OnDisconnected();
 
         public void OnWatermarksReceived(GroupWatermarks watermarks) => link?.OnWatermarksReceived(watermarks);

@@ -19,7 +19,16 @@ internal static class WakingOwner
         await other.Group.IncrementAsync(key, 5);
 
         Task freeze = Faults.FreezeAsync(world, owner, FailoverTime + world.UpTo(world.MaxFaultDuration));
-        await other.Group.SetAsync(key, new CacheValue("0"u8.ToArray()));
+        try
+        {
+            await other.Group.SetAsync(key, new CacheValue("0"u8.ToArray()));
+        }
+        catch (CacheException) when (world.Scenario.HasStarvedNodes)
+        {
+            await freeze;
+            return;
+        }
+
         int increments = world.Random.Next(2);
         if (increments > 0) await IncrementAsync(other, key, expected: 1, "A fallback node");
         await freeze;

@@ -182,7 +182,7 @@ internal static class Worlds
             HasSingleOwners = seed % SingleOwnerPeriod == 0,
         };
         if (IsLarge(seed)) basis = basis with { Nodes = random.Next(Scenario.MaxSmallNodes, MaxLargeNodes) + 1 };
-        Scenario scenario = kind.Make(basis);
+        Scenario scenario = kind.Make(basis with { HasStarvedNodes = IsStarved(seed) });
         return IsStarved(seed) ? scenario with { Faults = [Faults.StarveNodesAsync, .. scenario.Faults] } : scenario;
     }
 

@@ -91,7 +91,7 @@ internal static class NodeFactory
         var created = new PinyonNode(node);
         var health = new NodeHealthCheck(created, services.GetService<IHostApplicationLifetime>());
         created.Api.AddReportSource(new HostReportSource(health, identity));
-        if (!options.IsClient && NeedsPeerPort(options)) created.Reporter.LinkMonitor.Start();
+        created.Reporter.LinkMonitor.IsEnabled = !options.IsClient && NeedsPeerPort(options);
         return created;
     }
 

@@ -564,14 +564,18 @@ internal sealed class SlotCoordinator(
     // Sends the urgent statuses that the previous tick had no permits for.
     private void SendWaitingStatuses()
     {
-        IEnumerable<PeerSession> sessions = _sessions.Select(static each => each.Value);
-        PeerSession[] active = [.. sessions.Where(static session => session.IsSending || session.IsWaiting)];
-        Pacer.Tick(active.Count(static session => session.IsSending));
-        string self = views.Current.Self.Name;
-        foreach (PeerSession session in active.Where(static session => session.IsWaiting).OrderBy(GetTurn))
+        int unanswered = 0;
+        List<PeerSession> waiting = [];
+        foreach ((_, PeerSession session) in _sessions)
         {
-            session.Send();
+            if (session.IsSending) unanswered++;
+            else if (session.IsWaiting) waiting.Add(session);
         }
+
+        Pacer.Tick(unanswered);
+        if (waiting.Count == 0) return;
+        string self = views.Current.Self.Name;
+        foreach (PeerSession session in waiting.OrderBy(GetTurn)) session.Send();
 
         // The hash keeps all nodes from choosing the same member first.
         (long, ulong) GetTurn(PeerSession session) => (session.SentAt, StableHash.OfName(self + session.Member.Name));

@@ -25,8 +25,11 @@ internal sealed class SlowLinkMonitor(ViewPublisher views, NodeContext node)
 
     private const int FastPingsToRecover = 6;
 
-    /// <summary>The number of calls to members during one round from which this node is not idle.</summary>
-    private const int MinBusyCalls = 20;
+    /// <summary>The rate of calls to members from which this node is not idle.</summary>
+    private const int MinBusyCallsPerSecond = 60;
+
+    /// <summary>The time between the rounds of an idle node that watches no member.</summary>
+    private const int IdleIntervalSeconds = 3;
 
     // The fractional parts of its multiples are evenly spread, so rounds do not synchronize with periodic pauses.
     private const double GoldenRatio = 1.618033988749895;
@@ -34,13 +37,15 @@ internal sealed class SlowLinkMonitor(ViewPublisher views, NodeContext node)
     private static readonly TimeSpan MinInterval = TimeSpan.FromMilliseconds(200);
     private static readonly TimeSpan PingTimeout = TimeSpan.FromSeconds(2);
 
-    // Long enough for the threads of idle connections to exit.
-    private static readonly TimeSpan IdleDelay = TimeSpan.FromSeconds(2.5);
-
     // Each bit is one ping, the latest in the lowest bit, and is set if the ping was slow.
     private readonly Dictionary<MemberLink, (uint Pings, int FastInARow)> _watched = [];
     private volatile string[] _slowLinks = [];
     private volatile int _nearlySlowLinks;
+    private Task _rounds = Task.CompletedTask;
+    private long _round;
+    private int _idleSeconds;
+    private long _countedCalls;
+    private TimeSpan _countedAt = node.Time.PreciseNow;
 
     /// <summary>The sorted names of the members whose pings are slow. The cause may be this node.</summary>
     public IReadOnlyList<string> SlowLinks => _slowLinks;
@@ -50,31 +55,44 @@ internal sealed class SlowLinkMonitor(ViewPublisher views, NodeContext node)
         ? SlowMemberJudge.DescribeOwnView(views.Current.Self.Name, names, _nearlySlowLinks, views.Current.Links.Length)
         : null;
 
-    /// <summary>Pings the members in the background until the node is disposed.</summary>
-    public void Start()
+    /// <summary>Whether <see cref="Tick"/> starts rounds. Members without a peer port have nobody to ping.</summary>
+    public bool IsEnabled { get; set; }
+
+    /// <summary>Starts a round now and then, unless rounds are running. Call this method once per second.</summary>
+    public void Tick()
     {
-        using var scope = CallerContext.Leave();
-        using AsyncFlowControl suppressedFlow = ExecutionContext.SuppressFlow();
-        node.Tasks.Run(RunAsync);
+        if (!IsEnabled || node.IsLeaving || !_rounds.IsCompleted || ++_idleSeconds < IdleIntervalSeconds) return;
+        _idleSeconds = 0;
+        _rounds = RunRoundsAsync();
+        node.Tasks.Observe(_rounds);
     }
 
-    private async Task RunAsync()
+    // The first round does not wake the thread pool, whose spinning would be a third of an idle node's processor time.
+    private async Task RunRoundsAsync()
     {
-        long previousCalls = 0;
-        for (long round = 0; !node.IsLeaving; round++)
+        InlineContext.Enter();
+        await RunRoundAsync(++_round, dueAt: node.Time.PreciseNow);
+        while (!node.IsLeaving && (WasBusy() || _watched.Count > 0))
         {
-            long calls = node.Counters.PeerCalls.Value;
-            TimeSpan delay = MinInterval * (1 + (round * GoldenRatio % 1));
-            if (_watched.Count == 0 && calls - previousCalls < MinBusyCalls) delay += IdleDelay;
-            previousCalls = calls;
-
+            await IoThread.LeaveAsync();
+            TimeSpan delay = MinInterval * (1 + (++_round * GoldenRatio % 1));
             TimeSpan dueAt = node.Time.PreciseNow + delay;
             await Task.Delay(delay, node.TimeProvider, node.Tasks.Stopping);
-            await RunRoundAsync(round, dueAt);
+            await RunRoundAsync(_round, dueAt);
             UpdateSlowLinks();
         }
 
         _slowLinks = [];
+    }
+
+    // Returns whether this node has made many calls to members since the previous round.
+    private bool WasBusy()
+    {
+        long calls = node.Counters.PeerCalls.Value - _countedCalls;
+        TimeSpan elapsed = node.Time.PreciseNow - _countedAt;
+        _countedCalls += calls;
+        _countedAt += elapsed;
+        return calls >= MinBusyCallsPerSecond * elapsed.TotalSeconds;
     }
 
     private async Task RunRoundAsync(long round, TimeSpan dueAt)
