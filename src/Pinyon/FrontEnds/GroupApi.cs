@@ -99,15 +99,14 @@ internal sealed class GroupApi(
 
     /// <summary>Creates an empty batch of mixed operations that reads no value above 64 KB.</summary>
     /// <param name="capacity">The expected number of operations.</param>
-    /// <param name="maxValueBytes">See <see cref="OrderedBatch.MaxValueBytes"/>.</param>
+    /// <param name="maxValueBytes">The maximum total length of the values that are read and not yet released.</param>
     /// <param name="holdsMisses">See <see cref="OrderedBatch.HoldsMisses"/>.</param>
-    public OrderedBatch CreateBatch(int capacity, long maxValueBytes, bool holdsMisses) => new(router, capacity)
-    {
-        MaxValueBytes = maxValueBytes,
-        MaxValueLength = PeerResult.MaxInlineValueLength,
-        HoldsMisses = holdsMisses,
-        IsSequential = Local.HasSingleOwner,
-    };
+    public OrderedBatch CreateBatch(int capacity, long maxValueBytes, bool holdsMisses) =>
+        new(router, capacity, maxValueBytes, PeerResult.MaxInlineValueLength)
+        {
+            HoldsMisses = holdsMisses,
+            IsSequential = Local.HasSingleOwner,
+        };
 
     /// <summary>
     /// Returns one page of the group's keys, from one member. Call it repeatedly to scan the cluster.

@@ -15,7 +15,7 @@ internal sealed class BatchMapper(RequestRouter router)
         PeerOperation operation, IReadOnlyList<CacheKey> keys, long maxBytes, CancellationToken cancellationToken)
     {
         ArgumentOutOfRangeException.ThrowIfNegative(maxBytes);
-        var batch = new OrderedBatch(router, keys.Count) { MaxValueBytes = maxBytes };
+        var batch = new OrderedBatch(router, keys.Count, maxBytes);
         foreach (CacheKey key in keys) batch.Add(operation, ItemMapper.ToItem(key));
         await batch.RunAsync(cancellationToken);
         return [.. keys.Select((key, i) => ToGetResult(key, batch[i]))];
