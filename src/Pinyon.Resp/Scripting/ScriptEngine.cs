@@ -38,14 +38,14 @@ internal sealed partial class ScriptEngine(RespServer server) : IDisposable
 
     public MemoryBudget CollectionBudget { get; } = server.Features.GetRequired<RespProcedure>().CollectionBudget;
 
-    /// <summary>The memory of all interpreters, beyond their <see cref="LuaState.UnreservedBytes"/>.</summary>
+    /// <summary>The memory of all interpreters, beyond their <see cref="LuaLimiter.UnreservedBytes"/>.</summary>
     public MemoryBudget Memory { get; } =
         new(server.Options.MaxScriptBytes, parent: server.Node.Api.RequestMemory, share: 1.0 / 16);
 
     /// <summary>The permits of the scripts that <see cref="MaxRunning"/> counts.</summary>
     public MemoryBudget Permits { get; } = new(MaxRunning, server.Time);
 
-    /// <summary>The <see cref="LuaState.UnreservedBytes"/> of the scripts that have given back their permit.</summary>
+    /// <summary>The <see cref="LuaLimiter.UnreservedBytes"/> of scripts that have given back their permit.</summary>
     public MemoryBudget WaitingMemory { get; } =
         new(server.Options.MaxScriptBytes / 2, parent: server.Node.Api.RequestMemory, share: 0);
 

@@ -80,7 +80,7 @@ internal sealed class ScriptRun : IDisposable
     /// <summary>The uncommitted writes of a run at the owner.</summary>
     public IWriteBuffer? Writes { get; }
 
-    public bool HasInstructionsLeft => _state.HasInstructionsLeft;
+    public bool HasInstructionsLeft => _state.Limiter.HasInstructionsLeft;
 
     /// <summary>The number of valid commands so far, without those that the run answers itself.</summary>
     public int CommandCount { get; private set; }
@@ -96,7 +96,7 @@ internal sealed class ScriptRun : IDisposable
     {
         if (_waitingMemory is not null) return;
         FairShare share = _engine.WaitingMemory.GetShare(_call.TokenId);
-        if (share.TryReserve(LuaState.UnreservedBytes)) _waitingMemory = share;
+        if (share.TryReserve(LuaLimiter.UnreservedBytes)) _waitingMemory = share;
         else _state.Dispose();
     }
 
@@ -106,7 +106,7 @@ internal sealed class ScriptRun : IDisposable
     /// <exception cref="BufferLimitException">A command or its reply does not fit into the budget.</exception>
     public LuaStep RunSlice(TimeSpan? remainingTime = null)
     {
-        _state.StartSlice(remainingTime);
+        _state.Limiter.StartSlice(remainingTime);
         return ContinueSlice();
     }
 
@@ -121,7 +121,7 @@ internal sealed class ScriptRun : IDisposable
                 _values.PushReply(Reply.WrittenSpan);
                 _pushedValues = 2;
                 Reply.Truncate(0);
-                if (_state.IsSliceOver) return LuaStep.Paused;
+                if (_state.Limiter.IsSliceOver) return LuaStep.Paused;
             }
 
             LuaStep step = _state.Resume(_pushedValues);
@@ -139,7 +139,7 @@ internal sealed class ScriptRun : IDisposable
         _parser.Trim();
         Writes?.Clear();
         _engine.Return(_state);
-        _waitingMemory?.Release(LuaState.UnreservedBytes);
+        _waitingMemory?.Release(LuaLimiter.UnreservedBytes);
     }
 
     private static bool IsAllowed(Command command) => command is DataCommand || command.Name

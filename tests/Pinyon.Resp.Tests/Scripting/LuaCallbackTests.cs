@@ -17,7 +17,7 @@ public sealed class LuaCallbackTests
         state.Prepare(new Script(Encoding.UTF8.GetBytes(source)), isBrief: false).ShouldBeNull();
         LuaApi.lua_createtable(state.Thread, 0, 0);
         LuaApi.lua_createtable(state.Thread, 0, 0);
-        state.StartSlice();
+        state.Limiter.StartSlice();
         clock.IsBroken = breaksClock;
 
         Should.Throw<ScriptException>(() => state.Resume(valueCount: 3)).Message.ShouldContain("broken");

@@ -59,7 +59,7 @@ public sealed class ScriptTimeLimitTests
     {
         for (; ; valueCount = 0)
         {
-            state.StartSlice();
+            state.Limiter.StartSlice();
             if (state.Resume(valueCount) is not LuaStep.Paused and var step) return step;
         }
     }

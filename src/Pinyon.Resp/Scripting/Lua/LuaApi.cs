@@ -17,6 +17,10 @@ internal static unsafe partial class LuaApi
     public const int TableType = 5;
     public const int UserdataType = 7;
 
+    /// <summary>The handle of the native library, or 0 if the library was not found.</summary>
+    public static readonly nint LibraryHandle = NativeLibrary.TryLoad(
+        Library, typeof(LuaApi).Assembly, DllImportSearchPath.AssemblyDirectory, out nint handle) ? handle : 0;
+
     public static ReadOnlySpan<byte> GetBytes(nint state, int index) =>
         new(lua_tolstring(state, index, out nint length), (int)length);
 

@@ -3,9 +3,9 @@ using static Pinyon.Resp.Scripting.Lua.LuaApi;
 namespace Pinyon.Resp.Scripting.Lua;
 
 /// <summary>Bounds the depth, time and memory of one call of <c>cjson.encode</c> or <c>cjson.decode</c>.</summary>
-/// <param name="state">The script's interpreter.</param>
+/// <param name="limiter">The limits of the script.</param>
 /// <param name="requestedDepth">The maximum depth in the script's settings.</param>
-internal sealed class LuaJsonLimits(LuaState state, double requestedDepth)
+internal sealed class LuaJsonLimits(LuaLimiter limiter, double requestedDepth)
 {
     private const int DepthLimit = 1000;
     private const int WorkPerCheck = 8 << 10;
@@ -33,7 +33,7 @@ internal sealed class LuaJsonLimits(LuaState state, double requestedDepth)
     /// <summary>Checks the time, and that the script may use that much more memory than its Lua values do.</summary>
     public void Reserve(long bytes)
     {
-        if (state.HasOverrun || !state.TryReserve(bytes)) throw new LuaJsonException("not enough memory");
+        if (limiter.HasOverrun || !limiter.TryReserve(bytes)) throw new LuaJsonException("not enough memory");
     }
 }
 

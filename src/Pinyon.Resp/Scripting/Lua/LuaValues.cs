@@ -16,13 +16,14 @@ internal sealed class LuaValues(LuaState state)
     private const int StepsPerClockReading = 32;
 
     private readonly nint _thread = state.Thread;
+    private readonly LuaLimiter _limiter = state.Limiter;
     private int _replyValues = 1;
     private int _steps;
 
     public void PushArguments(CommandArguments arguments, int first, int count)
     {
         lua_createtable(_thread, count, 0);
-        for (int i = 0; i < count && !state.IsOverdrawn; i++)
+        for (int i = 0; i < count && !_limiter.IsOverdrawn; i++)
         {
             PushBytes(_thread, arguments[first + i]);
             lua_rawseti(_thread, -2, i + 1);
@@ -73,7 +74,7 @@ internal sealed class LuaValues(LuaState state)
     // A conversion cannot pause, so it must fail when it takes too long.
     private void CountStep()
     {
-        if (++_steps % StepsPerClockReading == 0 && state.HasOverrun) throw ScriptException.Overrun();
+        if (++_steps % StepsPerClockReading == 0 && _limiter.HasOverrun) throw ScriptException.Overrun();
     }
 
     // Counts an element of the reply when its table is measured, so that no table is traversed without being counted.
@@ -96,7 +97,7 @@ internal sealed class LuaValues(LuaState state)
 
     private void Push(ref ReadOnlySpan<byte> rest)
     {
-        if (state.IsOverdrawn || lua_checkstack(_thread, SlotsPerLevel) == 0) throw ScriptException.OutOfMemory();
+        if (_limiter.IsOverdrawn || lua_checkstack(_thread, SlotsPerLevel) == 0) throw ScriptException.OutOfMemory();
         CountStep();
         char type = (char)rest[0];
         ReadOnlySpan<byte> line = rest[1..rest.IndexOf("\r\n"u8)];
@@ -214,7 +215,7 @@ internal sealed class LuaValues(LuaState state)
     private void WritePairs(RespWriter reply, bool isMap, int depth)
     {
         // The number of values does not bound the time, because lua_next also scans a table's empty slots.
-        if (state.HasOverrun) throw ScriptException.Overrun();
+        if (_limiter.HasOverrun) throw ScriptException.Overrun();
         int table = lua_gettop(_thread);
         int count = 0;
         for (lua_pushnil(_thread); lua_next(_thread, table) != 0; lua_settop(_thread, table + 1))

@@ -12,5 +12,5 @@ internal sealed class ScriptException(string message) : Exception(message)
         new($"ERR Script killed by an error in the server: {cause.Message.ReplaceLineEndings(" ")}");
 
     public static ScriptException TableTooLarge() =>
-        new($"ERR Script killed: a table can have at most {LuaState.MaxHashedKeys} keys besides 1, 2, 3 and so on");
+        new($"ERR Script killed: a table can have at most {LuaLimiter.MaxHashedKeys} keys besides 1, 2, 3 and so on");
 }
