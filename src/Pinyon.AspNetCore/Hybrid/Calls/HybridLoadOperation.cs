@@ -8,7 +8,8 @@ namespace Pinyon.AspNetCore.Hybrid.Calls;
 /// <summary>
 /// Runs the <c>HybridCache</c> factory for one missing key. First acquires the key's load lease, which is the
 /// permission from the key's owner for one caller in the cluster to run its factory. Then renews the lease while the
-/// factory runs, and sends the result to the owner. <see cref="ILoadLeases"/> sends the requests.
+/// factory runs, and passes the result to a <see cref="LoadResultWriter{T}"/>. <see cref="ILoadLeases"/> sends the
+/// requests about the lease.
 /// </summary>
 /// <param name="flight">The shared state through which this instance's callers wait for the result.</param>
 /// <param name="factory">The factory of the caller that started the load.</param>
@@ -92,7 +93,7 @@ internal sealed class HybridLoadOperation<T>(
             _ = running.CompletesWithinAsync(Timeout.InfiniteTimeSpan, components.Time, default).AsTask();
             value = await _leases.RenewUntilCompletedAsync(Lease, running, OnSuperseded, _cancellation);
         }
-        catch (Exception exception) when (CanUseFailSafe)
+        catch (Exception exception) when (HasFailSafeValue && !IsAbandoned)
         {
             ReportFailure(exception);
             return await FailSafeAsync(_lastLookup.Entry!);
@@ -113,11 +114,12 @@ internal sealed class HybridLoadOperation<T>(
         }
 
         return _lastLookup.Marker is { } marker && !context.IsOmitted
-            ? await StoreUnderMarkerAsync(call, value, lifetime, marker)
-            : await StoreAsync(call, value, lifetime, context.IsOmitted);
+            ? await CreateWriter().StoreUnderMarkerAsync(call, value, lifetime, marker)
+            : await CreateWriter().StoreAsync(call, value, lifetime, context.IsOmitted);
     }
 
-    private bool CanUseFailSafe => HasFailSafeValue && (_hasTimedOut || !_cancellation.IsCancellationRequested);
+    // Whether the load was cancelled by its last caller or by the disposal of the cache, and not by its timeout.
+    private bool IsAbandoned => !_hasTimedOut && _cancellation.IsCancellationRequested;
 
     private bool HasFailSafeValue =>
         _call.Options.IsFailSafeEnabled is true && !_isRefresh && _lastLookup.HasFailSafeValue(_tiers.Now);
@@ -138,17 +140,19 @@ internal sealed class HybridLoadOperation<T>(
     /// </returns>
     private async ValueTask<bool> FindOrAcquireLeaseAsync()
     {
+        // 1. Use the lease that the first lookup has acquired, if any.
         Lease.Token = _lastLookup.LoadLease;
         if (Lease.Token != 0) return false;
 
-        // If the call bypasses the cluster and the key's L1 entry has changed since the first lookup, look up the key
-        // again: another load may just have finished. For all other calls, the key's owner makes this check.
+        // 2. If the call bypasses the cluster and the key's L1 entry has changed since the first lookup, look up the
+        //    key again: another load may just have finished. For all other calls, the key's owner makes this check.
         bool bypassesCluster = !_call.WritesCluster || !_call.ReadsCluster;
         if (bypassesCluster && _tiers.L1.Find(_call.KeyText) != _lastLookup.Entry && await LookupAgainAsync())
         {
             return true;
         }
 
+        // 3. Request the lease. While another caller holds it, ShouldRetryAsync looks for that caller's value.
         if (!TryPrepareLeaseRequest()) return false;
         try
         {
@@ -235,147 +239,10 @@ internal sealed class HybridLoadOperation<T>(
     {
         components.Events.Report(HybridCacheEventKind.FailSafe, _call.KeyText, _call.Tags);
         var lifetime = EntryLifetime.ForFailSafe(stale.ReloadInfo!, stale.FailSafeEndsAt - _tiers.Now, _call.Options);
-        return StoreAsync(_call, stale.TryRead(out T copy) ? copy : _lastLookup.Value, lifetime);
+        return CreateWriter().StoreAsync(_call, stale.TryRead(out T copy) ? copy : _lastLookup.Value, lifetime);
     }
 
-    private async ValueTask<LocalFlightResult<T>> StoreAsync(
-        HybridCall call, T value, EntryLifetime lifetime, bool isOmitted = false)
-    {
-        (TypedL1Entry<T>? entry, CacheValue? item, T cachedValue) =
-            isOmitted ? (null, null, value) : Serialize(call, value, lifetime, _tiers.Now);
-        long lastSequence = components.Flights.LastSequence;
-        ulong version = Lease.Token == 0 ? _startVersion : Lease.Token;
-        // Without a lease, nothing has told this load of a removed prefix that the node has forgotten since.
-        bool isCurrent = !_call.WritesCluster && version > _tiers.L2.Watermarks.Forgotten.Version;
-        if (item is { } payload && call.WritesCluster)
-        {
-            isCurrent |= await StoreInTiersAsync(call, entry!, payload, lifetime, version);
-        }
-        else if (Lease.Token != 0)
-        {
-            isCurrent = await _leases.AbandonAsync(Lease, releasesAllWaiters: item is null, lifetime.Tags);
-        }
-
-        if (entry is null && !isOmitted) await RemoveOlderEntryAsync(call);
-
-        bool writesL1Only = !call.WritesCluster && call.WritesL1;
-        if (isCurrent && item is not null && writesL1Only)
-        {
-            isCurrent =
-                components.Flights.TryStore(flight, () => _tiers.StorePrivate(call, entry!, lifetime, version));
-        }
-
-        _tiers.L1.ReportEvictions();
-        if (isCurrent && !_tiers.IsInvalidated(call.Key, lifetime, version)) flight.ValidThroughSequence = lastSequence;
-        bool isCacheable = (item is not null || isOmitted) && (call.WritesCluster || call.WritesL1);
-        return new LocalFlightResult<T>(cachedValue, entry)
-        {
-            IsOmitted = isOmitted,
-            Dependency = GetDependency(call, entry, lifetime, isCacheable),
-        };
-    }
-
-    // A lazy navigation or a deferred query reads data during serialization, when the entry's tags are already fixed.
-    private (TypedL1Entry<T>? Entry, CacheValue? Item, T Value) Serialize(
-        HybridCall call, T value, in EntryLifetime lifetime, long now)
-    {
-        EntryDependencies? lateReads = components.CreateDependencies();
-        using FactoryScope? scope = lateReads is null ? null : FactoryScope.Enter(components, [], lateReads);
-        var serialized = _tiers.Serializer.Serialize(call, value, lifetime, now);
-        if (lateReads?.Combine() is null or { Tags: [], IsUnshareable: false }) return serialized;
-
-        _dependencies!.Add(Dependency.Unshareable(
-            "late_query",
-            "Serializing the value ran a query. Load all data inside the factory, with ToList, Include or Select."));
-        return serialized with { Item = null };
-    }
-
-    private Dependency GetDependency(HybridCall call, L1Entry? entry, in EntryLifetime lifetime, bool isCacheable)
-    {
-        if (!isCacheable) return Dependency.Uncacheable with { Tags = lifetime.Tags };
-        return entry is null
-            ? new Dependency(lifetime.Tags, _tiers.Now + lifetime.FreshPeriod)
-            : _tiers.GetDependency(call, entry);
-    }
-
-    // Returns whether the key's owner has stored the value. In an outage, the value is still stored in L1.
-    private async ValueTask<bool> StoreInTiersAsync(
-        HybridCall call, L1Entry entry, CacheValue payload, EntryLifetime lifetime, ulong version)
-    {
-        if (call.WritesL1 && _tiers.L1.CanStore(entry.Size)) Lease.ChangeToken = CreateChangeToken();
-        bool isStored = Lease.Token != 0 && await _leases.CompleteAsync(Lease, payload);
-        if (!isStored && (!_tiers.IsInOutage || _tiers.IsInvalidated(call.Key, lifetime, version))) return false;
-
-        // Replacing this instance's earlier copy invalidates the token. Without a grant, a new one serves in an outage.
-        if (isStored && Lease.ChangeToken is { IsInvalidated: true }) Lease.ChangeToken = CreateChangeToken();
-        components.Flights.TryStore(flight, () => _tiers.StoreInL1(call, entry, version, Lease.ChangeToken));
-        return isStored;
-
-        EntryChangeToken? CreateChangeToken() =>
-            _tiers.L2.CreateChangeToken(call.Key, version, lifetime.Tags, flight.StartTime);
-    }
-
-    // Caches the object as this instance's copy of a marker that was read before the factory ran.
-    private async ValueTask<LocalFlightResult<T>> StoreUnderMarkerAsync(
-        HybridCall call, T value, EntryLifetime lifetime, EntryMarker marker)
-    {
-        long now = _tiers.Now;
-        long remaining = marker.ExpiresAt - now + (lifetime.ReloadInfo?.FailSafePeriod ?? 0);
-        lifetime = lifetime with
-        {
-            TimeToLive = Math.Clamp(remaining, 0, lifetime.TimeToLive),
-            Tags = TagList.Fit([.. marker.Tags, .. lifetime.Tags]),
-        };
-        (TypedL1Entry<T>? entry, CacheValue? item, value) = Serialize(call, value, lifetime, now);
-        Dependency dependency = GetDependency(call, entry, lifetime, isCacheable: item is not null);
-        var result = new LocalFlightResult<T>(value, entry) { Dependency = dependency };
-        if (item is null) return result;
-
-        if (lifetime.Tags.SequenceEqual(marker.Tags, StringComparer.Ordinal))
-        {
-            entry!.Checksum = 0;
-            components.Flights.TryStore(
-                flight, () => _tiers.StoreInL1(call, entry, marker.Version, marker.ChangeToken));
-            _tiers.L1.ReportEvictions();
-        }
-        else
-        {
-            // The marker lacks a tag of this object, which may have been removed meanwhile. Prepare for the next load.
-            await TryReplaceAsync(marker, EntryMarker.CreateValue(marker.Header.TypeId, lifetime));
-        }
-
-        return result;
-    }
-
-    private async Task TryReplaceAsync(EntryMarker marker, CacheValue value)
-    {
-        try
-        {
-            var ifUnchanged = WriteCondition.IfVersion(marker.Version);
-            await components.Group.TrySetAsync(_call.Key, value, ifUnchanged, _cancellation);
-        }
-        catch (CacheException exception)
-        {
-            ReportClusterError(exception);
-        }
-    }
-
-    // Removes the entry that the loaded value would have replaced if it could be serialized.
-    private async ValueTask RemoveOlderEntryAsync(HybridCall call)
-    {
-        components.Flights.TryStore(flight, () => _tiers.L1.Remove(_tiers.L1.Find(call.KeyText)));
-        if (!Lease.HasEntry || !call.WritesCluster) return;
-        try
-        {
-            await (Lease.ReplacedVersion is { } version
-                ? components.Group.RemoveAsync(call.Key, version, components.Disposed)
-                : components.Group.RemoveAsync(call.Key, components.Disposed));
-        }
-        catch (CacheException exception)
-        {
-            ReportClusterError(exception);
-        }
-    }
+    private LoadResultWriter<T> CreateWriter() => new(flight, Lease, _startVersion, _dependencies, components);
 
     private void ReportClusterError(Exception exception)
     {
@@ -397,7 +264,7 @@ internal sealed class HybridLoadOperation<T>(
     private Exception ReportFailure(Exception exception)
     {
         if (components.Disposed.IsCancellationRequested) return new ObjectDisposedException(nameof(HybridCache));
-        if (!_hasTimedOut && _cancellation.IsCancellationRequested) return exception;
+        if (IsAbandoned) return exception;
         _tiers.L2.Counters.LocalLoadErrors.Add(1);
         if (_hasTimedOut)
         {
