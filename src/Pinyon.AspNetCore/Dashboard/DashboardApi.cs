@@ -56,7 +56,7 @@ internal sealed class DashboardApi(PinyonNode node, NodeHealthCheck health, Time
         _analysisLimiter.SendAsync(context, JsonContentType, async aborted =>
         {
             ClusterReport cluster = await node.Api.Reports.CollectObservationsAsync(aborted);
-            AnalysisReport analysis = cluster.Analyze(user.SeesGroup, user.SeesNode, time.GetUtcNow());
+            AnalysisReport analysis = cluster.Analyze(user.SeesGroup, user.SeesNode);
             return DashboardReports.ToJson(analysis, cluster, user).ToJsonString();
         });
 

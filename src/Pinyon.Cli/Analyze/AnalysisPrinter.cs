@@ -109,8 +109,6 @@ internal sealed class AnalysisPrinter(IAnsiConsole console)
             PrintField("Misses", string.Join(", ", Causes
                 .Where(cause => cause.Count(traffic.Misses) > 0)
                 .Select(cause => $"{FormatShare(cause.Count(traffic.Misses), traffic)} {cause.Name}")));
-            PrintField("Memory", DescribeGain(traffic.Misses.Evicted, "evicted", "more memory"));
-            PrintField("Lifetime", DescribeGain(traffic.Misses.Expired, "expired", "a longer lifetime"));
         }
 
         PrintField("History", $"reaches back {FormatSeconds(report.HistorySeconds)}; older removals have no record");
@@ -121,10 +119,6 @@ internal sealed class AnalysisPrinter(IAnsiConsole console)
             ? $"requests that waited: {FormatLatency(requests)}"
             : "no request waited for a member or a loader");
         if (report.LoadLatency is { } loads) PrintField("", $"loads: {FormatLatency(loads)}");
-
-        string DescribeGain(long misses, string cause, string remedy) => misses == 0
-            ? $"no read missed a recently {cause} key"
-            : $"{remedy} would turn up to {FormatShare(misses, traffic)} of the reads into hits";
     }
 
     private void PrintGroup(GroupAnalysis group)

@@ -22,8 +22,8 @@ internal sealed class ScriptDriver(RespSession session, SessionTransaction trans
     /// <summary>The number of used-up time slices after which a script needs a permit to compute further.</summary>
     private const int MaxSlicesWithoutPermit = 50;
 
-    /// <summary>The number of keys in its commands from which a script is reported to the analysis.</summary>
-    private const int MinReportedKeys = 10;
+    /// <summary>The number of used keys from which the error of a stopped script suggests a single owner.</summary>
+    private const int MinKeysForAdvice = 10;
 
     private const string Advice = "Nothing was written. Use a database with placement=single-owner, or split the work";
 
@@ -34,12 +34,11 @@ internal sealed class ScriptDriver(RespSession session, SessionTransaction trans
     private readonly TransactionPermits _permits = transaction.Permits;
     private readonly ScriptSupervisor _supervisor = new(session.Server);
     private readonly HashSet<ulong> _undeclaredKeys = [];
-    private CacheKey _firstKey;
     private int _usedKeys;
 
     private bool IsSharded => !_group.Api.Local.HasSingleOwner;
 
-    private bool UsesManyShardedKeys => IsSharded && _usedKeys >= MinReportedKeys;
+    private bool UsesManyShardedKeys => IsSharded && _usedKeys >= MinKeysForAdvice;
 
     /// <summary>Returns the script's encoded reply.</summary>
     /// <exception cref="ScriptException">The script is invalid, or has exceeded a limit.</exception>
@@ -66,12 +65,7 @@ internal sealed class ScriptDriver(RespSession session, SessionTransaction trans
         }
     }
 
-    public void Dispose()
-    {
-        _supervisor.Dispose();
-        if (!UsesManyShardedKeys) return;
-        _group.Api.Analyzer.RecordDistributedScript(_firstKey.Bytes.Span, _usedKeys);
-    }
+    public void Dispose() => _supervisor.Dispose();
 
     private async ValueTask RunStepsAsync(ScriptRun run)
     {
@@ -153,7 +147,6 @@ internal sealed class ScriptDriver(RespSession session, SessionTransaction trans
 
     private void CountKeys(CacheKey[] keys)
     {
-        if (_firstKey.IsEmpty) _firstKey = keys[0];
         _usedKeys += keys.Length;
         foreach (CacheKey key in keys.Where(key => !call.Declares(key.Bytes.Span)))
         {

@@ -97,12 +97,6 @@ internal sealed class GroupAnalyzer(string group, KeyHistory history, Configured
         }
     }
 
-    /// <inheritdoc/>
-    public void RecordDistributedScript(ReadOnlySpan<byte> firstKey, int usedKeys)
-    {
-        lock (_lock) Current.Table.GetRow(firstKey)[Tally.ScriptedKeys] += usedKeys;
-    }
-
     /// <summary>Records the duration of a request that had to wait, from the start of its deadline.</summary>
     public void RecordRequest(in Deadline deadline)
     {
@@ -243,7 +237,6 @@ internal sealed class GroupAnalyzer(string group, KeyHistory history, Configured
             }
 
             // 3. Count the miss. The totals for metrics have each read once, as they cannot take the owner's hit back.
-            if (cause is MissCause.NoRecord) row.NewKey ??= KeyFormatter.Format(key.Bytes);
             if (wasCountedAsHit) row[(Tally)cause] += weight;
             AddLocked(row, wasCountedAsHit ? Tally.UnusableHits : (Tally)cause, weight);
         }

@@ -13,9 +13,6 @@ internal sealed record PatternRow(string Pattern, long[] Counts)
     public static ReadOnlySpan<Tally> MissTallies =>
         [Tally.NoRecord, Tally.Expired, Tally.Evicted, Tally.Deleted, Tally.Invalidated];
 
-    /// <summary>One key that missed without a record of its removal.</summary>
-    public string? NewKey { get; set; }
-
     /// <summary>One key whose value an audit found to be stale.</summary>
     public string? StaleKey { get; set; }
 
@@ -38,7 +35,6 @@ internal sealed record PatternRow(string Pattern, long[] Counts)
     public void Add(PatternRow other)
     {
         for (int i = 0; i < Math.Min(Counts.Length, other.Counts.Length); i++) Counts[i] += other.Counts[i];
-        NewKey ??= other.NewKey;
         StaleKey ??= other.StaleKey;
     }
 }
@@ -72,7 +68,4 @@ internal enum Tally
     /// <summary>The examined entries for which <see cref="KeyHistory"/> knows whether they were read.</summary>
     TrackedEntries,
     UnreadTrackedEntries,
-
-    /// <summary>The keys that long scripts have used in distributed transactions, once for each command.</summary>
-    ScriptedKeys,
 }

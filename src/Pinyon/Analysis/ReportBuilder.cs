@@ -14,22 +14,20 @@ internal static class ReportBuilder
     /// <summary>Creates the parts of a report that concern keys. The caller adds members and clients.</summary>
     /// <param name="nodes">The snapshots of the members that replied.</param>
     /// <param name="seesGroup">Returns whether the reader may see a group. Other groups count in no total.</param>
-    /// <param name="now">The wall clock, by which timestamps in keys are recognized.</param>
-    public static AnalysisReport Build(NodeSnapshot[] nodes, Func<string, bool> seesGroup, DateTimeOffset now)
+    public static AnalysisReport Build(NodeSnapshot[] nodes, Func<string, bool> seesGroup)
     {
         IEnumerable<GroupSnapshot> visible = nodes.SelectMany(node => node.Groups).Where(part => seesGroup(part.Name));
         GroupSnapshot[] groups =
             [.. GroupSnapshot.Merge(visible, MaxPatterns).OrderByDescending(group => group.Rows.Sum(row => row.Reads))];
-        uint history = nodes.Select(node => node.HistorySeconds).DefaultIfEmpty().Min();
         return new AnalysisReport
         {
             WindowSeconds = nodes.Select(node => node.WindowSeconds).DefaultIfEmpty().Max(),
-            HistorySeconds = history,
+            HistorySeconds = nodes.Select(node => node.HistorySeconds).DefaultIfEmpty().Min(),
             Members = nodes.Length,
             MissingMembers = [],
             DotnetClients = nodes.Sum(node => node.Clients),
             MissingDotnetClients = nodes.Sum(node => node.MissingClients),
-            Findings = Rank(groups.SelectMany(group => new WorkloadAdvisor(group, history, now).Advise())),
+            Findings = Rank(groups.SelectMany(group => new WorkloadAdvisor(group).Advise())),
             Traffic = Summarize(
                 [.. groups.SelectMany(group => group.Rows)], groups.Any(group => group.AreReadsEstimated)),
             RequestLatency = DurationHistogram.Sum(groups.Select(group => group.RequestDurations)).Summarize(),
@@ -44,7 +42,7 @@ internal static class ReportBuilder
         [.. findings.OrderByDescending(static finding => finding.Code is WorkloadAdvisor.StaleValues)];
 
     /// <summary>Returns the share of a pattern's entries that had no hit, or null if it is unknown.</summary>
-    public static double? GetNeverReadRatio(PatternRow row) => row[Tally.TrackedEntries] < MinTrackedEntries
+    private static double? GetNeverReadRatio(PatternRow row) => row[Tally.TrackedEntries] < MinTrackedEntries
         ? null
         : Math.Round((double)row[Tally.UnreadTrackedEntries] / row[Tally.TrackedEntries], 2);
 

@@ -25,7 +25,7 @@ internal sealed record AnalysisReport
     [Description("The number of connected .NET clients that did not reply.")]
     public required int MissingDotnetClients { get; init; }
 
-    [Description("The problems, the most important first. Empty for a healthy workload.")]
+    [Description("The problems, the most important first.")]
     public required IReadOnlyList<AnalysisFinding> Findings { get; init; }
 
     [Description("The reads and loads of all groups in the report.")]
@@ -47,7 +47,7 @@ internal sealed record AnalysisReport
 /// <summary>A problem, and what to do about it.</summary>
 internal sealed record AnalysisFinding
 {
-    [Description("The kind of problem, such as short_lifetime, low_memory, stale_values or slow_member.")]
+    [Description("The kind of problem, such as stale_values, mismatched_keys or slow_member.")]
     public required string Code { get; init; }
 
     [Description("The affected group. Absent for a problem of members.")]
@@ -91,10 +91,10 @@ internal sealed record TrafficSummary
 /// <summary>Misses by their cause.</summary>
 internal sealed record MissCounts
 {
-    [Description("Misses of a key that had expired. A longer lifetime would avoid them.")]
+    [Description("Misses of a key that had expired.")]
     public required long Expired { get; init; }
 
-    [Description("Misses of a key that was evicted. More memory would avoid them.")]
+    [Description("Misses of a key that was evicted.")]
     public required long Evicted { get; init; }
 
     [Description("Misses of a key that was deleted.")]

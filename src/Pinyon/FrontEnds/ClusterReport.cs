@@ -11,20 +11,17 @@ internal sealed record ClusterReport(string Self, IReadOnlyList<MemberStatus> Me
     /// <summary>The number of clients that an analysis names.</summary>
     public const int MaxClients = 10;
 
-    /// <summary>The share of the smallest member's memory up to which a group with a single owner fits.</summary>
-    private const double MaxSingleOwnerUsage = 0.8;
-
     /// <summary>Builds the analysis from the members' observations.</summary>
-    public AnalysisReport Analyze(Func<string, bool> seesGroup, bool seesNodes, DateTimeOffset now)
+    public AnalysisReport Analyze(Func<string, bool> seesGroup, bool seesNodes)
     {
         NodeSnapshot[] nodes = [.. Members.Select(member => member.Report?.Analysis).OfType<NodeSnapshot>()];
-        AnalysisReport report = ReportBuilder.Build(nodes, seesGroup, now) with
+        AnalysisReport report = ReportBuilder.Build(nodes, seesGroup) with
         {
             MissingMembers = [.. Members.Where(member => member.Report is null).Select(member => member.Member.Name)],
         };
         if (!seesNodes) return report with { DotnetClients = 0, MissingDotnetClients = 0 };
 
-        AnalysisFinding[] findings = [.. FindClusterProblems(), .. FindMemberProblems(), .. report.Findings];
+        AnalysisFinding[] findings = [.. FindCrashLoops(), .. FindMemberProblems(), .. report.Findings];
         return report with
         {
             Findings = ReportBuilder.Rank(findings),
@@ -47,8 +44,7 @@ internal sealed record ClusterReport(string Self, IReadOnlyList<MemberStatus> Me
     /// <summary>Adds the problems that no single member can report to those of the collecting node.</summary>
     public ClusterReport WithClusterProblems()
     {
-        HealthProblem[] problems =
-            [.. FindClusterProblems().Select(each => new HealthProblem(each.Code, each.Message))];
+        HealthProblem[] problems = [.. FindCrashLoops().Select(each => new HealthProblem(each.Code, each.Message))];
         return this with { Members = [.. Members.Select(row => row.Member.Name == Self ? Add(row) : row)] };
 
         MemberStatus Add(MemberStatus row) =>
@@ -57,26 +53,6 @@ internal sealed record ClusterReport(string Self, IReadOnlyList<MemberStatus> Me
 
     private static AnalysisFinding CreateFinding(string code, string? member, string message) =>
         new() { Code = code, Subject = member, Message = message, NextStep = HealthProblem.GetFix(code) };
-
-    private IEnumerable<AnalysisFinding> FindClusterProblems() => FindCrashLoops().Concat(FindOversizedGroups());
-
-    // Any member can become the owner of a group with a single owner, so the group must fit on the smallest one.
-    private IEnumerable<AnalysisFinding> FindOversizedGroups()
-    {
-        MemberReport[] owners =
-            [.. Members.Where(row => row.AssignedSlots > 0).Select(row => row.Report).OfType<MemberReport>()];
-        if (owners.MinBy(owner => owner.BudgetBytes) is not { } smallest) return [];
-        return owners
-            .SelectMany(owner => owner.Groups)
-            .Where(group => group.HasSingleOwner && group.Totals.UsedBytes > MaxSingleOwnerUsage * smallest.BudgetBytes)
-            .DistinctBy(group => group.Name, StringComparer.Ordinal)
-            .Select(group => CreateFinding(
-                HealthProblem.OversizedGroup,
-                smallest.Name,
-                $"The group '{group.Name}' has a single owner and uses {Quantity.FormatSize(group.Totals.UsedBytes)}, "
-                    + $"but {smallest.Name}, which is or can become that owner, has only "
-                    + $"{Quantity.FormatSize(smallest.BudgetBytes)} for all its groups."));
-    }
 
     // Uses the highest count for each crashing member, because a member that started later has seen fewer crashes.
     private IEnumerable<AnalysisFinding> FindCrashLoops() => Members

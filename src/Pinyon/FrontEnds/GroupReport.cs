@@ -21,9 +21,6 @@ internal sealed record GroupReport(
     /// <summary>The used fraction of the group's limit on entries that may not be evicted.</summary>
     public double UnevictableUsage { get; init; }
 
-    /// <summary>Whether the group has the placement <see cref="GroupPlacement.SingleOwner"/>.</summary>
-    public bool HasSingleOwner { get; init; }
-
     /// <summary>Returns the formatted values of the options that members exchange, by configuration key.</summary>
     public static IReadOnlyDictionary<string, string> DescribeSettings(GroupOptions options) =>
         GroupSettings.All.ToDictionary(

@@ -28,9 +28,6 @@ internal sealed record HealthProblem(string Code, string Message)
     /// <summary>The member that the message names keeps crashing. Only a diagnosis or analysis reports this.</summary>
     public const string CrashLoop = "crash_loop";
 
-    /// <summary>A group with a single owner hardly fits on a member. Reported like <see cref="CrashLoop"/>.</summary>
-    public const string OversizedGroup = "oversized_group";
-
     /// <summary>Some slots that the member serves have fewer replicas than a group asks for.</summary>
     public const string MissingReplicas = "missing_replicas";
 
@@ -72,9 +69,6 @@ internal sealed record HealthProblem(string Code, string Message)
         LostMembers =>
             "Check why they failed, and restart or replace them. Their entries without a replica are missing. This "
             + "warning ends after ten minutes.",
-        OversizedGroup =>
-            "More members do not help a group with a single owner. Raise --memory on every member, cache less, or use "
-            + "a sharded group.",
         CrashLoop =>
             "Read the exit code and the log of its previous run. Look for an out-of-memory kill, a failed liveness "
             + "probe, or a deployment that kills it without SIGTERM. Each crash loses its entries without a replica.",
@@ -82,11 +76,11 @@ internal sealed record HealthProblem(string Code, string Message)
         MissingReplicas => "Start the members that are down, and stop no other member until the replicas are back.",
         Origin => "Check the origin and the members' logs. If it has spare capacity, raise max-concurrent-loads.",
         Groups => "Give all members the same group settings, and restart the members that have old ones.",
-        UnstoredCopies => "Raise --memory, or add members if they are full, and write the lost entries again.",
+        UnstoredCopies => "Raise --memory on the affected members, and write the lost entries again.",
         DroppedEntries =>
             "Restore the missing keys, and look in the logs for a member that was paused or cut off. This warning ends "
             + "after ten minutes.",
-        FullGroup => "Delete keys, add members or raise their --memory, or change --eviction-scope.",
+        FullGroup => "Delete keys, raise the limit that the group has reached, or change --eviction-scope.",
         UnreachableMembers => "Start the members that are down, or check the network between the peer ports.",
         SlowMember => "Check CPU load and limit, swapping and network. Replace a single member that stays slow.",
         ConnectionLimit => "Look for clients that leak connections, or raise the limit that the message names.",

@@ -21,9 +21,4 @@ internal interface IReadRecorder
 
     /// <summary>Counts the load of a key, which shared its duration with the other keys of a batch.</summary>
     void RecordLoad(ReadOnlySpan<byte> key, TimeSpan duration, int batchSize);
-
-    /// <summary>Records a script that has made many round trips to the owners of its keys.</summary>
-    /// <param name="firstKey">The key of the script's first command.</param>
-    /// <param name="usedKeys">The total number of keys in the script's commands.</param>
-    void RecordDistributedScript(ReadOnlySpan<byte> firstKey, int usedKeys);
 }

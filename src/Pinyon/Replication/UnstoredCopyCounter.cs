@@ -36,7 +36,7 @@ internal sealed class UnstoredCopyCounter(GroupOptions options, NodeContext node
                 {
                     return $"This node had no space for {_noSpace.Total:N0} replicated or migrated entries of the "
                         + $"group '{options.Name}' that may not be evicted. They are lost, or have fewer replicas. Add "
-                        + "memory or nodes, or delete entries.";
+                        + "memory, or delete entries.";
                 }
 
                 if (!_tooLarge.IsRecent(now)) return null;

@@ -200,7 +200,6 @@ internal sealed class MemberReporter(
             diagnose ? GroupReport.DescribeSettings(group.Options) : null)
         {
             UnevictableUsage = group.SlotScanner.UnevictableUsage,
-            HasSingleOwner = group.SlotMapping.HasOneSlot,
         });
     }
 

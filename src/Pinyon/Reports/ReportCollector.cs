@@ -51,7 +51,7 @@ internal sealed class ReportCollector(MemberReporter reporter, ViewPublisher vie
         Func<string, bool> seesGroup, bool seesNodes, CancellationToken cancellationToken)
     {
         ClusterReport cluster = await CollectObservationsAsync(cancellationToken);
-        return cluster.Analyze(seesGroup, seesNodes, node.TimeProvider.GetUtcNow());
+        return cluster.Analyze(seesGroup, seesNodes);
     }
 
     /// <inheritdoc/>

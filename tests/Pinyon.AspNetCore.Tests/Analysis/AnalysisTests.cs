@@ -1,4 +1,3 @@
-using System.Globalization;
 using Microsoft.Extensions.Caching.Hybrid;
 using Pinyon.FrontEnds;
 using Pinyon.Testing;
@@ -120,7 +119,7 @@ public sealed class AnalysisTests
         });
 
     [Fact]
-    public void The_absent_key_finding_disappears_once_the_key_is_stored() => Run(1, _ => { }, async cluster =>
+    public void A_missed_key_is_listed_as_absent_until_it_is_stored() => Run(1, _ => { }, async cluster =>
     {
         for (int i = 0; i < 100; i++)
         {
@@ -128,24 +127,10 @@ public sealed class AnalysisTests
             await cluster.PassAsync(0.1);
         }
 
-        (await cluster.AnalyzeAsync()).Findings.ShouldHaveSingleItem();
+        (await cluster.AnalyzeAsync()).Groups[0].MissedKeys[0].AbsentSeconds.ShouldBeGreaterThan(0);
         await cluster.Nodes[0].GetGroup().SetAsync("key", Value);
-        (await cluster.AnalyzeAsync()).Findings.ShouldBeEmpty();
+        (await cluster.AnalyzeAsync()).Groups[0].MissedKeys[0].AbsentSeconds.ShouldBe(0);
     });
-
-    [Theory]
-    [InlineData("MM/dd/yyyy HH:mm:ss", 1)]
-    [InlineData("O", 1)]
-    [InlineData("yyyyMMddHHmm", 1)]
-    [InlineData("yyyy-MM-dd", 0)]
-    public void A_timestamp_in_a_key_causes_a_finding_but_a_date_does_not(string format, int findings) =>
-        Run(1, _ => { }, async cluster =>
-        {
-            string time = cluster.Time.GetUtcNow().ToString(format, CultureInfo.InvariantCulture);
-            for (int i = 0; i < 100; i++) await cluster.Nodes[0].GetGroup().GetAsync($"report:{time}:{10_000 + i}");
-
-            (await cluster.AnalyzeAsync()).Findings.Count.ShouldBe(findings);
-        });
 
     [Fact]
     public void Frozen_members_and_clients_are_reported_as_missing() => RunHybrid(async cluster =>
@@ -257,23 +242,6 @@ public sealed class AnalysisTests
                 (await cluster.AnalyzeAsync()).Groups[0].Patterns[0].Pattern.ShouldBe($"{name}:*");
                 await cluster.PassAsync(5);
             }
-        });
-
-    [Theory]
-    [InlineData(false, "hot_absent_key")]
-    [InlineData(true, "hot_absent_key unique_keys")]
-    public void Unique_keys_are_reported_only_if_stored_and_hide_no_absent_key(bool isStored, string codes) =>
-        Run(1, _ => { }, async cluster =>
-        {
-            CacheGroup group = cluster.Nodes[0].GetGroup();
-            for (int i = 0; i < 4_000; i++)
-            {
-                await group.GetAsync(i % 50 == 0 ? "flag:sale" : $"token:{i}");
-                if (isStored) await group.SetAsync($"token:{i}", Value);
-                await cluster.PassAsync(0.01);
-            }
-
-            (await cluster.AnalyzeAsync()).Findings.Select(finding => finding.Code).ShouldBe(codes.Split());
         });
 
     [Fact]

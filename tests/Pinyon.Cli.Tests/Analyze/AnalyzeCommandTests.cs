@@ -13,7 +13,7 @@ public sealed class AnalyzeCommandTests
     private const string Report = $$"""
         {"windowSeconds":80,"historySeconds":305,"members":2,"missingMembers":["node3"],
          "dotnetClients":4,"missingDotnetClients":1,"traffic":{{Traffic}},
-         "findings":[{"code":"short_lifetime","group":"shop","message":"Prices expire.","nextStep":"Keep them."}],
+         "findings":[{"code":"stale_values","group":"shop","message":"Prices are old.","nextStep":"Remove them."}],
          "requestLatency":{"count":9,"p50Ms":0.25,"p99Ms":1500},"loadLatency":{"count":9,"p50Ms":2,"p99Ms":40},
          "groups":[{"name":"shop","traffic":{{Traffic}},"memoryEstimated":true,"scannedPercent":40,"audited":true,
            "patterns":[{"pattern":"product:*:price","entries":50000,"bytes":5242880,"neverReadRatio":0.25,
@@ -32,17 +32,15 @@ public sealed class AnalyzeCommandTests
         result.Output.ShouldBe("""
             1 finding:
 
-            * short_lifetime in group shop
-              Prices expire.
-              Next: Keep them.
+            * stale_values in group shop
+              Prices are old.
+              Next: Remove them.
 
             == Last 1m 20s on 2 members and 4 .NET clients
             Missing   node3 and 1 .NET client did not reply, so the numbers are incomplete
             Traffic   ~2.0M reads, ~50.0% hits
             Misses    ~30.0% expired, ~10.0% evicted, ~5.0% deleted, ~3.0% invalidated,
                       ~2.0% no record
-            Memory    more memory would turn up to ~10.0% of the reads into hits
-            Lifetime  a longer lifetime would turn up to ~30.0% of the reads into hits
             History   reaches back 5m 5s; older removals have no record
             Loads     ~90k run, ~1.9M avoided, which saved ~1h 3m
             Latency   requests that waited: median ~0.25ms, p99 ~1.5s

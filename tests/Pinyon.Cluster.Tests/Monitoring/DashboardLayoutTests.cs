@@ -64,18 +64,15 @@ public sealed class DashboardLayoutTests(Chromium chromium) : IAsyncDisposable
     public async Task Findings_come_first_and_leave_the_ring_on_the_first_screen(int width, int height)
     {
         IPage page = await OpenAsync(width, height);
-        await Tool.UntilAsync(
-            async () =>
-            {
-                // A key that keeps missing for some seconds is a finding.
-                foreach (CacheGroup group in Groups.Select(name => _web.Node.GetGroup(name)))
-                {
-                    for (int i = 0; i < 10; i++) await group.GetAsync("absent", Cancellation);
-                }
 
-                return $"{await page.Locator("#findings h3").CountAsync()} findings";
-            },
-            "4 findings");
+        // Keys that are written and read with different spellings are a finding.
+        foreach (CacheGroup group in Groups.Select(name => _web.Node.GetGroup(name)))
+        {
+            await group.SetAsync("Tree:1", new CacheValue("nut"u8.ToArray()), Cancellation);
+            for (int i = 0; i < 100; i++) await group.GetAsync("tree:1", Cancellation);
+        }
+
+        await Expect(page.Locator("#findings h3")).ToHaveCountAsync(4);
 
         IReadOnlyList<string> panels = await page.Locator(".card:visible h2").AllInnerTextsAsync();
         float ringBottom = await BottomOfAsync(page.Locator("#ring"));

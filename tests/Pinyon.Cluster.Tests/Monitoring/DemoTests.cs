@@ -102,9 +102,10 @@ public sealed class DemoTests(Chromium chromium, ITestOutputHelper output)
         (await (await page.APIRequest.GetAsync($"{Dashboard}api/state")).TextAsync())
             .ShouldContain("\"name\":\"products\",\"mayRemove\":false");
 
-        await Expect(page.Locator("#findings h3"))
-            .ToHaveTextAsync(["Stale values", "Hot absent key", "Short lifetime"]);
-        await Expect(page.Locator("#findings li")).ToContainTextAsync(["stock:*", "banner:sale", "price:*"]);
+        await Expect(page.Locator("#findings h3")).ToHaveTextAsync(["Stale values"]);
+        await Expect(page.Locator("#findings li")).ToContainTextAsync(["stock:*"]);
+        await Expect(page.Locator("#missed-keys")).ToContainTextAsync("banner:sale");
+        await Expect(page.Locator("#patterns tr", new() { HasText = "price:*" })).ToContainTextAsync("expired");
         await Expect(page.Locator("#scope")).ToContainTextAsync("3 members");
 
         await TmuxAsync("send-keys", "k");

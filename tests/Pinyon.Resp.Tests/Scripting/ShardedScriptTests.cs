@@ -1,4 +1,3 @@
-using Pinyon.FrontEnds;
 using Pinyon.Resp.Scripting;
 
 namespace Pinyon.Resp.Tests.Scripting;
@@ -72,17 +71,5 @@ public sealed class ShardedScriptTests
         await client.PipelineAsync(["SET other 1", .. Enumerable.Range(0, 200).Select(i => $"SET key{i} 1")]);
 
         (await client.CallAsync("EVAL", Script, 0)).ShouldBe("[:200, :1, [other], other]");
-    });
-
-    [Fact]
-    public void The_analysis_recommends_a_single_owner_long_before_the_bound() => RespCluster.Run(3, async cluster =>
-    {
-        TestClient client = cluster.Connect();
-
-        await client.CallAsync("EVAL", "for i = 1, 300 do redis.call('set', 'page:' .. i, 1) end", 0);
-
-        IReportCollector reports = cluster.Virtual.Nodes[1].Node.Api.Reports;
-        (await reports.AnalyzeAsync(_ => true, seesNodes: true, CancellationToken.None))
-            .Findings.ShouldHaveSingleItem().Code.ShouldBe("distributed_scripts");
     });
 }

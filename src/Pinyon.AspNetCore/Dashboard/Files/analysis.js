@@ -88,15 +88,13 @@ function showFigure(id, value, note) {
     show(`${id}-note`, note);
 }
 
-function showMisses({ traffic: { reads, misses, estimated }, historySeconds }) {
+function showMisses({ traffic: { misses, estimated }, historySeconds }) {
     const total = totalOf(misses);
     const note = total > 0 ? estimate(counted(total, "miss", "misses"), estimated) : "No recent misses";
     showPanel("misses", total === 0, note);
     show("miss-bar", causeBar(misses, total));
     show("causes", ...CAUSES.map(({ field, label, tone }) =>
         element("div", tone, element("dt", "", label), element("dd", "", percent(misses[field] / total)))));
-    show("gain-lifetime", estimate(percent(misses.expired / reads), estimated));
-    show("gain-memory", estimate(percent(misses.evicted / reads), estimated));
     show("history", `The history of removals reaches back ${duration(historySeconds)}. `
         + "“No record” means that the key was not cached in that time.");
 }
