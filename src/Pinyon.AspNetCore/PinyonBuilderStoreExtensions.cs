@@ -7,7 +7,7 @@ using Pinyon.AspNetCore.Distributed;
 using Pinyon.AspNetCore.Hosting;
 using Pinyon.AspNetCore.Hybrid;
 using Pinyon.AspNetCore.Hybrid.Calls;
-using Pinyon.FrontEnds;
+using Pinyon.Requests;
 
 namespace Pinyon;
 

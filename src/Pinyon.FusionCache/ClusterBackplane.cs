@@ -1,4 +1,4 @@
-using Pinyon.FrontEnds;
+using Pinyon.PubSub;
 using ZiggyCreatures.Caching.Fusion;
 using ZiggyCreatures.Caching.Fusion.Backplane;
 
@@ -11,7 +11,7 @@ namespace Pinyon.FusionCache;
 /// Publishing throws if any member may have missed the notification, so that FusionCache's auto-recovery sends it
 /// again.
 /// </remarks>
-internal sealed class ClusterBackplane(IPubSub channels, string prefix, TimeSpan timeout, TimeProvider time)
+internal sealed class ClusterBackplane(PubSubService channels, string prefix, TimeSpan timeout, TimeProvider time)
     : IFusionCacheBackplane, IDisposable
 {
     private NotificationRetryQueue? _retryQueue;

@@ -1,6 +1,5 @@
 using Microsoft.Extensions.Logging;
 using Pinyon.AspNetCore.Serialization;
-using Pinyon.FrontEnds;
 using ZiggyCreatures.Caching.Fusion.Locking.Distributed;
 
 namespace Pinyon.FusionCache;

@@ -1,7 +1,7 @@
 using Pinyon.AspNetCore.Distributed;
 using Pinyon.AspNetCore.Hosting;
-using Pinyon.FrontEnds;
 using Pinyon.FusionCache;
+using Pinyon.Requests;
 using ZiggyCreatures.Caching.Fusion;
 
 namespace Pinyon;

@@ -2,7 +2,7 @@ using System.Net;
 using System.Net.Sockets;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
-using Pinyon.FrontEnds;
+using Pinyon.Diagnostics;
 using Pinyon.Membership.Gossip;
 using Pinyon.Messages;
 using Pinyon.Peering.Connections.Serving;
@@ -44,13 +44,13 @@ internal sealed class PeerServer : IAsyncDisposable
             node.Api.Membership as GossipMembership)
     {
         Members = () => node.Members;
-        node.Context.ReadPeerPortStatistics = () => Statistics;
+        node.StatisticsSource.ReadPeerPort = () => Statistics;
         bool dependsOnOpenFiles = _options.MaxClients < new PeeringOptions().MaxClients;
         _context.OnClientRefused =
             () => node.Api.Health.Refusals.OnDotnetClientRefused(_options.MaxClients, dependsOnOpenFiles);
         _context.ClientLoads = node.Reporter.ClientLoads;
         node.Api.Health.Threads.Watch(_options.Threads());
-        node.Context.ForeignNodes = _options.Verifier.ForeignNodes;
+        node.Api.Health.ForeignNodes = _options.Verifier.ForeignNodes;
     }
 
     internal PeerServer(

@@ -1,5 +1,5 @@
-using Pinyon.FrontEnds;
 using Pinyon.Server.Configuration;
+using Pinyon.Values;
 
 namespace Pinyon.Server;
 

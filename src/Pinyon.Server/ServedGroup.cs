@@ -1,4 +1,4 @@
-using Pinyon.FrontEnds;
+using Pinyon.Scans;
 using Pinyon.Server.Api;
 using Pinyon.Server.Http.Limits;
 

@@ -1,4 +1,4 @@
-using Pinyon.FrontEnds;
+using Pinyon.Reports;
 using Pinyon.Server.Access;
 using Pinyon.Server.Configuration;
 

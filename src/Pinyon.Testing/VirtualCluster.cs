@@ -1,4 +1,4 @@
-using Pinyon.FrontEnds;
+using Pinyon.Configuration;
 using Pinyon.Testing.InProcess;
 
 namespace Pinyon.Testing;

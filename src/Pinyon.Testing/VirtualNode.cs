@@ -1,7 +1,7 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Options;
 using Pinyon.AspNetCore.Hosting;
-using Pinyon.FrontEnds;
+using Pinyon.Configuration;
 using Pinyon.Testing.InProcess;
 
 namespace Pinyon.Testing;

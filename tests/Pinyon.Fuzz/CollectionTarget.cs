@@ -1,9 +1,12 @@
 using System.Text;
-using Pinyon.FrontEnds;
+using Pinyon.Entries;
+using Pinyon.Messages;
+using Pinyon.Procedures;
 using Pinyon.Resp;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Collections;
 using Pinyon.Resp.Keyspaces;
+using Pinyon.Values;
 
 namespace Pinyon.Fuzz;
 
@@ -153,7 +156,7 @@ internal sealed class CollectionTarget : IFuzzTarget
     // Page 0 is the header, or the start of a packed collection.
     private static void Overwrite(Keyspace keyspace, int page, int offset, byte newByte)
     {
-        if (!keyspace.View.TryRead(Key, out ProcedureEntry entry, out var stored) || stored.IsEmpty) return;
+        if (!keyspace.View.TryRead(Key, out EntryMetadata entry, out var stored) || stored.IsEmpty) return;
         byte[] value = stored.ToArray();
         page %= 1 + (value.Length / ExtentAllocator.PageLength);
         int start = page == 0 ? 0 : CollectionHeader.Size + ((page - 1) * ExtentAllocator.PageLength);
@@ -209,7 +212,7 @@ internal sealed class CollectionTarget : IFuzzTarget
     private void RunSteps(EntryType type, Origin origin, byte[] value, byte[] steps)
     {
         CacheGroup group = Node.GetGroup(PinyonNodeOptions.DefaultGroup);
-        using IProcedureContext context = group.Api.CreateProcedureContext(ProcedureKind.Update);
+        using ProcedureContext context = group.Api.CreateProcedureContext(ProcedureKind.Update);
         context.Declare(Key);
         context.Declare(OtherKey);
         Check.That(context.TryBegin());
@@ -236,7 +239,7 @@ internal sealed class CollectionTarget : IFuzzTarget
         if (type is EntryType.Hash) Try(() => RemoveExpiredFields(keyspace));
         Try(() =>
         {
-            if (!context.TryRead(Key, out ProcedureEntry entry, out ReadOnlySpan<byte> stored)) return;
+            if (!context.TryRead(Key, out EntryMetadata entry, out ReadOnlySpan<byte> stored)) return;
             byte[] sequence = Export(entry.Attributes.Type, stored.ToArray());
             if (isIntact) Check.That(Import(entry.Attributes.Type, sequence) is not null);
         });
@@ -270,8 +273,8 @@ internal sealed class CollectionTarget : IFuzzTarget
 
         using var reply = new RespWriter();
         var command = (DataCommand)RespServerFactory.Commands.Resolve(arguments, out _)!;
-        keyspace.TryPeek(Key, out ProcedureEntry source);
-        keyspace.TryPeek(OtherKey, out ProcedureEntry other);
+        keyspace.TryPeek(Key, out EntryMetadata source);
+        keyspace.TryPeek(OtherKey, out EntryMetadata other);
         long maxAllocation = Check.GetMaxAllocation(FixedAllocation, request.Length + source.Length + other.Length);
         long before = GC.GetAllocatedBytesForCurrentThread();
         try

@@ -1,12 +1,14 @@
 using System.Buffers;
 using System.Runtime.InteropServices;
-using Pinyon.FrontEnds;
+using Pinyon.Entries;
 using Pinyon.Membership.Gossip.Messages;
 using Pinyon.Messages;
 using Pinyon.Peering.Codecs;
 using Pinyon.Peering.Connections;
 using Pinyon.Peering.Transfers;
+using Pinyon.Procedures;
 using Pinyon.Reports;
+using Pinyon.Values;
 using RandomMessages = Pinyon.Peering.Tests.Codecs.Messages;
 
 namespace Pinyon.Fuzz;
@@ -85,7 +87,7 @@ internal sealed class PeerTarget : IFuzzTarget
             Rumors = [new Rumor(new Member("b", "[::1]:80") { Zone = "east" }, 3, "a")],
         }));
 
-        var entry = new ProcedureEntry(StreamedLength, 1, new EntryAttributes { ContentType = "a/b" });
+        var entry = new EntryMetadata(StreamedLength, 1, new EntryAttributes { ContentType = "a/b" });
         KeySnapshot[] snapshots = [new("a"), new("b") { Entry = entry, Value = value }];
         yield return Seed(Kind.Snapshots, SnapshotCodec.Encode(snapshots, _clock, false).ToArray());
         yield return Seed(Kind.Report, CreateReport());

@@ -2,7 +2,7 @@ using System.Net.Sockets;
 using System.Text;
 using Grpc.Core;
 using Microsoft.Extensions.DependencyInjection;
-using Pinyon.FrontEnds;
+using Pinyon.Analysis;
 using Pinyon.Server.Access;
 using Pinyon.Server.Http.Limits;
 using Pinyon.Server.Tests.Grpc;

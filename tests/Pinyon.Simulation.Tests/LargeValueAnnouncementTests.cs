@@ -1,4 +1,4 @@
-using Pinyon.FrontEnds;
+using Pinyon.Configuration;
 using Pinyon.Testing.InProcess;
 using Pinyon.TestKit;
 using Pinyon.TestKit.Network;

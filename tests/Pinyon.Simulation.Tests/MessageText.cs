@@ -2,6 +2,7 @@ using System.Text;
 using Pinyon.Messages;
 using Pinyon.Placement;
 using Pinyon.TestKit.Histories;
+using Pinyon.Values;
 
 namespace Pinyon.Simulation.Tests;
 

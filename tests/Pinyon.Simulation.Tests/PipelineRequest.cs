@@ -1,6 +1,6 @@
 using System.Text;
-using Pinyon.FrontEnds;
 using Pinyon.Messages;
+using Pinyon.Procedures;
 using Pinyon.Requests;
 using Pinyon.TestKit.Histories;
 
@@ -117,7 +117,7 @@ internal sealed class PipelineRequest(
 
     private bool TryRunProcedure(Command command, out PeerResult result)
     {
-        using IProcedureContext transaction = Group.Api.CreateProcedureContext(GetProcedureKind(command.Operation));
+        using ProcedureContext transaction = Group.Api.CreateProcedureContext(GetProcedureKind(command.Operation));
         foreach (string key in command.Keys) transaction.Declare(Encoding.ASCII.GetBytes(key).AsSpan());
         bool hasBegun = transaction.TryBegin();
         result = hasBegun ? new(PeerStatus.Executed, SimulatedProcedure.Run(transaction, command.Item.Value)) : default;

@@ -1,4 +1,4 @@
-using Pinyon.FrontEnds;
+using Pinyon.Configuration;
 using Pinyon.TestKit.Histories;
 
 namespace Pinyon.Simulation.Tests;

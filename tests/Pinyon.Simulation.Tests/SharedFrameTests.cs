@@ -1,7 +1,7 @@
 using System.Runtime.InteropServices;
 using System.Text;
-using Pinyon.FrontEnds;
 using Pinyon.Messages;
+using Pinyon.Procedures;
 using Pinyon.Requests;
 using Pinyon.Testing.InProcess;
 using Pinyon.TestKit;
@@ -367,7 +367,7 @@ public sealed class SharedFrameTests
             TimeProvider = _time,
             Groups = [group],
         });
-        node.Context.Procedures.Register("record", (view, input) =>
+        node.Api.Procedures.Register("record", (view, input) =>
         {
             string argument = Encoding.ASCII.GetString(input.Span);
             if (argument.EndsWith("long", StringComparison.Ordinal)) view.Meter.Add(2 * WorkMeter.SliceCost);

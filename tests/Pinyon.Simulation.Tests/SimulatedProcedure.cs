@@ -1,5 +1,5 @@
 using System.Text;
-using Pinyon.FrontEnds;
+using Pinyon.Procedures;
 using Pinyon.TestKit.Histories;
 
 namespace Pinyon.Simulation.Tests;

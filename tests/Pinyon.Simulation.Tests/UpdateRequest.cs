@@ -1,4 +1,6 @@
-using Pinyon.FrontEnds;
+using Pinyon.Messages;
+using Pinyon.Procedures;
+using Pinyon.Requests;
 using Pinyon.TestKit.Histories;
 
 namespace Pinyon.Simulation.Tests;

@@ -1,5 +1,5 @@
 using Microsoft.Extensions.Logging.Abstractions;
-using Pinyon.FrontEnds;
+using Pinyon.Configuration;
 using Pinyon.Membership.Gossip;
 using Pinyon.Messages;
 using Pinyon.Simulation.Tests.Transactions;

@@ -55,7 +55,7 @@ public sealed class WorldsTests(ITestOutputHelper output)
         {
             await world.PassAsync(TimeSpan.FromSeconds(2));
             wasStarved |= world.Running.Any(node =>
-                node.Node.Members.Length > Scenario.MaxSmallNodes && node.Node.Context.LocalHealth.IsStarved);
+                node.Node.Members.Length > Scenario.MaxSmallNodes && node.Node.Views.LocalState.Health.IsStarved);
         }
     }
 

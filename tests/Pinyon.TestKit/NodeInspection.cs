@@ -1,5 +1,5 @@
-using Pinyon.Cluster;
 using Pinyon.Operations;
+using Pinyon.Views;
 
 namespace Pinyon.TestKit;
 

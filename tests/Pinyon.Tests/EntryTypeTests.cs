@@ -1,8 +1,9 @@
 using System.Buffers;
-using Pinyon.FrontEnds;
+using Pinyon.Scans;
 using Pinyon.Testing;
 using Pinyon.TestKit;
 using Pinyon.Tests.NearCaching;
+using Pinyon.Values;
 using static Pinyon.Tests.GroupCluster;
 
 namespace Pinyon.Tests;

@@ -1,6 +1,7 @@
 using Pinyon.Tests.Loading;
 using Pinyon.Tests.Migration;
 using Pinyon.Tests.Operations;
+using Pinyon.Values;
 
 namespace Pinyon.Tests;
 
@@ -29,7 +30,7 @@ public sealed class ExplainTests : IAsyncDisposable
         {
             KeyExplanation explanation = await On(node).ExplainAsync("pine", Cancellation);
 
-            explanation.Slot.ShouldBe(Pinyon.Placement.KeySlot.Of("pine"u8, useHashTags: false));
+            explanation.Slot.ShouldBe(KeySlot.Of("pine"u8, useHashTags: false));
             explanation.Owner.ShouldBe(_cluster["a"].GetOwner("pine"));
             explanation.FallbackNodes.Append(explanation.Owner).Select(member => member.Name)
                 .ShouldBe(["a", "b", "c"], ignoreOrder: true);

@@ -1,7 +1,7 @@
 using System.Net;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Options;
-using Pinyon.FrontEnds;
+using Pinyon.Configuration;
 using Pinyon.Peering;
 using static Pinyon.Primitives.Quantity;
 

@@ -1,8 +1,9 @@
 using System.Text.Json.Nodes;
 using Microsoft.AspNetCore.Http;
+using Pinyon.Analysis;
 using Pinyon.AspNetCore.Hybrid;
 using Pinyon.AspNetCore.Monitoring;
-using Pinyon.FrontEnds;
+using Pinyon.Reports;
 
 namespace Pinyon.AspNetCore.Dashboard;
 

@@ -2,8 +2,9 @@ using System.Text;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using System.Text.Unicode;
+using Pinyon.Analysis;
 using Pinyon.AspNetCore.Hybrid;
-using Pinyon.FrontEnds;
+using Pinyon.Reports;
 
 namespace Pinyon.AspNetCore.Dashboard;
 

@@ -4,6 +4,7 @@ using Pinyon.AspNetCore.Hybrid;
 using Pinyon.AspNetCore.Hybrid.Calls;
 using Pinyon.AspNetCore.Serialization;
 using Pinyon.FrontEnds;
+using Pinyon.Values;
 
 namespace Pinyon.AspNetCore.Distributed;
 

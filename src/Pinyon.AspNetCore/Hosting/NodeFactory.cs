@@ -10,13 +10,13 @@ using Microsoft.Extensions.Options;
 using Pinyon.AspNetCore.Configuration;
 using Pinyon.AspNetCore.Monitoring;
 using Pinyon.Diagnostics;
-using Pinyon.FrontEnds;
 using Pinyon.Membership.Dns;
 using Pinyon.Membership.Gossip;
 using Pinyon.Messages;
 using Pinyon.Peering;
 using Pinyon.Peering.Connections;
 using Pinyon.Peering.Identity;
+using Pinyon.Reports;
 
 namespace Pinyon.AspNetCore.Hosting;
 

@@ -1,6 +1,5 @@
 using System.Net.Sockets;
 using Microsoft.Extensions.Hosting;
-using Pinyon.FrontEnds;
 using Pinyon.Peering;
 using Pinyon.Peering.Identity;
 

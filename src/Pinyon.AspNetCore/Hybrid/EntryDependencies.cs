@@ -1,5 +1,5 @@
 using System.Runtime.CompilerServices;
-using Pinyon.FrontEnds;
+using Pinyon.Values;
 
 namespace Pinyon.AspNetCore.Hybrid;
 

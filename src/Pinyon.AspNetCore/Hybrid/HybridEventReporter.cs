@@ -2,8 +2,9 @@ using System.Collections.Concurrent;
 using System.Diagnostics.Metrics;
 using System.Runtime.CompilerServices;
 using Microsoft.Extensions.Logging;
+using Pinyon.Analysis;
 using Pinyon.AspNetCore.Serialization;
-using Pinyon.FrontEnds;
+using Pinyon.Operations;
 
 namespace Pinyon.AspNetCore.Hybrid;
 
@@ -27,7 +28,7 @@ internal sealed class HybridEventReporter
     private readonly KeyValuePair<string, object?> _groupTag;
     private readonly Action<HybridCacheEvent>? _handler;
     private readonly Counter<long>? _tagCounter;
-    private readonly IReadRecorder _analyzer;
+    private readonly GroupAnalyzer _analyzer;
     private readonly Meter _meter;
     private readonly ILogger _logger;
     private readonly MonotonicTime _time;
@@ -35,7 +36,7 @@ internal sealed class HybridEventReporter
     public HybridEventReporter(
         string group,
         GroupCounters counters,
-        IReadRecorder analyzer,
+        GroupAnalyzer analyzer,
         PinyonHybridCacheOptions options,
         Meter meter,
         ILogger logger,

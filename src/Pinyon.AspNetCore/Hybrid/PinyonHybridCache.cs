@@ -1,6 +1,5 @@
 using Microsoft.Extensions.Caching.Hybrid;
 using Microsoft.Extensions.Primitives;
-using Pinyon.FrontEnds;
 
 namespace Pinyon;
 

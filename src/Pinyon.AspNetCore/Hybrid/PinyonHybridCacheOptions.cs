@@ -1,5 +1,5 @@
 using Microsoft.Extensions.Logging;
-using Pinyon.FrontEnds;
+using Pinyon.Configuration;
 
 namespace Pinyon;
 

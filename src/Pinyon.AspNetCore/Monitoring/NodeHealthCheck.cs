@@ -1,8 +1,8 @@
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Hosting;
-using Pinyon.FrontEnds;
-using static Pinyon.FrontEnds.MemberReport;
+using Pinyon.Reports;
+using static Pinyon.Reports.MemberReport;
 
 namespace Pinyon.AspNetCore.Monitoring;
 

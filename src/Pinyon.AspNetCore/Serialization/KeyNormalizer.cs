@@ -1,7 +1,7 @@
 using System.Runtime.InteropServices;
 using System.Security.Cryptography;
 using System.Text;
-using Pinyon.FrontEnds;
+using Pinyon.Values;
 
 namespace Pinyon.AspNetCore.Serialization;
 

@@ -1,5 +1,5 @@
+using Pinyon.Analysis;
 using Pinyon.Cli.Output;
-using Pinyon.FrontEnds;
 using Pinyon.Primitives;
 using Spectre.Console;
 

@@ -1,5 +1,6 @@
+using Pinyon.Analysis;
 using Pinyon.Cli.Client;
-using Pinyon.FrontEnds;
+using Pinyon.Reports;
 
 namespace Pinyon.Cli.Analyze;
 

@@ -3,7 +3,6 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Pinyon.AspNetCore.Hybrid;
 using Pinyon.AspNetCore.Hybrid.Calls;
-using Pinyon.FrontEnds;
 
 namespace Pinyon.EntityFrameworkCore.Tags;
 

@@ -1,7 +1,8 @@
 using System.Buffers;
 using System.Buffers.Binary;
 using System.Runtime.InteropServices;
-using Pinyon.FrontEnds;
+using Pinyon.Configuration;
+using Pinyon.Context;
 using Pinyon.Messages;
 
 namespace Pinyon.Peering.Codecs;

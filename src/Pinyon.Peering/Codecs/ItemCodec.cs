@@ -1,6 +1,6 @@
-using Pinyon.FrontEnds;
 using Pinyon.Messages;
 using Pinyon.Store;
+using Pinyon.Values;
 
 namespace Pinyon.Peering.Codecs;
 

@@ -1,5 +1,5 @@
-using Pinyon.Entries;
 using Pinyon.Messages;
+using Pinyon.Values;
 
 namespace Pinyon.Peering.Codecs;
 

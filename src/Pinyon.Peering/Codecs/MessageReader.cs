@@ -1,8 +1,8 @@
 using System.Buffers.Binary;
 using System.Text;
 using System.Text.Unicode;
-using Pinyon.FrontEnds;
 using Pinyon.Placement;
+using Pinyon.Values;
 
 namespace Pinyon.Peering.Codecs;
 

@@ -1,4 +1,3 @@
-using Pinyon.FrontEnds;
 using Pinyon.Messages;
 
 namespace Pinyon.Peering.Codecs;

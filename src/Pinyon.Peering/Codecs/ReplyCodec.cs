@@ -1,7 +1,7 @@
 using System.Buffers;
 using System.Buffers.Binary;
-using Pinyon.FrontEnds;
 using Pinyon.Messages;
+using Pinyon.Values;
 
 namespace Pinyon.Peering.Codecs;
 

@@ -1,6 +1,6 @@
 using System.Buffers;
-using Pinyon.FrontEnds;
 using Pinyon.Messages;
+using Pinyon.Values;
 
 namespace Pinyon.Peering.Codecs;
 

@@ -1,5 +1,6 @@
 using Pinyon.Messages;
 using Pinyon.Placement;
+using Pinyon.Values;
 
 namespace Pinyon.Peering.Codecs;
 

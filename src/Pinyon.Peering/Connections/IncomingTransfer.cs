@@ -1,6 +1,6 @@
-using Pinyon.FrontEnds;
 using Pinyon.Messages;
 using Pinyon.Peering.Transfers;
+using Pinyon.Values;
 
 namespace Pinyon.Peering.Connections;
 

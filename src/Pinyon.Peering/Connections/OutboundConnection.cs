@@ -1,10 +1,10 @@
 using System.Buffers;
 using Microsoft.Extensions.Logging.Abstractions;
-using Pinyon.Cluster;
 using Pinyon.Messages;
 using Pinyon.Peering.Codecs;
 using Pinyon.Peering.Connections.Serving;
 using Pinyon.Peering.Identity;
+using Pinyon.Views;
 
 namespace Pinyon.Peering.Connections;
 

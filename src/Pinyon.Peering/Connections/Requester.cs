@@ -1,8 +1,8 @@
 using System.Text;
-using Pinyon.FrontEnds;
 using Pinyon.Messages;
 using Pinyon.Peering.Codecs;
 using Pinyon.Peering.Transfers;
+using Pinyon.Values;
 
 namespace Pinyon.Peering.Connections;
 

@@ -1,7 +1,7 @@
 using System.Buffers;
-using Pinyon.FrontEnds;
 using Pinyon.Messages;
 using Pinyon.Peering.Codecs;
+using Pinyon.Values;
 
 namespace Pinyon.Peering.Transfers;
 

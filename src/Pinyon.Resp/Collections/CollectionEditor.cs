@@ -1,9 +1,11 @@
 using System.IO.Hashing;
 using System.Runtime.InteropServices;
 using System.Security.Cryptography;
-using Pinyon.FrontEnds;
+using Pinyon.Entries;
+using Pinyon.Procedures;
 using Pinyon.Resp.Keyspaces;
 using Pinyon.Store;
+using Pinyon.Values;
 
 namespace Pinyon.Resp.Collections;
 
@@ -63,7 +65,7 @@ internal sealed class CollectionEditor : IDisposable
     private Keyspace _keyspace;
 
     /// <summary>The stored collection. Its length is 0 if there is none, or if it is being replaced.</summary>
-    private ProcedureEntry _entry;
+    private EntryMetadata _entry;
     private EntryType _type;
     private OpenMode _mode;
     private byte[] _key = [];
@@ -328,7 +330,7 @@ internal sealed class CollectionEditor : IDisposable
     // Keeps the order of the replaced collection, so that its scans need not start over.
     private void InheritSeed()
     {
-        bool exists = _keyspace.View.TryRead(Key, out ProcedureEntry entry, out var start, 0, CollectionHeader.Size);
+        bool exists = _keyspace.View.TryRead(Key, out EntryMetadata entry, out var start, 0, CollectionHeader.Size);
         bool isPaged = exists && entry.Attributes.Type == _type && start is [PagedFormat, ..];
         if (isPaged && MemoryMarshal.TryRead(start, out CollectionHeader replaced)) _header.Seed = replaced.Seed;
     }
@@ -345,7 +347,7 @@ internal sealed class CollectionEditor : IDisposable
     private void LoadRoots()
     {
         IProcedureView view = _keyspace.View;
-        ref ProcedureEntry entry = ref _entry;
+        ref EntryMetadata entry = ref _entry;
         ReadOnlySpan<byte> start = default;
         bool exists = _mode is OpenMode.Maintain
             ? view.TryPeek(Key, out entry)
@@ -414,7 +416,7 @@ internal sealed class CollectionEditor : IDisposable
 
     private string? WritePatch()
     {
-        ProcedureEntry entry = _entry;
+        EntryMetadata entry = _entry;
         bool isSparse = entry.Length > MaxRetainedLength && _header.UsedBytes < entry.Length / 4;
         if (isSparse && _header.UsedBytes <= MaxCompactedLength) return WritePaged();
 

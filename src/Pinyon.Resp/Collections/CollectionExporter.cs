@@ -1,5 +1,5 @@
 using System.Runtime.InteropServices;
-using Pinyon.FrontEnds;
+using Pinyon.Values;
 
 namespace Pinyon.Resp.Collections;
 

@@ -1,5 +1,5 @@
 using System.Buffers.Binary;
-using Pinyon.FrontEnds;
+using Pinyon.Values;
 
 namespace Pinyon.Resp.Collections;
 

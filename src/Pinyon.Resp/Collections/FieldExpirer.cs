@@ -1,5 +1,10 @@
-using Pinyon.FrontEnds;
+using Pinyon.Entries;
+using Pinyon.Messages;
+using Pinyon.Procedures;
+using Pinyon.Requests;
 using Pinyon.Resp.Keyspaces;
+using Pinyon.Transactions;
+using Pinyon.Values;
 
 namespace Pinyon.Resp.Collections;
 
@@ -39,7 +44,7 @@ internal sealed class FieldExpirer(PinyonNode node, MemoryBudget budget, IKeyspa
     {
         node.Api.Procedures.Register(ProcedureName, RemoveFields);
         node.Api.OnTick += Tick;
-        node.Api.OnHashImported = (group, key) => _schedule.Add(group, key.Bytes.Span, Now);
+        node.Api.Procedures.OnHashImported = (group, key) => _schedule.Add(group, key.Bytes.Span, Now);
     }
 
     public bool Wants(KeyspaceEvent keyspaceEvent) =>
@@ -93,7 +98,7 @@ internal sealed class FieldExpirer(PinyonNode node, MemoryBudget budget, IKeyspa
     // An embedded owner has no code for hashes, so the node whose client has used the hash changes a copy of it.
     private async Task<bool> TryRemoveFromCopyAsync(CacheGroup group, CacheKey key)
     {
-        ITransaction transaction = group.Api.CreateTransaction(TransactionMode.Locking);
+        TransactionCoordinator transaction = group.Api.CreateTransaction(TransactionMode.Locking);
         try
         {
             await transaction.RunAsync(async () =>
@@ -123,7 +128,7 @@ internal sealed class FieldExpirer(PinyonNode node, MemoryBudget budget, IKeyspa
     private ReadOnlyMemory<byte> RemoveFields(IProcedureView view, ReadOnlyMemory<byte> key)
     {
         var keyspace = new Keyspace(view, node.Api.UnixClock, this, view.MaxResultLength, budget);
-        if (!view.TryPeek(key.Span, out ProcedureEntry entry) || entry.Attributes.Type is not EntryType.Hash)
+        if (!view.TryPeek(key.Span, out EntryMetadata entry) || entry.Attributes.Type is not EntryType.Hash)
         {
             return default;
         }
@@ -157,7 +162,7 @@ internal sealed class FieldExpirer(PinyonNode node, MemoryBudget budget, IKeyspa
 
     private void Inspect(CacheGroup group, ReadOnlySpan<byte> key)
     {
-        using IProcedureContext context = group.Api.CreateProcedureContext(ProcedureKind.ReadOnly);
+        using ProcedureContext context = group.Api.CreateProcedureContext(ProcedureKind.ReadOnly);
         context.Declare(key);
         try
         {

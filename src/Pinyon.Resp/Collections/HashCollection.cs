@@ -1,6 +1,6 @@
 using System.Runtime.CompilerServices;
-using Pinyon.FrontEnds;
 using Pinyon.Resp.Keyspaces;
+using Pinyon.Values;
 
 namespace Pinyon.Resp.Collections;
 

@@ -1,5 +1,5 @@
-using Pinyon.FrontEnds;
 using Pinyon.Resp.Keyspaces;
+using Pinyon.Values;
 
 namespace Pinyon.Resp.Collections;
 

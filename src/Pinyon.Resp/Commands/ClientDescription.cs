@@ -1,4 +1,4 @@
-using Pinyon.FrontEnds;
+using Pinyon.Messages;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.PubSub;
 using Pinyon.Resp.Tracking;

@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using System.Globalization;
 using System.Net;
 using Pinyon.FrontEnds;
+using Pinyon.KeyEvents;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Monitoring;
 using Pinyon.Resp.Tracking;

@@ -1,8 +1,10 @@
-using Pinyon.FrontEnds;
+using Pinyon.Entries;
+using Pinyon.Procedures;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Keyspaces;
 using Pinyon.Resp.Transactions;
+using Pinyon.Values;
 
 namespace Pinyon.Resp.Commands;
 
@@ -46,7 +48,7 @@ internal static class CopyCommand
         {
             reply.WriteError(SameKeyError);
         }
-        else if (!keyspace.TryPeek(source, out ProcedureEntry entry) || (!replaces && keyspace.Contains(target)))
+        else if (!keyspace.TryPeek(source, out EntryMetadata entry) || (!replaces && keyspace.Contains(target)))
         {
             reply.WriteInteger(0);
         }

@@ -1,5 +1,5 @@
 using System.Globalization;
-using Pinyon.FrontEnds;
+using Pinyon.Entries;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Keyspaces;
@@ -56,7 +56,7 @@ internal static class CounterCommands
         sum = 0;
         long number = 0;
         StringLookup lookup =
-            keyspace.ReadString(key, MaxIntegerLength + 1, out ProcedureEntry entry, out ReadOnlySpan<byte> old);
+            keyspace.ReadString(key, MaxIntegerLength + 1, out EntryMetadata entry, out ReadOnlySpan<byte> old);
         if (lookup is StringLookup.WrongType) return RespErrors.WrongType;
         if (lookup is StringLookup.Found && !RespNumbers.TryParseInt64(old, out number)) return RespErrors.NotInteger;
 
@@ -83,7 +83,7 @@ internal static class CounterCommands
     {
         sumText = [];
         StringLookup lookup = keyspace.ReadString(
-            key, ExtendedFloat.MaxTextLength + 1, out ProcedureEntry entry, out ReadOnlySpan<byte> old);
+            key, ExtendedFloat.MaxTextLength + 1, out EntryMetadata entry, out ReadOnlySpan<byte> old);
         if (lookup is StringLookup.WrongType) return RespErrors.WrongType;
         if (ExtendedFloat.Parse(lookup is StringLookup.Found ? old : "0"u8) is not { } number
             || ExtendedFloat.Parse(amountText) is not { } amount)

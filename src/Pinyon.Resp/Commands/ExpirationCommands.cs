@@ -1,4 +1,4 @@
-using Pinyon.FrontEnds;
+using Pinyon.Entries;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Keyspaces;
@@ -48,7 +48,7 @@ internal static class ExpirationCommands
 
     private static long GetTime(ExpirationOption unit, ReadOnlySpan<byte> key, Keyspace keyspace)
     {
-        if (!keyspace.TryPeek(key, out ProcedureEntry entry)) return NoSuchKey;
+        if (!keyspace.TryPeek(key, out EntryMetadata entry)) return NoSuchKey;
         return keyspace.GetExpiresAt(entry) is { } time ? unit.FromUnixTime(time, keyspace.Now) : NoTimeToLive;
     }
 
@@ -60,7 +60,7 @@ internal static class ExpirationCommands
         if (ParseConditions(arguments, out Conditions conditions) is { } error) return error;
         if (!arguments.TryGetInt64(2, out long amount)) return RespErrors.NotInteger;
         if (!unit.TryToUnixTime(amount, keyspace.Now, out long time)) return KeyspaceErrors.InvalidExpireTime(name);
-        if (!keyspace.TryPeek(arguments[1], out ProcedureEntry entry)) return null;
+        if (!keyspace.TryPeek(arguments[1], out EntryMetadata entry)) return null;
 
         isSet = GetMetConditions(keyspace.GetExpiresAt(entry), time).HasFlag(conditions);
         return isSet ? keyspace.Expire(arguments[1], entry, time) : null;
@@ -106,7 +106,7 @@ internal static class ExpirationCommands
     private static void RemoveTime(CommandArguments arguments, Keyspace keyspace, RespWriter reply)
     {
         ReadOnlySpan<byte> key = arguments[1];
-        bool hadTimeToLive = keyspace.TryPeek(key, out ProcedureEntry entry) && entry.Attributes.ExpiresAt != 0;
+        bool hadTimeToLive = keyspace.TryPeek(key, out EntryMetadata entry) && entry.Attributes.ExpiresAt != 0;
         if (hadTimeToLive && keyspace.Persist(key, entry) is { } error) reply.WriteError(error);
         else reply.WriteInteger(hadTimeToLive ? 1 : 0);
     }

@@ -1,7 +1,7 @@
-using Pinyon.FrontEnds;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Collections;
 using Pinyon.Resp.Keyspaces;
+using Pinyon.Values;
 using static Pinyon.Resp.Commands.CollectionHandlers;
 
 namespace Pinyon.Resp.Commands;

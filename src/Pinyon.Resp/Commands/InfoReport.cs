@@ -1,6 +1,8 @@
 using System.Runtime.InteropServices;
 using System.Text;
-using Pinyon.FrontEnds;
+using Pinyon.Messages;
+using Pinyon.PubSub;
+using Pinyon.Reports;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Monitoring;
@@ -134,7 +136,7 @@ internal sealed class InfoReport
         foreach ((string name, long value) in counters.Read()) _text.Add(name, value);
         _text.Add("instantaneous_ops_per_sec", counters.MeasureCommandRate());
 
-        IPubSub channels = _server.Node.Api.Channels;
+        PubSubService channels = _server.Node.Api.Channels;
         _text.Add("pubsub_channels", channels.Subscriptions.Count(SubscriptionKind.Channel));
         _text.Add("pubsub_patterns", channels.Subscriptions.Count(SubscriptionKind.Pattern));
         _text.Add("pubsubshard_channels", channels.Subscriptions.Count(SubscriptionKind.ShardChannel));

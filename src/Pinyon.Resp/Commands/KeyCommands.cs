@@ -1,4 +1,4 @@
-using Pinyon.FrontEnds;
+using Pinyon.Entries;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Keyspaces;
@@ -68,7 +68,7 @@ internal static class KeyCommands
 
     private static void GetTypeName(CommandArguments arguments, Keyspace keyspace, RespWriter reply) =>
         reply.WriteSimpleString(
-            keyspace.TryPeek(arguments[1], out ProcedureEntry entry) ? TypeNames.Get(entry.Attributes.Type) : "none");
+            keyspace.TryPeek(arguments[1], out EntryMetadata entry) ? TypeNames.Get(entry.Attributes.Type) : "none");
 
     private static void Rename(CommandArguments arguments, Keyspace keyspace, RespWriter reply)
     {
@@ -86,7 +86,7 @@ internal static class KeyCommands
     // Returns an error text if the source is missing or the target is refused.
     private static string? Move(ReadOnlySpan<byte> source, ReadOnlySpan<byte> target, Keyspace keyspace)
     {
-        if (!keyspace.TryPeek(source, out ProcedureEntry entry)) return KeyspaceErrors.NoSuchKey;
+        if (!keyspace.TryPeek(source, out EntryMetadata entry)) return KeyspaceErrors.NoSuchKey;
         if (source.SequenceEqual(target)) return null;
         if (keyspace.Copy(source, target, entry.Attributes) is { } error) return error;
 

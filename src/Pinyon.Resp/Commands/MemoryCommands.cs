@@ -1,4 +1,5 @@
-using Pinyon.FrontEnds;
+using Pinyon.Entries;
+using Pinyon.Reports;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Keyspaces;
@@ -54,7 +55,7 @@ internal static class MemoryCommands
         {
             reply.WriteError(error);
         }
-        else if (keyspace.TryPeek(arguments[2], out ProcedureEntry entry))
+        else if (keyspace.TryPeek(arguments[2], out EntryMetadata entry))
         {
             EntryAttributes attributes = entry.Attributes;
             int timer = attributes.ExpiresAt != 0 || attributes.TimeToIdle != 0 ? TimerBytes : 0;

@@ -1,8 +1,9 @@
 using System.Text.Unicode;
-using Pinyon.FrontEnds;
+using Pinyon.Entries;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Keyspaces;
+using Pinyon.Values;
 using static Pinyon.Resp.Connections.CommandFlags;
 
 namespace Pinyon.Resp.Commands;
@@ -58,7 +59,7 @@ internal static class PinyonCommands
     private static void AddTags(CommandArguments arguments, Keyspace keyspace, RespWriter reply)
     {
         ReadOnlySpan<byte> key = arguments[1];
-        bool exists = keyspace.TryPeek(key, out ProcedureEntry entry);
+        bool exists = keyspace.TryPeek(key, out EntryMetadata entry);
         List<ReadOnlyMemory<byte>> tags = Decode(entry);
         int oldCount = tags.Count;
         string? error = CollectTags(arguments, start: 2, tags);
@@ -73,7 +74,7 @@ internal static class PinyonCommands
 
     private static void GetTags(CommandArguments arguments, Keyspace keyspace, RespWriter reply)
     {
-        keyspace.TryPeek(arguments[1], out ProcedureEntry entry);
+        keyspace.TryPeek(arguments[1], out EntryMetadata entry);
         List<ReadOnlyMemory<byte>> tags = Decode(entry);
         reply.WriteArrayHeader(tags.Count);
         foreach (ReadOnlyMemory<byte> tag in tags) reply.WriteBulkString(tag.Span);
@@ -129,6 +130,6 @@ internal static class PinyonCommands
     private static bool IsValidTag(ReadOnlySpan<byte> tag) =>
         tag is [not 0, ..] and { Length: <= TagList.MaxTagBytes } && Utf8.IsValid(tag);
 
-    private static List<ReadOnlyMemory<byte>> Decode(in ProcedureEntry entry) =>
+    private static List<ReadOnlyMemory<byte>> Decode(in EntryMetadata entry) =>
         entry.Attributes.Tags.IsEmpty ? [] : [.. TagList.Decode(entry.Attributes.Tags.Span)];
 }

@@ -1,4 +1,5 @@
-using Pinyon.FrontEnds;
+using Pinyon.Messages;
+using Pinyon.PubSub;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.PubSub;
@@ -143,11 +144,11 @@ internal static class PubSubCommands
         SubscriptionKind kind, RespSession session, StoredCommand call, RespWriter reply)
     {
         IEnumerable<ReadOnlyMemory<byte>> names = Enumerable.Range(2, call.Count - 2).Select(index => call[index]);
-        bool hasTooManyNames = call.Count - 2 > ISubscriptionCollector.MaxCountedChannels;
-        if (hasTooManyNames || names.Any(static name => name.Length > IPubSub.MaxChannelLength))
+        bool hasTooManyNames = call.Count - 2 > SubscriptionCollector.MaxCountedChannels;
+        if (hasTooManyNames || names.Any(static name => name.Length > PubSubService.MaxChannelLength))
         {
-            reply.WriteError($"ERR one call can count at most {ISubscriptionCollector.MaxCountedChannels} channels, "
-                + $"whose names have at most {IPubSub.MaxChannelLength} bytes");
+            reply.WriteError($"ERR one call can count at most {SubscriptionCollector.MaxCountedChannels} channels, "
+                + $"whose names have at most {PubSubService.MaxChannelLength} bytes");
             return;
         }
 
@@ -163,7 +164,7 @@ internal static class PubSubCommands
 
     private static async ValueTask CountPatternsAsync(RespSession session, StoredCommand call, RespWriter reply)
     {
-        ISubscriptionCollector collector = session.Server.Node.Api.Channels.Collector;
+        SubscriptionCollector collector = session.Server.Node.Api.Channels.Collector;
         reply.WriteInteger((await collector.ListAsync(SubscriptionKind.Pattern, AnyName, session.Closed)).Count);
     }
 }

@@ -1,6 +1,6 @@
 using System.Globalization;
-using Pinyon.FrontEnds;
 using Pinyon.Resp.Codec;
+using Pinyon.Values;
 
 namespace Pinyon.Resp.Commands;
 

@@ -1,9 +1,10 @@
 using System.Collections;
-using Pinyon.FrontEnds;
+using Pinyon.Entries;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Collections;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Keyspaces;
+using Pinyon.Values;
 using static Pinyon.Resp.Commands.CollectionHandlers;
 using static Pinyon.Resp.Commands.SetCommands;
 using static Pinyon.Resp.Connections.CommandFlags;
@@ -134,7 +135,7 @@ internal static class SetAlgebraCommands
         long minLength = long.MaxValue;
         for (int i = keys.Start.Value; i < keys.End.Value; i++)
         {
-            long length = keyspace.TryPeek(arguments[i], out ProcedureEntry entry) ? entry.Length : 0;
+            long length = keyspace.TryPeek(arguments[i], out EntryMetadata entry) ? entry.Length : 0;
             if (length >= minLength) continue;
             minLength = length;
             smallest = i;

@@ -1,8 +1,8 @@
-using Pinyon.FrontEnds;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Collections;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Keyspaces;
+using Pinyon.Values;
 using static Pinyon.Resp.Commands.CollectionHandlers;
 using static Pinyon.Resp.Connections.CommandFlags;
 

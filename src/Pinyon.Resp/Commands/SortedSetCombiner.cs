@@ -1,8 +1,9 @@
 using System.Runtime.InteropServices;
-using Pinyon.FrontEnds;
+using Pinyon.Entries;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Collections;
 using Pinyon.Resp.Keyspaces;
+using Pinyon.Values;
 
 namespace Pinyon.Resp.Commands;
 
@@ -163,7 +164,7 @@ internal ref struct SortedSetCombiner(CommandArguments arguments, Keyspace keysp
 
         public SourceReader(Keyspace keyspace, ReadOnlySpan<byte> key, OpenMode mode)
         {
-            bool isPlain = keyspace.TryPeek(key, out ProcedureEntry entry) && entry.Attributes.Type is EntryType.Set;
+            bool isPlain = keyspace.TryPeek(key, out EntryMetadata entry) && entry.Attributes.Type is EntryType.Set;
             if (isPlain) _plain = HashCollection.Open(keyspace, key, EntryType.Set, mode);
             else _sorted = SortedSetCollection.Open(keyspace, key, mode);
         }

@@ -1,4 +1,4 @@
-using Pinyon.FrontEnds;
+using Pinyon.Entries;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Keyspaces;
@@ -107,7 +107,7 @@ internal static class StringCommands
         int start = reply.Length;
         if (options.ReturnsOldValue && WriteValue(key, keyspace, reply) is StringLookup.WrongType) return;
 
-        ProcedureEntry old = default;
+        EntryMetadata old = default;
         bool exists = !options.IsPlain && keyspace.TryPeek(key, out old);
         if (exists ? options.IfAbsent : options.IfPresent)
         {
@@ -174,7 +174,7 @@ internal static class StringCommands
 
         // As in Redis, an invalid time is reported only if the key holds a string.
         ReadOnlySpan<byte> key = arguments[1];
-        bool isString = keyspace.PeekString(key, out ProcedureEntry entry) is StringLookup.Found;
+        bool isString = keyspace.PeekString(key, out EntryMetadata entry) is StringLookup.Found;
         if (options.ParseTime(arguments, keyspace.Now, out long? expiresAt) is { } error && isString)
         {
             reply.WriteError(error);
@@ -341,7 +341,7 @@ internal static class StringCommands
     // Gets the length of a string, which is 0 for a missing key. Writes an error and returns false for another type.
     private static bool TryGetLength(ReadOnlySpan<byte> key, Keyspace keyspace, RespWriter reply, out long length)
     {
-        StringLookup lookup = keyspace.PeekString(key, out ProcedureEntry entry);
+        StringLookup lookup = keyspace.PeekString(key, out EntryMetadata entry);
         length = lookup is StringLookup.Found ? entry.Length : 0;
         if (lookup is StringLookup.WrongType) reply.WriteError(RespErrors.WrongType);
         return lookup is not StringLookup.WrongType;

@@ -1,4 +1,4 @@
-using Pinyon.FrontEnds;
+using Pinyon.KeyEvents;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Tracking;
@@ -49,7 +49,7 @@ internal static class TrackingCommands
         TrackingClient client = existing ?? new TrackingClient(session, tracker);
         if (!tracker.TryEnable(client, options, out Task enabled))
         {
-            return $"ERR The clients of one node can track at most {IKeyWatcher.MaxPrefixes} distinct prefixes, and "
+            return $"ERR The clients of one node can track at most {KeyWatcher.MaxPrefixes} distinct prefixes, and "
                 + "those with one of several tokens half as many.";
         }
 
@@ -81,9 +81,9 @@ internal static class TrackingCommands
 
     private static string? AddPrefix(ReadOnlySpan<byte> prefix, ref TrackingOptions options)
     {
-        if (prefix.Length > IKeyWatcher.MaxPrefixLength || options.Prefixes.Length == IKeyWatcher.MaxPrefixes)
+        if (prefix.Length > KeyWatcher.MaxPrefixLength || options.Prefixes.Length == KeyWatcher.MaxPrefixes)
         {
-            return $"ERR At most {IKeyWatcher.MaxPrefixes} prefixes of {IKeyWatcher.MaxPrefixLength} bytes "
+            return $"ERR At most {KeyWatcher.MaxPrefixes} prefixes of {KeyWatcher.MaxPrefixLength} bytes "
                 + "can be tracked.";
         }
 

@@ -1,5 +1,5 @@
 using System.Text;
-using Pinyon.FrontEnds;
+using Pinyon.Values;
 
 namespace Pinyon.Resp.Commands;
 

@@ -1,6 +1,6 @@
 using System.Net;
 using System.Runtime.CompilerServices;
-using Pinyon.FrontEnds;
+using Pinyon.Reports;
 using Pinyon.Resp.Codec;
 
 namespace Pinyon.Resp.Connections;

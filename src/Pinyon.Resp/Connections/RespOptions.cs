@@ -1,4 +1,4 @@
-using Pinyon.FrontEnds;
+using Pinyon.Procedures;
 
 namespace Pinyon.Resp.Connections;
 

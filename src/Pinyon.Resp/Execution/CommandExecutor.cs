@@ -1,5 +1,6 @@
 using System.Runtime.CompilerServices;
-using Pinyon.FrontEnds;
+using Pinyon.Messages;
+using Pinyon.Requests;
 using Pinyon.Resp.Cluster;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;

@@ -1,4 +1,4 @@
-using Pinyon.FrontEnds;
+using Pinyon.Requests;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Keyspaces;
 

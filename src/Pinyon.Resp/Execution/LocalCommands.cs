@@ -1,6 +1,10 @@
-using Pinyon.FrontEnds;
+using Pinyon.Entries;
+using Pinyon.Messages;
+using Pinyon.Procedures;
+using Pinyon.Requests;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Keyspaces;
+using Pinyon.Values;
 
 namespace Pinyon.Resp.Execution;
 
@@ -32,7 +36,7 @@ internal static class LocalCommands
             if (!group.Api.Local.Serves(group.Api.Local.GetSlot(arguments[i]))) return false;
         }
 
-        using IProcedureContext context = group.Api.CreateProcedureContext(ProcedureKind.ReadOnly);
+        using ProcedureContext context = group.Api.CreateProcedureContext(ProcedureKind.ReadOnly);
         for (int i = 1; i < arguments.Count; i++) context.Declare(arguments[i]);
         context.Prefetch();
         if (!context.TryBegin()) return false;
@@ -51,7 +55,7 @@ internal static class LocalCommands
         return false;
     }
 
-    private static bool TryWriteValues(IProcedureContext context, CommandArguments arguments, RespWriter output)
+    private static bool TryWriteValues(ProcedureContext context, CommandArguments arguments, RespWriter output)
     {
         int keyCount = arguments.Count - 1;
         int freeBytes = SplitRead.MaxAtomicBytes;
@@ -60,7 +64,7 @@ internal static class LocalCommands
         for (int i = 1; i <= keyCount; i++)
         {
             bool exists = context.TryRead(
-                arguments[i], out ProcedureEntry entry, out ReadOnlySpan<byte> value, offset: 0, freeBytes);
+                arguments[i], out EntryMetadata entry, out ReadOnlySpan<byte> value, offset: 0, freeBytes);
             if (exists && entry.Length > freeBytes) return false;
 
             freeBytes -= value.Length;

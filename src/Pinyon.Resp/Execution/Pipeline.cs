@@ -1,4 +1,5 @@
-using Pinyon.FrontEnds;
+using Pinyon.Procedures;
+using Pinyon.Requests;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Keyspaces;

@@ -1,4 +1,4 @@
-using Pinyon.FrontEnds;
+using Pinyon.Procedures;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Keyspaces;
 using Pinyon.Store;

@@ -1,5 +1,5 @@
 using System.Text;
-using Pinyon.FrontEnds;
+using Pinyon.Requests;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Keyspaces;
 

@@ -1,4 +1,4 @@
-using Pinyon.FrontEnds;
+using Pinyon.Messages;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Keyspaces;

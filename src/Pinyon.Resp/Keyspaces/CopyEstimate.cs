@@ -1,4 +1,6 @@
-using Pinyon.FrontEnds;
+using Pinyon.Entries;
+using Pinyon.Messages;
+using Pinyon.Procedures;
 using Pinyon.Resp.Codec;
 using Pinyon.Store;
 
@@ -84,6 +86,6 @@ internal struct CopyEstimate(IProcedureView view)
     private readonly long GetLength(ReadOnlySpan<byte> key)
     {
         if (_writtenLengths?.TryGetValue(new EntryKey(key).Hash, out long length) is true) return length;
-        return view.TryPeek(key, out ProcedureEntry entry) ? entry.Length : 0;
+        return view.TryPeek(key, out EntryMetadata entry) ? entry.Length : 0;
     }
 }

@@ -1,5 +1,7 @@
-using Pinyon.FrontEnds;
+using Pinyon.Messages;
+using Pinyon.Procedures;
 using Pinyon.Resp.Codec;
+using Pinyon.Values;
 
 namespace Pinyon.Resp.Keyspaces;
 

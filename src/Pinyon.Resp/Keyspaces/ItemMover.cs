@@ -1,4 +1,4 @@
-using Pinyon.FrontEnds;
+using Pinyon.Procedures;
 using Pinyon.Resp.Codec;
 
 namespace Pinyon.Resp.Keyspaces;

@@ -1,6 +1,8 @@
-using Pinyon.FrontEnds;
+using Pinyon.Entries;
+using Pinyon.Procedures;
 using Pinyon.Resp.Codec;
 using Pinyon.Store;
+using Pinyon.Values;
 
 namespace Pinyon.Resp.Keyspaces;
 
@@ -38,20 +40,20 @@ internal readonly struct Keyspace(
     public bool Contains(ReadOnlySpan<byte> key) => view.TryPeek(key, out _);
 
     /// <summary>Reads an entry's metadata without counting as an access.</summary>
-    public bool TryPeek(ReadOnlySpan<byte> key, out ProcedureEntry entry) => view.TryPeek(key, out entry);
+    public bool TryPeek(ReadOnlySpan<byte> key, out EntryMetadata entry) => view.TryPeek(key, out entry);
 
     /// <summary>Counts an access to an entry, and returns whether the entry exists.</summary>
     public bool Touch(ReadOnlySpan<byte> key) => view.TryTouch(key, out _);
 
     /// <summary>Reads the metadata of a string without counting as an access.</summary>
-    public StringLookup PeekString(ReadOnlySpan<byte> key, out ProcedureEntry entry) =>
+    public StringLookup PeekString(ReadOnlySpan<byte> key, out EntryMetadata entry) =>
         Classify(view.TryPeek(key, out entry), entry);
 
     /// <summary>
     /// Reads up to <paramref name="maxLength"/> bytes of a string. The bytes are valid until the next read.
     /// </summary>
     public StringLookup ReadString(
-        ReadOnlySpan<byte> key, int maxLength, out ProcedureEntry entry, out ReadOnlySpan<byte> value) =>
+        ReadOnlySpan<byte> key, int maxLength, out EntryMetadata entry, out ReadOnlySpan<byte> value) =>
         Classify(view.TryRead(key, out entry, out value, offset: 0, maxLength), entry);
 
     /// <summary>
@@ -69,7 +71,7 @@ internal readonly struct Keyspace(
     /// <summary>Does the same as <see cref="CopyString"/>, but leaves the counting to its caller.</summary>
     public StringLookup CopyUncounted(ReadOnlySpan<byte> key, RespWriter reply, long offset, int length)
     {
-        while (view.TryTouch(key, out ProcedureEntry entry))
+        while (view.TryTouch(key, out EntryMetadata entry))
         {
             StringLookup lookup = Classify(exists: true, entry);
             int count = (int)Math.Clamp(entry.Length - offset, 0, length);
@@ -102,7 +104,7 @@ internal readonly struct Keyspace(
     }
 
     /// <summary>Returns the Unix time at which an entry's time to live ends, or null if it has none.</summary>
-    public long? GetExpiresAt(in ProcedureEntry entry) => entry.Attributes.ExpiresAt == 0
+    public long? GetExpiresAt(in EntryMetadata entry) => entry.Attributes.ExpiresAt == 0
         ? null
         : TimeMath.SaturatingAdd(entry.Attributes.ExpiresAt, _unixOffset);
 
@@ -159,7 +161,7 @@ internal readonly struct Keyspace(
     /// Lets an existing entry expire at a Unix time, or deletes it if that time has passed, and reports the event.
     /// Returns an error text if the change was refused.
     /// </summary>
-    public string? Expire(ReadOnlySpan<byte> key, in ProcedureEntry entry, long expiresAt)
+    public string? Expire(ReadOnlySpan<byte> key, in EntryMetadata entry, long expiresAt)
     {
         if (expiresAt > Now) return SetExpiration(key, entry, expiresAt - _unixOffset, KeyspaceEvent.Expire);
         Delete(key);
@@ -170,7 +172,7 @@ internal readonly struct Keyspace(
     /// Removes an existing entry's time to live, if it has one, and reports the event. Returns an error text if the
     /// change was refused.
     /// </summary>
-    public string? Persist(ReadOnlySpan<byte> key, in ProcedureEntry entry) =>
+    public string? Persist(ReadOnlySpan<byte> key, in EntryMetadata entry) =>
         entry.Attributes.ExpiresAt == 0 ? null : SetExpiration(key, entry, expiresAt: 0, KeyspaceEvent.Persist);
 
     /// <inheritdoc cref="IProcedureView.GetChangeStamp"/>
@@ -180,14 +182,14 @@ internal readonly struct Keyspace(
     public void Notify(KeyspaceEvent keyspaceEvent, ReadOnlySpan<byte> key)
     {
         if (observer?.Wants(keyspaceEvent) is not true) return;
-        if (view is IWriteBuffer buffer) buffer.Defer(key, CreateNotification(observer, view.GroupName, keyspaceEvent));
+        if (view is BufferedView buffer) buffer.Defer(key, CreateNotification(observer, view.GroupName, keyspaceEvent));
         else observer.OnEvent(view.GroupName, keyspaceEvent, key);
     }
 
     private static Action<byte[]> CreateNotification(IKeyspaceObserver target, string group, KeyspaceEvent change) =>
         key => target.OnEvent(group, change, key);
 
-    private static StringLookup Classify(bool exists, in ProcedureEntry entry)
+    private static StringLookup Classify(bool exists, in EntryMetadata entry)
     {
         if (!exists) return StringLookup.Missing;
         return entry.Attributes.Type is EntryType.String ? StringLookup.Found : StringLookup.WrongType;
@@ -195,7 +197,7 @@ internal readonly struct Keyspace(
 
     // An entry that has been evicted since it was looked up counts as evicted after the change.
     private string? SetExpiration(
-        ReadOnlySpan<byte> key, in ProcedureEntry entry, long expiresAt, KeyspaceEvent keyspaceEvent)
+        ReadOnlySpan<byte> key, in EntryMetadata entry, long expiresAt, KeyspaceEvent keyspaceEvent)
     {
         WriteStatus status = view.SetExpiration(key, expiresAt, entry.Attributes.TimeToIdle);
         if (status is WriteStatus.Stored) Notify(keyspaceEvent, key);

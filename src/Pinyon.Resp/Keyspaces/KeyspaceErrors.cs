@@ -1,5 +1,5 @@
-using Pinyon.FrontEnds;
 using Pinyon.Store;
+using Pinyon.Values;
 
 namespace Pinyon.Resp.Keyspaces;
 

@@ -1,8 +1,12 @@
 using System.Diagnostics.CodeAnalysis;
-using Pinyon.FrontEnds;
+using Pinyon.Entries;
+using Pinyon.Messages;
+using Pinyon.Procedures;
+using Pinyon.Requests;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Transactions;
+using Pinyon.Transactions;
 
 namespace Pinyon.Resp.Keyspaces;
 
@@ -88,7 +92,7 @@ internal sealed class RespProcedure(CommandTable commands, UnixClock clock, Memo
         int keyCount = command.CountKeys(arguments);
         if (keyCount > MaxBriefKeys) return false;
 
-        using IProcedureContext context = group.Api.CreateProcedureContext(command.GetKind(arguments));
+        using ProcedureContext context = group.Api.CreateProcedureContext(command.GetKind(arguments));
         int hashedCount = command.Keys.First == 1 ? 1 : 0;
         if (hashedCount == 1) context.Declare(arguments.FirstKey);
         for (int i = hashedCount; i < keyCount; i++) context.Declare(command.GetKey(arguments, i));
@@ -154,7 +158,7 @@ internal sealed class RespProcedure(CommandTable commands, UnixClock clock, Memo
 
     /// <summary>Reports the events of commands that have run on a snapshot, once their writes are visible.</summary>
     public void NotifyAfterCommit(
-        ITransaction transaction, CacheGroup group, List<(KeyspaceEvent Event, byte[] Key)> events) =>
+        TransactionCoordinator transaction, CacheGroup group, List<(KeyspaceEvent Event, byte[] Key)> events) =>
         transaction.Effects.Add(() =>
         {
             foreach ((KeyspaceEvent change, byte[] key) in events) Observer?.OnEvent(group.Name, change, key);
@@ -216,7 +220,7 @@ internal sealed class RespProcedure(CommandTable commands, UnixClock clock, Memo
     }
 
     private async Task<ReadOnlyMemory<byte>> RunOnSnapshotAsync(
-        RespSession session, CacheGroup group, ProcedureCall call, ITransaction? writer)
+        RespSession session, CacheGroup group, ProcedureCall call, TransactionCoordinator? writer)
     {
         var transfer = new SnapshotTransfer(group, session);
         while (true)
@@ -292,9 +296,9 @@ internal sealed class RespProcedure(CommandTable commands, UnixClock clock, Memo
         IProcedureView view, ReadOnlySpan<byte> input, RespProtocol protocol, bool isAtomic)
     {
         (bool copiesValues, bool followsWrite) = Inspect(input);
-        bool mayBeRefused = isAtomic && view is IProcedureContext { CanRunOutOfMemory: true };
+        bool mayBeRefused = isAtomic && view is ProcedureContext { CanRunOutOfMemory: true };
         bool needsBuffer = mayBeRefused || (followsWrite && MayRunLong(view, input));
-        using (IWriteBuffer? buffer = needsBuffer ? view.CreateBuffer() : null)
+        using (BufferedView? buffer = needsBuffer ? view.CreateBuffer() : null)
         {
             if (buffer is not null)
             {
@@ -404,7 +408,7 @@ internal sealed class RespProcedure(CommandTable commands, UnixClock clock, Memo
             hasWritten |= command.Has(CommandFlags.Write);
             for (int i = command.CountKeys(arguments) - 1; i >= 0; i--)
             {
-                view.TryPeek(command.GetKey(arguments, i), out ProcedureEntry entry);
+                view.TryPeek(command.GetKey(arguments, i), out EntryMetadata entry);
                 readBytes += entry.Length;
                 if (entry.Length > MaxBriefValueBytes || readBytes > WorkMeter.SliceCost) return true;
             }

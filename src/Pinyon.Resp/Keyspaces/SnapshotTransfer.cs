@@ -1,7 +1,10 @@
-using Pinyon.FrontEnds;
+using Pinyon.Messages;
+using Pinyon.Procedures;
+using Pinyon.Requests;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Transactions;
 using Pinyon.Store;
+using Pinyon.Transactions;
 
 namespace Pinyon.Resp.Keyspaces;
 

@@ -1,4 +1,6 @@
-using Pinyon.FrontEnds;
+using Pinyon.Analysis;
+using Pinyon.Entries;
+using Pinyon.Procedures;
 using Pinyon.Store;
 
 namespace Pinyon.Resp.Keyspaces;
@@ -12,7 +14,7 @@ internal sealed class SnapshotView : IProcedureView, IKeyspaceObserver
     private readonly Dictionary<CacheKey, KeySnapshot> _keys;
     private readonly EntryAttributes _defaults;
     private readonly long _maxCopiedBytes;
-    private readonly IReadRecorder _analyzer;
+    private readonly GroupAnalyzer _analyzer;
 
     /// <summary>The range that <see cref="TryRead"/> has returned last, which is stored without a copy.</summary>
     private ReadOnlyMemory<byte> _lastRead;
@@ -55,24 +57,24 @@ internal sealed class SnapshotView : IProcedureView, IKeyspaceObserver
         return RefusedBytes == 0;
     }
 
-    public IWriteBuffer? CreateBuffer() => null;
+    public BufferedView? CreateBuffer() => null;
 
     public long GetLockTime(ReadOnlySpan<byte> key) => Find(key).LockTime ?? Now;
 
     public void SetLockTime(ReadOnlySpan<byte> key, long time) => Find(key).LockTime = time;
 
-    public bool TryPeek(ReadOnlySpan<byte> key, out ProcedureEntry entry)
+    public bool TryPeek(ReadOnlySpan<byte> key, out EntryMetadata entry)
     {
-        ProcedureEntry? found = Find(key).Entry;
+        EntryMetadata? found = Find(key).Entry;
         entry = found.GetValueOrDefault();
         return found is not null;
     }
 
-    public bool TryTouch(ReadOnlySpan<byte> key, out ProcedureEntry entry) => TryPeek(key, out entry);
+    public bool TryTouch(ReadOnlySpan<byte> key, out EntryMetadata entry) => TryPeek(key, out entry);
 
     public bool TryRead(
         scoped ReadOnlySpan<byte> key,
-        out ProcedureEntry entry,
+        out EntryMetadata entry,
         out ReadOnlySpan<byte> value,
         long offset = 0,
         int maxLength = int.MaxValue)
@@ -162,7 +164,7 @@ internal sealed class SnapshotView : IProcedureView, IKeyspaceObserver
     {
         if (value.Length > MaxValueLength) return WriteStatus.TooLarge;
         Meter.AddCopy(value.Length);
-        snapshot.Entry = new ProcedureEntry(value.Length, Version: 0, attributes);
+        snapshot.Entry = new EntryMetadata(value.Length, Version: 0, attributes);
         snapshot.Value = value;
         snapshot.Change = SnapshotChange.Set;
         return WriteStatus.Stored;

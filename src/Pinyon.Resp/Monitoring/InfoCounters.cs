@@ -1,4 +1,4 @@
-using Pinyon.FrontEnds;
+using Pinyon.Reports;
 using Pinyon.Resp.Connections;
 
 namespace Pinyon.Resp.Monitoring;

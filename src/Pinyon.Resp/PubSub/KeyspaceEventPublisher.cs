@@ -1,10 +1,11 @@
-using Pinyon.FrontEnds;
+using Pinyon.KeyEvents;
+using Pinyon.Messages;
 using Pinyon.Resp.Keyspaces;
 
 namespace Pinyon.Resp.PubSub;
 
 /// <summary>Publishes the events of commands that run as procedures. The core reports all other changes.</summary>
-internal sealed class KeyspaceEventPublisher(IKeyspaceNotifier notifier) : IKeyspaceObserver
+internal sealed class KeyspaceEventPublisher(KeyspaceNotifier notifier) : IKeyspaceObserver
 {
     public bool Wants(KeyspaceEvent keyspaceEvent) => notifier.Classes.Has(keyspaceEvent.Class);
 

@@ -1,4 +1,5 @@
-using Pinyon.FrontEnds;
+using Pinyon.Messages;
+using Pinyon.PubSub;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
 
@@ -19,14 +20,14 @@ internal sealed class PublishCommand(string name, SubscriptionKind kind, string 
     public static string? FindError(RespServer server, CommandArguments arguments, bool mayWriteNode)
     {
         if (server.Node.Api.Health.JoinObstacle is not null) return RespErrors.NotJoined;
-        if (arguments[1].Length > IPubSub.MaxChannelLength)
+        if (arguments[1].Length > PubSubService.MaxChannelLength)
         {
-            return $"ERR a channel's name must not be longer than {IPubSub.MaxChannelLength} bytes";
+            return $"ERR a channel's name must not be longer than {PubSubService.MaxChannelLength} bytes";
         }
 
-        if (arguments[2].Length > IPubSub.MaxPayloadBytes)
+        if (arguments[2].Length > PubSubService.MaxPayloadBytes)
         {
-            return $"ERR a message must not be larger than {IPubSub.MaxPayloadBytes} bytes. Store the data under "
+            return $"ERR a message must not be larger than {PubSubService.MaxPayloadBytes} bytes. Store the data under "
                 + "a key, and publish the key";
         }
 
@@ -41,7 +42,7 @@ internal sealed class PublishCommand(string name, SubscriptionKind kind, string 
     public async Task<long> CountReceiversAsync(RespServer server, StoredCommand call)
     {
         SubscriptionKind[] kinds = kind is SubscriptionKind.Channel ? [kind, SubscriptionKind.Pattern] : [kind];
-        ISubscriptionCollector collector = server.Node.Api.Channels.Collector;
+        SubscriptionCollector collector = server.Node.Api.Channels.Collector;
         long[][] counts = await Task.WhenAll(
             kinds.Select(each => collector.CountAsync(each, [new CacheKey(call[1])], CancellationToken.None)));
         return counts.Sum(static count => count[0]);

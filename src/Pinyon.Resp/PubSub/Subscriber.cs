@@ -1,4 +1,5 @@
-using Pinyon.FrontEnds;
+using Pinyon.Messages;
+using Pinyon.PubSub;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
 
@@ -15,7 +16,7 @@ internal sealed class Subscriber(RespSession session) : IChannelSubscriber, IDis
     private readonly HashSet<CacheKey> _patterns = [];
     private readonly HashSet<CacheKey> _shardChannels = [];
 
-    private ISubscriptionTable Table => session.Server.Node.Api.Channels.Subscriptions;
+    private SubscriptionTable Table => session.Server.Node.Api.Channels.Subscriptions;
 
     public int Count(SubscriptionKind kind) => GetNames(kind).Count;
 
@@ -28,7 +29,7 @@ internal sealed class Subscriber(RespSession session) : IChannelSubscriber, IDis
     /// <summary>Adds a subscription unless the connection has it. Returns an error text at a limit.</summary>
     public string? Subscribe(SubscriptionKind kind, ReadOnlySpan<byte> name)
     {
-        int maxLength = kind is SubscriptionKind.Pattern ? KeyPattern.MaxLength : IPubSub.MaxChannelLength;
+        int maxLength = kind is SubscriptionKind.Pattern ? KeyPattern.MaxLength : PubSubService.MaxChannelLength;
         if (name.Length > maxLength) return $"ERR the name must not be longer than {maxLength} bytes";
 
         var key = new CacheKey(name.ToArray());
@@ -41,7 +42,7 @@ internal sealed class Subscriber(RespSession session) : IChannelSubscriber, IDis
         if (!Table.TryAdd(kind, key, this, session.TokenId))
         {
             _budget.Release(BytesPerSubscription + name.Length);
-            return $"ERR the patterns on this node must not exceed {ISubscriptionTable.MaxPatternBytes} bytes "
+            return $"ERR the patterns on this node must not exceed {SubscriptionTable.MaxPatternBytes} bytes "
                 + "in total, or half of that for one of several tokens. Subscribe to channels instead";
         }
 

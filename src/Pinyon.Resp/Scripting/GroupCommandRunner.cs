@@ -1,5 +1,6 @@
 using System.Text;
 using Pinyon.FrontEnds;
+using Pinyon.Procedures;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Execution;
@@ -7,6 +8,7 @@ using Pinyon.Resp.Keyspaces;
 using Pinyon.Resp.PubSub;
 using Pinyon.Resp.Scripting.Lua;
 using Pinyon.Resp.Transactions;
+using Pinyon.Transactions;
 
 namespace Pinyon.Resp.Scripting;
 
@@ -20,14 +22,14 @@ internal sealed class GroupCommandRunner : IDisposable
     private const int CommandsPerYield = 64;
 
     private readonly RespServer _server;
-    private readonly IGroupTransaction _transaction;
+    private readonly GroupTransaction _transaction;
     private readonly GroupCallHeader _client;
     private readonly CacheGroup _group;
     private readonly RespProcedure _procedure;
     private readonly Deadline _deadline;
     private ScriptSupervisor? _supervisor;
 
-    private GroupCommandRunner(RespServer server, IGroupTransaction transaction, GroupCallHeader client)
+    private GroupCommandRunner(RespServer server, GroupTransaction transaction, GroupCallHeader client)
     {
         _server = server;
         _transaction = transaction;
@@ -43,7 +45,7 @@ internal sealed class GroupCommandRunner : IDisposable
 
     /// <summary>The <see cref="GroupProcedure"/> of a <see cref="GroupCall"/>.</summary>
     public static async ValueTask<ReadOnlyMemory<byte>> RunAsync(
-        RespServer server, IGroupTransaction transaction, ReadOnlyMemory<byte> argument)
+        RespServer server, GroupTransaction transaction, ReadOnlyMemory<byte> argument)
     {
         using var runner = new GroupCommandRunner(server, transaction, GroupCallHeader.Decode(argument.Span));
         try

@@ -1,5 +1,5 @@
 using System.Buffers.Binary;
-using Pinyon.FrontEnds;
+using Pinyon.Messages;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Keyspaces;

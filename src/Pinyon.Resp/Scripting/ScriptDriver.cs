@@ -1,4 +1,5 @@
-using Pinyon.FrontEnds;
+using Pinyon.Messages;
+using Pinyon.Procedures;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Execution;
@@ -7,6 +8,7 @@ using Pinyon.Resp.PubSub;
 using Pinyon.Resp.Scripting.Lua;
 using Pinyon.Resp.Tracking;
 using Pinyon.Resp.Transactions;
+using Pinyon.Transactions;
 
 namespace Pinyon.Resp.Scripting;
 
@@ -30,7 +32,7 @@ internal sealed class ScriptDriver(RespSession session, SessionTransaction trans
     private readonly RespServer _server = session.Server;
     private readonly ScriptEngine _engine = session.Server.Features.GetRequired<ScriptEngine>();
     private readonly CacheGroup _group = session.Server.Node.GetGroup(session.GroupName);
-    private readonly ITransaction _coordinator = transaction.Coordinator;
+    private readonly TransactionCoordinator _coordinator = transaction.Coordinator;
     private readonly TransactionPermits _permits = transaction.Permits;
     private readonly ScriptSupervisor _supervisor = new(session.Server);
     private readonly HashSet<ulong> _undeclaredKeys = [];

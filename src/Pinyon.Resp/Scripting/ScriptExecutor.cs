@@ -1,4 +1,4 @@
-using Pinyon.FrontEnds;
+using Pinyon.Requests;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Execution;
@@ -6,6 +6,7 @@ using Pinyon.Resp.Keyspaces;
 using Pinyon.Resp.Scripting.Lua;
 using Pinyon.Resp.Tracking;
 using Pinyon.Resp.Transactions;
+using Pinyon.Transactions;
 
 namespace Pinyon.Resp.Scripting;
 

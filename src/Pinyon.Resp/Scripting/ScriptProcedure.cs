@@ -1,6 +1,7 @@
 using System.Buffers.Binary;
 using System.Text;
-using Pinyon.FrontEnds;
+using Pinyon.Procedures;
+using Pinyon.Requests;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Keyspaces;
@@ -31,7 +32,7 @@ internal sealed class ScriptProcedure(ScriptEngine engine, ScriptCache cache)
     /// </returns>
     public ReadOnlyMemory<byte>? TryRunLocally(CacheGroup group, ScriptCall call, CommandArguments arguments)
     {
-        using IProcedureContext context = group.Api.CreateProcedureContext(call.Kind);
+        using ProcedureContext context = group.Api.CreateProcedureContext(call.Kind);
         foreach (CacheKey key in call.Keys) context.Declare(key);
         if (!context.TryBegin()) return null;
         return Run(context, call, arguments);
@@ -59,7 +60,7 @@ internal sealed class ScriptProcedure(ScriptEngine engine, ScriptCache cache)
         ReadOnlySpan<byte> rest = argument.Span[(HeaderBytes + ShaBytes)..];
         ParseStatus status = new CommandParser().Parse(rest, out CommandArguments arguments, out int length);
         if (status is not ParseStatus.Complete || arguments.Count < ScriptCall.FirstKeyIndex) throw Malformed();
-        if (!Enum.IsDefined((RespProtocol)header[0]) || view is not IProcedureContext store) throw Malformed();
+        if (!Enum.IsDefined((RespProtocol)header[0]) || view is not ProcedureContext store) throw Malformed();
 
         ulong tokenId = BinaryPrimitives.ReadUInt64LittleEndian(header[4..]);
         Script script = cache.Find(sha) ?? cache.Add(rest[length..], tokenId);
@@ -111,7 +112,7 @@ internal sealed class ScriptProcedure(ScriptEngine engine, ScriptCache cache)
     private static InvalidDataException Malformed() => new("The request to run a script is malformed.");
 
     // Returns nothing, and has written nothing, if the script is too long or too large, or would have to wait.
-    private ReadOnlyMemory<byte> Run(IProcedureContext store, ScriptCall call, CommandArguments arguments)
+    private ReadOnlyMemory<byte> Run(ProcedureContext store, ScriptCall call, CommandArguments arguments)
     {
         try
         {
@@ -138,7 +139,7 @@ internal sealed class ScriptProcedure(ScriptEngine engine, ScriptCache cache)
     }
 
     // The sender of a pipeline may have less memory for the reply. It is then told the length, and tries again.
-    private static ReadOnlyMemory<byte> Commit(ScriptRun run, IProcedureContext store, Script script)
+    private static ReadOnlyMemory<byte> Commit(ScriptRun run, ProcedureContext store, Script script)
     {
         script.RecordRun(run.HasUsedUndeclaredKeys);
         return store.MayCopy(run.Result.Length) && run.Writes!.TryCommitAtOnce() ? run.Result : default;

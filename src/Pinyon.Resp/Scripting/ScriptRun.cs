@@ -1,4 +1,4 @@
-using Pinyon.FrontEnds;
+using Pinyon.Procedures;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Keyspaces;
@@ -26,7 +26,7 @@ internal sealed class ScriptRun : IDisposable
 
     private readonly ScriptEngine _engine;
     private readonly ScriptCall _call;
-    private readonly IProcedureContext? _store;
+    private readonly ProcedureContext? _store;
     private readonly LuaState _state;
     private readonly LuaValues _values;
     private readonly RespWriter _command;
@@ -42,14 +42,14 @@ internal sealed class ScriptRun : IDisposable
     /// instead of doing slow work or using large buffers.
     /// </param>
     /// <exception cref="ScriptException">The script cannot be compiled.</exception>
-    public ScriptRun(ScriptEngine engine, ScriptCall call, CommandArguments arguments, IProcedureContext? store)
+    public ScriptRun(ScriptEngine engine, ScriptCall call, CommandArguments arguments, ProcedureContext? store)
     {
         bool isBrief = store is not null;
         Buffers buffers = isBrief ? _briefBuffers ??= new(SmallBuffers) : new(engine.Server.Buffers);
         _engine = engine;
         _call = call;
         _store = store;
-        if (store is not null) Writes = buffers.Writes ??= store.CreateReusableBuffer();
+        if (store is not null) Writes = buffers.Writes ??= BufferedView.CreateReusable();
         Writes?.Attach(store!);
         _command = buffers.Command;
         _parser = buffers.Parser;
@@ -78,7 +78,7 @@ internal sealed class ScriptRun : IDisposable
     public ReadOnlyMemory<byte> Result { get; private set; }
 
     /// <summary>The uncommitted writes of a run at the owner.</summary>
-    public IWriteBuffer? Writes { get; }
+    public BufferedView? Writes { get; }
 
     public bool HasInstructionsLeft => _state.Limiter.HasInstructionsLeft;
 
@@ -234,7 +234,7 @@ internal sealed class ScriptRun : IDisposable
         return CommandCount < MaxShardedCommands && command.FindSessionHandler(arguments) is null;
     }
 
-    private void Execute(DataCommand command, CommandArguments arguments, IWriteBuffer view)
+    private void Execute(DataCommand command, CommandArguments arguments, BufferedView view)
     {
         try
         {
@@ -269,6 +269,6 @@ internal sealed class ScriptRun : IDisposable
 
         public CommandParser Parser { get; } = new();
 
-        public IWriteBuffer? Writes { get; set; }
+        public BufferedView? Writes { get; set; }
     }
 }

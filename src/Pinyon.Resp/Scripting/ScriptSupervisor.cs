@@ -1,8 +1,8 @@
-using Pinyon.FrontEnds;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.PubSub;
 using Pinyon.Resp.Scripting.Lua;
+using Pinyon.Transactions;
 
 namespace Pinyon.Resp.Scripting;
 

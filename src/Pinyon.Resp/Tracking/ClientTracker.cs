@@ -1,5 +1,5 @@
 using System.Runtime.InteropServices;
-using Pinyon.FrontEnds;
+using Pinyon.KeyEvents;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Keyspaces;
@@ -29,7 +29,7 @@ internal sealed class ClientTracker : IWatchListener
     /// <summary>The clients by session ID. The table refers to IDs, so that it keeps no closed session alive.</summary>
     private readonly Dictionary<long, TrackingClient> _clients = [];
     private readonly Dictionary<CacheKey, TrackedPrefix> _prefixes = [];
-    private readonly MemoryBudget _prefixPermits = new(IKeyWatcher.MaxPrefixes);
+    private readonly MemoryBudget _prefixPermits = new(KeyWatcher.MaxPrefixes);
     private volatile bool _isActive;
     private long _maxKeys = DefaultMaxKeys;
     private long _items;

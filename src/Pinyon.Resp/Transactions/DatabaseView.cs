@@ -1,7 +1,9 @@
 using System.Security.Cryptography;
-using Pinyon.FrontEnds;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Keyspaces;
+using Pinyon.Scans;
+using Pinyon.Transactions;
+using Pinyon.Values;
 
 namespace Pinyon.Resp.Transactions;
 
@@ -39,11 +41,11 @@ internal sealed class DatabaseView(RespServer server, CacheGroup group, IUncommi
         return new DatabaseView(session.Server, selected, written) { Session = session };
     }
 
-    /// <summary>Works like <see cref="IKeyLister.ListAsync"/>. The last page has the uncommitted new keys.</summary>
+    /// <summary>Works like <see cref="KeyLister.ListAsync"/>. The last page has the uncommitted new keys.</summary>
     public async ValueTask<(List<ReadOnlyMemory<byte>> Keys, ulong Next, bool RepeatsKeys)> ListAsync(
         ulong cursor, int count, KeyPattern pattern, EntryType? type)
     {
-        if (writes is IGroupTransaction && !pattern.Bytes.IsEmpty) count = Math.Max(count, MinBlockingPageSize);
+        if (writes is GroupTransaction && !pattern.Bytes.IsEmpty) count = Math.Max(count, MinBlockingPageSize);
         (List<ReadOnlyMemory<byte>> Keys, ulong Next, bool RepeatsKeys) page = writes?.IsCleared is true
             ? ([], 0, false)
             : await group.Api.Lister.ListAsync(cursor, count, pattern, type, Closed);
@@ -91,7 +93,7 @@ internal sealed class DatabaseView(RespServer server, CacheGroup group, IUncommi
     /// <summary>Removes all keys: at once, or with the commit of a transaction at the single owner.</summary>
     public ValueTask ClearAsync()
     {
-        if (writes is not IGroupTransaction transaction) return group.ClearAsync(CancellationToken.None);
+        if (writes is not GroupTransaction transaction) return group.ClearAsync(CancellationToken.None);
         transaction.Clear(() => group.ClearAsync(CancellationToken.None));
         return default;
     }

@@ -1,7 +1,10 @@
-using Pinyon.FrontEnds;
+using Pinyon.Messages;
+using Pinyon.Procedures;
+using Pinyon.Requests;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Keyspaces;
+using Pinyon.Transactions;
 
 namespace Pinyon.Resp.Transactions;
 
@@ -24,7 +27,7 @@ internal sealed class DistributedExec(RespSession session, List<QueuedCommand> q
     private bool _groupsBySlot;
 
     /// <summary>Stores the replies. Returns false, and writes nothing, if a watched key has changed.</summary>
-    /// <inheritdoc cref="ITransaction.RunAsync" path="/exception"/>
+    /// <inheritdoc cref="TransactionCoordinator.RunAsync" path="/exception"/>
     public async ValueTask<bool> RunAsync(int[] indexes, KeyValuePair<WatchedKey, ulong>[] watches)
     {
         bool isUnchanged = false;

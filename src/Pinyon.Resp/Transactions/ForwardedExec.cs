@@ -1,4 +1,6 @@
-using Pinyon.FrontEnds;
+using Pinyon.Messages;
+using Pinyon.Procedures;
+using Pinyon.Requests;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Execution;

@@ -1,9 +1,12 @@
 using System.Buffers.Binary;
 using System.Text;
-using Pinyon.FrontEnds;
+using Pinyon.Messages;
+using Pinyon.Procedures;
+using Pinyon.Requests;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Keyspaces;
+using Pinyon.Transactions;
 
 namespace Pinyon.Resp.Transactions;
 

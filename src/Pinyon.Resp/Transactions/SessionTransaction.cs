@@ -1,5 +1,8 @@
-using Pinyon.FrontEnds;
+using Pinyon.Messages;
+using Pinyon.Procedures;
+using Pinyon.Requests;
 using Pinyon.Resp.Connections;
+using Pinyon.Transactions;
 
 namespace Pinyon.Resp.Transactions;
 
@@ -7,11 +10,11 @@ namespace Pinyon.Resp.Transactions;
 /// The distributed transaction in which a session runs an <c>EXEC</c>, a script, or a command whose keys have several
 /// owners. While it is open, all of the session's procedure calls belong to it.
 /// </summary>
-internal sealed class SessionTransaction(ITransaction coordinator, TransactionPermits permits)
+internal sealed class SessionTransaction(TransactionCoordinator coordinator, TransactionPermits permits)
 {
     private readonly Dictionary<CacheGroup, WrittenKeySet> _writes = [];
 
-    public ITransaction Coordinator => coordinator;
+    public TransactionCoordinator Coordinator => coordinator;
 
     public TransactionPermits Permits => permits;
 
@@ -27,7 +30,7 @@ internal sealed class SessionTransaction(ITransaction coordinator, TransactionPe
     /// <param name="session">The session.</param>
     /// <param name="isReadOnly">Whether the body only reads, so that a new transaction can share its locks.</param>
     /// <param name="body">Returns false to abort a new transaction. It runs again after each conflict.</param>
-    /// <inheritdoc cref="ITransaction.RunAsync" path="/exception"/>
+    /// <inheritdoc cref="TransactionCoordinator.RunAsync" path="/exception"/>
     public static async ValueTask RunAsync(
         RespSession session, bool isReadOnly, Func<SessionTransaction, ValueTask<bool>> body)
     {
@@ -41,7 +44,7 @@ internal sealed class SessionTransaction(ITransaction coordinator, TransactionPe
         TransactionMode mode = isReadOnly ? TransactionMode.Shared : TransactionMode.Locking;
         if (!MayWrite(session)) mode = TransactionMode.Optimistic;
 
-        ITransaction created = session.Server.Node.GetGroup(session.GroupName).Api.CreateTransaction(mode);
+        TransactionCoordinator created = session.Server.Node.GetGroup(session.GroupName).Api.CreateTransaction(mode);
         using var permits = new TransactionPermits(created, session.Server.Time);
         SessionTransaction transaction = session.Features.Set(new SessionTransaction(created, permits));
         try

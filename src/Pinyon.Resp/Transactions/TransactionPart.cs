@@ -1,4 +1,5 @@
-using Pinyon.FrontEnds;
+using Pinyon.Messages;
+using Pinyon.Procedures;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Keyspaces;
 

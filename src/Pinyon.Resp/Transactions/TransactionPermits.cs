@@ -1,4 +1,4 @@
-using Pinyon.FrontEnds;
+using Pinyon.Transactions;
 
 namespace Pinyon.Resp.Transactions;
 
@@ -7,7 +7,7 @@ namespace Pinyon.Resp.Transactions;
 /// A transaction that waits, for example for a lock, gives its permits back after <see cref="MaxIdleTime"/>. It then
 /// continues without them, because waiting for a permit would cost it its locks.
 /// </remarks>
-internal sealed class TransactionPermits(ITransaction coordinator, TimeProvider time) : IDisposable
+internal sealed class TransactionPermits(TransactionCoordinator coordinator, TimeProvider time) : IDisposable
 {
     /// <summary>How long a transaction keeps its permits while none of its scripts runs.</summary>
     public static readonly TimeSpan MaxIdleTime = TimeSpan.FromMilliseconds(20);

@@ -1,4 +1,5 @@
-using Pinyon.FrontEnds;
+using Pinyon.Procedures;
+using Pinyon.Transactions;
 
 namespace Pinyon.Resp.Transactions;
 

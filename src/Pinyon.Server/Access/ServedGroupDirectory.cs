@@ -1,4 +1,5 @@
 using System.Collections.Frozen;
+using Pinyon.Configuration;
 using Pinyon.FrontEnds;
 
 namespace Pinyon.Server.Access;

@@ -1,5 +1,5 @@
 using Microsoft.Extensions.Primitives;
-using Pinyon.FrontEnds;
+using Pinyon.Configuration;
 using Pinyon.Peering.Identity;
 using Pinyon.Server.Configuration.Values;
 

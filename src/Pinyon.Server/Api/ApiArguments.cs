@@ -1,5 +1,6 @@
 using System.Globalization;
-using Pinyon.FrontEnds;
+using Pinyon.Scans;
+using Pinyon.Values;
 
 namespace Pinyon.Server.Api;
 

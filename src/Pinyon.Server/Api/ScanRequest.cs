@@ -1,4 +1,4 @@
-using Pinyon.FrontEnds;
+using Pinyon.Scans;
 
 namespace Pinyon.Server.Api;
 

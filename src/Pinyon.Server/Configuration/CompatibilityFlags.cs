@@ -1,6 +1,6 @@
 using System.Net;
 using Pinyon.AspNetCore.Configuration;
-using Pinyon.FrontEnds;
+using Pinyon.Configuration;
 using Pinyon.Server.Configuration.Values;
 using Pinyon.Server.Loaders;
 using static Pinyon.AspNetCore.Configuration.ValueParsers;

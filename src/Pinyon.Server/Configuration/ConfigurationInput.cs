@@ -1,7 +1,7 @@
 using System.Collections;
 using System.Net;
 using Pinyon.AspNetCore.Configuration;
-using Pinyon.FrontEnds;
+using Pinyon.Configuration;
 using Pinyon.Server.Configuration.Values;
 
 namespace Pinyon.Server.Configuration;

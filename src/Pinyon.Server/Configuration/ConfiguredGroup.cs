@@ -1,7 +1,7 @@
 using System.Text.RegularExpressions;
 using Pinyon.AspNetCore.Configuration;
+using Pinyon.Configuration;
 using Pinyon.Server.Configuration.Values;
-using Pinyon.FrontEnds;
 using Pinyon.Server.Loaders;
 using Pinyon.Server.Loaders.Sql;
 using Pinyon.Store;

@@ -1,5 +1,5 @@
 using System.Net;
-using Pinyon.FrontEnds;
+using Pinyon.KeyEvents;
 using Pinyon.Server.Configuration.Values;
 
 namespace Pinyon.Server.Configuration;

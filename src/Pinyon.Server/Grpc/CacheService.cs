@@ -1,5 +1,6 @@
 using Grpc.Core;
-using Pinyon.FrontEnds;
+using Pinyon.Reports;
+using Pinyon.Scans;
 using Pinyon.Server.Access;
 using Pinyon.Server.Api;
 using Pinyon.Server.Grpc.Calls;

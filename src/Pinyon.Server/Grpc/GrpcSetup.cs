@@ -1,6 +1,6 @@
 using System.Net;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
-using Pinyon.FrontEnds;
+using Pinyon.Configuration;
 using Pinyon.Server.Grpc.Calls;
 using Pinyon.Server.Grpc.Peers;
 

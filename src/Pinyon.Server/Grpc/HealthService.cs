@@ -1,7 +1,7 @@
 using Grpc.Core;
 using Grpc.Health.V1;
 using Pinyon.AspNetCore.Monitoring;
-using Pinyon.FrontEnds;
+using Pinyon.Reports;
 using Pinyon.Server.Api;
 using Pinyon.Server.Grpc.Calls;
 using Pinyon.V1;

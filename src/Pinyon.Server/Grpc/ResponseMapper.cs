@@ -1,6 +1,7 @@
 using Google.Protobuf;
 using Google.Protobuf.WellKnownTypes;
-using Pinyon.FrontEnds;
+using Pinyon.Reports;
+using Pinyon.Scans;
 using Pinyon.Server.Api;
 using Pinyon.V1;
 

@@ -1,7 +1,7 @@
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Http.Features;
 using Pinyon.AspNetCore.Dashboard;
-using Pinyon.FrontEnds;
+using Pinyon.Reports;
 using Pinyon.Server.Access;
 using Pinyon.Server.Api;
 using Pinyon.Server.Http.Limits;
@@ -34,7 +34,7 @@ internal sealed partial class HttpFrontEnd(
         + "without a Referer header, or from a browser over HTTPS or to localhost.";
 
     /// <summary>Counts each client's requests for cached data.</summary>
-    public IClientLoadRecorder? ClientLoads { get; init; }
+    public ClientLoadTable? ClientLoads { get; init; }
 
     /// <summary>Handles one HTTP request, including any exception that its handler throws.</summary>
     public async Task HandleAsync(HttpContext context)

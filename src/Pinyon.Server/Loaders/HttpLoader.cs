@@ -1,7 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 using Microsoft.AspNetCore.WebUtilities;
-using Pinyon.FrontEnds;
+using Pinyon.Values;
 
 namespace Pinyon.Server.Loaders;
 

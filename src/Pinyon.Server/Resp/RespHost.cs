@@ -1,7 +1,6 @@
 using System.Diagnostics.Metrics;
 using System.Net;
 using System.Security.Cryptography;
-using Pinyon.FrontEnds;
 using Pinyon.Resp;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Transport;

@@ -1,5 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
-using Pinyon.FrontEnds;
+using Pinyon.Reports;
 
 namespace Pinyon.Server.Supervision;
 

@@ -1,6 +1,6 @@
 using System.Runtime.InteropServices;
 using System.Text.Json;
-using Pinyon.FrontEnds;
+using Pinyon.Reports;
 using Pinyon.Server.Admin;
 using Pinyon.Server.Configuration;
 using static Pinyon.Server.Configuration.LocalClusterPlan;

@@ -1,9 +1,9 @@
 using System.Buffers;
 using System.Net.Sockets;
-using Pinyon.FrontEnds;
 using Pinyon.Messages;
 using Pinyon.Peering;
 using Pinyon.Peering.Codecs;
+using Pinyon.Values;
 
 namespace Pinyon.Testing.InProcess;
 

@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using Pinyon.Analysis;
 using Pinyon.Messages;
 
 namespace Pinyon.Testing.InProcess;

@@ -10,16 +10,8 @@ namespace Pinyon.Architecture.Tests.Cycles;
 /// </remarks>
 internal sealed class CycleFinder
 {
-    /// <summary>
-    /// Folders whose types are separate nodes too, because they belong to several layers. A feature's
-    /// folder has the caller's side, which uses the router, and the owner's side, which the executor uses.
-    /// </summary>
-    private static readonly string[] LayeredFolders =
-    [
-        "Advanced", "Batching", "Monitoring", "FrontEnds", "Requests", "Operations",
-        "Analysis", "Invalidation", "Loading", "Replication", "Scans", "Transactions",
-        "Resp.Keyspaces", "Resp.Transactions",
-    ];
+    /// <summary>Folders whose types are separate nodes too, because they have a caller's and an owner's side.</summary>
+    private static readonly string[] LayeredFolders = ["Resp.Keyspaces", "Resp.Transactions"];
 
     private readonly Dictionary<string, Dictionary<string, Usage>> _dependencies = new(StringComparer.Ordinal);
     private readonly HashSet<string> _parents;

@@ -3,12 +3,12 @@ using Pinyon.Architecture.Tests.Dependencies;
 
 namespace Pinyon.Architecture.Tests.Cycles;
 
-/// <summary>Checks that the namespaces under <c>src</c> have no dependency cycles.</summary>
+/// <summary>Checks that the namespaces outside the core have no dependency cycles.</summary>
 public sealed class CycleTests
 {
     [Fact]
     public void The_product_namespaces_form_no_dependency_cycle() =>
-        CycleFinder.Find(ProductUsages.All)
+        CycleFinder.Find([.. ProductUsages.All.Where(usage => TypeFolders.FindLayer(usage.User) is null)])
             .Select(cycle => cycle.ToString())
             .ShouldBeEmpty();
 

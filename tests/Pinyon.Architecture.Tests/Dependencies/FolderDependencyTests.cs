@@ -5,9 +5,6 @@ namespace Pinyon.Architecture.Tests.Dependencies;
 /// <summary>Checks the code against the forbidden dependencies between the folders of a project.</summary>
 public sealed class FolderDependencyTests
 {
-    private const string Ring = "Pinyon.Placement.*";
-    private const string Peers = "Pinyon.Messages.*";
-    private const string Groups = "Pinyon";
     private const string Store = "Pinyon.Store.EntryStore";
 
     // The store's layers, lowest first: memory pages, the entries in them, three structures that find entries, and the
@@ -31,18 +28,6 @@ public sealed class FolderDependencyTests
         new("Pinyon.Store.Budget", [Store, .. StoreLayers[7..]]),
         new("Pinyon.Store.Removals", [Store, .. StoreLayers[8..]]),
         new("Pinyon.Store.Shards", [Store]),
-
-        // The core library: the ring depends only on the member list, not on liveness or transport.
-        new("Pinyon.Placement",
-            [Groups, Peers, "Pinyon.Loading.*", "Pinyon.Membership.*", "Pinyon.Store.*"],
-            "Pinyon.Membership.Member", "Pinyon.Membership.MembershipSnapshot", "Pinyon.Membership.HostPort"),
-        new("Pinyon.Primitives", ["Pinyon.*"]),
-        new("Pinyon.Scheduling", ["Pinyon.*"], "Pinyon.Primitives.Deadline", "Pinyon.Primitives.MemoryBudget"),
-        new("Pinyon.Membership",
-            [Groups, Peers, Ring, "Pinyon.Loading.*", "Pinyon.Store.*"]),
-        new("Pinyon.Messages", [Ring, "Pinyon.Loading.*"],
-            "Pinyon.Placement.SlotSet", "Pinyon.Placement.ReplicaSlots",
-            "Pinyon.Placement.SlotMapping", "Pinyon.Placement.SlotSource"),
 
         // The server: a front end uses the served group, but no other front end and nothing behind the served group.
         new("Pinyon.Server.Http", ["Pinyon.Server.Resp.*", "Pinyon.Server.Admin.*", .. BehindGroup]),
@@ -70,29 +55,27 @@ public sealed class FolderDependencyTests
     ];
 
     private static string[] BehindGroup =>
-        ["Pinyon.CacheGroup", "Pinyon.PinyonNode", Ring, Peers, "Pinyon.Loading.*"];
+        ["Pinyon.CacheGroup", "Pinyon.PinyonNode", "Pinyon.Placement.*", "Pinyon.Messages.*", "Pinyon.Loading.*"];
 
     [Fact]
     public void Every_product_folder_uses_only_its_allowed_dependencies() =>
         FindViolations([.. ProductUsages.InSource]).ShouldBeNone();
 
     [Fact]
-    public void The_usage_reader_finds_that_Messages_depends_on_Membership() =>
+    public void The_usage_reader_finds_that_Views_depends_on_Messages() =>
         ProductUsages.InSource
-            .ShouldContain(usage => usage.From == "Pinyon.Messages" && usage.Type == "Pinyon.Membership.Member");
+            .ShouldContain(usage => usage.From == "Pinyon.Views" && usage.Type == "Pinyon.Messages.PeerRequest");
 
     [Theory]
-    [InlineData("Pinyon.Placement", "Pinyon.Membership.IMembership? _field;")]
-    [InlineData("Pinyon.Placement", "object M() => typeof(Messages.PeerLink);")]
-    [InlineData("Pinyon.Placement", "string M() => nameof(Pinyon.Messages.PeerLink);")]
-    [InlineData("Pinyon.Placement", "int M() => Messages.PeerLink.Limit;")]
-    [InlineData("Pinyon.Placement", "List<Messages.PeerLink[]>? _field;")]
-    [InlineData("Pinyon.Messages", "void M() { var ring = new CacheGroup().Ring; }")]
-    [InlineData("Pinyon.Messages", "object M() => new CacheGroup().Ring;")]
-    [InlineData("Pinyon.Messages", "int M() => new CacheGroup().Ring.Size;")]
-    [InlineData("Pinyon.Membership", "void M(CacheGroup group) { }")]
-    [InlineData("Pinyon.Membership.Gossip", "void M(Messages.PeerLink link) { }")]
-    [InlineData("Pinyon.Messages", "Placement.SlotTable? _field;")]
+    [InlineData("Pinyon.Server.Http", "object M() => typeof(Messages.PeerLink);")]
+    [InlineData("Pinyon.Server.Http", "string M() => nameof(Pinyon.Messages.PeerLink);")]
+    [InlineData("Pinyon.Server.Http", "int M() => Messages.PeerLink.Limit;")]
+    [InlineData("Pinyon.Server.Http", "List<Messages.PeerLink[]>? _field;")]
+    [InlineData("Pinyon.Server.Http", "void M() { var ring = new CacheGroup().Ring; }")]
+    [InlineData("Pinyon.Server.Http", "object M() => new CacheGroup().Ring;")]
+    [InlineData("Pinyon.Server.Http", "int M() => new CacheGroup().Ring.Size;")]
+    [InlineData("Pinyon.Server.Http", "void M(CacheGroup group) { }")]
+    [InlineData("Pinyon.Server.Http.Limits", "void M(Messages.PeerLink link) { }")]
     [InlineData("Pinyon.Store.Eviction", "Pinyon.Store.EntryStore? _field;")]
     [InlineData("Pinyon.Store.Eviction", "Pinyon.Store.Shards.Shard? _field;")]
     [InlineData("Pinyon.Store.Pages", "Pinyon.Store.Entries.EntryLayout? _field;")]
@@ -104,9 +87,8 @@ public sealed class FolderDependencyTests
             .ShouldContain(fault => fault.StartsWith("Offender.cs:2: ", StringComparison.Ordinal));
 
     [Theory]
-    [InlineData("Pinyon.Placement", "Membership.Member? _field;")]
-    [InlineData("Pinyon.Placement", "string M() => \"Pinyon.Messages.PeerLink\"; // Pinyon.Messages.PeerLink")]
-    [InlineData("Pinyon.Messages", "Membership.IMembership? _field;")]
+    [InlineData("Pinyon.Server.Http", "Membership.Member? _field;")]
+    [InlineData("Pinyon.Server.Http", "string M() => \"Pinyon.Messages.PeerLink\"; // Pinyon.Messages.PeerLink")]
     [InlineData("Pinyon.Store.Shards", "Entries.EntryLayout? _field;")]
     [InlineData("Pinyon.Server.Http", "ServedGroup? _field;")]
     public void An_allowed_dependency_is_not_reported(string folder, string member) =>
@@ -121,7 +103,7 @@ public sealed class FolderDependencyTests
             namespace Pinyon { class CacheGroup { public Placement.SlotTable Ring = new(); } }
             namespace Pinyon.Placement { class SlotTable { public int Size; } }
             namespace Pinyon.Messages { class PeerLink { public const int Limit = 1; } }
-            namespace Pinyon.Membership { class Member; interface IMembership; }
+            namespace Pinyon.Membership { class Member; }
             namespace Pinyon.Store { class EntryStore; }
             namespace Pinyon.Store.Shards { class Shard; }
             namespace Pinyon.Store.Entries { class EntryLayout; }

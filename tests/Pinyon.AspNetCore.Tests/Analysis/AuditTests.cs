@@ -1,4 +1,5 @@
-using Pinyon.FrontEnds;
+using Pinyon.Analysis;
+using Pinyon.Reports;
 using Pinyon.Testing;
 using Pinyon.TestKit;
 

@@ -1,5 +1,5 @@
 using Microsoft.Extensions.DependencyInjection;
-using Pinyon.FrontEnds;
+using Pinyon.Analysis;
 using Pinyon.Testing;
 
 namespace Pinyon.AspNetCore.Tests.Analysis;

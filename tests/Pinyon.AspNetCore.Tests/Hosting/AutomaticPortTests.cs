@@ -1,5 +1,5 @@
 using Microsoft.Extensions.Options;
-using Pinyon.FrontEnds;
+using Pinyon.Reports;
 using Pinyon.TestKit;
 using Pinyon.TestKit.Processes;
 

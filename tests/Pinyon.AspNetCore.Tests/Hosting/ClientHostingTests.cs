@@ -2,7 +2,7 @@ using Microsoft.Extensions.Caching.Hybrid;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Options;
-using Pinyon.FrontEnds;
+using Pinyon.Reports;
 using Pinyon.TestKit;
 using Pinyon.TestKit.Processes;
 

@@ -1,6 +1,6 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Options;
-using Pinyon.FrontEnds;
+using Pinyon.Reports;
 using Pinyon.TestKit;
 using Pinyon.TestKit.Processes;
 

@@ -1,8 +1,8 @@
 using System.Net;
 using System.Net.Sockets;
 using Microsoft.Extensions.DependencyInjection;
-using Pinyon.FrontEnds;
 using Pinyon.Peering;
+using Pinyon.Reports;
 using Pinyon.TestKit;
 using Pinyon.TestKit.Processes;
 

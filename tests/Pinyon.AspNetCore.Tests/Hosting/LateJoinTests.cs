@@ -5,7 +5,7 @@ using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 using Pinyon.AspNetCore.Monitoring;
 using Pinyon.AspNetCore.Tests.Hybrid;
-using Pinyon.FrontEnds;
+using Pinyon.Reports;
 using Pinyon.Testing;
 using Pinyon.TestKit;
 using HostLifetime = Microsoft.Extensions.Hosting.Internal.ApplicationLifetime;

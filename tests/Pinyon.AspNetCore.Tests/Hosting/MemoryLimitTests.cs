@@ -1,7 +1,7 @@
 using Microsoft.AspNetCore.Builder;
 using Microsoft.Extensions.Caching.Hybrid;
 using Microsoft.Extensions.Logging;
-using Pinyon.FrontEnds;
+using Pinyon.Configuration;
 using Pinyon.TestKit.Processes;
 
 namespace Pinyon.AspNetCore.Tests.Hosting;

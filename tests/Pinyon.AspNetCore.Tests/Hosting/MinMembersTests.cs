@@ -1,5 +1,5 @@
 using Microsoft.Extensions.Options;
-using Pinyon.FrontEnds;
+using Pinyon.Reports;
 using Pinyon.Testing;
 using Pinyon.TestKit;
 using Pinyon.TestKit.Processes;

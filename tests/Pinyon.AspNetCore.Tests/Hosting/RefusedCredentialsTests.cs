@@ -1,6 +1,6 @@
 using System.Net;
 using Pinyon.AspNetCore.Monitoring;
-using Pinyon.FrontEnds;
+using Pinyon.Reports;
 using Pinyon.TestKit;
 using Pinyon.TestKit.Processes;
 

@@ -1,4 +1,4 @@
-using Pinyon.FrontEnds;
+using Pinyon.Reports;
 using Pinyon.Testing;
 using Pinyon.TestKit;
 

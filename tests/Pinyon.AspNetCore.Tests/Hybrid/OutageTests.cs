@@ -1,5 +1,5 @@
 using Microsoft.AspNetCore.OutputCaching;
-using Pinyon.FrontEnds;
+using Pinyon.Reports;
 using Pinyon.Testing;
 using Pinyon.TestKit;
 

@@ -1,5 +1,5 @@
 using Pinyon.Analysis;
-using Pinyon.FrontEnds;
+using Pinyon.Reports;
 using Pinyon.Testing;
 
 namespace Pinyon.AspNetCore.Tests.Reports;

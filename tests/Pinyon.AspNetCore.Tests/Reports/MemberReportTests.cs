@@ -1,6 +1,5 @@
 using System.Text;
 using System.Text.Json.Nodes;
-using Pinyon.FrontEnds;
 using Pinyon.Messages;
 using Pinyon.Reports;
 using Pinyon.Testing;

@@ -1,5 +1,6 @@
 using System.Text.Json;
-using Pinyon.FrontEnds;
+using Pinyon.Analysis;
+using Pinyon.Reports;
 
 namespace Pinyon.Cli.Tests.Analyze;
 

@@ -1,7 +1,7 @@
-using Pinyon.FrontEnds;
 using Pinyon.Messages;
 using Pinyon.Peering.Codecs;
 using Pinyon.Store;
+using Pinyon.Values;
 
 namespace Pinyon.Peering.Tests.Codecs;
 

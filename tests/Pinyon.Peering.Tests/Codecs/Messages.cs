@@ -1,10 +1,10 @@
 using System.Buffers;
 using System.Text;
-using Pinyon.FrontEnds;
 using Pinyon.Messages;
 using Pinyon.Peering.Codecs;
 using Pinyon.Placement;
 using Pinyon.Store;
+using Pinyon.Values;
 
 namespace Pinyon.Peering.Tests.Codecs;
 

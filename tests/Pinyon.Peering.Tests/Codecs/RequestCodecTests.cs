@@ -1,8 +1,8 @@
 using System.Buffers;
-using Pinyon.FrontEnds;
 using Pinyon.Messages;
 using Pinyon.Peering.Codecs;
 using Pinyon.Store;
+using Pinyon.Values;
 
 namespace Pinyon.Peering.Tests.Codecs;
 

@@ -1,6 +1,6 @@
-using Pinyon.FrontEnds;
 using Pinyon.Messages;
 using Pinyon.Peering.Codecs;
+using Pinyon.Values;
 
 namespace Pinyon.Peering.Tests.Codecs;
 

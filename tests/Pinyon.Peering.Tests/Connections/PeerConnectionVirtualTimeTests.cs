@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Logging.Abstractions;
+using Pinyon.Analysis;
 using Pinyon.Messages;
 using Pinyon.Peering.Connections;
 using Pinyon.Peering.Connections.Serving;

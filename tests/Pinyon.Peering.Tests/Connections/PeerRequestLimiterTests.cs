@@ -1,5 +1,5 @@
 using System.Net.Sockets;
-using Pinyon.FrontEnds;
+using Pinyon.Configuration;
 using Pinyon.Messages;
 using Pinyon.Peering.Connections;
 using Pinyon.Peering.Connections.Serving;

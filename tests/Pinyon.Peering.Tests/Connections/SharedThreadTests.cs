@@ -1,9 +1,9 @@
 using System.Collections.Concurrent;
 using Microsoft.Extensions.Logging;
-using Pinyon.FrontEnds;
 using Pinyon.Messages;
 using Pinyon.Peering.Tests.Hosting;
 using Pinyon.Peering.Tests.Identity;
+using Pinyon.Reports;
 using Pinyon.TestKit;
 
 namespace Pinyon.Peering.Tests.Connections;

@@ -1,6 +1,6 @@
 using System.Net;
 using Microsoft.Extensions.Logging;
-using Pinyon.FrontEnds;
+using Pinyon.Diagnostics;
 using Pinyon.Messages;
 using Pinyon.TestKit.Processes;
 

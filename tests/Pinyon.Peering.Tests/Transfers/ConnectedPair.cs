@@ -1,5 +1,4 @@
 using System.Buffers;
-using Pinyon.FrontEnds;
 using Pinyon.Messages;
 using Pinyon.Peering.Connections;
 using Pinyon.Peering.Connections.Serving;
@@ -7,6 +6,7 @@ using Pinyon.Peering.Tests.Hosting;
 using Pinyon.Peering.Transfers;
 using Pinyon.Testing.InProcess;
 using Pinyon.TestKit.Network;
+using Pinyon.Values;
 
 namespace Pinyon.Peering.Tests.Transfers;
 

@@ -1,8 +1,8 @@
-using Pinyon.FrontEnds;
 using Pinyon.Messages;
 using Pinyon.Peering.Connections;
 using Pinyon.Peering.Tests.Hosting;
 using Pinyon.Peering.Transfers;
+using Pinyon.Values;
 using static Pinyon.Peering.Tests.Transfers.ConnectedPair;
 
 namespace Pinyon.Peering.Tests.Transfers;

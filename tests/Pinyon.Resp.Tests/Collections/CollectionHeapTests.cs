@@ -1,4 +1,4 @@
-using Pinyon.FrontEnds;
+using Pinyon.Configuration;
 using Pinyon.Resp.Collections;
 
 namespace Pinyon.Resp.Tests.Collections;

@@ -1,7 +1,10 @@
 using System.Text;
-using Pinyon.FrontEnds;
+using Pinyon.Entries;
+using Pinyon.Messages;
+using Pinyon.Procedures;
 using Pinyon.Resp.Collections;
 using Pinyon.Resp.Keyspaces;
+using Pinyon.Values;
 
 namespace Pinyon.Resp.Tests.Collections;
 
@@ -226,7 +229,7 @@ public sealed class CollectionModelTests
         var budget = new MemoryBudget(maxBytes: 8 << 20);
         test(body =>
         {
-            using IProcedureContext transaction = group.Api.CreateProcedureContext(ProcedureKind.Update);
+            using ProcedureContext transaction = group.Api.CreateProcedureContext(ProcedureKind.Update);
             transaction.Declare(Key);
             transaction.TryBegin().ShouldBeTrue();
             transaction.Meter.Seal(); // The body cannot be repeated on a worker.
@@ -242,7 +245,7 @@ public sealed class CollectionModelTests
         foreach (string member in added) set.Set(Bytes(member));
         foreach (string member in removed ?? []) set.Remove(Bytes(member)).ShouldBeTrue();
         set.Commit().ShouldBeNull();
-        keyspace.TryPeek(Key, out ProcedureEntry entry).ShouldBeTrue();
+        keyspace.TryPeek(Key, out EntryMetadata entry).ShouldBeTrue();
         return entry.Length;
     }
 

@@ -1,6 +1,6 @@
 using System.Runtime.InteropServices;
-using Pinyon.FrontEnds;
 using Pinyon.Resp.Collections;
+using Pinyon.Values;
 
 namespace Pinyon.Resp.Tests.Collections;
 

@@ -1,5 +1,5 @@
-using Pinyon.FrontEnds;
 using Pinyon.Resp.Collections;
+using Pinyon.Values;
 
 namespace Pinyon.Resp.Tests.Commands;
 

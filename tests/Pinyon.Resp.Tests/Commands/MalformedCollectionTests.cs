@@ -1,5 +1,5 @@
-using Pinyon.FrontEnds;
 using Pinyon.Resp.Collections;
+using Pinyon.Scans;
 
 namespace Pinyon.Resp.Tests.Commands;
 

@@ -1,4 +1,4 @@
-using Pinyon.FrontEnds;
+using Pinyon.KeyEvents;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Scripting;
 
@@ -131,7 +131,7 @@ public sealed class FairShareTests
     {
         TestClient greedy = await LogInAsync(cluster, 0);
         string[] commands =
-            [.. Enumerable.Range(0, IKeyWatcher.MaxPrefixes).Select(i => $"CLIENT TRACKING ON BCAST PREFIX {i:D3}")];
+            [.. Enumerable.Range(0, KeyWatcher.MaxPrefixes).Select(i => $"CLIENT TRACKING ON BCAST PREFIX {i:D3}")];
         await greedy.PipelineAsync(commands);
 
         await (await LogInAsync(cluster, 1)).ExpectAsync("CLIENT TRACKING ON BCAST PREFIX a => OK");

@@ -1,6 +1,7 @@
 using Microsoft.Extensions.Time.Testing;
-using Pinyon.FrontEnds;
+using Pinyon.Messages;
 using Pinyon.Operations;
+using Pinyon.Procedures;
 using Pinyon.Resp.Connections;
 using Pinyon.Testing.InProcess;
 using Pinyon.TestKit;
@@ -58,10 +59,10 @@ public sealed class ProcedureTimeTests
         var other = new Thread(() =>
         {
             group.Maintenance.Tick(maxWork: 1000);
-            lengthForOthers = group.Procedures.Entries.Reader.GetLength(new CacheKey("k"));
+            lengthForOthers = group.AtomicExecutor.Runner.Entries.Reader.GetLength(new CacheKey("k"));
         });
 
-        using IProcedureContext transaction = node.GetGroup("default").Api.CreateProcedureContext(ProcedureKind.Update);
+        using ProcedureContext transaction = node.GetGroup("default").Api.CreateProcedureContext(ProcedureKind.Update);
         transaction.Declare("k"u8);
         transaction.TryBegin().ShouldBeTrue();
         _time.Advance(TimeSpan.FromSeconds(1));

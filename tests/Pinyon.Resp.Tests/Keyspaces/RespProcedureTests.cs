@@ -1,6 +1,6 @@
 using System.Text;
-using Pinyon.FrontEnds;
 using Pinyon.Messages;
+using Pinyon.Procedures;
 using Pinyon.Resp.Keyspaces;
 
 namespace Pinyon.Resp.Tests.Keyspaces;

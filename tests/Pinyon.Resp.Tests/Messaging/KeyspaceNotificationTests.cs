@@ -1,4 +1,4 @@
-using Pinyon.FrontEnds;
+using Pinyon.KeyEvents;
 using Pinyon.Resp.Tests.Execution;
 using Pinyon.Testing;
 

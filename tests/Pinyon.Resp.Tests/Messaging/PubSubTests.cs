@@ -1,4 +1,4 @@
-using Pinyon.FrontEnds;
+using Pinyon.Messages;
 using Pinyon.PubSub;
 using Pinyon.Resp.Connections;
 
@@ -98,13 +98,13 @@ public sealed class PubSubTests
         TestClient subscriber = cluster.Connect(1);
         await subscriber.CallAsync("SUBSCRIBE news");
 
-        (await publisher.CallAsync("PUBLISH", "news", new byte[IPubSub.MaxPayloadBytes + 1]))
+        (await publisher.CallAsync("PUBLISH", "news", new byte[PubSubService.MaxPayloadBytes + 1]))
             .ShouldStartWith("-ERR a message must not be larger");
-        (await publisher.CallAsync("PUBLISH", new byte[IPubSub.MaxChannelLength + 1], "a"))
+        (await publisher.CallAsync("PUBLISH", new byte[PubSubService.MaxChannelLength + 1], "a"))
             .ShouldStartWith("-ERR a channel's name");
-        (await publisher.CallAsync("PUBLISH", "news", new byte[IPubSub.MaxPayloadBytes])).ShouldBe(":1");
+        (await publisher.CallAsync("PUBLISH", "news", new byte[PubSubService.MaxPayloadBytes])).ShouldBe(":1");
 
-        (await subscriber.ReadReplyAsync()).Items[2].Bytes.Length.ShouldBe(IPubSub.MaxPayloadBytes);
+        (await subscriber.ReadReplyAsync()).Items[2].Bytes.Length.ShouldBe(PubSubService.MaxPayloadBytes);
     });
 
     [Fact]
@@ -137,7 +137,7 @@ public sealed class PubSubTests
     [Fact]
     public void PUBSUB_NUMSUB_with_too_many_channels_fails() => RespCluster.Run(1, async cluster =>
     {
-        string names = string.Join(' ', Enumerable.Range(0, ISubscriptionCollector.MaxCountedChannels + 1));
+        string names = string.Join(' ', Enumerable.Range(0, SubscriptionCollector.MaxCountedChannels + 1));
 
         (await cluster.Connect().CallAsync($"PUBSUB NUMSUB {names}")).ShouldStartWith("-ERR one call can count");
     });

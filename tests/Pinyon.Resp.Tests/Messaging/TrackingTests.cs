@@ -1,4 +1,4 @@
-using Pinyon.FrontEnds;
+using Pinyon.KeyEvents;
 using Pinyon.Resp.Tracking;
 using Pinyon.TestKit;
 
@@ -206,7 +206,7 @@ public sealed class TrackingTests
         TestClient client = await ConnectAsync(cluster);
         await client.PipelineAsync("SET a 1", "GET a");
 
-        cluster.Servers[0].Node.GetLocalGroup("default").Disable("another member has other hash tags");
+        cluster.Servers[0].Node.GetLocalGroup("default").Invalidator.Disable("another member has other hash tags");
 
         (await client.ReadAsync()).ShouldBe(Everything);
     });
@@ -230,7 +230,7 @@ public sealed class TrackingTests
     [Fact]
     public void Too_many_or_overlapping_BCAST_prefixes_are_refused() => RespCluster.Run(1, async cluster =>
     {
-        string prefixes = string.Concat(Enumerable.Range(0, IKeyWatcher.MaxPrefixes).Select(i => $" PREFIX {i}:"));
+        string prefixes = string.Concat(Enumerable.Range(0, KeyWatcher.MaxPrefixes).Select(i => $" PREFIX {i}:"));
         await ConnectAsync(cluster, $" BCAST{prefixes}");
         TestClient client = cluster.Connect();
 

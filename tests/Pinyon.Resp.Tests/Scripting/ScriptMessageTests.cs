@@ -1,5 +1,6 @@
-using Pinyon.FrontEnds;
 using Pinyon.Messages;
+using Pinyon.Procedures;
+using Pinyon.Requests;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Scripting;
 

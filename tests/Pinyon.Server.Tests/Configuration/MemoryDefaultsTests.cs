@@ -1,6 +1,6 @@
 using Microsoft.AspNetCore.Builder;
 using Microsoft.Extensions.DependencyInjection;
-using Pinyon.FrontEnds;
+using Pinyon.Configuration;
 using Pinyon.Server.Configuration;
 using Pinyon.Server.Http.Limits;
 using Pinyon.Server.Resp;
@@ -76,7 +76,7 @@ public sealed class MemoryDefaultsTests
         MemoryBudget[] parts =
         [
             resp.Buffers, resp.KeyMemory, resp.ValueMemory, resp.SubscriptionMemory, resp.Node.Budgets.RepliesSent,
-            resp.Node.Context.TransactionMemory,
+            resp.Node.Atomic.Memory,
         ];
 
         const int Bytes = 100_000;

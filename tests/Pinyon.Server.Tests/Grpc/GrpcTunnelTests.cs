@@ -5,7 +5,6 @@ using Grpc.Core;
 using Grpc.Net.Client;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;
-using Pinyon.FrontEnds;
 using Pinyon.Messages;
 using Pinyon.Peering;
 using Pinyon.Peering.Connections;
@@ -13,6 +12,7 @@ using Pinyon.Peering.Connections.Serving;
 using Pinyon.Server.Grpc.Peers;
 using Pinyon.TestKit;
 using Pinyon.TestKit.Processes;
+using Pinyon.Values;
 
 namespace Pinyon.Server.Tests.Grpc;
 

@@ -1,8 +1,8 @@
 using System.Net.Sockets;
 using System.Text;
-using Pinyon.FrontEnds;
 using Pinyon.Server.Loaders;
 using Pinyon.Server.Tests.Configuration.Values;
+using Pinyon.Values;
 
 namespace Pinyon.Server.Tests.Loaders;
 

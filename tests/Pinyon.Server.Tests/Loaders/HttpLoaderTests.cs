@@ -4,9 +4,9 @@ using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.Extensions.Time.Testing;
-using Pinyon.FrontEnds;
 using Pinyon.Server.Loaders;
 using Pinyon.TestKit.Processes;
+using Pinyon.Values;
 
 namespace Pinyon.Server.Tests.Loaders;
 

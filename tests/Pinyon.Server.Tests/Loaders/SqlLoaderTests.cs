@@ -4,10 +4,10 @@ using System.Net.Sockets;
 using System.Text;
 using Microsoft.Data.Sqlite;
 using MySqlConnector;
-using Pinyon.FrontEnds;
 using Pinyon.Server.Configuration;
 using Pinyon.Server.Loaders.Sql;
 using Pinyon.TestKit.Processes;
+using Pinyon.Values;
 
 namespace Pinyon.Server.Tests.Loaders;
 

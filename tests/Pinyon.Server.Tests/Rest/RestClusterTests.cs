@@ -4,7 +4,7 @@ using System.Text.Json;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.Extensions.DependencyInjection;
 using Pinyon.AspNetCore.Hosting;
-using Pinyon.FrontEnds;
+using Pinyon.Reports;
 using Pinyon.Server.Access;
 using Pinyon.Server.Tests.Configuration;
 using Pinyon.TestKit;
@@ -123,7 +123,7 @@ public sealed class RestClusterTests : IAsyncDisposable
         string flags = "--peer-cert peer.pem --peer-key peer.key --peer-ca ca.pem "
             + "--http-cert https.pem --http-key https.key";
         MemberReport report =
-            Build("a", flags.Split(' ')).App.Services.GetRequiredService<IReportCollector>().CreateLocalReport();
+            Build("a", flags.Split(' ')).App.Services.GetRequiredService<ReportCollector>().CreateLocalReport();
 
         report.PeerCertificateExpiry.ShouldBe(new DateTimeOffset(peer.NotAfter));
         report.HttpsCertificateExpiry.ShouldBe(new DateTimeOffset(https.NotAfter));

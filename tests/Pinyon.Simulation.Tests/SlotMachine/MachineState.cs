@@ -1,6 +1,6 @@
-using Pinyon.Cluster.Slots;
 using Pinyon.Migration;
 using Pinyon.Placement;
+using Pinyon.Views.Slots;
 
 namespace Pinyon.Simulation.Tests.SlotMachine;
 

@@ -1,5 +1,6 @@
 using System.Text;
-using Pinyon.FrontEnds;
+using Pinyon.Messages;
+using Pinyon.Procedures;
 
 namespace Pinyon.Simulation.Tests.Transactions;
 

@@ -1,4 +1,7 @@
-using Pinyon.FrontEnds;
+using Pinyon.Messages;
+using Pinyon.Procedures;
+using Pinyon.Requests;
+using Pinyon.Transactions;
 
 namespace Pinyon.Simulation.Tests.Transactions;
 
@@ -153,10 +156,10 @@ internal sealed class Bank(World world, int round, TimeProvider time)
     }
 
     private async Task<CacheException?> TransactAsync(
-        SimulatedNode node, TransactionMode mode, bool isSlow, Func<ITransaction, ValueTask<bool>> body)
+        SimulatedNode node, TransactionMode mode, bool isSlow, Func<TransactionCoordinator, ValueTask<bool>> body)
     {
         TimeSpan start = Now;
-        ITransaction transaction = node.Group.Api.CreateTransaction(mode);
+        TransactionCoordinator transaction = node.Group.Api.CreateTransaction(mode);
         try
         {
             await transaction.RunAsync(() => body(transaction));
@@ -170,7 +173,8 @@ internal sealed class Bank(World world, int round, TimeProvider time)
         }
     }
 
-    private static async Task<int[][]> CallAsync(SimulatedNode node, ITransaction transaction, ProcedureCall[] calls)
+    private static async Task<int[][]> CallAsync(
+        SimulatedNode node, TransactionCoordinator transaction, ProcedureCall[] calls)
     {
         ItemOutcome[] outcomes = await node.Group.Api.CallAsync(transaction, calls);
         return Array.ConvertAll(outcomes, outcome => AccountProcedure.ParseEntries(outcome.GetProcedureResult()));

@@ -1,4 +1,6 @@
-using Pinyon.FrontEnds;
+using Pinyon.Messages;
+using Pinyon.Procedures;
+using Pinyon.Transactions;
 using static Pinyon.Simulation.Tests.Transactions.AccountProcedure;
 
 namespace Pinyon.Simulation.Tests.Transactions;
@@ -81,7 +83,7 @@ public sealed class SlowCallTests
 
         public CacheGroup Group => world.Nodes[0].Group;
 
-        public ITransaction Transaction { get; set; } =
+        public TransactionCoordinator Transaction { get; set; } =
             world.Nodes[0].Group.Api.CreateTransaction(TransactionMode.Locking);
 
         public int Attempts { get; private set; }

@@ -1,3 +1,4 @@
+using Pinyon.Analysis;
 using Pinyon.Messages;
 using Pinyon.Testing.InProcess;
 using Pinyon.TestKit.Network;

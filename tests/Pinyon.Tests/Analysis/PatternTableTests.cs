@@ -1,5 +1,6 @@
 using System.Text;
 using Pinyon.Analysis;
+using Pinyon.Configuration;
 
 namespace Pinyon.Tests.Analysis;
 

@@ -1,12 +1,12 @@
-using Pinyon.Cluster;
 using Pinyon.Messages;
-using Pinyon.NearCaching.Leases;
 using Pinyon.PubSub;
+using Pinyon.ReadLeases;
 using Pinyon.Testing.InProcess;
 using Pinyon.TestKit;
 using Pinyon.Tests.Groups;
 using Pinyon.Tests.Migration;
 using Pinyon.Tests.Operations;
+using Pinyon.Views;
 
 namespace Pinyon.Tests.ClientNodes;
 

@@ -1,7 +1,7 @@
-using Pinyon.Cluster;
 using Pinyon.Testing.InProcess;
 using Pinyon.Tests.Diagnostics;
 using Pinyon.Tests.Operations;
+using Pinyon.Views;
 
 namespace Pinyon.Tests.Cluster;
 

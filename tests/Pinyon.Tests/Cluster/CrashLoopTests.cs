@@ -1,4 +1,5 @@
-using Pinyon.FrontEnds;
+using Pinyon.Analysis;
+using Pinyon.Reports;
 using Pinyon.Testing.InProcess;
 using Pinyon.Tests.Migration;
 
@@ -99,7 +100,7 @@ public sealed class CrashLoopTests
     // Returns the findings of the analysis, and asserts that the diagnosis has the same ones.
     private static async Task<AnalysisFinding[]> FindCrashLoopsAsync(ChangingCluster cluster, char asked)
     {
-        IReportCollector reports = cluster[asked].Api.Reports;
+        ReportCollector reports = cluster[asked].Api.Reports;
         AnalysisReport analysis = await reports.AnalyzeAsync(_ => true, seesNodes: true, CancellationToken.None);
         ClusterReport diagnosis = await reports.CollectAsync(diagnose: true, CancellationToken.None);
         AnalysisFinding[] findings = [.. analysis.Findings.Where(finding => finding.Code is "crash_loop")];

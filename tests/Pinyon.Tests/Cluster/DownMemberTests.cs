@@ -1,5 +1,5 @@
-using Pinyon.FrontEnds;
 using Pinyon.Messages;
+using Pinyon.Scans;
 using Pinyon.Testing.InProcess;
 using Pinyon.Tests.Migration;
 

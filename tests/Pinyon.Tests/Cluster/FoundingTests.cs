@@ -25,8 +25,8 @@ public sealed class FoundingTests
 
         await StartPairAsync(cluster, members);
 
-        cluster['x'].Context.StartGate.IsOpen.ShouldBe(founds);
-        cluster['y'].Context.StartGate.IsOpen.ShouldBe(founds);
+        cluster['x'].Views.LocalState.StartGate.IsOpen.ShouldBe(founds);
+        cluster['y'].Views.LocalState.StartGate.IsOpen.ShouldBe(founds);
     });
 
     [Fact]
@@ -35,7 +35,7 @@ public sealed class FoundingTests
         await StartPairAsync(cluster, "axy");
         cluster.Log.Texts.ShouldContain(line => line.Contains("Not founding a cluster yet"));
 
-        await cluster['x'].Context.StartGate.Opened;
+        await cluster['x'].Views.LocalState.StartGate.Opened;
 
         cluster.Time.Elapsed.TotalSeconds.ShouldBeInRange(60, 70);
         cluster.Log.Texts.ShouldContain(line => line.Contains("founds a new cluster"));
@@ -84,7 +84,7 @@ public sealed class FoundingTests
 
             await cluster['x'].JoinAsync();
 
-            cluster['x'].Context.StartGate.IsOpen.ShouldBeTrue();
+            cluster['x'].Views.LocalState.StartGate.IsOpen.ShouldBeTrue();
             _probeCount.ShouldBe(0);
         });
 

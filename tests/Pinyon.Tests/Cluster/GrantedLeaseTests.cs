@@ -1,5 +1,5 @@
 using Pinyon.Messages;
-using Pinyon.NearCaching.Leases;
+using Pinyon.ReadLeases;
 using Pinyon.Testing.InProcess;
 
 namespace Pinyon.Tests.Cluster;

@@ -1,4 +1,4 @@
-using Pinyon.NearCaching.Leases;
+using Pinyon.ReadLeases;
 
 namespace Pinyon.Tests.Cluster;
 

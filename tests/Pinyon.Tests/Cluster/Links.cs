@@ -1,7 +1,8 @@
 using Microsoft.Extensions.Logging.Abstractions;
-using Pinyon.Cluster;
+using Pinyon.Context;
 using Pinyon.Diagnostics;
 using Pinyon.Messages;
+using Pinyon.Views;
 
 namespace Pinyon.Tests.Cluster;
 

@@ -1,5 +1,5 @@
-using Pinyon.Cluster;
 using Pinyon.Testing.InProcess;
+using Pinyon.Views;
 
 namespace Pinyon.Tests.Cluster;
 

@@ -1,4 +1,4 @@
-using Pinyon.Cluster;
+using Pinyon.Views;
 
 namespace Pinyon.Tests.Cluster;
 

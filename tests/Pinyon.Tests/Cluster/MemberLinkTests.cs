@@ -1,8 +1,9 @@
-using Pinyon.Cluster;
+using Pinyon.Context;
 using Pinyon.Messages;
-using Pinyon.NearCaching.Leases;
+using Pinyon.ReadLeases;
 using Pinyon.Testing.InProcess;
 using Pinyon.Tests.Operations;
+using Pinyon.Views;
 
 namespace Pinyon.Tests.Cluster;
 
@@ -126,7 +127,7 @@ public sealed class MemberLinkTests : ILinkObserver, IPeerTransport
     {
         Member member = TestCluster.MemberNamed("b");
         GrantedLease granted = new ReadLeaseGrantor(node.Clock, node.Time).Add(member.Name);
-        return new MemberLink(member, this, granted, new ReadLeaseCounters(), node, this);
+        return new MemberLink(member, this, granted, new ReadLeaseCounters(), node, new(node), this);
     }
 
     /// <summary>A peer whose first calls time out, each after a delay.</summary>

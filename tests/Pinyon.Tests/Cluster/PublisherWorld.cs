@@ -1,7 +1,8 @@
-using Pinyon.Cluster;
+using Pinyon.Context;
 using Pinyon.Messages;
 using Pinyon.Testing.InProcess;
 using Pinyon.Tests.Operations;
+using Pinyon.Views;
 
 namespace Pinyon.Tests.Cluster;
 
@@ -60,6 +61,7 @@ internal sealed class PublisherWorld : IPeerTransport, IViewObserver, IAsyncDisp
                     RequestTimeout = requestTimeout ?? RequestTimeout,
                 },
                 world.Node,
+                new LocalNodeState(world.Node),
                 Links.Unobserved);
             world.Views.Start([world]);
             await test(world);

@@ -1,7 +1,8 @@
-using Pinyon.Cluster;
-using Pinyon.NearCaching.Leases;
+using Pinyon.Context;
+using Pinyon.ReadLeases;
 using Pinyon.Testing.InProcess;
 using Pinyon.Tests.Operations;
+using Pinyon.Views;
 
 namespace Pinyon.Tests.Cluster;
 
@@ -62,6 +63,6 @@ public sealed class ReadLeaseGrantorTests
     {
         Member member = TestCluster.MemberNamed(name);
         return new MemberLink(
-            member, new NoTransport(), _grants.Add(name), new ReadLeaseCounters(), _node, Links.Unobserved);
+            member, new NoTransport(), _grants.Add(name), new ReadLeaseCounters(), _node, new(_node), Links.Unobserved);
     }
 }

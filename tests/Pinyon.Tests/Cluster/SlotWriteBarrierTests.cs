@@ -1,5 +1,5 @@
-using Pinyon.Cluster.Slots;
 using Pinyon.Placement;
+using Pinyon.Views.Slots;
 
 namespace Pinyon.Tests.Cluster;
 

@@ -1,8 +1,8 @@
 using System.Runtime.CompilerServices;
-using Pinyon.Cluster;
-using Pinyon.Cluster.Slots;
 using Pinyon.Placement;
 using Pinyon.TestKit;
+using Pinyon.Views;
+using Pinyon.Views.Slots;
 
 namespace Pinyon.Tests.Cluster;
 

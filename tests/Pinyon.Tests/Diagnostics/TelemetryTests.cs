@@ -89,7 +89,7 @@ public sealed class TelemetryTests
     {
         await using var cluster = TestCluster.Of("auditing");
         CacheGroup group = cluster["auditing"].GetGroup("default");
-        var analyzer = (GroupAnalyzer)group.Api.Analyzer;
+        GroupAnalyzer analyzer = group.Api.Analyzer;
         CacheKey key = "user:1";
         await group.SetAsync(key, Value, Token);
         await group.GetAsync(key, Token);

@@ -1,5 +1,5 @@
 using Pinyon.Entries;
-using Pinyon.FrontEnds;
+using Pinyon.Values;
 
 namespace Pinyon.Tests.Entries;
 

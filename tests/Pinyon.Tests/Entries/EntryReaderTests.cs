@@ -1,7 +1,7 @@
 using Microsoft.Extensions.Time.Testing;
 using Pinyon.Entries;
-using Pinyon.FrontEnds;
 using Pinyon.Store;
+using Pinyon.Values;
 
 namespace Pinyon.Tests.Entries;
 

@@ -1,6 +1,6 @@
 using Pinyon.Entries;
-using Pinyon.FrontEnds;
 using Pinyon.Placement;
+using Pinyon.Values;
 
 namespace Pinyon.Tests.Entries;
 

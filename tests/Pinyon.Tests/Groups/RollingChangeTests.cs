@@ -1,5 +1,5 @@
-using Pinyon.FrontEnds;
 using Pinyon.Messages;
+using Pinyon.Reports;
 using Pinyon.TestKit;
 using Pinyon.Tests.Migration;
 using Pinyon.Tests.Replication;

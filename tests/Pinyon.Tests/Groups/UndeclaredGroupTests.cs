@@ -1,6 +1,6 @@
-using Pinyon.FrontEnds;
 using Pinyon.Groups;
 using Pinyon.Messages;
+using Pinyon.Reports;
 using Pinyon.TestKit;
 using Pinyon.Tests.Migration;
 using static Pinyon.Tests.Groups.Deployment;

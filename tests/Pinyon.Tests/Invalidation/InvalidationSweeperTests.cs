@@ -1,10 +1,10 @@
 using Microsoft.Extensions.Time.Testing;
 using Pinyon.Entries;
-using Pinyon.FrontEnds;
 using Pinyon.Invalidation;
 using Pinyon.Placement;
 using Pinyon.Store;
 using Pinyon.TestKit;
+using Pinyon.Values;
 
 namespace Pinyon.Tests.Invalidation;
 

@@ -1,4 +1,4 @@
-using Pinyon.FrontEnds;
+using Pinyon.Configuration;
 using Pinyon.Messages;
 using Pinyon.NearCaching;
 using Pinyon.Testing.InProcess;

@@ -1,7 +1,8 @@
-using Pinyon.FrontEnds;
+using Pinyon.Configuration;
 using Pinyon.KeyEvents;
 using Pinyon.Messages;
 using Pinyon.Tests.Operations;
+using Pinyon.Values;
 
 namespace Pinyon.Tests.KeyEvents;
 

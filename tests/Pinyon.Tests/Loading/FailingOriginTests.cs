@@ -1,5 +1,5 @@
-using Pinyon.FrontEnds;
 using Pinyon.Loading;
+using Pinyon.Reports;
 using Pinyon.Testing;
 using Pinyon.Testing.InProcess;
 using Pinyon.TestKit;

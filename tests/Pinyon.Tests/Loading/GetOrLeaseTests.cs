@@ -1,5 +1,5 @@
 using System.Text;
-using Pinyon.FrontEnds;
+using Pinyon.Configuration;
 using Pinyon.Messages;
 using Pinyon.Testing.InProcess;
 using Pinyon.Tests.Migration;

@@ -1,13 +1,14 @@
 using System.Text;
-using Pinyon.Cluster;
+using Pinyon.Configuration;
 using Pinyon.Entries;
-using Pinyon.FrontEnds;
 using Pinyon.Messages;
 using Pinyon.Placement;
 using Pinyon.Testing.InProcess;
 using Pinyon.TestKit;
 using Pinyon.Tests.Diagnostics;
 using Pinyon.Tests.Operations;
+using Pinyon.Values;
+using Pinyon.Views;
 
 namespace Pinyon.Tests.Migration;
 

@@ -1,4 +1,4 @@
-using Pinyon.FrontEnds;
+using Pinyon.Configuration;
 using Pinyon.Messages;
 
 namespace Pinyon.Tests.Migration;

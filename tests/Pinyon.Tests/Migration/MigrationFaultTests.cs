@@ -1,8 +1,8 @@
 using Pinyon.Messages;
-using Pinyon.Placement;
 using Pinyon.Testing.InProcess;
 using Pinyon.TestKit;
 using Pinyon.Tests.Operations;
+using Pinyon.Values;
 
 namespace Pinyon.Tests.Migration;
 

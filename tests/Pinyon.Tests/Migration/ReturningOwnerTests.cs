@@ -1,4 +1,4 @@
-using Pinyon.FrontEnds;
+using Pinyon.Configuration;
 using Pinyon.Messages;
 using Pinyon.Testing.InProcess;
 using Pinyon.Tests.Loading;

@@ -1,4 +1,4 @@
-using Pinyon.FrontEnds;
+using Pinyon.Scans;
 using Pinyon.TestKit;
 
 namespace Pinyon.Tests.Migration;

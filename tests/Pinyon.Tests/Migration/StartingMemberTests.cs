@@ -1,7 +1,7 @@
-using Pinyon.Cluster;
 using Pinyon.Messages;
 using Pinyon.Testing.InProcess;
 using Pinyon.TestKit;
+using Pinyon.Views;
 
 namespace Pinyon.Tests.Migration;
 

@@ -1,9 +1,9 @@
-using Pinyon.Cluster;
-using Pinyon.Cluster.Slots;
 using Pinyon.Messages;
 using Pinyon.NearCaching;
 using Pinyon.Placement;
 using Pinyon.TestKit;
+using Pinyon.Views;
+using Pinyon.Views.Slots;
 
 namespace Pinyon.Tests.NearCaching;
 

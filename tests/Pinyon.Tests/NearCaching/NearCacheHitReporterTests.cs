@@ -1,5 +1,6 @@
 using Pinyon.FrontEnds;
 using Pinyon.Messages;
+using Pinyon.NearCaching;
 using Pinyon.Tests.Migration;
 using Pinyon.Tests.Operations;
 

@@ -1,5 +1,5 @@
 using Pinyon.Messages;
-using Pinyon.NearCaching.Leases;
+using Pinyon.ReadLeases;
 using Pinyon.Testing.InProcess;
 using Pinyon.TestKit;
 using Pinyon.Tests.Cluster;

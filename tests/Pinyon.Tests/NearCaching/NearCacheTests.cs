@@ -2,7 +2,7 @@ using System.Text;
 using Pinyon.Entries;
 using Pinyon.Messages;
 using Pinyon.NearCaching;
-using Pinyon.NearCaching.Leases;
+using Pinyon.ReadLeases;
 using Pinyon.Store;
 
 namespace Pinyon.Tests.NearCaching;

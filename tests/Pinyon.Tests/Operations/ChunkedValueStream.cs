@@ -1,4 +1,4 @@
-using Pinyon.FrontEnds;
+using Pinyon.Values;
 
 namespace Pinyon.Tests.Operations;
 

@@ -1,6 +1,6 @@
-using Pinyon.FrontEnds;
 using Pinyon.Messages;
 using Pinyon.Operations;
+using Pinyon.Values;
 
 namespace Pinyon.Tests.Operations;
 

@@ -1,8 +1,8 @@
 using Microsoft.Extensions.Time.Testing;
 using Pinyon.Entries;
-using Pinyon.FrontEnds;
 using Pinyon.Messages;
 using Pinyon.Store;
+using Pinyon.Values;
 
 namespace Pinyon.Tests.Operations;
 

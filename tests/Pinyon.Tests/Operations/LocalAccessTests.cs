@@ -1,12 +1,14 @@
 using System.Buffers;
 using System.Text;
 using Pinyon.Entries;
-using Pinyon.FrontEnds;
 using Pinyon.Messages;
 using Pinyon.Operations;
+using Pinyon.Procedures;
+using Pinyon.Requests;
 using Pinyon.TestKit;
 using Pinyon.Tests.NearCaching;
 using Pinyon.Tests.Replication;
+using Pinyon.Values;
 using static Pinyon.Tests.GroupCluster;
 
 namespace Pinyon.Tests.Operations;
@@ -206,7 +208,7 @@ public sealed class LocalAccessTests
 
         void Append(bool mayCopy)
         {
-            using IProcedureContext context = group.Api.CreateProcedureContext(ProcedureKind.Update);
+            using ProcedureContext context = group.Api.CreateProcedureContext(ProcedureKind.Update);
             context.Declare("k"u8);
             context.TryBegin().ShouldBeTrue();
             if (mayCopy) context.Meter.Seal();

@@ -1,4 +1,3 @@
-using Pinyon.FrontEnds;
 using Pinyon.Messages;
 using Pinyon.Requests;
 using Pinyon.TestKit;

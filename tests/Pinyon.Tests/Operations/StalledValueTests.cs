@@ -1,6 +1,6 @@
-using Pinyon.FrontEnds;
 using Pinyon.Messages;
 using Pinyon.Testing.InProcess;
+using Pinyon.Values;
 
 namespace Pinyon.Tests.Operations;
 

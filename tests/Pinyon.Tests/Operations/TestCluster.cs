@@ -1,6 +1,6 @@
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
-using Pinyon.FrontEnds;
+using Pinyon.Configuration;
 using Pinyon.Messages;
 using Pinyon.Operations;
 using Pinyon.Testing.InProcess;

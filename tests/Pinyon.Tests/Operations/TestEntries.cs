@@ -1,7 +1,6 @@
 using Microsoft.Extensions.Logging.Abstractions;
 using Pinyon.Entries;
 using Pinyon.Entries.LargeValues;
-using Pinyon.FrontEnds;
 using Pinyon.Messages;
 using Pinyon.Operations;
 using Pinyon.Store;

@@ -1,5 +1,6 @@
 using System.Text;
-using Pinyon.FrontEnds;
+using Pinyon.Messages;
+using Pinyon.Procedures;
 using Pinyon.Testing.InProcess;
 using Pinyon.Tests.NearCaching;
 
@@ -111,7 +112,7 @@ public sealed class WriteRaceTests
 
     private static Task WriteAsync(CacheGroup group, CacheKey key, bool isProcedure)
     {
-        using (IProcedureContext context = group.Api.CreateProcedureContext(ProcedureKind.Update))
+        using (ProcedureContext context = group.Api.CreateProcedureContext(ProcedureKind.Update))
         {
             context.Declare(key);
             if (isProcedure && context.TryBegin())

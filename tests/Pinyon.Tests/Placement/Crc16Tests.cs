@@ -1,5 +1,5 @@
 using System.Text;
-using Pinyon.Placement;
+using Pinyon.Values;
 
 namespace Pinyon.Tests.Placement;
 

@@ -1,5 +1,6 @@
 using System.Runtime.InteropServices;
 using Pinyon.Placement;
+using Pinyon.Values;
 
 namespace Pinyon.Tests.Placement;
 

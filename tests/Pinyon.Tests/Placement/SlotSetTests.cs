@@ -1,4 +1,5 @@
 using Pinyon.Placement;
+using Pinyon.Values;
 
 namespace Pinyon.Tests.Placement;
 

@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using Pinyon.Placement;
+using Pinyon.Values;
 
 namespace Pinyon.Tests.Placement;
 

@@ -1,6 +1,6 @@
 using System.Text;
-using Pinyon.FrontEnds;
 using Pinyon.Messages;
+using Pinyon.Procedures;
 using Pinyon.Tests.NearCaching;
 using Pinyon.Tests.Operations;
 
@@ -32,7 +32,7 @@ public sealed class ProcedureIsolationTests
         Task<string>? concurrent = null;
         var thread = new Thread(() => concurrent = RunAsync(group, operation)) { IsBackground = true };
 
-        using (IProcedureContext transaction = group.Api.CreateProcedureContext(ProcedureKind.Update))
+        using (ProcedureContext transaction = group.Api.CreateProcedureContext(ProcedureKind.Update))
         {
             transaction.Declare("a"u8);
             transaction.Declare("b"u8);

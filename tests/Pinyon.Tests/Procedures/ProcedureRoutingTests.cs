@@ -1,4 +1,3 @@
-using Pinyon.FrontEnds;
 using Pinyon.Messages;
 using Pinyon.Testing;
 using Pinyon.Tests.Operations;

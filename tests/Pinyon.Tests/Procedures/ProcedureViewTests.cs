@@ -1,5 +1,7 @@
-using Pinyon.FrontEnds;
+using Pinyon.Configuration;
+using Pinyon.Entries;
 using Pinyon.Messages;
+using Pinyon.Procedures;
 using Pinyon.Tests.Operations;
 
 namespace Pinyon.Tests.Procedures;
@@ -138,10 +140,10 @@ public sealed class ProcedureViewTests : IAsyncDisposable
 
         void Update()
         {
-            using IProcedureContext transaction = _group.Api.CreateProcedureContext(ProcedureKind.Update);
+            using ProcedureContext transaction = _group.Api.CreateProcedureContext(ProcedureKind.Update);
             transaction.Declare("k"u8);
             if (!transaction.TryBegin()) throw new InvalidOperationException("The transaction must be routed.");
-            transaction.TryRead("k"u8, out ProcedureEntry entry, out ReadOnlySpan<byte> value);
+            transaction.TryRead("k"u8, out EntryMetadata entry, out ReadOnlySpan<byte> value);
             transaction.Set("k"u8, value, entry.Attributes);
             transaction.WriteRange("k"u8, 0, "2"u8);
             transaction.SetExpiration("k"u8, transaction.Now + 1000, timeToIdle: 0);

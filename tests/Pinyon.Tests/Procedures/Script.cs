@@ -1,8 +1,11 @@
 using System.Globalization;
 using System.Text;
-using Pinyon.FrontEnds;
+using Pinyon.Entries;
 using Pinyon.Messages;
+using Pinyon.Procedures;
+using Pinyon.Requests;
 using Pinyon.Store;
+using Pinyon.Values;
 
 namespace Pinyon.Tests.Procedures;
 
@@ -27,7 +30,7 @@ internal static class Script
     /// <summary>Runs a script synchronously, or returns null if it has to be routed.</summary>
     public static string? TryRun(this CacheGroup group, string script, ProcedureKind kind = ProcedureKind.Update)
     {
-        using IProcedureContext transaction = group.Api.CreateProcedureContext(kind);
+        using ProcedureContext transaction = group.Api.CreateProcedureContext(kind);
         foreach (CacheKey key in CreateCall(script).Keys) transaction.Declare(key.Bytes.Span);
         if (!transaction.TryBegin()) return null;
         transaction.Meter.Seal(); // Large values would otherwise need a worker.
@@ -85,7 +88,7 @@ internal static class Script
             patch.Add((int)ToNumber(range[0]), Encoding.ASCII.GetBytes(range[1]));
         }
 
-        view.TryPeek(key, out ProcedureEntry entry);
+        view.TryPeek(key, out EntryMetadata entry);
         return $"{view.Patch(key, entry.Version, patch)}";
     }
 

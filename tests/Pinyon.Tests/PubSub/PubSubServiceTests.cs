@@ -1,5 +1,4 @@
 using System.Collections.Concurrent;
-using Pinyon.FrontEnds;
 using Pinyon.Messages;
 using Pinyon.PubSub;
 using Pinyon.Testing.InProcess;

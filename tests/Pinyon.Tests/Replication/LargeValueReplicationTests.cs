@@ -1,7 +1,7 @@
-using Pinyon.FrontEnds;
 using Pinyon.Messages;
 using Pinyon.Testing.InProcess;
 using Pinyon.Tests.Operations;
+using Pinyon.Values;
 
 namespace Pinyon.Tests.Replication;
 

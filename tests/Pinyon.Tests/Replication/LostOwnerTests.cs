@@ -1,10 +1,10 @@
-using Pinyon.Cluster;
 using Pinyon.Messages;
 using Pinyon.Testing.InProcess;
 using Pinyon.TestKit;
 using Pinyon.Tests.Loading;
 using Pinyon.Tests.Migration;
 using Pinyon.Tests.Operations;
+using Pinyon.Views;
 
 namespace Pinyon.Tests.Replication;
 

@@ -1,10 +1,11 @@
 using Microsoft.Extensions.Logging.Abstractions;
-using Pinyon.Cluster;
+using Pinyon.Context;
 using Pinyon.Diagnostics;
 using Pinyon.Messages;
 using Pinyon.Testing.InProcess;
 using Pinyon.TestKit;
 using Pinyon.Tests.Operations;
+using Pinyon.Views;
 
 namespace Pinyon.Tests.Replication;
 

@@ -1,7 +1,7 @@
-using Pinyon.FrontEnds;
-using Pinyon.Placement;
+using Pinyon.Reports;
 using Pinyon.TestKit;
 using Pinyon.Tests.Migration;
+using Pinyon.Values;
 
 namespace Pinyon.Tests.Replication;
 

@@ -1,8 +1,8 @@
 using System.Text;
 using Microsoft.Extensions.Logging.Abstractions;
-using Pinyon.Cluster;
+using Pinyon.Configuration;
+using Pinyon.Context;
 using Pinyon.Diagnostics;
-using Pinyon.FrontEnds;
 using Pinyon.Placement;
 using Pinyon.Replication;
 using Pinyon.Testing.InProcess;
@@ -190,8 +190,8 @@ public sealed class ReplicationStreamTests
     private void Run(Func<ReplicationStream, Task> test) => VirtualTimeContext.Run(_time, 60 * Second, async () =>
     {
         using var meter = new NodeMeter(factory: null, "a", _time);
-        var node = new NodeContext(_time, meter, NullLogger.Instance) { MemoryPlan = Memory };
-        var stream = new ReplicationStream("b", node, onKeysLost: () => _overflows++);
+        var node = new NodeContext(_time, meter, NullLogger.Instance);
+        var stream = new ReplicationStream("b", Memory, node, onKeysLost: () => _overflows++);
         await test(stream);
         stream.SetPaused(true);
     });

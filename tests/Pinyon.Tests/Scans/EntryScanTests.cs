@@ -1,4 +1,5 @@
 using Pinyon.FrontEnds;
+using Pinyon.Scans;
 using static Pinyon.Tests.GroupCluster;
 
 namespace Pinyon.Tests.Scans;

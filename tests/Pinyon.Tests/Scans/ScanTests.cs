@@ -1,10 +1,10 @@
 using System.Text;
-using Pinyon.FrontEnds;
 using Pinyon.Messages;
 using Pinyon.Placement;
 using Pinyon.Scans;
 using Pinyon.TestKit;
 using Pinyon.Tests.Operations;
+using Pinyon.Values;
 
 namespace Pinyon.Tests.Scans;
 

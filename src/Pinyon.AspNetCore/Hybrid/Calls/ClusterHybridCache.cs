@@ -7,6 +7,7 @@ using Microsoft.Extensions.Primitives;
 using Pinyon.AspNetCore.Hybrid.Tiers;
 using Pinyon.AspNetCore.Serialization;
 using Pinyon.FrontEnds;
+using Pinyon.Requests;
 
 namespace Pinyon.AspNetCore.Hybrid.Calls;
 

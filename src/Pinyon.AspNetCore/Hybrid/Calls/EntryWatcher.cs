@@ -5,6 +5,7 @@ using Microsoft.Extensions.Primitives;
 using Pinyon.AspNetCore.Hybrid.Tiers;
 using Pinyon.AspNetCore.Serialization;
 using Pinyon.FrontEnds;
+using Pinyon.NearCaching;
 
 namespace Pinyon.AspNetCore.Hybrid.Calls;
 

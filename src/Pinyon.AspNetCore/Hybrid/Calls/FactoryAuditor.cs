@@ -1,7 +1,7 @@
 using Microsoft.Extensions.Caching.Hybrid;
+using Pinyon.Analysis;
 using Pinyon.AspNetCore.Hybrid.Tiers;
 using Pinyon.AspNetCore.Serialization;
-using Pinyon.FrontEnds;
 
 namespace Pinyon.AspNetCore.Hybrid.Calls;
 
@@ -12,9 +12,9 @@ namespace Pinyon.AspNetCore.Hybrid.Calls;
 /// because the factory of such a call can outlive the call after a miss too.
 /// </remarks>
 internal sealed class FactoryAuditor(
-    IStalenessAuditor auditor, ValueCodecProvider codecs, HybridCacheComponents components)
+    StalenessAuditor auditor, ValueCodecProvider codecs, HybridCacheComponents components)
 {
-    /// <inheritdoc cref="IStalenessAuditor.Selects"/>
+    /// <inheritdoc cref="StalenessAuditor.Selects"/>
     public bool Selects(long weight = 1) => auditor.Selects(weight);
 
     /// <summary>Audits an entry, without changing the cache. Never throws.</summary>
@@ -24,7 +24,7 @@ internal sealed class FactoryAuditor(
         Func<PinyonEntryContext, CancellationToken, ValueTask<T>> factory,
         CancellationToken cancellationToken)
     {
-        if (entry.Private is not null || entry.IsLocalOnly || entry.Size > IStalenessAuditor.MaxValueBytes) return;
+        if (entry.Private is not null || entry.IsLocalOnly || entry.Size > StalenessAuditor.MaxValueBytes) return;
         if (call.Options.HasFlag(HybridCacheEntryFlags.DisableUnderlyingData) || !entry.TryRead(out T cached)) return;
 
         long maxTime = EntryLifetime.ToMilliseconds(components.MaxFactoryTime, 0);

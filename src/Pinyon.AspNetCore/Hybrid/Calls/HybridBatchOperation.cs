@@ -1,6 +1,6 @@
 using Microsoft.Extensions.Caching.Hybrid;
 using Pinyon.AspNetCore.Hybrid.Tiers;
-using Pinyon.FrontEnds;
+using Pinyon.Loading;
 
 namespace Pinyon.AspNetCore.Hybrid.Calls;
 

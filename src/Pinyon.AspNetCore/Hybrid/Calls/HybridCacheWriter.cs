@@ -1,6 +1,8 @@
 using Pinyon.AspNetCore.Hybrid.Tiers;
 using Pinyon.AspNetCore.Serialization;
-using Pinyon.FrontEnds;
+using Pinyon.Invalidation;
+using Pinyon.NearCaching;
+using Pinyon.Values;
 
 namespace Pinyon.AspNetCore.Hybrid.Calls;
 

@@ -1,15 +1,15 @@
 using System.Runtime.ExceptionServices;
 using Microsoft.Extensions.Caching.Hybrid;
 using Pinyon.AspNetCore.Hybrid.Tiers;
-using Pinyon.FrontEnds;
+using Pinyon.Loading;
 
 namespace Pinyon.AspNetCore.Hybrid.Calls;
 
 /// <summary>
 /// Runs the <c>HybridCache</c> factory for one missing key. First acquires the key's load lease, which is the
 /// permission from the key's owner for one caller in the cluster to run its factory. Then renews the lease while the
-/// factory runs, and passes the result to a <see cref="LoadResultWriter{T}"/>. <see cref="ILoadLeases"/> sends the
-/// requests about the lease.
+/// factory runs, and passes the result to a <see cref="LoadResultWriter{T}"/>. <see cref="LoadLeaseRequester"/> sends
+/// the requests about the lease.
 /// </summary>
 /// <param name="flight">The shared state through which this instance's callers wait for the result.</param>
 /// <param name="factory">The factory of the caller that started the load.</param>
@@ -25,7 +25,7 @@ internal sealed class HybridLoadOperation<T>(
 {
     private readonly HybridCall _call = flight.Call;
     private readonly TieredReader _tiers = components.Tiers;
-    private readonly ILoadLeases _leases = components.Group.Api.Leases;
+    private readonly LoadLeaseRequester _leases = components.Group.Api.Leases;
     private readonly CancellationToken _cancellation = flight.Cancellation.Token;
     private readonly ulong _startVersion = components.Tiers.L2.NextVersion();
     private readonly bool _isRefresh = initialLookup.IsHit;

@@ -1,5 +1,7 @@
 using Pinyon.AspNetCore.Hybrid.Tiers;
-using Pinyon.FrontEnds;
+using Pinyon.Loading;
+using Pinyon.NearCaching;
+using Pinyon.Values;
 
 namespace Pinyon.AspNetCore.Hybrid.Calls;
 
@@ -20,7 +22,7 @@ internal sealed class LoadResultWriter<T>(
     HybridCacheComponents components)
 {
     private readonly TieredReader _tiers = components.Tiers;
-    private readonly ILoadLeases _leases = components.Group.Api.Leases;
+    private readonly LoadLeaseRequester _leases = components.Group.Api.Leases;
 
     /// <summary>Stores a value in the tiers that the call writes, and ends the load lease.</summary>
     /// <param name="call">The call, with the factory's changes to its options and tags.</param>

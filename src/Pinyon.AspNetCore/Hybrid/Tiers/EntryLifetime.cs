@@ -1,6 +1,6 @@
 using System.Security.Cryptography;
 using Pinyon.AspNetCore.Serialization;
-using Pinyon.FrontEnds;
+using Pinyon.Values;
 
 namespace Pinyon.AspNetCore.Hybrid.Tiers;
 

@@ -1,5 +1,6 @@
 using System.Buffers;
 using Pinyon.FrontEnds;
+using Pinyon.NearCaching;
 
 namespace Pinyon.AspNetCore.Hybrid.Tiers;
 

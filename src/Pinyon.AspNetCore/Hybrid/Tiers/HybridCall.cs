@@ -1,5 +1,5 @@
 using Microsoft.Extensions.Caching.Hybrid;
-using Pinyon.FrontEnds;
+using Pinyon.Loading;
 
 namespace Pinyon.AspNetCore.Hybrid.Tiers;
 

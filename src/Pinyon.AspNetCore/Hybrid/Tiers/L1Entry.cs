@@ -1,5 +1,5 @@
 using System.Runtime.CompilerServices;
-using Pinyon.FrontEnds;
+using Pinyon.NearCaching;
 
 namespace Pinyon.AspNetCore.Hybrid.Tiers;
 

@@ -1,7 +1,7 @@
 using System.Buffers;
 using System.Buffers.Binary;
 using System.Text;
-using Pinyon.FrontEnds;
+using Pinyon.Values;
 
 namespace Pinyon.AspNetCore.Hybrid.Tiers;
 

@@ -1,4 +1,5 @@
-using Pinyon.FrontEnds;
+using Pinyon.Entries;
+using Pinyon.Values;
 
 namespace Pinyon.AspNetCore.Hybrid.Tiers;
 
@@ -12,7 +13,7 @@ namespace Pinyon.AspNetCore.Hybrid.Tiers;
 /// <param name="watermarks">
 /// The versions up to which the cache group and each of its tags have been invalidated.
 /// </param>
-internal sealed class PrivateEntryValidator(ReadOnlyMemory<byte> key, byte[] tags, IWatermarks watermarks)
+internal sealed class PrivateEntryValidator(ReadOnlyMemory<byte> key, byte[] tags, InvalidationWatermarks watermarks)
 {
     private long _checkedRaiseCount = -1;
 

@@ -1,6 +1,8 @@
 using System.Runtime.CompilerServices;
 using Pinyon.Entries;
 using Pinyon.FrontEnds;
+using Pinyon.NearCaching;
+using Pinyon.Values;
 
 namespace Pinyon.AspNetCore.Hybrid.Tiers;
 

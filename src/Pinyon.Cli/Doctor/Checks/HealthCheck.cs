@@ -1,6 +1,6 @@
 using Pinyon.Cli.Members;
 using Pinyon.Cli.Output;
-using Pinyon.FrontEnds;
+using Pinyon.Reports;
 using Pinyon.Server.Rest.Contracts;
 
 namespace Pinyon.Cli.Doctor.Checks;

@@ -1,4 +1,4 @@
-using Pinyon.FrontEnds;
+using Pinyon.Reports;
 using Pinyon.Server.Rest.Contracts;
 
 namespace Pinyon.Cli.Doctor.Checks;

@@ -1,8 +1,9 @@
 using Microsoft.Extensions.Logging;
-using Pinyon.Analysis;
-using Pinyon.FrontEnds;
+using Pinyon.Configuration;
+using Pinyon.Diagnostics;
 using Pinyon.Messages;
 using Pinyon.Peering.Transfers;
+using Pinyon.Reports;
 
 namespace Pinyon.Peering.Connections.Serving;
 

@@ -1,7 +1,7 @@
 using System.Buffers;
 using System.IO.Pipelines;
-using Pinyon.FrontEnds;
 using Pinyon.Server.Http.Requests;
+using Pinyon.Values;
 
 namespace Pinyon.Server.Http.Responses;
 

@@ -1,5 +1,6 @@
 using System.Text.Json.Serialization.Metadata;
-using Pinyon.FrontEnds;
+using Pinyon.Analysis;
+using Pinyon.Reports;
 using Pinyon.Server.Access;
 using Pinyon.Server.Api;
 using Pinyon.Server.Http.Requests;
@@ -10,7 +11,7 @@ namespace Pinyon.Server.Rest.Cluster;
 
 /// <summary>The REST operations on groups, members and this node. docs/reference/rest.md describes them.</summary>
 internal sealed class ClusterEndpoints(
-    IReportCollector reports, ServedGroupDirectory servedGroups, ReportResponseLimiter limiter, NodeLeaver leaver)
+    ReportCollector reports, ServedGroupDirectory servedGroups, ReportResponseLimiter limiter, NodeLeaver leaver)
     : IRestEndpoints
 {
     private const ClientPermissions Admin = ClientPermissions.Admin;

@@ -1,12 +1,13 @@
 using System.Buffers;
 using System.Text;
-using Pinyon.FrontEnds;
 using Pinyon.Resp.Collections;
 using Pinyon.Resp.Commands;
+using Pinyon.Scans;
 using Pinyon.Server.Api;
 using Pinyon.Server.Http.Limits;
 using Pinyon.Server.Http.Responses;
 using Pinyon.Server.Rest.Contracts;
+using Pinyon.Values;
 
 namespace Pinyon.Server.Rest.Data;
 

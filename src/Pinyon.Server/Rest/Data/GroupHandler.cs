@@ -1,5 +1,5 @@
 using System.Globalization;
-using Pinyon.FrontEnds;
+using Pinyon.Scans;
 using Pinyon.Server.Api;
 using Pinyon.Server.Http.Limits;
 using Pinyon.Server.Http.Responses;

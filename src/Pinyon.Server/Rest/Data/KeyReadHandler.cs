@@ -1,11 +1,11 @@
 using System.Globalization;
-using Pinyon.FrontEnds;
 using Pinyon.Server.Access;
 using Pinyon.Server.Api;
 using Pinyon.Server.Http;
 using Pinyon.Server.Http.Requests;
 using Pinyon.Server.Http.Responses;
 using Pinyon.Server.Rest.Contracts;
+using Pinyon.Values;
 
 namespace Pinyon.Server.Rest.Data;
 

@@ -1,9 +1,9 @@
 using Microsoft.Extensions.Primitives;
-using Pinyon.FrontEnds;
 using Pinyon.Server.Api;
 using Pinyon.Server.Http.Limits;
 using Pinyon.Server.Http.Responses;
 using Pinyon.Server.Rest.Contracts;
+using Pinyon.Values;
 
 namespace Pinyon.Server.Rest.Data;
 

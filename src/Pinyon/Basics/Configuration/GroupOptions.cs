@@ -1,0 +1,325 @@
+using Pinyon.Configuration;
+using Pinyon.Values;
+
+namespace Pinyon;
+
+/// <summary>The options of a cache group: its loader, expiration, memory share, replication and eviction.</summary>
+/// <remarks>
+/// A node copies the options when it is created, so later changes have no effect. Members may declare different groups,
+/// and every member that owns slots stores its share of all of them. If members have different options for the same
+/// group, each entry follows the options of its owner, and the log and the health check report the difference.
+/// A client's group takes the replica count and the eviction options that it does not set from the servers' flags.
+/// </remarks>
+/// <example>
+/// <code>
+/// builder.AddPinyon().AddGroup("sessions", group =>
+/// {
+///     group.TimeToIdle = TimeSpan.FromMinutes(20);
+///     group.ReplicaCount = 1;
+/// });
+/// </code>
+/// </example>
+public sealed class GroupOptions
+{
+    internal const int MaxNameLength = 255;
+    private const double MaxJitterRatio = 0.1;
+    internal const int MaxReplicaCount = 3;
+    private const int ConcurrentLoadsLimit = 10_000;
+
+    /// <summary>The name of the group, 1 to 255 characters. It identifies the group on all members.</summary>
+    public required string Name { get; set; }
+
+    /// <summary>
+    /// Loads the value of a missing key. If this and <see cref="BatchLoader"/> are both null (the default), the group
+    /// contains only the entries that callers write.
+    /// </summary>
+    public CacheLoader? Loader { get; set; }
+
+    /// <summary>
+    /// Loads the values of several missing keys in one call. If <see cref="Loader"/> is also set, it handles single
+    /// keys. The default is null: the keys of a batch are loaded individually and concurrently.
+    /// </summary>
+    public BatchCacheLoader? BatchLoader { get; set; }
+
+    /// <summary>
+    /// The time to live of entries that do not specify their own. The default is null: entries stay until they are
+    /// evicted. A longer time causes fewer loads, but changes at the origin take longer to appear.
+    /// </summary>
+    public TimeSpan? TimeToLive { get; set; }
+
+    /// <summary>
+    /// The maximum fraction by which the group's expiration times are randomly shortened, so that entries stored
+    /// together do not expire together. The range is 0 to 0.1, and the default is 0.1.
+    /// </summary>
+    public double JitterRatio { get; set; } = MaxJitterRatio;
+
+    /// <summary>
+    /// The sliding expiration of entries that do not specify their own: an entry expires if it is not accessed for
+    /// this long. The default is null: no sliding expiration.
+    /// </summary>
+    public TimeSpan? TimeToIdle { get; set; }
+
+    /// <summary>
+    /// How long a loader's "not found" result is cached. The default is 5 seconds, and zero disables negative caching.
+    /// A longer time protects the origin from requests for missing keys, but new keys take longer to appear.
+    /// </summary>
+    public TimeSpan NotFoundTimeToLive { get; set; } = TimeSpan.FromSeconds(5);
+
+    /// <summary>
+    /// The timeout of one loader call, independent of the callers' timeouts. The default is 10 seconds, and the maximum
+    /// is one day. A hanging call counts against <see cref="MaxConcurrentLoads"/> for this long.
+    /// </summary>
+    public TimeSpan LoadTimeout { get; set; } = TimeSpan.FromSeconds(10);
+
+    /// <summary>
+    /// The maximum number of concurrent loader calls on this node, from 1 to 10,000. The default is 256. Further loads
+    /// are queued, and a blocking loader uses one thread per call. A lower limit protects the origin, but callers may
+    /// fail with <see cref="CacheFailure.Busy"/>.
+    /// </summary>
+    public int MaxConcurrentLoads { get; set; } = 256;
+
+    /// <summary>
+    /// The age after which a read reloads a value in the background, while the old value is still served. It must be
+    /// less than <see cref="TimeToLive"/>, and requires a loader. The default is null: no background refresh.
+    /// </summary>
+    public TimeSpan? RefreshAfter { get; set; }
+
+    /// <summary>
+    /// How long after its expiration a loaded value may still be served if reloading it fails. The default is zero.
+    /// A longer time survives longer outages of the origin, but returns older values.
+    /// </summary>
+    public TimeSpan StaleIfError { get; set; }
+
+    /// <summary>
+    /// For Redis clients: how long a <c>GET</c> of a missing key waits for the <c>SET</c> of the client that missed the
+    /// key first, from 100 milliseconds to one minute. The default is null: every <c>GET</c> returns nil at once.
+    /// </summary>
+    /// <remarks>Reads of keys that are never set become slow. A group with a loader ignores this option.</remarks>
+    public TimeSpan? StampedeTimeout { get; set; }
+
+    /// <summary>
+    /// The share of hits for which the loader or factory runs anyway, to find values that differ from the origin: from
+    /// 0 (the default) to 1. Each node audits at most two hits per second, with up to two loads each. A factory runs
+    /// inside the call that was a hit, and delays that call, but never changes its result or the cache.
+    /// </summary>
+    public double AuditRatio { get; set; }
+
+    /// <summary>
+    /// The group's guaranteed share of the node's memory, relative to the shares of the other groups. It must be
+    /// greater than zero, and the default is 1. A group also borrows the memory that other groups do not use.
+    /// </summary>
+    public double CapacityShare { get; set; } = 1;
+
+    /// <summary>
+    /// The number of members that store each entry in addition to its owner, from 0 (the default) to 3. Replicas serve
+    /// reads while the owner is unreachable.
+    /// </summary>
+    /// <remarks>
+    /// Each replica costs another copy of the data and one more call per write. A write waits up to one second for an
+    /// unresponsive replica, and is then acknowledged without it and counted in
+    /// <see cref="ReplicaStatistics.Skipped"/>. A cluster with too few members uses all of them.
+    /// </remarks>
+    public int ReplicaCount
+    {
+        get;
+        set => field = MarkSet(InheritableOptions.ReplicaCount, value);
+    }
+
+    /// <summary>
+    /// Whether a write is acknowledged only after the replicas have stored it. The default is true. False saves a round
+    /// trip, but if the owner crashes, its most recent writes are lost and older values reappear.
+    /// </summary>
+    public bool WaitForReplicas { get; set; } = true;
+
+    /// <summary>
+    /// Whether nodes cache frequently read entries of other members, and serve them without calling the owner. The
+    /// default is true.
+    /// </summary>
+    /// <remarks>
+    /// A write invalidates the near-cache entries of its key before it is acknowledged. The near cache is guaranteed
+    /// 1/8 of the group's memory, and lends the part that it does not use. Tracking lease holders takes up to 1/64.
+    /// </remarks>
+    public bool EnableNearCache { get; set; } = true;
+
+    /// <summary>
+    /// The read rate, measured at the owner, from which other nodes keep a key in their near caches. The default is 100
+    /// reads per second, and zero admits every key that is read.
+    /// </summary>
+    /// <remarks>
+    /// 100 reads per second cost the owner less than 0.1% of a core. A near-cache entry costs the owner one read every
+    /// ten seconds, and an invalidation that each write must wait for.
+    /// </remarks>
+    public double NearCacheMinReadsPerSecond { get; set; } = 100;
+
+    /// <summary>
+    /// Whether keys with the same hash tag have the same owner. The hash tag is the text between a key's first
+    /// <c>{</c> and the next <c>}</c>, as in <c>{user:42}:cart</c>. The default is false: the whole key determines the
+    /// owner.
+    /// </summary>
+    /// <remarks>
+    /// A batch of keys with one hash tag needs only one request, but one member stores all of those keys. Every member
+    /// must use the same value for the group.
+    /// </remarks>
+    public bool UseHashTags { get; set; }
+
+    /// <summary>
+    /// Whether the keys are divided among all members (the default), or have one owner. Replication, failover and
+    /// migration work in both cases.
+    /// </summary>
+    /// <remarks>
+    /// Every member must use the same value for the group. A group with one owner ignores <see cref="UseHashTags"/>,
+    /// and has no near-cache entries. The name of the group determines its owner.
+    /// </remarks>
+    public GroupPlacement Placement { get; set; }
+
+    /// <summary>
+    /// The database number, from 1 to 15, with which Redis clients select this group on this node. The default is null.
+    /// </summary>
+    /// <remarks>
+    /// Database 0 is always the group <c>default</c>. A number that no group has stands for one of the groups
+    /// <c>db1</c> to <c>db15</c>, which need no configuration.
+    /// </remarks>
+    public int? RedisDatabase { get; set; }
+
+    /// <summary>The policy that selects entries to evict when the group is full. The default is W-TinyLFU.</summary>
+    public EvictionPolicyKind Eviction
+    {
+        get;
+        set => field = MarkSet(InheritableOptions.Eviction, value);
+    } = EvictionPolicyKind.WTinyLfu;
+
+    /// <summary>The entries that may be evicted when the group is full. The default is all entries.</summary>
+    /// <remarks>
+    /// The other entries, including their replicas, may use three quarters of the group's guaranteed share of a node's
+    /// memory (<see cref="CapacityShare"/>). A write that would exceed that limit fails as out of memory.
+    /// </remarks>
+    public EvictionScope EvictionScope
+    {
+        get;
+        set => field = MarkSet(InheritableOptions.EvictionScope, value);
+    }
+
+    /// <summary>
+    /// The maximum number of the group's entries on this node, including replicated and negative cache entries, but not
+    /// near-cache entries. The default is 0: only the memory limits the group.
+    /// </summary>
+    public int MaxEntries { get; set; }
+
+    /// <summary>
+    /// For <see cref="EvictionPolicyKind.MidpointLru"/>: the size of the old segment, where new entries are inserted,
+    /// as a percentage of the list. The range is 5 to 95, and the default is 37.
+    /// </summary>
+    public int MidpointOldPercent
+    {
+        get;
+        set => field = MarkSet(InheritableOptions.MidpointOldPercent, value);
+    } = 37;
+
+    /// <summary>
+    /// For <see cref="EvictionPolicyKind.MidpointLru"/>: the minimum age at which a hit promotes an entry from the old
+    /// segment to the young segment. The range is zero to one day, and the default is 1 second.
+    /// </summary>
+    public TimeSpan MidpointOldTime
+    {
+        get;
+        set => field = MarkSet(InheritableOptions.MidpointOldTime, value);
+    } = TimeSpan.FromSeconds(1);
+
+    /// <summary>
+    /// The scheduler that runs loader calls, or null for dedicated threads. Simulations set it to stay deterministic.
+    /// </summary>
+    internal TaskScheduler? LoadScheduler { get; set; }
+
+    /// <summary>The name of the loader's origin in health messages, or null. It must contain no credentials.</summary>
+    internal string? OriginName { get; set; }
+
+    /// <summary>The name that the application uses: <see cref="Name"/> without the node's group prefix.</summary>
+    internal string ShortName
+    {
+        get => field ?? Name;
+        set;
+    }
+
+    /// <summary>The options that the application has not set, so that a server's defaults apply.</summary>
+    internal InheritableOptions Unset { get; set; } = InheritableOptions.All;
+
+    internal bool HasLoader => Loader is not null || BatchLoader is not null;
+
+    internal SlotSource SlotSource => GetSlotSource(Placement, UseHashTags);
+
+    /// <summary>Returns a copy of these options. The copy shares the loader delegates.</summary>
+    public GroupOptions Clone() => (GroupOptions)MemberwiseClone();
+
+    /// <summary>Validates the options.</summary>
+    /// <returns>One sentence per error, beginning with the option's name. Empty if the options are valid.</returns>
+    public IReadOnlyList<string> Validate() => [.. FindErrors().Select(error => error.ToString())];
+
+    internal static SlotSource GetSlotSource(GroupPlacement placement, bool usesHashTags)
+    {
+        if (placement is GroupPlacement.SingleOwner) return SlotSource.GroupName;
+        return usesHashTags ? SlotSource.HashTag : SlotSource.WholeKey;
+    }
+
+    internal List<OptionError> FindErrors()
+    {
+        List<OptionError> errors = [];
+        TimeSpan zero = TimeSpan.Zero;
+        var day = TimeSpan.FromDays(1);
+        if (string.IsNullOrWhiteSpace(Name) || Name.Length > MaxNameLength)
+        {
+            errors.Add(new(nameof(Name), $"must have 1 to {MaxNameLength} characters, and not only spaces"));
+        }
+
+        if (StrictUtf8.GetValidationError(Name) is { } encodingError) errors.Add(new(nameof(Name), encodingError));
+        Require(nameof(TimeToLive), TimeToLive, TimeToLive > zero, "greater than zero");
+        Require(nameof(JitterRatio), JitterRatio, JitterRatio is >= 0 and <= MaxJitterRatio, "from 0 to 0.1");
+        Require(nameof(TimeToIdle), TimeToIdle, TimeToIdle > zero, "greater than zero");
+        Require(nameof(NotFoundTimeToLive), NotFoundTimeToLive, NotFoundTimeToLive >= zero, "zero or more");
+        Require(nameof(LoadTimeout), LoadTimeout, LoadTimeout > zero && LoadTimeout <= day,
+            "greater than zero and at most 24h");
+        Require(nameof(MaxConcurrentLoads), MaxConcurrentLoads, MaxConcurrentLoads is >= 1 and <= ConcurrentLoadsLimit,
+            $"from 1 to {ConcurrentLoadsLimit}");
+        Require(nameof(RefreshAfter), RefreshAfter, RefreshAfter > zero && !(RefreshAfter >= TimeToLive),
+            "greater than zero and less than the time to live");
+        if (RefreshAfter is not null && !HasLoader) errors.Add(new(nameof(RefreshAfter), "needs a loader"));
+        Require(nameof(StaleIfError), StaleIfError, StaleIfError >= zero, "zero or more");
+        Require(nameof(StampedeTimeout), StampedeTimeout,
+            StampedeTimeout >= TimeSpan.FromMilliseconds(100) && StampedeTimeout <= TimeSpan.FromMinutes(1),
+            "from 100ms to 60s");
+        Require(nameof(AuditRatio), AuditRatio, AuditRatio is >= 0 and <= 1, "from 0 to 1");
+        Require(nameof(CapacityShare), CapacityShare, CapacityShare is > 0 and <= double.MaxValue, "greater than zero");
+        Require(nameof(ReplicaCount), ReplicaCount, ReplicaCount is >= 0 and <= MaxReplicaCount,
+            $"from 0 to {MaxReplicaCount}");
+        Require(nameof(NearCacheMinReadsPerSecond), NearCacheMinReadsPerSecond, NearCacheMinReadsPerSecond >= 0,
+            "zero or more");
+        Require(nameof(RedisDatabase), RedisDatabase, RedisDatabase is >= 1 and < DatabaseNames.Count,
+            $"from 1 to {DatabaseNames.Count - 1}");
+        if (RedisDatabase is { } number && DatabaseNames.FindNumber(Name) is { } own && own != number)
+        {
+            errors.Add(new(nameof(RedisDatabase), $"must not be set, because this group is always database {own}"));
+        }
+
+        Require(nameof(Placement), Placement, Enum.IsDefined(Placement), "a defined placement");
+        Require(nameof(Eviction), Eviction, Enum.IsDefined(Eviction), "a defined eviction policy");
+        Require(nameof(EvictionScope), EvictionScope, Enum.IsDefined(EvictionScope), "a defined eviction scope");
+        Require(nameof(MaxEntries), MaxEntries, MaxEntries >= 0, "zero or more");
+        Require(nameof(MidpointOldPercent), MidpointOldPercent, MidpointOldPercent is >= 5 and <= 95, "from 5 to 95");
+        Require(nameof(MidpointOldTime), MidpointOldTime, MidpointOldTime >= zero && MidpointOldTime <= day,
+            "from 0s to 24h");
+        return errors;
+
+        // An option whose value is null is not set, and is therefore valid.
+        void Require(string option, object? value, bool isValid, string requirement)
+        {
+            if (value is null || isValid) return;
+            object shown = value is TimeSpan duration ? Quantity.FormatDuration(duration) : value;
+            errors.Add(new(option, $"must be {requirement}, not {shown}"));
+        }
+    }
+
+    private T MarkSet<T>(InheritableOptions option, T value)
+    {
+        Unset &= ~option;
+        return value;
+    }
+}

@@ -1,0 +1,50 @@
+using Pinyon.FrontEnds;
+using Pinyon.Values;
+
+namespace Pinyon;
+
+/// <summary>A cached value and its metadata, as read from the cache.</summary>
+public readonly record struct CacheEntry
+{
+    /// <summary>The value's bytes. The memory is a copy that belongs to the caller.</summary>
+    public ReadOnlyMemory<byte> Bytes { get; init; }
+
+    /// <summary>The application-defined flags that were stored with the value.</summary>
+    public uint Flags { get; init; }
+
+    /// <summary>
+    /// The entry's version, a hybrid logical clock timestamp that increases with every write of the key.
+    /// </summary>
+    public ulong Version { get; init; }
+
+    /// <summary>The remaining time to live, or null if the entry does not expire.</summary>
+    public TimeSpan? TimeToLive { get; init; }
+
+    /// <summary>
+    /// The stream that replaces <see cref="Bytes"/> when <see cref="GroupApi.OpenAsync"/> finds a value above 64 KB;
+    /// otherwise null. The caller must dispose the stream.
+    /// </summary>
+    internal Stream? Stream { get; init; }
+
+    /// <summary>The number of bytes at the start of the value that the reader has asked to leave out.</summary>
+    internal int OmittedLength { get; init; }
+
+    /// <summary>Whether the value is stale or private.</summary>
+    internal CacheStatus CacheStatus { get; init; }
+
+    /// <summary>The data type. Only the export of a collection reads a value that is not a string.</summary>
+    internal EntryType Type { get; init; }
+
+    /// <summary>Whether the value has expired, and is returned under <see cref="GroupOptions.StaleIfError"/>.</summary>
+    public bool IsStale
+    {
+        get => field || CacheStatus.IsStale;
+        init;
+    }
+
+    /// <summary>The content type that was stored with the value, or null if there is none.</summary>
+    public string? ContentType { get; init; }
+
+    /// <summary>The length of the value, in bytes.</summary>
+    public long Length => OmittedLength + (Stream?.Length ?? Bytes.Length);
+}

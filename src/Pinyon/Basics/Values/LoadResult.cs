@@ -1,0 +1,118 @@
+using System.Text;
+using Pinyon.Values;
+
+namespace Pinyon;
+
+/// <summary>
+/// The result that a loader returns for one key: a value, "not found" or a failure, with options for caching it.
+/// </summary>
+/// <example>
+/// <code>
+/// return LoadResult.Found(bytes) with { TimeToLive = TimeSpan.FromMinutes(5), Tags = ["users"] };
+/// </code>
+/// </example>
+public sealed record LoadResult
+{
+    private LoadResult(LoadStatus status) => Status = status;
+
+    /// <summary>
+    /// The result for a key that does not exist at the origin. It is cached for
+    /// <see cref="GroupOptions.NotFoundTimeToLive"/>, unless <see cref="TimeToLive"/> is set.
+    /// </summary>
+    public static LoadResult NotFound { get; } = new(LoadStatus.NotFound);
+
+    /// <summary>
+    /// The result for a value that has not changed since <see cref="LoadContext.Validator"/> was issued. The cached
+    /// bytes, flags, content type and tags are stored again with the other options of this result. The validator stays
+    /// the same unless this result has another one.
+    /// </summary>
+    public static LoadResult NotModified { get; } = new(LoadStatus.NotModified);
+
+    /// <summary>
+    /// The time after which the loaded entry expires, with no jitter applied. Null uses the group's default.
+    /// Zero makes every read reload the value, and requires a <see cref="Validator"/> or <see cref="StaleIfError"/>.
+    /// </summary>
+    public TimeSpan? TimeToLive { get; init; }
+
+    /// <summary>The time without access after which the loaded entry expires. Null uses the group's default.</summary>
+    public TimeSpan? TimeToIdle { get; init; }
+
+    /// <summary>Application-defined flags, stored with the value and returned with it.</summary>
+    public uint Flags { get; init; }
+
+    /// <inheritdoc cref="CacheValue.ContentType"/>
+    public string? ContentType { get; init; }
+
+    /// <summary>
+    /// Tags for removing related entries together. An entry can have up to 16 tags of 1 to 255 UTF-8 bytes each.
+    /// </summary>
+    public IReadOnlyList<string> Tags { get; init; } = [];
+
+    /// <summary>
+    /// Whether the result is stored in the cache. If false, the result is only returned to the waiting callers. The
+    /// default is true.
+    /// </summary>
+    public bool IsCacheable { get; init; } = true;
+
+    /// <summary>
+    /// Whether the result is meant for one caller. It is not stored, and each concurrent caller gets its own load.
+    /// The request timeout starts again for a caller that has waited for another caller's private result.
+    /// </summary>
+    public bool IsPrivate { get; init; }
+
+    /// <summary>
+    /// How long after its expiration the value may be served if reloading it fails. Zero forbids that, and null uses
+    /// <see cref="GroupOptions.StaleIfError"/>.
+    /// </summary>
+    public TimeSpan? StaleIfError { get; init; }
+
+    /// <summary>
+    /// Up to 512 ASCII characters that identify the origin's version of the value, such as an ETag or a row version.
+    /// The next load of the key receives them in <see cref="LoadContext.Validator"/>. For that purpose, an expired
+    /// entry stays in memory for ten more minutes, unless it is evicted.
+    /// </summary>
+    public string? Validator { get; init; }
+
+    internal static LoadResult TimedOut { get; } = new(LoadStatus.TimedOut);
+
+    internal static LoadResult Busy { get; } = new(LoadStatus.Busy);
+
+    internal LoadStatus Status { get; private init; }
+
+    internal bool IsFailure => Status is LoadStatus.Failed or LoadStatus.TimedOut or LoadStatus.Busy;
+
+    internal bool IsStorable => IsCacheable && !IsPrivate;
+
+    /// <summary>Whether a value is worth storing even if it has already expired.</summary>
+    internal bool IsUsefulWhenExpired => Status is LoadStatus.NotModified
+        || (Status is LoadStatus.Found && (Validator is not null || StaleIfError > TimeSpan.Zero));
+
+    internal CacheStatus CacheStatus => new(IsPrivate ? CacheStatusKind.Private : CacheStatusKind.Fresh);
+
+    internal ReadOnlyMemory<byte> Bytes { get; private init; }
+
+    internal string Message { get; private init; } = "";
+
+    /// <summary>
+    /// Creates a successful result with a value of up to 64 MB. Do not modify <paramref name="bytes"/> afterwards.
+    /// </summary>
+    public static LoadResult Found(ReadOnlyMemory<byte> bytes) => new(LoadStatus.Found) { Bytes = bytes };
+
+    /// <summary>
+    /// Creates a failed result with an error message, which has the same effect as throwing from the loader.
+    /// </summary>
+    /// <exception cref="ArgumentNullException"><paramref name="message"/> is null.</exception>
+    public static LoadResult Failed(string message)
+    {
+        ArgumentNullException.ThrowIfNull(message);
+        return new LoadResult(LoadStatus.Failed) { Message = message };
+    }
+
+    /// <summary>Returns a successful result with the options of this result.</summary>
+    internal LoadResult WithValue(ReadOnlyMemory<byte> bytes) => this with { Status = LoadStatus.Found, Bytes = bytes };
+
+    internal const int MaxValidatorLength = 512;
+
+    internal static bool IsValidValidator(string validator) =>
+        validator.Length is > 0 and <= MaxValidatorLength && Ascii.IsValid(validator);
+}

@@ -1,0 +1,271 @@
+using System.Runtime.CompilerServices;
+using System.Text.Unicode;
+using Pinyon.Configuration;
+using Pinyon.Store;
+
+namespace Pinyon.Analysis;
+
+/// <summary>Observes the reads, loads and removals of one group on this node.</summary>
+/// <remarks>
+/// A read is counted by the node that answers it: from its store, its near cache or its L1 cache. Only the events that
+/// a <see cref="Sampler"/> selects take the lock, so the cost per second is bounded. The counters cover the current and
+/// the previous minute of the hybrid logical clock. All nodes therefore count the same period, and one node's L1 hits
+/// can be compared with another node's misses.
+/// </remarks>
+internal sealed class GroupAnalyzer(string group, KeyHistory history, ConfiguredPatterns patterns, HybridClock clock)
+{
+    private readonly Lock _lock = new();
+
+    // Keeps equal keys of different groups apart in the history.
+    private readonly ulong _salt = StableHash.OfName(group);
+    private readonly Sampler _hits = new(minStride: 64);
+    private readonly Sampler _misses = new();
+    private readonly Sampler _loads = new();
+    private readonly Sampler _requests = new();
+    private readonly StripedCounter _copyHitCount = new();
+    private readonly StripedCounter _missCount = new();
+    private readonly StripedCounter _loadCount = new();
+    private readonly StripedCounter _requestCount = new();
+
+    // The counters since the start, for each configured pattern and for all other keys.
+    private readonly Dictionary<string, PatternRow> _totals = new(StringComparer.Ordinal);
+    private long _minuteNumber = GetMinuteNumber(clock);
+    private Minute? _current;
+    private Minute? _previous;
+
+    /// <summary>Receives the key of each sampled hit, and the number of hits for which it stands.</summary>
+    public Action<ReadOnlySpan<byte>, long>? HitSampled { get; set; }
+
+    public ConfiguredPatterns Patterns => patterns;
+
+    private Minute Current => _current ??= new Minute(patterns);
+
+    /// <summary>Returns the time that the counters cover: the seconds since the previous minute began.</summary>
+    public static uint GetWindowSeconds(HybridClock clock) => 60 + (uint)HybridClock.Between(0, clock.Now).Seconds;
+
+    /// <summary>Samples a store hit. <paramref name="number"/> is the result of incrementing its counter.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    public void RecordHit(scoped EntryKey key, long number)
+    {
+        if (_hits.Selects(number)) SampleHit(key.Bytes);
+        if (KeyHistory.IsTracked(key.Hash ^ _salt)) history.RecordRead(key.Hash ^ _salt);
+    }
+
+    /// <summary>Counts a hit on a copy of an entry: in the near cache, or in a transaction's snapshot.</summary>
+    public void RecordCopyHit(ReadOnlySpan<byte> key)
+    {
+        if (_hits.Selects(_copyHitCount.Increment())) SampleHit(key);
+    }
+
+    /// <summary>Samples an L1 hit. <paramref name="number"/> is the result of incrementing its counter.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    public void RecordL1Hit(string key, long number)
+    {
+        if (_hits.Selects(number)) SampleHit(key);
+    }
+
+    /// <summary>Counts a miss.</summary>
+    /// <param name="key">The key.</param>
+    /// <param name="knownCause">The cause, or null to look it up in the history.</param>
+    /// <param name="wasCountedAsHit">Whether the key's owner has returned an entry that the caller cannot use.</param>
+    public void RecordMiss(scoped EntryKey key, MissCause? knownCause, bool wasCountedAsHit = false)
+    {
+        if (_misses.Selects(_missCount.Increment())) SampleMiss(key, knownCause, wasCountedAsHit);
+    }
+
+    /// <summary>Remembers why a key was removed. Takes no lock.</summary>
+    public void RecordRemoval(ulong keyHash, MissCause cause) => history.RecordRemoval(keyHash ^ _salt, cause);
+
+    public Removal FindRemoval(ulong keyHash) =>
+        history.AllKeys.Find(keyHash ^ _salt) ?? history.TrackedKeys.Find(keyHash ^ _salt) ?? default;
+
+    /// <summary>Returns whether a key had a hit since it was last missing, or null if the key is not tracked.</summary>
+    public bool? WasRead(ulong keyHash) =>
+        KeyHistory.IsTracked(keyHash ^ _salt) ? history.WasRead(keyHash ^ _salt) : null;
+
+    /// <summary>Counts the load of a key, which shared its duration with the other keys of a batch.</summary>
+    public void RecordLoad(ReadOnlySpan<byte> key, TimeSpan duration, int batchSize)
+    {
+        if (!_loads.Selects(_loadCount.Increment())) return;
+
+        lock (_lock)
+        {
+            long weight = _loads.TakeWeight();
+            PatternRow row = Current.Table.GetRow(key);
+            AddLocked(row, Tally.Loads, weight);
+            row[Tally.TimedLoads] += weight;
+            row[Tally.LoadMicroseconds] += weight * (long)duration.TotalMicroseconds / batchSize;
+            Current.LoadDurations.Add(duration, weight);
+        }
+    }
+
+    /// <summary>Records the duration of a request that had to wait, from the start of its deadline.</summary>
+    public void RecordRequest(in Deadline deadline)
+    {
+        if (!_requests.Selects(_requestCount.Increment())) return;
+
+        TimeSpan duration = deadline.Elapsed;
+        lock (_lock) Current.RequestDurations.Add(duration, _requests.TakeWeight());
+    }
+
+    public void RecordAudit(ReadOnlySpan<byte> key, bool isStale)
+    {
+        lock (_lock)
+        {
+            PatternRow row = Current.Table.GetRow(key);
+            AddLocked(row, Tally.Audits, 1);
+            if (!isStale) return;
+
+            AddLocked(row, Tally.StaleAudits, 1);
+            row.StaleKey = KeyFormatter.Format(key);
+        }
+    }
+
+    /// <summary>Returns the counters since the start, for each configured pattern and for all other keys.</summary>
+    public PatternRow[] GetTotals()
+    {
+        lock (_lock) return Copy(_totals.Values);
+    }
+
+    /// <summary>Returns one snapshot for each of the last two minutes that had requests.</summary>
+    /// <param name="isMissing">Returns whether this node's store lacks a key now.</param>
+    public GroupSnapshot[] GetSnapshots(Func<ReadOnlySpan<byte>, bool> isMissing)
+    {
+        lock (_lock)
+        {
+            AdvanceLocked();
+            return [.. new[] { _current, _previous }.OfType<Minute>().Select(minute => new GroupSnapshot
+            {
+                Name = group,
+                Rows = Copy(minute.Table.Rows),
+                Configured = patterns.Texts,
+                VariablePrefixes = [.. minute.Table.VariablePrefixes],
+                MissedKeys = [.. minute.MissedKeys.GetKeys(isMissing)],
+                RequestDurations = minute.RequestDurations.Counts,
+                LoadDurations = minute.LoadDurations.Counts,
+                AreReadsEstimated = minute.IsSampled,
+            })];
+        }
+    }
+
+    /// <summary>Runs the periodic maintenance. Call it every 100 ms.</summary>
+    public void Tick()
+    {
+        lock (_lock)
+        {
+            foreach (Sampler sampler in (ReadOnlySpan<Sampler>)[_hits, _misses, _loads, _requests]) sampler.Tick();
+            _current?.Table.TrimIfFull();
+            AdvanceLocked();
+        }
+    }
+
+    /// <summary>Returns the number of the current minute, on which all nodes agree.</summary>
+    public static long GetMinuteNumber(HybridClock clock) => (long)HybridClock.Between(0, clock.Now).TotalMinutes;
+
+    private static PatternRow[] Copy(IEnumerable<PatternRow> rows) =>
+        [.. rows.Select(row => row with { Counts = [.. row.Counts] })];
+
+    // A pattern that is read but rarely loaded keeps its average load time, from which the saved time is computed.
+    private static PatternRow CarryOver(PatternRow row)
+    {
+        var next = PatternRow.Create(row.Pattern);
+        next[Tally.TimedLoads] = Math.Min(row[Tally.TimedLoads], 1);
+        next[Tally.LoadMicroseconds] = row[Tally.LoadMicroseconds] / Math.Max(row[Tally.TimedLoads], 1);
+        return next;
+    }
+
+    private void AdvanceLocked()
+    {
+        long number = GetMinuteNumber(clock);
+        if (number == _minuteNumber) return;
+
+        _previous = number == _minuteNumber + 1 ? _current : null;
+        _minuteNumber = number;
+        _current = null;
+        if (_previous?.Table is { Rows.Count: > 0 } table)
+        {
+            Current.Table.Add(table.Rows.Where(row => row.Reads > 0).Select(CarryOver), variablePrefixes: []);
+        }
+    }
+
+    [MethodImpl(MethodImplOptions.NoInlining)]
+    private void SampleHit(string key)
+    {
+        Span<byte> bytes = stackalloc byte[ConfiguredPatterns.MaxExaminedBytes];
+        _ = Utf8.FromUtf16(key, bytes, out _, out int length);
+        CountHit(bytes[..length]);
+    }
+
+    [MethodImpl(MethodImplOptions.NoInlining)]
+    private void SampleHit(ReadOnlySpan<byte> key)
+    {
+        long weight = CountHit(key);
+        HitSampled?.Invoke(key, weight);
+    }
+
+    private long CountHit(ReadOnlySpan<byte> key)
+    {
+        lock (_lock)
+        {
+            long weight = _hits.TakeWeight();
+            AddLocked(Current.Table.GetRow(key), Tally.Hits, weight);
+            return weight;
+        }
+    }
+
+    private void SampleMiss(scoped EntryKey key, MissCause? knownCause, bool wasCountedAsHit)
+    {
+        // 1. Find the key's removal, and renew a recent record, so that a key that keeps missing keeps its cause.
+        ulong hash = key.Hash ^ _salt;
+        Removal? recent = knownCause is { } known ? new Removal(known, history.Now) : history.AllKeys.Find(hash);
+        if (knownCause is null && recent is { } found) history.AllKeys.Add(hash, found);
+        bool isTracked = KeyHistory.IsTracked(hash);
+        Removal removal = recent ?? (isTracked ? history.TrackedKeys.Find(hash) : null) ?? default;
+
+        lock (_lock)
+        {
+            long weight = _misses.TakeWeight();
+            PatternRow row = Current.Table.GetRow(key.Bytes);
+            bool isFrequent = Current.MissedKeys.Add(key, removal, weight, history.Now);
+
+            // 2. Without a recent record, only a tracked key's cause is known. Assume the same cause for the next
+            //    keys of its pattern. A frequently missed key is not typical of its pattern, so it stays out of this.
+            MissCause cause = removal.Cause;
+            if (recent is null && !isFrequent)
+            {
+                if (isTracked) row.LastTrackedCause = cause;
+                cause = row.LastTrackedCause;
+                Current.IsSampled |= cause != removal.Cause;
+            }
+
+            // 3. Count the miss. The totals for metrics have each read once, as they cannot take the owner's hit back.
+            if (wasCountedAsHit) row[(Tally)cause] += weight;
+            AddLocked(row, wasCountedAsHit ? Tally.UnusableHits : (Tally)cause, weight);
+        }
+    }
+
+    private void AddLocked(PatternRow row, Tally tally, long weight)
+    {
+        row[tally] += weight;
+        Current.IsSampled |= weight > 1;
+
+        bool isConfigured = patterns.Texts.Count > 0 && patterns.Texts.Contains(row.Pattern);
+        string label = isConfigured ? row.Pattern : PatternTable.OtherKeys;
+        if (!_totals.TryGetValue(label, out PatternRow? total)) _totals[label] = total = PatternRow.Create(label);
+        total[tally] += weight;
+    }
+
+    /// <summary>The counters of one minute.</summary>
+    private sealed class Minute(ConfiguredPatterns patterns)
+    {
+        public PatternTable Table { get; } = new(patterns);
+
+        public MissedKeySketch MissedKeys { get; } = new();
+
+        public DurationHistogram RequestDurations { get; } = new();
+
+        public DurationHistogram LoadDurations { get; } = new();
+
+        public bool IsSampled { get; set; }
+    }
+}

@@ -1,0 +1,261 @@
+using System.Buffers;
+using Pinyon.Entries.LargeValues;
+using Pinyon.Messages;
+using Pinyon.Store;
+using Pinyon.Values;
+
+namespace Pinyon.Entries;
+
+/// <summary>
+/// Changes entries in a group's store for procedures and atomic updates. The caller chooses the version and the
+/// condition of each change, and repeats the change if the result is <see cref="WriteStatus.ConditionFailed"/>.
+/// </summary>
+internal sealed class EntryEditor(
+    EntryReader reader, LargeValueStore largeValues, EntryWriter writer, ExpirationPolicy times, MonotonicTime time)
+{
+    /// <summary>The length above which a collection is copied regardless of the store's limit for transfers.</summary>
+    private const int MaxOrdinaryCopyLength = 1 << 20;
+
+    /// <summary>
+    /// Lets one large value at a time be copied on the heap or beyond the store's limit for transfers. One value per
+    /// thread would not fit.
+    /// </summary>
+    private static readonly Lock LargeBufferLock = new();
+
+    /// <summary>Returns whether this process has been paused since the running write was admitted.</summary>
+    public Func<bool> WasPaused { private get; set; } = static () => false;
+
+    public EntryReader Reader => reader;
+
+    /// <summary>Receives the patches and expiration changes, or null if nobody listens.</summary>
+    public IPatchObserver? Observer { get; set; }
+
+    /// <inheritdoc cref="EntryWriter.MissingKeys"/>
+    public MissingKeyStamps MissingKeys => writer.MissingKeys;
+
+    /// <inheritdoc cref="EntryWriter.MaxValueBytes"/>
+    public int MaxValueLength => writer.MaxValueBytes;
+
+    /// <inheritdoc cref="EntryWriter.MaxCollectionBytes"/>
+    public int MaxCollectionLength => writer.MaxCollectionBytes;
+
+    /// <summary>
+    /// Returns options that write <paramref name="version"/> only if the stored version is still
+    /// <paramref name="storedVersion"/>, where 0 means that nothing is stored.
+    /// </summary>
+    public static WriteOptions CompareAndSet(ulong storedVersion, ulong version) => storedVersion == 0
+        ? new WriteOptions(version, When: Condition.IfAbsent)
+        : new WriteOptions(version, When: Condition.IfVersion, ExpectedVersion: storedVersion);
+
+    /// <summary>Returns the attributes of a new entry. A duration of 0 selects the group's default.</summary>
+    public EntryAttributes CreateAttributes(long now, long timeToLive = 0, long timeToIdle = 0) => new()
+    {
+        ExpiresAt = TimeMath.ToAbsolute(times.GetTimeToLive(timeToLive), now),
+        TimeToIdle = times.GetTimeToIdle(timeToIdle),
+    };
+
+    /// <summary>Stores a value, or the large value in <paramref name="copy"/>, with the attributes.</summary>
+    public WriteResult Write(
+        in KeySpan key,
+        ReadOnlySpan<byte> value,
+        in EntryAttributes attributes,
+        in WriteOptions options,
+        UncommittedEntry? copy = null) =>
+        writer.Write(
+            key, attributes.ToPrefix(), value, attributes.AddTo(options), reader.KeyLocks.GetTime(key.Hash), copy);
+
+    /// <summary>
+    /// Changes the length and some ranges of a value. The change is made in place if the value fits its memory and
+    /// does not shrink, and no reader has pinned the value. Otherwise the value is copied.
+    /// </summary>
+    /// <param name="key">The key of the entry.</param>
+    /// <param name="old">The entry to change. If it was not found, the value starts empty.</param>
+    /// <param name="length">The new length. The value is truncated, or padded with zeros.</param>
+    /// <param name="ranges">The ranges to write, which must lie within the new length.</param>
+    /// <param name="attributes">
+    /// The attributes of the changed entry. An existing entry must retain its data type, content type and tags.
+    /// </param>
+    /// <param name="options">The new version and the condition.</param>
+    /// <param name="maxBufferLength">The length of the longest value that may be changed outside the store.</param>
+    public WriteStatus Patch(
+        in CacheKey key,
+        in EntryHeader old,
+        int length,
+        PatchRanges ranges,
+        in EntryAttributes attributes,
+        in WriteOptions options,
+        int maxBufferLength = int.MaxValue)
+    {
+        if (length > writer.GetMaxBytes(attributes.Type)) return WriteStatus.TooLarge;
+        bool keepsPrefix = old.VisibleVersion != 0 && !old.HasLoaderState;
+        PeerPatch? patch = keepsPrefix && length >= old.Length ? Describe(key, old, ranges) : null;
+        bool isInPlace = keepsPrefix && writer.TryPatch(key, old, length, ranges, attributes.AddTo(options));
+        WriteStatus status = isInPlace
+            ? WriteStatus.Stored
+            : Rewrite(key, old, length, ranges, attributes, options, maxBufferLength);
+        return Report(key, patch, options, status);
+    }
+
+    /// <summary>Stores a copy of a large value under another key, without a buffer.</summary>
+    /// <returns>The result of the write, or <see cref="WriteStatus.TooLarge"/> if both values do not fit.</returns>
+    public WriteResult Copy(
+        in CacheKey source, in EntryMetadata entry, in CacheKey target, in EntryAttributes attributes,
+        in WriteOptions options) =>
+        CopyInStore(source, target, entry.Version, (int)entry.Length, spareBytes: 0, default, attributes, options);
+
+    /// <summary>
+    /// Gives an existing entry the version, expiration time and time to idle in <paramref name="options"/>, without
+    /// copying a large value. Like any other write, the change makes a provisional entry a regular one.
+    /// </summary>
+    public WriteStatus SetExpiration(in CacheKey key, in EntryHeader old, in WriteOptions options)
+    {
+        if (!old.HasLoaderState)
+        {
+            PeerPatch? patch = Describe(key, old, ranges: default);
+            return Report(key, patch, options, writer.Expire(key, options).Status);
+        }
+
+        var buffer = new EntryBuffer(maxLength: 0);
+        reader.Peek(key, ref buffer, out EntryHeader current);
+        if (current.Version != old.Version) return WriteStatus.ConditionFailed;
+        EntryPrefix prefix = buffer.Prefix with { IsProvisional = false };
+        if (old.RefreshAt == 0) return writer.Expire(key, options, prefix.Encode([])).Status;
+
+        // An entry that is scheduled for a background refresh also stores its refresh and expiration times in its
+        // prefix. Keep the refresh only if it is due before the new expiration time. Otherwise schedule it for that
+        // time, at which the store removes the entry, so that the prefix keeps its length and is overwritten in place.
+        long expiresAt = options.ExpiresAt;
+        bool keepsRefresh = expiresAt == 0 || expiresAt == old.ExpiresAt || old.RefreshAt < expiresAt;
+        long staleIfError = old.RemoveAt == 0 ? 0 : old.RemoveAt - old.ExpiresAt;
+        prefix = prefix with
+        {
+            RefreshAt = keepsRefresh ? old.RefreshAt : expiresAt,
+            ExpiresAt = expiresAt,
+        };
+        long removeAt = keepsRefresh && expiresAt != 0
+            ? TimeMath.SaturatingAdd(expiresAt, staleIfError)
+            : expiresAt;
+        return writer.Expire(key, options with { ExpiresAt = removeAt }, prefix.Encode([])).Status;
+    }
+
+    /// <summary>
+    /// Returns whether an update must not be applied with a version that it has just taken. After a pause, that version
+    /// would let an update of an old value replace the writes of the node that has taken the key over.
+    /// </summary>
+    public bool IsTooLate(ulong version, ulong notAfter) => version > notAfter || WasPaused();
+
+    /// <summary>Removes an entry, and leaves a tombstone with the version in <paramref name="options"/>.</summary>
+    public WriteStatus Remove(in CacheKey key, in WriteOptions options) =>
+        writer.Remove(key, options with { ExpiresAt = time.Now + ExpirationPolicy.TombstoneLifetime }).Status;
+
+    // Describes a change that is about to be applied, or returns null if the observer does not want it.
+    private PeerPatch? Describe(in CacheKey key, in EntryHeader old, PatchRanges ranges)
+    {
+        if (Observer?.WantsPatch(key, old.Length, ranges.EncodedLength) is not true) return null;
+        return reader.GetChecksum(key, old.Version) is { } sum ? new(old.Version, sum, ranges.Encode()) : null;
+    }
+
+    private WriteStatus Report(in CacheKey key, PeerPatch? patch, in WriteOptions options, WriteStatus status)
+    {
+        if (status is WriteStatus.Stored && patch is { } applied) Observer?.OnPatched(key, applied, options.Version);
+        return status;
+    }
+
+    // Writes a patched copy of a value. A large value is copied within the store, unless the store has no space for
+    // both the old and the new value.
+    private WriteStatus Rewrite(
+        in CacheKey key,
+        in EntryHeader old,
+        int length,
+        PatchRanges ranges,
+        in EntryAttributes attributes,
+        in WriteOptions options,
+        int maxBufferLength)
+    {
+        ulong oldVersion = old.VisibleVersion;
+        bool isLarge = length > PeerResult.MaxInlineValueLength;
+
+        // A string that grows gets room for further appends. A collection leaves such room within its value.
+        bool isAppend = oldVersion != 0 && length > old.Length && attributes.Type is EntryType.String;
+        int spareBytes = isAppend && !options.IsReserved ? Math.Min(length / 8, UncommittedEntry.MaxSpareBytes) : 0;
+        WriteStatus status = isLarge
+            ? CopyInStore(key, key, oldVersion, length, spareBytes, ranges, attributes, options).Status
+            : WriteStatus.TooLarge;
+        if (status is not WriteStatus.Stored && isLarge && spareBytes > 0)
+        {
+            status = CopyInStore(key, key, oldVersion, length, spareBytes: 0, ranges, attributes, options).Status;
+        }
+
+        if (status is WriteStatus.Stored) return status;
+
+        if (length > maxBufferLength)
+        {
+            bool hasChanged = reader.Peek(key).VisibleVersion != oldVersion;
+            return hasChanged ? WriteStatus.ConditionFailed : status;
+        }
+
+        using Lock.Scope scope = isLarge ? LargeBufferLock.EnterScope() : default;
+        byte[] buffer = isLarge ? GC.AllocateUninitializedArray<byte>(length) : ArrayPool<byte>.Shared.Rent(length);
+        try
+        {
+            Span<byte> value = buffer.AsSpan(0, length);
+            int retained = oldVersion == 0 ? 0 : Math.Min(old.Length, length);
+            if (retained > 0 && !reader.TryReadRange(key, oldVersion, old.PrefixLength, value[..retained]))
+            {
+                return WriteStatus.ConditionFailed;
+            }
+
+            value[retained..].Clear();
+            ranges.ApplyTo(value);
+            return Write(key, value, attributes, options).Status;
+        }
+        finally
+        {
+            if (!isLarge) ArrayPool<byte>.Shared.Return(buffer);
+        }
+    }
+
+    // Fails if the store has no space for both values, or if the old value has changed.
+    private WriteResult CopyInStore(
+        in CacheKey source,
+        in CacheKey target,
+        ulong oldVersion,
+        int length,
+        int spareBytes,
+        PatchRanges ranges,
+        in EntryAttributes attributes,
+        in WriteOptions options)
+    {
+        EntryPrefix prefix = attributes.ToPrefix();
+        byte[] prefixBytes = prefix.IsNeeded ? prefix.Encode([]) : [];
+
+        // A collection can be too large for a buffer, so its copy must not depend on other transfers.
+        bool ignoresQuota = attributes.Type is not EntryType.String && length > MaxOrdinaryCopyLength;
+        using Lock.Scope scope = ignoresQuota ? LargeBufferLock.EnterScope() : default;
+        UncommittedEntry? copy = largeValues.TryCopyPatched(
+            source, target, oldVersion, prefixBytes, length, spareBytes, ranges, ignoresQuota);
+        if (copy is null) return new WriteResult(WriteStatus.TooLarge, 0);
+        try
+        {
+            return Write(target, default, attributes, options, copy);
+        }
+        finally
+        {
+            largeValues.Writer.Release(copy);
+        }
+    }
+}
+
+/// <summary>Receives the patches and expiration changes that an <see cref="EntryEditor"/> applies.</summary>
+/// <remarks>The methods are called under the key's lock.</remarks>
+internal interface IPatchObserver
+{
+    /// <summary>Returns whether a change that is about to be applied should be reported.</summary>
+    /// <param name="key">The key of the entry.</param>
+    /// <param name="valueLength">The length of the value before the change.</param>
+    /// <param name="rangesLength">The length of the change's encoded ranges.</param>
+    bool WantsPatch(in CacheKey key, long valueLength, int rangesLength);
+
+    /// <summary>Reports a patch that has given an entry the version <paramref name="version"/>.</summary>
+    void OnPatched(in CacheKey key, in PeerPatch patch, ulong version);
+}

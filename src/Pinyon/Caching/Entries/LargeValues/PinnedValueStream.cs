@@ -1,0 +1,105 @@
+using Pinyon.Store;
+using Pinyon.Values;
+
+namespace Pinyon.Entries.LargeValues;
+
+/// <summary>A stream that reads a large value directly from the store's memory.</summary>
+/// <remarks>
+/// While the value is pinned, it stays readable even if the entry is replaced or removed. Without a pin, reading fails
+/// as soon as the entry changes.
+/// </remarks>
+/// <param name="reader">Reads from the store while the value is not pinned.</param>
+/// <param name="key">The entry's key.</param>
+/// <param name="info">The store's metadata for the entry.</param>
+/// <param name="valueOffset">The offset of the stream's first byte in the stored bytes, including the prefix.</param>
+internal sealed class PinnedValueStream(EntryReader reader, CacheKey key, EntryInfo info, int valueOffset)
+    : ValueStream(info.Length - valueOffset)
+{
+    /// <summary>
+    /// The maximum number of bytes per read while the value is not pinned. Such a read holds a store lock.
+    /// </summary>
+    private const int MaxUnpinnedReadBytes = 64 << 10;
+
+    private readonly Lock _lock = new();
+    private EntryPin? _pin;
+    private int _segmentIndex;
+    private long _segmentOffset; // The total length of the pinned segments before the current segment, in bytes.
+    private bool _isClosed;
+
+    /// <summary>The pin that prevents the value's memory from being freed. Disposing the stream releases it.</summary>
+    public EntryPin? Pin
+    {
+        init => _pin = value;
+    }
+
+    /// <summary>
+    /// This stream's node in the list of pinned streams that <see cref="LargeValueReader"/> maintains, or null if the
+    /// stream is not listed.
+    /// </summary>
+    public LinkedListNode<PinnedValueStream>? ListNode { get; set; }
+
+    /// <summary>The timestamp at which the stream was added to that list.</summary>
+    public long PinnedAt { get; set; }
+
+    /// <summary>A callback that is invoked once, when the stream is disposed.</summary>
+    public Action<PinnedValueStream>? Closed { get; set; }
+
+    /// <summary>
+    /// Releases the pin early. The stream continues to read from the store for as long as the entry is unchanged.
+    /// </summary>
+    public void Unpin()
+    {
+        lock (_lock)
+        {
+            _pin?.Dispose();
+            _pin = null;
+        }
+    }
+
+    protected override ValueTask<int> ReadNextAsync(Memory<byte> destination, CancellationToken cancellationToken)
+    {
+        // Hold the lock while copying, because a disconnecting client can dispose the stream and unpin the memory from
+        // another thread.
+        lock (_lock)
+        {
+            ObjectDisposedException.ThrowIf(_isClosed, this);
+            return new(_pin is null ? ReadUnpinned(destination.Span) : ReadPinned(_pin, destination));
+        }
+    }
+
+    protected override void Dispose(bool disposing)
+    {
+        bool isFirst;
+        lock (_lock)
+        {
+            isFirst = !_isClosed;
+            _isClosed = true;
+            Unpin();
+        }
+
+        if (isFirst) Closed?.Invoke(this);
+        base.Dispose(disposing);
+    }
+
+    private int ReadPinned(EntryPin pin, Memory<byte> destination)
+    {
+        long offset = valueOffset + Position;
+        while (offset - _segmentOffset >= pin.Segments[_segmentIndex].Length)
+        {
+            _segmentOffset += pin.Segments[_segmentIndex++].Length;
+        }
+
+        ReadOnlyMemory<byte> next = pin.Segments[_segmentIndex][(int)(offset - _segmentOffset)..];
+        int count = Math.Min(next.Length, destination.Length);
+        next[..count].CopyTo(destination);
+        return count;
+    }
+
+    private int ReadUnpinned(Span<byte> destination)
+    {
+        destination = destination[..Math.Min(destination.Length, MaxUnpinnedReadBytes)];
+        return reader.TryReadRange(key, info.Version, valueOffset + Position, destination)
+            ? destination.Length
+            : throw new IOException("The value was replaced before it had been read completely.");
+    }
+}

@@ -1,0 +1,161 @@
+using System.Collections.Concurrent;
+using Pinyon.Context;
+using Pinyon.Operations;
+using Pinyon.Requests;
+using Pinyon.Values;
+using Pinyon.Views;
+
+namespace Pinyon.Loading;
+
+/// <summary>
+/// Runs this node's loader for a key whose owner has no loader. The owner grants a load lease to one caller in the
+/// cluster (see <see cref="LoadLeaseTable"/>), so the key is still loaded once. While this node is not connected to its
+/// cluster, its own callers share a load, whose result is not stored.
+/// </summary>
+internal sealed class LeasedLoadRunner(
+    RequestRouter router, LoadLeaseRequester leases, StartGate startGate, NodeContext node)
+{
+    // The loads without a lease. Nobody joins a load of an earlier outage, which may precede an acknowledged write.
+    private readonly ConcurrentDictionary<(CacheKey Key, long Outage), Task<LoadOutcome>> _disconnectedLoads = new();
+
+    public static ItemOutcome ToOutcome(LoadOutcome outcome) =>
+        FailureMapper.ResolveStatus(new ItemOutcome(PeerResultMapper.ToResult(outcome)));
+
+    /// <summary>
+    /// Loads a key for the lease's <see cref="LoadLeaseHandle.ReadThrough"/> request. The load continues if the request
+    /// stops waiting, because other callers may be waiting for it.
+    /// </summary>
+    /// <returns>The load's outcome, or null if the key's owner has an entry now, which the caller must read.</returns>
+    public async Task<ItemOutcome?> LoadAsync(LoadLeaseHandle lease, CancellationToken cancellationToken)
+    {
+        Deadline deadline = lease.ReadThrough!.Deadline;
+        var loadDeadline = new TaskCompletionSource<Deadline>();
+        Task<ItemOutcome?> load = WaitOrLoadAsync(lease, StartLoadAsync, cancellationToken);
+        await load.CompletesWithinAsync(deadline.Remaining, node.TimeProvider, cancellationToken);
+        if (loadDeadline.Task.IsCompleted)
+        {
+            await load.CompletesWithinAsync((await loadDeadline.Task).Remaining, node.TimeProvider, cancellationToken);
+        }
+
+        return load.IsCompleted ? await load : ToOutcome(LoadOutcome.TimedOut);
+
+        Task<LoadOutcome> StartLoadAsync()
+        {
+            // The caller may have waited for another caller's private result, so its load gets a whole timeout.
+            Deadline own = lease.HasPreviousLoadFailed ? deadline : router.CreateDeadline();
+            loadDeadline.SetResult(own);
+            return LoadAndStoreAsync(lease, own.WaitTimeout, LoadPurpose.Read);
+        }
+    }
+
+    /// <summary>Reloads a key, unless another caller is loading it or has replaced its entry.</summary>
+    public async Task RefreshAsync(LoadLeaseHandle lease)
+    {
+        try
+        {
+            if (!await leases.AcquireAsync(lease, static _ => new(false), node.Tasks.Stopping)) return;
+            await LoadAndStoreAsync(lease, router.CreateDeadline().Remaining, LoadPurpose.Refresh);
+        }
+        catch (CacheException)
+        {
+            // The owner is busy or unreachable. A later read starts the refresh again.
+        }
+        finally
+        {
+            lease.Batch?.Pause();
+        }
+    }
+
+    private async Task<ItemOutcome?> WaitOrLoadAsync(
+        LoadLeaseHandle lease, Func<Task<LoadOutcome>> load, CancellationToken cancellationToken)
+    {
+        Deadline deadline = lease.ReadThrough!.Deadline;
+        bool isCached = false;
+        try
+        {
+            if (deadline.Remaining == TimeSpan.Zero) return ToOutcome(LoadOutcome.TimedOut);
+            if (!startGate.IsOpen) return ToOutcome(await ShareLoadAsync(lease, load));
+            if (await leases.AcquireAsync(lease, ShouldRetryAsync, cancellationToken)) return ToOutcome(await load());
+            return isCached ? null : ToOutcome(LoadOutcome.TimedOut);
+        }
+        catch (CacheException) when (!startGate.IsOpen)
+        {
+            return ToOutcome(await ShareLoadAsync(lease, load));
+        }
+        catch (CacheException exception)
+        {
+            // A connected client shares no load without a lease, which may precede an acknowledged write.
+            bool isCutOff = node.IsClient && exception.Failure is CacheFailure.OwnerUnreachable;
+            return isCutOff ? ToOutcome(await load()) : new ItemOutcome(default, exception);
+        }
+        finally
+        {
+            lease.Batch?.Pause();
+        }
+
+        // The request for a single key waits until the deadline, but that for a batch can return earlier.
+        ValueTask<bool> ShouldRetryAsync(bool hasEntry)
+        {
+            isCached = hasEntry;
+            return new(!hasEntry && lease.Batch is not null && deadline.Remaining > TimeSpan.Zero);
+        }
+    }
+
+    // Joins or starts the key's load while this node is not connected to its cluster.
+    private async Task<LoadOutcome> ShareLoadAsync(LoadLeaseHandle lease, Func<Task<LoadOutcome>> load)
+    {
+        (CacheKey, long) id = (lease.Key, startGate.OpenCount);
+        var own = new TaskCompletionSource<LoadOutcome>(TaskCreationOptions.RunContinuationsAsynchronously);
+        Task<LoadOutcome> running = _disconnectedLoads.GetOrAdd(id, own.Task);
+        if (running != own.Task)
+        {
+            lease.Batch?.Pause();
+            LoadOutcome shared = await running;
+            return shared.CacheStatus.Kind is CacheStatusKind.Private ? await load() : shared;
+        }
+
+        LoadOutcome outcome = LoadOutcome.TimedOut;
+        try
+        {
+            outcome = await load();
+            return outcome;
+        }
+        finally
+        {
+            _disconnectedLoads.TryRemove(id, out _);
+            own.SetResult(outcome);
+        }
+    }
+
+    // Runs the loader, renews the lease meanwhile, and delivers the result to the owner.
+    private async Task<LoadOutcome> LoadAndStoreAsync(LoadLeaseHandle lease, TimeSpan timeout, LoadPurpose purpose)
+    {
+        Task<LoadResult> load = InvokeAsync(new LoaderRequest(lease.Key, timeout, purpose), lease.Batch);
+        LoadResult result = await leases.RenewUntilCompletedAsync(
+            lease, load, onSuperseded: null, CancellationToken.None);
+        if (result.IsFailure)
+        {
+            await leases.FailAsync(lease);
+            return LoadOutcome.FromFailure(result);
+        }
+
+        // Only an owner's loader can revalidate an entry.
+        var entry = new LoadedEntry(result with { Validator = null }, router.LocalGroup.Expiration);
+        await leases.DeliverAsync(lease, entry);
+        return entry.ToOutcome(lease.Token);
+    }
+
+    private async Task<LoadResult> InvokeAsync(LoaderRequest request, BatchMember? batch) => batch is null
+        ? (await InvokeManyAsync([request], CancellationToken.None))[0]
+        : await batch.SubmitAsync(BatchStepKind.Factory, InvokeManyAsync, request, CancellationToken.None);
+
+    private async ValueTask<LoadResult[]> InvokeManyAsync(LoaderRequest[] requests, CancellationToken cancellationToken)
+    {
+        cancellationToken.ThrowIfCancellationRequested();
+        CacheKey[] keys = Array.ConvertAll(requests, static request => request.Key);
+        TimeSpan timeout = requests.Max(static request => request.Timeout);
+        return await router.LocalGroup.Loader!.InvokeAsync(keys, timeout, requests[0].Purpose);
+    }
+
+    private sealed record LoaderRequest(CacheKey Key, TimeSpan Timeout, LoadPurpose Purpose);
+}

@@ -1,0 +1,170 @@
+using System.Text;
+using Pinyon.Entries;
+using Pinyon.Store;
+using Pinyon.Values;
+
+namespace Pinyon.Loading;
+
+/// <summary>
+/// Stores the results of loads in a group's store, applying expiration, refresh, negative caching and stale-if-error.
+/// All methods except <see cref="LookupStale"/> and <see cref="IsRefreshDue"/> require the key's lock.
+/// </summary>
+internal sealed class LoadResultStore(
+    EntryReader reader, EntryWriter writer, ExpirationPolicy times, HybridClock clock, MonotonicTime time)
+{
+    /// <summary>
+    /// Returns whether another member may have writes of a slot that this node lacks: the owner for which this node is
+    /// the fallback node, or a replica that has taken the slot over unnoticed.
+    /// </summary>
+    public required Func<int, bool> MayMissWrites { get; init; }
+
+    /// <summary>Returns a new version that is higher than all versions issued so far.</summary>
+    public ulong NextVersion() => clock.Next();
+
+    /// <summary>
+    /// Returns the cached value or cached "not found" result for <paramref name="key"/>, or null if the key must be
+    /// loaded.
+    /// </summary>
+    public LoadOutcome? Lookup(in CacheKey key)
+    {
+        var buffer = new EntryBuffer(int.MaxValue);
+        reader.Read(key, ref buffer, out EntryHeader entry);
+        reader.ApplyStaleIfError(key.Hash, ref entry);
+        return entry.State switch
+        {
+            EntryState.Found => ToOutcome(entry, buffer),
+            EntryState.NegativeHit => LoadOutcome.NotFound,
+            _ => null,
+        };
+    }
+
+    /// <summary>
+    /// Returns the value to serve when a load fails or times out, including an expired value within its stale-if-error
+    /// period. Returns null if there is none.
+    /// </summary>
+    public LoadOutcome? LookupStale(in CacheKey key)
+    {
+        var buffer = new EntryBuffer(int.MaxValue);
+        reader.Read(key, ref buffer, out EntryHeader entry);
+        if (entry.State is EntryState.Found) return ToOutcome(entry, buffer);
+        if (!entry.CacheStatus.IsStale) return null;
+        CacheStatus status = entry.CacheStatus with { Kind = CacheStatusKind.StaleAfterLoad };
+        return ToOutcome(entry, buffer) with { CacheStatus = status };
+    }
+
+    /// <summary>
+    /// Returns whether <paramref name="key"/> has an entry that is stale, or old enough for a background refresh.
+    /// </summary>
+    public bool IsRefreshDue(in CacheKey key) =>
+        reader.Peek(key) is { IsRefreshDue: true } or { State: EntryState.Stale };
+
+    /// <summary>Returns whether any entries were invalidated in bulk after a load got its version.</summary>
+    public bool MayBeInvalidated(ulong version) => reader.MayBeSuperseded(version);
+
+    /// <summary>
+    /// Returns whether a clear, or a removal by tag or prefix, has invalidated the result of the load that started at
+    /// <paramref name="version"/>.
+    /// </summary>
+    public bool IsInvalidated(in CacheKey key, ulong version, LoadResult result) =>
+        reader.MayBeSuperseded(version) && reader.IsSuperseded(version, key, TagList.Encode(result.Tags));
+
+    /// <summary>Returns the <see cref="LoadResult.Validator"/> of the key's entry, even if it has expired.</summary>
+    public string? GetValidator(in CacheKey key)
+    {
+        var buffer = new EntryBuffer(maxLength: 0);
+        reader.Peek(key, ref buffer, out EntryHeader entry);
+        return GetValidator(entry, buffer);
+    }
+
+    /// <summary>
+    /// Completes a "not modified" result with the cached value. Returns null if the key no longer has an entry with
+    /// <paramref name="validator"/>.
+    /// </summary>
+    public LoadResult? Revalidate(in CacheKey key, string validator, LoadResult notModified)
+    {
+        var buffer = new EntryBuffer(int.MaxValue);
+        reader.Peek(key, ref buffer, out EntryHeader entry);
+        if (GetValidator(entry, buffer) != validator) return null;
+        return notModified.WithValue(buffer.Value) with
+        {
+            Validator = notModified.Validator ?? validator,
+            Flags = entry.Flags,
+            ContentType = buffer.ContentType,
+            Tags = buffer.Prefix.Tags.IsEmpty
+                ? []
+                : [.. TagList.Decode(buffer.Prefix.Tags).Select(static tag => Encoding.UTF8.GetString(tag.Span))],
+        };
+    }
+
+    /// <summary>
+    /// Stores the result of a load. If the load failed, falls back to the old entry where the group allows
+    /// stale-if-error.
+    /// </summary>
+    /// <param name="key">The key that was loaded.</param>
+    /// <param name="version">The version that was issued when the load started.</param>
+    /// <param name="result">The loader's result.</param>
+    /// <param name="shouldStore">
+    /// False if the load was detached, for example by a write, so that the result must not be stored.
+    /// </param>
+    /// <returns>The outcome for the waiting callers.</returns>
+    public LoadOutcome StoreResult(in CacheKey key, ulong version, LoadResult result, bool shouldStore)
+    {
+        if (result.IsFailure) return LookupStale(key) ?? LoadOutcome.FromFailure(result);
+
+        var entry = new LoadedEntry(result, times);
+        if (!shouldStore) return entry.ToOutcome(version);
+
+        if (entry.IsStorable) WriteIfNewer(key, version, entry, result.Validator);
+        else RemoveSuperseded(key, version);
+        return entry.ToOutcome(version);
+    }
+
+    /// <summary>
+    /// Removes the key's older entry when a load's result is not stored, for example because it is not cacheable. The
+    /// old value is known to be out of date and must not be served any more.
+    /// </summary>
+    /// <returns>True if the key had an older entry.</returns>
+    public bool RemoveSuperseded(in CacheKey key, ulong version) =>
+        writer.Remove(key, new WriteOptions(version, When: Condition.IfNewer)).Status is WriteStatus.Removed;
+
+    private static string? GetValidator(in EntryHeader entry, in EntryBuffer buffer) =>
+        entry.State is EntryState.Absent || buffer.Prefix.Validator.IsEmpty
+            ? null
+            : Encoding.ASCII.GetString(buffer.Prefix.Validator);
+
+    private static LoadOutcome ToOutcome(in EntryHeader entry, in EntryBuffer buffer) =>
+        new(LoadStatus.Found, buffer.Value, entry.Flags, entry.Version, entry.TimeToLive, buffer.ContentType)
+        {
+            Type = entry.Type,
+            CacheStatus = entry.CacheStatus,
+            IsRefreshDue = entry.IsRefreshDue,
+        };
+
+    private void WriteIfNewer(in CacheKey key, ulong version, LoadedEntry entry, string? validator)
+    {
+        ReloadTimes reload = entry.Reload.GetTimes(entry.TimeToLive, time.Now);
+        var prefix = new EntryPrefix
+        {
+            IsNegative = entry.IsNegative,
+            IsProvisional = WouldBeProvisional(key),
+            RefreshAt = reload.RefreshAt,
+            ExpiresAt = reload.ExpiresAt,
+            Validator = validator is null ? [] : Encoding.ASCII.GetBytes(validator),
+            ContentType = ContentTypeCodec.Encode(entry.Value.ContentType),
+            Tags = TagList.Encode(entry.Value.Tags!),
+        };
+        var options =
+            new WriteOptions(version, entry.Value.Flags, reload.RemoveAt, entry.TimeToIdle, When: Condition.IfNewer);
+        WriteStatus status = writer.Write(key, prefix, entry.Value.Bytes.Span, options, time.Now).Status;
+        if (status is WriteStatus.TooLarge or WriteStatus.OutOfMemory) RemoveSuperseded(key, version);
+    }
+
+    /// <summary>
+    /// Returns whether an entry loaded now must be marked as provisional, which lets another owner's write replace it
+    /// later regardless of versions. That applies only if this node has seen no write or removal of the key. After one,
+    /// preferring the other owner's entry could bring back the old value.
+    /// </summary>
+    public bool WouldBeProvisional(in CacheKey key) => MayMissWrites(key.Slot)
+        && (reader.Peek(key) is { State: EntryState.Absent, Version: > 0 } or { IsProvisional: true }
+            || writer.HasNoEntryOrTombstone(key));
+}

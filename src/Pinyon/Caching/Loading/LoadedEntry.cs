@@ -1,0 +1,61 @@
+using Pinyon.Entries;
+using Pinyon.Values;
+
+namespace Pinyon.Loading;
+
+/// <summary>
+/// The entry for the result of a successful load, with the group's defaults applied: a value, or a negative cache entry
+/// if the origin has no value.
+/// </summary>
+internal sealed class LoadedEntry
+{
+    private readonly CacheStatus _cacheStatus;
+
+    public LoadedEntry(LoadResult result, ExpirationPolicy times)
+    {
+        _cacheStatus = result.CacheStatus;
+        IsNegative = result.Status is LoadStatus.NotFound;
+        long timeToLive = TimeMath.ToMilliseconds(result.TimeToLive);
+        if (IsNegative)
+        {
+            Value = new CacheValue { Tags = result.Tags };
+            TimeToLive = times.GetNotFoundTimeToLive(timeToLive);
+            IsStorable = result.IsStorable && TimeToLive != 0;
+            return;
+        }
+
+        bool isExpired = result.TimeToLive == TimeSpan.Zero;
+        long staleIfError = result.StaleIfError is { } own ? TimeMath.ToMilliseconds(own) : times.StaleIfError;
+        long retention = staleIfError + (result.Validator is null ? 0 : ExpirationPolicy.RevalidationPeriod);
+        Value = new CacheValue(result.Bytes, result.Flags) { ContentType = result.ContentType, Tags = result.Tags };
+
+        // Callers are told that an expired value has one millisecond left, because zero would mean "never expires".
+        TimeToLive = isExpired ? 1 : times.GetTimeToLive(timeToLive);
+        TimeToIdle = times.GetTimeToIdle(TimeMath.ToMilliseconds(result.TimeToIdle));
+        Reload = new ReloadPolicy(times.GetRefreshAfter(), retention, isExpired);
+        IsStorable = result.IsStorable && (!isExpired || retention != 0);
+    }
+
+    /// <summary>The entry's bytes, flags, content type and tags.</summary>
+    public CacheValue Value { get; }
+
+    public bool IsNegative { get; }
+
+    public bool IsStorable { get; }
+
+    /// <summary>The time to live in milliseconds, or 0 for no limit.</summary>
+    public long TimeToLive { get; }
+
+    /// <summary>The time to idle in milliseconds, or 0 for no limit.</summary>
+    public long TimeToIdle { get; }
+
+    public ReloadPolicy Reload { get; }
+
+    /// <summary>Returns the outcome for the callers that waited for the load.</summary>
+    public LoadOutcome ToOutcome(ulong version) => IsNegative
+        ? LoadOutcome.NotFound with { CacheStatus = _cacheStatus }
+        : new LoadOutcome(LoadStatus.Found, Value.Bytes, Value.Flags, version, TimeToLive, Value.ContentType)
+        {
+            CacheStatus = _cacheStatus,
+        };
+}

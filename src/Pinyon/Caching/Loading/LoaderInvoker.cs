@@ -1,0 +1,142 @@
+using Pinyon.Diagnostics;
+using Pinyon.Values;
+
+namespace Pinyon.Loading;
+
+/// <summary>
+/// Invokes a group's user-supplied loader on the loader threads, and converts exceptions and invalid results into
+/// failed <see cref="LoadResult"/> values.
+/// </summary>
+internal sealed class LoaderInvoker(
+    GroupOptions options, RequestLog log, LoadFailureLog failures, BackgroundTasks tasks)
+{
+    private readonly LoadContext _loadContext = new(options.ShortName, isRefresh: false);
+    private readonly LoadContext _refreshContext = new(options.ShortName, isRefresh: true);
+
+    /// <summary>The scheduler on which the loader, its continuations and its cancellation callbacks run.</summary>
+    /// <remarks>Each load can need two threads: one for the loader, and one for its cancellation.</remarks>
+    public TaskScheduler Scheduler { get; } =
+        options.LoadScheduler ?? new DedicatedThreadScheduler("Pinyon loads", 2 * options.MaxConcurrentLoads);
+
+    /// <summary>Whether the group has a batch loader, which can load several keys in one call.</summary>
+    public bool SupportsBatches => options.BatchLoader is not null;
+
+    public TimeSpan Timeout => options.LoadTimeout;
+
+    /// <summary>The owner of the tasks that complete a load.</summary>
+    public BackgroundTasks Tasks => tasks;
+
+    /// <summary>
+    /// Starts the loader for the keys of <paramref name="flights"/> on a loader thread. Never throws.
+    /// </summary>
+    /// <returns>
+    /// An outer task that completes when the loader no longer occupies that thread, because it has returned or is
+    /// awaiting. The inner task provides one result per key, in the same order.
+    /// </returns>
+    public Task<Task<LoadResult[]>> StartAsync(
+        IReadOnlyList<Flight> flights, bool isRefresh, CancellationToken cancellationToken)
+    {
+        LoadContext context = isRefresh ? _refreshContext : _loadContext;
+        if (flights is [{ Validator: { } validator }]) context = context with { Validator = validator };
+        try
+        {
+            return Task.Factory.StartNew(
+                () => InvokeAsync(flights, context, cancellationToken),
+                CancellationToken.None,
+                TaskCreationOptions.DenyChildAttach | TaskCreationOptions.LongRunning,
+                Scheduler);
+        }
+        catch (TaskSchedulerException exception)
+        {
+            return Task.FromResult(Task.FromResult(FailAll(flights, ExceptionText.GetMessage(exception))));
+        }
+    }
+
+    /// <summary>
+    /// Cancels a loader invocation on a loader thread without waiting, because the user's cancellation callbacks can
+    /// throw or block.
+    /// </summary>
+    public void Cancel(CancellationTokenSource cancellation) => tasks.Observe(Task.Factory.StartNew(
+        () =>
+        {
+            try
+            {
+                cancellation.Cancel();
+            }
+            catch (Exception)
+            {
+                // Ignore exceptions from the loader's cancellation callbacks, because no caller is waiting for this
+                // load any more.
+            }
+        },
+        CancellationToken.None,
+        TaskCreationOptions.DenyChildAttach,
+        Scheduler));
+
+    private async Task<LoadResult[]> InvokeAsync(
+        IReadOnlyList<Flight> flights, LoadContext context, CancellationToken cancellationToken)
+    {
+        LoadResult[] results;
+        Exception? error = null;
+        try
+        {
+            // Do not call the loader if the load was cancelled while it was waiting for a thread.
+            cancellationToken.ThrowIfCancellationRequested();
+            if (log.IsEnabled)
+            {
+                foreach (Flight flight in flights) log.LogLoad(options.Name, flight.Key.Bytes.Span);
+            }
+
+            results = options.Loader is { } loader && (flights.Count == 1 || !SupportsBatches)
+                ? [Validate(await loader(flights[0].Key, context, cancellationToken), context)]
+                : ValidateBatch(
+                    flights,
+                    context,
+                    await options.BatchLoader!([.. flights.Select(flight => flight.Key)], context, cancellationToken));
+        }
+        catch (Exception exception)
+        {
+            error = exception;
+            results = FailAll(flights, ExceptionText.GetMessage(exception));
+        }
+
+        // Do not log the failure of a cancelled load, which is normally caused by the cancellation.
+        LoadResult? failure = Array.Find(results, static result => result.Status is LoadStatus.Failed);
+        if (failure is not null && !cancellationToken.IsCancellationRequested) failures.Record(failure.Message, error);
+        return results;
+    }
+
+    // Validates a batch loader's results, and enumerates its list only once. The list is user code, so its Count can
+    // differ from the number of items that it yields.
+    private static LoadResult[] ValidateBatch(
+        IReadOnlyList<Flight> flights, LoadContext context, IReadOnlyList<LoadResult>? returned)
+    {
+        LoadResult[] results = [.. (returned ?? []).Take(flights.Count + 1).Select(each => Validate(each, context))];
+        return results.Length == flights.Count && returned!.Count == flights.Count
+            ? results
+            : FailAll(flights, $"The loader returned {returned?.Count ?? 0} results for {flights.Count} keys.");
+    }
+
+    // Validates a loader's result and returns a failure if it is invalid. The tag list is copied first, so that the
+    // user cannot modify it after validation.
+    private static LoadResult Validate(LoadResult? result, LoadContext context)
+    {
+        if (result is null) return LoadResult.Failed("The loader returned null.");
+        if (result.Status is LoadStatus.NotModified && context.Validator is null)
+        {
+            return LoadResult.Failed("The loader returned NotModified, although its context had no validator.");
+        }
+
+        if (result.Tags is { } tags) result = result with { Tags = [.. tags] };
+        return LoadResultValidator.Validate(result) is { } error ? LoadResult.Failed(error) : result;
+    }
+
+    /// <summary>
+    /// Returns one failed result with <paramref name="message"/> for each load in <paramref name="flights"/>.
+    /// </summary>
+    public static LoadResult[] FailAll(IReadOnlyList<Flight> flights, string message)
+    {
+        var failed = LoadResult.Failed(message);
+        return [.. flights.Select(_ => failed)];
+    }
+}

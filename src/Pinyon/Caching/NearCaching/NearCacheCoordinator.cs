@@ -1,0 +1,329 @@
+using System.Runtime.InteropServices;
+using Pinyon.Analysis;
+using Pinyon.Context;
+using Pinyon.Entries;
+using Pinyon.Messages;
+using Pinyon.Operations;
+using Pinyon.Placement;
+using Pinyon.ReadLeases;
+using Pinyon.Store;
+using Pinyon.Views;
+
+namespace Pinyon.NearCaching;
+
+/// <summary>
+/// Coordinates near caching for one group. This node has two roles: it caches hot entries that other members own, and
+/// it allows other members to cache its own entries and invalidates their copies.
+/// </summary>
+internal sealed class NearCacheCoordinator : IAsyncDisposable
+{
+    /// <summary>The fraction of the group's memory that is guaranteed to the near cache.</summary>
+    public const double CacheFraction = 1.0 / CacheMemoryDivisor;
+
+    private const int CacheMemoryDivisor = 8;
+
+    /// <summary>The table that tracks which members cache this node's keys gets 1/64 of the group's memory.</summary>
+    private const int TableMemoryDivisor = 64;
+
+    private readonly ViewPublisher _views;
+    private readonly NodeContext _node;
+    private readonly BudgetShare _share;
+    private readonly TrackingTable _table;
+    private readonly HotKeyTracker _hotKeys;
+    private readonly GroupAnalyzer _analyzer;
+    private readonly KeyChangeCounters _changeCounters;
+    private readonly StripedCounter _granted = new();
+
+    /// <summary>Creates the group's near cache, tracking table and invalidator.</summary>
+    /// <param name="group">The group's name.</param>
+    /// <param name="share">
+    /// The group's share of the node's memory, which includes the near cache and the tracking table.
+    /// </param>
+    /// <param name="hotKeys">The set of this node's hot keys, which other members may cache.</param>
+    /// <param name="keyLocks">The locks under which the group's keys are written.</param>
+    /// <param name="watermarks">The group's invalidation watermarks.</param>
+    /// <param name="analyzer">Counts the hits in the near cache.</param>
+    /// <param name="views">The source of the current cluster view.</param>
+    /// <param name="node">The node's shared clocks and counters.</param>
+    public NearCacheCoordinator(
+        string group,
+        BudgetShare share,
+        HotKeyTracker hotKeys,
+        KeyLockTable keyLocks,
+        InvalidationWatermarks watermarks,
+        GroupAnalyzer analyzer,
+        ViewPublisher views,
+        NodeContext node)
+    {
+        _views = views;
+        _node = node;
+        _hotKeys = hotKeys;
+        _analyzer = analyzer;
+        _changeCounters = new KeyChangeCounters(watermarks);
+        _share = share;
+        _table = new TrackingTable(GetTableBudget(share.PlannedBytes), keyLocks);
+        Removals = new RemovalFilter(watermarks, node.Time);
+        Cache = new NearCache(share, CacheFraction, Removals)
+        {
+            OwnerChanges = views.OwnerChanges,
+            SlotInvalidations = _changeCounters.Slots,
+        };
+        Invalidator = new NearCacheInvalidator(group, _table, _changeCounters, views, node);
+    }
+
+    /// <summary>The local cache of entries that other members own.</summary>
+    public NearCache Cache { get; }
+
+    /// <summary>Decides which of this node's cached copies a removal by tag or prefix affects.</summary>
+    public RemovalFilter Removals { get; }
+
+    /// <summary>The keys that an L1 cache has served, and that have not been reported to their owners yet.</summary>
+    public L1HitQueue L1Hits { get; } = new();
+
+    /// <summary>Invalidates this node's entries in other members' near caches.</summary>
+    public NearCacheInvalidator Invalidator { get; }
+
+    public NearCacheStatistics Statistics =>
+        Cache.Statistics with { Granted = _granted.Value, Invalidations = Invalidator.Invalidations.Value };
+
+    /// <summary>Returns the bytes of a memory budget that are reserved for the <see cref="TrackingTable"/>.</summary>
+    public static long GetTableBudget(long budget) => budget / TableMemoryDivisor;
+
+    /// <summary>
+    /// Returns whether a group's memory budget is large enough for a near cache, whose share must be at least the
+    /// minimum size of a store in <paramref name="memory"/>.
+    /// </summary>
+    public static bool IsLargeEnough(long budget, SharedBudget memory) =>
+        budget / CacheMemoryDivisor >= memory.MinShareBytes;
+
+    // The following methods cache entries that other members own: they read, request, store and invalidate them.
+
+    /// <summary>
+    /// Reads a key from the near cache. Succeeds only if the entry is cached and this node holds a valid read lease
+    /// from <paramref name="owner"/>.
+    /// </summary>
+    public bool TryRead(MemberLink owner, scoped KeySpan key, ref EntryBuffer buffer, out EntryHeader entry)
+    {
+        // Read the time once, and check both the lease and the entry against it. Even if the process is paused after
+        // this line, the returned value was valid at this moment, which is within the caller's request.
+        long now = _node.Time.Now;
+        entry = default;
+        bool isFound = owner.HeldLeases.GetValidLease(now) is { } lease
+            && Cache.TryRead(key, lease, now, _node.GetEntryTime(now), ref buffer, out entry);
+        if (isFound) _analyzer.RecordCopyHit(key.Bytes);
+        return isFound;
+    }
+
+    /// <summary>Reads a key from the near cache, and returns the entry as its owner would.</summary>
+    public bool TryRead(MemberLink owner, in CacheKey key, out PeerResult cached)
+    {
+        var buffer = new EntryBuffer(int.MaxValue);
+        bool isFound = TryRead(owner, key, ref buffer, out EntryHeader entry);
+        PeerResult read = isFound ? PeerResultMapper.ToResult(entry, buffer.ContentType, buffer.Value) : default;
+        cached = read with { NearCacheMilliseconds = 0 };
+        return isFound;
+    }
+
+    /// <summary>
+    /// Adds the fields to a get's header that ask the owner for permission to cache the results, and for a new read
+    /// lease if one is due. Call this method just before sending, because lease and entry lifetimes are measured from
+    /// now.
+    /// </summary>
+    public NearCacheRequest PrepareRequest(ClusterView view, MemberLink owner, ref PeerHeader header)
+    {
+        if (header.IsRedirected || !_views.LocalState.HasLocalCache) return default;
+        long now = _node.Time.Now;
+        header = header with
+        {
+            Sender = _node.IsClient ? "" : view.Self.Name, // The connection identifies a client.
+            UsesNearCache = true,
+            RequestsLease = owner.HeldLeases.ShouldRequestLease(now),
+        };
+        return new NearCacheRequest(now, _node.GetEntryTime(now), Cache.LastInvalidation)
+        {
+            LastOwnerChange = _views.OwnerChanges.Sequence,
+            LastSlotInvalidation = _changeCounters.Slots.Sequence,
+        };
+    }
+
+    /// <summary>
+    /// Creates the change token for an object in an L1 cache. Call this method before reading the cluster view, so that
+    /// the token detects any later change of the key's owner.
+    /// </summary>
+    public EntryChangeToken CreateChangeToken(in CacheKey key)
+    {
+        AllocateSlotTables();
+        return new EntryChangeToken(key, _changeCounters, Removals, L1Hits, _views);
+    }
+
+    /// <inheritdoc cref="TrackingTable.IsWriteInProgress"/>
+    public bool IsWriteInProgress(in CacheKey key) => _table.IsWriteInProgress(key.Hash);
+
+    /// <summary>
+    /// Applies the read lease in an owner's reply, and stores in the near cache the entries that the owner allows this
+    /// node to cache.
+    /// </summary>
+    /// <returns>
+    /// The read lease if the request came from an in-process object cache (L1), which may then keep the entry itself;
+    /// otherwise null.
+    /// </returns>
+    public HeldLease? ProcessReply(in NearCacheRequest sent, MemberLink owner, PeerRequest request, PeerReply reply)
+    {
+        if (sent.SentAt == 0 || reply.LeaseId == 0) return null;
+
+        long now = _node.Time.Now;
+        var grant = new ReadLeaseGrant(reply.LeaseId, reply.LeaseMilliseconds);
+        if (owner.HeldLeases.ApplyGrant(grant, sent.SentAt, now) is not { } lease) return null;
+        if (request.Items is [{ IsForL1: true }, ..])
+        {
+            lease.MarkUsed(now);
+            return lease;
+        }
+
+        for (int i = 0; i < reply.Results.Length; i++)
+        {
+            if (reply.Results[i] is { Status: PeerStatus.Found, NearCacheMilliseconds: > 0 } result)
+            {
+                AddToCache(request.Items[i].Key, result, sent, lease, now);
+            }
+        }
+
+        return null;
+    }
+
+    /// <summary>
+    /// Handles an invalidation from an owner: invalidates the listed keys or slots in the near cache and in L1,
+    /// including replies that are still in flight.
+    /// </summary>
+    public void Invalidate(PeerItem[] items)
+    {
+        if (items is [{ Detail: SlotInvalidation invalidation }])
+        {
+            _changeCounters.Slots.Record(invalidation.Slots);
+            return;
+        }
+
+        _changeCounters.Increment(items);
+        for (int i = 0; i < items.Length; i++) Cache.Invalidate(items[i].Key.StoreKey, _node.Time.Now);
+    }
+
+    /// <summary>
+    /// Prepares for a clear, or a removal by tag or prefix: invalidates all cached copies of the members to which the
+    /// operation was not announced. Apply the operation before disposing the returned scope.
+    /// </summary>
+    public ValueTask<NearCacheWriteScope> BeginBroadcastWriteAsync(PeerItem[] items)
+    {
+        if (items is [{ Detail: InvalidationRound { Announcement: { } announcement } }]
+            && _node.Clock.Now <= announcement.ValidUntil
+            && announcement.Includes(StableHash.OfName(_views.Current.Self.Name)))
+        {
+            return Invalidator.BeginRemovalAsync(_views.ReadLeases.GetUninformedHolders(announcement));
+        }
+
+        // Also invalidate this node's copies of other members' entries, because an owner that is down cannot.
+        _changeCounters.Slots.Record(SlotSet.All);
+        return Invalidator.BeginSlotWriteAsync(SlotSet.All);
+    }
+
+    // The following methods concern this node's own keys: they allow other members to cache them, and list those
+    // members.
+
+    /// <summary>
+    /// Decides whether the member that holds <paramref name="lease"/> may cache <paramref name="key"/> and, if so,
+    /// records that the member must be notified of writes. Call this method before reading the value from the store.
+    /// </summary>
+    /// <remarks>
+    /// A key may be cached only while its reads outweigh the cost of its writes (see <see cref="TrackingTable"/>). A
+    /// read for an in-process object cache (<paramref name="isForL1"/>) counts twice, so that after a write each member
+    /// can cache the entry again with its first read.
+    /// </remarks>
+    public bool TryGrant(GrantedLease lease, in CacheKey key, bool isForL1)
+    {
+        long now = _node.Time.Now;
+        bool isHot = isForL1 || _hotKeys.Contains(key.Hash);
+        bool isGranted = lease.GetGrantableNumber(now) != 0
+            && _table.TryGrant(key.Hash, key.Slot, lease.HolderBit, isHot, now, isForL1 ? 2 : 1);
+        if (isGranted) _granted.Add(1);
+        return isGranted;
+    }
+
+    /// <summary>Returns false if <see cref="TryGrant"/> would refuse a near-cache copy. Records nothing.</summary>
+    public bool MayGrant(GrantedLease lease, ulong keyHash) => _hotKeys.Contains(keyHash)
+        || (_table.Count > 0 && (_table.GetHolders(keyHash, _node.Time.Now) & lease.HolderBit) != 0);
+
+    /// <inheritdoc cref="TrackingTable.ExtendGrant"/>
+    public long ExtendGrant(GrantedLease lease, in CacheKey key, long lifetime) =>
+        _table.ExtendGrant(key.Hash, lease.HolderBit, lifetime, _node.Time.Now);
+
+    /// <summary>
+    /// Returns the sorted names of the members that have <paramref name="key"/> in their near caches.
+    /// </summary>
+    public IEnumerable<string> GetHolderNames(in CacheKey key)
+    {
+        long now = _node.Time.Now;
+        return _views.ReadLeases.GetLeases(_table.GetHolders(key.Hash, now))
+            .Where(lease => lease.IsActive(now))
+            .Select(lease => lease.HolderName)
+            .Distinct(StringComparer.Ordinal)
+            .Order(StringComparer.Ordinal);
+    }
+
+    public void Tick(long now, int maxWork)
+    {
+        Cache.Tick(now, maxWork);
+        Removals.Tick(Invalidator);
+        _table.SetBudget(GetTableBudget(_share.NominalBytes));
+        _table.Sweep(now);
+        _hotKeys.Tick(_node.GetEntryTime(now));
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        using NearCache cache = Cache; // Dispose the near cache last, even if disposing the invalidator throws.
+        await Invalidator.DisposeAsync();
+    }
+
+    private void AllocateSlotTables()
+    {
+        _views.OwnerChanges.EnsureAllocated();
+        _changeCounters.Slots.EnsureAllocated();
+    }
+
+    private void AddToCache(in CacheKey key, in PeerResult result, in NearCacheRequest sent, HeldLease lease, long now)
+    {
+        long lifetime = Math.Min(result.NearCacheMilliseconds, ExpirationPolicy.MaxNearCacheLifetime);
+        if (result.TimeToLive != 0) lifetime = Math.Min(lifetime, result.TimeToLive);
+        long cacheUntil = sent.SentAt + lifetime;
+        if (cacheUntil <= now) return;
+
+        long expiresAt = TimeMath.ToAbsolute(result.TimeToLive, sent.EntryTime);
+        var header = new NearCacheHeader(lease.Id, sent.LastInvalidation, expiresAt, sent.EntryTime + lifetime)
+        {
+            LastOwnerChange = sent.LastOwnerChange,
+            LastSlotInvalidation = sent.LastSlotInvalidation,
+        };
+        AllocateSlotTables();
+        Cache.Add(key.StoreKey, result, header, cacheUntil, now);
+    }
+}
+
+/// <summary>
+/// The state captured before a get is sent, which decides whether and for how long the reply may be put in the near
+/// cache.
+/// </summary>
+/// <param name="SentAt">
+/// The time just before the request was sent, in monotonic milliseconds, or 0 if the reply must not be cached.
+/// </param>
+/// <param name="EntryTime">The same moment on the clock by which entries expire.</param>
+/// <param name="LastInvalidation">
+/// The latest invalidation number at that time. A later invalidation of a key prevents caching its result.
+/// </param>
+[StructLayout(LayoutKind.Auto)]
+internal readonly record struct NearCacheRequest(long SentAt, long EntryTime, long LastInvalidation)
+{
+    /// <inheritdoc cref="NearCacheHeader.LastOwnerChange"/>
+    public long LastOwnerChange { get; init; }
+
+    /// <inheritdoc cref="NearCacheHeader.LastSlotInvalidation"/>
+    public long LastSlotInvalidation { get; init; }
+}

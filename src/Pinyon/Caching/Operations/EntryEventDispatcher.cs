@@ -1,0 +1,63 @@
+using Pinyon.Context;
+using Pinyon.Entries;
+using Pinyon.Loading;
+using Pinyon.Store;
+using Pinyon.Values;
+using Pinyon.Views;
+
+namespace Pinyon.Operations;
+
+/// <summary>
+/// Passes a group's loads, evictions and expirations to its near cache, replicas, analysis and key observer.
+/// </summary>
+internal sealed class EntryEventDispatcher(
+    LocalGroup group, EntryReader reader, EntryWriter writer, ViewPublisher views, NodeContext node) : IFlightObserver
+{
+    /// <summary>Receives the changes of the keys that this node serves, or null if nobody listens.</summary>
+    public IKeyObserver? Observer
+    {
+        get => group.KeyWriter.Observer;
+        set
+        {
+            group.KeyWriter.Observer = value;
+            group.Invalidator.Observer = value;
+        }
+    }
+
+    /// <summary>Sets the observer of <see cref="KeyChange.Created"/>, or turns that report off with null.</summary>
+    public void ReportCreationsTo(IKeyObserver? observer) => writer.Creations =
+        observer is null ? null : new CreationDetector(reader, slot => views.Current.IsServing(slot), observer);
+
+    /// <inheritdoc/>
+    void IFlightObserver.OnStored(Flight flight)
+    {
+        group.SlotDropper.OnLoaded(flight.Key.Slot);
+        group.NearCache?.Invalidator.InvalidateAfterLoad(flight.Key);
+        Observer?.OnChanged(flight.Key.Bytes.Span, KeyChange.Loaded);
+    }
+
+    /// <inheritdoc/>
+    void IFlightObserver.OnCompleted(IReadOnlyList<Flight> flights)
+    {
+        group.Replicas.ReplicateLoads(flights);
+        if (flights[0].Call is not { HasStarted: true } call) return;
+
+        TimeSpan duration = node.Time.PreciseNow - call.StartedAt;
+        for (int i = 0; i < flights.Count; i++)
+        {
+            group.Analyzer.RecordLoad(flights[i].Key.Bytes.Span, duration, flights.Count);
+        }
+    }
+
+    /// <summary>Handles the eviction or expiration of an entry.</summary>
+    public void OnEntryDropped(EntryKey key, bool hasExpired, byte marker)
+    {
+        // A cached "not found" was no value, so neither a longer lifetime nor more memory would have produced one.
+        bool wasNegative = (marker & EntryPrefix.NegativeBit) != 0;
+        MissCause cause = hasExpired ? MissCause.Expired : MissCause.Evicted;
+        group.Analyzer.RecordRemoval(key.Hash, wasNegative ? MissCause.NoRecord : cause);
+
+        if (Observer is not { } observer || !views.Current.IsServing(reader.GetSlot(key.Bytes))) return;
+        observer.OnChanged(key.Bytes, hasExpired ? KeyChange.Expired : KeyChange.Evicted);
+    }
+}

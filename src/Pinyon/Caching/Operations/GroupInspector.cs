@@ -1,0 +1,106 @@
+using Pinyon.Analysis;
+using Pinyon.Context;
+using Pinyon.Entries;
+using Pinyon.Messages;
+using Pinyon.NearCaching;
+using Pinyon.Store;
+using Pinyon.Values;
+
+namespace Pinyon.Operations;
+
+/// <summary>Describes the local part of a group to operators: statistics, keys, hot keys, and the workload.</summary>
+internal sealed class GroupInspector(
+    LocalGroup group,
+    GroupCounters counters,
+    BudgetShare share,
+    EntryStore store,
+    EntryReader reader,
+    HotKeyTracker hotKeys,
+    MemoryProfiler profiler,
+    KeyHistory history,
+    NodeContext node)
+{
+    /// <summary>Returns a snapshot of the group's counters and memory usage on this node.</summary>
+    public GroupStatistics GetStatistics() => new()
+    {
+        Gets = counters.Gets.Value + counters.DirectHits.Value + counters.L1Hits.Value,
+        Hits = counters.Hits.Value + counters.DirectHits.Value + counters.L1Hits.Value,
+        Loads = counters.Loads.Value + counters.FactoryCalls.Value,
+        LoadsDeduplicated = counters.LoadsDeduplicated.Value + counters.FactoryCalls.Value,
+        LocalLoads = counters.LocalLoads.Value,
+        LocalLoadErrors = counters.LocalLoadErrors.Value,
+        PeerLoads = counters.PeerLoads.Value,
+        PeerErrors = counters.PeerErrors.Value,
+        ServerRequests = counters.ServerRequests.Value,
+        TagWatermarks = group.Watermarks.TagCount,
+        TagWatermarksMerged = group.Watermarks.MergedCount,
+        PrefixWatermarks = group.Watermarks.PrefixCount,
+        PrefixWatermarksMerged = group.Watermarks.MergedPrefixCount,
+        OversizedSlotEntries = group.OversizedSlots.Entries,
+        Store = store.Statistics,
+        NearCache = group.NearCache?.Statistics ?? default,
+        Replicas = group.Replicas.Statistics,
+        BudgetBytes = share.GuaranteedBytes,
+        MaxUnevictableBytes = group.Options.EvictionScope is EvictionScope.All ? 0 : share.MaxUnevictableBytes,
+        UnstoredCopies = group.UnstoredCopies.Total,
+    };
+
+    /// <summary>Returns this node's observations of the group's requests and memory.</summary>
+    public IEnumerable<GroupSnapshot> Analyze() => group.Analyzer.GetSnapshots(IsMissing)
+        .Append(profiler.GetSnapshot())
+        .OfType<GroupSnapshot>()
+        .Select(snapshot => snapshot with { IsAudited = group.Options.AuditRatio > 0 });
+
+    /// <summary>
+    /// Returns up to <paramref name="count"/> of the most frequently read keys from the store, and as many from the
+    /// near cache. A key's owner does not see the reads that the near caches of other members serve.
+    /// </summary>
+    public IReadOnlyList<HotKey> GetHottestKeys(int count) =>
+    [
+        .. store.GetHotKeys(count, node.EntryTime.Now),
+        .. group.NearCache?.Cache.GetHotKeys(count, node.Time.Now) ?? [],
+    ];
+
+    /// <summary>
+    /// Returns diagnostic data for a key: the entry's metadata, whether the key is hot, and the names of the members
+    /// that have it in their near caches.
+    /// </summary>
+    public PeerResult Explain(in CacheKey key)
+    {
+        EntryHeader entry = reader.Peek(key, out EntryAttributes attributes);
+        // Update the hot keys here, because the periodic update runs only if the group has a near cache.
+        hotKeys.Tick(node.EntryTime.Now);
+        PeerResult result = PeerResultMapper.ToResult(entry, attributes.ContentType);
+        var usage = new KeyUsage(hotKeys.Contains(key.Hash), [.. group.NearCache?.GetHolderNames(key) ?? []]);
+        return result with { Detail = Describe(usage, key, entry, attributes.Tags.Span), NearCacheMilliseconds = 0 };
+    }
+
+    private KeyUsage Describe(KeyUsage usage, in CacheKey key, in EntryHeader entry, ReadOnlySpan<byte> tags)
+    {
+        Removal removal = group.Analyzer.FindRemoval(key.Hash);
+        return entry switch
+        {
+            { State: EntryState.Found } => usage with
+            {
+                Length = (uint)entry.Length,
+                Tags = tags.IsEmpty ? default : TagList.Decode(tags),
+            },
+            { State: EntryState.NegativeHit } => usage with { IsNegative = true },
+            { State: EntryState.Stale } => usage with
+            {
+                MissCause = MissCause.Expired,
+                MissingSeconds = (uint)((node.EntryTime.Now - entry.ExpiresAt) / TimeSpan.MillisecondsPerSecond),
+            },
+
+            // The sweep has not reached the entry yet, so the invalidation is recent.
+            { KnownMissCause: { } cause } => usage with { MissCause = cause },
+            _ => usage with
+            {
+                MissCause = removal.Cause,
+                MissingSeconds = history.GetAge(removal.Time == 0 ? history.AllKeys.CompleteSince : removal.Time),
+            },
+        };
+    }
+
+    private bool IsMissing(ReadOnlySpan<byte> key) => reader.Peek(reader.CreateKey(key)).IsMissing;
+}

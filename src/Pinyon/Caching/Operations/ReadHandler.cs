@@ -1,0 +1,312 @@
+using Pinyon.Context;
+using Pinyon.Entries;
+using Pinyon.Loading;
+using Pinyon.Messages;
+using Pinyon.Views;
+
+namespace Pinyon.Operations;
+
+/// <summary>Serves a group's get and load requests, and bounds the memory of a reply to another member.</summary>
+/// <param name="group">The group to read from.</param>
+/// <param name="views">The source of the current cluster view.</param>
+/// <param name="node">The node's shared clocks and counters.</param>
+internal sealed class ReadHandler(LocalGroup group, ViewPublisher views, NodeContext node)
+{
+    /// <summary>
+    /// The upper bound on the time that a caller waits for a load, which keeps the timeout within the range of timers.
+    /// </summary>
+    private static readonly TimeSpan MaxLoadWait = TimeSpan.FromDays(1);
+
+    // The size of a reply is bounded, however large the values are. Values are copied into the reply until it is full.
+    // The remaining items get the status "not sent", and the requesting member asks for them again. A value that is too
+    // large to copy is streamed from the store, but only if it is the first item. Every reply therefore answers at
+    // least its first item, so repeated requests always make progress.
+
+    /// <summary>The size of the largest value that is copied into a reply to a batch, in bytes.</summary>
+    private const int MaxBatchValueBytes = 1 << 20;
+
+    /// <summary>
+    /// Looks up the requested keys, loads the missing keys if the request is a load, and returns the results with the
+    /// message budget that they occupy.
+    /// </summary>
+    public async ValueTask<OperationResults> HandleAsync(
+        PeerRequest request, Caller caller, CancellationToken cancellationToken)
+    {
+        HashSet<CacheKey>? locked = group.Gate.IsEmpty ? null : await WaitForCommitsAsync(request);
+        ClusterView view = views.Current;
+        var reply = new ReplyBuilder(request.Items.Length, caller.MaxReplyBytes);
+        BudgetReservation share = BudgetReservation.None;
+        try
+        {
+            // 1. Look up the keys in the local store. If the reply is about to grow beyond a small size, first reserve
+            //    memory for it in the message budget, which limits the total size of large replies.
+            long maxReplyBytes = caller.IsLocal ? long.MaxValue : MemoryBudget.MaxUncountedBytes;
+            int maxValueBytes = caller.StreamsLargeValue ? PeerResult.MaxInlineValueLength : int.MaxValue;
+            bool mayReserveBudget = request.Items.Length > 1;
+            var turn = new BatchYield(request, node.TimeProvider);
+            while (reply.NextIndex < reply.Results.Length)
+            {
+                group.KeyReader.Prefetch(request.Items, reply.NextIndex);
+                if (locked?.Contains(request.Items[reply.NextIndex].Key) is true)
+                {
+                    reply.Add(new PeerResult(PeerStatus.Locked));
+                    continue;
+                }
+
+                PeerResult? result = reply.Bytes > maxReplyBytes
+                    ? new PeerResult(PeerStatus.NotSent)
+                    : Lookup(view, request, caller, reply.NextIndex, maxValueBytes);
+                if (mayReserveBudget && result is { Status: PeerStatus.NotSent })
+                {
+                    mayReserveBudget = false;
+                    share = await caller.ReserveAsync(
+                        Caller.MaxPeerReplyBytes + MaxBatchValueBytes, request.BudgetTimeout, cancellationToken)
+                        ?? share;
+                    if (share != BudgetReservation.None)
+                    {
+                        maxReplyBytes = caller.MaxReplyBytes;
+                        maxValueBytes = MaxBatchValueBytes;
+                    }
+
+                    continue;
+                }
+
+                reply.Add(result);
+                if (turn.IsDueAfter(reply.NextIndex) && await BatchYield.YieldAsync(cancellationToken))
+                {
+                    throw new OperationCanceledException(cancellationToken);
+                }
+            }
+
+            // 2. If the first value was too large to be copied into the reply, stream it from the store instead. The
+            //    requester may keep such a value as a deserialized object in HybridCache's L1 cache, but not as bytes
+            //    in its node's near cache, which is a separate cache.
+            if (reply.Results[0].Status is PeerStatus.NotSent)
+            {
+                bool isGranted = request.Items[0].IsForL1 && TryGrant(caller, request.Items[0]);
+                (PeerResult opened, EntryHeader entry) =
+                    await group.KeyReader.OpenAsync(request.Items[0], cancellationToken);
+
+                // The slot can have migrated, and lost its entries here, while the read waited for a pin.
+                CacheKey key = request.Items[0].Key;
+                bool isLost = views.Current.ShouldRedirect(key.Slot, request.Header, out var moved) && entry.IsMissing;
+                reply.SetFirst(isLost ? moved : ToResult(caller, request, request.Items[0], entry, opened, isGranted));
+            }
+
+            // 3. Load the missing keys. Count the loaded values against the memory budget for replies until this reply
+            //    has been sent.
+            if (reply.Missing is { } missing)
+            {
+                if (request.Header.FallbackRank > 0) FallbackWritePolicy.StartProbingPredecessors(view, request);
+                share.Dispose();
+                reply.AddLoaded(request.Items, missing, await LoadAsync(request, missing, cancellationToken));
+                share = await caller.ReserveAsync(reply.Bytes, request.BudgetTimeout, cancellationToken)
+                    ?? reply.RejectValues();
+            }
+
+            share.ShrinkTo(reply.Bytes);
+            return new(reply.Results, share);
+        }
+        catch
+        {
+            share.Dispose();
+            throw;
+        }
+    }
+
+    /// <summary>Lets the caller of a completed write keep the written entry in its L1 cache, as a get would.</summary>
+    public PeerResult GrantWrittenCopy(Caller caller, in PeerItem item, in PeerResult result)
+    {
+        if (result.Status is not PeerStatus.Stored || !TryGrant(caller, item)) return result;
+        long maxLifetime = group.KeyReader.GetCopyLifetime(item.Key, result.Version);
+        return result with { NearCacheMilliseconds = GrantLifetime(caller, item, maxLifetime) };
+    }
+
+    // Waits for the transactions that another client may already have seen at another owner. A transaction that locks
+    // a key later is concurrent with this read, so the read may precede it. Returns the keys that stayed locked.
+    private async ValueTask<HashSet<CacheKey>?> WaitForCommitsAsync(PeerRequest request)
+    {
+        HashSet<CacheKey>? locked = null;
+        Deadline deadline = group.Gate.CreateDeadline(request.Header);
+        PeerItem[] blocked = Array.FindAll(request.Items, item => group.Gate.BlocksRead(item.Key.Hash));
+        foreach (PeerItem item in blocked)
+        {
+            PeerResult turn = await group.Gate.RunInTurnAsync(item, deadline, static () => default);
+            if (turn.Status is PeerStatus.Locked) (locked ??= []).Add(item.Key);
+        }
+
+        return locked;
+    }
+
+    // Loads all missing keys in one call, so that a batch loader receives them together. The keys are always loaded on
+    // this node and never requested from another member, so two members that each consider the other to be the owner
+    // cannot deadlock.
+    private ValueTask<LoadOutcome[]> LoadAsync(
+        PeerRequest request, List<int> indexes, CancellationToken cancellationToken)
+    {
+        var timeout = TimeSpan.FromMilliseconds(Math.Min(request.Header.WaitMilliseconds, int.MaxValue));
+        return group.Loader!.LoadAsync(
+            [.. indexes.Select(index => request.Items[index].Key)],
+            isPrivate: indexes.TrueForAll(index => request.Items[index].ReadOptions is { IsPrivate: true }),
+            timeout < MaxLoadWait ? timeout : MaxLoadWait,
+            cancellationToken);
+    }
+
+    private PeerResult? Lookup(
+        ClusterView view, PeerRequest request, Caller caller, int index, int maxValueBytes)
+    {
+        ref readonly PeerItem item = ref request.Items[index];
+        CacheKey key = item.Key;
+        if (view.ShouldRedirect(key.Slot, request.Header, out PeerResult moved))
+        {
+            node.Counters.Redirects.Add(1);
+            return moved;
+        }
+
+        if (item.ReadOptions is { IsLoadOverdue: true } && group.LoadResults.IsRefreshDue(key))
+        {
+            group.Origin.RecordFailure(key.Hash, isSlow: true);
+        }
+
+        // If the requester may cache this key, record that before reading the store. A concurrent write is then certain
+        // to find the record and invalidate the requester's copy (see TrackingTable).
+        bool isGranted = TryGrant(caller, item);
+        if (group.KeyReader.CheckUnchanged(item) is { } unchanged) return WithGrant(caller, item, unchanged, isGranted);
+        PeerResult result = group.KeyReader.Read(item, maxValueBytes, out EntryHeader entry);
+        if (result.Status is PeerStatus.NotSent) return result;
+        return ToResult(caller, request, item, entry, result, isGranted);
+    }
+
+    private bool TryGrant(Caller caller, in PeerItem item)
+    {
+        if (caller.ReadLease is not { } readLease || group.NearCache is not { } nearCache) return false;
+        if (!nearCache.TryGrant(readLease, item.Key, isForL1: item.IsForL1 && group.KeyReader.Contains(item.Key)))
+        {
+            return false;
+        }
+
+        // Check the slot last: a migration that seals it afterwards finds the record, and invalidates the copy. A
+        // fallback node that has not taken the slot over grants nothing.
+        return views.Current.ServedSlots.Contains(item.Key.Slot);
+    }
+
+    // A caller on this node needs no grant for its L1 cache, because it sees the key's changes directly.
+    private PeerResult WithGrant(Caller caller, in PeerItem item, in PeerResult result, bool isGranted)
+    {
+        if (caller.IsLocal) return result;
+        if (!isGranted) return result with { NearCacheMilliseconds = 0 };
+
+        PeerResult granted = group.KeyReader.AddTags(item.Key, result);
+        return granted with { NearCacheMilliseconds = GrantLifetime(caller, item, granted.NearCacheMilliseconds) };
+    }
+
+    private long GrantLifetime(Caller caller, in PeerItem item, long maxLifetime) => item.IsForL1
+        ? group.NearCache!.ExtendGrant(caller.ReadLease!, item.Key, maxLifetime)
+        : Math.Min(maxLifetime, ExpirationPolicy.MaxNearCacheLifetime);
+
+    /// <summary>Returns the result of a lookup, or null if this node must load the key.</summary>
+    private PeerResult? ToResult(
+        Caller caller, PeerRequest request, in PeerItem item, in EntryHeader entry, in PeerResult read, bool isGranted)
+    {
+        if (entry.IsMissing && !item.IsRepeated) group.Analyzer.RecordMiss(item.Key.StoreKey, entry.KnownMissCause);
+        if (entry.IsMissing && item.WantsLoadLease)
+        {
+            return new PeerResult(PeerStatus.NotFound) { Detail = group.LoadLeases.TryGrant(item.Key) };
+        }
+
+        if (entry.IsRefreshDue && ShouldCallerRefresh(item.Key))
+        {
+            return read with { IsNotLoaded = true, NearCacheMilliseconds = 0 };
+        }
+
+        bool needsLoad = entry.IsMissing && request.Operation is PeerOperation.Load;
+        if (!needsLoad) return WithGrant(caller, item, read, isGranted);
+        if (group.HasLoader) return null;
+        return new PeerResult(PeerStatus.NotFound) { IsNotLoaded = true, CacheStatus = entry.CacheStatus };
+    }
+
+    private bool ShouldCallerRefresh(in CacheKey key) =>
+        !group.HasLoader && !group.LoadLeases.IsHeld(key) && group.Origin.AllowsReload(key.Hash);
+
+    /// <summary>
+    /// Collects the results for one read request, and tracks their size and the keys that must be loaded.
+    /// </summary>
+    private sealed class ReplyBuilder(int count, long maxBytes)
+    {
+        public PeerResult[] Results { get; } = new PeerResult[count];
+
+        /// <summary>The index of the next item to look up.</summary>
+        public int NextIndex { get; private set; }
+
+        /// <summary>The total size of the values that have been copied into the results, in bytes.</summary>
+        public long Bytes { get; private set; }
+
+        /// <summary>The indexes of the items that must be loaded, or null if there are none.</summary>
+        public List<int>? Missing { get; private set; }
+
+        /// <summary>
+        /// Appends the result for the next item. If the first item is too large to copy, all other items are marked as
+        /// "not sent".
+        /// </summary>
+        /// <param name="result">The lookup result, or null if the item must be loaded.</param>
+        public void Add(in PeerResult? result)
+        {
+            if (result is { } known) Set(NextIndex, known);
+            else (Missing ??= []).Add(NextIndex);
+            bool isLarge = NextIndex++ == 0 && result is { Status: PeerStatus.NotSent };
+            if (isLarge) SkipRemaining();
+        }
+
+        /// <summary>
+        /// Replaces the first result after a large value was opened. Null means that the entry has disappeared
+        /// meanwhile and must be loaded.
+        /// </summary>
+        public void SetFirst(in PeerResult? result)
+        {
+            if (result is { } known) Set(0, known);
+            else Missing = [0];
+        }
+
+        public void Set(int index, in PeerResult result)
+        {
+            Results[index] = result;
+            Bytes += result.Bytes + (result.ContentType?.Length ?? 0);
+        }
+
+        /// <summary>
+        /// Stores the outcomes of the loads as results. Once the reply is full, the remaining items are marked as "not
+        /// sent".
+        /// </summary>
+        public void AddLoaded(PeerItem[] items, List<int> indexes, LoadOutcome[] loaded)
+        {
+            for (int i = 0; i < loaded.Length; i++)
+            {
+                bool isFull = indexes[i] > 0 && Bytes > maxBytes;
+                PeerResult result = PeerResultMapper.ToResult(loaded[i]).Trim(items[indexes[i]].ReadOptions);
+                Set(indexes[i], isFull ? new PeerResult(PeerStatus.NotSent) : result);
+            }
+        }
+
+        /// <summary>Marks all remaining items as "not sent", so that the sender requests them again.</summary>
+        public void SkipRemaining()
+        {
+            while (NextIndex < Results.Length) Results[NextIndex++] = new PeerResult(PeerStatus.NotSent);
+        }
+
+        /// <summary>
+        /// Replaces every result that carries a value with "busy", because the message budget has no space for the
+        /// values.
+        /// </summary>
+        public BudgetReservation RejectValues()
+        {
+            for (int i = 0; i < Results.Length; i++)
+            {
+                bool hasValue = Results[i] is { Status: PeerStatus.Found, Value.IsEmpty: false };
+                if (hasValue) Results[i] = new PeerResult(PeerStatus.Busy);
+            }
+
+            Bytes = 0;
+            return BudgetReservation.None;
+        }
+    }
+}

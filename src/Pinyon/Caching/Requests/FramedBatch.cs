@@ -1,0 +1,134 @@
+using System.Buffers;
+using Pinyon.Messages;
+using Pinyon.Views;
+
+namespace Pinyon.Requests;
+
+/// <summary>The items of a <see cref="FramedCall"/> that go into one <see cref="OpenFrame"/>.</summary>
+/// <param name="call">The caller's request.</param>
+/// <param name="owner">The link to the member that serves the items, or null for this node.</param>
+/// <param name="replicas">Identifies the replicas that the items wait for.</param>
+internal sealed class FramedBatch(FramedCall call, MemberLink? owner, long replicas)
+{
+    private int _first;
+    private int _last;
+    private bool _hasEnded;
+    private StartedRequest? _rest;
+
+    public FramedCall Call => call;
+
+    public MemberLink? Owner => owner;
+
+    public long Replicas => replicas;
+
+    public int Count { get; private set; }
+
+    /// <summary>The number of leading items whose outcomes come from the frame. The router takes the others.</summary>
+    public int FramedCount { get; private set; }
+
+    /// <summary>The position of the first item in the frame.</summary>
+    public int Start { get; private set; }
+
+    /// <summary>Appends the item at a position of the call.</summary>
+    public void Add(int position)
+    {
+        if (Count++ == 0) _first = position;
+        else call[_last].Next = (byte)position;
+        _last = position;
+    }
+
+    /// <summary>Appends the items to a frame that has <paramref name="start"/> items so far.</summary>
+    public void WriteTo(ArrayBufferWriter<byte> frame, int start)
+    {
+        Start = start;
+        FramedCount = Count;
+        for (int i = 0, position = _first; i < Count; i++)
+        {
+            ref BatchItem item = ref call[position];
+            SharedFrame.Write(item.Key.Bytes.Span, item.Value.Span, item.TimeToLive, item.Detail, i == 0, frame);
+            position = item.Next;
+        }
+    }
+
+    /// <summary>Leaves the items from a position in the frame on to the router.</summary>
+    /// <param name="position">The position of the first detached item.</param>
+    /// <param name="frame">The frame's request, whose write deadline and near-cache state apply to the items.</param>
+    /// <param name="awaitReply">Awaits the request that the owner has started, or is null if there is none.</param>
+    public void Detach(int position, in PeerRequestSender.SentRequest frame, ReplyAwaiter? awaitReply)
+    {
+        lock (call)
+        {
+            if (_hasEnded || FramedCount < Count) return;
+            FramedCount = position - Start;
+            if (awaitReply is null) return;
+            PeerRequest request = frame.WithItems(new PeerItem[Count - FramedCount]).Request;
+            _rest = new(frame, awaitReply(request, call.Deadline.Remaining, call.Token));
+        }
+    }
+
+    /// <summary>Records the batch's part of the frame's reply: its results, and their values.</summary>
+    public void Complete(ReadOnlySpan<FrameResult> results, byte[] bytes)
+    {
+        if (!TryEnd()) return;
+        results = results[..FramedCount];
+        int position = _first;
+        int start = 0;
+        foreach (ref readonly FrameResult result in results)
+        {
+            ref BatchItem item = ref call[position];
+            item.SetResult(result, bytes, start);
+            start += result.Length;
+            position = item.Next;
+        }
+
+        call.OnBatchEnded(results, isWhole: FramedCount == Count);
+    }
+
+    /// <summary>Ends the wait for the frame's reply with a transport error or the caller's cancellation.</summary>
+    public void Fail(Exception error, in PeerRequestSender.SentRequest frame)
+    {
+        if (!TryEnd()) return;
+
+        // Detached items fail together with the earlier ones, whose retry must not take effect after them.
+        if (FramedCount > 0) _rest = new(frame, FailAfterAsync(_rest, error));
+        FramedCount = 0;
+        call.OnBatchEnded([], isWhole: false);
+    }
+
+    /// <summary>Returns the items that the frame has not answered, for the router.</summary>
+    public Batch GetRest()
+    {
+        List<int> positions = [];
+        for (int i = 0, position = _first; i < Count; i++, position = call[position].Next)
+        {
+            if (i >= FramedCount) positions.Add(position);
+        }
+
+        return new Batch(new RequestTarget(owner), positions) { Started = _rest };
+    }
+
+    private static async ValueTask<PeerReply> FailAfterAsync(StartedRequest? detached, Exception error)
+    {
+        try
+        {
+            if (detached is not null) (await detached.Reply).Dispose();
+        }
+        catch (PeerException)
+        {
+            // Report the frame's error, which also concerns the items that were not detached.
+        }
+
+        throw error;
+    }
+
+    // The reply, a timeout and a cancellation arrive on different threads.
+    private bool TryEnd()
+    {
+        lock (call)
+        {
+            bool hadEnded = _hasEnded;
+            _hasEnded = true;
+            return !hadEnded;
+        }
+    }
+}

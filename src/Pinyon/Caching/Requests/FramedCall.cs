@@ -1,0 +1,173 @@
+using System.Runtime.CompilerServices;
+using Pinyon.Messages;
+using Pinyon.Operations;
+using Pinyon.Views;
+
+namespace Pinyon.Requests;
+
+/// <summary>
+/// The first attempt of a caller's small items, which travel in shared frames. Start the call, await it, and unless it
+/// <see cref="IsAnswered"/>, hand it over to the <see cref="RequestRouter"/>.
+/// </summary>
+/// <param name="router">The router of the items' group.</param>
+/// <param name="operation">The operation of all items.</param>
+/// <param name="items">The caller's items, which receive their results.</param>
+/// <param name="indexes">The indexes of the items to send.</param>
+internal sealed class FramedCall(RequestRouter router, PeerOperation operation, BatchItem[] items, List<int> indexes)
+    : ICriticalNotifyCompletion, IThreadPoolWorkItem
+{
+    private readonly List<FramedBatch> _batches = [];
+    private CancellationTokenRegistration _registration;
+    private Action? _continuation;
+    private SynchronizationContext? _context;
+
+    /// <summary>The number of unanswered batches, plus one until the caller has begun to wait.</summary>
+    private int _pending = 1;
+
+    public RequestRouter Router => router;
+
+    public PeerOperation Operation => operation;
+
+    public ClusterView View { get; } = router.View;
+
+    public required Deadline Deadline { get; init; }
+
+    /// <summary>Cancels the wait for the results.</summary>
+    public required CancellationToken Token { get; init; }
+
+    public string? ProcedureName => (this[0].Detail as PeerProcedure)?.Name;
+
+    /// <summary>Whether each item has its final outcome, once the call has been awaited.</summary>
+    public bool IsAnswered { get; private set; } = true;
+
+    public bool IsCompleted => Volatile.Read(ref _pending) == 1;
+
+    public ref BatchItem this[int position] => ref items[indexes[position]];
+
+    /// <summary>Appends each item to the open frame of its owner, or returns false if they do not all fit.</summary>
+    /// <param name="readsNearCache">Whether the items that are in the near cache are served from there.</param>
+    public bool TryStart(bool readsNearCache)
+    {
+        if (Token.IsCancellationRequested || !FitsFrames()) return false;
+
+        // Writes share a frame only if they wait for the same replicas, so that a slow replica delays no other write.
+        int replicaCount = operation.IsWrite() && OpenFrameTable.IsInTurn ? router.LocalGroup.Replicas.AwaitedCount : 0;
+        for (int i = 0; i < indexes.Count; i++)
+        {
+            ref BatchItem item = ref this[i];
+            int rank = View.ChooseTarget(item.Key.Slot, out MemberLink? link);
+            if (readsNearCache && rank == 0 && link is not null && TryReadNearCache(link, ref item)) continue;
+
+            long replicas = 0;
+            for (int r = 1; r <= replicaCount; r++) replicas = (replicas << 16) + View.Slots.MemberAt(item.Key.Slot, r);
+            GetBatch(link, replicas).Add(i);
+        }
+
+        _pending += _batches.Count;
+        foreach (FramedBatch batch in _batches) OpenFrameTable.Append(batch);
+        _registration = Token.UnsafeRegister(static call => ((FramedCall)call!).OnCancelled(), this);
+        return true;
+    }
+
+    /// <summary>Records that a batch waits no longer, and resumes the caller after the last one.</summary>
+    /// <param name="results">The results that the batch's frame has returned.</param>
+    /// <param name="isWhole">Whether each item of the batch has one.</param>
+    public void OnBatchEnded(ReadOnlySpan<FrameResult> results, bool isWhole)
+    {
+        if (!isWhole) IsAnswered = false;
+        foreach (ref readonly FrameResult result in results)
+        {
+            bool needsLoad = result.IsNotLoaded && router.LocalGroup.HasLoader;
+            if (needsLoad || !IsSuccess(result.Status)) IsAnswered = false;
+        }
+
+        CountDown();
+    }
+
+    /// <summary>Lets a request with the same items continue from the results and replies of this call.</summary>
+    public void HandOver(RoutedRequest request)
+    {
+        request.View = View;
+        request.Deadline = Deadline;
+        request.FirstBatches =
+            [.. _batches.Where(each => each.FramedCount < each.Count).Select(each => each.GetRest())];
+        for (int i = 0; i < indexes.Count; i++)
+        {
+            request.Outcomes[i] = this[i].FrameStatus is null
+                ? this[i].Outcome
+                : FailureMapper.ToOutcome(this[i].Outcome.Result, operation, request.Items[i]);
+        }
+    }
+
+    public FramedCall GetAwaiter() => this;
+
+    public void GetResult() => _registration.Unregister();
+
+    public void OnCompleted(Action continuation) => UnsafeOnCompleted(continuation);
+
+    public void UnsafeOnCompleted(Action continuation)
+    {
+        _continuation = continuation;
+        _context = SynchronizationContext.Current;
+        CountDown();
+    }
+
+    void IThreadPoolWorkItem.Execute() => _continuation!();
+
+    private void CountDown()
+    {
+        if (Interlocked.Decrement(ref _pending) == 0) IoThread.Resume(this, _context);
+    }
+
+    // The router takes over only after all frames, which must not delay a fallback node or a load on this node.
+    private bool NeedsRouter(in CacheKey key)
+    {
+        if (View.GetOwnerLink(key.Slot) is { } owner) return owner.State is LinkState.Down;
+        LocalGroup group = router.LocalGroup;
+        return operation is PeerOperation.Load && group.HasLoader && !group.KeyReader.Contains(key);
+    }
+
+    private bool FitsFrames()
+    {
+        if (indexes.Count > SharedFrame.MaxBatchItems) return false;
+        string? procedureName = ProcedureName;
+        long bytes = 0;
+        foreach (int index in indexes)
+        {
+            ref BatchItem item = ref items[index];
+            if (!item.FitsFrame || NeedsRouter(item.Key)) return false;
+            if (item.Detail is PeerProcedure call && call.Name != procedureName) return false;
+            bytes += FrameItem.Size + item.Key.Bytes.Length + item.Value.Length;
+        }
+
+        return bytes <= SharedFrame.MaxBatchBytes;
+    }
+
+    private bool IsSuccess(PeerStatus status) => operation switch
+    {
+        PeerOperation.Get or PeerOperation.Load => status is PeerStatus.Found or PeerStatus.NotFound,
+        PeerOperation.Set => status is PeerStatus.Stored,
+        PeerOperation.Delete => status is PeerStatus.Removed or PeerStatus.NotFound,
+        _ => status is PeerStatus.Executed,
+    };
+
+    private bool TryReadNearCache(MemberLink owner, ref BatchItem item)
+    {
+        if (!router.LocalGroup.NearCache!.TryRead(owner, item.Key, out PeerResult cached)) return false;
+        item.SetOutcome([new ItemOutcome(cached.Trim(item.Detail as PeerReadOptions))], index: 0);
+        return true;
+    }
+
+    private FramedBatch GetBatch(MemberLink? link, long replicas)
+    {
+        foreach (FramedBatch batch in _batches)
+        {
+            if (batch.Owner == link && batch.Replicas == replicas) return batch;
+        }
+
+        _batches.Add(new FramedBatch(this, link, replicas));
+        return _batches[^1];
+    }
+
+    private void OnCancelled() => _batches.ForEach(batch => batch.Fail(new OperationCanceledException(Token), default));
+}

@@ -1,0 +1,209 @@
+using System.Buffers;
+using System.Runtime.CompilerServices;
+using Pinyon.Context;
+using Pinyon.Entries;
+using Pinyon.Messages;
+using Pinyon.Operations;
+using Pinyon.Scans;
+using Pinyon.Store;
+using Pinyon.Values;
+using Pinyon.Views;
+
+namespace Pinyon.Requests;
+
+/// <summary>
+/// Reads and writes a group's keys synchronously and without allocating, as long as no other member and no loader has
+/// to be awaited. Otherwise it changes nothing, and the caller uses the <see cref="RequestRouter"/>. Only
+/// <see cref="TryStartWrite"/> can wait, for replicas.
+/// </summary>
+/// <remarks>
+/// No key or value is retained after a call, so both can be slices of a connection's input buffer. The calls are
+/// counted in the group's statistics, but their durations are neither measured nor traced.
+/// </remarks>
+internal sealed class LocalAccessor(LocalGroup group, ViewPublisher views, NodeContext node)
+{
+    /// <summary>The length of the longest value that is worth copying instead of streaming.</summary>
+    public const int MaxCopiedLength = PeerResult.MaxInlineValueLength;
+
+    /// <inheritdoc cref="EntryEventDispatcher.Observer"/>
+    public IKeyObserver? Observer
+    {
+        get => group.Events.Observer;
+        set => group.Events.Observer = value;
+    }
+
+    /// <summary>Whether the cluster has no other member.</summary>
+    public bool IsOnlyMember => views.Current.Links.IsEmpty;
+
+    /// <summary>Whether the group has the placement <see cref="GroupPlacement.SingleOwner"/>.</summary>
+    public bool HasSingleOwner => group.SlotMapping.HasOneSlot;
+
+    /// <summary>The number of replicas that an entry can have with the present members.</summary>
+    public int MaxReplicas => Math.Min(group.Replicas.ReplicaCount, views.Current.Links.Length);
+
+    /// <summary>Whether the node has joined its cluster, and the group is enabled.</summary>
+    public bool IsOpen => views.LocalState.StartGate.IsOpen && group.Invalidator.DisabledReason is null;
+
+    /// <summary>Returns the slot that a key has in this group.</summary>
+    public int GetSlot(ReadOnlySpan<byte> key) => group.SlotMapping.GetSlot(key);
+
+    /// <summary>Returns a key whose hash is known with the slot that it has in this group.</summary>
+    public CacheKey CreateKey(ReadOnlyMemory<byte> bytes, ulong hash) =>
+        new(bytes, hash, GetSlot(bytes.Span), group.SlotMapping.Source);
+
+    /// <summary>Returns whether this node serves a slot at present.</summary>
+    public bool Serves(int slot) => views.Current.IsServing(slot);
+
+    /// <summary>Returns the member that serves a slot at present.</summary>
+    public Member GetOwner(int slot) => views.Current.GetCurrentOwner(slot);
+
+    /// <summary>Returns whether one member serves all of the keys at present, as far as this node knows.</summary>
+    public bool HasOneOwner(IEnumerable<CacheKey> keys) =>
+        IsOnlyMember
+        || HasSingleOwner
+        || !keys.DistinctBy(key => GetOwner(GetSlot(key.Bytes.Span)).Name).Skip(1).Any();
+
+    /// <summary>Returns whether a transaction has locked a key on this node at the moment.</summary>
+    public bool IsLocked(CacheKey key) => group.Gate.BlocksWrite(key.Hash);
+
+    /// <inheritdoc cref="ScanHandler.ListKeys"/>
+    public IEnumerable<IReadOnlyList<ReadOnlyMemory<byte>>> ListKeys(EntryType type, int pageSize) =>
+        group.Scans.ListKeys(type, pageSize);
+
+    /// <inheritdoc cref="EntryStore.Prefetch"/>
+    public void Prefetch(ReadOnlySpan<ulong> hashes) => group.KeyReader.Prefetch(hashes);
+
+    /// <summary>Reads a key from this node's store or, if another member owns it, from the near cache.</summary>
+    /// <param name="key">The key to read.</param>
+    /// <param name="load">Whether a missing key would have to be loaded, if the group has a loader.</param>
+    /// <param name="buffer">Receives the entry's bytes.</param>
+    /// <param name="entry">Describes the entry, if one was found.</param>
+    public LocalReadStatus Read(in KeySpan key, bool load, ref EntryBuffer buffer, out EntryHeader entry)
+    {
+        // 1. Check that this node serves the key, and that no transaction is replacing its value.
+        entry = default;
+        ClusterView view = views.Current;
+        if (!view.IsServing(key.Slot)) return ReadNearCache(view, key, ref buffer, ref entry);
+        if (group.Gate.BlocksRead(key.Hash)) return LocalReadStatus.NeedsRequest;
+
+        // 2. Copy the entry, without a lock.
+        group.KeyReader.Read(key, ref buffer, out entry);
+
+        // 3. Count the read, unless it continues as a request, which does its own counting.
+        if (entry.IsMissing)
+        {
+            if (load && group.HasLoader) return LocalReadStatus.NeedsRequest;
+            group.Counters.Gets.Add(1);
+            group.Analyzer.RecordMiss(key.StoreKey, entry.KnownMissCause);
+        }
+        else
+        {
+            if (buffer.IsTooLarge) return LocalReadStatus.NeedsRequest;
+            group.KeyReader.RecordHit(key, entry, group.Counters.DirectHits);
+        }
+
+        if (node.RequestLog.IsEnabled) Log(PeerOperation.Get, key);
+        return GetStatus(entry);
+    }
+
+    /// <summary>Appends a string of up to <see cref="MaxCopiedLength"/> bytes to a writer, if it is a hit.</summary>
+    public LocalReadStatus CopyTo(EntryKey key, IBufferWriter<byte> destination) => CopyTo(WithSlot(key), destination);
+
+    /// <inheritdoc cref="CopyTo(EntryKey, IBufferWriter{byte})"/>
+    public LocalReadStatus CopyTo(in KeySpan key, IBufferWriter<byte> destination)
+    {
+        var buffer = new EntryBuffer(MaxCopiedLength, destination);
+        LocalReadStatus status = Read(key, load: true, ref buffer, out _);
+        if (status is LocalReadStatus.Hit) buffer.AdvanceWriter();
+        return status;
+    }
+
+    /// <summary>Stores a value, if nothing has to be awaited.</summary>
+    /// <param name="key">The key to write.</param>
+    /// <param name="value">The value to store.</param>
+    /// <param name="timeToLive">The time to live in milliseconds, or 0 for the group's default.</param>
+    /// <param name="outcome">The outcome of the write, which can be an error.</param>
+    /// <returns>False if the write must be made asynchronously.</returns>
+    public bool TrySet(EntryKey key, ReadOnlySpan<byte> value, long timeToLive, out SetOutcome outcome)
+    {
+        var write = new KeyWrite(WithSlot(key), value, timeToLive);
+        bool isDone = TryWrite(ref write);
+        bool isRefused = isDone && write.Status is not PeerStatus.Stored;
+        outcome = new SetOutcome(write.Version, isRefused ? ToError(write) : null);
+        return isDone;
+
+        [MethodImpl(MethodImplOptions.NoInlining)]
+        static CacheException? ToError(in KeyWrite refused) =>
+            FailureMapper.ResolveStatus(new ItemOutcome(refused.Result)).Error;
+    }
+
+    /// <summary>Starts a set, delete or update of a string that has to await nothing but the key's replicas.</summary>
+    /// <returns>False if the write needs a request. Nothing has then changed.</returns>
+    public bool TryStartWrite(PeerOperation operation, in PeerItem item, out ValueTask<PeerResult> completion)
+    {
+        completion = default;
+        bool isSupported = operation is PeerOperation.Set or PeerOperation.Delete or PeerOperation.Update;
+        if (!isSupported || item is not { Stream: null, Type: EntryType.String }) return false;
+
+        PeerItem slotted = item with { Key = item.Key.WithSlot(group.SlotMapping) };
+        var write = new KeyWrite(operation, slotted);
+        if (group.Replicas.MustWait(write.Key.Slot)) return TryStartReplicated(ref write, out completion);
+        if (!TryWrite(ref write)) return false;
+        completion = new(write.Result);
+        return true;
+    }
+
+    private static LocalReadStatus GetStatus(in EntryHeader entry)
+    {
+        if (entry.State is not EntryState.Found) return LocalReadStatus.Miss;
+        return entry.Type is EntryType.String ? LocalReadStatus.Hit : LocalReadStatus.WrongType;
+    }
+
+    private KeySpan WithSlot(EntryKey key) => new(key, GetSlot(key.Bytes));
+
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    private bool TryWrite(ref KeyWrite write)
+    {
+        // Do not take a lock for another member's key.
+        if (!IsOpen || !views.Current.ServedSlots.Contains(write.Key.Slot)) return false;
+
+        group.KeyWriter.Apply(ref write);
+        if (write.Status is PeerStatus.Locked or PeerStatus.DeadlineExceeded) return false;
+        if (node.RequestLog.IsEnabled) Log(write.Operation, write.Key);
+        return true;
+    }
+
+    private bool TryStartReplicated(ref KeyWrite write, out ValueTask<PeerResult> completion)
+    {
+        var sequence = WriteSequence.Begin(group.NearCache, group.Replicas, views);
+        write.Sequence = sequence;
+        bool isApplied = false;
+        try
+        {
+            isApplied = sequence.TryAdmit([write.Item.Key], out _) && sequence.TryInvalidate() && TryWrite(ref write);
+            completion = isApplied ? sequence.ReplicateAndEndAsync(write.Result) : default;
+            return isApplied;
+        }
+        finally
+        {
+            if (!isApplied) sequence.Dispose();
+        }
+    }
+
+    private LocalReadStatus ReadNearCache(
+        ClusterView view, in KeySpan key, ref EntryBuffer buffer, ref EntryHeader entry)
+    {
+        bool isFound = view.ChooseTarget(key.Slot, out MemberLink? owner) == 0
+            && owner is not null
+            && group.NearCache?.TryRead(owner, key, ref buffer, out entry) is true;
+        if (!isFound) return LocalReadStatus.NeedsRequest;
+
+        group.Counters.Gets.Add(1);
+        if (node.RequestLog.IsEnabled) node.RequestLog.LogNearCacheHit(group.Name, key.Bytes);
+        return GetStatus(entry);
+    }
+
+    [MethodImpl(MethodImplOptions.NoInlining)]
+    private void Log(PeerOperation operation, in KeySpan key) =>
+        node.RequestLog.LogTarget(operation, group.Name, key.Bytes, key.Slot, views.Current, node.Self!);
+}

@@ -1,0 +1,45 @@
+using Pinyon.Context;
+using Pinyon.Messages;
+using Pinyon.Operations;
+
+namespace Pinyon.Requests;
+
+/// <summary>Passes the items of a local caller's request that this node serves itself to the executor.</summary>
+internal sealed class LocalRequestHandler(LocalGroup localGroup, NodeContext node)
+{
+    public async ValueTask HandleAsync(
+        RoutedRequest call, Batch batch, CancellationToken cancellationToken)
+    {
+        var request = new PeerRequest(
+            call.Operation, localGroup.Name, CreateHeader(call, batch.Target), call.GetItems(batch.Indexes));
+        var caller = new Caller(Budget: null, call.StreamsLargeValue);
+        ValueTask<OperationResults> running = localGroup.Executor.ExecuteAsync(request, caller, cancellationToken);
+        bool waitsForLoader = call.Operation is PeerOperation.Load && !running.IsCompleted;
+        PeerResult[] results;
+        try
+        {
+            results = (await running).Results;
+        }
+        finally
+        {
+            // Leave the loader's thread, which a caller that blocks after its await would otherwise occupy.
+            if (waitsForLoader) await IoThread.LeaveAsync();
+        }
+
+        for (int i = 0; i < results.Length; i++)
+        {
+            call.Outcomes[batch.Indexes[i]] = new ItemOutcome(results[i]) { Rank = batch.Target.OutcomeRank };
+        }
+    }
+
+    private PeerHeader CreateHeader(RoutedRequest call, RequestTarget target)
+    {
+        bool waitsForLoader = call.Operation is PeerOperation.Load && localGroup.HasLoader;
+        TimeSpan wait = waitsForLoader ? call.Deadline.Remaining : call.Deadline.WaitTimeout;
+        return new PeerHeader(call.View.RingChecksum, node.Clock.Now, target.IsRedirected, NotAfter: ulong.MaxValue)
+        {
+            FallbackRank = target.Rank,
+            WaitMilliseconds = (long)wait.TotalMilliseconds,
+        };
+    }
+}

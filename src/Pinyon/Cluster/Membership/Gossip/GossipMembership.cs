@@ -1,0 +1,378 @@
+using System.Net.Sockets;
+using Microsoft.Extensions.Logging;
+using Pinyon.Diagnostics;
+using Pinyon.Membership.Gossip.Messages;
+
+namespace Pinyon.Membership.Gossip;
+
+/// <summary>
+/// A membership provider that uses gossip (SWIM with the Lifeguard extensions). A node joins through any live member,
+/// and the members detect failures among themselves, without a central service.
+/// </summary>
+/// <remarks>
+/// This class drives the <see cref="GossipNode"/> state machine with a timer and a transport. The peer transport
+/// creates the instance, and the peer port must pass incoming gossip messages to it.
+/// </remarks>
+internal sealed class GossipMembership : IJoinableMembershipProvider, IDiscoveryHealth, IAsyncDisposable, IDisposable
+{
+    /// <summary>How long a starting node waits for another member to reply.</summary>
+    private static readonly TimeSpan JoinTimeout = TimeSpan.FromMilliseconds(GossipParameters.JoinTimeout);
+
+    /// <summary>How long a leaving node continues to gossip, so that the announcement of its leave spreads.</summary>
+    private static readonly TimeSpan LeaveDelay = TimeSpan.FromMilliseconds(500);
+
+    /// <summary>
+    /// How far a rumor's incarnation number may be ahead of this node's wall clock, in milliseconds (one day).
+    /// Incarnation numbers start from the wall clock, and a member refutes a rumor by announcing a higher number.
+    /// Without this limit, a rumor with the largest possible number could never be refuted.
+    /// </summary>
+    private const ulong MaxIncarnationLead = 86_400_000;
+
+    private const ConfigureAwaitOptions SuppressExceptions =
+        ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext;
+
+    private readonly GossipOptions _options;
+    private readonly IGossipTransport _transport;
+    private readonly TimeProvider _time;
+    private readonly ILogger _logger;
+    private readonly ForeignNodeLog _foreignNodes;
+    private readonly ulong _initialIncarnation;
+    private readonly Lock _lock = new();
+    private readonly GossipNode _node;
+    private readonly MutableMembership _members;
+    private readonly ThrottledCounterLog _dropLog;
+    private readonly ThrottledCounterLog _failureLog;
+    private readonly TaskCompletionSource _joined = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly BackgroundTasks _tasks;
+    private readonly ITimer _timer;
+
+    /// <summary>The seeds to which the latest message could not be delivered.</summary>
+    private readonly HashSet<HostPort> _unreachableSeeds = [];
+
+    /// <summary>Whether this node has received its own message, because a seed's host name leads to it.</summary>
+    private volatile bool _hasReachedItself;
+
+    /// <summary>The node to which this node has yielded its name, or null.</summary>
+    private volatile Member? _conflictingMember;
+
+    private GossipError _lastDecodeError;
+    private long _droppedCount;
+    private Exception? _lastTickException;
+    private Exception? _sendFailure;
+    private long _failedTickCount;
+    private long _publishedChangeCount = -1;
+    private long _nextTickAt;
+    private bool _isLeaving;
+    private long _start;
+    private volatile bool _hasStarted;
+
+    /// <summary>Creates the provider and starts gossiping, unless the options defer that.</summary>
+    /// <param name="options">This node, with a unique run ID, and the seed addresses.</param>
+    /// <param name="transport">Sends gossip messages to other nodes.</param>
+    /// <param name="time">The time provider for timers and incarnation numbers.</param>
+    /// <param name="logger">The logger for gossip problems.</param>
+    /// <param name="foreignNodes">Records contacts with other clusters that have the same name.</param>
+    /// <exception cref="ArgumentException">
+    /// This node's zone exceeds the length limit of the gossip protocol.
+    /// </exception>
+    internal GossipMembership(
+        GossipOptions options,
+        IGossipTransport transport,
+        TimeProvider time,
+        ILogger logger,
+        ForeignNodeLog? foreignNodes = null)
+    {
+        if (GossipCodec.Validate(options.Self) is { } error)
+        {
+            throw new ArgumentException($"{options.Self.Name} cannot be a member: {error}.", nameof(options));
+        }
+
+        _options = options;
+        _transport = transport;
+        _time = time;
+        _logger = new NonThrowingLogger(logger);
+        _tasks = new BackgroundTasks(_logger);
+        _foreignNodes = foreignNodes ?? new ForeignNodeLog(logger, time);
+        _initialIncarnation = WallMilliseconds;
+        _dropLog =
+            new ThrottledCounterLog(count => GossipLog.MessagesDropped(_logger, count, Describe(_lastDecodeError)));
+        _members = new MutableMembership([options.Self]);
+        _node = new GossipNode(
+            options.Self,
+            _initialIncarnation,
+            options.Seeds,
+            new Random((int)options.Self.RunId),
+            now: 0);
+        _failureLog = new ThrottledCounterLog(count => GossipLog.GossipFailed(_logger, count, _lastTickException!));
+        _timer = Ticker.Create(time, "pinyon gossip", Tick);
+        if (!options.WaitForJoin) Start();
+    }
+
+    /// <inheritdoc/>
+    public MembershipSnapshot Current => _members.Current;
+
+    /// <inheritdoc/>
+    public bool IsSeparated => _conflictingMember is not null;
+
+    /// <inheritdoc/>
+    public IEnumerable<HostPort> ContactAddresses => _options.HasTemporarySeeds ? [] : _options.Seeds;
+
+    /// <inheritdoc/>
+    public string? Problem
+    {
+        get
+        {
+            if (_conflictingMember is { } other) return NameConflictException.DescribeSeparation(other);
+            bool isAlone = Current.Members.All(member => member.Name == _options.Self.Name);
+            bool expectsOthers = !_options.HasTemporarySeeds && _options.Seeds.Any(IsOtherAddress);
+            if (!isAlone || !expectsOthers) return null;
+            lock (_lock)
+            {
+                if (_hasReachedItself && _unreachableSeeds.Count == 0) return null;
+            }
+
+            return $"This node is alone, because no member replies at its seeds ({string.Join(", ", _options.Seeds)}). "
+                + "Check that the seeds are running and reachable, and that all members have the same secret.";
+        }
+    }
+
+    /// <summary>This node's gossip counters since it started.</summary>
+    internal GossipStatistics Statistics
+    {
+        get
+        {
+            lock (_lock) return _node.Statistics with { Dropped = _droppedCount };
+        }
+    }
+
+    /// <inheritdoc/>
+    public IAsyncEnumerable<MembershipSnapshot> WatchAsync(CancellationToken cancellationToken) =>
+        _members.WatchAsync(cancellationToken);
+
+    /// <summary>
+    /// Waits up to 5 seconds for another member to reply. After that, this node continues alone and keeps trying to
+    /// join.
+    /// </summary>
+    /// <remarks>Call this after the peer port is open and before serving clients.</remarks>
+    /// <exception cref="NameConflictException">Another running node has this node's name.</exception>
+    public async Task JoinAsync(CancellationToken cancellationToken = default)
+    {
+        CallerContext.LeaveInAsyncMethod();
+        if (!_hasStarted) Start();
+        try
+        {
+            await _joined.Task.WaitAsync(JoinTimeout, _time, cancellationToken);
+        }
+        catch (TimeoutException)
+        {
+            // Mark the join as finished, so that a later name conflict is logged rather than thrown from this method.
+            // If marking fails, the join has just finished by itself; await it to throw any name conflict that it
+            // found.
+            if (!_joined.TrySetResult()) await _joined.Task;
+            GossipLog.NoSeedReplied(
+                _logger, string.Join(", ", _options.Seeds), GossipLog.DescribeSeedFailure(_sendFailure));
+        }
+    }
+
+    /// <summary>
+    /// Announces to the other members that this node is leaving, so that they do not report it as failed. Afterwards
+    /// this node is assigned no slots, but still forwards requests.
+    /// </summary>
+    public async Task LeaveAsync()
+    {
+        CallerContext.LeaveInAsyncMethod();
+        lock (_lock)
+        {
+            if (_isLeaving) return;
+            _isLeaving = true;
+        }
+
+        Step(static (node, now) => node.Leave(now));
+        bool isAnnounced = Current.IndexOf(_options.Self.Name) < 0;
+        if (isAnnounced) await Task.Delay(LeaveDelay, _time, _tasks.Stopping).ConfigureAwait(SuppressExceptions);
+    }
+
+    /// <summary>
+    /// Stops gossiping. Unless <see cref="LeaveAsync"/> was called first, the other members are not notified and will
+    /// detect a failure.
+    /// </summary>
+    public async ValueTask DisposeAsync()
+    {
+        CallerContext.LeaveInAsyncMethod();
+        await _timer.DisposeAsync();
+        _tasks.Dispose();
+    }
+
+    /// <inheritdoc cref="DisposeAsync"/>
+    public void Dispose() => BlockingCall.Dispose(this);
+
+    /// <summary>
+    /// Decodes and processes a gossip message that arrived on the peer port. Invalid messages are counted and logged.
+    /// </summary>
+    internal void Receive(ReadOnlySpan<byte> bytes)
+    {
+        GossipError error = GossipCodec.Read(bytes, out GossipMessage? message);
+        if (message is not null)
+        {
+            if (message.From.RunId == _options.Self.RunId) _hasReachedItself = true;
+            ulong maxIncarnation = MaxAcceptedIncarnation;
+            Rumor[] accepted = [.. message.Rumors.Where(rumor => rumor.Incarnation <= maxIncarnation)];
+            if (accepted.Length < message.Rumors.Count) error = GossipError.IncarnationTooHigh;
+            Step((node, now) => node.Receive(message with { Rumors = accepted }, now));
+        }
+
+        if (error is GossipError.None) return;
+        lock (_lock)
+        {
+            _lastDecodeError = error;
+            _dropLog.LogIfDue(++_droppedCount, Now);
+        }
+    }
+
+    private long Now => _hasStarted ? (long)_time.GetElapsedTime(_start).TotalMilliseconds : 0;
+
+    private ulong WallMilliseconds => (ulong)_time.GetUtcNow().ToUnixTimeMilliseconds();
+
+    /// <summary>
+    /// The highest incarnation number that this node accepts in a rumor: the current time in Unix milliseconds plus one
+    /// day. The current time is never taken to be earlier than this node's start time plus its uptime, so setting the
+    /// wall clock back does not lower the limit.
+    /// </summary>
+    private ulong MaxAcceptedIncarnation =>
+        Math.Max(WallMilliseconds, _initialIncarnation + (ulong)Now) + MaxIncarnationLead;
+
+    private static string Describe(GossipError error) => error switch
+    {
+        GossipError.UnsupportedVersion => "its sender uses an incompatible protocol version",
+        GossipError.IncarnationTooHigh => "its timestamp is more than a day ahead of this node's clock",
+        _ => "it was malformed",
+    };
+
+    private bool IsOtherAddress(HostPort address) => address != _options.Self.Address;
+
+    private void RecordDelivery(GossipPeer receiver, bool isDelivered)
+    {
+        if (!_options.Seeds.Contains(receiver.Address)) return;
+        lock (_lock)
+        {
+            if (isDelivered) _unreachableSeeds.Remove(receiver.Address);
+            else _unreachableSeeds.Add(receiver.Address);
+        }
+    }
+
+    private void Start()
+    {
+        _start = _time.GetTimestamp();
+        _hasStarted = true;
+        _timer.Change(TimeSpan.Zero, Timeout.InfiniteTimeSpan);
+    }
+
+    private void Tick()
+    {
+        try
+        {
+            Step(static (node, now) => node.Tick(now));
+        }
+        catch (Exception error)
+        {
+            // Log the exception instead of rethrowing it, because an unhandled exception in a timer callback terminates
+            // the process.
+            lock (_lock)
+            {
+                _lastTickException = error;
+                _failureLog.LogIfDue(++_failedTickCount, Now);
+            }
+        }
+
+        lock (_lock) Schedule(isTick: true);
+    }
+
+    /// <summary>
+    /// Sets the timer for the next tick of the gossip state machine. If <paramref name="isTick"/> is false, a tick is
+    /// already scheduled, and this method moves it earlier if necessary but never later.
+    /// </summary>
+    private void Schedule(bool isTick)
+    {
+        long wait = _node.NextTickDelay;
+        if (!isTick && Now + wait >= _nextTickAt) return;
+        _nextTickAt = Now + wait;
+        _timer.Change(TimeSpan.FromMilliseconds(wait), Timeout.InfiniteTimeSpan);
+    }
+
+    /// <summary>
+    /// Runs one step of the gossip state machine under the lock, publishes any membership change, and sends the
+    /// resulting messages.
+    /// </summary>
+    private void Step(Func<GossipNode, long, IReadOnlyList<OutgoingGossip>> step)
+    {
+        if (_tasks.Stopping.IsCancellationRequested) return;
+        IReadOnlyList<OutgoingGossip> messages;
+        lock (_lock)
+        {
+            messages = step(_node, Now);
+            RecordForeignNode();
+            if (_node.ChangeCount != _publishedChangeCount) Publish();
+            Schedule(isTick: false);
+        }
+
+        foreach (OutgoingGossip outgoing in messages) _tasks.Observe(SendAsync(outgoing));
+        if (_node.ConflictingMember is { } conflictingMember) YieldName(conflictingMember);
+        else if (_node.HasJoined) _joined.TrySetResult();
+    }
+
+    /// <summary>
+    /// Publishes a snapshot of the alive and suspect members, if they have changed. After this node has left, the
+    /// snapshot excludes it.
+    /// </summary>
+    private void Publish()
+    {
+        _publishedChangeCount = _node.ChangeCount;
+        Member[] live = [.. _node.Members.Select(rumor => rumor.Member).Where(member => member.IsLive)];
+        if (live.Length == 0) return;
+        var snapshot = new MembershipSnapshot(live);
+        if (!snapshot.Members.SequenceEqual(Current.Members)) _members.Set(snapshot);
+    }
+
+    private void RecordForeignNode()
+    {
+        if (_node.TakeForeignNode(out bool isSeed) is not { } foreign) return;
+        _foreignNodes.Record($"The node at {foreign.Address} belongs to another cluster with the same name.", isSeed);
+    }
+
+    private async Task SendAsync(OutgoingGossip outgoing)
+    {
+        byte[] bytes = GossipCodec.Write(outgoing.Message);
+        try
+        {
+            await _transport.SendAsync(outgoing.To, bytes, outgoing.UseNewConnection, _tasks.Stopping);
+            RecordDelivery(outgoing.To, isDelivered: true);
+        }
+        catch (Exception error)
+        {
+            RecordDelivery(outgoing.To, isDelivered: false);
+
+            // Save the error for the warning that is logged if joining fails, and tell the state machine that the
+            // receiver is unreachable. Overwrite a saved error only if it is a socket error or a timeout, because other
+            // errors, such as a rejected certificate, explain more.
+            if (_sendFailure is null or SocketException or OperationCanceledException) _sendFailure = error;
+            Step((node, now) => node.OnSendFailed(outgoing.To, now));
+        }
+    }
+
+    /// <summary>
+    /// Fails the join after a name conflict. If this node has already joined and may be serving clients, it continues
+    /// as a cluster of its own instead.
+    /// </summary>
+    private void YieldName(Member conflictingMember)
+    {
+        lock (_lock)
+        {
+            if (_conflictingMember is not null) return;
+            _conflictingMember = conflictingMember;
+            if (_joined.TrySetException(new NameConflictException(conflictingMember))) return;
+            _members.Set(new MembershipSnapshot([_options.Self]));
+        }
+
+        GossipLog.NameConflict(_logger, NameConflictException.DescribeSeparation(conflictingMember));
+    }
+}

@@ -1,0 +1,18 @@
+using Pinyon.Messages;
+
+namespace Pinyon.Views;
+
+/// <summary>
+/// Receives notifications when the state of a <see cref="MemberLink"/> changes. The methods run on the thread that
+/// detected the change, and must not block or throw.
+/// </summary>
+internal interface ILinkObserver
+{
+    /// <summary>Called when a member replies for the first time, or replies again after it was unreachable.</summary>
+    /// <param name="link">The link to the member.</param>
+    /// <param name="hello">The member's handshake message, with its run ID, clock and protocol versions.</param>
+    void OnLinkOpened(MemberLink link, PeerHello hello);
+
+    /// <summary>Called when a member becomes unreachable.</summary>
+    void OnLinkDown(MemberLink link, PeerException reason);
+}

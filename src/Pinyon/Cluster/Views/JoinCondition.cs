@@ -1,0 +1,197 @@
+using Pinyon.Context;
+using Pinyon.Diagnostics;
+using Pinyon.Messages;
+
+namespace Pinyon.Views;
+
+/// <summary>Decides when a starting node may join its cluster, or found one. This class is not thread-safe.</summary>
+/// <remarks>
+/// Until then, the node owns no slots, and the members serve all keys without it. A late join is therefore an ordinary
+/// join, in which a slot is served only after its entries have arrived. Members that are waiting too count toward the
+/// minimum, so that a cluster can start from nothing.
+/// </remarks>
+/// <param name="views">Publishes the cluster view.</param>
+/// <param name="minMembers">The number of slot owners, including this node, that must answer.</param>
+/// <param name="probe">Probes the addresses from discovery, or is null if the transport cannot.</param>
+/// <param name="node">The shared services of this node.</param>
+internal sealed class JoinCondition(ViewPublisher views, int minMembers, IAddressProbe? probe, NodeContext node)
+{
+    // The rule follows Akka Cluster Bootstrap. The minimum of members must answer a ping. If one of them has joined,
+    // this node joins too. Otherwise it would found a cluster, so it first probes the other addresses from discovery
+    // for signs of a running one:
+    //
+    // * If an address refuses the credentials, founding needs a majority of all addresses.
+    // * If an address is silent, or has a node that does not answer as a member yet, founding waits for a bounded time.
+    //   A minimum of 1 permits serving alone, and so skips this wait, unless the credentials were refused before.
+    //
+    // An address that refuses the connection has no running node, so a cold start does not wait.
+
+    /// <summary>The average time between two pings of a waiting node, however many members there are.</summary>
+    private static readonly TimeSpan PingInterval = TimeSpan.FromMilliseconds(50);
+
+    /// <summary>The time between probes while only their results keep this node from founding a cluster.</summary>
+    private static readonly TimeSpan ProbeInterval = TimeSpan.FromSeconds(2);
+
+    /// <summary>The time between probes while members are missing. These probes only explain the wait.</summary>
+    private static readonly TimeSpan ShortageProbeInterval = TimeSpan.FromSeconds(10);
+
+    /// <summary>How long founding waits for addresses at which a cluster may be running.</summary>
+    private static readonly TimeSpan FoundingTimeout = TimeSpan.FromSeconds(60);
+
+    private ProbedAddress[] _probed = [];
+    private long _probedAt = int.MinValue;
+    private long? _foundingDeadline;
+    private bool _wasRefused;
+    private bool _hasTimedOut;
+
+    /// <summary>Returns true if this node may join. Otherwise gives the <see cref="StartGate"/> the reason.</summary>
+    public async Task<bool> CheckAsync(CancellationToken cancellationToken)
+    {
+        if (await FindObstacleAsync(cancellationToken) is not { } obstacle) return true;
+        views.LocalState.StartGate.Refuse(obstacle);
+        return false;
+    }
+
+    /// <summary>Repeats a failed <see cref="CheckAsync"/> until it succeeds.</summary>
+    public async Task WaitAsync(CancellationToken cancellationToken)
+    {
+        while (true)
+        {
+            await WaitForNextCheckAsync(cancellationToken);
+            if (!await CheckAsync(cancellationToken)) continue;
+            if (views.Current.CountLinks(LinkState.Down) == 0) return;
+
+            // A network that has just come up may reach the remaining members a moment later. Joining without them
+            // would take over their slots.
+            await Task.Delay(LinkProber.PingTimeout, node.TimeProvider, cancellationToken);
+            if (await CheckAsync(cancellationToken)) return;
+        }
+    }
+
+    /// <summary>Returns an address that keeps this node from founding a cluster, or null.</summary>
+    /// <param name="founders">The names of this node and of the members that answer its pings.</param>
+    /// <param name="probed">The other addresses from discovery.</param>
+    /// <param name="mayWait">Whether to wait for addresses at which a cluster may be running.</param>
+    private static ProbedAddress? FindBlockingAddress(string[] founders, ProbedAddress[] probed, bool mayWait)
+    {
+        ILookup<AddressState, ProbedAddress> byState = probed.ToLookup(address => address.State);
+        ProbedAddress[] nonMembers = [.. byState[AddressState.Answers].ExceptBy(founders, address => address.NodeName)];
+        int accepting = founders.Length + nonMembers.Length;
+        bool hasMajority = accepting > probed.Count(address => address.State is not AddressState.Answers);
+        if (!hasMajority && byState[AddressState.RefusesCredentials].FirstOrDefault() is { } refusing) return refusing;
+        return mayWait ? byState[AddressState.Silent].Concat(nonMembers).FirstOrDefault() : null;
+    }
+
+    // Only the reply of a member that has joined opens its link.
+    private static bool HasJoined(MemberLink link) => link.State is LinkState.Open;
+
+    // Ends early when discovery has found the minimum of members.
+    private async Task WaitForNextCheckAsync(CancellationToken cancellationToken)
+    {
+        int members = views.Current.Members.Length;
+        for (int i = 0; i < members; i++)
+        {
+            await Task.Delay(PingInterval, node.TimeProvider, cancellationToken);
+            if (members < minMembers && views.Current.Members.Length >= minMembers) return;
+        }
+    }
+
+    private async Task<string?> FindObstacleAsync(CancellationToken cancellationToken)
+    {
+        if (minMembers == 1 && probe is null) return null;
+
+        // 1. Ping the members, over the connections that the join needs anyway.
+        ClusterView view = views.Current;
+        List<MemberLink> answered = await PingMembersAsync(view).WaitAsync(cancellationToken);
+        int reached = view.Members.Length - view.Links.Length + answered.Count;
+        string? shortage = minMembers > 1 && reached < minMembers ? DescribeShortage(reached) : null;
+
+        // 2. Join an established cluster.
+        if (probe is null || answered.Exists(HasJoined)) return shortage;
+
+        // 3. Probe the other addresses at intervals, and always before founding a cluster.
+        string[] founders = [view.Self.Name, .. answered.Select(link => link.Member.Name)];
+        bool mayWait = shortage is null && (minMembers > 1 || _wasRefused);
+        bool wouldFound = shortage is null && FindBlockingAddress(founders, _probed, mayWait) is null;
+        TimeSpan interval = shortage is null ? ProbeInterval : ShortageProbeInterval;
+        if (wouldFound || node.Time.Now - _probedAt >= interval.TotalMilliseconds)
+        {
+            IEnumerable<HostPort> skipped = answered.Select(link => link.Member.Address);
+            _probed = await probe.ProbeAddressesAsync(view.Self.Address, ListAddresses(), skipped, cancellationToken);
+            _probedAt = node.Time.Now;
+        }
+
+        return FindBlockingAddress(founders, _probed, mayWait) switch
+        {
+            null => shortage,
+            { State: AddressState.RefusesCredentials } refusing => ReportRefusal(refusing),
+            var awaited => ReportWait(awaited),
+        };
+    }
+
+    // Returns the members that answer. Stops waiting once they suffice to join an established cluster.
+    private async Task<List<MemberLink>> PingMembersAsync(ClusterView view)
+    {
+        int needed = minMembers - (view.Members.Length - view.Links.Length);
+        List<MemberLink> answered = [];
+        List<Task<MemberLink?>> pings = [.. view.Links.Select(PingAsync)];
+        while (pings.Count > 0 && !(answered.Count >= needed && answered.Exists(HasJoined)))
+        {
+            Task<MemberLink?> ping = await Task.WhenAny(pings);
+            pings.Remove(ping);
+            if (await ping is { } link) answered.Add(link);
+        }
+
+        return answered;
+    }
+
+    private async Task<MemberLink?> PingAsync(MemberLink link)
+    {
+        TimeSpan timeout = LinkProber.PingTimeout + link.GracePeriod;
+        return await link.TrySendAsync(PeerRequest.CreatePing(node.Clock.Now), timeout) ? link : null;
+    }
+
+    // Only the nodes that this node contacts are heard. Otherwise anyone could keep it unready by connecting to it.
+    private IEnumerable<HostPort> ListAddresses() => views.Current.Links
+        .OrderBy(link => link.HasExited)
+        .Select(link => link.Member.Address)
+        .Concat((views.Membership as IDiscoveryHealth)?.ContactAddresses ?? []);
+
+    private string ReportRefusal(ProbedAddress refusing)
+    {
+        string obstacle = "No majority of the discovered addresses shares this node's peer credentials "
+            + $"({refusing.Address}: {refusing.RefusalReason}). Give all nodes the same peer secret, or certificates "
+            + "from the same CA.";
+        if (!_wasRefused) NodeLog.NotJoined(node.Logger, obstacle);
+        _wasRefused = true;
+        _foundingDeadline = null;
+        return obstacle;
+    }
+
+    /// <summary>Returns the reason for waiting for an address, or null once the wait has timed out.</summary>
+    private string? ReportWait(ProbedAddress awaited)
+    {
+        string cause = awaited.State is AddressState.Silent
+            ? $"{awaited.Address} is silent"
+            : $"the node at {awaited.Address} does not answer as a member";
+        string obstacle = $"No member that answers has joined a cluster, and {cause}. A cluster may be running there, "
+            + $"so this node waits up to {FoundingTimeout.TotalSeconds:0} s before it founds a new one. If the wait "
+            + "lasts, check that the peer ports are reachable.";
+        string state = awaited.State is AddressState.Silent ? "is silent" : "is not a member";
+        if (_foundingDeadline is null) NodeLog.FoundingDelayed(node.Logger, awaited.Address, state);
+        _foundingDeadline ??= node.Time.Now + (long)FoundingTimeout.TotalMilliseconds;
+        if (node.Time.Now < _foundingDeadline) return obstacle;
+
+        if (!_hasTimedOut) NodeLog.FoundingWaitTimedOut(node.Logger, cause);
+        _hasTimedOut = true;
+        return null;
+    }
+
+    private string DescribeShortage(int reached)
+    {
+        string option = node.DescribeOption(nameof(PinyonNodeOptions.MinMembers));
+        return $"This node reaches {reached} of the {minMembers} members that {option} asks for. Start more members, "
+            + "and let discovery list unready pods too (in Kubernetes, publishNotReadyAddresses: true). "
+            + ((views.Membership as IDiscoveryHealth)?.Problem ?? "Check that the members' peer ports are reachable.");
+    }
+}

@@ -1,0 +1,60 @@
+using System.Diagnostics.CodeAnalysis;
+
+namespace Pinyon.Views;
+
+/// <summary>
+/// Detects that this process has been paused for so long that other members may have taken its slots over. This class
+/// is thread-safe, and takes no lock.
+/// </summary>
+/// <remarks>
+/// Ticks and requests call <see cref="HasUnhandledPause"/> far more often than <see cref="MinPause"/>, so a longer gap
+/// is a pause. Each request must check, because a buffered request can run before the first tick after the pause.
+/// </remarks>
+/// <param name="time">The node's monotonic clock.</param>
+/// <param name="isSystemClock">Whether that clock follows the system's tick count, which is cheaper to read.</param>
+internal sealed class PauseDetector(MonotonicTime time, bool isSystemClock)
+{
+    /// <summary>The shortest pause after which other members may have considered this node down.</summary>
+    public static readonly TimeSpan MinPause = TimeSpan.FromMilliseconds(900);
+
+    private long _checkedTickCount;
+
+    // These monotonic times only rise, because a thread can be paused between reading and recording the time.
+    private long _checkDueAt = time.Now + (long)MinPause.TotalMilliseconds;
+    private long _resumedAt;
+    private long _handledResumeAt;
+
+    /// <summary>The time by which a gap must exceed <see cref="MinPause"/> to count as a pause.</summary>
+    public TimeSpan GracePeriod { get; set; }
+
+    /// <summary>The monotonic time at which the latest pause ended, or 0 if there was none.</summary>
+    public long ResumedAt => Volatile.Read(ref _resumedAt);
+
+    private bool IsUnhandled => ResumedAt > Volatile.Read(ref _handledResumeAt);
+
+    /// <summary>
+    /// Records that this process is running, and returns whether it has had a pause that the cluster view does not
+    /// reflect yet.
+    /// </summary>
+    [SuppressMessage("ApiDesign", "RS0030", Justification = "The tick count only saves readings of the system clock.")]
+    public bool HasUnhandledPause()
+    {
+        long tickCount = Environment.TickCount64;
+        if (tickCount != Volatile.Read(ref _checkedTickCount) || !isSystemClock) Check(tickCount);
+        return IsUnhandled;
+    }
+
+    /// <summary>Returns whether there is an unhandled pause at a monotonic time that the caller has read.</summary>
+    public bool MayHavePaused(long now) => now >= Volatile.Read(ref _checkDueAt) || IsUnhandled;
+
+    /// <summary>Records that the cluster view reflects the pause that ended at the given time.</summary>
+    public void MarkHandled(long resumedAt) => Atomic.Raise(ref _handledResumeAt, resumedAt);
+
+    private void Check(long tickCount)
+    {
+        long now = time.Now;
+        if (now >= Volatile.Read(ref _checkDueAt)) Atomic.Raise(ref _resumedAt, now);
+        Atomic.Raise(ref _checkDueAt, now + (long)(MinPause + GracePeriod).TotalMilliseconds);
+        Volatile.Write(ref _checkedTickCount, tickCount);
+    }
+}

@@ -1,0 +1,56 @@
+using System.Collections.Frozen;
+using System.Runtime.CompilerServices;
+using Pinyon.Configuration;
+using Pinyon.Groups;
+using Pinyon.Operations;
+
+namespace Pinyon.FrontEnds;
+
+/// <summary>Finds the <see cref="CacheGroup"/> of a name, and creates those of undeclared groups on demand.</summary>
+/// <remarks>Names include the node's group prefix, except where a short name is mentioned.</remarks>
+internal sealed class CacheGroupTable(
+    LocalGroup[] declaredGroups, GroupRegistry localGroups, Func<LocalGroup, CacheGroup> create)
+{
+    private readonly FrozenDictionary<string, CacheGroup> _groups =
+        declaredGroups.ToFrozenDictionary(group => group.Options.ShortName, create, StringComparer.Ordinal);
+
+    private readonly ConditionalWeakTable<LocalGroup, CacheGroup> _undeclaredGroups = new();
+
+    /// <summary>The short names of the groups in this node's own options.</summary>
+    public IEnumerable<string> DeclaredNames => _groups.Keys;
+
+    /// <summary>The statistics of every group that this node stores.</summary>
+    public IEnumerable<GroupStatistics> Statistics => localGroups.All.Select(group => group.Statistics);
+
+    /// <summary>The names of the groups to list for clients: the declared groups, and the databases in use.</summary>
+    public IEnumerable<string> Names => declaredGroups.Select(group => group.Name)
+        .Union(DatabaseNames.All.Skip(1).Where(localGroups.IsKnown), StringComparer.Ordinal);
+
+    /// <summary>Returns a declared group by its short name, or a database, or null. Creates a new database.</summary>
+    public CacheGroup? Open(string name)
+    {
+        if (_groups.TryGetValue(name, out CacheGroup? declared)) return declared;
+        using var scope = CallerContext.Leave();
+        return localGroups.OpenDatabase(name) is { } database
+            ? _undeclaredGroups.GetOrAdd(database, create)
+            : null;
+    }
+
+    /// <summary>Returns a declared group or a database that some member uses, or null.</summary>
+    public CacheGroup? Find(string name)
+    {
+        if (localGroups.FindDeclared(name) is { } declared) return _groups[declared.Options.ShortName];
+        return DatabaseNames.IsNumbered(name) && localGroups.IsKnown(name) ? Open(name) : null;
+    }
+
+    /// <summary>Returns a group that only other members or clients declare, or null.</summary>
+    public CacheGroup? OpenUndeclared(string name) => localGroups.FindOrCreate(name) is { } group
+        ? _undeclaredGroups.GetOrAdd(group, create)
+        : null;
+
+    /// <inheritdoc cref="GroupRegistry.IsForClients"/>
+    public bool IsForClients(string name) => localGroups.IsForClients(name);
+
+    /// <summary>Returns whether this node's own options name a group.</summary>
+    public bool IsDeclared(string group) => localGroups.IsDeclared(group);
+}

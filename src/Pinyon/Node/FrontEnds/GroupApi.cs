@@ -1,0 +1,220 @@
+using Pinyon.Analysis;
+using Pinyon.Context;
+using Pinyon.Entries;
+using Pinyon.Invalidation;
+using Pinyon.Loading;
+using Pinyon.Messages;
+using Pinyon.Placement;
+using Pinyon.Procedures;
+using Pinyon.Requests;
+using Pinyon.Scans;
+using Pinyon.Transactions;
+
+namespace Pinyon.FrontEnds;
+
+/// <summary>
+/// The operations on one group that front ends need beyond the public methods of <see cref="CacheGroup"/>.
+/// </summary>
+/// <remarks>Unlike the public methods, these methods do not call <see cref="CallerContext.Leave"/>.</remarks>
+internal sealed class GroupApi(
+    RequestRouter router, ClusterScanner scanner, LoadLeaseRequester leases, NodeContext node)
+{
+    public required L2Cache L2 { get; init; }
+
+    public required KeyLister Lister { get; init; }
+
+    public required ProcedureRunner Procedures { private get; init; }
+
+    public required ReaderTurnLimiter ReaderTurns { private get; init; }
+
+    public required RemovalReplayer Removals { get; init; }
+
+    /// <inheritdoc cref="Requests.WaitingRequests"/>
+    public WaitingRequests WaitingRequests
+    {
+        get => router.WaitingRequests;
+        set => router.WaitingRequests = value;
+    }
+
+    public LoadLeaseRequester Leases => leases;
+
+    /// <inheritdoc cref="IProcedureView.MaxValueLength"/>
+    public int MaxValueLength => Procedures.Entries.MaxValueLength;
+
+    /// <inheritdoc cref="IProcedureView.MaxResultLength"/>
+    public int MaxResultLength => Procedures.MaxResultLength;
+
+    /// <summary>Reads and writes keys synchronously, when no other member has to be awaited.</summary>
+    public LocalAccessor Local => router.Local;
+
+    /// <summary>The group's options on this node.</summary>
+    public GroupOptions Options => router.LocalGroup.Options;
+
+    public GroupAnalyzer Analyzer => router.LocalGroup.Analyzer;
+
+    /// <summary>
+    /// Works like <see cref="CacheGroup.OpenReadAsync"/>, but loads only if <paramref name="load"/> is true.
+    /// </summary>
+    public async ValueTask<CacheEntryStream?> OpenAtAsync(
+        CacheKey key, bool load, Index start, CancellationToken cancellationToken = default)
+    {
+        PeerReadOptions? options = start.Equals(Index.Start) ? null : new(start);
+        return await router.ReadAsync(key, load, streamLargeValue: true, options, cancellationToken) is { } entry
+            ? new CacheEntryStream(entry, start)
+            : null;
+    }
+
+    /// <summary>
+    /// Reads a key like <see cref="CacheGroup.GetAsync"/>, but returns a value above 64 KB in
+    /// <see cref="CacheEntry.Stream"/>, which the caller must dispose. No stream is allocated for a small value.
+    /// </summary>
+    public ValueTask<CacheEntry?> OpenAsync(CacheKey key, CancellationToken cancellationToken = default) =>
+        router.ReadAsync(key, load: true, streamLargeValue: true, cancellationToken);
+
+    /// <summary>Reads a key like <see cref="OpenAsync"/>, but never calls the loader.</summary>
+    public ValueTask<CacheEntry?> OpenIfPresentAsync(CacheKey key, CancellationToken cancellationToken = default) =>
+        router.ReadAsync(key, load: false, streamLargeValue: true, cancellationToken);
+
+    /// <summary>Works like <see cref="OpenIfPresentAsync"/>, but also returns a collection's encoded value.</summary>
+    public ValueTask<CacheEntry?> OpenAnyTypeAsync(CacheKey key, CancellationToken cancellationToken) =>
+        router.ReadAnyTypeAsync(key, cancellationToken);
+
+    /// <summary>
+    /// Works like <see cref="CacheGroup.GetOrLeaseAsync"/>, but returns a value above 64 KB in
+    /// <see cref="CacheEntry.Stream"/>, which the caller must dispose. Calls the group's loader only if
+    /// <paramref name="load"/> is true.
+    /// </summary>
+    public ValueTask<GetOrLeaseResult> OpenOrLeaseAsync(
+        CacheKey key, TimeSpan leaseDuration, bool load, CancellationToken cancellationToken = default) =>
+        leases.GetOrLeaseAsync(key, leaseDuration, load, streamLargeValue: true, cancellationToken);
+
+    /// <summary>
+    /// Stores a value, unless a clear or a removal by tag or prefix after <paramref name="startVersion"/> applies to
+    /// it. Take that version from <see cref="L2Cache.NextVersion"/> before computing the value.
+    /// </summary>
+    public async ValueTask SetUnlessInvalidatedAsync(
+        CacheKey key, CacheValue value, ulong startVersion, CancellationToken cancellationToken)
+    {
+        PeerItem item = ItemMapper.ToItem(key, value) with { Detail = new ComputationStart(startVersion) };
+        await router.ExecuteAsync(PeerOperation.Set, item, cancellationToken);
+    }
+
+    /// <summary>Gets the cached entries of several keys, up to a total size. Never calls the loader.</summary>
+    public ValueTask<IReadOnlyList<BatchGetResult>> GetManyIfPresentAsync(
+        IReadOnlyList<CacheKey> keys, long maxBytes) =>
+        new BatchMapper(router).ReadAsync(PeerOperation.Get, keys, maxBytes, CancellationToken.None);
+
+    /// <summary>Creates an empty batch of mixed operations that reads no value above 64 KB.</summary>
+    /// <param name="capacity">The expected number of operations.</param>
+    /// <param name="maxValueBytes">The maximum total length of the values that are read and not yet released.</param>
+    /// <param name="holdsMisses">See <see cref="OrderedBatch.HoldsMisses"/>.</param>
+    public OrderedBatch CreateBatch(int capacity, long maxValueBytes, bool holdsMisses) =>
+        new(router, capacity, maxValueBytes, PeerResult.MaxInlineValueLength)
+        {
+            HoldsMisses = holdsMisses,
+            IsSequential = Local.HasSingleOwner,
+        };
+
+    /// <summary>
+    /// Returns one page of the group's keys, from one member. Call it repeatedly to scan the cluster.
+    /// </summary>
+    /// <remarks>
+    /// A key that exists during the whole scan is returned at least once, even if members join, leave or restart. Such
+    /// a change makes the scan repeat keys. Keys that are added or removed during the scan may or may not be returned.
+    /// Scanning does not reset idle timers, except for loaded or tagged entries above 64 KB. The keys of a member that
+    /// is down are listed from its fallback nodes, so the scan returns the keys that reads would find.
+    /// </remarks>
+    /// <param name="cursor">
+    /// <c>default</c> to start a scan, or <see cref="ScanPage.Next"/> of the previous page.
+    /// </param>
+    /// <param name="count">
+    /// The approximate number of entries to examine. It must be at least 1 and is capped at 10,000.
+    /// </param>
+    /// <param name="pattern">The pattern that returned keys must match. The default matches every key.</param>
+    /// <param name="cancellationToken">Cancels waiting for the result.</param>
+    /// <exception cref="CacheException">
+    /// The member that is being scanned is up but did not reply, or a key's owner and all its fallback nodes are down.
+    /// You can retry with the same cursor.
+    /// </exception>
+    public ValueTask<ScanPage> ScanAsync(
+        ScanCursor cursor, int count, KeyPattern pattern = default, CancellationToken cancellationToken = default) =>
+        scanner.ListAsync(cursor, count, pattern, cancellationToken);
+
+    /// <summary>
+    /// Returns one page of the group's entries, with their metadata and their values of up to 64 KB. The page ends
+    /// early when it reaches <see cref="EntryScanPage.MaxBytes"/>.
+    /// </summary>
+    /// <remarks>
+    /// The guarantees are those of <see cref="ScanAsync"/>. The call does not count as a read of the entries, so it
+    /// neither resets their idle timers nor protects them from eviction. Redis collections are skipped.
+    /// </remarks>
+    /// <inheritdoc cref="ScanAsync" path="/param"/>
+    /// <inheritdoc cref="ScanAsync" path="/exception"/>
+    public ValueTask<EntryScanPage> ScanEntriesAsync(
+        ScanCursor cursor, int count, KeyPattern pattern = default, CancellationToken cancellationToken = default) =>
+        scanner.ExportAsync(cursor, count, pattern, includesCollections: false, cancellationToken);
+
+    /// <summary>Works like <see cref="ScanEntriesAsync"/>, but also returns Redis collections.</summary>
+    public ValueTask<EntryScanPage> ScanAllTypesAsync(
+        ScanCursor cursor, int count, KeyPattern pattern, CancellationToken cancellationToken) =>
+        scanner.ExportAsync(cursor, count, pattern, includesCollections: true, cancellationToken);
+
+    /// <summary>Counts the keys in the given slots.</summary>
+    public ValueTask<long> CountInSlotsAsync(Func<int, bool> includesSlot, CancellationToken cancellationToken) =>
+        scanner.CountAsync(SlotSet.All.Where(includesSlot), cancellationToken);
+
+    /// <summary>Creates the context of a procedure that runs synchronously if this node owns its keys.</summary>
+    public ProcedureContext CreateProcedureContext(ProcedureKind kind) =>
+        ProcedureContext.Create(Procedures, isReadOnly: kind is ProcedureKind.ReadOnly);
+
+    /// <summary>Runs procedures of one kind that write different keys, with one request to each owner.</summary>
+    /// <param name="calls">The procedures.</param>
+    /// <param name="disconnected">Ends read-only calls with an error. Writes always get their outcome.</param>
+    /// <returns>The outcome of each call, in the order of <paramref name="calls"/>.</returns>
+    public ValueTask<ItemOutcome[]> CallAsync(ProcedureCall[] calls, CancellationToken disconnected = default)
+    {
+        if (calls.Length == 0) return new([]);
+        PeerItem[] items = Array.ConvertAll(calls, static call => call.ToItem());
+        RoutedRequest request = router.CreateRequest(calls[0].Kind.ToOperation(), items);
+        return router.ExecuteWhileConnectedAsync(request, disconnected);
+    }
+
+    /// <summary>Runs a registered procedure at the owner of its keys.</summary>
+    public async ValueTask<ItemOutcome> CallAsync(ProcedureCall call, CancellationToken disconnected = default) =>
+        (await CallAsync([call], disconnected))[0];
+
+    /// <summary>Runs a registered <see cref="GroupProcedure"/> at the group's single owner.</summary>
+    /// <param name="call">The call. Its keys only route it.</param>
+    /// <param name="runTime">How long the procedure may take once it has locked the group.</param>
+    public async ValueTask<ItemOutcome> CallGroupProcedureAsync(ProcedureCall call, TimeSpan runTime)
+    {
+        RoutedRequest request = router.CreateRequest(PeerOperation.UpdateProcedure, [call.ToItem()]);
+        TimeSpan timeout = request.Deadline.Remaining + TransactionLockManager.RetryTimeout + runTime;
+        request.Deadline = Deadline.After(timeout, node.TimeProvider);
+        return (await router.ExecuteBatchAsync(request, CancellationToken.None))[0];
+    }
+
+    /// <summary>Returns the deadline of a request that starts now.</summary>
+    public Deadline CreateDeadline() => router.CreateDeadline();
+
+    /// <inheritdoc cref="TransactionCoordinator.CallAsync"/>
+    public ValueTask<ItemOutcome[]> CallAsync(TransactionCoordinator transaction, ProcedureCall[] calls) =>
+        transaction.CallAsync(router, calls);
+
+    /// <summary>Creates a transaction that spans several calls, and can use the keys of any owners.</summary>
+    public TransactionCoordinator CreateTransaction(TransactionMode mode) => new(mode, ReaderTurns, node);
+
+    /// <inheritdoc cref="TransactionCoordinator.LockAsync"/>
+    public ValueTask LockAsync(TransactionCoordinator transaction, CacheKey[] keys) =>
+        transaction.LockAsync(router, keys);
+
+    /// <inheritdoc cref="RequestRouter.LoadAtOwnerAsync"/>
+    public ValueTask<ItemOutcome> LoadAtOwnerAsync(CacheKey key, bool isRepeated, CancellationToken token) =>
+        router.LoadAtOwnerAsync(key, isRepeated, token);
+
+    /// <summary>Returns the slot that <paramref name="key"/> has in this group.</summary>
+    public int GetSlot(in CacheKey key) => key.WithSlot(router.LocalGroup.SlotMapping).Slot;
+
+    /// <summary>Returns the default attributes of an entry that is created at <paramref name="now"/>.</summary>
+    public EntryAttributes CreateAttributes(long now) => Procedures.Entries.CreateAttributes(now);
+}

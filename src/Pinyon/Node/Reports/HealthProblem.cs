@@ -1,0 +1,91 @@
+namespace Pinyon.Reports;
+
+// The pinyon command compiles this file too.
+
+/// <summary>A degraded state of a member that an operator should investigate.</summary>
+/// <param name="Code">The kind of problem. Newer versions may add codes to the constants of this type.</param>
+/// <param name="Message">A description of the problem.</param>
+internal sealed record HealthProblem(string Code, string Message)
+{
+    /// <summary>A node of another cluster has answered at a member's address.</summary>
+    public const string ForeignNode = "foreign_node";
+
+    /// <summary>The member reaches fewer members than its configured minimum, or cannot discover them.</summary>
+    public const string Membership = "membership";
+
+    /// <summary>An application's removals have failed, and its node has not replayed them yet.</summary>
+    public const string PendingRemovals = "pending_removals";
+
+    /// <summary>Other members use a different member list.</summary>
+    public const string RingMismatch = "ring_mismatch";
+
+    /// <summary>The member's latest requests to some other members have failed.</summary>
+    public const string UnreachableMembers = "unreachable_members";
+
+    /// <summary>Members have failed recently, and are no longer listed. Only a diagnosis reports this.</summary>
+    public const string LostMembers = "lost_members";
+
+    /// <summary>The member that the message names keeps crashing. Only a diagnosis or analysis reports this.</summary>
+    public const string CrashLoop = "crash_loop";
+
+    /// <summary>Some slots that the member serves have fewer replicas than a group asks for.</summary>
+    public const string MissingReplicas = "missing_replicas";
+
+    /// <summary>The origin of a group is failing or overloaded.</summary>
+    public const string Origin = "origin";
+
+    /// <summary>The member's groups differ from those of other members.</summary>
+    public const string Groups = "groups";
+
+    /// <summary>The member could not store replicated or migrated entries that are too large or unevictable.</summary>
+    public const string UnstoredCopies = "unstored_copies";
+
+    /// <summary>The member has dropped entries that may have been deleted during a member's outage.</summary>
+    public const string DroppedEntries = "dropped_entries";
+
+    /// <summary>The member rejects writes, because a group is full of entries that may not be evicted.</summary>
+    public const string FullGroup = "full_group";
+
+    /// <summary>A member, or the network between members, has delayed most pings for several seconds.</summary>
+    public const string SlowMember = "slow_member";
+
+    /// <summary>A connection limit of the member has refused a client within the last minute.</summary>
+    public const string ConnectionLimit = "connection_limit";
+
+    /// <summary>A thread that many requests share has made no progress for several seconds.</summary>
+    public const string StuckThread = "stuck_thread";
+
+    /// <summary>The member is a server that accepts clients from a network without tokens.</summary>
+    public const string OpenAccess = "open_access";
+
+    /// <summary>Returns what an operator should do about a kind of problem.</summary>
+    public static string GetFix(string code) => code switch
+    {
+        ForeignNode => "Correct the address in the member list, or give all members the same --cluster.",
+        Membership => "Start the missing members, or correct --min-members and the settings that find members.",
+        RingMismatch =>
+            "If a member is joining or leaving, run the command again. Otherwise give every node the same members, "
+            + "weights and zones; 'pinyon members --node URL' shows a node's list.",
+        LostMembers =>
+            "Check why they failed, and restart or replace them. Their entries without a replica are missing. This "
+            + "warning ends after ten minutes.",
+        CrashLoop =>
+            "Read the exit code and the log of its previous run. Look for an out-of-memory kill, a failed liveness "
+            + "probe, or a deployment that kills it without SIGTERM. Each crash loses its entries without a replica.",
+        PendingRemovals => "Restore its connection to the cluster. If it stops first, clear its groups.",
+        MissingReplicas => "Start the members that are down, and stop no other member until the replicas are back.",
+        Origin => "Check the origin and the members' logs. If it has spare capacity, raise max-concurrent-loads.",
+        Groups => "Give all members the same group settings, and restart the members that have old ones.",
+        UnstoredCopies => "Raise --memory on the affected members, and write the lost entries again.",
+        DroppedEntries =>
+            "Restore the missing keys, and look in the logs for a member that was paused or cut off. This warning ends "
+            + "after ten minutes.",
+        FullGroup => "Delete keys, raise the limit that the group has reached, or change --eviction-scope.",
+        UnreachableMembers => "Start the members that are down, or check the network between the peer ports.",
+        SlowMember => "Check CPU load and limit, swapping and network. Replace a single member that stays slow.",
+        ConnectionLimit => "Look for clients that leak connections, or raise the limit that the message names.",
+        StuckThread => "Take a dump of the process for a bug report, and restart the member.",
+        OpenAccess => "Create tokens with 'pinyon-server --new-token', and give all members --tokens.",
+        _ => "See the log of the affected members.",
+    };
+}

@@ -1,0 +1,143 @@
+using Pinyon.Context;
+using Pinyon.Diagnostics;
+using Pinyon.Groups;
+using Pinyon.Migration;
+using Pinyon.Operations;
+using Pinyon.Views;
+
+namespace Pinyon.Reports;
+
+/// <summary>Combines the findings of a node's monitors for readiness probes, health checks and the log.</summary>
+internal sealed class NodeHealth(
+    NodeStatisticsSource source,
+    MembershipMonitor members,
+    GroupRegistry groups,
+    SlotCoordinator slots,
+    ViewPublisher views,
+    NodeContext node)
+{
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(100);
+
+    private readonly NodeHealthLogger _log = new(node.Logger, source, node.DescribeOption);
+    private readonly DroppedEntryMonitor _droppedEntries = new();
+    private volatile bool _hasBeenReady;
+
+    /// <summary>Receives the refusals of the front ends' connection limits.</summary>
+    public RefusalMonitor Refusals { get; } = new(node.Time);
+
+    /// <summary>The record of contacts with nodes of other clusters, or null while the node has no peer port.</summary>
+    public ForeignNodeLog? ForeignNodes { get; set; }
+
+    public StuckThreadMonitor Threads { get; } = new(node.Workers);
+
+    /// <inheritdoc cref="PinyonNode.HasRingMismatch"/>
+    public bool HasRingMismatch => _log.HasRingMismatch;
+
+    /// <inheritdoc cref="LocalNodeState.IsLeaving"/>
+    public bool IsLeaving => views.LocalState.IsLeaving;
+
+    /// <summary>Why this member cannot join its cluster, or null. A client never waits to join.</summary>
+    public string? JoinObstacle => node.IsClient ? null : views.LocalState.StartGate.Obstacle;
+
+    /// <inheritdoc cref="IDiscoveryHealth.IsSeparated"/>
+    public bool IsSeparated => views.Membership is IDiscoveryHealth { IsSeparated: true };
+
+    /// <inheritdoc cref="IDiscoveryHealth.Problem"/>
+    public string? DiscoveryProblem => (views.Membership as IDiscoveryHealth)?.Problem;
+
+    /// <summary>
+    /// Returns whether this node has received the slots that were assigned to it when it joined, has finished waiting
+    /// for silent members, and has replayed the removals from before its join. Once true, the result stays true.
+    /// </summary>
+    public bool HasFinishedJoining()
+    {
+        if (_hasBeenReady) return true;
+        if (slots.MayShareSlots() || !views.Current.States.Importing.IsEmpty) return false;
+        if (node.IsClient || CountPendingRemovals() == 0) _hasBeenReady = true;
+        return _hasBeenReady;
+    }
+
+    /// <summary>Runs <paramref name="action"/> when this node has joined and imported its slots.</summary>
+    public void WhenReady(Action action)
+    {
+        node.Tasks.Observe(RunAsync());
+
+        async Task RunAsync()
+        {
+            await views.LocalState.StartGate.Opened;
+            while (!HasFinishedJoining()) await Task.Delay(PollInterval, node.TimeProvider, node.Tasks.Stopping);
+            if (!IsLeaving && !IsSeparated) action();
+        }
+    }
+
+    /// <summary>Returns all degraded states that an operator should investigate, most specific first.</summary>
+    public IEnumerable<HealthProblem> FindProblems()
+    {
+        if (Threads.Problem is { } stuck) yield return new(HealthProblem.StuckThread, stuck);
+        if (ForeignNodes?.Problem is { } foreignNode)
+        {
+            yield return new(
+                HealthProblem.ForeignNode,
+                $"{foreignNode} No data is exchanged with it. Check the cluster name and the configured addresses.");
+        }
+
+        if (CountPendingRemovals() is > 0 and var pending)
+        {
+            yield return new(
+                HealthProblem.PendingRemovals,
+                $"Failed removals that wait for their replay: {pending}. Other instances can serve the removed entries "
+                + "until this instance reaches the cluster, so keep it running.");
+        }
+
+        if (members.Problem is { } membership) yield return new(HealthProblem.Membership, membership);
+        if (HasRingMismatch)
+        {
+            yield return new(
+                HealthProblem.RingMismatch,
+                "Other nodes use a different member list, so reads can be stale. Give every node the same list.");
+        }
+
+        if (source.Statistics.LinksDown is > 0 and var count)
+        {
+            string message = count == 1
+                ? "One member cannot be reached. Fallback nodes serve its keys."
+                : $"{count} members cannot be reached. Fallback nodes serve their keys.";
+            if (node.IsClient)
+            {
+                message = $"This client cannot reach {count} of its servers, and its log says why. Requests for their "
+                    + "keys fail as long as the other servers reach them. Behind NAT or in containers, each server "
+                    + "needs its own forwarded port in Servers, or a reachable --advertise address.";
+            }
+
+            yield return new(HealthProblem.UnreachableMembers, message);
+        }
+
+        if (source.ReplicaMonitor.Problem is { } replicas) yield return new(HealthProblem.MissingReplicas, replicas);
+        foreach (string origin in Find(group => group.Loader?.Problem)) yield return new(HealthProblem.Origin, origin);
+        if (groups.Problem is { } settings) yield return new(HealthProblem.Groups, settings);
+        string? copies = Find(group => group.UnstoredCopies.Problem).FirstOrDefault();
+        if (copies is not null) yield return new(HealthProblem.UnstoredCopies, copies);
+        if (_droppedEntries.Problem is { } dropped) yield return new(HealthProblem.DroppedEntries, dropped);
+        string? fullGroup = Find(group => group.FullGroupMonitor.Problem).FirstOrDefault();
+        if (fullGroup is not null) yield return new(HealthProblem.FullGroup, fullGroup);
+        if (source.LinkMonitor.Problem is { } slow) yield return new(HealthProblem.SlowMember, slow);
+        foreach (string limit in Refusals.Problems) yield return new(HealthProblem.ConnectionLimit, limit);
+    }
+
+    /// <summary>Updates the monitors, and logs their changes. The node calls this method once per second.</summary>
+    public void Check()
+    {
+        NodeStatistics now = source.Statistics;
+        _log.Check(now, views.Current.RingChecksum, views.Current.TakeRingMismatch(), node.Time.Now);
+        _log.LogStuckThread(Threads.Problem);
+        _droppedEntries.Check(now.Migration.EntriesDropped, node.Time.Now);
+        members.Check();
+        source.ReplicaMonitor.Check();
+        if (views.LocalState.StartGate.IsOpen) HasFinishedJoining(); // Records the import even if no probe asks.
+        if (slots.HasStarted && !IsLeaving) _log.LogImportProgress(now.Migration.SlotsImporting);
+    }
+
+    private IEnumerable<string> Find(Func<LocalGroup, string?> problem) => groups.All.Select(problem).OfType<string>();
+
+    private int CountPendingRemovals() => groups.All.Sum(group => group.Invalidator.PendingRemovals.Count);
+}

@@ -1,0 +1,110 @@
+using Pinyon.Analysis;
+
+namespace Pinyon.Reports;
+
+/// <summary>Turns the snapshots of all nodes into an <see cref="AnalysisReport"/>.</summary>
+internal static class ReportBuilder
+{
+    /// <summary>The number of detected patterns that a report shows for one group.</summary>
+    public const int MaxPatterns = 20;
+
+    // With fewer tracked entries, the share of entries that were never read is mostly noise.
+    private const int MinTrackedEntries = 10;
+
+    /// <summary>Creates the parts of a report that concern keys. The caller adds members and clients.</summary>
+    /// <param name="nodes">The snapshots of the members that replied.</param>
+    /// <param name="seesGroup">Returns whether the reader may see a group. Other groups count in no total.</param>
+    public static AnalysisReport Build(NodeSnapshot[] nodes, Func<string, bool> seesGroup)
+    {
+        IEnumerable<GroupSnapshot> visible = nodes.SelectMany(node => node.Groups).Where(part => seesGroup(part.Name));
+        GroupSnapshot[] groups =
+            [.. GroupSnapshot.Merge(visible, MaxPatterns).OrderByDescending(group => group.Rows.Sum(row => row.Reads))];
+        return new AnalysisReport
+        {
+            WindowSeconds = nodes.Select(node => node.WindowSeconds).DefaultIfEmpty().Max(),
+            HistorySeconds = nodes.Select(node => node.HistorySeconds).DefaultIfEmpty().Min(),
+            Members = nodes.Length,
+            MissingMembers = [],
+            DotnetClients = nodes.Sum(node => node.Clients),
+            MissingDotnetClients = nodes.Sum(node => node.MissingClients),
+            Findings = Rank(groups.SelectMany(group => new WorkloadAdvisor(group).Advise())),
+            Traffic = Summarize(
+                [.. groups.SelectMany(group => group.Rows)], groups.Any(group => group.AreReadsEstimated)),
+            RequestLatency = DurationHistogram.Sum(groups.Select(group => group.RequestDurations)).Summarize(),
+            LoadLatency = DurationHistogram.Sum(groups.Select(group => group.LoadDurations)).Summarize(),
+            Groups = [.. groups.Select(Describe).Where(group => group.Patterns.Count > 0)],
+            Clients = [],
+        };
+    }
+
+    /// <summary>Moves the findings about stale values to the front, because only they mean wrong results.</summary>
+    public static AnalysisFinding[] Rank(IEnumerable<AnalysisFinding> findings) =>
+        [.. findings.OrderByDescending(static finding => finding.Code is WorkloadAdvisor.StaleValues)];
+
+    /// <summary>Returns the share of a pattern's entries that had no hit, or null if it is unknown.</summary>
+    private static double? GetNeverReadRatio(PatternRow row) => row[Tally.TrackedEntries] < MinTrackedEntries
+        ? null
+        : Math.Round((double)row[Tally.UnreadTrackedEntries] / row[Tally.TrackedEntries], 2);
+
+    private static GroupAnalysis Describe(GroupSnapshot group) => new()
+    {
+        Name = group.Name,
+        Traffic = Summarize(group.Rows, group.AreReadsEstimated),
+        MemoryEstimated = group.IsMemoryEstimated,
+        ScannedPercent = 100 - group.UnscannedPercent,
+        Audited = group.IsAudited,
+        Patterns =
+        [
+            .. group.Rows
+                .OrderBy(row => row.Pattern is PatternTable.OtherKeys)
+                .ThenByDescending(row => row[Tally.Bytes])
+                .Select(row => Describe(row, group.AreReadsEstimated)),
+        ],
+        MissedKeys = group.MissedKeys,
+        LargestKeys = group.LargestKeys,
+    };
+
+    private static PatternAnalysis Describe(PatternRow row, bool isEstimated) => new()
+    {
+        Pattern = row.Pattern,
+        Entries = row[Tally.Entries],
+        Bytes = row[Tally.Bytes],
+        NeverReadRatio = GetNeverReadRatio(row),
+        Traffic = Summarize([row], isEstimated),
+        LoadMs = GetLoadMs(row),
+        Audits = row[Tally.Audits],
+        StaleAudits = row[Tally.StaleAudits],
+    };
+
+    private static TrafficSummary Summarize(IReadOnlyList<PatternRow> rows, bool isEstimated)
+    {
+        double[] saved = [.. rows.Select(row => CountAvoidedLoads(row) * GetLoadMs(row)).OfType<double>()];
+        return new TrafficSummary
+        {
+            Reads = rows.Sum(row => row.Reads),
+            Hits = rows.Sum(row => row.Hits),
+            Misses = new MissCounts
+            {
+                Expired = Sum(Tally.Expired),
+                Evicted = Sum(Tally.Evicted),
+                Deleted = Sum(Tally.Deleted),
+                Invalidated = Sum(Tally.Invalidated),
+                NoRecord = Sum(Tally.NoRecord),
+            },
+            Loads = Sum(Tally.Loads),
+            AvoidedLoads = rows.Sum(CountAvoidedLoads),
+            SavedLoadMs = saved.Length == 0 ? null : Math.Round(saved.Sum()),
+            Estimated = isEstimated,
+        };
+
+        long Sum(Tally tally) => rows.Sum(row => row[tally]);
+    }
+
+    // Callers that share one load avoid loads too. Without any load, the callers presumably query the origin.
+    private static long CountAvoidedLoads(PatternRow row) =>
+        row[Tally.Loads] == 0 ? row.Hits : Math.Max(row.Reads - row[Tally.Loads], 0);
+
+    private static double? GetLoadMs(PatternRow row) => row[Tally.TimedLoads] == 0
+        ? null
+        : Math.Round(row[Tally.LoadMicroseconds] / 1000.0 / row[Tally.TimedLoads], 3);
+}

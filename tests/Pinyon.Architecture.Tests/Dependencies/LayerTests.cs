@@ -1,0 +1,34 @@
+namespace Pinyon.Architecture.Tests.Dependencies;
+
+/// <summary>Checks the order of the layers of <c>src/Pinyon</c>, and what front ends may use of them.</summary>
+public sealed class LayerTests
+{
+    /// <summary>The folders of <c>src/Pinyon</c>, from the bottom.</summary>
+    private static readonly string[] Layers = ["Basics", "Cluster", "Caching", "Atomic", "Node"];
+
+    private static readonly string[] Exemptions =
+    [
+        // LocalGroup wires a group. It creates the implementations of the hooks IKeyGate and IAtomicExecutor.
+        "LocalGroup uses AtomicExecutor", "LocalGroup uses AtomicExecutorFactory",
+        "LocalGroup uses TransactionLockManager",
+    ];
+
+    [Fact]
+    public void A_layer_of_the_core_uses_only_the_layers_below_it() =>
+        ProductUsages.All
+            .Where(usage => TypeFolders.FindLayer(usage.User) is { } user
+                && Array.IndexOf(Layers, user) < Array.IndexOf(Layers, TypeFolders.FindLayer(usage.Used)))
+            .Select(usage => $"{usage.User.Name} uses {usage.Used.Name}")
+            .Distinct()
+            .ShouldBe(Exemptions, ignoreOrder: true);
+
+    [Fact]
+    public void Front_ends_know_cache_operations_but_not_the_cluster() =>
+        ProductUsages.All
+            .Where(usage => TypeFolders.FindLayer(usage.User) is null)
+            .Where(usage => usage.From.Split('.')[1] is not ("Peering" or "Testing"))
+            .Where(usage => usage.Namespace is "Pinyon.Views" or "Pinyon.Migration" or "Pinyon.Placement"
+                || usage.Used.Name is "RequestRouter" or "LocalGroup" or "PeerRequest")
+            .Select(usage => $"{usage.Location} uses {usage.Type}: go through NodeApi or GroupApi")
+            .ShouldBeNone();
+}
