@@ -11,7 +11,7 @@ internal static class GossipCodec
     //            | sender address | run ID (8) | table checksum (8) | sequence (4) | subject | cluster ID (8)
     //            | join facts (1) | seed count (1) | hash (4) of each seed
     //   rumor    length (2) | state (1) | incarnation (8) | run ID (8) | protocol version (2) | weight (1) | name
-    //            | address | accuser | zone | endpoint count (1) | name and address of each client endpoint
+    //            | address | accuser | zone
     //
     // Numbers are little-endian. Fields without a size are strings: a 2-byte length in bytes, followed by UTF-8. A
     // block's length does not include the length field itself. Readers skip unknown bytes at the end of a block, so
