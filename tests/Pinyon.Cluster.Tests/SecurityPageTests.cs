@@ -24,7 +24,6 @@ public sealed class SecurityPageTests : IAsyncDisposable
     public async Task The_documented_certificate_and_token_commands_give_a_client_access()
     {
         Tier.RequireProgram("openssl");
-        Tier.RequireProgram("redis-cli");
 
         await Guide.TypeAsync(Guide.Titles);
     }
