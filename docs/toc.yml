@@ -108,6 +108,8 @@
       href: reference/benchmarks.md
     - name: Benchmark details
       href: reference/benchmark-details.md
+    - name: Glossary
+      href: reference/glossary.md
     - name: The five designs
       href: reference/compatibility/README.md
     - name: Changelog

@@ -107,10 +107,7 @@ internal sealed record Scenario(string Name)
     /// <summary>Whether a request to a live node may fail. If false, the failover guarantee is checked.</summary>
     public bool MayFail { get; init; } = true;
 
-    /// <summary>
-    /// Whether some nodes are starved in every round. The failover guarantee then has an exception, because a starved
-    /// caller or fallback node waits longer for a frozen owner.
-    /// </summary>
+    /// <summary>Whether some nodes are starved in every round.</summary>
     public bool HasStarvedNodes { get; init; }
 
     /// <summary>The max time until a membership change reaches each node.</summary>

@@ -190,9 +190,9 @@ internal static class ScenarioKinds
             MaxPause = 5 * scenario.MaxPause,
         };
 
-    /// <summary>Freezes a member. No request to another member may fail, unless nodes are starved.</summary>
+    /// <summary>Freezes a member. No request to another member may fail.</summary>
     public static Scenario Freezing(Scenario scenario, int replicas) =>
-        GossipingWith(scenario, replicas, Faults.FreezeANodeAsync) with { MayFail = scenario.HasStarvedNodes };
+        GossipingWith(scenario, replicas, Faults.FreezeANodeAsync) with { MayFail = false };
 
     /// <summary>
     /// Freezes or kills one member at a time while clients only read, and checks the number of loads against the

@@ -212,9 +212,10 @@ internal sealed class SimulatedClient(string name, World world, HistoryRecorder 
         {
             _ when IsAnswerLost => OperationOutcome.Unknown,
             null => OperationOutcome.Acknowledged,
-            _ when !_mayFail && !WasFrozen => throw new RuleException(
-                "A request failed despite the failover guarantee.",
-                $"{operation.Kind} of {operation.Client} at {operation.Start.Time}: {error!.Message}"),
+            _ when !_mayFail && !WasFrozen && !world.IsLateFailover(error!, operation.Start.Time) =>
+                throw new RuleException(
+                    "A request failed despite the failover guarantee.",
+                    $"{operation.Kind} of {operation.Client} at {operation.Start.Time}: {error!.Message}"),
             CacheFailure.NotAppliedInTime or CacheFailure.OwnershipConflict => OperationOutcome.Failed,
             CacheFailure.OwnerUnreachable when operation.IsUpdate => OperationOutcome.Failed,
             _ => OperationOutcome.Unknown,

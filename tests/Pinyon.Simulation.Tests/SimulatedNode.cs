@@ -15,6 +15,9 @@ internal sealed record SimulatedNode(
     /// <summary>The clock that the node uses. It follows <see cref="Time"/>.</summary>
     public required StarvableTimeProvider Timers { get; init; }
 
+    /// <summary>The virtual time at which the node's latest freeze has ended.</summary>
+    public TimeSpan? ThawedAt { get; set; }
+
     /// <summary>Whether the node has not joined yet. A real host accepts no clients before the join.</summary>
     public bool IsStarting { get; set; }
 

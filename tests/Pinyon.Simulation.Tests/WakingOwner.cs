@@ -19,11 +19,12 @@ internal static class WakingOwner
         await other.Group.IncrementAsync(key, 5);
 
         Task freeze = Faults.FreezeAsync(world, owner, FailoverTime + world.UpTo(world.MaxFaultDuration));
+        TimeSpan startedAt = world.Now;
         try
         {
             await other.Group.SetAsync(key, new CacheValue("0"u8.ToArray()));
         }
-        catch (CacheException) when (world.Scenario.HasStarvedNodes)
+        catch (CacheException error) when (world.IsLateFailover(error, startedAt))
         {
             await freeze;
             return;

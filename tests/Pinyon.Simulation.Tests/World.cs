@@ -103,6 +103,8 @@ internal sealed class World : IAsyncDisposable
     /// <summary>The processes through which requests can be made.</summary>
     public IEnumerable<SimulatedNode> Callers => Running.Concat(Applications);
 
+    public TimeSpan Now => _time.Elapsed;
+
     public FailureWindows Windows { get; }
 
     public Bystanders Bystanders { get; }
@@ -220,10 +222,19 @@ internal sealed class World : IAsyncDisposable
         HoldLinksOfFrozenProcesses();
     }
 
+    /// <summary>
+    /// Returns whether a request has failed at a member that was frozen meanwhile, in a world with starved nodes. The
+    /// failover guarantee excepts that, because a starved caller or fallback node waits longer for a frozen owner.
+    /// </summary>
+    public bool IsLateFailover(CacheException error, TimeSpan startedAt) => Scenario.HasStarvedNodes && Running
+        .Where(node => node.Time.IsFrozen || node.ThawedAt > startedAt)
+        .Any(node => error.Message.Contains($"({node.Member.Address})", StringComparison.Ordinal));
+
     public void Thaw(SimulatedNode node)
     {
         SetLinks(node, InProcessLinkState.Up);
         node.Time.Thaw();
+        node.ThawedAt = _time.Elapsed;
         HoldLinksOfFrozenProcesses();
     }
 

@@ -1,5 +1,4 @@
 using System.Buffers;
-using Pinyon.Context;
 using Pinyon.FrontEnds;
 using Pinyon.Invalidation;
 using Pinyon.Loading;

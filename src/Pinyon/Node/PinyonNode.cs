@@ -2,8 +2,6 @@ using System.Collections.Immutable;
 using Microsoft.Extensions.Logging;
 using Pinyon.Analysis;
 using Pinyon.ClientNodes;
-using Pinyon.Configuration;
-using Pinyon.Context;
 using Pinyon.Diagnostics;
 using Pinyon.Dispatch;
 using Pinyon.FrontEnds;

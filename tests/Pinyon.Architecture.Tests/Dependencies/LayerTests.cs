@@ -23,12 +23,30 @@ public sealed class LayerTests
             .ShouldBe(Exemptions, ignoreOrder: true);
 
     [Fact]
-    public void Front_ends_know_cache_operations_but_not_the_cluster() =>
-        ProductUsages.All
-            .Where(usage => TypeFolders.FindLayer(usage.User) is null)
-            .Where(usage => usage.From.Split('.')[1] is not ("Peering" or "Testing"))
-            .Where(usage => usage.Namespace is "Pinyon.Views" or "Pinyon.Migration" or "Pinyon.Placement"
-                || usage.Used.Name is "RequestRouter" or "LocalGroup" or "PeerRequest")
+    public void Every_type_of_the_core_is_in_a_layer() =>
+        ProductUsages.All.Select(usage => TypeFolders.FindLayer(usage.User)).OfType<string>().Distinct()
+            .ShouldBe(Layers, ignoreOrder: true);
+
+    [Theory]
+    [InlineData("Pinyon.Views.*")]
+    [InlineData("Pinyon.Placement.*")]
+    [InlineData("Pinyon.ReadLeases.*")]
+    [InlineData("Pinyon.Migration.*")]
+    [InlineData("Pinyon.Dispatch.*")]
+    [InlineData("Pinyon.ClientNodes.*")]
+    [InlineData("Pinyon.Context.NodeContext")]
+    [InlineData("Pinyon.Messages.PeerRequest")]
+    [InlineData("Pinyon.Requests.RequestRouter")]
+    [InlineData("Pinyon.Operations.LocalGroup")]
+    public void Front_ends_know_cache_operations_but_not_the_cluster(string pattern)
+    {
+        Usage[] usages = [.. ProductUsages.All.Where(usage => usage.IsOf(pattern))];
+
+        usages.ShouldNotBeEmpty();
+        usages.Where(usage => TypeFolders.FindLayer(usage.User) is null)
+            .Where(usage => !Usage.IsWithin(usage.From, "Pinyon.Peering"))
+            .Where(usage => !Usage.IsWithin(usage.From, "Pinyon.Testing"))
             .Select(usage => $"{usage.Location} uses {usage.Type}: go through NodeApi or GroupApi")
             .ShouldBeNone();
+    }
 }

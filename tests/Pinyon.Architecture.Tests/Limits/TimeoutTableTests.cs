@@ -11,10 +11,10 @@ public sealed partial class TimeoutTableTests
     /// <summary>The namespaces, with their children, whose durations the table must list.</summary>
     private static readonly string[] Namespaces =
     [
-        "Pinyon.Cluster", "Pinyon.FrontEnds", "Pinyon.Groups", "Pinyon.Invalidation", "Pinyon.KeyEvents",
+        "Pinyon.FrontEnds", "Pinyon.Groups", "Pinyon.Invalidation", "Pinyon.KeyEvents",
         "Pinyon.Loading", "Pinyon.Membership", "Pinyon.Messages", "Pinyon.Migration", "Pinyon.NearCaching",
         "Pinyon.Operations", "Pinyon.Peering", "Pinyon.Primitives", "Pinyon.PubSub", "Pinyon.Replication",
-        "Pinyon.Reports", "Pinyon.Requests", "Pinyon.Scans", "Pinyon.Transactions",
+        "Pinyon.ReadLeases", "Pinyon.Reports", "Pinyon.Requests", "Pinyon.Scans", "Pinyon.Transactions", "Pinyon.Views",
     ];
 
     /// <summary>The types and durations in those namespaces that the table omits.</summary>
@@ -24,7 +24,7 @@ public sealed partial class TimeoutTableTests
         "FileReloader`1", "GossipParameters.IdleTickInterval", "GossipParameters.TickInterval",
         "HotKeyTracker", "MemoryBudget.CheckInterval", "PeerListener.IdlePollInterval", "PeerListener.OverloadPause",
         "PeerListener.PollInterval", "PeerSynchronizer.LogInterval", "PendingRequests",
-        "UnstoredCopyCounter", "ViewPublisher", "BatchScheduler", "BlockingCall", "ByteRateLimiter", "FullGroupMonitor",
+        "UnstoredCopyCounter", "ViewPublisher", "BatchScheduler", "ByteRateLimiter", "FullGroupMonitor",
         "LoadLimiter", "NodeHealth", "OriginHealth", "OversizedSlotDetector", "UnixClock", "WatermarkPruner",
         "StuckThreadMonitor", "LocalHealth.NormalDelay",
 
@@ -33,7 +33,6 @@ public sealed partial class TimeoutTableTests
 
         // The ranges of timers and numbers.
         "ItemMapper.MaxMilliseconds", "MemoryBudget.MaxTimeout", "ReadHandler.MaxLoadWait",
-        "SnapshotCodec.MaxTransitTime",
 
         // Copies of a listed constant in another unit.
         "GossipMembership.JoinTimeout", "LoadLeaseRequester.MaxDuration", "ReplicationSender.TombstoneLifetime",

@@ -127,7 +127,7 @@ public sealed class DemoTests(Chromium chromium, ITestOutputHelper output)
     {
         await Expect(page.Locator("#ratio")).ToContainTextAsync("%");
         await Expect(page.Locator("#members .state")).ToHaveTextAsync(["alive", "alive", "alive"]);
-        await Expect(page.GetByText("Nothing stands out")).ToBeVisibleAsync();
+        await Expect(page.GetByText("The causes of misses are below")).ToBeVisibleAsync();
         await Expect(page.Locator("#findings")).ToBeHiddenAsync();
         await Expect(page.Locator("#problem")).ToBeEmptyAsync();
     }

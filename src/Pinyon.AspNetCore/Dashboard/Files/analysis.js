@@ -54,7 +54,8 @@ function showFindings(report) {
 function describeNoFindings({ members, missingMembers, traffic }) {
     if (members === 0) return { title: "Findings", note: "No member replied", isCalm: false };
     if (missingMembers.length > 0) return { title: "No findings", note: "At the members that replied", isCalm: false };
-    return { title: "No findings", note: traffic.reads > 0 ? "Nothing stands out" : "No recent reads", isCalm: true };
+    const note = traffic.reads > 0 ? "The causes of misses are below" : "No recent reads";
+    return { title: "No findings", note, isCalm: true };
 }
 
 function showAudit({ groups }) {

@@ -1,6 +1,4 @@
 using System.Runtime.CompilerServices;
-using Pinyon.Configuration;
-using Pinyon.Context;
 using Pinyon.Entries;
 using Pinyon.Groups;
 using Pinyon.Messages;

@@ -1,4 +1,3 @@
-using Pinyon.Context;
 using Pinyon.Groups;
 using Pinyon.Messages;
 using Pinyon.Operations;
@@ -38,7 +37,7 @@ internal sealed class KeyWatcher(GroupRegistry groups, long maxQueueBytes, ViewP
     public const long RenewalInterval = ReadLeaseTimes.Duration / 3;
 
     /// <summary>The size of the largest <see cref="NameList"/> of prefixes.</summary>
-    public const int MaxPrefixListBytes = KeyWatcher.MaxPrefixes * (sizeof(ushort) + PeerItem.MaxPrefixLength);
+    public const int MaxPrefixListBytes = MaxPrefixes * (sizeof(ushort) + PeerItem.MaxPrefixLength);
 
     /// <summary>The time after which an unanswered request ends a watch lease.</summary>
     public static readonly TimeSpan RequestTimeout = TimeSpan.FromMilliseconds(ReadLeaseTimes.Duration);

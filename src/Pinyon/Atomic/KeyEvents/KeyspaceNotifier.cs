@@ -2,7 +2,6 @@ using System.Buffers.Binary;
 using System.Collections.Immutable;
 using System.Globalization;
 using System.Text;
-using Pinyon.Context;
 using Pinyon.Messages;
 using Pinyon.PubSub;
 using Pinyon.Values;

@@ -1,6 +1,5 @@
 using System.Runtime.CompilerServices;
 using Pinyon.Analysis;
-using Pinyon.Context;
 using Pinyon.Entries;
 using Pinyon.Messages;
 using Pinyon.NearCaching;

@@ -1,6 +1,4 @@
 using System.Runtime.InteropServices;
-using Pinyon.Configuration;
-using Pinyon.Context;
 using Pinyon.Messages;
 using Pinyon.Views;
 

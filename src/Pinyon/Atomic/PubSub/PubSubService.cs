@@ -1,7 +1,5 @@
 using System.Collections.Immutable;
 using System.Runtime.CompilerServices;
-using Pinyon.Configuration;
-using Pinyon.Context;
 using Pinyon.Invalidation;
 using Pinyon.Messages;
 using Pinyon.Requests;
@@ -271,8 +269,8 @@ internal sealed class PubSubService(ViewPublisher views, TimeSpan timeout, Memor
         SubscriptionKind kind = ((ChannelScope)item.Detail!).Kind;
         bool isForClients = kind is SubscriptionKind.Channel or SubscriptionKind.ShardChannel;
         if (!isForClients) return new PeerResult(PeerStatus.NotFound);
-        bool isPayloadTooLarge = item.Stream is not null || item.Length > PubSubService.MaxPayloadBytes;
-        if (isPayloadTooLarge || item.Key.Bytes.Length > PubSubService.MaxChannelLength)
+        bool isPayloadTooLarge = item.Stream is not null || item.Length > MaxPayloadBytes;
+        if (isPayloadTooLarge || item.Key.Bytes.Length > MaxChannelLength)
         {
             return new PeerResult(PeerStatus.TooLarge);
         }

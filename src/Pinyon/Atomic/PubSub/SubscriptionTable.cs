@@ -17,7 +17,7 @@ internal sealed class SubscriptionTable
     private readonly Dictionary<CacheKey, IChannelSubscriber[]> _patterns = [];
     private readonly Dictionary<CacheKey, IChannelSubscriber[]> _shardChannels = [];
     private readonly Dictionary<CacheKey, Glob> _globs = [];
-    private readonly MemoryBudget _patternBytes = new(SubscriptionTable.MaxPatternBytes);
+    private readonly MemoryBudget _patternBytes = new(MaxPatternBytes);
 
     /// <summary>Adds a subscription that the subscriber does not have yet. The table keeps the name's bytes.</summary>
     /// <returns>False if a new pattern would exceed the token's share of <see cref="MaxPatternBytes"/>.</returns>

@@ -1,4 +1,3 @@
-using Pinyon.Context;
 using Pinyon.Entries;
 using Pinyon.Messages;
 using Pinyon.Operations;

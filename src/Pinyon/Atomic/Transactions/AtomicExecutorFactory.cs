@@ -1,5 +1,3 @@
-using Pinyon.Configuration;
-using Pinyon.Context;
 using Pinyon.Entries;
 using Pinyon.Operations;
 using Pinyon.Procedures;

@@ -1,7 +1,7 @@
 namespace Pinyon.Transactions;
 
 /// <summary>
-/// Ends one attempt of a distributed transaction. Only <see cref="TransactionCoordinator"/> may catch it.
+/// Ends one attempt of a transaction. Only the code that starts the attempts may catch it.
 /// </summary>
 /// <param name="failure">The failure of a call, or null if the attempt has merely lost a conflict.</param>
 internal sealed class TransactionAbortedException(CacheException? failure = null)

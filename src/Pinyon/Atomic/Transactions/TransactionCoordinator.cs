@@ -1,5 +1,4 @@
 using System.Diagnostics.CodeAnalysis;
-using Pinyon.Context;
 using Pinyon.Messages;
 using Pinyon.Procedures;
 using Pinyon.Requests;

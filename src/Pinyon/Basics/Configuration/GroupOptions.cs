@@ -1,4 +1,3 @@
-using Pinyon.Configuration;
 using Pinyon.Values;
 
 namespace Pinyon;

@@ -1,6 +1,5 @@
 using System.Runtime.CompilerServices;
 using System.Text.Unicode;
-using Pinyon.Configuration;
 using Pinyon.Store;
 
 namespace Pinyon.Analysis;

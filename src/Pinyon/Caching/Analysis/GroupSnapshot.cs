@@ -1,5 +1,3 @@
-using Pinyon.Configuration;
-
 namespace Pinyon.Analysis;
 
 /// <summary>

@@ -1,5 +1,4 @@
 using System.Text;
-using Pinyon.Configuration;
 
 namespace Pinyon.Analysis;
 

@@ -2,7 +2,7 @@ using System.Runtime.InteropServices;
 
 namespace Pinyon.Entries;
 
-/// <summary>The metadata of an entry that a procedure has read.</summary>
+/// <summary>The length, version and attributes of a stored entry.</summary>
 /// <param name="Length">The length of the value in bytes.</param>
 /// <param name="Version">The version of the entry's last write.</param>
 /// <param name="Attributes">The entry's expiration, type and tags.</param>

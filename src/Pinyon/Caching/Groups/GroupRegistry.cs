@@ -1,7 +1,5 @@
 using System.Collections.Frozen;
 using System.Collections.Immutable;
-using Pinyon.Configuration;
-using Pinyon.Context;
 using Pinyon.Diagnostics;
 using Pinyon.Messages;
 using Pinyon.Operations;

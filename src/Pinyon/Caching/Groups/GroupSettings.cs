@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using Pinyon.Configuration;
 using Pinyon.Messages;
 using Pinyon.Store.Eviction;
 using static System.Globalization.CultureInfo;

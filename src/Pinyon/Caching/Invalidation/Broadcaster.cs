@@ -1,5 +1,4 @@
 using System.Collections.Concurrent;
-using Pinyon.Context;
 using Pinyon.Diagnostics;
 using Pinyon.Messages;
 using Pinyon.Operations;

@@ -1,5 +1,4 @@
 using System.Collections.Concurrent;
-using Pinyon.Context;
 using Pinyon.Operations;
 using Pinyon.Requests;
 using Pinyon.Values;

@@ -1,5 +1,4 @@
 using System.Collections.Concurrent;
-using Pinyon.Context;
 using Pinyon.Entries;
 using Pinyon.Messages;
 using Pinyon.Values;

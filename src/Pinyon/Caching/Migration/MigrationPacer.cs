@@ -1,4 +1,3 @@
-using Pinyon.Context;
 using Pinyon.Views;
 
 namespace Pinyon.Migration;

@@ -1,5 +1,4 @@
 using System.Collections.Concurrent;
-using Pinyon.Context;
 using Pinyon.Entries;
 using Pinyon.Messages;
 using Pinyon.Placement;
@@ -48,6 +47,7 @@ internal sealed class SlotCoordinator(
     private readonly Lock _lock = new();
     private readonly SemaphoreSlim _publishLock = new(1);
     private readonly ConcurrentDictionary<string, PeerSession> _sessions = new(StringComparer.Ordinal);
+    private readonly StatusScheduler _statuses = new(views);
     private volatile SlotStateMachine? _machine;
     private TaskCompletionSource _published = new();
     private volatile bool _hasChanged;
@@ -92,8 +92,6 @@ internal sealed class SlotCoordinator(
 
     /// <summary>Whether requests wait for the round that follows a pause of this process.</summary>
     internal bool IsResuming => _machine is { Unconfirmed.IsEmpty: false };
-
-    private StatusScheduler Statuses => field ??= new(_sessions, Pacer, views);
 
     private bool IsViewOutdated => _hasChanged || _publishLock.CurrentCount == 0;
 
@@ -196,11 +194,11 @@ internal sealed class SlotCoordinator(
         views.Pauses.GracePeriod = views.Current.Slots.IsLargeCluster ? grace : TimeSpan.Zero;
         HandlePause();
         if (_machine is not { } machine) return;
-        Statuses.SendWaiting();
+        _statuses.SendWaiting(_sessions, Pacer);
         if (_areRequestsWaiting || Pacer.MayPublishOnTick)
         {
             node.Tasks.Observe(PublishOnTickAsync());
-            lock (_lock) Statuses.SendOldest(machine, now);
+            lock (_lock) _statuses.SendOldest(_sessions, machine, now);
         }
 
         if (now - _checkedAt < StatusScheduler.RepeatInterval.TotalMilliseconds) return;
@@ -212,7 +210,7 @@ internal sealed class SlotCoordinator(
                 if (_sessions.TryGetValue(peer.Name, out PeerSession? session)) CheckPeerLocked(peer, session, now);
             }
 
-            Statuses.Wake(); // A link may have opened.
+            _statuses.Wake(); // A link may have opened.
 
             // Publishing any event announces the new capacity.
             if (EstimateCapacityLocked(machine) != machine.Capacity) Apply(static _ => { });
@@ -622,7 +620,7 @@ internal sealed class SlotCoordinator(
             session.Synchronizer.Update(peer, canSend: peer.IsUp && views.Current.FindLink(peer.Name) is not null);
         }
 
-        lock (_lock) Statuses.Wake();
+        lock (_lock) _statuses.Wake();
     }
 
     private PeerSession GetSessionLocked(Member member)

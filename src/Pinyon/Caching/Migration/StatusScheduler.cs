@@ -1,11 +1,9 @@
-using System.Collections.Concurrent;
 using Pinyon.Views;
 
 namespace Pinyon.Migration;
 
 /// <summary>Chooses the members to which a tick sends this node's slot status.</summary>
-internal sealed class StatusScheduler(
-    ConcurrentDictionary<string, PeerSession> sessions, MigrationPacer pacer, ViewPublisher views)
+internal sealed class StatusScheduler(ViewPublisher views)
 {
     /// <summary>
     /// The shortest interval at which a member is sent the status again while slots are moving, which detects failures.
@@ -19,7 +17,7 @@ internal sealed class StatusScheduler(
     public void Wake() => _isIdle = false;
 
     /// <summary>Starts a tick, and sends the urgent statuses that the previous tick had no permits for.</summary>
-    public void SendWaiting()
+    public void SendWaiting(IReadOnlyDictionary<string, PeerSession> sessions, MigrationPacer pacer)
     {
         int unanswered = 0;
         List<PeerSession> waiting = [];
@@ -42,7 +40,7 @@ internal sealed class StatusScheduler(
     /// Sends one deferred status, or repeats the status to one member for which this node waits. Call it under the
     /// state machine's lock.
     /// </summary>
-    public void SendOldest(SlotStateMachine machine, long now)
+    public void SendOldest(IReadOnlyDictionary<string, PeerSession> sessions, SlotStateMachine machine, long now)
     {
         if (_isIdle) return;
         PeerSession[] pending = [.. machine.Peers.Select(FindPending).OfType<PeerSession>()];

@@ -1,6 +1,5 @@
 using System.Collections.Concurrent;
 using System.Runtime.CompilerServices;
-using Pinyon.Context;
 using Pinyon.Messages;
 using Pinyon.Placement;
 using Pinyon.ReadLeases;

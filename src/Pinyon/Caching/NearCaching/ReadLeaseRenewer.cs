@@ -1,5 +1,4 @@
 using System.Collections.Concurrent;
-using Pinyon.Context;
 using Pinyon.Messages;
 using Pinyon.ReadLeases;
 using Pinyon.Views;

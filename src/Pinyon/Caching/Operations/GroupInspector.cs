@@ -1,5 +1,4 @@
 using Pinyon.Analysis;
-using Pinyon.Context;
 using Pinyon.Entries;
 using Pinyon.Messages;
 using Pinyon.NearCaching;

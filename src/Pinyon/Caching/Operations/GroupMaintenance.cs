@@ -1,5 +1,3 @@
-using Pinyon.Configuration;
-using Pinyon.Context;
 using Pinyon.Invalidation;
 using Pinyon.NearCaching;
 using Pinyon.Store;

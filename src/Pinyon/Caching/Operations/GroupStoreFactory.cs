@@ -1,6 +1,5 @@
 using System.Text;
 using Pinyon.Analysis;
-using Pinyon.Configuration;
 using Pinyon.NearCaching;
 using Pinyon.Store;
 using Pinyon.Values;

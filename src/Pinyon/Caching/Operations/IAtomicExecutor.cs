@@ -5,7 +5,7 @@ namespace Pinyon.Operations;
 
 /// <summary>
 /// Executes the items of a group's requests that call code instead of reading or writing one key. This is a hook for
-/// the layer of atomic operations; gets, loads, sets and deletes never use it.
+/// the layer of atomic operations; gets and writes of strings never use it.
 /// </summary>
 internal interface IAtomicExecutor
 {

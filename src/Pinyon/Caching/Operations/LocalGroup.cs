@@ -1,6 +1,4 @@
 using Pinyon.Analysis;
-using Pinyon.Configuration;
-using Pinyon.Context;
 using Pinyon.Diagnostics;
 using Pinyon.Entries;
 using Pinyon.Entries.LargeValues;
@@ -77,7 +75,7 @@ internal sealed class LocalGroup : IAsyncDisposable
         var sweeper = new InvalidationSweeper(_store, reader, Watermarks, node.EntryTime) { Analyzer = Analyzer };
         var hotKeys = new HotKeyTracker(_store, options.NearCacheMinReadsPerSecond)
         {
-            // A script that writes a copied key would have to wait for an invalidation. Only L1 caches get copies.
+            // An atomic write of a copied key would have to wait for an invalidation. Only L1 caches get copies.
             IsDisabled = SlotMapping.HasOneSlot,
         };
         var writer = new EntryWriter(_store, KeyLocks)

@@ -1,5 +1,4 @@
 using System.Runtime.CompilerServices;
-using Pinyon.Context;
 using Pinyon.Loading;
 using Pinyon.Messages;
 using Pinyon.Values;
@@ -187,7 +186,8 @@ internal sealed class OperationExecutor(
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     private async ValueTask<OperationResults> RunAsync(PeerRequest request, Caller caller, CancellationToken token)
     {
-        long estimate = caller.IsLocal ? 0 : group.Atomic.EstimateReplyBytes(request);
+        bool isAtomic = request.Operation.IsProcedure();
+        long estimate = isAtomic && !caller.IsLocal ? group.Atomic.EstimateReplyBytes(request) : 0;
         using BudgetReservation? reservation = await caller.ReserveAsync(estimate, request.BudgetTimeout, token);
         if (reservation is null) return new([.. request.Items.Select(static _ => new PeerResult(PeerStatus.Busy))]);
 
@@ -195,8 +195,7 @@ internal sealed class OperationExecutor(
         {
             PeerOperation.Scan =>
                 [await group.Scans.HandleAsync(request, group.Gate.CreateDeadline(request.Header), token)],
-            _ when group.Atomic.TryExecute(request, caller.MaxReplyBytes, out ValueTask<PeerResult[]> whole) =>
-                await whole,
+            _ when isAtomic && group.Atomic.TryExecute(request, caller.MaxReplyBytes, out var whole) => await whole,
             _ when request.Operation.IsWrite() => await WriteAsync(request, caller.MaxReplyBytes, token),
             _ => await InspectAsync(request, caller.MaxReplyBytes, token),
         };

@@ -1,7 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
-using Pinyon.Context;
 using Pinyon.Loading;
 using Pinyon.Messages;
 using Pinyon.Placement;

@@ -1,4 +1,3 @@
-using Pinyon.Context;
 using Pinyon.Entries;
 
 namespace Pinyon.Replication;

@@ -1,4 +1,3 @@
-using Pinyon.Context;
 using Pinyon.Groups;
 using Pinyon.Messages;
 using Pinyon.Migration;

@@ -1,5 +1,4 @@
 using System.Buffers;
-using Pinyon.Context;
 using Pinyon.Entries;
 using Pinyon.Messages;
 using Pinyon.Store;

@@ -1,6 +1,4 @@
 using System.Collections.Concurrent;
-using Pinyon.Configuration;
-using Pinyon.Context;
 using Pinyon.Views;
 
 namespace Pinyon.Replication;

@@ -1,5 +1,3 @@
-using Pinyon.Configuration;
-using Pinyon.Context;
 using Pinyon.Placement;
 
 namespace Pinyon.Replication;

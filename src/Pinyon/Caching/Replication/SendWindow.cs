@@ -1,4 +1,3 @@
-using Pinyon.Context;
 using Pinyon.Messages;
 
 namespace Pinyon.Replication;

@@ -1,6 +1,5 @@
 using System.Buffers;
 using System.Runtime.CompilerServices;
-using Pinyon.Context;
 using Pinyon.Entries;
 using Pinyon.Messages;
 using Pinyon.Operations;

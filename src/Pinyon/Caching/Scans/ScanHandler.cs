@@ -1,5 +1,4 @@
 using System.Text;
-using Pinyon.Context;
 using Pinyon.Messages;
 using Pinyon.Operations;
 using Pinyon.Placement;

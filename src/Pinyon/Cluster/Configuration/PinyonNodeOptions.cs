@@ -1,7 +1,6 @@
 using System.Diagnostics.Metrics;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
-using Pinyon.Configuration;
 using Pinyon.Messages;
 using Pinyon.Store;
 

@@ -1,6 +1,4 @@
 using System.Collections.Immutable;
-using Pinyon.Configuration;
-using Pinyon.Context;
 
 namespace Pinyon.Messages;
 

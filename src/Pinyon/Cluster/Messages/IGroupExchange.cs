@@ -19,6 +19,6 @@ internal interface IGroupExchange
     /// <summary>Records the announcement of another member. Must not block or throw.</summary>
     void Receive(GroupAnnouncement announcement);
 
-    /// <summary>Applies the watermarks of another member, unless this node lacks their group. Must not block.</summary>
+    /// <summary>Applies a member's watermarks, unless this node lacks their group. Must not block or throw.</summary>
     void Raise(GroupWatermarks watermarks);
 }

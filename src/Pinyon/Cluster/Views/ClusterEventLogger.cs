@@ -1,5 +1,4 @@
 using Microsoft.Extensions.Logging;
-using Pinyon.Context;
 using Pinyon.Diagnostics;
 using Pinyon.Messages;
 

@@ -1,4 +1,3 @@
-using Microsoft.Extensions.Logging;
 using Pinyon.Messages;
 
 namespace Pinyon.Views;

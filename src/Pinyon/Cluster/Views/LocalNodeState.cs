@@ -1,4 +1,3 @@
-using Pinyon.Context;
 using Pinyon.Messages;
 
 namespace Pinyon.Views;
@@ -37,6 +36,7 @@ internal sealed class LocalNodeState(NodeContext node)
     /// <summary>Sets the components that are created after the first links. Call it before a link connects.</summary>
     public void Attach(IGroupExchange groups, IClusterConnector? connector)
     {
+        Invariant.Assert(Groups is null, "The components of a node are attached once.");
         Groups = groups;
         Connector = connector;
     }

@@ -1,4 +1,3 @@
-using Pinyon.Context;
 using Pinyon.Diagnostics;
 using Pinyon.Messages;
 using Pinyon.ReadLeases;

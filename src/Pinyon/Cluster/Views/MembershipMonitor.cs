@@ -1,4 +1,3 @@
-using Pinyon.Context;
 using Pinyon.Diagnostics;
 
 namespace Pinyon.Views;

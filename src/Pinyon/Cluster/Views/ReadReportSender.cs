@@ -1,5 +1,4 @@
 using System.Runtime.InteropServices;
-using Pinyon.Context;
 using Pinyon.Messages;
 
 namespace Pinyon.Views;

@@ -1,6 +1,5 @@
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
-using Pinyon.Context;
 using Pinyon.Diagnostics;
 
 namespace Pinyon.Views;

@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using Pinyon.Context;
 using Pinyon.Diagnostics;
 using Pinyon.Messages;
 using Pinyon.Placement;

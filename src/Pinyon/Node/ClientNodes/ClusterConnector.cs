@@ -1,6 +1,5 @@
 using System.Diagnostics;
 using System.Runtime.CompilerServices;
-using Pinyon.Context;
 using Pinyon.Diagnostics;
 using Pinyon.Messages;
 using Pinyon.Placement;

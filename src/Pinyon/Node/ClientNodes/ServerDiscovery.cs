@@ -1,7 +1,5 @@
 using System.Net.Sockets;
 using System.Security.Authentication;
-using Pinyon.Configuration;
-using Pinyon.Context;
 using Pinyon.Messages;
 using Pinyon.Views;
 

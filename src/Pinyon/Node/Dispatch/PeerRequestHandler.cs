@@ -1,5 +1,4 @@
 using System.Runtime.CompilerServices;
-using Pinyon.Context;
 using Pinyon.Diagnostics;
 using Pinyon.Groups;
 using Pinyon.Invalidation;

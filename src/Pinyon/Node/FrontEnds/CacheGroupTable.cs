@@ -1,6 +1,5 @@
 using System.Collections.Frozen;
 using System.Runtime.CompilerServices;
-using Pinyon.Configuration;
 using Pinyon.Groups;
 using Pinyon.Operations;
 

@@ -1,4 +1,3 @@
-using Pinyon.Configuration;
 using Pinyon.Groups;
 
 namespace Pinyon.FrontEnds;

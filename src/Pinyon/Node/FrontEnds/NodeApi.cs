@@ -1,5 +1,3 @@
-using Pinyon.Configuration;
-using Pinyon.Context;
 using Pinyon.Diagnostics;
 using Pinyon.KeyEvents;
 using Pinyon.Placement;

@@ -1,5 +1,4 @@
 using System.Runtime.CompilerServices;
-using Pinyon.Context;
 using Pinyon.Placement;
 using Pinyon.Reports;
 using Pinyon.Values;

@@ -1,7 +1,6 @@
 using System.Buffers.Binary;
 using System.Security.Cryptography;
 using Pinyon.Analysis;
-using Pinyon.Context;
 using Pinyon.Entries;
 using Pinyon.Loading;
 using Pinyon.Messages;

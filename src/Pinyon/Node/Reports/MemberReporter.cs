@@ -1,6 +1,5 @@
 using System.Collections.Immutable;
 using Pinyon.Analysis;
-using Pinyon.Context;
 using Pinyon.Groups;
 using Pinyon.Messages;
 using Pinyon.Migration;

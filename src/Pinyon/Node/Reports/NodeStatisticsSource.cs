@@ -1,5 +1,4 @@
 using Pinyon.Analysis;
-using Pinyon.Context;
 using Pinyon.Diagnostics;
 using Pinyon.Groups;
 using Pinyon.Membership.Gossip;

@@ -1,5 +1,4 @@
 using System.Numerics;
-using Pinyon.Context;
 using Pinyon.Diagnostics;
 using Pinyon.Views;
 
@@ -10,8 +9,8 @@ namespace Pinyon.Reports;
 /// Requests are no evidence, because they also wait for loaders and replicas. Instead, each round pings one member in
 /// turn. After a slow ping, the rounds include that member and a few others until each has been fast several times
 /// in a row, so that this node can tell a slow member from being slow itself. A round waits for its replies, so a
-/// single pause of any length counts once. Pings are timed from when they were due, so this node also notices its own
-/// pauses.
+/// single pause of any length counts once. The pings of a busy node are timed from when they were due, so that node
+/// also notices its own pauses.
 /// </remarks>
 internal sealed class SlowLinkMonitor(ViewPublisher views, NodeContext node)
 {
