@@ -18,6 +18,8 @@ internal static class ProductCode
         global using Pinyon.Membership; global using Pinyon.Monitoring; global using Pinyon.Primitives;
         """;
 
+    private const string CoreUsings = "global using Pinyon.Configuration; global using Pinyon.Context;";
+
     private const string WebUsings = """
         global using System.Net.Http.Json; global using Microsoft.AspNetCore.Builder;
         global using Microsoft.AspNetCore.Hosting; global using Microsoft.AspNetCore.Http;
@@ -52,7 +54,8 @@ internal static class ProductCode
     {
         string friends = string.Concat(SourceTree.Current.Projects.Select(project =>
             $"[assembly: System.Runtime.CompilerServices.InternalsVisibleTo(\"{project.Name}\")]\n"));
-        SourceFile prelude = new("prelude.cs", Usings + (web ? WebUsings : "") + friends + Namespaces);
+        string usings = Usings + (web ? WebUsings : "") + (name is "Pinyon" ? CoreUsings : "");
+        SourceFile prelude = new("prelude.cs", usings + friends + Namespaces);
         return CSharpCompilation.Create(
             name,
             files.Append(prelude).Select(file => file.Syntax),

@@ -31,6 +31,9 @@ internal sealed class LocalHealth(MonotonicTime time)
     /// <summary>How much longer than usual a member may take to answer. It is zero on a healthy machine.</summary>
     public TimeSpan GracePeriod => TimeSpan.FromMilliseconds(_graceMilliseconds / StepMilliseconds * StepMilliseconds);
 
+    /// <summary>How late the latest tick has started.</summary>
+    public TimeSpan LatestDelay { get; private set; }
+
     /// <summary>Whether recent ticks were later than normal.</summary>
     public bool IsStarved => _meanDelay > NormalDelay;
 
@@ -41,9 +44,11 @@ internal sealed class LocalHealth(MonotonicTime time)
     /// <param name="isLargeCluster">Whether to react twice as fast, because false failovers cause more load.</param>
     public void Tick(bool isLargeCluster)
     {
+        LatestDelay = TimeSpan.FromTicks(Math.Max((time.PreciseNow - _dueAt).Ticks, 0));
+
         // The limit keeps a single pause of any length from counting as starvation.
         long maxDelay = (NormalDelay / WeightOfLatestTick / 2).Ticks;
-        var delay = TimeSpan.FromTicks(Math.Clamp((time.PreciseNow - _dueAt).Ticks, 0, maxDelay));
+        var delay = TimeSpan.FromTicks(Math.Min(LatestDelay.Ticks, maxDelay));
         _dueAt = TimeSpan.MaxValue;
         _meanDelay += (delay - _meanDelay) * WeightOfLatestTick * (isLargeCluster ? 2 : 1);
         double grace = (_meanDelay - NormalDelay).TotalMilliseconds * GracePerDelay;

@@ -9,8 +9,8 @@ namespace Pinyon.Reports;
 /// Requests are no evidence, because they also wait for loaders and replicas. Instead, each round pings one member in
 /// turn. After a slow ping, the rounds include that member and a few others until each has been fast several times
 /// in a row, so that this node can tell a slow member from being slow itself. A round waits for its replies, so a
-/// single pause of any length counts once. The pings of a busy node are timed from when they were due, so that node
-/// also notices its own pauses.
+/// single pause of any length counts once. Pings are timed from when they were due, so this node also notices its own
+/// pauses.
 /// </remarks>
 internal sealed class SlowLinkMonitor(ViewPublisher views, NodeContext node)
 {
@@ -58,7 +58,7 @@ internal sealed class SlowLinkMonitor(ViewPublisher views, NodeContext node)
     /// <summary>Whether <see cref="Tick"/> starts rounds. Members without a peer port have nobody to ping.</summary>
     public bool IsEnabled { get; set; }
 
-    /// <summary>Starts a round now and then, unless rounds are running. Call this method once per second.</summary>
+    /// <summary>Starts a round now and then, unless rounds are running. Call it in a tick, once per second.</summary>
     public void Tick()
     {
         if (!IsEnabled || views.LocalState.IsLeaving) return;
@@ -72,7 +72,7 @@ internal sealed class SlowLinkMonitor(ViewPublisher views, NodeContext node)
     private async Task RunRoundsAsync()
     {
         InlineContext.Enter();
-        await RunRoundAsync(++_round, dueAt: node.Time.PreciseNow);
+        await RunRoundAsync(++_round, dueAt: node.Time.PreciseNow - views.LocalState.Health.LatestDelay);
         while (!views.LocalState.IsLeaving && (WasBusy() || _watched.Count > 0))
         {
             await IoThread.LeaveAsync();
