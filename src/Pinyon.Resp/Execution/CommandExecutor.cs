@@ -1,5 +1,4 @@
 using System.Runtime.CompilerServices;
-using Pinyon.Messages;
 using Pinyon.Requests;
 using Pinyon.Resp.Cluster;
 using Pinyon.Resp.Codec;

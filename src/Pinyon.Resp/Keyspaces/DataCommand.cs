@@ -1,6 +1,5 @@
 using System.Runtime.CompilerServices;
 using Pinyon.Messages;
-using Pinyon.Procedures;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
 

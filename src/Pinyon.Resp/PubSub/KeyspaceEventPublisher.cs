@@ -1,5 +1,4 @@
 using Pinyon.KeyEvents;
-using Pinyon.Messages;
 using Pinyon.Resp.Keyspaces;
 
 namespace Pinyon.Resp.PubSub;

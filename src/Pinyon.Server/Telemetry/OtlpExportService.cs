@@ -6,7 +6,6 @@ using OpenTelemetry.Metrics;
 using OpenTelemetry.Resources;
 using OpenTelemetry.Trace;
 using Pinyon.FrontEnds;
-using Pinyon.Requests;
 using Pinyon.Server.Configuration;
 
 namespace Pinyon.Server.Telemetry;

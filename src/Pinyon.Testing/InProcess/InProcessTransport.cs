@@ -1,5 +1,4 @@
 using System.Collections.Concurrent;
-using Pinyon.Analysis;
 using Pinyon.Messages;
 
 namespace Pinyon.Testing.InProcess;

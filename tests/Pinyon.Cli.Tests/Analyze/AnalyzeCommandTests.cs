@@ -1,5 +1,4 @@
 using System.Text.Json;
-using Pinyon.Analysis;
 using Pinyon.Reports;
 
 namespace Pinyon.Cli.Tests.Analyze;

@@ -1,4 +1,3 @@
-using Pinyon.Analysis;
 using Pinyon.Messages;
 using Pinyon.Testing.InProcess;
 using Pinyon.TestKit.Network;

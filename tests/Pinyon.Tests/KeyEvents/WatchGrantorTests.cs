@@ -2,7 +2,6 @@ using Pinyon.Configuration;
 using Pinyon.KeyEvents;
 using Pinyon.Messages;
 using Pinyon.Tests.Operations;
-using Pinyon.Values;
 
 namespace Pinyon.Tests.KeyEvents;
 
