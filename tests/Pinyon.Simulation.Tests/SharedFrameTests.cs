@@ -297,7 +297,7 @@ public sealed class SharedFrameTests
         {
             CacheKey[] keys = [key.IsEmpty ? argument : key];
             var call = new ProcedureCall("record", ProcedureKind.Update, keys, Encoding.ASCII.GetBytes(argument));
-            batch.AddCall(call with { MaxCopiedBytes = 0 }, returnsValues: false);
+            batch.AddCall((call with { MaxCopiedBytes = 0 }).ToItem(), returnsValues: false);
         }
 
         await batch.RunAsync(CancellationToken.None);

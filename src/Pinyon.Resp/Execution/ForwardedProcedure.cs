@@ -22,7 +22,7 @@ internal sealed class ForwardedProcedure(DataCommand row, StoredCommand stored) 
             : Row.GetKeys(arguments);
         _call = RespProcedure.CreateCall(
             Row.GetKind(arguments), keys, Stored.Encoded, pipeline.Session.Protocol, copies);
-        Index = pipeline.Batch.AddCall(_call, returnsValues: Row.ReturnsValue && copies);
+        Index = pipeline.Batch.AddCall(_call.ToItem(), returnsValues: Row.ReturnsValue && copies);
     }
 
     public override ValueTask WriteReplyAsync(Pipeline pipeline, RespWriter output) =>

@@ -128,7 +128,8 @@ internal abstract class SplitCommand(DataCommand row, StoredCommand stored) : Fo
         CacheKey[] keys = [.. keyNumbers.Select(GetKeyOfStep)];
         part.Call =
             RespProcedure.CreateCall(Row.GetKind(Stored.Arguments), keys, command.Detach(), pipeline.Session.Protocol);
-        return pipeline.Batch.AddCall(part.Call, returnsValues: false, isHeld: Row.Route is DataRoute.MultiGet);
+        bool isHeld = Row.Route is DataRoute.MultiGet;
+        return pipeline.Batch.AddCall(part.Call.ToItem(), returnsValues: false, isHeld);
     }
 
     /// <summary>One operation of a split command.</summary>

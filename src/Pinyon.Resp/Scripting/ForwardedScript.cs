@@ -22,7 +22,7 @@ internal sealed class ForwardedScript(Command row, StoredCommand stored, ScriptC
     public override void AddTo(Pipeline pipeline)
     {
         if (pipeline.FindOvertakingKeys(this) is { } isUsed) _call = _call with { WasOvertakenBy = isUsed };
-        Index = pipeline.Batch.AddCall(ScriptProcedure.Encode(_call, Stored), returnsValues: true);
+        Index = pipeline.Batch.AddCall(ScriptProcedure.Encode(_call, Stored).ToItem(), returnsValues: true);
     }
 
     public override async ValueTask WriteReplyAsync(Pipeline pipeline, RespWriter output)

@@ -50,7 +50,7 @@ internal sealed class ForwardedExec(Command row, StoredCommand stored, MultiStat
     {
         int[] all = [.. Enumerable.Range(0, state.Commands.Count)];
         _part = new TransactionPart(state.Commands, all, watches: [], pipeline.Session.Protocol);
-        Index = pipeline.Batch.AddCall(_part.StandaloneCall, _part.ReturnsValues);
+        Index = pipeline.Batch.AddCall(_part.StandaloneCall.ToItem(), _part.ReturnsValues);
     }
 
     public override async ValueTask WriteReplyAsync(Pipeline pipeline, RespWriter output)

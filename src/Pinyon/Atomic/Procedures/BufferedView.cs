@@ -7,9 +7,13 @@ namespace Pinyon.Procedures;
 /// A view that keeps its writes in memory until they are committed, so that a transaction can be abandoned. If its
 /// memory is exhausted, it throws <see cref="WriteBufferFullException"/> and must not be used again.
 /// </summary>
-/// <param name="maxBytes">The maximum total size of the buffered writes, and the maximum size of one read.</param>
-/// <param name="tryReserve">Reserves a number of bytes in a shared budget, or null if there is none.</param>
-internal sealed class BufferedView(int maxBytes, Func<long, bool>? tryReserve = null) : IProcedureView, IDisposable
+/// <param name="budget">The budget of large buffers, or null for a limit of <see cref="MaxUncountedBytes"/>.</param>
+/// <param name="tryReserve">
+/// Reserves a number of bytes for the transaction that owns the buffer. Null if the buffer lasts for one procedure, and
+/// makes its own reservations in <paramref name="budget"/>.
+/// </param>
+internal sealed class BufferedView(MemoryBudget? budget, Func<long, bool>? tryReserve = null)
+    : IProcedureView, IDisposable
 {
     /// <summary>The size limit of a buffer that lasts for one call, and therefore needs no budget.</summary>
     public const int MaxUncountedBytes = 256 << 10;
@@ -25,15 +29,7 @@ internal sealed class BufferedView(int maxBytes, Func<long, bool>? tryReserve = 
     private bool _hasWrittenSinceAttach;
     private bool _hidesStore;
     private long _bytes;
-
-    /// <summary>The budget of a buffer from <see cref="CreateFor"/>, and its reservation there.</summary>
-    private (MemoryBudget? Budget, long Bytes) _reserved;
-
-    /// <summary>
-    /// Whether the buffer is discarded if its procedure is interrupted. Otherwise it outlives the procedure, so that a
-    /// write seals the <see cref="Meter"/>.
-    /// </summary>
-    public bool IsDiscardable { get; init; }
+    private long _reservedBytes;
 
     public IReadOnlyCollection<BufferedWrite> Writes => _writes.Values;
 
@@ -49,24 +45,32 @@ internal sealed class BufferedView(int maxBytes, Func<long, bool>? tryReserve = 
 
     public int MaxResultLength => _store.MaxResultLength;
 
-    public int MaxRewrittenLength => Math.Min(maxBytes / 4, MaxResultLength);
+    public int MaxRewrittenLength => Math.Min(MaxBytes / 4, MaxResultLength);
+
+    /// <summary>The maximum total size of the buffered writes, and the maximum size of one read.</summary>
+    private int MaxBytes => budget is null ? MaxUncountedBytes : int.MaxValue;
+
+    /// <summary>
+    /// Whether the buffer is discarded if its procedure is interrupted. Otherwise it outlives the procedure, so that a
+    /// write seals the <see cref="Meter"/>.
+    /// </summary>
+    private bool IsDiscardable => tryReserve is null;
 
     /// <summary>Creates a buffer for one attempt of a procedure. Only on a worker can it grow large.</summary>
     /// <param name="view">The view to which the writes are committed.</param>
     /// <param name="budget">The budget of a buffer that exceeds <see cref="MaxUncountedBytes"/>.</param>
-    public static BufferedView CreateFor(IProcedureView view, MemoryBudget budget)
+    public static BufferedView CreateFor(IProcedureView view, MemoryBudget? budget)
     {
-        var buffer = new BufferedView(int.MaxValue) { IsDiscardable = true, _reserved = (budget, 0) };
+        var buffer = new BufferedView(budget);
         buffer.Attach(view);
         return buffer;
     }
 
     /// <inheritdoc/>
-    public BufferedView? CreateBuffer() =>
-        IsDiscardable ? null : CreateFor(this, ((ProcedureContext)_store).BufferBudget);
+    public BufferedView? CreateBuffer() => IsDiscardable ? null : CreateFor(this, budget);
 
     /// <summary>Creates a small buffer, which can be attached to one procedure after another.</summary>
-    public static BufferedView CreateReusable() => new(MaxUncountedBytes) { IsDiscardable = true };
+    public static BufferedView CreateReusable() => new(budget: null);
 
     /// <summary>Sets the view of the store for the next procedure.</summary>
     public void Attach(IProcedureView store)
@@ -153,8 +157,8 @@ internal sealed class BufferedView(int maxBytes, Func<long, bool>? tryReserve = 
 
     public void Dispose()
     {
-        if (_reserved.Bytes > 0) _reserved.Budget!.Release(_reserved.Bytes);
-        _reserved = default;
+        if (_reservedBytes > 0) budget!.Release(_reservedBytes);
+        _reservedBytes = 0;
     }
 
     public bool MayCopy(long bytes) => _hasWrittenSinceAttach || _store.MayCopy(bytes);
@@ -185,7 +189,7 @@ internal sealed class BufferedView(int maxBytes, Func<long, bool>? tryReserve = 
         int maxLength = int.MaxValue)
     {
         // Reading one byte too many shows whether the range exceeds the limit.
-        int limit = Math.Min(maxBytes, MaxResultLength);
+        int limit = Math.Min(MaxBytes, MaxResultLength);
         if (limit < MaxResultLength && Find(key) is null && !_hidesStore)
         {
             bool exists = _store.TryRead(key, out entry, out value, offset, Math.Min(maxLength, limit + 1));
@@ -320,12 +324,12 @@ internal sealed class BufferedView(int maxBytes, Func<long, bool>? tryReserve = 
     private void Reserve(long bytes)
     {
         _bytes += bytes;
-        if (_bytes > maxBytes || tryReserve?.Invoke(bytes) is false) throw new WriteBufferFullException();
-        if (_reserved.Budget is not { } budget || _bytes <= MaxUncountedBytes) return;
+        if (_bytes > MaxBytes || tryReserve?.Invoke(bytes) is false) throw new WriteBufferFullException();
+        if (!IsDiscardable || budget is null || _bytes <= MaxUncountedBytes) return;
 
         // The buffer lasts only for one procedure, which cannot wait, so it may overdraw the budget.
         Meter.EndSlice();
         if (!budget.TryReserveUpTo(bytes, 2 * budget.MaxBytes)) throw new WriteBufferFullException();
-        _reserved.Bytes += bytes;
+        _reservedBytes += bytes;
     }
 }

@@ -63,9 +63,6 @@ internal sealed class ProcedureContext : IProcedureView, IDisposable
     /// <summary>Replaces the locks of the keys' stripes if the procedure runs on a worker. Otherwise null.</summary>
     public WorkerKeyScope? WorkerScope { get; private set; }
 
-    /// <inheritdoc cref="ProcedureRunner.BufferBudget"/>
-    public MemoryBudget BufferBudget => Host.BufferBudget;
-
     /// <summary>The sequence that has admitted the keys, or null if the procedure has not had to wait.</summary>
     public WriteSequence? Sequence { get; set; }
 
@@ -153,7 +150,7 @@ internal sealed class ProcedureContext : IProcedureView, IDisposable
     }
 
     /// <inheritdoc/>
-    public BufferedView CreateBuffer() => BufferedView.CreateFor(this, BufferBudget);
+    public BufferedView CreateBuffer() => BufferedView.CreateFor(this, Host.BufferBudget);
 
     /// <summary>Prepares the context for a procedure that runs on a worker.</summary>
     public void MoveToWorker(WorkMeter meter, WorkerKeyScope scope)

@@ -330,7 +330,8 @@ internal sealed class ProcedureRunner(
     {
         context.NotAfter = notAfter;
         if (context.Version > notAfter) return WriteRules.DeadlineExceeded(context.Version);
-        if (!context.IsReadOnly && views.Current.IsOutdatedByPause()) return new(PeerStatus.Moved, Owner: node.Self);
+        ClusterView view = views.Current;
+        if (!context.IsReadOnly && view.IsOutdatedByPause()) return new(PeerStatus.Moved, Owner: view.Self);
         try
         {
             return Invoke(item, context, context);

@@ -51,7 +51,7 @@ internal sealed class GroupTransaction : IUncommittedKeys, IDisposable
         _node = node;
         ulong timestamp = node.Clock.Next();
         _holder = new LockHolder(timestamp, transactionId: timestamp) { LocksGroup = true, BlocksReads = true };
-        _buffer = new BufferedView(int.MaxValue, TryReserveHeap);
+        _buffer = new BufferedView(_procedures.BufferBudget, TryReserveHeap);
         _admission = _procedures.BeginWrite();
     }
 

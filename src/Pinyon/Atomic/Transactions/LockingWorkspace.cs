@@ -24,7 +24,7 @@ internal sealed class LockingWorkspace : TransactionWorkspace
     public LockingWorkspace(TransactionTicket ticket, ProcedureRunner runner, ViewPublisher views, NodeContext node)
         : base(ticket, runner, views, node)
     {
-        _buffer = new BufferedView(int.MaxValue, TryReserveHeap);
+        _buffer = new BufferedView(runner.BufferBudget, TryReserveHeap);
         _reservation = new StoreReservation(runner.Store);
     }
 

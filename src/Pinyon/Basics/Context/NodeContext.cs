@@ -53,7 +53,8 @@ internal sealed record NodeContext(TimeProvider TimeProvider, NodeMeter Meter, I
     public WorkerPool Workers { get; } = new(TimeProvider);
 
     /// <summary>
-    /// This node's own entry in the member list, or null until the first cluster view has been created.
+    /// This node's identity: its entry in the first member list. It is set once, with the first cluster view. Later
+    /// changes of the entry, such as a new weight, are only in the current view.
     /// </summary>
     public Member? Self { get; set; }
 

@@ -101,7 +101,8 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
         }
 
         Snapshot = snapshot;
-        _current = PrepareView(snapshot, snapshot.Members[self], before: null);
+        node.Self = snapshot.Members[self];
+        _current = PrepareView(snapshot, node.Self, before: null);
     }
 
     /// <summary>The latest published cluster view, which new requests use.</summary>
@@ -410,7 +411,6 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
         MembershipSnapshot owners = snapshot.SlotOwners
             ?? new MembershipSnapshot([new Member(self.Name, $"{self.Address}") { RunId = self.RunId }]);
         List<MemberLink> createdLinks = [];
-        _node.Self = self;
         try
         {
             var slots = SlotTable.Of(owners);
