@@ -193,9 +193,9 @@ def render_shop_table(page, title, subjects, measures, with_results=True):
 
 def render_automatic_tags(page, data, totals):
     page.prose("""
-        **Automatic and hand-written tags**, both embedded. With automatic tags, a product page depends on its row. A
-        category page is a list and depends on the whole table, so a price change invalidates all lists instead of one.
-        The listener invalidates every page when it first starts, and can do so again after a kill.""")
+        **Automatic and hand-written tags**, both embedded. With automatic tags, a product page depends on its row, and
+        a list on its category. The listener invalidates every page when it first starts, and can do so again after a
+        kill. Only the queries for pages are counted, although automatic tags also read each changed row once more.""")
     periods = {"cold start to end of deployment": totals, "steady state": select_phase(data, "steady"),
                "kill": select_phase(data, "kill")}
     page.table(["Queries", "Automatic", "Hand-written", "Ratio"], [

@@ -6,7 +6,7 @@ namespace Pinyon.Peering.Transfers;
 /// </summary>
 internal sealed class SendFlowControl
 {
-    // A message above 64 KB is a transfer: a start frame with the message's head, and data frames with its body. Each
+    // A message above 65 KB is a transfer: a start frame with the message's head, and data frames with its body. Each
     // byte of a body needs credit, and credit is memory that the receiver has set aside. The receiver's I/O thread
     // therefore never waits for memory, and a consumer that reads slowly delays only its own transfer.
     //

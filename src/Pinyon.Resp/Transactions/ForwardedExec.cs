@@ -1,4 +1,3 @@
-using Pinyon.Procedures;
 using Pinyon.Requests;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;

@@ -6,8 +6,8 @@ using Pinyon.Diagnostics;
 namespace Pinyon.Context;
 
 /// <summary>
-/// The clocks, identity, logging and background tasks of a node, which all its components share. A component receives
-/// everything else that it needs through its constructor.
+/// The clocks, identity, logging, metrics and background tasks of a node, which all its components share. A component
+/// receives everything else that it needs through its constructor.
 /// </summary>
 /// <param name="TimeProvider">The source of time for clocks, timers and delays.</param>
 /// <param name="Meter">Records request durations and traces while a listener is attached.</param>

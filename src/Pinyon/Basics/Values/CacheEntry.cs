@@ -1,4 +1,3 @@
-using Pinyon.FrontEnds;
 using Pinyon.Values;
 
 namespace Pinyon;
@@ -21,7 +20,7 @@ public readonly record struct CacheEntry
     public TimeSpan? TimeToLive { get; init; }
 
     /// <summary>
-    /// The stream that replaces <see cref="Bytes"/> when <see cref="GroupApi.OpenAsync"/> finds a value above 64 KB;
+    /// The stream that replaces <see cref="Bytes"/> when a streaming read finds a value above 64 KB;
     /// otherwise null. The caller must dispose the stream.
     /// </summary>
     internal Stream? Stream { get; init; }

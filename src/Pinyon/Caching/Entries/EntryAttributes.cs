@@ -1,6 +1,5 @@
 using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
-using Pinyon.Procedures;
 using Pinyon.Store;
 using Pinyon.Values;
 
@@ -11,7 +10,7 @@ namespace Pinyon.Entries;
 internal readonly record struct EntryAttributes
 {
     /// <summary>
-    /// The time at which the entry expires, on the clock of <see cref="IProcedureView.Now"/>, or 0 for never.
+    /// The time at which the entry expires, on the clock <see cref="NodeContext.EntryTime"/>, or 0 for never.
     /// </summary>
     public long ExpiresAt { get; init; }
 

@@ -1,6 +1,7 @@
 using System.Buffers;
 using Pinyon.Entries.LargeValues;
 using Pinyon.Messages;
+using Pinyon.Replication;
 using Pinyon.Store;
 using Pinyon.Values;
 
@@ -27,8 +28,8 @@ internal sealed class EntryEditor(
 
     public EntryReader Reader => reader;
 
-    /// <summary>Receives the patches and expiration changes, or null if nobody listens.</summary>
-    public IPatchObserver? Observer { get; set; }
+    /// <summary>Receives the patches and expiration changes under the key's lock, or null if nobody listens.</summary>
+    public ReplicaPatcher? Observer { get; set; }
 
     /// <inheritdoc cref="EntryWriter.MissingKeys"/>
     public MissingKeyStamps MissingKeys => writer.MissingKeys;
@@ -244,18 +245,4 @@ internal sealed class EntryEditor(
             largeValues.Writer.Release(copy);
         }
     }
-}
-
-/// <summary>Receives the patches and expiration changes that an <see cref="EntryEditor"/> applies.</summary>
-/// <remarks>The methods are called under the key's lock.</remarks>
-internal interface IPatchObserver
-{
-    /// <summary>Returns whether a change that is about to be applied should be reported.</summary>
-    /// <param name="key">The key of the entry.</param>
-    /// <param name="valueLength">The length of the value before the change.</param>
-    /// <param name="rangesLength">The length of the change's encoded ranges.</param>
-    bool WantsPatch(in CacheKey key, long valueLength, int rangesLength);
-
-    /// <summary>Reports a patch that has given an entry the version <paramref name="version"/>.</summary>
-    void OnPatched(in CacheKey key, in PeerPatch patch, ulong version);
 }

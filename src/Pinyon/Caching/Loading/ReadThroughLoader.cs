@@ -16,7 +16,7 @@ internal sealed class ReadThroughLoader(
     LoadResultStore entries,
     FlightTable flights,
     OriginHealth origin,
-    IFlightObserver observer,
+    EntryEventDispatcher observer,
     GroupCounters counters,
     RequestLog log,
     LoadFailureLog failures,

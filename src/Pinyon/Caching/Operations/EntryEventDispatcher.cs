@@ -9,8 +9,9 @@ namespace Pinyon.Operations;
 /// <summary>
 /// Passes a group's loads, evictions and expirations to its near cache, replicas, analysis and key observer.
 /// </summary>
+/// <remarks>The methods run on the thread that causes the event, and must not block or throw.</remarks>
 internal sealed class EntryEventDispatcher(
-    LocalGroup group, EntryReader reader, EntryWriter writer, ViewPublisher views, NodeContext node) : IFlightObserver
+    LocalGroup group, EntryReader reader, EntryWriter writer, ViewPublisher views, NodeContext node)
 {
     /// <summary>Receives the changes of the keys that this node serves, or null if nobody listens.</summary>
     public IKeyObserver? Observer
@@ -27,16 +28,16 @@ internal sealed class EntryEventDispatcher(
     public void ReportCreationsTo(IKeyObserver? observer) => writer.Creations =
         observer is null ? null : new CreationDetector(reader, slot => views.Current.IsServing(slot), observer);
 
-    /// <inheritdoc/>
-    void IFlightObserver.OnStored(Flight flight)
+    /// <summary>Handles a load whose result has been stored, before the waiting callers receive it.</summary>
+    public void OnStored(Flight flight)
     {
         group.SlotDropper.OnLoaded(flight.Key.Slot);
         group.NearCache?.Invalidator.InvalidateAfterLoad(flight.Key);
         Observer?.OnChanged(flight.Key.Bytes.Span, KeyChange.Loaded);
     }
 
-    /// <inheritdoc/>
-    void IFlightObserver.OnCompleted(IReadOnlyList<Flight> flights)
+    /// <summary>Handles the end of one call of the loader, once the loads of all its keys have completed.</summary>
+    public void OnCompleted(IReadOnlyList<Flight> flights)
     {
         group.Replicas.ReplicateLoads(flights);
         if (flights[0].Call is not { HasStarted: true } call) return;

@@ -17,7 +17,6 @@ namespace Pinyon.Replication;
 /// <param name="node">The shared services of this node.</param>
 internal sealed class ReplicaPatcher(
     string group, EntryEditor editor, PatchLog log, Func<int, bool> hasRecipient, int maxBufferLength, NodeContext node)
-    : IPatchObserver
 {
     // A message with patches still describes the key's current state, but relative to earlier states. It contains the
     // patches that the member has not been sent yet. The receiver skips those that it already has, and applies the rest
@@ -37,7 +36,10 @@ internal sealed class ReplicaPatcher(
 
     private EntryReader Reader => editor.Reader;
 
-    /// <inheritdoc/>
+    /// <summary>Returns whether a change that is about to be applied should be replicated as a patch.</summary>
+    /// <param name="key">The key of the entry.</param>
+    /// <param name="valueLength">The length of the value before the change.</param>
+    /// <param name="rangesLength">The length of the change's encoded ranges.</param>
     public bool WantsPatch(in CacheKey key, long valueLength, int rangesLength) =>
         valueLength >= MinValueLength
         && rangesLength < valueLength / 2
@@ -45,7 +47,7 @@ internal sealed class ReplicaPatcher(
         && log.CanHold(key, rangesLength)
         && hasRecipient(key.Slot);
 
-    /// <inheritdoc/>
+    /// <summary>Logs a patch that has given an entry the version <paramref name="version"/>.</summary>
     public void OnPatched(in CacheKey key, in PeerPatch patch, ulong version) => log.Add(group, key, patch, version);
 
     /// <summary>Forgets the patches of a key whose value was replaced, possibly without a new version.</summary>

@@ -1,4 +1,3 @@
-using Pinyon.FrontEnds;
 using Pinyon.Values;
 
 namespace Pinyon.Scans;
@@ -15,7 +14,7 @@ internal sealed record ScanPage(IReadOnlyList<CacheKey> Keys, ScanCursor Next)
     public bool IsLast => Next == default;
 }
 
-/// <summary>One page of entries from <see cref="GroupApi.ScanEntriesAsync"/>.</summary>
+/// <summary>One page of entries from <see cref="ClusterScanner.ExportAsync"/>.</summary>
 /// <param name="Entries">The entries, in no particular order. The list is empty if no examined entry matched.</param>
 /// <param name="Next">The cursor for the next page, or <c>default</c> if this is the last page.</param>
 internal sealed record EntryScanPage(IReadOnlyList<ExportedEntry> Entries, ScanCursor Next)
@@ -33,7 +32,7 @@ internal sealed record EntryScanPage(IReadOnlyList<ExportedEntry> Entries, ScanC
     public bool IsFromFallback { get; init; }
 }
 
-/// <summary>An entry with its key and all metadata, returned by <see cref="GroupApi.ScanEntriesAsync"/>.</summary>
+/// <summary>An entry with its key and all metadata, returned by <see cref="ClusterScanner.ExportAsync"/>.</summary>
 internal readonly record struct ExportedEntry
 {
     /// <summary>The entry's key.</summary>
