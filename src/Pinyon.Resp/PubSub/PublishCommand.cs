@@ -2,6 +2,8 @@ using Pinyon.Messages;
 using Pinyon.PubSub;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
+using Pinyon.Resp.Scripting.Lua;
+using Pinyon.Transactions;
 
 namespace Pinyon.Resp.PubSub;
 
@@ -38,9 +40,21 @@ internal sealed class PublishCommand(string name, SubscriptionKind kind, string 
             : null;
     }
 
-    /// <summary>Returns the number of subscriptions in the cluster that would receive a valid call's message.</summary>
-    public async Task<long> CountReceiversAsync(RespServer server, StoredCommand call)
+    /// <summary>
+    /// Defers the message of a valid call until a transaction's commit. The transaction may still restart, and a
+    /// subscriber must find its writes.
+    /// </summary>
+    /// <returns>The number of subscriptions in the cluster that would receive the message now.</returns>
+    /// <exception cref="ScriptException">The transaction's publications are too large.</exception>
+    public async Task<long> DeferAsync(RespServer server, string group, StoredCommand call, DeferredEffects effects)
     {
+        if (!effects.TryAdd(() => StartAsync(server, group, call), call.Encoded.Length))
+        {
+            throw new ScriptException(
+                $"ERR The messages of a script or its transaction exceed {DeferredEffects.MaxBytes} bytes. Nothing was "
+                    + "written. Store the data under a key, and publish the key");
+        }
+
         SubscriptionKind[] kinds = kind is SubscriptionKind.Channel ? [kind, SubscriptionKind.Pattern] : [kind];
         SubscriptionCollector collector = server.Node.Api.Channels.Collector;
         long[][] counts = await Task.WhenAll(

@@ -198,6 +198,6 @@ internal sealed class GroupCommandRunner : IDisposable
     {
         string? error = PublishCommand.FindError(_server, command.Arguments, _client.MayWriteNode);
         if (error is not null) reply.WriteError(error);
-        else await Supervisor.PublishAfterCommitAsync(row, command, _group.Name, _transaction.Effects, reply);
+        else reply.WriteInteger(await row.DeferAsync(_server, _group.Name, command, _transaction.Effects));
     }
 }

@@ -123,7 +123,7 @@ internal sealed class ScriptDriver(RespSession session, SessionTransaction trans
                 await SendAsync(data, inner, run.Reply);
                 break;
             case PublishCommand publish:
-                await _supervisor.PublishAfterCommitAsync(publish, inner, _group.Name, _coordinator.Effects, run.Reply);
+                run.Reply.WriteInteger(await publish.DeferAsync(_server, _group.Name, inner, _coordinator.Effects));
                 break;
             case not DataCommand when row.Has(CommandFlags.Write):
                 string advice = row is DatabaseCommand && IsSharded ? Advice : "Nothing was written";

@@ -1,8 +1,5 @@
-using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
-using Pinyon.Resp.PubSub;
 using Pinyon.Resp.Scripting.Lua;
-using Pinyon.Transactions;
 
 namespace Pinyon.Resp.Scripting;
 
@@ -36,24 +33,6 @@ internal sealed class ScriptSupervisor : IDisposable
 
     /// <summary>The number of time slices that the script has used up.</summary>
     public int UsedSlices { get; private set; }
-
-    /// <summary>
-    /// Defers a script's publication until its commit, and writes the number of receivers. The script may still
-    /// restart, and a subscriber must find its writes.
-    /// </summary>
-    /// <exception cref="ScriptException">The transaction's publications are too large.</exception>
-    public async ValueTask PublishAfterCommitAsync(
-        PublishCommand row, StoredCommand call, string group, DeferredEffects effects, RespWriter reply)
-    {
-        if (!effects.TryAdd(() => row.StartAsync(_server, group, call), call.Encoded.Length))
-        {
-            throw new ScriptException(
-                $"ERR Script killed: its publications exceed {DeferredEffects.MaxBytes} bytes. Nothing was written. "
-                    + "Store the data under a key, and publish the key");
-        }
-
-        reply.WriteInteger(await row.CountReceiversAsync(_server, call));
-    }
 
     /// <summary>Stops the script after its current time slice.</summary>
     public void Kill() => _isKilled = true;

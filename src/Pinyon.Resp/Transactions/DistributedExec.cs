@@ -3,6 +3,8 @@ using Pinyon.Requests;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Keyspaces;
+using Pinyon.Resp.PubSub;
+using Pinyon.Resp.Scripting.Lua;
 using Pinyon.Transactions;
 
 namespace Pinyon.Resp.Transactions;
@@ -116,8 +118,12 @@ internal sealed class DistributedExec(RespSession session, List<QueuedCommand> q
     private async ValueTask RunAloneAsync(int index)
     {
         (Command row, StoredCommand call) = queue[index];
-        AsyncSessionHandler? handler =
-            row is DataCommand data ? data.FindSessionHandler(call.Arguments) : ((AsyncSessionCommand)row).Handler;
+        AsyncSessionHandler? handler = row switch
+        {
+            DataCommand data => data.FindSessionHandler(call.Arguments),
+            PublishCommand publish => (_, _, output) => PublishAsync(publish, call, output),
+            _ => ((AsyncSessionCommand)row).Handler,
+        };
         if (handler is null)
         {
             ProcedureCall procedure = RespProcedure.CreateCall((DataCommand)row, call, session.Protocol);
@@ -128,6 +134,20 @@ internal sealed class DistributedExec(RespSession session, List<QueuedCommand> q
         using var reply = new RespWriter(session.Protocol, session.Server.Buffers);
         await handler(session, call, reply);
         await RetainAsync([index], reply.Detach());
+    }
+
+    private async ValueTask PublishAsync(PublishCommand row, StoredCommand call, RespWriter reply)
+    {
+        DeferredEffects effects = session.Features.GetRequired<SessionTransaction>().Coordinator.Effects;
+        try
+        {
+            if (PublishCommand.FindError(session, call.Arguments) is { } error) reply.WriteError(error);
+            else reply.WriteInteger(await row.DeferAsync(session.Server, _group.Name, call, effects));
+        }
+        catch (ScriptException exception)
+        {
+            throw new TransactionAbortedException(new(CacheFailure.InvalidReply, exception.Message));
+        }
     }
 
     // Stores replies, and reserves their memory if the calls that returned them needed no reservation.

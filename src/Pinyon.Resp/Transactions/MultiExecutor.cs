@@ -3,6 +3,7 @@ using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Execution;
 using Pinyon.Resp.Keyspaces;
+using Pinyon.Resp.PubSub;
 using Pinyon.Resp.Tracking;
 
 namespace Pinyon.Resp.Transactions;
@@ -12,7 +13,8 @@ internal sealed class MultiExecutor(RespSession session, MultiState state, RespW
 {
     // The queue is divided into segments by barriers: commands such as SELECT and FLUSHDB, which the data commands
     // around them must not overtake. The data commands and scripts of a segment are one transaction. The segment's
-    // other commands, such as PING and PUBLISH, run afterwards.
+    // other commands, such as PING and PUBLISH, run afterwards. A script's messages are sent at the commit, so a
+    // PUBLISH before a script joins the transaction to stay ahead of them.
     //
     //   SET a   PUBLISH   INCR b  │ SELECT 1 │  SET c          runs as   (SET a, INCR b)  PUBLISH  SELECT 1  (SET c)
     //
@@ -28,6 +30,7 @@ internal sealed class MultiExecutor(RespSession session, MultiState state, RespW
 
     private readonly List<QueuedCommand> _queue = state.Commands;
     private readonly QueuedReplies _replies = new(state.Commands.Count, session.Server.Options.MaxCommandBytes);
+    private readonly int _lastScript = state.Commands.FindLastIndex(static queued => IsScript(queued.Row));
 
     /// <summary>The watched keys that have not been checked yet.</summary>
     private KeyValuePair<WatchedKey, ulong>[] _watches = [.. state.Watches];
@@ -90,7 +93,8 @@ internal sealed class MultiExecutor(RespSession session, MultiState state, RespW
 
     private (int First, int Last)? FindKeysAroundBarrier()
     {
-        if (GetPending(0, _queue.Count) is not [.., int last] pending) return null;
+        int[] pending = Array.FindAll(GetPending(0, _queue.Count), index => _queue[index].Row is not PublishCommand);
+        if (pending is not [.., int last]) return null;
         int first = _watches.Length > 0 ? 0 : pending[0];
         return FindBarrier(first) < last ? (first, last) : null;
     }
@@ -380,6 +384,7 @@ internal sealed class MultiExecutor(RespSession session, MultiState state, RespW
     private bool IsPending(int index) => !_replies.Contains(index) && _queue[index] switch
     {
         (DataCommand command, var call) => command.CountKeys(call.Arguments) > 0,
+        (PublishCommand, _) => index < _lastScript,
         var other => IsScript(other.Row),
     };
 }
