@@ -20,7 +20,9 @@ internal sealed class NodeLogger(string node, SimulatedProcess process, EventLog
     public IDisposable? BeginScope<TState>(TState state)
         where TState : notnull => null;
 
-    public bool IsEnabled(LogLevel logLevel) => logLevel >= LogLevel.Warning || MessageText.IsWanted;
+    // The debug level would turn shared frames off, so that a traced seed would take another course.
+    public bool IsEnabled(LogLevel logLevel) =>
+        logLevel >= (MessageText.IsWanted ? LogLevel.Information : LogLevel.Warning);
 
     public void Log<TState>(
         LogLevel logLevel,

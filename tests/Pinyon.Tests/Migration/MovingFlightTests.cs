@@ -61,6 +61,31 @@ public sealed class MovingFlightTests
             cluster.StoredAt('b', key).ShouldBe("written");
         });
 
+    [Theory]
+    [InlineData('a')]
+    [InlineData('b')]
+    public void A_caller_that_must_load_again_after_the_slot_has_moved_goes_to_the_new_owner(char caller) =>
+        Run("abc", async cluster =>
+        {
+            CacheKey key = ChangingCluster.KeyOf(("abc", 'a'), ("abcd", 'd'));
+            cluster.Start("d", "abcd");
+            Task<CacheEntry?> early = cluster.On('b').GetAsync(key).AsTask();
+            await CalledAsync(cluster, 1);
+            await cluster.On('c').RemoveByTagAsync("tag");
+            Task<CacheEntry?> late = cluster.On(caller).GetAsync(key).AsTask();
+            await cluster.PassAsync(1);
+            await cluster.ChangeAsync("abcd");
+            await cluster.PassAsync(1000);
+            await cluster.SetAsync('d', key, "written");
+
+            _loader.Script = (_, _) => new(ScriptedLoader.Text("loaded again"));
+            _loader.Release(ScriptedLoader.Text("old") with { Tags = ["tag"] });
+
+            ChangingCluster.TextOf(await early).ShouldBe("old");
+            ChangingCluster.TextOf(await late).ShouldBe("written");
+            _loader.Calls.Count.ShouldBe(1);
+        });
+
     [Fact]
     public void A_view_change_does_not_interrupt_loads_in_slots_that_stay() => Run("abc", async cluster =>
     {

@@ -1,7 +1,7 @@
 namespace Pinyon.Loading;
 
 /// <summary>One caller's request for one key, which waits for loads until it gets an outcome that it may use.</summary>
-internal sealed class FlightWaiter(CacheKey key, bool isPrivate)
+internal sealed class FlightWaiter(CacheKey key, bool isPrivate, Predicate<CacheKey> isServed)
 {
     private bool _hasJoined;
     private bool _mayFollowRemoval;
@@ -10,6 +10,9 @@ internal sealed class FlightWaiter(CacheKey key, bool isPrivate)
 
     /// <summary>Whether the caller knows that the key's results are private, and needs its own load.</summary>
     public bool IsPrivate => isPrivate;
+
+    /// <summary>Whether this node still serves the key to the caller.</summary>
+    public bool IsServed => isServed(key);
 
     /// <summary>The latest load that the caller has started or joined, or null if there is none.</summary>
     public Flight? Flight { get; private set; }

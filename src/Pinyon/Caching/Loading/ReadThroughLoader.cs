@@ -86,17 +86,22 @@ internal sealed class ReadThroughLoader(
     /// <summary>
     /// Returns one outcome per key: from the store if the key has been cached meanwhile, otherwise from a new or shared
     /// load. Waits for at most <paramref name="timeout"/>. Joins no other load if <paramref name="isPrivate"/>.
+    /// The outcome is null for a key that needs another load when <paramref name="isServed"/> no longer holds for it.
     /// </summary>
     /// <exception cref="OperationCanceledException">
     /// The caller cancelled its wait. The load continues if it has started or has other callers.
     /// </exception>
-    public async ValueTask<LoadOutcome[]> LoadAsync(
-        IReadOnlyList<CacheKey> keys, bool isPrivate, TimeSpan timeout, CancellationToken cancellationToken)
+    public async ValueTask<LoadOutcome?[]> LoadAsync(
+        IReadOnlyList<CacheKey> keys,
+        bool isPrivate,
+        Predicate<CacheKey> isServed,
+        TimeSpan timeout,
+        CancellationToken cancellationToken)
     {
         counters.Loads.Add(keys.Count);
-        FlightWaiter[] waiters = [.. keys.Select(key => new FlightWaiter(key, isPrivate))];
+        FlightWaiter[] waiters = [.. keys.Select(key => new FlightWaiter(key, isPrivate, isServed))];
         await ResolveAsync(waiters, clock.PreciseNow + timeout, cancellationToken);
-        return Array.ConvertAll(waiters, static waiter => waiter.Outcome!);
+        return Array.ConvertAll(waiters, static waiter => waiter.Outcome);
     }
 
     /// <summary>
@@ -202,8 +207,8 @@ internal sealed class ReadThroughLoader(
     {
         await Task.WhenAll(Array.ConvertAll(waiters, waiter => WaitAsync(waiter, deadline, cancellationToken)));
 
-        // 4. Load the keys again whose outcomes this caller may not use.
-        FlightWaiter[] unresolved = Array.FindAll(waiters, static waiter => waiter.Outcome is null);
+        // 4. Load the keys again whose outcomes this caller may not use, unless they have moved to another member.
+        FlightWaiter[] unresolved = Array.FindAll(waiters, static waiter => waiter.Outcome is null && waiter.IsServed);
         if (unresolved.Length > 0) await ResolveAsync(unresolved, deadline, cancellationToken);
     }
 

@@ -98,7 +98,7 @@ internal sealed class ReadHandler(LocalGroup group, ViewPublisher views, NodeCon
             {
                 if (request.Header.FallbackRank > 0) FallbackWritePolicy.StartProbingPredecessors(view, request);
                 share.Dispose();
-                reply.AddLoaded(request.Items, missing, await LoadAsync(request, missing, cancellationToken));
+                reply.AddLoaded(missing, await LoadAsync(request, missing, cancellationToken));
                 share = await caller.ReserveAsync(reply.Bytes, request.BudgetTimeout, cancellationToken)
                     ?? reply.RejectValues();
             }
@@ -139,16 +139,20 @@ internal sealed class ReadHandler(LocalGroup group, ViewPublisher views, NodeCon
 
     // Loads all missing keys in one call, so that a batch loader receives them together. The keys are always loaded on
     // this node and never requested from another member, so two members that each consider the other to be the owner
-    // cannot deadlock.
-    private ValueTask<LoadOutcome[]> LoadAsync(
+    // cannot deadlock. A key that must be loaded again after its slot has moved is redirected.
+    private async ValueTask<PeerResult[]> LoadAsync(
         PeerRequest request, List<int> indexes, CancellationToken cancellationToken)
     {
         var timeout = TimeSpan.FromMilliseconds(Math.Min(request.Header.WaitMilliseconds, int.MaxValue));
-        return group.Loader!.LoadAsync(
+        LoadOutcome?[] outcomes = await group.Loader!.LoadAsync(
             [.. indexes.Select(index => request.Items[index].Key)],
             isPrivate: indexes.TrueForAll(index => request.Items[index].ReadOptions is { IsPrivate: true }),
+            isServed: key => !views.Current.ShouldRedirect(key.Slot, request.Header, out _),
             timeout < MaxLoadWait ? timeout : MaxLoadWait,
             cancellationToken);
+        return [.. indexes.Zip(outcomes, (index, outcome) => outcome is null
+            ? views.Current.CreateRedirect(request.Items[index].Key.Slot, request.Header)
+            : PeerResultMapper.ToResult(outcome).Trim(request.Items[index].ReadOptions))];
     }
 
     private PeerResult? Lookup(
@@ -273,16 +277,14 @@ internal sealed class ReadHandler(LocalGroup group, ViewPublisher views, NodeCon
         }
 
         /// <summary>
-        /// Stores the outcomes of the loads as results. Once the reply is full, the remaining items are marked as "not
-        /// sent".
+        /// Stores the results of the loads. Once the reply is full, the remaining items are marked as "not sent".
         /// </summary>
-        public void AddLoaded(PeerItem[] items, List<int> indexes, LoadOutcome[] loaded)
+        public void AddLoaded(List<int> indexes, PeerResult[] loaded)
         {
             for (int i = 0; i < loaded.Length; i++)
             {
                 bool isFull = indexes[i] > 0 && Bytes > maxBytes;
-                PeerResult result = PeerResultMapper.ToResult(loaded[i]).Trim(items[indexes[i]].ReadOptions);
-                Set(indexes[i], isFull ? new PeerResult(PeerStatus.NotSent) : result);
+                Set(indexes[i], isFull ? new PeerResult(PeerStatus.NotSent) : loaded[i]);
             }
         }
 
