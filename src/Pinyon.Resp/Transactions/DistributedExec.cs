@@ -12,8 +12,8 @@ namespace Pinyon.Resp.Transactions;
 /// <summary>Runs queued data commands and scripts, whose keys have any owners, as one transaction.</summary>
 internal sealed class DistributedExec(RespSession session, List<QueuedCommand> queue, QueuedReplies replies)
 {
-    // The commands run in rounds, with one call for each owner. A script, or a command whose own keys have several
-    // owners, runs alone between two rounds. The first round also locks and checks the watched keys.
+    // The commands run in rounds, with one call for each owner. A script, a PUBLISH, or a command whose own keys have
+    // several owners, runs alone between two rounds. The first round also locks and checks the watched keys.
     //
     //   SET a   SET b   INCR a  │ RENAME a b │  GET b        node 1: SET a, INCR a  │ RENAME │
     //                                                        node 2: SET b          │        │ GET b

@@ -30,7 +30,10 @@ internal sealed class MultiExecutor(RespSession session, MultiState state, RespW
 
     private readonly List<QueuedCommand> _queue = state.Commands;
     private readonly QueuedReplies _replies = new(state.Commands.Count, session.Server.Options.MaxCommandBytes);
-    private readonly int _lastScript = state.Commands.FindLastIndex(static queued => IsScript(queued.Row));
+
+    /// <summary>The position of the last script that may publish, or -1.</summary>
+    private readonly int _lastScriptIndex =
+        state.Commands.FindLastIndex(static queued => IsScript(queued.Row) && MayWrite(queued));
 
     /// <summary>The watched keys that have not been checked yet.</summary>
     private KeyValuePair<WatchedKey, ulong>[] _watches = [.. state.Watches];
@@ -93,7 +96,7 @@ internal sealed class MultiExecutor(RespSession session, MultiState state, RespW
 
     private (int First, int Last)? FindKeysAroundBarrier()
     {
-        int[] pending = Array.FindAll(GetPending(0, _queue.Count), index => _queue[index].Row is not PublishCommand);
+        int[] pending = [.. Enumerable.Range(0, _queue.Count).Where(IsPending)];
         if (pending is not [.., int last]) return null;
         int first = _watches.Length > 0 ? 0 : pending[0];
         return FindBarrier(first) < last ? (first, last) : null;
@@ -117,7 +120,8 @@ internal sealed class MultiExecutor(RespSession session, MultiState state, RespW
         if (_queue.Exists(static queued => IsBarrier(queued) && queued.Row is not DatabaseCommand)) return false;
 
         await PrepareAsync(0, _queue.Count);
-        int[] indexes = [.. Enumerable.Range(0, _queue.Count).Where(i => IsPending(i) || IsBarrier(_queue[i]))];
+        IEnumerable<int> barriers = Enumerable.Range(0, _queue.Count).Where(i => IsBarrier(_queue[i]));
+        int[] indexes = [.. GetPending(0, _queue.Count).Concat(barriers).Order()];
         if (!await TryRunInGroupAsync(indexes)) return false;
         _watches = [];
         if (!_hasWatchedKeyChanged) Record(indexes);
@@ -378,13 +382,20 @@ internal sealed class MultiExecutor(RespSession session, MultiState state, RespW
         }
     }
 
-    private int[] GetPending(int start, int end) => [.. Enumerable.Range(start, end - start).Where(IsPending)];
+    private int[] GetPending(int start, int end)
+    {
+        bool commitsWithScript = _lastScriptIndex < end || SessionTransaction.IsOpen(session);
+        IEnumerable<int> indexes = Enumerable.Range(start, end - start);
+        return [.. indexes.Where(index => IsPending(index) || (commitsWithScript && IsPublishBeforeScript(index)))];
+    }
+
+    private bool IsPublishBeforeScript(int index) =>
+        index < _lastScriptIndex && _queue[index].Row is PublishCommand && !_replies.Contains(index);
 
     // A data command without keys has no owner, so it runs afterwards like PING.
     private bool IsPending(int index) => !_replies.Contains(index) && _queue[index] switch
     {
         (DataCommand command, var call) => command.CountKeys(call.Arguments) > 0,
-        (PublishCommand, _) => index < _lastScript,
         var other => IsScript(other.Row),
     };
 }

@@ -35,14 +35,18 @@ public sealed class PublicationOrderTests
         });
 
     [Theory]
-    [MemberData(nameof(Placements))]
-    public void A_transaction_whose_script_only_reads_still_publishes(GroupPlacement placement) =>
-        Run(placement, async (client, subscriber) =>
+    [InlineData("EVAL_RO return(7) 0")]
+    [InlineData("SELECT 1;EVAL return(7) 0")]
+    public void A_large_message_is_published_if_no_script_can_overtake_it(string ending) =>
+        Run(GroupPlacement.Sharded, async (client, _) =>
         {
-            string[] replies = await client.PipelineAsync("MULTI", "PUBLISH news first", "EVAL_RO return(7) 0", "EXEC");
+            await client.CallAsync("MULTI");
+            await client.CallAsync("PUBLISH", "other", new string('x', DeferredEffects.MaxBytes));
 
-            replies[^1].ShouldBe("[:1, :7]");
-            (await subscriber.ReadAsync()).ShouldEndWith("first]");
+            string reply = (await client.PipelineAsync([.. ending.Split(';'), "EXEC"]))[^1];
+
+            reply.ShouldStartWith("[:0, ");
+            reply.ShouldEndWith(":7]");
         });
 
     [Theory]

@@ -150,9 +150,14 @@ internal sealed class ReadHandler(LocalGroup group, ViewPublisher views, NodeCon
             isServed: key => !views.Current.ShouldRedirect(key.Slot, request.Header, out _),
             timeout < MaxLoadWait ? timeout : MaxLoadWait,
             cancellationToken);
-        return [.. indexes.Zip(outcomes, (index, outcome) => outcome is null
-            ? views.Current.CreateRedirect(request.Items[index].Key.Slot, request.Header)
-            : PeerResultMapper.ToResult(outcome).Trim(request.Items[index].ReadOptions))];
+        return [.. indexes.Zip(outcomes, ToLoadResult)];
+
+        PeerResult ToLoadResult(int index, LoadOutcome? outcome)
+        {
+            if (outcome is not null) return PeerResultMapper.ToResult(outcome).Trim(request.Items[index].ReadOptions);
+            node.Counters.Redirects.Add(1);
+            return views.Current.CreateRedirect(request.Items[index].Key.Slot, request.Header);
+        }
     }
 
     private PeerResult? Lookup(
