@@ -98,9 +98,16 @@ internal sealed class MultiExecutor(RespSession session, MultiState state, RespW
     {
         int[] pending = [.. Enumerable.Range(0, _queue.Count).Where(IsPending)];
         if (pending is not [.., int last]) return null;
-        int first = _watches.Length > 0 ? 0 : pending[0];
+        int first = _watches.Length > 0 || ShouldHoldBackMessages(pending[0]) ? 0 : pending[0];
         return FindBarrier(first) < last ? (first, last) : null;
     }
+
+    // Messages must follow the commit, and must not be sent without one. A transaction with a PUBLISH therefore begins
+    // at the start of the queue, unless it would then be refused.
+    private bool ShouldHoldBackMessages(int firstKey) =>
+        _queue.Exists(static queued => queued.Row is PublishCommand)
+        && SessionTransaction.MayWrite(session)
+        && !_queue[..firstKey].Exists(static queued => IsBarrier(queued) && IsUnrepeatable(queued.Row));
 
     // The first database decides whether a transaction gets locks.
     private bool StartsWithoutWriteAccess() =>

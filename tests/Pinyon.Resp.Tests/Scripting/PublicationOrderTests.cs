@@ -36,7 +36,7 @@ public sealed class PublicationOrderTests
 
     [Theory]
     [InlineData("EVAL_RO return(7) 0")]
-    [InlineData("SELECT 1;EVAL return(7) 0")]
+    [InlineData("FLUSHDB;EVAL return(7) 0")]
     public void A_large_message_is_published_if_no_script_can_overtake_it(string ending) =>
         Run(GroupPlacement.Sharded, async (client, _) =>
         {
@@ -70,6 +70,18 @@ public sealed class PublicationOrderTests
 
             (await client.PipelineAsync(Script, "EXEC"))[^1].ShouldContain("Nothing was written");
             await client.ExpectAsync("DBSIZE => :0");
+        });
+
+    [Theory]
+    [InlineData("PUBLISH news first;SELECT 0")]
+    [InlineData("SELECT 0")]
+    public void A_transaction_that_fails_after_SELECT_publishes_nothing(string beginning) =>
+        Run(GroupPlacement.Sharded, async (client, _) =>
+        {
+            string[] replies = await client.PipelineAsync(
+                ["MULTI", .. beginning.Split(';'), "EVAL redis.call('flushdb') 0", "PUBLISH news last", "EXEC"]);
+
+            replies[^1].ShouldStartWith("-");
         });
 
     // Runs a test with a client and a subscriber, and checks that the subscriber receives no further message.
