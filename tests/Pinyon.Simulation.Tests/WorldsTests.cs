@@ -36,6 +36,7 @@ public sealed class WorldsTests(ITestOutputHelper output)
     [InlineData(1_000_413)] // A returned node deletes keys in one slot while it still drains another.
     [InlineData(1_000_887)] // An owner that was cut off resends an entry whose successor the heir has evicted.
     [InlineData(1_001_103)] // A delayed entry reaches a node that has taken the slot over in isolation.
+    [InlineData(1_001_210)] // A second replica drains an entry whose successor the heir has evicted.
     public void Seeds_that_have_found_a_bug_satisfy_the_guarantees(int seed, string? kind = null) =>
         Simulation.Execute(Worlds.Of(seed, kind), seed);
 

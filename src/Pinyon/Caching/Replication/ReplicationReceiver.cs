@@ -171,12 +171,19 @@ internal sealed class ReplicationReceiver(
         replicator.ForwardToReplicas(write, except: state is { IsForOwner: true, IsRemoved: true } ? null : sender);
     }
 
-    // Returns whether a returning sender wrote an entry before this node took its slot over with a complete copy. Any
-    // write that this node has accepted since then is newer, even if the write has left no record.
-    private bool PrecedesTakeover(SlotStates states, string sender, in PeerItem item) =>
-        replicator.Sender.Counts.Lowest > 0
-        && states.FindPeer(sender)?.Covered.Contains(item.Key.Slot) is true
-        && item.State!.Version < outages.GetLossTime(sender);
+    // Returns whether an entry was written before this node took its slot over with a complete copy. Any write that
+    // this node has accepted since then is newer, even if the write has left no record. Such an entry comes from the
+    // lost owner when it returns, or from another replica of that owner.
+    private bool PrecedesTakeover(SlotStates states, string sender, in PeerItem item)
+    {
+        if (replicator.Sender.Counts.Lowest == 0) return false;
+        string assignedOwner = views.Current.GetAssignedOwner(item.Key.Slot).Name;
+        return PrecedesLossOf(sender, states, item) || PrecedesLossOf(assignedOwner, states, item);
+    }
+
+    private bool PrecedesLossOf(string member, SlotStates states, in PeerItem item) =>
+        states.FindPeer(member)?.Covered.Contains(item.Key.Slot) is true
+        && item.State!.Version < outages.GetLossTime(member);
 
     // A request that an outage has delayed was meant for a replica. If this node has been cut off, it would mistake the
     // entry for one of its own, and send it back over later writes.
