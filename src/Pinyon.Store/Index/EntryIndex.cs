@@ -428,7 +428,6 @@ internal sealed unsafe class EntryIndex
 
         int count = _allocator.BeginCompaction(sizeClass, _compactionBuffer);
         foreach (uint moved in _compactionBuffer.AsSpan(0, count)) Move(moved, buckets);
-        _allocator.EndCompaction();
     }
 
     private void Move(uint from, int buckets)

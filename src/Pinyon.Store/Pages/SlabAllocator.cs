@@ -144,7 +144,7 @@ internal sealed unsafe class SlabAllocator(PageSource source, SizeClasses classe
 
     /// <summary>
     /// Starts compacting a page: selects the least used of up to 64 unpinned pages of a size class, and stops
-    /// allocating from that page.
+    /// allocating from that page. The compaction ends when the caller has freed the page's last block.
     /// </summary>
     /// <param name="sizeClass">The size class. It must have at least one page's worth of free blocks.</param>
     /// <param name="used">
@@ -170,17 +170,6 @@ internal sealed unsafe class SlabAllocator(PageSource source, SizeClasses classe
         if (best == 0) return 0;
         UnlinkPage(best);
         return CopyUsedBlocks(best, used);
-    }
-
-    /// <summary>
-    /// Finishes the compaction that <see cref="BeginCompaction"/> started. If the page still has allocated blocks, it
-    /// becomes available for allocation again.
-    /// </summary>
-    public void EndCompaction()
-    {
-        int pageNumber = _compactingPage;
-        _compactingPage = 0;
-        if (pageNumber != 0 && _pages[pageNumber].UsedBlocks > 0) LinkPage(pageNumber);
     }
 
     /// <summary>
@@ -243,6 +232,7 @@ internal sealed unsafe class SlabAllocator(PageSource source, SizeClasses classe
 
         int pinned = pages.Sum(pageNumbers => pageNumbers.Count(pageNumber => _pages[pageNumber].PinCount > 0));
         if (pinned != PinnedPages) errors.Add($"{pinned} pages are pinned, but the count is {PinnedPages}");
+        if (_compactingPage != 0) errors.Add($"the compaction of page {_compactingPage} has not ended");
         if (inUse != PagesInUse) errors.Add($"{inUse} pages are in use, but the count is {PagesInUse}");
         if (inUse + WarmPages > _maxPages) errors.Add($"{inUse + WarmPages} used and warm pages exceed {_maxPages}");
     }
@@ -303,8 +293,10 @@ internal sealed unsafe class SlabAllocator(PageSource source, SizeClasses classe
         return pageNumber;
     }
 
+    // Another shard can rent the page as soon as the region has it back, so the allocator must not remember the page.
     private void RemovePage(int pageNumber)
     {
+        if (pageNumber == _compactingPage) _compactingPage = 0;
         ref PageState page = ref _pages[pageNumber];
         int sizeClass = page.SizeClass;
         if (page.IsListed) UnlinkPage(pageNumber);

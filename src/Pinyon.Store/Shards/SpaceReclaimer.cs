@@ -240,7 +240,6 @@ internal sealed class SpaceReclaimer(EntryRegistry registry, SequenceLock sequen
             sequence.EndWrite();
         }
 
-        _allocator.EndCompaction();
         return count > 0;
     }
 }

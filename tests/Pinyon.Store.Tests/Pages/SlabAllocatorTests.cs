@@ -41,33 +41,49 @@ public sealed class SlabAllocatorTests
         taken.ForEach(_pages.Free);
         _pages.PagesInUse.ShouldBe(0, $"seed {seed}");
         _pages.AvailablePages.ShouldBe(Limit, $"seed {seed}");
-        ShouldBeSound($"seed {seed}");
+        ShouldBeSound(_pages, $"seed {seed}");
     }
 
     [Fact]
     public void Compacting_a_fragmented_size_class_frees_a_page()
     {
-        int sizeClass = _classes.GetEntryClass(128);
-        int slots = 3 * _classes.GetBlocksPerPage(sizeClass);
-        uint[] taken = [.. Enumerable.Range(0, slots).Select(_ => _pages.Allocate(sizeClass))];
-        for (int i = 0; i < taken.Length; i++)
-        {
-            if (i % 3 != 0) _pages.Free(taken[i]);
-        }
-
+        int sizeClass = Fragment(_pages);
         _pages.FindMostFragmentedClass().ShouldBe(sizeClass);
-        uint[] used = new uint[_classes.GetBlocksPerPage(0)];
-        int count = _pages.BeginCompaction(sizeClass, used);
-        foreach (uint slot in used[..count])
-        {
-            _pages.Allocate(sizeClass).ShouldNotBe(slot);
-            _pages.Free(slot);
-        }
 
-        _pages.EndCompaction();
+        MoveBlocksOfOnePage(_pages, sizeClass);
 
         _pages.PagesInUse.ShouldBe(2);
-        ShouldBeSound("after emptying");
+        ShouldBeSound(_pages, "after emptying");
+    }
+
+    [Fact]
+    public void A_page_that_compaction_returns_to_the_region_belongs_only_to_the_shard_that_rents_it_next()
+    {
+        var region = new PageRegion(2 * Limit, PageBytes);
+        var first = new SlabAllocator(new PageSource(region, 1), _classes, Limit);
+        var second = new SlabAllocator(new PageSource(region, 2), _classes, Limit);
+        int sizeClass = Fragment(first);
+        FillWarmPages(first);
+
+        uint[] moved = MoveBlocksOfOnePage(first, sizeClass);
+        uint rented = second.Allocate(sizeClass);
+
+        moved.ShouldContain(rented);
+        ShouldBeSound(first, "the first shard");
+        ShouldBeSound(second, "the second shard");
+    }
+
+    [Fact]
+    public void A_compacted_page_reuses_its_freed_blocks_when_it_is_filled_again()
+    {
+        uint[] moved = MoveBlocksOfOnePage(_pages, Fragment(_pages));
+        int sizeClass = _classes.QuarterSegmentClass;
+        uint[] blocks = Allocate(_pages, sizeClass, _classes.GetBlocksPerPage(sizeClass));
+        moved.ShouldContain(blocks[0]);
+
+        _pages.Free(blocks[1]);
+
+        _pages.Allocate(sizeClass).ShouldBe(blocks[1]);
     }
 
     [Fact]
@@ -83,6 +99,40 @@ public sealed class SlabAllocatorTests
         _pages.AvailablePages.ShouldBe(Limit - 1);
     }
 
+    private static uint[] Allocate(SlabAllocator pages, int sizeClass, int count) =>
+        [.. Enumerable.Range(0, count).Select(_ => pages.Allocate(sizeClass))];
+
+    // Leaves three pages with a quarter of their blocks in use, including the first, and returns their size class.
+    private int Fragment(SlabAllocator pages)
+    {
+        int sizeClass = _classes.GetEntryClass(128);
+        int perPage = _classes.GetBlocksPerPage(sizeClass);
+        uint[] blocks = Allocate(pages, sizeClass, 3 * perPage);
+        for (int i = 0; i < blocks.Length; i++)
+        {
+            if (i % perPage % 4 != 0) pages.Free(blocks[i]);
+        }
+
+        return sizeClass;
+    }
+
+    // Afterwards, the allocator returns a page that becomes empty to its region.
+    private void FillWarmPages(SlabAllocator pages) =>
+        Array.ForEach(Allocate(pages, _classes.FullSegmentClass, Limit / 2), pages.Free);
+
+    private uint[] MoveBlocksOfOnePage(SlabAllocator pages, int sizeClass)
+    {
+        uint[] buffer = new uint[_classes.GetBlocksPerPage(0)];
+        uint[] used = buffer[..pages.BeginCompaction(sizeClass, buffer)];
+        foreach (uint block in used)
+        {
+            used.ShouldNotContain(pages.Allocate(sizeClass));
+            pages.Free(block);
+        }
+
+        return used;
+    }
+
     private void ShouldBeApart(List<uint> taken, string where)
     {
         long end = 0;
@@ -94,10 +144,10 @@ public sealed class SlabAllocatorTests
         }
     }
 
-    private void ShouldBeSound(string where)
+    private static void ShouldBeSound(SlabAllocator pages, string where)
     {
         List<string> faults = [];
-        _pages.CheckConsistency(faults);
+        pages.CheckConsistency(faults);
         faults.ShouldBeEmpty(where);
     }
 }
