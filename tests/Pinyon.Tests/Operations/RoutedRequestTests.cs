@@ -25,7 +25,8 @@ public sealed class RoutedRequestTests
                 call.Outcomes[i] = new ItemOutcome(new PeerResult(PeerStatus.Moved, Owner: unknown[i]));
             }
 
-            call.CreateRedirectBatches(call.View).ShouldHaveSingleItem().Target.IsLocal.ShouldBeTrue();
+            List<int> indexes = [.. Enumerable.Range(0, items.Length)];
+            call.CreateRedirectBatches(indexes, call.View).ShouldHaveSingleItem().Target.IsLocal.ShouldBeTrue();
         }
     }
 }

@@ -33,6 +33,7 @@ internal sealed class ReadHandler(LocalGroup group, ViewPublisher views, NodeCon
     {
         HashSet<CacheKey>? locked = group.Gate.IsEmpty ? null : await WaitForCommitsAsync(request);
         ClusterView view = views.Current;
+        if (SplitPartlyMovedLoad(view, request) is { } redirects) return new(redirects);
         var reply = new ReplyBuilder(request.Items.Length, caller.MaxReplyBytes);
         BudgetReservation share = BudgetReservation.None;
         try
@@ -135,6 +136,27 @@ internal sealed class ReadHandler(LocalGroup group, ViewPublisher views, NodeCon
         }
 
         return locked;
+    }
+
+    // A reply waits for its loads, so the keys that it redirects would wait for two loads in turn. If another member
+    // serves some keys, this node therefore redirects the rest to itself, and they come back in a request of their own.
+    private PeerResult[]? SplitPartlyMovedLoad(ClusterView view, PeerRequest request)
+    {
+        bool isBatchLoad = request is { Operation: PeerOperation.Load, Items.Length: > 1, Header.FallbackRank: 0 };
+        if (!isBatchLoad || !group.HasLoader) return null;
+
+        PeerResult[]? results = null;
+        for (int i = 0; i < request.Items.Length; i++)
+        {
+            bool isMoved = view.ShouldRedirect(request.Items[i].Key.Slot, request.Header, out PeerResult moved);
+            if (!isMoved || moved.Owner == view.Self) continue;
+            var toSelf = new PeerResult(PeerStatus.Moved, Owner: view.Self);
+            results ??= [.. Enumerable.Repeat(toSelf, request.Items.Length)];
+            results[i] = moved;
+            node.Counters.Redirects.Add(1);
+        }
+
+        return results;
     }
 
     // Loads all missing keys in one call, so that a batch loader receives them together. The keys are always loaded on

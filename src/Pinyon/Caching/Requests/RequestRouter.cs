@@ -25,7 +25,8 @@ internal sealed class RequestRouter(
     //   retry at C                ◄────────  "moved to C"
     //
     // While a slot changes its owner, no member serves it for a few milliseconds. The caller then keeps following
-    // redirects until its deadline.
+    // redirects until its deadline. The items for each member follow their redirects without waiting for the other
+    // members, so that a request never waits for two loads in turn.
     //
     // Failover. While the link to the owner is down, the next member in the slot's preference list is the fallback
     // node:
@@ -36,10 +37,8 @@ internal sealed class RequestRouter(
     //   request ────────────────────────────────────► reads and loads at once; writes if C cannot reach B either
     //                           (recovers) ◄───────── hands back the writes that C accepted, and then the slot
 
-    /// <summary>The initial backoff delay when members keep redirecting a request to each other.</summary>
-    private static readonly TimeSpan MinRedirectDelay = TimeSpan.FromMilliseconds(1);
-
-    private static readonly TimeSpan MaxRedirectDelay = TimeSpan.FromMilliseconds(50);
+    /// <summary>The longest backoff delay when members keep redirecting a request to each other.</summary>
+    private const int MaxRedirectDelayMilliseconds = 50;
 
     private readonly NearCacheCoordinator? _nearCache = localGroup.NearCache;
     private readonly LocalRequestHandler _localHandler = new(localGroup, node);
@@ -348,12 +347,13 @@ internal sealed class RequestRouter(
             LocalGroup.Invalidator.ThrowIfDisabled();
         }
 
-        // 1. Serve the keys that are in the near cache, and send all other items to their owners in parallel.
-        ValueTask sending = SendBatchesAsync(call, call.FirstBatches ?? PlanFirstAttempt(call), cancellationToken);
+        // 1. Serve the keys that are in the near cache, and deliver all other items to their owners in parallel.
+        List<Batch> batches = call.FirstBatches ?? PlanFirstAttempt(call);
+        ValueTask sending = DeliverAsync(call, batches, redirects: 0, cancellationToken);
         bool hasWaited = !sending.IsCompleted || call.FirstBatches is not null;
         await sending;
 
-        // 2. Retry the items that were redirected to another member, or whose member was unreachable.
+        // 2. Finish the items that no owner has answered.
         if (!call.IsAnsweredByOwners(LocalGroup.HasLoader))
         {
             await ResolveRemainingAsync(call, cancellationToken);
@@ -423,7 +423,12 @@ internal sealed class RequestRouter(
             await handling;
         }
 
-        if (!call.IsAnsweredByOwners(LocalGroup.HasLoader)) await ResolveRemainingAsync(call, cancellationToken);
+        if (!call.IsAnsweredByOwners(LocalGroup.HasLoader))
+        {
+            await FollowRedirectsAsync(call, RoutedRequest.SingleIndex, redirects: 0, cancellationToken);
+            await ResolveRemainingAsync(call, cancellationToken);
+        }
+
         if (hasWaited) Observe(call);
         ItemOutcome outcome = call.Outcomes[0];
         if (outcome.IsFallbackRead(call.Operation)) LocalGroup.Replicas.FallbackReads.Add(1);
@@ -476,11 +481,7 @@ internal sealed class RequestRouter(
 
     private async ValueTask ResolveRemainingAsync(RoutedRequest call, CancellationToken cancellationToken)
     {
-        // 2a. Resend redirected items to the members that the redirects name.
-        await FollowRedirectsAsync(call, cancellationToken);
-
-        // 2b. Resend items whose member was unreachable to the member that serves the slot now. That member may
-        // redirect them again.
+        // 2a. Resend items whose member was unreachable to the member that serves the slot now.
         for (int i = 0;
             i < FailoverPolicy.MaxRetries && Array.Exists(call.Outcomes, static outcome => outcome.NeedsFailover);
             i++)
@@ -488,24 +489,23 @@ internal sealed class RequestRouter(
             List<Batch> next =
                 await _failover.PlanRetriesAsync(call, isFirstRetry: i == 0, WaitsForCluster(call), cancellationToken);
             if (next.Count == 0) break;
-            await SendBatchesAsync(call, next, cancellationToken);
-            await FollowRedirectsAsync(call, cancellationToken);
+            await DeliverAsync(call, next, redirects: 0, cancellationToken);
         }
 
         // A client may have lost its last member meanwhile.
         bool isReadRefused = !StartGate.IsOpen && call.Operation.IsRead() && !call.LoadsOnlyAtOwner;
         if (isReadRefused && await TryRefuseAsync(call, cancellationToken)) return;
 
-        // 2c. Resend the items that waited for another caller's private result. Their own loads get a whole timeout.
+        // 2b. Resend the items that waited for another caller's private result. Their own loads get a whole timeout.
         if (call.Operation is PeerOperation.Load && PlanPrivateLoads(call) is { Count: > 0 } privateLoads)
         {
             call.Deadline = CreateDeadline();
-            await SendBatchesAsync(call, privateLoads, cancellationToken);
+            await DeliverAsync(call, privateLoads, redirects: 0, cancellationToken);
             await ResolveRemainingAsync(call, cancellationToken);
             return;
         }
 
-        // 2d. Convert each remaining failure status into an exception. For a retried write, report the first attempt's
+        // 2c. Convert each remaining failure status into an exception. For a retried write, report the first attempt's
         // error, because that attempt may have been applied. But never hide that the last attempt may have been.
         for (int i = 0; i < call.Outcomes.Length; i++)
         {
@@ -514,7 +514,7 @@ internal sealed class RequestRouter(
             call.Outcomes[i] = keepsError ? outcome : outcome with { Error = call.FirstErrors?[i] ?? outcome.Error };
         }
 
-        // 2e. Run this node's loader for the keys that are missing or due for a refresh, if their owners have none.
+        // 2d. Run this node's loader for the keys that are missing or due for a refresh, if their owners have none.
         bool mayLoad = LocalGroup.HasLoader && !call.LoadsOnlyAtOwner;
         if (mayLoad && node.IsClient) TreatUnreachableAsMissing(call);
         if (mayLoad && Array.Exists(call.Outcomes, static outcome => outcome.Result.IsNotLoaded))
@@ -531,24 +531,6 @@ internal sealed class RequestRouter(
         {
             if (outcome.Error?.Failure is not CacheFailure.OwnerUnreachable) continue;
             outcome = new ItemOutcome(new PeerResult(PeerStatus.NotFound) { IsNotLoaded = true });
-        }
-    }
-
-    // Resends redirected items until none is redirected again or the deadline passes. During a slot migration, two
-    // members can briefly redirect a request to each other, so back off exponentially from the third redirect on.
-    private async ValueTask FollowRedirectsAsync(RoutedRequest call, CancellationToken cancellationToken)
-    {
-        TimeSpan delay = MinRedirectDelay;
-        for (int hop = 1; call.CreateRedirectBatches(views.Current) is { Count: > 0 } moved; hop++)
-        {
-            if (call.Deadline.Remaining == TimeSpan.Zero || hop > call.MaxRedirects) break;
-            if (hop > 2)
-            {
-                await Task.Delay(delay, node.TimeProvider, cancellationToken);
-                delay = 2 * delay < MaxRedirectDelay ? 2 * delay : MaxRedirectDelay;
-            }
-
-            await SendBatchesAsync(call, moved, cancellationToken);
         }
     }
 
@@ -581,15 +563,37 @@ internal sealed class RequestRouter(
         return call.GetTarget(index);
     });
 
-    private ValueTask SendBatchesAsync(
-        RoutedRequest call, List<Batch> batches, CancellationToken cancellationToken)
+    // Sends batches in parallel, and follows the redirects of their items, which have already followed some.
+    private ValueTask DeliverAsync(RoutedRequest call, List<Batch> batches, int redirects, CancellationToken token)
     {
         if (batches.Count == 0) return default;
-        if (batches.Count == 1) return SendBatchAsync(call, batches[0], cancellationToken);
+        if (batches.Count == 1) return DeliverAsync(call, batches[0], redirects, token);
 
         var sends = new Task[batches.Count];
-        for (int i = 0; i < sends.Length; i++) sends[i] = SendBatchAsync(call, batches[i], cancellationToken).AsTask();
+        for (int i = 0; i < sends.Length; i++) sends[i] = DeliverAsync(call, batches[i], redirects, token).AsTask();
         return new(Task.WhenAll(sends));
+    }
+
+    private async ValueTask DeliverAsync(RoutedRequest call, Batch batch, int redirects, CancellationToken token)
+    {
+        await SendBatchAsync(call, batch, token);
+        await FollowRedirectsAsync(call, batch.Indexes, redirects, token);
+    }
+
+    // Resends redirected items until none is redirected again or the deadline passes. During a slot migration, two
+    // members can briefly redirect a request to each other, so back off exponentially from the third redirect on.
+    private async ValueTask FollowRedirectsAsync(
+        RoutedRequest call, List<int> indexes, int redirects, CancellationToken token)
+    {
+        if (call.CreateRedirectBatches(indexes, views.Current) is not { } moved) return;
+        if (call.Deadline.Remaining == TimeSpan.Zero || redirects >= call.MaxRedirects) return;
+        if (redirects >= 2)
+        {
+            double milliseconds = Math.Min(Math.Pow(2, redirects - 2), MaxRedirectDelayMilliseconds);
+            await Task.Delay(TimeSpan.FromMilliseconds(milliseconds), node.TimeProvider, token);
+        }
+
+        await DeliverAsync(call, moved, redirects + 1, token);
     }
 
     private ValueTask SendBatchAsync(RoutedRequest call, Batch batch, CancellationToken cancellationToken)

@@ -242,30 +242,34 @@ internal sealed record RoutedRequest(
     }
 
     /// <summary>
-    /// Groups the redirected items into batches, one for each member that a redirect names. If such a member has turned
-    /// out to be unreachable, its items go to the member that this node would choose itself.
+    /// Groups the redirected items of a batch into new batches, one for each member that a redirect names. If such a
+    /// member has turned out to be unreachable, its items go to the member that this node would choose itself. The
+    /// batches of one request can call this method concurrently.
     /// </summary>
+    /// <param name="indexes">The indexes of the batch's items.</param>
     /// <param name="currentView">The current cluster view, which may have changed since the request started.</param>
-    public List<Batch> CreateRedirectBatches(ClusterView currentView)
+    /// <returns>The batches, or null if no item is resent.</returns>
+    public List<Batch>? CreateRedirectBatches(List<int> indexes, ClusterView currentView)
     {
-        bool isRead = !Operation.IsWrite();
-        if (!Array.Exists(
-            Outcomes,
-            outcome => outcome.Result.Status is PeerStatus.Moved || outcome.IsRedirectTargetUnreachable(isRead)))
+        BatchBuilder? batches = null;
+        foreach (int index in indexes)
         {
-            return [];
+            ref readonly ItemOutcome outcome = ref Outcomes[index];
+            bool isUnreachable = outcome.IsRedirectTargetUnreachable(isRead: !Operation.IsWrite());
+            bool isMoved = outcome is { Error: null, Result: { Status: PeerStatus.Moved, Owner: not null } };
+            if (!isMoved && !isUnreachable) continue;
+            lock (Outcomes)
+            {
+                View = currentView;
+                if (isUnreachable) SaveFirstError(index);
+                RequestTarget? target = outcome.Result.Owner is { } owner && !_unreachableMembers.Contains(owner)
+                    ? GetTarget(owner)?.WithFallbackRank(outcome.Result)
+                    : GetTarget(index).AsRedirected();
+                if (target is not null) (batches ??= new(Items)).Add(target.Value, index);
+            }
         }
 
-        View = currentView;
-        return CreateBatches(index =>
-        {
-            ItemOutcome outcome = Outcomes[index];
-            if (outcome.IsRedirectTargetUnreachable(isRead)) SaveFirstError(index);
-            else if (outcome is not { Error: null, Result: { Status: PeerStatus.Moved, Owner: not null } }) return null;
-            return outcome.Result.Owner is { } owner && !_unreachableMembers.Contains(owner)
-                ? GetTarget(owner)?.WithFallbackRank(outcome.Result)
-                : GetTarget(index).AsRedirected();
-        });
+        return batches?.Build();
     }
 
     /// <summary>

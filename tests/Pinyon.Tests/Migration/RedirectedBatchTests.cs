@@ -1,0 +1,88 @@
+using Pinyon.Testing.InProcess;
+using Pinyon.TestKit;
+using Pinyon.Tests.Loading;
+
+namespace Pinyon.Tests.Migration;
+
+/// <summary>
+/// Tests batches of missing keys while slots move. A load takes two thirds of the request timeout, so a batch fails if
+/// it waits for two loads in turn.
+/// </summary>
+public sealed class RedirectedBatchTests
+{
+    private const int LoadMilliseconds = 2000;
+
+    private readonly ScriptedLoader _loader = new();
+
+    [Theory]
+    [InlineData('a')] // The redirect and the load have different owners.
+    [InlineData('b')] // The member that redirects one key loads the other.
+    [InlineData('c')] // The caller loads the other key itself.
+    public void A_redirect_does_not_wait_for_the_load_of_another_key(char otherOwner) => Run("abc", async cluster =>
+    {
+        CacheKey moved = ChangingCluster.KeyOf(("abc", 'b'), ("abcd", 'd'));
+        CacheKey other = ChangingCluster.KeyOf(("abc", otherOwner), ("abcd", otherOwner));
+        cluster.Start("d", "abcd");
+        foreach (char member in "ab") cluster.SetAt(member, "abcd");
+        while (!cluster['d'].View.IsServing(moved.Slot)) await cluster.PassAsync(1);
+
+        Task<IReadOnlyList<BatchGetResult>> read = cluster.On('c').GetManyAsync([other, moved]).AsTask();
+
+        (await read).ShouldAllBe(result => result.Entry != null);
+        _loader.Calls.ShouldBe([other, moved], ignoreOrder: true);
+    });
+
+    [Fact]
+    public void A_redirect_to_a_silent_member_does_not_fail_the_other_keys() => Run("abc", async cluster =>
+    {
+        CacheKey served = ChangingCluster.KeyOf(("abc", 'a'), ("ab", 'a'));
+        CacheKey inherited = ChangingCluster.KeyOf(("abc", 'c'), ("ab", 'a'));
+        cluster.SetLinks("a", "bc", InProcessLinkState.Held);
+        cluster.SetAt('a', "ab");
+        await cluster.PassAsync(10);
+        cluster['a'].View.IsServing(inherited.Slot).ShouldBeFalse();
+
+        IReadOnlyList<BatchGetResult> results = await cluster.On('a').GetManyAsync([served, inherited]);
+
+        results[0].Entry.ShouldNotBeNull();
+    });
+
+    [Theory]
+    [InlineData("abc", "abcd")]
+    [InlineData("abcd", "abc")]
+    public void Batches_with_slow_loads_succeed_while_the_members_change(string before, string after) =>
+        Run(before, async cluster =>
+        {
+            List<Task<IReadOnlyList<BatchGetResult>>> reads = [];
+            if (after.Length > before.Length) cluster.Start("d", after);
+            foreach (char member in "dabc")
+            {
+                cluster.SetAt(member, after);
+                foreach (char caller in "abc")
+                {
+                    CacheKey[] keys = [.. Enumerable.Range(0, 12).Select(i => new CacheKey($"{reads.Count}:{i}"))];
+                    reads.Add(cluster.On(caller).GetManyAsync(keys).AsTask());
+                    await cluster.PassAsync(20);
+                }
+            }
+
+            (await Task.WhenAll(reads)).SelectMany(results => results).ShouldAllBe(result => result.Entry != null);
+        });
+
+    private void Run(string names, Func<ChangingCluster, Task> test) => ChangingCluster.Run(
+        names,
+        ChangingCluster.Group().With(group =>
+        {
+            group.Loader = _loader.LoadAsync;
+            group.LoadScheduler = new ImmediateScheduler();
+        }),
+        cluster =>
+        {
+            _loader.Script = async (_, _) =>
+            {
+                await cluster.PassAsync(LoadMilliseconds);
+                return ScriptedLoader.Text("loaded");
+            };
+            return test(cluster);
+        });
+}
