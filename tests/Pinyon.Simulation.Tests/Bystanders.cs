@@ -67,13 +67,12 @@ internal sealed class Bystanders
         SimulatedNode node = _world.AnyNode();
         Operation get = Begin(node, OperationKind.Get);
         CacheGroup group = node.Node.GetGroup(KeySet.Group);
-        IReadOnlyList<BatchGetResult> results = await group.Api.GetManyIfPresentAsync(_keys, long.MaxValue);
+        (CacheKey Key, CacheEntry? Entry)[] results = await CachedEntries.ReadAsync(group, _keys);
         Moment end = _history.Now();
-        foreach (BatchGetResult result in results)
+        foreach ((CacheKey key, CacheEntry? found) in results)
         {
-            if (result.Error is { } error) throw new RuleException("A read failed in a healthy cluster.", error);
-            long? value = result.Entry is { } entry ? long.Parse(entry.Bytes.Span.TrimStart((byte)' ')) : null;
-            _history.Add(result.Key.ToString(), get with { End = end, Value = value });
+            long? value = found is { } entry ? long.Parse(entry.Bytes.Span.TrimStart((byte)' ')) : null;
+            _history.Add(key.ToString(), get with { End = end, Value = value });
         }
 
         CacheKey[] missing = [.. results.Where(result => result.Entry is null).Select(result => result.Key)];

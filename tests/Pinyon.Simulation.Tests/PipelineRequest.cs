@@ -1,5 +1,6 @@
 using System.Text;
 using Pinyon.Messages;
+using Pinyon.Ordering;
 using Pinyon.Procedures;
 using Pinyon.Requests;
 using Pinyon.TestKit.Histories;

@@ -1,11 +1,12 @@
 using System.Runtime.InteropServices;
 using System.Text;
 using Pinyon.Messages;
+using Pinyon.Ordering;
 using Pinyon.Procedures;
 using Pinyon.Requests;
-using Pinyon.Testing.InProcess;
 using Pinyon.TestKit;
 using Pinyon.TestKit.Network;
+using Pinyon.Testing.InProcess;
 
 namespace Pinyon.Simulation.Tests;
 

@@ -69,10 +69,9 @@ internal sealed class SimulatedClient(string name, World world, HistoryRecorder 
         string[] all = [.. world.Scenario.HasPipelines ? keys.SelectMany(Twins.WithTwin) : keys];
         var gets = all.ToDictionary(key => key, _ => Begin(node, OperationKind.Get));
         CacheKey[] batch = Array.ConvertAll(all, key => new CacheKey(key));
-        foreach (BatchGetResult result in await node.Group.Api.GetManyIfPresentAsync(batch, long.MaxValue))
+        foreach ((CacheKey key, CacheEntry? entry) in await CachedEntries.ReadAsync(node.Group, batch))
         {
-            if (result.Error is { } error) throw new RuleException("A read failed in a healthy cluster.", error);
-            history.Add(result.Key.ToString(), Seen(gets[result.Key.ToString()], result.Entry));
+            history.Add(key.ToString(), Seen(gets[key.ToString()], entry));
         }
     }
 

@@ -63,21 +63,6 @@ public sealed class BatchTests
         });
 
     [Fact]
-    public void GetManyIfPresent_does_not_load_missing_keys() => Run(
-        options => options.Loader = (key, _, _) => new(LoadResult.Found(key.Bytes)),
-        async cluster =>
-        {
-            CacheKey[] keys = CreateKeys(12);
-            CacheGroup group = cluster.GetGroups()[0];
-            await group.GetAsync(keys[0]);
-
-            IReadOnlyList<BatchGetResult> results = await group.Api.GetManyIfPresentAsync(keys, maxBytes: 1000);
-
-            results.Where(result => result.Entry is not null).Select(result => result.Key).ShouldBe([keys[0]]);
-            results.ShouldAllBe(result => result.Error == null);
-        });
-
-    [Fact]
     public void SetMany_reports_the_outcome_and_version_of_each_conditional_write() => Run(async cluster =>
     {
         CacheGroup group = cluster.GetGroups()[0];

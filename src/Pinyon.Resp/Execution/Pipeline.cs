@@ -1,3 +1,4 @@
+using Pinyon.Ordering;
 using Pinyon.Procedures;
 using Pinyon.Requests;
 using Pinyon.Resp.Codec;

@@ -3,6 +3,7 @@ using Pinyon.FrontEnds;
 using Pinyon.Invalidation;
 using Pinyon.Loading;
 using Pinyon.Messages;
+using Pinyon.Ordering;
 using Pinyon.Placement;
 using Pinyon.Reports;
 using Pinyon.Requests;
@@ -166,7 +167,7 @@ public sealed class CacheGroup : ICacheGroup
         IReadOnlyList<CacheKey> keys, CancellationToken cancellationToken = default)
     {
         using var scope = CallerContext.Leave();
-        return _batches.ReadAsync(PeerOperation.Load, keys, maxBytes: long.MaxValue, cancellationToken);
+        return _batches.ReadAsync(keys, maxBytes: long.MaxValue, cancellationToken);
     }
 
     /// <summary>Gets several entries, up to a total size, and loads the missing keys.</summary>
@@ -183,7 +184,7 @@ public sealed class CacheGroup : ICacheGroup
         IReadOnlyList<CacheKey> keys, long maxBytes, CancellationToken cancellationToken = default)
     {
         using var scope = CallerContext.Leave();
-        return _batches.ReadAsync(PeerOperation.Load, keys, maxBytes, cancellationToken);
+        return _batches.ReadAsync(keys, maxBytes, cancellationToken);
     }
 
     /// <inheritdoc/>

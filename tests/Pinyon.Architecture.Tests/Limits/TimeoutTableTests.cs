@@ -11,7 +11,7 @@ public sealed partial class TimeoutTableTests
     /// <summary>The namespaces, with their children, whose durations the table must list.</summary>
     private static readonly string[] Namespaces =
     [
-        "Pinyon.FrontEnds", "Pinyon.Groups", "Pinyon.Invalidation", "Pinyon.KeyEvents",
+        "Pinyon.FrontEnds", "Pinyon.Groups", "Pinyon.Invalidation", "Pinyon.KeyEvents", "Pinyon.Ordering",
         "Pinyon.Loading", "Pinyon.Membership", "Pinyon.Messages", "Pinyon.Migration", "Pinyon.NearCaching",
         "Pinyon.Operations", "Pinyon.Peering", "Pinyon.Primitives", "Pinyon.PubSub", "Pinyon.Replication",
         "Pinyon.ReadLeases", "Pinyon.Reports", "Pinyon.Requests", "Pinyon.Scans", "Pinyon.Transactions", "Pinyon.Views",

@@ -11,8 +11,8 @@ namespace Pinyon.Entries;
 /// </summary>
 /// <remarks>
 /// Only the methods that serve a client's read count as an access, which restarts the time to idle and protects the
-/// entry from eviction: <see cref="Read"/> and <see cref="TryPin"/>. Only those methods wait for a procedure on the
-/// key (see <see cref="KeyLockTable"/>).
+/// entry from eviction: <see cref="Read"/> and <see cref="TryPin"/>. Only those methods wait for an atomic section on
+/// the key (see <see cref="KeyLockTable"/>).
 /// </remarks>
 internal sealed class EntryReader(EntryStore store, InvalidationWatermarks watermarks, MonotonicTime time)
 {
@@ -33,7 +33,7 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
     /// <summary>Looks up a key for a client, and copies its entry into <paramref name="buffer"/>.</summary>
     public void Read(in KeySpan key, ref EntryBuffer buffer, out EntryHeader entry)
     {
-        // Take the key's lock only if the read overlaps a procedure.
+        // Take the key's lock only if the read overlaps an atomic section (see KeyLockTable).
         long now = KeyLocks.GetTime(key.Hash);
         bool isUnlocked = KeyLocks.TryBeginRead(key.Hash, out int sequence);
         ReadStatus status = isUnlocked ? store.Read(key.StoreKey, now, ref buffer) : default;
@@ -41,7 +41,7 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
         Describe(key, status, now, ref buffer, out entry);
     }
 
-    /// <summary>Looks up a key like <see cref="Read"/>, for a procedure that has locked the key.</summary>
+    /// <summary>Looks up a key like <see cref="Read"/>, for an atomic section that has locked the key.</summary>
     public void ReadLocked(in KeySpan key, long now, ref EntryBuffer buffer, out EntryHeader entry) =>
         Describe(key, store.Read(key.StoreKey, now, ref buffer), now, ref buffer, out entry);
 
@@ -139,7 +139,7 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
     /// <inheritdoc cref="EntryStore.GetUsage"/>
     public EntryUsage? GetUsage(in CacheKey key) => store.GetUsage(key.StoreKey, KeyLocks.GetTime(key.Hash));
 
-    /// <summary>Keeps a locked key's entry for a procedure whose time is in the past.</summary>
+    /// <summary>Keeps a locked key's entry for an atomic section whose time is in the past.</summary>
     /// <remarks>
     /// Another thread may be about to remove an entry that was alive at that time. Reading the entry's usage takes the
     /// store's lock, after which the entry is either gone or retained.

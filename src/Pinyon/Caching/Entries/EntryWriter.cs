@@ -48,7 +48,7 @@ internal sealed class EntryWriter(EntryStore store, KeyLockTable locks)
     /// <param name="prefix">The additional metadata. It is stored in front of the value unless it is empty.</param>
     /// <param name="value">The value. Ignored if <paramref name="received"/> is not null.</param>
     /// <param name="options">The version, flags, expiration and condition.</param>
-    /// <param name="now">The current time, or that of the running procedure.</param>
+    /// <param name="now">The current time, or that of the running atomic section.</param>
     /// <param name="received">An uncommitted entry that already contains the prefix and a large value, or null.</param>
     public WriteResult Write(
         in KeySpan key,

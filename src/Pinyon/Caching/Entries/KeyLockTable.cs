@@ -4,27 +4,27 @@ using System.Runtime.CompilerServices;
 namespace Pinyon.Entries;
 
 /// <summary>
-/// The locks under which a group's keys are written, and which make a procedure on several keys atomic for readers
-/// and writers.
+/// The locks under which a group's keys are written. They also provide atomic sections, which use several keys in one
+/// step that no reader or writer can overlap.
 /// </summary>
 /// <param name="time">The clock by which entries expire.</param>
 internal sealed class KeyLockTable(MonotonicTime time)
 {
     // Keys are divided by hash into 64 stripes, so a set of stripes is one 64-bit mask. A write of one key holds the
-    // lock of its stripe. A procedure holds the locks of all its keys, and takes them in ascending order. The same
+    // lock of its stripe. A section holds the locks of all its keys, and takes them in ascending order. The same
     // lock guards the key's copies (TrackingTable), its load (FlightTable) and its load lease (LoadLeaseTable).
     //
-    // Readers take no lock. Each stripe has a sequence number, which is odd while a procedure holds the stripe:
+    // Readers take no lock. Each stripe has a sequence number, which is odd while a section holds the stripe:
     //
-    //   procedure    lock, 7 ── write a ── write b ── 8, unlock
+    //   section      lock, 7 ── write a ── write b ── 8, unlock
     //   reader       6 ── read a ── 7: changed, so read again under the lock ── read a
     //
     // A write of one key leaves the number unchanged, because the store already makes that write atomic.
     //
-    // Time stands still in a procedure. Each stripe records when its procedure began, and that thread reads and
+    // Time stands still in a section. Each stripe records when its section began, and that thread reads and
     // writes the stripe's keys at that time. Other threads see such a key expire, but leave its entry in the store.
     //
-    // Shared threads wait for stripes, so only brief work may hold one. A long procedure runs on a worker under the
+    // Shared threads wait for stripes, so only brief work may hold one. A long section runs on a worker under the
     // locks of its own keys, and takes a stripe only to write (see WorkerKeyScope).
     //
     // Lock order: key locks, then those of replication streams or invalidation watermarks, then the store's locks.
@@ -38,14 +38,14 @@ internal sealed class KeyLockTable(MonotonicTime time)
     /// <summary>The distance between the states of two stripes, in array elements, which is one cache line.</summary>
     private const int Stride = 4;
 
-    /// <summary>The time of this thread's procedure if that runs on a worker, and otherwise 0.</summary>
+    /// <summary>The time of this thread's section if that runs on a worker, and otherwise 0.</summary>
     [ThreadStatic]
     private static long _workerTime;
 
     private readonly Lock[] _locks = [.. Enumerable.Range(0, StripeCount).Select(_ => new Lock())];
     private readonly (int Sequence, long StartTime)[] _states = new (int, long)[StripeCount * Stride];
 
-    /// <summary>The number of procedures on workers. At zero, reads skip a thread-static lookup.</summary>
+    /// <summary>The number of sections on workers. At zero, reads skip a thread-static lookup.</summary>
     private int _workerCount;
 
     /// <summary>Returns the bit of a key's stripe. Combine the bits of several keys for <see cref="Enter"/>.</summary>
@@ -59,10 +59,10 @@ internal sealed class KeyLockTable(MonotonicTime time)
         Invariant.Assert(GetLock(keyHash).IsHeldByCurrentThread, "A key is changed only under its lock.");
 
     /// <summary>
-    /// Begins a procedure, which excludes all other readers and writers from the stripes in <paramref name="mask"/>
+    /// Begins a section, which excludes all other readers and writers from the stripes in <paramref name="mask"/>
     /// until <see cref="Exit"/>. The thread must not hold any key lock yet.
     /// </summary>
-    /// <returns>The time of the procedure: <paramref name="heldTime"/>, or else the current time.</returns>
+    /// <returns>The time of the section: <paramref name="heldTime"/>, or else the current time.</returns>
     public long Enter(ulong mask, long? heldTime = null)
     {
         for (ulong rest = mask; rest != 0; rest &= rest - 1)
@@ -73,7 +73,7 @@ internal sealed class KeyLockTable(MonotonicTime time)
         }
 
         // Read the clock last, so that an entry that another thread has just decided to remove is expired here too.
-        // Until now, the stripes have had the time of an earlier procedure, which only retains more entries.
+        // Until now, the stripes have had the time of an earlier section, which only retains more entries.
         long now = heldTime ?? time.Now;
         for (ulong rest = mask; rest != 0; rest &= rest - 1)
         {
@@ -83,7 +83,7 @@ internal sealed class KeyLockTable(MonotonicTime time)
         return now;
     }
 
-    /// <summary>Adds a key's stripe to this thread's procedure, which began at <paramref name="now"/>.</summary>
+    /// <summary>Adds a key's stripe to this thread's section, which began at <paramref name="now"/>.</summary>
     /// <returns>False if the stripe stays busy. It is locked out of order, so waiting longer could deadlock.</returns>
     public bool TryExtend(in CacheKey key, long now)
     {
@@ -96,33 +96,33 @@ internal sealed class KeyLockTable(MonotonicTime time)
         return true;
     }
 
-    /// <summary>Ends the procedure that this thread has begun with the same <paramref name="mask"/>.</summary>
+    /// <summary>Ends the section that this thread has begun with the same <paramref name="mask"/>.</summary>
     public void Exit(ulong mask)
     {
         for (; mask != 0; mask &= mask - 1)
         {
             int stripe = BitOperations.TrailingZeroCount(mask);
             ref int sequence = ref _states[stripe * Stride].Sequence;
-            Invariant.Assert(int.IsOddInteger(sequence), "A stripe has one procedure at a time, which ends once.");
+            Invariant.Assert(int.IsOddInteger(sequence), "A stripe has one section at a time, which ends once.");
             Volatile.Write(ref sequence, sequence + 1);
             _locks[stripe].Exit();
         }
     }
 
-    /// <summary>Waits for the writes and procedures that hold a stripe now.</summary>
+    /// <summary>Waits for the writes and sections that hold a stripe now.</summary>
     public void Drain()
     {
         foreach (Lock stripe in _locks) stripe.EnterScope().Dispose();
     }
 
-    /// <summary>Begins a read without a lock. Returns false if a procedure holds the key's stripe.</summary>
+    /// <summary>Begins a read without a lock. Returns false if a section holds the key's stripe.</summary>
     public bool TryBeginRead(ulong keyHash, out int sequence)
     {
         sequence = Volatile.Read(ref _states[GetStripe(keyHash) * Stride].Sequence);
         return (sequence & 1) == 0;
     }
 
-    /// <summary>Returns whether no procedure has entered the key's stripe since <see cref="TryBeginRead"/>.</summary>
+    /// <summary>Returns whether no section has entered the key's stripe since <see cref="TryBeginRead"/>.</summary>
     public bool IsReadValid(ulong keyHash, int sequence) =>
         Volatile.Read(ref _states[GetStripe(keyHash) * Stride].Sequence) == sequence;
 
@@ -139,22 +139,22 @@ internal sealed class KeyLockTable(MonotonicTime time)
         _workerTime = 0;
     }
 
-    /// <summary>Returns the time of this thread's procedure on a key, or the current time if there is none.</summary>
+    /// <summary>Returns the time of this thread's section on a key, or the current time if there is none.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public long GetTime(ulong keyHash) =>
-        _workerCount == 0 && !IsInTransaction(keyHash) ? time.Now : GetProcedureTime(keyHash);
+        _workerCount == 0 && !IsInSection(keyHash) ? time.Now : GetSectionTime(keyHash);
 
-    /// <summary>Returns whether a procedure holds a key's stripe, and began before the key's entry expired.</summary>
-    public bool IsLiveInProcedure(ulong keyHash, long expirationTime) =>
-        IsInTransaction(keyHash) && GetStartTime(keyHash) < expirationTime;
+    /// <summary>Returns whether a section holds a key's stripe, and began before the key's entry expired.</summary>
+    public bool IsLiveInSection(ulong keyHash, long expirationTime) =>
+        IsInSection(keyHash) && GetStartTime(keyHash) < expirationTime;
 
-    private long GetProcedureTime(ulong keyHash)
+    private long GetSectionTime(ulong keyHash)
     {
         if (_workerCount > 0 && _workerTime != 0) return _workerTime;
-        return IsInTransaction(keyHash) && GetLock(keyHash).IsHeldByCurrentThread ? GetStartTime(keyHash) : time.Now;
+        return IsInSection(keyHash) && GetLock(keyHash).IsHeldByCurrentThread ? GetStartTime(keyHash) : time.Now;
     }
 
-    private bool IsInTransaction(ulong keyHash) => !TryBeginRead(keyHash, out _);
+    private bool IsInSection(ulong keyHash) => !TryBeginRead(keyHash, out _);
 
     private long GetStartTime(ulong keyHash) => Volatile.Read(ref _states[GetStripe(keyHash) * Stride].StartTime);
 

@@ -67,7 +67,7 @@ internal sealed class LocalGroup : IAsyncDisposable
         var gate = new TransactionLockManager(node.Clock, node.TimeProvider, node.Counters.LockWaits);
         Gate = gate;
         _store.RetainsExpired =
-            (hash, expiredAt) => KeyLocks.IsLiveInProcedure(hash, expiredAt) || gate.Retains(hash, expiredAt);
+            (hash, expiredAt) => KeyLocks.IsLiveInSection(hash, expiredAt) || gate.Retains(hash, expiredAt);
         OversizedSlots = new OversizedSlotDetector(options, _store, node);
         var largeValues = new LargeValueStore(
             new LargeValueReader(reader, node.TimeProvider),

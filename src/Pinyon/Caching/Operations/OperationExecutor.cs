@@ -44,6 +44,12 @@ internal sealed class OperationExecutor(
     public async ValueTask<PeerResult[]> ExecuteAsync(PeerRequest request, CancellationToken cancellation) =>
         (await ExecuteAsync(request, caller: default, cancellation)).Results;
 
+    /// <summary>Answers a read on a node that has not joined its cluster, where every key is missing.</summary>
+    /// <param name="item">The item to read.</param>
+    /// <param name="loads">Whether the caller runs its own loader afterwards.</param>
+    public PeerResult ReadBeforeJoin(in PeerItem item, bool loads) =>
+        item.Procedure is null ? new(PeerStatus.NotFound) { IsNotLoaded = loads } : group.Atomic.ReadBeforeJoin(item);
+
     /// <summary>Executes a write request. From the first item that has to wait, it needs a sequence.</summary>
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     private async ValueTask<PeerResult[]> WriteAsync(

@@ -37,8 +37,10 @@ internal sealed class RequestRouter(
     //   request ────────────────────────────────────► reads and loads at once; writes if C cannot reach B either
     //                           (recovers) ◄───────── hands back the writes that C accepted, and then the slot
 
-    /// <summary>The longest backoff delay when members keep redirecting a request to each other.</summary>
-    private const int MaxRedirectDelayMilliseconds = 50;
+    /// <summary>The initial backoff delay when members keep redirecting a request to each other.</summary>
+    private static readonly TimeSpan MinRedirectDelay = TimeSpan.FromMilliseconds(1);
+
+    private static readonly TimeSpan MaxRedirectDelay = TimeSpan.FromMilliseconds(50);
 
     private readonly NearCacheCoordinator? _nearCache = localGroup.NearCache;
     private readonly LocalRequestHandler _localHandler = new(localGroup, node);
@@ -220,11 +222,11 @@ internal sealed class RequestRouter(
     }
 
     /// <summary>
-    /// Executes a batch whose caller may go away. Read-only procedures then end with an error each, and all other
-    /// operations continue, because a client may disconnect right after its writes.
+    /// Executes a batch whose client may disconnect. That ends only an operation with
+    /// <see cref="OperationTraits.EndsWithClient"/>, because a client may disconnect right after its writes.
     /// </summary>
     public ValueTask<ItemOutcome[]> ExecuteWhileConnectedAsync(RoutedRequest call, CancellationToken disconnected) =>
-        call.Operation is PeerOperation.ReadProcedure
+        call.Operation.Has(OperationTraits.EndsWithClient)
             ? FailIfDisconnectedAsync(ExecuteBatchAsync(call, disconnected), call.Items.Length, disconnected)
             : ExecuteBatchAsync(call, CancellationToken.None);
 
@@ -332,10 +334,8 @@ internal sealed class RequestRouter(
         // A frame gains nothing for a lone item. A request that is logged or traced needs a header of its own.
         if (itemCount == 1 && !OpenFrameTable.IsShared) return false;
         if (!Local.IsOpen || node.RequestLog.IsEnabled || NodeMeter.IsTracing) return false;
-
-        // A procedure can change a large value, whose replication would delay the other callers.
-        bool writesAnyValue = operation is PeerOperation.WriteProcedure or PeerOperation.UpdateProcedure;
-        return writesAnyValue ? LocalGroup.Replicas.AwaitedCount == 0 : SharedFrame.Supports(operation);
+        if (operation.Has(OperationTraits.ChangesLargeValues)) return LocalGroup.Replicas.AwaitedCount == 0;
+        return SharedFrame.Supports(operation);
     }
 
     // Routes a batch: sends each item to its owner, then resolves redirects and failures.
@@ -463,16 +463,14 @@ internal sealed class RequestRouter(
 
         call.Deadline = CreateDeadline();
         bool loads = call.Operation is PeerOperation.Load && LocalGroup.HasLoader;
+
+        // After a false miss, a client that reconnects would replace a session with an empty one.
+        bool misses = node.IsClient ? loads : call.Operation.IsRead();
         for (int i = 0; i < call.Items.Length; i++)
         {
-            call.Outcomes[i] = call.Operation switch
-            {
-                // After a false miss, a client that reconnects would replace a session with an empty one.
-                _ when node.IsClient && !loads => new(default, refusal),
-                PeerOperation.ReadProcedure => new(LocalGroup.Atomic.ReadBeforeJoin(call.Items[i])),
-                _ when call.Operation.IsRead() => new(new PeerResult(PeerStatus.NotFound) { IsNotLoaded = loads }),
-                _ => new(default, refusal),
-            };
+            call.Outcomes[i] = misses
+                ? new ItemOutcome(LocalGroup.Executor.ReadBeforeJoin(call.Items[i], loads))
+                : ItemOutcome.FromError(refusal);
         }
 
         if (loads) await LoadMissingAsync(call, cancellationToken);
@@ -589,8 +587,8 @@ internal sealed class RequestRouter(
         if (call.Deadline.Remaining == TimeSpan.Zero || redirects >= call.MaxRedirects) return;
         if (redirects >= 2)
         {
-            double milliseconds = Math.Min(Math.Pow(2, redirects - 2), MaxRedirectDelayMilliseconds);
-            await Task.Delay(TimeSpan.FromMilliseconds(milliseconds), node.TimeProvider, token);
+            TimeSpan delay = MinRedirectDelay * (1 << Math.Min(redirects - 2, 16));
+            await Task.Delay(delay < MaxRedirectDelay ? delay : MaxRedirectDelay, node.TimeProvider, token);
         }
 
         await DeliverAsync(call, moved, redirects + 1, token);
@@ -607,9 +605,7 @@ internal sealed class RequestRouter(
 
     private void LogTarget(RoutedRequest call, Batch batch)
     {
-        // The items of these operations have no key of a caller, or repeat it periodically.
-        if (call.Operation is PeerOperation.RenewLoadLease) return;
-        if (call.Operation is PeerOperation.Scan or PeerOperation.ControlTransaction) return;
+        if (call.Operation.Has(OperationTraits.NotLogged)) return;
         Member member = batch.Target.Link?.Member ?? batch.Target.UnknownMember ?? call.View.Self;
         foreach (int index in batch.Indexes)
         {

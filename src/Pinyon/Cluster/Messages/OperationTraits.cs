@@ -51,4 +51,15 @@ internal enum OperationTraits
 
     /// <summary>The receiver needs an item's whole value in memory, so a large value is not streamed.</summary>
     BuffersValue = 1 << 10,
+
+    /// <summary>
+    /// The operation changes nothing and can work for seconds. It ends with an error if its client disconnects.
+    /// </summary>
+    EndsWithClient = 1 << 11,
+
+    /// <summary>The request log omits the operation, because its items name no caller's key or are periodic.</summary>
+    NotLogged = 1 << 12,
+
+    /// <summary>A small item can change a large value, whose replication would delay a whole shared frame.</summary>
+    ChangesLargeValues = 1 << 13,
 }

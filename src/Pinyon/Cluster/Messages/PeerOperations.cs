@@ -75,7 +75,7 @@ internal static class PeerOperations
             MaxItems = 1,
         },
         new(PeerOperation.Touch, Reads | ForOwner, [Found, NotFound]),
-        new(PeerOperation.Scan, ForOwner | LargeReplies, [Ok, Busy, RejectedByFallback])
+        new(PeerOperation.Scan, ForOwner | LargeReplies | NotLogged, [Ok, Busy, RejectedByFallback])
         {
             Detail = typeof(PeerScan),
             MaxItems = 1,
@@ -101,7 +101,8 @@ internal static class PeerOperations
         {
             Detail = typeof(LoadLeaseRequest),
         },
-        new(PeerOperation.RenewLoadLease, ForOwner | ManagesLease | Urgent, [LoadLeaseGranted, LoadOverdue, NotFound])
+        new(PeerOperation.RenewLoadLease,
+            ForOwner | ManagesLease | Urgent | NotLogged, [LoadLeaseGranted, LoadOverdue, NotFound])
         {
             Detail = typeof(LoadLeaseRenewal),
         },
@@ -131,10 +132,12 @@ internal static class PeerOperations
             MaxItems = 1,
             MaxKeyLength = 0,
         },
-        DefineProcedure(PeerOperation.ReadProcedure, Reads, []),
-        DefineProcedure(PeerOperation.WriteProcedure, Writes, Refusals),
+        DefineProcedure(PeerOperation.ReadProcedure, Reads | EndsWithClient, []),
+        DefineProcedure(PeerOperation.WriteProcedure, Writes | ChangesLargeValues, Refusals),
         DefineProcedure(
-            PeerOperation.UpdateProcedure, Writes | NotRepeatable, [Conflict, .. NoSpace, .. Refusals]),
+            PeerOperation.UpdateProcedure,
+            Writes | ChangesLargeValues | NotRepeatable,
+            [Conflict, .. NoSpace, .. Refusals]),
         new(PeerOperation.CountSubscribers, Broadcast, [Ok]) { Detail = typeof(ChannelScope) },
         new(PeerOperation.ListSubscriptions, Broadcast | LargeReplies, [Ok, TooLarge, Busy])
         {
@@ -155,7 +158,7 @@ internal static class PeerOperations
             MinKeyLength = 1,
             MaxKeyLength = PeerItem.MaxPrefixLength,
         },
-        new(PeerOperation.ControlTransaction, Urgent, [Executed, Conflict, OutOfMemory])
+        new(PeerOperation.ControlTransaction, Urgent | NotLogged, [Executed, Conflict, OutOfMemory])
         {
             Detail = typeof(TransactionControl),
             MaxItems = 1,
@@ -180,6 +183,10 @@ internal static class PeerOperations
     /// <summary>Returns the operation's row of the table.</summary>
     public static OperationDefinition GetDefinition(this PeerOperation operation) => Table[(int)operation];
 
+    /// <summary>Returns whether the operation has any of the given traits.</summary>
+    public static bool Has(this PeerOperation operation, OperationTraits traits) =>
+        operation.GetDefinition().Has(traits);
+
     /// <inheritdoc cref="Reads"/>
     public static bool IsRead(this PeerOperation operation) => operation.Has(Reads);
 
@@ -199,8 +206,7 @@ internal static class PeerOperations
     public static bool HasLargeReplies(this PeerOperation operation) => operation.Has(LargeReplies);
 
     /// <summary>Returns whether the receiver can work for seconds, and stops if the sender cancels.</summary>
-    public static bool IsCancellable(this PeerOperation operation) =>
-        operation.WaitsForLoads() || operation is PeerOperation.ReadProcedure;
+    public static bool IsCancellable(this PeerOperation operation) => operation.Has(MayWait | EndsWithClient);
 
     /// <inheritdoc cref="Urgent"/>
     public static bool IsUrgent(this PeerOperation operation) => operation.Has(Urgent);
@@ -272,9 +278,6 @@ internal static class PeerOperations
     // than the replica's.
     private static bool HasCondition(PeerOperation operation, in PeerItem item) =>
         operation is PeerOperation.Replicate || item.When is not Condition.Always;
-
-    private static bool Has(this PeerOperation operation, OperationTraits trait) =>
-        operation.GetDefinition().Has(trait);
 
     private static OperationDefinition DefineProcedure(
         PeerOperation operation, OperationTraits traits, PeerStatus[] refusals) =>

@@ -3,6 +3,7 @@ using Pinyon.Entries;
 using Pinyon.Invalidation;
 using Pinyon.Loading;
 using Pinyon.Messages;
+using Pinyon.Ordering;
 using Pinyon.Placement;
 using Pinyon.Procedures;
 using Pinyon.Requests;
@@ -97,11 +98,6 @@ internal sealed class GroupApi(
         PeerItem item = ItemMapper.ToItem(key, value) with { Detail = new ComputationStart(startVersion) };
         await router.ExecuteAsync(PeerOperation.Set, item, cancellationToken);
     }
-
-    /// <summary>Gets the cached entries of several keys, up to a total size. Never calls the loader.</summary>
-    public ValueTask<IReadOnlyList<BatchGetResult>> GetManyIfPresentAsync(
-        IReadOnlyList<CacheKey> keys, long maxBytes) =>
-        new BatchMapper(router).ReadAsync(PeerOperation.Get, keys, maxBytes, CancellationToken.None);
 
     /// <summary>Creates an empty batch of mixed operations that reads no value above 64 KB.</summary>
     /// <param name="capacity">The expected number of operations.</param>

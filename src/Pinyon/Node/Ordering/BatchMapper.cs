@@ -1,21 +1,21 @@
 using Pinyon.Messages;
+using Pinyon.Requests;
 
-namespace Pinyon.Requests;
+namespace Pinyon.Ordering;
 
 /// <summary>Maps the batch methods of <see cref="CacheGroup"/> to an <see cref="OrderedBatch"/>.</summary>
 internal sealed class BatchMapper(RequestRouter router)
 {
-    /// <summary>Reads keys, and omits values so that the others have at most <paramref name="maxBytes"/>.</summary>
-    /// <param name="operation">A get, or a load if missing keys are to be loaded.</param>
+    /// <summary>Reads or loads keys, and omits the values that exceed <paramref name="maxBytes"/>.</summary>
     /// <param name="keys">The keys to read.</param>
     /// <param name="maxBytes">The maximum total length of the returned values.</param>
     /// <param name="cancellationToken">Cancels waiting for the results.</param>
     public async ValueTask<IReadOnlyList<BatchGetResult>> ReadAsync(
-        PeerOperation operation, IReadOnlyList<CacheKey> keys, long maxBytes, CancellationToken cancellationToken)
+        IReadOnlyList<CacheKey> keys, long maxBytes, CancellationToken cancellationToken)
     {
         ArgumentOutOfRangeException.ThrowIfNegative(maxBytes);
         var batch = new OrderedBatch(router, keys.Count, maxBytes);
-        foreach (CacheKey key in keys) batch.Add(operation, ItemMapper.ToItem(key));
+        foreach (CacheKey key in keys) batch.Add(PeerOperation.Load, ItemMapper.ToItem(key));
         await batch.RunAsync(cancellationToken);
         return [.. keys.Select((key, i) => ToGetResult(key, batch[i]))];
     }

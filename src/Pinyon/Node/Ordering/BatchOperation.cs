@@ -1,7 +1,8 @@
 using System.Runtime.InteropServices;
 using Pinyon.Messages;
+using Pinyon.Requests;
 
-namespace Pinyon.Requests;
+namespace Pinyon.Ordering;
 
 /// <summary>
 /// The progress of one operation in an <see cref="OrderedBatch"/>. Its key, value and outcome are in the

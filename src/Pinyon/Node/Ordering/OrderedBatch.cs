@@ -1,7 +1,8 @@
 using System.Runtime.InteropServices;
 using Pinyon.Messages;
+using Pinyon.Requests;
 
-namespace Pinyon.Requests;
+namespace Pinyon.Ordering;
 
 /// <summary>
 /// Executes a caller's gets, loads, sets, deletes and procedures together, so that the operations on each key take
@@ -219,7 +220,7 @@ internal sealed class OrderedBatch(
 
     private ValueTask<ItemOutcome[]> SendAsync(Lane lane, Deadline deadline, CancellationToken cancellationToken)
     {
-        bool endsWithClient = lane.Operation is PeerOperation.ReadProcedure && Disconnected.CanBeCanceled;
+        bool endsWithClient = lane.Operation.Has(OperationTraits.EndsWithClient) && Disconnected.CanBeCanceled;
         CancellationToken token = endsWithClient ? Disconnected : cancellationToken;
         ValueTask<ItemOutcome[]> sending =
             router.ExecuteBatchAsync(lane.Operation, _items, lane.Indexes, deadline, token);

@@ -1,7 +1,8 @@
 using System.Runtime.InteropServices;
 using Pinyon.Messages;
+using Pinyon.Requests;
 
-namespace Pinyon.Requests;
+namespace Pinyon.Ordering;
 
 /// <summary>
 /// Decides which operations an <see cref="OrderedBatch"/> sends in its next round, and with which limits. A planner
