@@ -50,7 +50,7 @@ public sealed class CacheGroup : ICacheGroup
         RequestRouter router,
         LeaseWaiterLimiter waiters,
         ScanPassCache scans,
-        ReaderTurnLimiter readerTurns,
+        TransactionTurnLimiter readerTurns,
         ViewPublisher views,
         NodeContext node)
     {

@@ -446,7 +446,7 @@ public sealed class PinyonNode : IAsyncDisposable, IDisposable
     {
         var leaseWaiters = new LeaseWaiterLimiter(options.MemoryPlan.LeaseWaiters);
         var scans = new ScanPassCache();
-        var readerTurns = new ReaderTurnLimiter(Context.TimeProvider, Context.Tasks);
+        var readerTurns = new TransactionTurnLimiter(Context.TimeProvider, Context.Tasks);
         return new CacheGroupTable(declared, LocalGroups, group =>
         {
             var router = new RequestRouter(group, Budgets.Reassembly, Views, options.RequestTimeout, Context);

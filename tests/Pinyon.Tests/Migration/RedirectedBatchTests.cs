@@ -1,3 +1,4 @@
+using Pinyon.Messages;
 using Pinyon.Testing.InProcess;
 using Pinyon.TestKit;
 using Pinyon.Tests.Loading;
@@ -47,6 +48,23 @@ public sealed class RedirectedBatchTests
         results[0].Entry.ShouldNotBeNull();
     });
 
+    [Fact]
+    public void Redirects_from_several_owners_share_one_connection_to_an_unknown_member() => Run("ab", async cluster =>
+    {
+        HashSet<IPeer> connections = [];
+        cluster.WrapTransport = transport => new RecordingTransport(transport, connections);
+        cluster.Start("c", "abc");
+        await cluster.ChangeAsync("abc");
+        CacheKey[] keys = [.. "ab".Select(owner => ChangingCluster.KeyOf(("abc", owner), ("abcd", 'd')))];
+        cluster.Start("d", "abcd");
+        foreach (char member in "ab") cluster.SetAt(member, "abcd");
+        await cluster.PassAsync(1000);
+
+        (await cluster.On('c').GetManyAsync(keys)).ShouldAllBe(result => result.Entry != null);
+
+        connections.ShouldHaveSingleItem();
+    });
+
     [Theory]
     [InlineData("abc", "abcd")]
     [InlineData("abcd", "abc")]
@@ -85,4 +103,23 @@ public sealed class RedirectedBatchTests
             };
             return test(cluster);
         });
+
+    /// <summary>Records the connections over which loads are sent to the member "d".</summary>
+    private sealed class RecordingTransport(IPeerTransport transport, HashSet<IPeer> connections) : IPeerTransport
+    {
+        public IPeer Connect(Member member, IPeerObserver? observer = null) => member.Name == "d"
+            ? new RecordingPeer(transport.Connect(member, observer), connections)
+            : transport.Connect(member, observer);
+    }
+
+    private sealed class RecordingPeer(IPeer peer, HashSet<IPeer> connections) : IPeer
+    {
+        public ValueTask<PeerReply> SendAsync(PeerRequest request, TimeSpan timeout, CancellationToken token)
+        {
+            if (request.Operation is PeerOperation.Load) connections.Add(this);
+            return peer.SendAsync(request, timeout, token);
+        }
+
+        public void Dispose() => peer.Dispose();
+    }
 }

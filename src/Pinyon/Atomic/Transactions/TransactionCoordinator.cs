@@ -13,7 +13,7 @@ namespace Pinyon.Transactions;
 /// <param name="readerTurns">Lets read-only transactions that keep restarting take locks.</param>
 /// <param name="node">The node's shared clocks.</param>
 [SuppressMessage("Design", "CA1001", Justification = "RunAttemptAsync disposes each attempt.")]
-internal sealed class TransactionCoordinator(TransactionMode mode, ReaderTurnLimiter readerTurns, NodeContext node)
+internal sealed class TransactionCoordinator(TransactionMode mode, TransactionTurnLimiter readerTurns, NodeContext node)
 {
     /// <summary>The number of restarts after an owner has failed. They reach its fallback node.</summary>
     private const int MaxFailovers = 2;

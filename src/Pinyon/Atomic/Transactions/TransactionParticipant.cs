@@ -20,8 +20,8 @@ internal sealed class TransactionParticipant(TransactionWorkspace workspace, Nod
     /// <summary>Runs calls whose keys this node has just been found to own.</summary>
     public async ValueTask<PeerResult[]> CallAsync(PeerRequest request, TransactionTicket ticket, long maxReplyBytes)
     {
-        // A member gets several requests at once if a round of calls is too large for one message, or if the member is
-        // the owner of one key and the fallback node of another.
+        // A member gets several requests at once if a round of calls is too large for one message, if calls are
+        // redirected to it, or if it is the owner of one key and the fallback node of another.
         Deadline deadline = workspace.CreateDeadline(request);
         await _turn.WaitAsync(CancellationToken.None);
         try

@@ -38,14 +38,14 @@ internal sealed class KeyLockTable(MonotonicTime time)
     /// <summary>The distance between the states of two stripes, in array elements, which is one cache line.</summary>
     private const int Stride = 4;
 
-    /// <summary>The time of this thread's section if that runs on a worker, and otherwise 0.</summary>
+    /// <summary>The time of this thread's atomic section if that runs on a worker, and otherwise 0.</summary>
     [ThreadStatic]
     private static long _workerTime;
 
     private readonly Lock[] _locks = [.. Enumerable.Range(0, StripeCount).Select(_ => new Lock())];
     private readonly (int Sequence, long StartTime)[] _states = new (int, long)[StripeCount * Stride];
 
-    /// <summary>The number of sections on workers. At zero, reads skip a thread-static lookup.</summary>
+    /// <summary>The number of atomic sections on workers. At zero, reads skip a thread-static lookup.</summary>
     private int _workerCount;
 
     /// <summary>Returns the bit of a key's stripe. Combine the bits of several keys for <see cref="Enter"/>.</summary>
@@ -59,8 +59,8 @@ internal sealed class KeyLockTable(MonotonicTime time)
         Invariant.Assert(GetLock(keyHash).IsHeldByCurrentThread, "A key is changed only under its lock.");
 
     /// <summary>
-    /// Begins a section, which excludes all other readers and writers from the stripes in <paramref name="mask"/>
-    /// until <see cref="Exit"/>. The thread must not hold any key lock yet.
+    /// Begins an atomic section, which excludes all other readers and writers from the stripes in
+    /// <paramref name="mask"/> until <see cref="Exit"/>. The thread must not hold any key lock yet.
     /// </summary>
     /// <returns>The time of the section: <paramref name="heldTime"/>, or else the current time.</returns>
     public long Enter(ulong mask, long? heldTime = null)
@@ -83,7 +83,7 @@ internal sealed class KeyLockTable(MonotonicTime time)
         return now;
     }
 
-    /// <summary>Adds a key's stripe to this thread's section, which began at <paramref name="now"/>.</summary>
+    /// <summary>Adds a key's stripe to this thread's atomic section, which began at <paramref name="now"/>.</summary>
     /// <returns>False if the stripe stays busy. It is locked out of order, so waiting longer could deadlock.</returns>
     public bool TryExtend(in CacheKey key, long now)
     {
@@ -96,7 +96,7 @@ internal sealed class KeyLockTable(MonotonicTime time)
         return true;
     }
 
-    /// <summary>Ends the section that this thread has begun with the same <paramref name="mask"/>.</summary>
+    /// <summary>Ends the atomic section that this thread has begun with the same <paramref name="mask"/>.</summary>
     public void Exit(ulong mask)
     {
         for (; mask != 0; mask &= mask - 1)
@@ -109,20 +109,20 @@ internal sealed class KeyLockTable(MonotonicTime time)
         }
     }
 
-    /// <summary>Waits for the writes and sections that hold a stripe now.</summary>
+    /// <summary>Waits for the writes and atomic sections that hold a stripe now.</summary>
     public void Drain()
     {
         foreach (Lock stripe in _locks) stripe.EnterScope().Dispose();
     }
 
-    /// <summary>Begins a read without a lock. Returns false if a section holds the key's stripe.</summary>
+    /// <summary>Begins a read without a lock. Returns false if an atomic section holds the key's stripe.</summary>
     public bool TryBeginRead(ulong keyHash, out int sequence)
     {
         sequence = Volatile.Read(ref _states[GetStripe(keyHash) * Stride].Sequence);
         return (sequence & 1) == 0;
     }
 
-    /// <summary>Returns whether no section has entered the key's stripe since <see cref="TryBeginRead"/>.</summary>
+    /// <summary>Returns whether no atomic section has entered the stripe since <see cref="TryBeginRead"/>.</summary>
     public bool IsReadValid(ulong keyHash, int sequence) =>
         Volatile.Read(ref _states[GetStripe(keyHash) * Stride].Sequence) == sequence;
 
@@ -139,12 +139,12 @@ internal sealed class KeyLockTable(MonotonicTime time)
         _workerTime = 0;
     }
 
-    /// <summary>Returns the time of this thread's section on a key, or the current time if there is none.</summary>
+    /// <summary>Returns the time of this thread's atomic section on a key, or else the current time.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public long GetTime(ulong keyHash) =>
         _workerCount == 0 && !IsInSection(keyHash) ? time.Now : GetSectionTime(keyHash);
 
-    /// <summary>Returns whether a section holds a key's stripe, and began before the key's entry expired.</summary>
+    /// <summary>Returns whether an atomic section holds a key's stripe, and began before the key expired.</summary>
     public bool IsLiveInSection(ulong keyHash, long expirationTime) =>
         IsInSection(keyHash) && GetStartTime(keyHash) < expirationTime;
 

@@ -33,7 +33,6 @@ internal sealed class ReadHandler(LocalGroup group, ViewPublisher views, NodeCon
     {
         HashSet<CacheKey>? locked = group.Gate.IsEmpty ? null : await WaitForCommitsAsync(request);
         ClusterView view = views.Current;
-        if (SplitPartlyMovedLoad(view, request) is { } redirects) return new(redirects);
         var reply = new ReplyBuilder(request.Items.Length, caller.MaxReplyBytes);
         BudgetReservation share = BudgetReservation.None;
         try
@@ -95,6 +94,7 @@ internal sealed class ReadHandler(LocalGroup group, ViewPublisher views, NodeCon
 
             // 3. Load the missing keys. Count the loaded values against the memory budget for replies until this reply
             //    has been sent.
+            if (request.Header.FallbackRank == 0) reply.PostponeLoadsIfRedirected(view.Self);
             if (reply.Missing is { } missing)
             {
                 if (request.Header.FallbackRank > 0) FallbackWritePolicy.StartProbingPredecessors(view, request);
@@ -136,27 +136,6 @@ internal sealed class ReadHandler(LocalGroup group, ViewPublisher views, NodeCon
         }
 
         return locked;
-    }
-
-    // A reply waits for its loads, so the keys that it redirects would wait for two loads in turn. If another member
-    // serves some keys, this node therefore redirects the rest to itself, and they come back in a request of their own.
-    private PeerResult[]? SplitPartlyMovedLoad(ClusterView view, PeerRequest request)
-    {
-        bool isBatchLoad = request is { Operation: PeerOperation.Load, Items.Length: > 1, Header.FallbackRank: 0 };
-        if (!isBatchLoad || !group.HasLoader) return null;
-
-        PeerResult[]? results = null;
-        for (int i = 0; i < request.Items.Length; i++)
-        {
-            bool isMoved = view.ShouldRedirect(request.Items[i].Key.Slot, request.Header, out PeerResult moved);
-            if (!isMoved || moved.Owner == view.Self) continue;
-            var toSelf = new PeerResult(PeerStatus.Moved, Owner: view.Self);
-            results ??= [.. Enumerable.Repeat(toSelf, request.Items.Length)];
-            results[i] = moved;
-            node.Counters.Redirects.Add(1);
-        }
-
-        return results;
     }
 
     // Loads all missing keys in one call, so that a batch loader receives them together. The keys are always loaded on
@@ -313,6 +292,18 @@ internal sealed class ReadHandler(LocalGroup group, ViewPublisher views, NodeCon
                 bool isFull = indexes[i] > 0 && Bytes > maxBytes;
                 Set(indexes[i], isFull ? new PeerResult(PeerStatus.NotSent) : loaded[i]);
             }
+        }
+
+        /// <summary>
+        /// Redirects the missing keys to <paramref name="self"/> if the reply redirects another key to another member.
+        /// They then come back in a new request, and that key need not wait for their loads before its own.
+        /// </summary>
+        public void PostponeLoadsIfRedirected(Member self)
+        {
+            if (Missing is null) return;
+            if (!Array.Exists(Results, result => result.Status is PeerStatus.Moved && result.Owner != self)) return;
+            foreach (int index in Missing) Set(index, new PeerResult(PeerStatus.Moved, Owner: self));
+            Missing = null;
         }
 
         /// <summary>Marks all remaining items as "not sent", so that the sender requests them again.</summary>

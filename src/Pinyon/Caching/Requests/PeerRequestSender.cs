@@ -33,6 +33,8 @@ internal sealed class PeerRequestSender(
     // finished. After a broken connection or a timeout, the first attempt could still arrive and overwrite another
     // caller's later write. FailoverPolicy decides about retries in those cases.
 
+    private readonly TemporaryConnectionTable _temporaryConnections = new(views);
+
     /// <summary>
     /// Sends a batch to one member and records the outcomes in <paramref name="call"/>. Further requests are sent only
     /// for values that did not fit in the reply, and for writes that were rejected as past their deadline.
@@ -187,7 +189,7 @@ internal sealed class PeerRequestSender(
     private async ValueTask<PeerReply> SendToUnknownMemberAsync(
         RoutedRequest call, RequestTarget target, PeerRequest request, CancellationToken cancellationToken)
     {
-        using IPeer peer = views.Connect(target.UnknownMember!);
+        IPeer peer = _temporaryConnections.Acquire(target.UnknownMember!);
         node.Counters.PeerCalls.Add(1);
         try
         {
@@ -207,6 +209,10 @@ internal sealed class PeerRequestSender(
             }
 
             throw;
+        }
+        finally
+        {
+            _temporaryConnections.Release(target.UnknownMember!);
         }
     }
 

@@ -26,7 +26,7 @@ internal sealed class RequestRouter(
     //
     // While a slot changes its owner, no member serves it for a few milliseconds. The caller then keeps following
     // redirects until its deadline. The items for each member follow their redirects without waiting for the other
-    // members, so that a request never waits for two loads in turn.
+    // members, whose loads would otherwise delay their own.
     //
     // Failover. While the link to the owner is down, the next member in the slot's preference list is the fallback
     // node:
@@ -561,7 +561,7 @@ internal sealed class RequestRouter(
         return call.GetTarget(index);
     });
 
-    // Sends batches in parallel, and follows the redirects of their items, which have already followed some.
+    // Sends batches in parallel, and follows their redirects. "redirects" counts the redirects followed so far.
     private ValueTask DeliverAsync(RoutedRequest call, List<Batch> batches, int redirects, CancellationToken token)
     {
         if (batches.Count == 0) return default;
@@ -578,8 +578,8 @@ internal sealed class RequestRouter(
         await FollowRedirectsAsync(call, batch.Indexes, redirects, token);
     }
 
-    // Resends redirected items until none is redirected again or the deadline passes. During a slot migration, two
-    // members can briefly redirect a request to each other, so back off exponentially from the third redirect on.
+    // Resends redirected items until none is redirected again, or the request's time or redirects are used up. During a
+    // slot migration, two members can briefly redirect a request to each other, so back off from the third redirect on.
     private async ValueTask FollowRedirectsAsync(
         RoutedRequest call, List<int> indexes, int redirects, CancellationToken token)
     {

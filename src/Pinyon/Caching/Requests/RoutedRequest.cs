@@ -32,6 +32,9 @@ internal sealed record RoutedRequest(
     private long _writesExpireAt;
     private long _longestUploadTime;
 
+    /// <summary>Guards the changes of a redirect. Most requests have none, so the lock is created on demand.</summary>
+    private Lock? _redirectLock;
+
     /// <summary>The shared list of item indexes for a request that has a single item.</summary>
     public static List<int> SingleIndex { get; } = [0];
 
@@ -258,7 +261,7 @@ internal sealed record RoutedRequest(
             bool isUnreachable = outcome.IsRedirectTargetUnreachable(isRead: !Operation.IsWrite());
             bool isMoved = outcome is { Error: null, Result: { Status: PeerStatus.Moved, Owner: not null } };
             if (!isMoved && !isUnreachable) continue;
-            lock (Outcomes)
+            lock (LazyInitializer.EnsureInitialized(ref _redirectLock))
             {
                 View = currentView;
                 if (isUnreachable) SaveFirstError(index);

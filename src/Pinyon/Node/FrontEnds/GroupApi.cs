@@ -25,7 +25,7 @@ internal sealed class GroupApi(
 
     public required ProcedureRunner Procedures { private get; init; }
 
-    public required ReaderTurnLimiter ReaderTurns { private get; init; }
+    public required TransactionTurnLimiter ReaderTurns { private get; init; }
 
     public required RemovalReplayer Removals { get; init; }
 

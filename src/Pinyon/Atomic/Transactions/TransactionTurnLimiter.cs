@@ -4,7 +4,7 @@ namespace Pinyon.Transactions;
 /// Lets an optimistic transaction that keeps restarting take locks for one short attempt. A node grants one such turn
 /// at a time, for at most a tenth of the time, so read-only clients neither starve nor stall writers.
 /// </summary>
-internal sealed class ReaderTurnLimiter(TimeProvider time, BackgroundTasks tasks)
+internal sealed class TransactionTurnLimiter(TimeProvider time, BackgroundTasks tasks)
 {
     private const int PausePerTurn = 9;
 
@@ -30,7 +30,7 @@ internal sealed class ReaderTurnLimiter(TimeProvider time, BackgroundTasks tasks
         Volatile.Write(ref _nextTurnAt, now + (PausePerTurn * (now - startedAt)));
     }
 
-    private sealed class Turn(ReaderTurnLimiter limiter, ITimer timer, long startedAt) : IDisposable
+    private sealed class Turn(TransactionTurnLimiter limiter, ITimer timer, long startedAt) : IDisposable
     {
         public void Dispose()
         {
