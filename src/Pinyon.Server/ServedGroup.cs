@@ -47,12 +47,12 @@ internal sealed class ServedGroup(CacheGroup group, CancellationToken shutdown =
     /// dispose.
     /// </returns>
     public ValueTask<CacheEntry?> GetAsync(CacheKey key, CancellationToken cancellationToken) =>
-        group.Api.OpenAsync(key, cancellationToken);
+        GetAsync(key, load: true, cancellationToken);
 
     /// <summary>Gets the entry for a key, and loads a missing key only if <paramref name="load"/> is true.</summary>
     /// <inheritdoc cref="GetAsync(CacheKey, CancellationToken)" path="/returns"/>
     public ValueTask<CacheEntry?> GetAsync(CacheKey key, bool load, CancellationToken cancellationToken) =>
-        load ? group.Api.OpenAsync(key, cancellationToken) : group.Api.OpenIfPresentAsync(key, cancellationToken);
+        group.Api.OpenAsync(key, load, cancellationToken);
 
     /// <summary>
     /// Opens a value for reading from <paramref name="start"/>. With <c>^0</c>, only the metadata is of use.
@@ -78,7 +78,7 @@ internal sealed class ServedGroup(CacheGroup group, CancellationToken shutdown =
         using var linked = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, shutdown);
         try
         {
-            return await group.Api.OpenOrLeaseAsync(key, duration, load, linked.Token);
+            return await group.Api.Leases.GetOrLeaseAsync(key, duration, load, streamLargeValue: true, linked.Token);
         }
         catch (OperationCanceledException) when (shutdown.IsCancellationRequested)
         {
@@ -172,15 +172,11 @@ internal sealed class ServedGroup(CacheGroup group, CancellationToken shutdown =
 
     /// <summary>Returns one page of the group's keys.</summary>
     public ValueTask<ScanPage> ScanAsync(ScanRequest scan, CancellationToken cancellationToken) =>
-        AwaitPageAsync(group.Api.ScanAsync(scan.Cursor, scan.Count, scan.Pattern, cancellationToken));
+        AwaitPageAsync(group.Api.Scanner.ListAsync(scan.Cursor, scan.Count, scan.Pattern, cancellationToken));
 
-    /// <summary>Returns one page of the group's entries, with their values and metadata.</summary>
-    public ValueTask<EntryScanPage> ScanEntriesAsync(ScanRequest scan, CancellationToken cancellationToken) =>
-        AwaitPageAsync(group.Api.ScanEntriesAsync(scan.Cursor, scan.Count, scan.Pattern, cancellationToken));
-
-    /// <summary>Returns one page of the group's entries, including its Redis collections.</summary>
-    public ValueTask<EntryScanPage> ScanAllTypesAsync(ScanRequest scan, CancellationToken cancellationToken) =>
-        AwaitPageAsync(group.Api.ScanAllTypesAsync(scan.Cursor, scan.Count, scan.Pattern, cancellationToken));
+    /// <summary>Returns one page of entries, including Redis collections if <paramref name="allTypes"/>.</summary>
+    public ValueTask<EntryScanPage> ScanEntriesAsync(ScanRequest scan, bool allTypes, CancellationToken token) =>
+        AwaitPageAsync(group.Api.Scanner.ExportAsync(scan.Cursor, scan.Count, scan.Pattern, allTypes, token));
 
     /// <summary>Opens a string or the encoded value of a Redis collection, without loading a missing key.</summary>
     /// <returns>A stream that the caller must dispose, or null if the key is not found.</returns>

@@ -51,7 +51,7 @@ public sealed class LargeValueTests : IAsyncDisposable
         CacheKey key = Keys().First(key => node.GetOwner(key).Name == "b");
         await ownerNode.GetGroup(PinyonNodeOptions.DefaultGroup).SetAsync(
             key, new CacheValue(new byte[LargeLength]), Token);
-        CacheEntry? entry = await node.GetGroup(PinyonNodeOptions.DefaultGroup).Api.OpenAsync(key, Token);
+        CacheEntry? entry = await node.GetGroup(PinyonNodeOptions.DefaultGroup).Api.OpenAsync(key, load: true, Token);
         await using Stream stream = entry.ShouldNotBeNull().Stream.ShouldNotBeNull();
         using var leaving = new CancellationTokenSource();
         await stream.ReadExactlyAsync(new byte[100_000], leaving.Token);
@@ -123,7 +123,7 @@ public sealed class LargeValueTests : IAsyncDisposable
         CacheGroup group = node.GetGroup(PinyonNodeOptions.DefaultGroup);
         Task[] slow = [.. Enumerable.Range(0, Slow).Select(async _ =>
         {
-            CacheEntry? entry = await group.Api.OpenAsync(keys[0], Token);
+            CacheEntry? entry = await group.Api.OpenAsync(keys[0], load: true, Token);
             await entry.ShouldNotBeNull().Stream.ShouldNotBeNull().ReadExactlyAsync(new byte[read], Token);
         })];
         await Task.WhenAll(slow.Take(1));

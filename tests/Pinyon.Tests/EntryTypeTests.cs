@@ -114,7 +114,7 @@ public sealed class EntryTypeTests
         ScanCursor cursor = default;
         foreach (VirtualNode _ in cluster.Nodes)
         {
-            EntryScanPage page = await group.Api.ScanEntriesAsync(cursor, count: 1000);
+            EntryScanPage page = await group.Api.Scanner.ExportAsync(cursor, count: 1000);
             exported.AddRange(page.Entries.Select(entry => entry.Key));
             cursor = page.Next;
         }

@@ -261,8 +261,9 @@ internal sealed class CacheService(
 
     public override async Task<ListEntriesResponse> ListEntries(ListEntriesRequest request, ServerCallContext context)
     {
-        EntryScanPage page = await Open(request.Group, context).ScanEntriesAsync(
-            ToScan(request.PageToken, request.PageSize, request.Prefix, request.Match), context.CancellationToken);
+        ServedGroup served = Open(request.Group, context);
+        ScanRequest scan = ToScan(request.PageToken, request.PageSize, request.Prefix, request.Match);
+        EntryScanPage page = await served.ScanEntriesAsync(scan, allTypes: false, context.CancellationToken);
         return new ListEntriesResponse
         {
             Items = { page.Entries.Select(ToItem) },

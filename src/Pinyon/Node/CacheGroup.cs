@@ -63,8 +63,9 @@ public sealed class CacheGroup : ICacheGroup
         _batches = new BatchMapper(router);
         router.LoadMissingAsync = new LeasedLoader(router, _leases, views, node).LoadMissingAsync;
         LoaderAuditor? audits = router.LocalGroup.Options.AuditRatio > 0 ? new(router, node) : null;
-        Api = new GroupApi(router, _scanner, _leases, node)
+        Api = new GroupApi(router, _scanner, node)
         {
+            Leases = _leases,
             L2 = new L2Cache(router, _leases, views, node) { Auditor = audits?.Auditor },
             Removals = new RemovalReplayer(router, _broadcaster, views, node),
             Lister = new KeyLister(_scanner, views),

@@ -49,7 +49,7 @@ public sealed class MalformedCollectionTests
             (string fill, string remove) = (Commands[type][0], Commands[type][1]);
             await client.CallAsync(Expand(fill, items));
             if (argumentCount > 4) await client.CallAsync(Expand(remove, items[(argumentCount / 2)..]));
-            EntryScanPage page = await group.Api.ScanAllTypesAsync(default, 10, default, CancellationToken.None);
+            EntryScanPage page = await group.Api.Scanner.ExportAsync(default, 10, includesCollections: true);
             var entry = page.Entries.ShouldHaveSingleItem();
             byte[] intact = entry.Value.ToArray();
             string[] commands = [.. Commands[type][2..], Expand(fill, items), Expand(remove, items)];

@@ -122,7 +122,7 @@ public sealed class DownMemberTests
         ChangingCluster.Run("abc", ChangingCluster.Group(replicas: 1), async cluster =>
         {
             await FillAsync(cluster);
-            ScanPage first = await cluster.On('b').Api.ScanAsync(default, count: 1);
+            ScanPage first = await cluster.On('b').Api.Scanner.ListAsync(default, count: 1);
             char owner = cluster['b'].GetOwner(first.Keys[0]).Name[0];
             await cluster.StopAsync(owner);
 
@@ -141,10 +141,10 @@ public sealed class DownMemberTests
             if (hasLeft) await cluster['b'].LeaveAsync();
             await cluster.StopAsync('b');
 
-            List<EntryScanPage> pages = [await cluster.On('a').Api.ScanEntriesAsync(default, count: 1_000)];
+            List<EntryScanPage> pages = [await cluster.On('a').Api.Scanner.ExportAsync(default, count: 1_000)];
             while (!pages[^1].IsLast)
             {
-                pages.Add(await cluster.On('a').Api.ScanEntriesAsync(pages[^1].Next, count: 1_000));
+                pages.Add(await cluster.On('a').Api.Scanner.ExportAsync(pages[^1].Next, count: 1_000));
             }
 
             pages.Sum(page => page.Entries.Count).ShouldBe(Keys.Length);
@@ -183,7 +183,7 @@ public sealed class DownMemberTests
         List<string> keys = [];
         do
         {
-            ScanPage page = await group.Api.ScanAsync(cursor, count: 10);
+            ScanPage page = await group.Api.Scanner.ListAsync(cursor, count: 10);
             keys.AddRange(page.Keys.Select(key => key.ToString()));
             ScanCursor.TryParse(page.Next.ToString(), out cursor).ShouldBeTrue();
         }

@@ -40,7 +40,8 @@ public sealed class GetOrLeaseTests
     public void A_waiter_receives_a_large_value_as_a_stream() => Run(async cluster =>
     {
         LoadLeaseToken lease = await LeaseAsync(cluster, 'b');
-        Task<GetOrLeaseResult> waiter = cluster.On('a').Api.OpenOrLeaseAsync(Key, Duration, load: true).AsTask();
+        Task<GetOrLeaseResult> waiter = cluster.On('a').Api.Leases
+            .GetOrLeaseAsync(Key, Duration, load: true, streamLargeValue: true, CancellationToken.None).AsTask();
         await cluster.PassAsync(1);
 
         await cluster.On('b').TrySetAsync(Key, new CacheValue(new byte[200_000]), WriteCondition.IfLeased(lease));

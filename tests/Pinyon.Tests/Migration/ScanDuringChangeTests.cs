@@ -52,7 +52,7 @@ public sealed class ScanDuringChangeTests
         ChangingCluster.Run("LMab", ChangingCluster.Group(), async cluster =>
         {
             await FillAsync(cluster);
-            ScanPage first = await cluster.On('L').Api.ScanAsync(default, count: 1);
+            ScanPage first = await cluster.On('L').Api.Scanner.ListAsync(default, count: 1);
             char owner = cluster['L'].GetOwner(first.Keys[0]).Name[0];
             await cluster[owner].LeaveAsync();
             await cluster.StopAsync(owner);
@@ -121,7 +121,7 @@ public sealed class ScanDuringChangeTests
         for (int i = 0; i == 0 || cursor != default; i++)
         {
             i.ShouldBeLessThan(2_000, "the scan must end");
-            ScanPage page = await cluster.On(nodes[i % nodes.Length]).Api.ScanAsync(cursor, count: 1);
+            ScanPage page = await cluster.On(nodes[i % nodes.Length]).Api.Scanner.ListAsync(cursor, count: 1);
             keys.AddRange(page.Keys);
             cursor = page.Next;
             await cluster.PassAsync(pauseMs + 1);

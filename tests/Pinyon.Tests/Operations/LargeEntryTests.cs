@@ -46,7 +46,7 @@ public sealed class LargeEntryTests : IAsyncDisposable
         await On(node).GetAsync(_keys[0], Token);
         _cluster.Time.Advance(TimeSpan.FromSeconds(101));
 
-        (await LengthAsync(On(node).Api.OpenAsync(_keys[0], Token))).ShouldBe(Large);
+        (await LengthAsync(On(node).Api.OpenAsync(_keys[0], load: true, Token))).ShouldBe(Large);
 
         _loader.Calls.Count.ShouldBe(2);
     }
@@ -58,7 +58,7 @@ public sealed class LargeEntryTests : IAsyncDisposable
         await On(node).GetAsync(_keys[0], Token);
         _cluster.Time.Advance(TimeSpan.FromSeconds(51));
 
-        (await LengthAsync(On(node).Api.OpenAsync(_keys[0], Token))).ShouldBe(Large);
+        (await LengthAsync(On(node).Api.OpenAsync(_keys[0], load: true, Token))).ShouldBe(Large);
 
         On("b").Statistics.LoadsDeduplicated.ShouldBe(2);
     }

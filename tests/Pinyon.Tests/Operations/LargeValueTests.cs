@@ -37,7 +37,7 @@ public sealed class LargeValueTests : IAsyncDisposable
         byte[] chunk = new byte[100_000];
         long before = Allocations.OnThisThread();
 
-        CacheEntry entry = (await Group.Api.OpenAsync("k", Token)).ShouldNotBeNull();
+        CacheEntry entry = (await Group.Api.OpenAsync("k", load: true, Token)).ShouldNotBeNull();
         await using Stream stream = entry.Stream.ShouldNotBeNull();
         (entry.Length, entry.Bytes.Length).ShouldBe((Large, 0));
         for (int at = 0, count; (count = await stream.ReadAsync(chunk, Token)) > 0; at += count)
@@ -55,7 +55,7 @@ public sealed class LargeValueTests : IAsyncDisposable
         byte[] value = RandomBytes(200_000);
         await Group.SetAsync("k", new CacheValue(value) { Tags = ["one", "two"] }, Token);
 
-        (await ReadAsync((await Group.Api.OpenAsync("k", Token)).ShouldNotBeNull())).ShouldBe(value);
+        (await ReadAsync((await Group.Api.OpenAsync("k", load: true, Token)).ShouldNotBeNull())).ShouldBe(value);
     }
 
     [Fact]
@@ -63,7 +63,7 @@ public sealed class LargeValueTests : IAsyncDisposable
     public async Task An_open_stream_still_reads_the_old_value_after_a_replacement()
     {
         byte[] value = await SetAsync("k", Large);
-        CacheEntry entry = (await Group.Api.OpenAsync("k", Token)).ShouldNotBeNull();
+        CacheEntry entry = (await Group.Api.OpenAsync("k", load: true, Token)).ShouldNotBeNull();
 
         await SetAsync("k", 100);
         await Group.RemoveAsync("k", Token);
@@ -76,7 +76,7 @@ public sealed class LargeValueTests : IAsyncDisposable
     {
         byte[] value = await SetAsync("k", PeerResult.MaxInlineValueLength);
 
-        CacheEntry entry = (await Group.Api.OpenAsync("k", Token)).ShouldNotBeNull();
+        CacheEntry entry = (await Group.Api.OpenAsync("k", load: true, Token)).ShouldNotBeNull();
 
         entry.Stream.ShouldBeNull();
         entry.Bytes.ToArray().ShouldBe(value);
@@ -110,9 +110,9 @@ public sealed class LargeValueTests : IAsyncDisposable
     public async Task At_the_pin_limit_a_prompt_reader_can_still_finish_a_replaced_value()
     {
         byte[][] values = [.. await Task.WhenAll(Keys.Select(key => SetAsync(key, Large)))];
-        CacheEntry first = (await Group.Api.OpenAsync(Keys[0], Token)).ShouldNotBeNull();
+        CacheEntry first = (await Group.Api.OpenAsync(Keys[0], load: true, Token)).ShouldNotBeNull();
 
-        ValueTask<CacheEntry?> second = Group.Api.OpenAsync(Keys[1], Token);
+        ValueTask<CacheEntry?> second = Group.Api.OpenAsync(Keys[1], load: true, Token);
         await SetAsync(Keys[0], 100);
 
         (await ReadAsync(first)).AsSpan().SequenceEqual(values[0]).ShouldBeTrue();
@@ -124,9 +124,9 @@ public sealed class LargeValueTests : IAsyncDisposable
     {
         byte[][] values = [.. await Task.WhenAll(Keys.Select(key => SetAsync(key, Large)))];
 
-        CacheEntry first = (await Group.Api.OpenAsync(Keys[0], Token)).ShouldNotBeNull();
+        CacheEntry first = (await Group.Api.OpenAsync(Keys[0], load: true, Token)).ShouldNotBeNull();
         _cluster.Time.Advance(Second);
-        CacheEntry[] slow = [first, (await Group.Api.OpenAsync(Keys[1], Token)).ShouldNotBeNull()];
+        CacheEntry[] slow = [first, (await Group.Api.OpenAsync(Keys[1], load: true, Token)).ShouldNotBeNull()];
 
         for (int i = 0; i < Keys.Length; i++)
         {
@@ -138,11 +138,11 @@ public sealed class LargeValueTests : IAsyncDisposable
     public async Task A_stream_fails_if_its_value_is_replaced_after_losing_its_pin()
     {
         foreach (string key in Keys) await SetAsync(key, Large);
-        CacheEntry slow = (await Group.Api.OpenAsync(Keys[0], Token)).ShouldNotBeNull();
+        CacheEntry slow = (await Group.Api.OpenAsync(Keys[0], load: true, Token)).ShouldNotBeNull();
         await using Stream stream = slow.Stream.ShouldNotBeNull();
         await stream.ReadExactlyAsync(new byte[100_000], Token);
         _cluster.Time.Advance(Second);
-        CacheEntry other = (await Group.Api.OpenAsync(Keys[1], Token)).ShouldNotBeNull();
+        CacheEntry other = (await Group.Api.OpenAsync(Keys[1], load: true, Token)).ShouldNotBeNull();
         await using Stream last = other.Stream.ShouldNotBeNull();
         await stream.ReadExactlyAsync(new byte[100_000], Token);
 

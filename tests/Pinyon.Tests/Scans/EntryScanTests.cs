@@ -1,10 +1,9 @@
-using Pinyon.FrontEnds;
 using Pinyon.Scans;
 using static Pinyon.Tests.GroupCluster;
 
 namespace Pinyon.Tests.Scans;
 
-/// <summary>Tests <see cref="GroupApi.ScanEntriesAsync"/>.</summary>
+/// <summary>Tests <see cref="ClusterScanner.ExportAsync"/>.</summary>
 public sealed class EntryScanTests
 {
     private static readonly TimeSpan Minute = TimeSpan.FromMinutes(1);
@@ -106,7 +105,7 @@ public sealed class EntryScanTests
         var page = new EntryScanPage([], default);
         do
         {
-            page = await group.Api.ScanEntriesAsync(page.Next, 10_000, pattern);
+            page = await group.Api.Scanner.ExportAsync(page.Next, 10_000, pattern);
             page.Entries.Sum(entry => entry.Key.Bytes.Length + entry.Value.Length)
                 .ShouldBeLessThanOrEqualTo(EntryScanPage.MaxBytes);
             entries.AddRange(page.Entries);

@@ -28,7 +28,7 @@ public sealed class ScanTests : IAsyncDisposable
         ScanCursor cursor = default;
         do
         {
-            ScanPage page = await On("b").Api.ScanAsync(cursor, count, cancellationToken: Cancellation);
+            ScanPage page = await On("b").Api.Scanner.ListAsync(cursor, count, cancellationToken: Cancellation);
             seen.AddRange(page.Keys.Select(key => key.ToString()));
             ScanCursor.TryParse(page.Next.ToString(), out cursor).ShouldBeTrue();
             cursor.ShouldBe(page.Next);
@@ -57,7 +57,7 @@ public sealed class ScanTests : IAsyncDisposable
         ScanCursor cursor = default;
         for (int i = 0; i == 0 || cursor != default; i++)
         {
-            ScanPage page = await On("a").Api.ScanAsync(cursor, 5, cancellationToken: Cancellation);
+            ScanPage page = await On("a").Api.Scanner.ListAsync(cursor, 5, cancellationToken: Cancellation);
             seen.AddRange(page.Keys.Select(key => key.ToString()));
             cursor = page.Next;
             foreach (int other in Enumerable.Range(i * 50, 50)) await SetAsync($"other-{other}");
@@ -121,9 +121,9 @@ public sealed class ScanTests : IAsyncDisposable
     public async Task A_cursor_that_no_node_knows_restarts_the_scan()
     {
         await FillAsync(100);
-        ScanPage first = await On("a").Api.ScanAsync(default, 1, cancellationToken: Cancellation);
+        ScanPage first = await On("a").Api.Scanner.ListAsync(default, 1, cancellationToken: Cancellation);
 
-        ScanPage page = await On("a").Api.ScanAsync(new ScanCursor(1, 1UL << 63), 1, cancellationToken: Cancellation);
+        ScanPage page = await On("a").Api.Scanner.ListAsync(new ScanCursor(1, 1UL << 63), 1, default, Cancellation);
 
         page.Keys.ShouldBe(first.Keys);
         page.Next.ShouldBe(first.Next);
@@ -169,12 +169,12 @@ public sealed class ScanTests : IAsyncDisposable
         ScanCursor cursor = default;
         while (cursor.Position == 0)
         {
-            cursor = (await On("a").Api.ScanAsync(cursor, int.MaxValue, cancellationToken: Cancellation)).Next;
+            cursor = (await On("a").Api.Scanner.ListAsync(cursor, int.MaxValue, cancellationToken: Cancellation)).Next;
         }
 
         returned = next;
 
-        Task<ScanPage> scan = On("a").Api.ScanAsync(cursor, 1, cancellationToken: Cancellation).AsTask();
+        Task<ScanPage> scan = On("a").Api.Scanner.ListAsync(cursor, 1, cancellationToken: Cancellation).AsTask();
 
         if (isGood) (await scan).Keys.ShouldBeEmpty();
         else (await Should.ThrowAsync<CacheException>(scan)).Failure.ShouldBe(CacheFailure.InvalidReply);
@@ -214,7 +214,7 @@ public sealed class ScanTests : IAsyncDisposable
     {
         foreach (int i in Enumerable.Range(0, 1_000)) await SetAsync($"{i}{new string('x', 4_000)}");
 
-        ScanPage page = await On("a").Api.ScanAsync(default, int.MaxValue, cancellationToken: Cancellation);
+        ScanPage page = await On("a").Api.Scanner.ListAsync(default, int.MaxValue, cancellationToken: Cancellation);
 
         page.Keys.Count.ShouldBeInRange(65, 65 + 96, "a page ends with the bucket group in which it reaches 256 KB");
         (await On("a").CountAsync(Cancellation)).ShouldBe(1_000);
@@ -255,7 +255,7 @@ public sealed class ScanTests : IAsyncDisposable
 
     [Fact]
     public void A_scan_rejects_a_page_size_of_zero() => Should.Throw<ArgumentOutOfRangeException>(
-        () => On("a").Api.ScanAsync(default, 0, cancellationToken: Cancellation).AsTask());
+        () => On("a").Api.Scanner.ListAsync(default, 0, cancellationToken: Cancellation).AsTask());
 
     private void AnswerB(Func<PeerScanPage?> page) => _cluster.Transport.Listen(
         TestCluster.MemberNamed("b"),

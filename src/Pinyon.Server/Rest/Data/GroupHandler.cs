@@ -28,9 +28,8 @@ internal sealed class GroupHandler(BatchLimiter batches, StreamingResponse strea
     {
         ScanRequest scan = ReadScan(request.Query);
         using BatchReservation memory = await batches.ReservePageAsync(request.Aborted);
-        EntryScanPage page = request.Query.GetBoolean(DataParameters.Collections) is true
-            ? await request.ServedGroup.ScanAllTypesAsync(scan, request.Aborted)
-            : await request.ServedGroup.ScanEntriesAsync(scan, request.Aborted);
+        bool allTypes = request.Query.GetBoolean(DataParameters.Collections) is true;
+        EntryScanPage page = await request.ServedGroup.ScanEntriesAsync(scan, allTypes, request.Aborted);
         var response = new ScanEntriesResponse
         {
             Entries = [.. page.Entries.Select(CollectionConverter.Export).Select(ToScannedEntry)],

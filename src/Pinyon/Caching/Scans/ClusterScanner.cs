@@ -35,10 +35,19 @@ internal sealed class ClusterScanner(RequestRouter router, ScanPassCache passes,
     public ScanPass FirstPass => field ??= new(
         router.LocalGroup.SlotMapping is { HasOneSlot: true } mapping ? SlotSet.Of([mapping.GroupSlot]) : SlotSet.All);
 
-    /// <summary>Returns the next page of keys from the member that <paramref name="cursor"/> points to.</summary>
-    /// <exception cref="CacheException">No member returned the page in time.</exception>
+    /// <summary>Returns one page of the group's keys, from one member. Call it again to scan the cluster.</summary>
+    /// <remarks>
+    /// A key that exists during the whole scan is returned at least once, even if members join, leave or restart. Keys
+    /// that are added or removed meanwhile may or may not be returned. Scanning does not reset idle timers, except for
+    /// loaded or tagged entries above 64 KB. The keys of a member that is down are listed from its fallback nodes.
+    /// </remarks>
+    /// <param name="cursor"><c>default</c> to start a scan, or <see cref="ScanPage.Next"/> of the last page.</param>
+    /// <param name="count">The approximate number of entries to examine: at least 1, and capped at 10,000.</param>
+    /// <param name="pattern">The pattern that returned keys must match. The default matches every key.</param>
+    /// <param name="cancellationToken">Cancels waiting for the result.</param>
+    /// <exception cref="CacheException">No member returned the page in time. Retry with the same cursor.</exception>
     public async ValueTask<ScanPage> ListAsync(
-        ScanCursor cursor, int count, KeyPattern pattern, CancellationToken cancellationToken)
+        ScanCursor cursor, int count, KeyPattern pattern = default, CancellationToken cancellationToken = default)
     {
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(count);
         var scan = new PeerScan(Cursor: 0, count, pattern.Bytes);
@@ -47,10 +56,13 @@ internal sealed class ClusterScanner(RequestRouter router, ScanPassCache passes,
         return new ScanPage([.. page.Keys.Where(key => !key.IsEmpty).Select(key => new CacheKey(key))], next);
     }
 
-    /// <summary>Returns the next page of entries from the member that <paramref name="cursor"/> points to.</summary>
-    /// <exception cref="CacheException">No member returned the page in time.</exception>
+    /// <summary>
+    /// Works like <see cref="ListAsync"/>, but returns entries with their metadata and their values of up to 64 KB. The
+    /// page ends early when it reaches <see cref="EntryScanPage.MaxBytes"/>. The call does not count as a read.
+    /// </summary>
     public async ValueTask<EntryScanPage> ExportAsync(
-        ScanCursor cursor, int count, KeyPattern pattern, bool includesCollections, CancellationToken cancellationToken)
+        ScanCursor cursor, int count, KeyPattern pattern = default, bool includesCollections = false,
+        CancellationToken cancellationToken = default)
     {
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(count);
         var scan = new PeerScan(Cursor: 0, count, pattern.Bytes) { ReturnsEntries = true };

@@ -16,8 +16,7 @@ namespace Pinyon.FrontEnds;
 /// The operations on one group that front ends need beyond the public methods of <see cref="CacheGroup"/>.
 /// </summary>
 /// <remarks>Unlike the public methods, these methods do not call <see cref="CallerContext.Leave"/>.</remarks>
-internal sealed class GroupApi(
-    RequestRouter router, ClusterScanner scanner, LoadLeaseRequester leases, NodeContext node)
+internal sealed class GroupApi(RequestRouter router, ClusterScanner scanner, NodeContext node)
 {
     public required L2Cache L2 { get; init; }
 
@@ -36,7 +35,9 @@ internal sealed class GroupApi(
         set => router.WaitingRequests = value;
     }
 
-    public LoadLeaseRequester Leases => leases;
+    public required LoadLeaseRequester Leases { get; init; }
+
+    public ClusterScanner Scanner => scanner;
 
     /// <inheritdoc cref="IProcedureView.MaxValueLength"/>
     public int MaxValueLength => Procedures.Entries.MaxValueLength;
@@ -66,27 +67,14 @@ internal sealed class GroupApi(
 
     /// <summary>
     /// Reads a key like <see cref="CacheGroup.GetAsync"/>, but returns a value above 64 KB in
-    /// <see cref="CacheEntry.Stream"/>, which the caller must dispose. No stream is allocated for a small value.
+    /// <see cref="CacheEntry.Stream"/>, which the caller must dispose. Loads only if <paramref name="load"/> is true.
     /// </summary>
-    public ValueTask<CacheEntry?> OpenAsync(CacheKey key, CancellationToken cancellationToken = default) =>
-        router.ReadAsync(key, load: true, streamLargeValue: true, cancellationToken);
+    public ValueTask<CacheEntry?> OpenAsync(CacheKey key, bool load, CancellationToken cancellationToken) =>
+        router.ReadAsync(key, load, streamLargeValue: true, cancellationToken);
 
-    /// <summary>Reads a key like <see cref="OpenAsync"/>, but never calls the loader.</summary>
-    public ValueTask<CacheEntry?> OpenIfPresentAsync(CacheKey key, CancellationToken cancellationToken = default) =>
-        router.ReadAsync(key, load: false, streamLargeValue: true, cancellationToken);
-
-    /// <summary>Works like <see cref="OpenIfPresentAsync"/>, but also returns a collection's encoded value.</summary>
+    /// <summary>Works like <see cref="OpenAsync"/>, but never loads, and also returns an encoded collection.</summary>
     public ValueTask<CacheEntry?> OpenAnyTypeAsync(CacheKey key, CancellationToken cancellationToken) =>
         router.ReadAnyTypeAsync(key, cancellationToken);
-
-    /// <summary>
-    /// Works like <see cref="CacheGroup.GetOrLeaseAsync"/>, but returns a value above 64 KB in
-    /// <see cref="CacheEntry.Stream"/>, which the caller must dispose. Calls the group's loader only if
-    /// <paramref name="load"/> is true.
-    /// </summary>
-    public ValueTask<GetOrLeaseResult> OpenOrLeaseAsync(
-        CacheKey key, TimeSpan leaseDuration, bool load, CancellationToken cancellationToken = default) =>
-        leases.GetOrLeaseAsync(key, leaseDuration, load, streamLargeValue: true, cancellationToken);
 
     /// <summary>
     /// Stores a value, unless a clear or a removal by tag or prefix after <paramref name="startVersion"/> applies to
@@ -109,50 +97,6 @@ internal sealed class GroupApi(
             HoldsMisses = holdsMisses,
             IsSequential = Local.HasSingleOwner,
         };
-
-    /// <summary>
-    /// Returns one page of the group's keys, from one member. Call it repeatedly to scan the cluster.
-    /// </summary>
-    /// <remarks>
-    /// A key that exists during the whole scan is returned at least once, even if members join, leave or restart. Such
-    /// a change makes the scan repeat keys. Keys that are added or removed during the scan may or may not be returned.
-    /// Scanning does not reset idle timers, except for loaded or tagged entries above 64 KB. The keys of a member that
-    /// is down are listed from its fallback nodes, so the scan returns the keys that reads would find.
-    /// </remarks>
-    /// <param name="cursor">
-    /// <c>default</c> to start a scan, or <see cref="ScanPage.Next"/> of the previous page.
-    /// </param>
-    /// <param name="count">
-    /// The approximate number of entries to examine. It must be at least 1 and is capped at 10,000.
-    /// </param>
-    /// <param name="pattern">The pattern that returned keys must match. The default matches every key.</param>
-    /// <param name="cancellationToken">Cancels waiting for the result.</param>
-    /// <exception cref="CacheException">
-    /// The member that is being scanned is up but did not reply, or a key's owner and all its fallback nodes are down.
-    /// You can retry with the same cursor.
-    /// </exception>
-    public ValueTask<ScanPage> ScanAsync(
-        ScanCursor cursor, int count, KeyPattern pattern = default, CancellationToken cancellationToken = default) =>
-        scanner.ListAsync(cursor, count, pattern, cancellationToken);
-
-    /// <summary>
-    /// Returns one page of the group's entries, with their metadata and their values of up to 64 KB. The page ends
-    /// early when it reaches <see cref="EntryScanPage.MaxBytes"/>.
-    /// </summary>
-    /// <remarks>
-    /// The guarantees are those of <see cref="ScanAsync"/>. The call does not count as a read of the entries, so it
-    /// neither resets their idle timers nor protects them from eviction. Redis collections are skipped.
-    /// </remarks>
-    /// <inheritdoc cref="ScanAsync" path="/param"/>
-    /// <inheritdoc cref="ScanAsync" path="/exception"/>
-    public ValueTask<EntryScanPage> ScanEntriesAsync(
-        ScanCursor cursor, int count, KeyPattern pattern = default, CancellationToken cancellationToken = default) =>
-        scanner.ExportAsync(cursor, count, pattern, includesCollections: false, cancellationToken);
-
-    /// <summary>Works like <see cref="ScanEntriesAsync"/>, but also returns Redis collections.</summary>
-    public ValueTask<EntryScanPage> ScanAllTypesAsync(
-        ScanCursor cursor, int count, KeyPattern pattern, CancellationToken cancellationToken) =>
-        scanner.ExportAsync(cursor, count, pattern, includesCollections: true, cancellationToken);
 
     /// <summary>Counts the keys in the given slots.</summary>
     public ValueTask<long> CountInSlotsAsync(Func<int, bool> includesSlot, CancellationToken cancellationToken) =>
