@@ -351,8 +351,8 @@ public sealed class PinyonNode : IAsyncDisposable, IDisposable
 
     /// <summary>
     /// Migrates all entries to the members that take over this node's slots, and sends requests to those members from
-    /// then on. Call this method before disposing the node, while other members can still reach it. The node gets its
-    /// slots back when it joins again.
+    /// then on. Then waits up to the request timeout for the loads that callers await. Call this method before
+    /// disposing the node, while other members can still reach it. The node gets its slots back when it joins again.
     /// </summary>
     /// <param name="cancellationToken">
     /// Stops waiting for the migration. Entries that have not been migrated are lost when the node stops.
@@ -364,15 +364,16 @@ public sealed class PinyonNode : IAsyncDisposable, IDisposable
     internal Task LeaveUntilStalledAsync(TimeSpan timeout, CancellationToken cancellationToken)
     {
         using var scope = CallerContext.Leave();
-        var migration = Task.WhenAll(_connector?.LeaveAsync() ?? MigrateAsync(), WaitForReplaysAsync());
+        var migration = Task.WhenAll(
+            _connector?.LeaveAsync() ?? MigrateAsync(),
+            WaitWhileAsync(static group => group.Invalidator.PendingRemovals.Count > 0));
         return Api.OnLeaving is null ? migration : Task.WhenAll(migration, Api.OnLeaving(cancellationToken));
 
-        async Task WaitForReplaysAsync()
+        async Task WaitWhileAsync(Func<LocalGroup, bool> isBusy)
         {
             var deadline = Deadline.After(Views.OldViewTimeout, Context.TimeProvider);
-            while (LocalGroups.All.Any(group => group.Invalidator.PendingRemovals.Count > 0))
+            while (LocalGroups.All.Any(isBusy) && deadline.Remaining > TimeSpan.Zero)
             {
-                if (deadline.Remaining == TimeSpan.Zero) return;
                 await Task.Delay(TickInterval, Context.TimeProvider, cancellationToken);
             }
         }
@@ -382,6 +383,10 @@ public sealed class PinyonNode : IAsyncDisposable, IDisposable
             var leave = new GracefulLeave(_slots, LocalGroups.SlotScanners, Replication, Views, Context);
             await leave.RunAsync(timeout, cancellationToken);
             await Views.Clients.SendTopologyAsync();
+
+            // The caller of an aborted load may have too little time left for another load at the new owner.
+            bool hasHandedOver = Views.Current.ServedSlots.IsEmpty;
+            if (hasHandedOver) await WaitWhileAsync(static group => group.Loader is { HasCallers: true });
         }
     }
 

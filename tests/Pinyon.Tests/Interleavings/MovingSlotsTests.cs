@@ -58,12 +58,14 @@ public sealed class MovingSlotsTests
             Task<CacheEntry?> load = cluster.On('c').GetAsync(key).AsTask();
             while (_loader.Calls.Count == 0) await cluster.PassAsync(1);
 
-            await cluster['a'].LeaveAsync();
+            Task leave = cluster['a'].LeaveAsync();
+            await cluster.PassAsync(100);
             cluster['b'].View.IsServing(key.Slot).ShouldBeTrue("the load does not hold the slot up");
             await cluster.SetAsync('c', key, "written");
             _loader.Release(ScriptedLoader.Text("loaded"));
 
             ScriptedLoader.TextOf(await load).ShouldBe("loaded");
+            await leave;
             await cluster.StopAsync('a');
             await cluster.ChangeAsync("bc");
             (await cluster.GetAsync('b', key)).ShouldBe("written");

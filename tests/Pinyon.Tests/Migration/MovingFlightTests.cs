@@ -87,6 +87,36 @@ public sealed class MovingFlightTests
         });
 
     [Fact]
+    public void A_leaving_node_finishes_the_loads_for_which_callers_wait() => Run("abc", async cluster =>
+    {
+        Task<CacheEntry?> get = cluster.On('b').GetAsync(ChangingCluster.KeyOf(("abc", 'a'))).AsTask();
+        await CalledAsync(cluster, 1);
+
+        Task leave = cluster['a'].LeaveAsync();
+        await cluster.PassAsync(2000);
+        leave.IsCompleted.ShouldBeFalse();
+        _loader.Release(ScriptedLoader.Text("only"));
+        await leave;
+        await cluster.StopAsync('a');
+
+        ChangingCluster.TextOf(await get).ShouldBe("only");
+        _loader.Calls.Count.ShouldBe(1);
+    });
+
+    [Fact]
+    public void A_hanging_load_delays_a_leave_only_until_its_callers_give_up() => Run("abc", async cluster =>
+    {
+        Task<CacheEntry?> get = cluster.On('b').GetAsync(ChangingCluster.KeyOf(("abc", 'a'))).AsTask();
+        await CalledAsync(cluster, 1);
+
+        Task leave = cluster['a'].LeaveAsync();
+        (await Assert.ThrowsAsync<CacheException>(() => get)).Failure.ShouldBe(CacheFailure.TimedOut);
+        await cluster.PassAsync(200);
+
+        leave.IsCompletedSuccessfully.ShouldBeTrue();
+    });
+
+    [Fact]
     public void A_view_change_does_not_interrupt_loads_in_slots_that_stay() => Run("abc", async cluster =>
     {
         CacheKey key = ChangingCluster.KeyOf(("abc", 'a'), ("abcd", 'a'));

@@ -62,6 +62,10 @@ internal sealed class ReadThroughLoader(
     // load, which would double their latency. A collision only costs that wait.
     private readonly ulong[] _privateKeys = new ulong[MaxPrivateKeys];
     private int _isStopped;
+    private int _callerCount;
+
+    /// <summary>Whether any caller is waiting for a load.</summary>
+    public bool HasCallers => Volatile.Read(ref _callerCount) > 0;
 
     /// <inheritdoc cref="LoaderInvoker.Scheduler"/>
     public TaskScheduler Scheduler => _loader.Scheduler;
@@ -100,8 +104,16 @@ internal sealed class ReadThroughLoader(
     {
         counters.Loads.Add(keys.Count);
         FlightWaiter[] waiters = [.. keys.Select(key => new FlightWaiter(key, isPrivate, isServed))];
-        await ResolveAsync(waiters, clock.PreciseNow + timeout, cancellationToken);
-        return Array.ConvertAll(waiters, static waiter => waiter.Outcome);
+        Interlocked.Increment(ref _callerCount);
+        try
+        {
+            await ResolveAsync(waiters, clock.PreciseNow + timeout, cancellationToken);
+            return Array.ConvertAll(waiters, static waiter => waiter.Outcome);
+        }
+        finally
+        {
+            Interlocked.Decrement(ref _callerCount);
+        }
     }
 
     /// <summary>
