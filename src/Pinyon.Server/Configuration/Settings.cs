@@ -316,7 +316,8 @@ internal static class Settings
             + "progress. The remaining entries are then lost. A migration that makes progress continues until it is "
             + "complete, or until a second signal arrives.",
             "A longer timeout tolerates longer stalls of other members. The process supervisor must wait for the "
-            + "migration, whose duration pinyon doctor estimates, plus this timeout and --drain-timeout.")
+            + "migration, whose duration pinyon doctor estimates, plus this timeout, --drain-timeout and one request "
+            + "timeout.")
             { Default = "30s", Min = "0s", Max = "1h" },
         new("--migration-rate SIZE", "The maximum bytes per second that this node migrates to other members. The "
             + "default is about 10 Gbit/s. Migration to a joining member is slower during its first minute.",

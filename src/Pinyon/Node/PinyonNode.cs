@@ -351,11 +351,12 @@ public sealed class PinyonNode : IAsyncDisposable, IDisposable
 
     /// <summary>
     /// Migrates all entries to the members that take over this node's slots, and sends requests to those members from
-    /// then on. Then waits up to the request timeout for the loads that callers await. Call this method before
-    /// disposing the node, while other members can still reach it. The node gets its slots back when it joins again.
+    /// then on. Then lets the loads that this node has begun as their keys' owner finish, within the request timeout or
+    /// at most a minute. Call this method before disposing the node, while other members can still reach it. The node
+    /// gets its slots back when it joins again.
     /// </summary>
     /// <param name="cancellationToken">
-    /// Stops waiting for the migration. Entries that have not been migrated are lost when the node stops.
+    /// Stops the wait. Entries that have not been migrated are lost when the node stops.
     /// </param>
     public Task LeaveAsync(CancellationToken cancellationToken = default) =>
         LeaveUntilStalledAsync(Timeout.InfiniteTimeSpan, cancellationToken);
@@ -384,7 +385,8 @@ public sealed class PinyonNode : IAsyncDisposable, IDisposable
             await leave.RunAsync(timeout, cancellationToken);
             await Views.Clients.SendTopologyAsync();
 
-            // The caller of an aborted load may have too little time left for another load at the new owner.
+            // Disposal aborts loads, whose callers may lack the time for a second load at the new owner. A node that
+            // still serves slots does not wait, because new loads would keep starting.
             bool hasHandedOver = Views.Current.ServedSlots.IsEmpty;
             if (hasHandedOver) await WaitWhileAsync(static group => group.Loader is { HasCallers: true });
         }

@@ -31,6 +31,7 @@ public sealed class RedirectedBatchTests
 
         (await read).ShouldAllBe(result => result.Entry != null);
         _loader.Calls.ShouldBe([other, moved], ignoreOrder: true);
+        cluster.On(otherOwner).Api.Analyzer.GetTotals().Sum(row => row.Misses).ShouldBe(1);
     });
 
     [Fact]

@@ -64,7 +64,7 @@ internal sealed class ReadThroughLoader(
     private int _isStopped;
     private int _callerCount;
 
-    /// <summary>Whether any caller is waiting for a load.</summary>
+    /// <summary>Whether any call of <see cref="LoadAsync"/> is still waiting for its loads.</summary>
     public bool HasCallers => Volatile.Read(ref _callerCount) > 0;
 
     /// <inheritdoc cref="LoaderInvoker.Scheduler"/>

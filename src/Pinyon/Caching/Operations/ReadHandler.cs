@@ -42,6 +42,7 @@ internal sealed class ReadHandler(LocalGroup group, ViewPublisher views, NodeCon
             long maxReplyBytes = caller.IsLocal ? long.MaxValue : MemoryBudget.MaxUncountedBytes;
             int maxValueBytes = caller.StreamsLargeValue ? PeerResult.MaxInlineValueLength : int.MaxValue;
             bool mayReserveBudget = request.Items.Length > 1;
+            bool postponesLoads = ShouldPostponeLoads(view, request);
             var turn = new BatchYield(request, node.TimeProvider);
             while (reply.NextIndex < reply.Results.Length)
             {
@@ -54,7 +55,7 @@ internal sealed class ReadHandler(LocalGroup group, ViewPublisher views, NodeCon
 
                 PeerResult? result = reply.Bytes > maxReplyBytes
                     ? new PeerResult(PeerStatus.NotSent)
-                    : Lookup(view, request, caller, reply.NextIndex, maxValueBytes);
+                    : Lookup(view, request, caller, reply.NextIndex, maxValueBytes, postponesLoads);
                 if (mayReserveBudget && result is { Status: PeerStatus.NotSent })
                 {
                     mayReserveBudget = false;
@@ -94,7 +95,6 @@ internal sealed class ReadHandler(LocalGroup group, ViewPublisher views, NodeCon
 
             // 3. Load the missing keys. Count the loaded values against the memory budget for replies until this reply
             //    has been sent.
-            if (request.Header.FallbackRank == 0) reply.PostponeLoadsIfRedirected(view.Self);
             if (reply.Missing is { } missing)
             {
                 if (request.Header.FallbackRank > 0) FallbackWritePolicy.StartProbingPredecessors(view, request);
@@ -138,6 +138,21 @@ internal sealed class ReadHandler(LocalGroup group, ViewPublisher views, NodeCon
         return locked;
     }
 
+    // A reply waits for its loads. If it also redirects a key to another member, that key's load could start only after
+    // them. The missing keys are then redirected to this node instead, and come back in a request of their own. That
+    // excludes a request to a fallback node, because such a redirect would lose the request's rank.
+    private bool ShouldPostponeLoads(ClusterView view, PeerRequest request)
+    {
+        if (!group.HasLoader || request is not { Operation: PeerOperation.Load, Header.FallbackRank: 0 }) return false;
+        foreach (ref readonly PeerItem item in request.Items.AsSpan())
+        {
+            bool isMoved = view.ShouldRedirect(item.Key.Slot, request.Header, out PeerResult moved);
+            if (isMoved && moved.Owner != view.Self) return true;
+        }
+
+        return false;
+    }
+
     // Loads all missing keys in one call, so that a batch loader receives them together. The keys are always loaded on
     // this node and never requested from another member, so two members that each consider the other to be the owner
     // cannot deadlock. A key that must be loaded again after its slot has moved is redirected.
@@ -162,7 +177,7 @@ internal sealed class ReadHandler(LocalGroup group, ViewPublisher views, NodeCon
     }
 
     private PeerResult? Lookup(
-        ClusterView view, PeerRequest request, Caller caller, int index, int maxValueBytes)
+        ClusterView view, PeerRequest request, Caller caller, int index, int maxValueBytes, bool postponesLoads)
     {
         ref readonly PeerItem item = ref request.Items[index];
         CacheKey key = item.Key;
@@ -183,6 +198,7 @@ internal sealed class ReadHandler(LocalGroup group, ViewPublisher views, NodeCon
         if (group.KeyReader.CheckUnchanged(item) is { } unchanged) return WithGrant(caller, item, unchanged, isGranted);
         PeerResult result = group.KeyReader.Read(item, maxValueBytes, out EntryHeader entry);
         if (result.Status is PeerStatus.NotSent) return result;
+        if (postponesLoads && entry.IsMissing) return new PeerResult(PeerStatus.Moved, Owner: view.Self);
         return ToResult(caller, request, item, entry, result, isGranted);
     }
 
@@ -292,18 +308,6 @@ internal sealed class ReadHandler(LocalGroup group, ViewPublisher views, NodeCon
                 bool isFull = indexes[i] > 0 && Bytes > maxBytes;
                 Set(indexes[i], isFull ? new PeerResult(PeerStatus.NotSent) : loaded[i]);
             }
-        }
-
-        /// <summary>
-        /// Redirects the missing keys to <paramref name="self"/> if the reply redirects another key to another member.
-        /// They then come back in a new request, and that key need not wait for their loads before its own.
-        /// </summary>
-        public void PostponeLoadsIfRedirected(Member self)
-        {
-            if (Missing is null) return;
-            if (!Array.Exists(Results, result => result.Status is PeerStatus.Moved && result.Owner != self)) return;
-            foreach (int index in Missing) Set(index, new PeerResult(PeerStatus.Moved, Owner: self));
-            Missing = null;
         }
 
         /// <summary>Marks all remaining items as "not sent", so that the sender requests them again.</summary>

@@ -25,8 +25,8 @@ internal sealed class RequestRouter(
     //   retry at C                ◄────────  "moved to C"
     //
     // While a slot changes its owner, no member serves it for a few milliseconds. The caller then keeps following
-    // redirects until its deadline. The items for each member follow their redirects without waiting for the other
-    // members, whose loads would otherwise delay their own.
+    // redirects until its deadline. A batch follows each member's redirects as soon as that member has answered, so
+    // that a slow load at one member does not delay the loads of redirected keys.
     //
     // Failover. While the link to the owner is down, the next member in the slot's preference list is the fallback
     // node:

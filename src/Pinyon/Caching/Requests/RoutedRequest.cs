@@ -32,7 +32,10 @@ internal sealed record RoutedRequest(
     private long _writesExpireAt;
     private long _longestUploadTime;
 
-    /// <summary>Guards the changes of a redirect. Most requests have none, so the lock is created on demand.</summary>
+    /// <summary>
+    /// Guards <see cref="View"/>, <see cref="FirstErrors"/> and the unknown members while batches follow redirects.
+    /// Most requests have no redirect, so the lock is created on demand.
+    /// </summary>
     private Lock? _redirectLock;
 
     /// <summary>The shared list of item indexes for a request that has a single item.</summary>

@@ -37,9 +37,10 @@ internal sealed class ClusterScanner(RequestRouter router, ScanPassCache passes,
 
     /// <summary>Returns one page of the group's keys, from one member. Call it again to scan the cluster.</summary>
     /// <remarks>
-    /// A key that exists during the whole scan is returned at least once, even if members join, leave or restart. Keys
-    /// that are added or removed meanwhile may or may not be returned. Scanning does not reset idle timers, except for
-    /// loaded or tagged entries above 64 KB. The keys of a member that is down are listed from its fallback nodes.
+    /// A key that exists during the whole scan is returned at least once, even if members join, leave or restart. Such
+    /// a change makes the scan repeat keys. Keys that are added or removed meanwhile may or may not be returned.
+    /// Scanning does not reset idle timers, except for loaded or tagged entries above 64 KB. The keys of a member that
+    /// is down are listed from its fallback nodes.
     /// </remarks>
     /// <param name="cursor"><c>default</c> to start a scan, or <see cref="ScanPage.Next"/> of the last page.</param>
     /// <param name="count">The approximate number of entries to examine: at least 1, and capped at 10,000.</param>
@@ -58,7 +59,8 @@ internal sealed class ClusterScanner(RequestRouter router, ScanPassCache passes,
 
     /// <summary>
     /// Works like <see cref="ListAsync"/>, but returns entries with their metadata and their values of up to 64 KB. The
-    /// page ends early when it reaches <see cref="EntryScanPage.MaxBytes"/>. The call does not count as a read.
+    /// page ends early when it reaches <see cref="EntryScanPage.MaxBytes"/>. The call does not count as a read. It
+    /// skips collections, such as hashes, unless <paramref name="includesCollections"/> is true.
     /// </summary>
     public async ValueTask<EntryScanPage> ExportAsync(
         ScanCursor cursor, int count, KeyPattern pattern = default, bool includesCollections = false,
