@@ -37,20 +37,14 @@ internal sealed class ServedGroup(CacheGroup group, CancellationToken shutdown =
     public static string GetContentType(string? stored, uint flags) =>
         stored ?? (flags == JsonFlag ? "application/json" : "application/octet-stream");
 
-    /// <summary>
-    /// Gets the entry for a key. If the key is missing and the group has a loader, loads the value first.
-    /// </summary>
+    /// <summary>Gets the entry for a key.</summary>
     /// <param name="key">The key to read.</param>
+    /// <param name="load">Whether to call the group's loader if the key is missing.</param>
     /// <param name="cancellationToken">Cancelled when the client has disconnected.</param>
     /// <returns>
     /// The entry, or null if the key is not found. A large value is returned as a stream, which the caller must
     /// dispose.
     /// </returns>
-    public ValueTask<CacheEntry?> GetAsync(CacheKey key, CancellationToken cancellationToken) =>
-        GetAsync(key, load: true, cancellationToken);
-
-    /// <summary>Gets the entry for a key, and loads a missing key only if <paramref name="load"/> is true.</summary>
-    /// <inheritdoc cref="GetAsync(CacheKey, CancellationToken)" path="/returns"/>
     public ValueTask<CacheEntry?> GetAsync(CacheKey key, bool load, CancellationToken cancellationToken) =>
         group.Api.OpenAsync(key, load, cancellationToken);
 

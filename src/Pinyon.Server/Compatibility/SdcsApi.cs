@@ -73,7 +73,7 @@ internal sealed class SdcsApi(
 
     private async Task GetAsync(HttpContext context, CacheKey key)
     {
-        if (await group.GetAsync(key, context.RequestAborted) is { } entry)
+        if (await group.GetAsync(key, load: true, context.RequestAborted) is { } entry)
         {
             await using Stream? stream = entry.Stream;
             await WriteFieldAsync(context, key, entry);

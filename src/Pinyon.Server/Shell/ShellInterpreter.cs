@@ -87,7 +87,7 @@ internal sealed class ShellInterpreter(ServedGroupDirectory directory, MemberLis
 
     private async Task<string> GetAsync(CacheKey key, CancellationToken cancellationToken)
     {
-        if (await ServedGroup.GetAsync(key, cancellationToken) is not { } entry) return "(none)";
+        if (await ServedGroup.GetAsync(key, load: true, cancellationToken) is not { } entry) return "(none)";
         return entry.Length == 0 ? "(empty)" : await ShellText.FormatValueAsync(entry, cancellationToken);
     }
 

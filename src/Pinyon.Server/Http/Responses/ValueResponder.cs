@@ -30,7 +30,7 @@ internal sealed class ValueResponder(
     /// </summary>
     public async Task GetAsync(HttpContext context, ServedGroup group, CacheKey key)
     {
-        if (await group.GetAsync(key, context.RequestAborted) is not { } entry)
+        if (await group.GetAsync(key, load: true, context.RequestAborted) is not { } entry)
         {
             context.Response.Headers.CacheControl = "no-store";
             await HttpResponses.WriteErrorAsync(context, RequestError.NotFound($"{key} not exist"));

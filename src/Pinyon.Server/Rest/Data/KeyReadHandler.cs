@@ -34,7 +34,7 @@ internal sealed class KeyReadHandler(CollectionConverter collections, StreamingR
     {
         if (!IsPlainGet(request)) return GetWithOptionsAsync(request);
 
-        ValueTask<CacheEntry?> read = request.ServedGroup.GetAsync(request.Key, request.Aborted);
+        ValueTask<CacheEntry?> read = request.ServedGroup.GetAsync(request.Key, load: true, request.Aborted);
         return read.IsCompletedSuccessfully
             ? SendAsync(request.Context, read.Result)
             : WaitAndSendAsync(request.Context, read);
