@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using Pinyon.Entries;
 using Pinyon.Messages;
 using Pinyon.Operations;
@@ -7,12 +8,18 @@ using Pinyon.Views;
 
 namespace Pinyon.Transactions;
 
-/// <summary>Executes the procedures and transactions of one group on this node.</summary>
+/// <summary>
+/// Executes the procedures and transactions of one group on this node. It keeps this node's part of each distributed
+/// transaction, and ends abandoned parts.
+/// </summary>
 internal sealed class AtomicExecutor(
     ProcedureRunner runner, InvalidationWatermarks watermarks, ViewPublisher views, NodeContext node)
     : IAtomicExecutor, IDisposable
 {
-    private readonly ParticipantTable _participants = new(runner, views, node);
+    /// <summary>How long the first round of a clear waits for the transactions that are committing.</summary>
+    private static readonly TimeSpan ClearTimeout = TimeSpan.FromSeconds(2);
+
+    private readonly ConcurrentDictionary<ulong, TransactionParticipant> _participants = new();
 
     public ProcedureRunner Runner => runner;
 
@@ -22,7 +29,7 @@ internal sealed class AtomicExecutor(
         if (request.Operation is not PeerOperation.UpdateProcedure) return false;
         if (request.Items[0].Procedure!.Ticket is { } ticket)
         {
-            results = _participants.CallAsync(request, ticket, maxReplyBytes);
+            results = CallParticipantAsync(request, ticket, maxReplyBytes);
             return true;
         }
 
@@ -31,7 +38,24 @@ internal sealed class AtomicExecutor(
         return true;
     }
 
-    public ValueTask<OperationResults> ControlAsync(PeerRequest request) => _participants.ControlAsync(request);
+    public async ValueTask<OperationResults> ControlAsync(PeerRequest request)
+    {
+        var control = (TransactionControl)request.Items[0].Detail!;
+        PeerStatus status = PeerStatus.Conflict;
+        if (control.Action is TransactionAction.Renew)
+        {
+            bool isRenewed = _participants.GetValueOrDefault(control.Id)?.TryRenew(control.CallCount) is true;
+            if (isRenewed) status = PeerStatus.Executed;
+        }
+        else if (_participants.TryGetValue(control.Id, out TransactionParticipant? participant))
+        {
+            if (control.Action is TransactionAction.Commit) status = await participant.CommitAsync(control.CallCount);
+            else participant.Abort();
+            if (participant.Tick()) _participants.TryRemove(control.Id, out _);
+        }
+
+        return new(new PeerResult(status));
+    }
 
     public long EstimateReplyBytes(PeerRequest request) => runner.EstimateReplyBytes(request);
 
@@ -51,13 +75,81 @@ internal sealed class AtomicExecutor(
         if (item.Type is EntryType.Hash) runner.Table.OnHashImported?.Invoke(runner.GroupName, item.Key);
     }
 
-    public Task BeginClearAsync(ulong id) => _participants.BeginClearAsync(id);
+    /// <summary>
+    /// Lets a clear take effect between transactions: ends the open ones, and delays new ones until
+    /// <see cref="EndClear"/>. Every member does so from the clear's first round to its second, so a transaction
+    /// commits at all its owners either before or after the clear.
+    /// </summary>
+    public async Task BeginClearAsync(ulong id)
+    {
+        // The pause outlasts the first round at the slowest member, but ends if the sender has failed.
+        runner.TransactionLocks.Pause(id, views.OldViewTimeout + ClearTimeout);
+        await SealAllAsync().CompletesWithinAsync(ClearTimeout, node.TimeProvider, CancellationToken.None);
 
-    public void EndClear(ulong id) => _participants.EndClear(id);
+        async Task SealAllAsync()
+        {
+            Task[] ends = [.. _participants.Values.Select(static participant => participant.SealAsync())];
+            foreach (Task end in ends) await end;
+        }
+    }
 
-    public void Tick() => _participants.Tick();
+    public void EndClear(ulong id) => runner.TransactionLocks.Resume(id);
 
-    public void Dispose() => _participants.Dispose();
+    /// <summary>Aborts the transactions whose coordinators have stopped renewing their leases.</summary>
+    public void Tick()
+    {
+        if (_participants.IsEmpty) return;
+        foreach ((ulong id, TransactionParticipant participant) in _participants)
+        {
+            if (participant.Tick()) _participants.TryRemove(id, out _);
+        }
+    }
+
+    public void Dispose()
+    {
+        foreach (TransactionParticipant participant in _participants.Values) participant.Abort();
+    }
+
+    // Runs the calls of a request, which all belong to the same distributed transaction.
+    private async ValueTask<PeerResult[]> CallParticipantAsync(
+        PeerRequest request, TransactionTicket ticket, long maxReplyBytes)
+    {
+        if (request.Header.FallbackRank > 0) await FallbackWritePolicy.ProbePredecessorsAsync(views.Current, request);
+
+        // The redirects for a migrating slot would not end while this transaction delays the migration.
+        bool mustAbort = _participants.GetValueOrDefault(ticket.Id)?.DetectLostSlot() is true;
+        if (mustAbort) return ParticipantCall.AnswerAll(request, PeerStatus.Conflict);
+
+        var results = new PeerResult[request.Items.Length];
+        List<int> accepted = [];
+        for (int i = 0; i < results.Length; i++)
+        {
+            if (FindRefusal(request, request.Items[i]) is { } refusal) results[i] = refusal;
+            else accepted.Add(i);
+        }
+
+        if (accepted.Count == 0) return results;
+        TransactionParticipant participant =
+            _participants.GetOrAdd(ticket.Id, _ => new TransactionParticipant(CreateWorkspace(ticket), node));
+        PeerRequest calls = request with { Items = [.. accepted.Select(index => request.Items[index])] };
+        PeerResult[] answers = await participant.CallAsync(calls, ticket, maxReplyBytes);
+        for (int i = 0; i < answers.Length; i++) results[accepted[i]] = answers[i];
+        return results;
+    }
+
+    private TransactionWorkspace CreateWorkspace(TransactionTicket ticket) => ticket.Mode switch
+    {
+        TransactionMode.Optimistic => new OptimisticWorkspace(ticket, runner, views, node),
+        _ => new LockingWorkspace(ticket, runner, views, node),
+    };
+
+    private PeerResult? FindRefusal(PeerRequest request, in PeerItem item)
+    {
+        ClusterView view = views.Current;
+        if (FallbackWritePolicy.FindRefusal(view, request, item) is { } refusal) return refusal;
+        if (!view.IsServingAll(item.Procedure!.Keys)) return new PeerResult(PeerStatus.SeveralOwners);
+        return runner.Table.Find(item.Procedure.Name) is null ? new(PeerStatus.NoSuchProcedure) : null;
+    }
 
     private GroupProcedure? FindGroupProcedure(PeerRequest request) =>
         runner.SlotMapping.HasOneSlot && request.Items is [{ Procedure: { } call }]
