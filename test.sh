@@ -66,6 +66,9 @@ run_tests() {
     local arguments=($(select_tests "$1") $(awk -F '[ :]+' '/^ok / { print "-class- Pinyon." $4 }' "$log"))
     [[ -z $filter ]] || arguments+=(-method "*$filter*")
 
+    # Pinyon sizes its I/O threads and shards by the processor count. The stress tests need several of each.
+    [[ $project != Pinyon.Stress.Tests ]] || local -x DOTNET_PROCESSOR_COUNT=6
+
     # Write protection of generated code makes every JIT compilation remap memory, and tests are mostly cold code.
     # Without -preEnumerateTheories, xUnit would ignore the traits of a theory's rows.
     DOTNET_EnableWriteXorExecute=0 $priority dotnet "tests/$project/bin/Release/net10.0/$project.dll" \

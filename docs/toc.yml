@@ -154,6 +154,8 @@
       href: internals/resource-limits.md
     - name: The simulation
       href: internals/simulation.md
+    - name: Stress tests and assertions
+      href: internals/stress-tests.md
     - name: Design decisions
       href: internals/decisions/README.md
     - name: Release checklist

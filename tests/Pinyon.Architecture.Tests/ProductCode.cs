@@ -16,6 +16,7 @@ internal static class ProductCode
         global using System.Net.Http; global using System.Threading; global using System.Threading.Tasks;
         global using Pinyon.Advanced; global using Pinyon.Batching; global using Pinyon.Scheduling;
         global using Pinyon.Membership; global using Pinyon.Monitoring; global using Pinyon.Primitives;
+        global using Pinyon.Store.Checks;
         """;
 
     private const string CoreUsings = "global using Pinyon.Configuration; global using Pinyon.Context;";
@@ -32,6 +33,7 @@ internal static class ProductCode
     private const string Namespaces = """
         namespace Pinyon.Advanced { } namespace Pinyon.Batching { } namespace Pinyon.Scheduling { }
         namespace Pinyon.Membership { } namespace Pinyon.Monitoring { } namespace Pinyon.Primitives { }
+        namespace Pinyon.Store.Checks { }
         """;
 
     private static readonly Lazy<IReadOnlyDictionary<string, CSharpCompilation>> All = new(CompileAll);

@@ -88,6 +88,44 @@ public sealed class SharedFrameTests
     });
 
     [Fact]
+    public void An_exception_while_a_batch_is_appended_fails_only_its_caller() => Run(async () =>
+    {
+        CacheKey[] keys = [NextKey(), NextKey(), NextKey(), NextKey()];
+        foreach (CacheKey key in keys) await Callers[1].SetAsync(key, new CacheValue(key.Bytes));
+        var memory = new ThrowingMemory("bad", keys[2].Bytes.ToArray());
+        var bad = new CacheKey(memory.Memory);
+        memory.ThrowAt(1);
+
+        Task<CacheEntry?> earlier = Callers[0].GetAsync(keys[0]).AsTask();
+        Task failing = Callers[0].GetManyAsync([keys[1], bad]).AsTask();
+        Task<CacheEntry?> later = Callers[0].GetAsync(keys[3]).AsTask();
+
+        (await earlier)!.Value.Bytes.ToArray().ShouldBe(keys[0].Bytes.ToArray());
+        (await later)!.Value.Bytes.ToArray().ShouldBe(keys[3].Bytes.ToArray());
+        await EndAsync(failing);
+        failing.Exception!.InnerException.ShouldBeOfType<InjectedException>();
+    });
+
+    [Theory]
+    [InlineData(40_000)]
+    [InlineData(1_000_000)]
+    public void An_exception_while_a_value_is_sent_fails_only_its_caller_and_at_once(int length) => Run(async () =>
+    {
+        var memory = new ThrowingMemory("bad", new byte[length]);
+        Task<CacheEntry?> load = Callers[0].GetAsync(NextKey("slow")).AsTask();
+        await PassAsync(RoundTripMilliseconds);
+        memory.ThrowAt(1);
+
+        Task failing = Callers[0].SetAsync(NextKey(), new CacheValue(memory.Memory)).AsTask();
+        await PassAsync(10 * RoundTripMilliseconds);
+
+        failing.Exception.ShouldNotBeNull().InnerException.ShouldBeOfType<InjectedException>();
+        (await load).ShouldNotBeNull();
+        await PassAsync(5_000);
+        _nodes[0].Statistics.PeerErrors.ShouldBe(0);
+    });
+
+    [Fact]
     public void A_huge_value_does_not_delay_the_other_callers() => Run(async () =>
     {
         CacheKey huge = (await StoreAsync(1, length: 4 << 20))[0];

@@ -59,7 +59,7 @@ internal static class Simulation
         }
 
         await scenario.Settled(world, world.Keys);
-        if (Invariant.FirstViolation is { } bug) throw new RuleException("An invariant is violated.", bug);
+        if (Invariant.LastViolation is { } bug) throw new RuleException("An invariant is violated.", bug);
         world.CheckRequests();
         world.Bystanders.Check();
         world.Visit(scenario.Ended);

@@ -17,7 +17,7 @@ internal static class EntryLookups
 
     public static (EntryState State, PeerResult Result) Lookup(this KeyReader reader, CacheKey key)
     {
-        PeerResult result = reader.Read(new PeerItem(key), int.MaxValue, out EntryHeader entry);
+        PeerResult result = reader.Read(new PeerItem(key), int.MaxValue, LookupOptions.None, out EntryHeader entry);
         return (entry.State, result);
     }
 }

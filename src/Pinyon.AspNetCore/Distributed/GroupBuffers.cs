@@ -56,10 +56,10 @@ internal static class GroupBuffers
         else
         {
             int length = checked((int)bytes.Length);
-            byte[] joined = ArrayPool<byte>.Shared.Rent(length);
+            byte[] joined = BytePool.Shared.Rent(length);
             bytes.CopyTo(joined);
             await SetAsync(joined.AsMemory(0, length));
-            ArrayPool<byte>.Shared.Return(joined);
+            BytePool.Shared.Return(joined);
         }
 
         ValueTask SetAsync(ReadOnlyMemory<byte> all) => startVersion is { } version

@@ -15,7 +15,7 @@ internal sealed class FrameReader
     private const int MediumBufferSize = 128 << 10;
 
     private static readonly ArrayPool<byte> LargeBufferPool =
-        ArrayPool<byte>.Create(FrameHeader.MaxFrameSize, maxArraysPerBucket: 8);
+        Poison.Wrap(ArrayPool<byte>.Create(FrameHeader.MaxFrameSize, maxArraysPerBucket: 8));
 
     private readonly byte[] _smallBuffer = new byte[SmallBufferSize];
     private byte[] _bytes;
@@ -42,7 +42,7 @@ internal sealed class FrameReader
             }
             else if (_wasFull && _bytes == _smallBuffer)
             {
-                ReplaceBuffer(ArrayPool<byte>.Shared.Rent(MediumBufferSize));
+                ReplaceBuffer(BytePool.Shared.Rent(MediumBufferSize));
             }
             else if (_end == _bytes.Length)
             {
@@ -112,6 +112,6 @@ internal sealed class FrameReader
         if (next.Length > 0) previous.AsSpan(0, _end).CopyTo(next);
         _bytes = next;
         if (previous.Length > MediumBufferSize) LargeBufferPool.Return(previous);
-        else if (previous.Length > SmallBufferSize) ArrayPool<byte>.Shared.Return(previous);
+        else if (previous.Length > SmallBufferSize) BytePool.Shared.Return(previous);
     }
 }

@@ -309,6 +309,7 @@ internal sealed class FrameWriter(Action<Exception> onError, TimeProvider time) 
             _isSending = _queued.Length > 0 || _flow.CanSend;
             if (!_isSending) return null;
 
+            Invariant.Assert(_sending.Length == 0, "One thread at a time writes to a connection.");
             (_queued, _sending) = (_sending, _queued);
             ended = AddDataFrameLocked();
         }
@@ -328,8 +329,10 @@ internal sealed class FrameWriter(Action<Exception> onError, TimeProvider time) 
             _sending.TryAdd(id, FrameType.Data, (transfer, count), CopyData, MaxDataBytes);
             return transfer.UnsentBytes == 0 ? RemoveTransferLocked(id) : null;
         }
-        catch (Exception error) when (error is IOException or ObjectDisposedException)
+        catch (Exception error)
         {
+            // The value belongs to one caller or to the store, so its failure must not close the shared connection.
+            transfer.Error = error;
             return RemoveTransferLocked(id);
         }
 

@@ -3,31 +3,31 @@ using Pinyon.Messages;
 
 namespace Pinyon.Peering.Connections;
 
-/// <summary>
-/// The awaitable state of a request that is waiting for its reply on a peer connection. Instances are pooled, and are
-/// reused after the caller has retrieved the result.
-/// </summary>
+/// <summary>The awaitable state of a request that is waiting for its reply on a peer connection.</summary>
 /// <remarks>
-/// The caller never resumes on the stack of the thread that has read the reply. It resumes on its own synchronization
-/// context, such as an <see cref="IoThread"/>, or else on the thread pool.
+/// Only the thread that has removed the request from <see cref="PendingRequests"/> may end it. The caller never resumes
+/// on that thread's stack. It resumes on its own synchronization context, such as an <see cref="IoThread"/>, or else on
+/// the thread pool.
 /// </remarks>
-internal sealed class PendingRequest(PendingRequests owner) : IValueTaskSource<PeerReply>, IThreadPoolWorkItem
+internal sealed class PendingRequest(PendingRequests owner, PeerRequest request)
+    : IValueTaskSource<PeerReply>, IThreadPoolWorkItem
 {
-    private readonly Lock _lock = new();
     private ManualResetValueTaskSourceCore<PeerReply> _core = new() { RunContinuationsAsynchronously = true };
     private CancellationTokenRegistration _cancellationRegistration;
 
-    /// <summary>The waiting caller, which the core could resume neither in a batch nor without allocating.</summary>
-    private (Action<object?> Continuation, object? State, SynchronizationContext? Context)? _caller;
+    /// <summary>The waiting caller, which the core could not resume in a <see cref="ContinuationBatch"/>.</summary>
+    private (Action<object?> Continuation, object? State, SynchronizationContext? Context) _caller;
+
+    /// <summary>Counts down when the request ends and when its caller begins to wait, in either order.</summary>
+    private int _eventsUntilResume = 2;
 
     /// <summary>The request ID, which the reply repeats so that it can be matched to this request.</summary>
     public uint Id { get; set; }
 
-    /// <summary>The request that was sent, or null while this instance is in the pool.</summary>
-    public PeerRequest? Request { get; set; }
+    public PeerRequest Request => request;
 
     /// <summary>The request's deadline, as a timestamp of the connection's <see cref="TimeProvider"/>.</summary>
-    public long DueTimestamp { get; set; }
+    public required long DueTimestamp { get; init; }
 
     public ValueTask<PeerReply> ReplyTask => new(this, _core.Version);
 
@@ -41,42 +41,23 @@ internal sealed class PendingRequest(PendingRequests owner) : IValueTaskSource<P
     /// <param name="exception">The rejection, or the reason why the reply is invalid.</param>
     public void Complete(PeerReply? reply, Exception? exception)
     {
-        if (exception is null)
-        {
-            owner.Observer?.OnReply(reply!);
-            Finish(reply, exception: null);
-        }
-        else
-        {
-            Fail(exception);
-        }
+        if (exception is null) owner.Observer?.OnReply(reply!);
+        End(reply, exception);
     }
 
     /// <summary>Fails a request that has got no response.</summary>
     public void Abandon(Exception exception)
     {
-        bool isCancelled = exception is OperationCanceledException && Request!.Operation.IsCancellable();
+        bool isCancelled = exception is OperationCanceledException && request.Operation.IsCancellable();
         owner.OnAbandoned?.Invoke(Id, isCancelled);
-        Fail(exception);
+        End(reply: null, exception);
     }
 
     PeerReply IValueTaskSource<PeerReply>.GetResult(short token)
     {
-        try
-        {
-            return _core.GetResult(token);
-        }
-        finally
-        {
-            // Dispose the cancellation registration before this instance returns to the pool. Disposing waits for a
-            // running cancellation callback, which could otherwise cancel the next request that reuses this instance.
-            _cancellationRegistration.Dispose();
-            _cancellationRegistration = default;
-            Request = null;
-            _caller = null;
-            _core.Reset();
-            owner.ReturnToPool(this);
-        }
+        Invariant.Assert(!IsPending, "A reply is awaited before it is read.");
+        _cancellationRegistration.Unregister();
+        return _core.GetResult(token);
     }
 
     ValueTaskSourceStatus IValueTaskSource<PeerReply>.GetStatus(short token) => _core.GetStatus(token);
@@ -91,38 +72,29 @@ internal sealed class PendingRequest(PendingRequests owner) : IValueTaskSource<P
             return;
         }
 
+        Invariant.Assert(_caller.Continuation is null, "One caller awaits a reply.");
         bool usesContext = flags.HasFlag(ValueTaskSourceOnCompletedFlags.UseSchedulingContext);
-        lock (_lock)
-        {
-            _caller = (continuation, state, usesContext ? SynchronizationContext.Current : null);
-            if (_core.GetStatus(token) is ValueTaskSourceStatus.Pending) return;
-        }
-
-        ResumeCaller();
+        _caller = (continuation, state, usesContext ? SynchronizationContext.Current : null);
+        CountDown();
     }
 
-    public void Execute() => _caller!.Value.Continuation(_caller.Value.State);
+    void IThreadPoolWorkItem.Execute() => _caller.Continuation(_caller.State);
 
-    private void Fail(Exception exception)
+    private bool IsPending => _core.GetStatus(_core.Version) is ValueTaskSourceStatus.Pending;
+
+    private void End(PeerReply? reply, Exception? exception)
     {
-        if (exception is PeerException peerException) owner.Observer?.OnFailure(peerException);
-        Finish(reply: null, exception);
+        Invariant.Assert(IsPending, "A request ends once.");
+        if (exception is PeerException failure) owner.Observer?.OnFailure(failure);
+        if (exception is null) _core.SetResult(reply!);
+        else _core.SetException(exception);
+        CountDown();
     }
 
-    private void Finish(PeerReply? reply, Exception? exception)
+    private void CountDown()
     {
-        lock (_lock)
-        {
-            bool hasCaller = _caller is not null;
-            if (exception is null) _core.SetResult(reply!);
-            else _core.SetException(exception);
-            if (!hasCaller) return;
-        }
-
-        ResumeCaller();
+        if (Interlocked.Decrement(ref _eventsUntilResume) == 0) IoThread.Resume(this, _caller.Context);
     }
-
-    private void ResumeCaller() => IoThread.Resume(this, _caller!.Value.Context);
 
     private void OnCancelled(CancellationToken cancellationToken) =>
         owner.TryFail(Id, new OperationCanceledException(cancellationToken));

@@ -23,8 +23,6 @@ internal sealed class PendingRequests(
     /// </summary>
     public const int MaxCount = 65_536;
 
-    private const int MaxPooled = 1024;
-
     /// <summary>
     /// The minimum interval between two scans for timed-out requests, however many different deadlines there are.
     /// </summary>
@@ -32,7 +30,6 @@ internal sealed class PendingRequests(
 
     private readonly Lock _lock = new();
     private readonly Dictionary<uint, PendingRequest> _pending = [];
-    private readonly Stack<PendingRequest> _pool = [];
     private ConnectionTimer? _timer;
     private long _sweepAt = long.MaxValue;
     private uint _lastId;
@@ -74,9 +71,7 @@ internal sealed class PendingRequests(
                 return false;
             }
 
-            pending = _pool.TryPop(out PendingRequest? pooled) ? pooled : new PendingRequest(this);
-            pending.Request = request;
-            pending.DueTimestamp = now + ToTimestampTicks(timeout);
+            pending = new PendingRequest(this, request) { DueTimestamp = now + ToTimestampTicks(timeout) };
 
             // Find an unused request ID, and skip the IDs of the requests that a shared frame can turn into.
             while (id == 0 || !_pending.TryAdd(id, pending))
@@ -99,7 +94,7 @@ internal sealed class PendingRequests(
         {
             if (!_pending.TryGetValue(id, out PendingRequest? pending)) return null;
             TimeSpan remaining = time.GetElapsedTime(time.GetTimestamp(), pending.DueTimestamp);
-            return (pending.Request!, remaining > TimeSpan.Zero ? remaining : TimeSpan.Zero);
+            return (pending.Request, remaining > TimeSpan.Zero ? remaining : TimeSpan.Zero);
         }
     }
 
@@ -133,17 +128,6 @@ internal sealed class PendingRequests(
         foreach (PendingRequest pending in remaining)
         {
             pending.Abandon(exception);
-        }
-    }
-
-    internal void ReturnToPool(PendingRequest pending)
-    {
-        lock (_lock)
-        {
-            if (_pool.Count < MaxPooled)
-            {
-                _pool.Push(pending);
-            }
         }
     }
 

@@ -64,9 +64,18 @@ internal sealed class Requester
         }
 
         pending.RegisterCancellation(cancellationToken);
-        bool isSmall = MayFitInFrame(request)
-            && _writer.TryAdd(pending.Id, FrameType.Request, request, RequestCodec.Write, FrameHeader.MaxSmallLength);
-        ValueTask<PeerReply> reply = isSmall ? pending.ReplyTask : UploadAsync(pending, request);
+        OutgoingTransfer? upload = null;
+        try
+        {
+            if (!TryQueueInOneFrame(pending.Id, request)) upload = OutgoingTransfer.Create(request);
+        }
+        catch (Exception error)
+        {
+            // Nothing has been sent. A request that stayed pending would time out, and be blamed on the member.
+            _pending.TryFail(pending.Id, error);
+        }
+
+        ValueTask<PeerReply> reply = upload is null ? pending.ReplyTask : UploadAsync(pending, upload);
 
         // If the caller is synchronous, send the queued frames now. The writer may have delayed them to batch them with
         // this thread's later frames, but this thread is about to block until the reply arrives. Also send pings and
@@ -90,7 +99,7 @@ internal sealed class Requester
         {
             // Copy the message, because the decoded results are slices of it and the receive buffer is reused.
             ProtocolError error = ReplyCodec.Read(message.ToArray(), out PeerReply? reply);
-            pending.Complete(reply, Validate(pending.Request!, reply, error));
+            pending.Complete(reply, Validate(pending.Request, reply, error));
         }
     }
 
@@ -132,7 +141,7 @@ internal sealed class Requester
         _pending.Close(reason);
     }
 
-    private static bool MayFitInFrame(PeerRequest request)
+    private bool TryQueueInOneFrame(uint id, PeerRequest request)
     {
         long bytes = 0;
         foreach (ref readonly PeerItem item in request.Items.AsSpan())
@@ -141,17 +150,19 @@ internal sealed class Requester
             if (item.Stream is { Length: > 0 } || bytes > FrameHeader.MaxSmallLength) return false;
         }
 
-        return true;
+        return _writer.TryAdd(id, FrameType.Request, request, RequestCodec.Write, FrameHeader.MaxSmallLength);
     }
 
     // Sends a large request and waits for its reply. The caller's values are not read after this method has returned.
-    private async ValueTask<PeerReply> UploadAsync(PendingRequest pending, PeerRequest request)
+    private async ValueTask<PeerReply> UploadAsync(PendingRequest pending, OutgoingTransfer transfer)
     {
         uint id = pending.Id;
-        var transfer = OutgoingTransfer.Create(request);
+        PeerRequest request = pending.Request;
         long startedAt = _options.Time.GetTimestamp();
         TimeSpan uploadTime = default;
         transfer.OnProgress = () => uploadTime = _options.Time.GetElapsedTime(startedAt);
+        transfer.OnFailed = error => _pending.TryFail(
+            id, request.Items[0].Stream is null ? error : CreateException(PeerFailure.Busy, error.Message));
         bool isCollection = request.Items is [{ Type: not EntryType.String }];
         int maxLength = _options.Limits.GetMaxMessageBytes(isStreamed: isCollection);
         if (transfer.MessageLength > maxLength)

@@ -1,5 +1,3 @@
-using System.Buffers;
-
 namespace Pinyon.Peering.Transfers;
 
 /// <summary>A first-in, first-out queue of bytes in pooled chunks. Not thread-safe.</summary>
@@ -16,7 +14,7 @@ internal sealed class ChunkQueue(int chunkSize)
         {
             if (_free.IsEmpty)
             {
-                byte[] chunk = ArrayPool<byte>.Shared.Rent(chunkSize);
+                byte[] chunk = BytePool.Shared.Rent(chunkSize);
                 _chunks.Enqueue(chunk);
                 _free = chunk;
             }
@@ -40,7 +38,7 @@ internal sealed class ChunkQueue(int chunkSize)
             _readOffset += count;
             if (count < first.Length) continue;
 
-            ArrayPool<byte>.Shared.Return(_chunks.Dequeue());
+            BytePool.Shared.Return(_chunks.Dequeue());
             _readOffset = 0;
         }
     }
@@ -48,6 +46,6 @@ internal sealed class ChunkQueue(int chunkSize)
     /// <summary>Returns all chunks to the pool. The queue must not be used afterwards.</summary>
     public void Release()
     {
-        while (_chunks.TryDequeue(out byte[]? chunk)) ArrayPool<byte>.Shared.Return(chunk);
+        while (_chunks.TryDequeue(out byte[]? chunk)) BytePool.Shared.Return(chunk);
     }
 }

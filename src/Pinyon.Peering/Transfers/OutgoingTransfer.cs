@@ -48,6 +48,12 @@ internal sealed class OutgoingTransfer
     /// <summary>Called after each data frame, under the lock of the connection's writer.</summary>
     public Action? OnProgress { get; set; }
 
+    /// <summary>The exception with which reading a value has failed, or null.</summary>
+    public Exception? Error { get; set; }
+
+    /// <summary>Called by <see cref="End"/> with the <see cref="Error"/>, if there is one.</summary>
+    public Action<Exception>? OnFailed { get; set; }
+
     /// <summary>Completes when the values are no longer read, because they were sent or the transfer failed.</summary>
     public Task Ended => _ended.Task;
 
@@ -77,7 +83,11 @@ internal sealed class OutgoingTransfer
     }
 
     /// <summary>Completes <see cref="Ended"/>. The caller must hold no lock.</summary>
-    public void End() => _ended.TrySetResult();
+    public void End()
+    {
+        if (Error is { } error) OnFailed?.Invoke(error);
+        _ended.TrySetResult();
+    }
 
     private int Read(Memory<byte> destination)
     {
@@ -85,7 +95,8 @@ internal sealed class OutgoingTransfer
         {
             ValueTask<int> read = _stream!.ReadAsync(destination);
             int bytes = read.IsCompleted ? read.Result : 0;
-            return bytes > 0 ? bytes : throw new InvalidOperationException("Only an unread local value can be sent.");
+            Invariant.Assert(bytes > 0, "Only an unread value in the local store is sent as a stream.");
+            return bytes;
         }
 
         int count = Math.Min(_current.Length, destination.Length);

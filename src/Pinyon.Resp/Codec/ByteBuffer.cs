@@ -31,9 +31,10 @@ internal sealed class ByteBuffer(MemoryBudget? budget, int maxOverdraftBytes = 0
     private const int MaxMediumArrays = 16;
 
     /// <summary>The pool for arrays of which the shared pool would retain too many for a small heap.</summary>
-    private static readonly ArrayPool<byte> MediumPool = ArrayPool<byte>.Create(MaxMediumBytes, MaxMediumArrays);
+    private static readonly ArrayPool<byte> MediumPool =
+        Poison.Wrap(ArrayPool<byte>.Create(MaxMediumBytes, MaxMediumArrays));
 
-    private static readonly WeakArrayPool LargePool = new();
+    private static readonly ArrayPool<byte> LargePool = Poison.Wrap(new WeakArrayPool());
 
     private byte[] _array = [];
     private int _capacity;
@@ -72,7 +73,16 @@ internal sealed class ByteBuffer(MemoryBudget? budget, int maxOverdraftBytes = 0
 
     public void Consume(int count) => _start += count;
 
-    public void Truncate(int length) => _end = _start + Math.Min(length, Length);
+    /// <summary>Removes the bytes after the first <paramref name="length"/>.</summary>
+    public void Truncate(int length)
+    {
+        _end = _start + Math.Min(length, Length);
+        if (!IsReferenced) return;
+
+        // Later appends would overwrite the bytes that other code refers to.
+        Invariant.Assert(Length == 0, "A buffer whose bytes are referenced is truncated only as a whole.");
+        Clear();
+    }
 
     /// <summary>Makes <see cref="FreeSpan"/> at least <paramref name="bytes"/> long, if the budget allows.</summary>
     /// <param name="bytes">The required free space.</param>
@@ -163,7 +173,7 @@ internal sealed class ByteBuffer(MemoryBudget? budget, int maxOverdraftBytes = 0
     {
         > MaxMediumBytes => LargePool,
         > MaxSharedPoolBytes => MediumPool,
-        _ => ArrayPool<byte>.Shared,
+        _ => BytePool.Shared,
     };
 
     private static byte[] Rent(int capacity)

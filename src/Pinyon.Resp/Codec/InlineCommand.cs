@@ -1,4 +1,3 @@
-using System.Buffers;
 using System.Globalization;
 
 namespace Pinyon.Resp.Codec;
@@ -15,7 +14,7 @@ internal static class InlineCommand
     public static bool TryEncode(ReadOnlySpan<byte> line, RespWriter array)
     {
         using var words = new RespWriter();
-        byte[] word = ArrayPool<byte>.Shared.Rent(line.Length);
+        byte[] word = BytePool.Shared.Rent(line.Length);
         try
         {
             int count = 0;
@@ -32,7 +31,7 @@ internal static class InlineCommand
         }
         finally
         {
-            ArrayPool<byte>.Shared.Return(word);
+            BytePool.Shared.Return(word);
         }
     }
 

@@ -26,6 +26,7 @@ internal sealed class ConnectionSignal : IValueTaskSource
     /// <summary>Waits until the signal is set. Completes at once if it was set since the last wait.</summary>
     public ValueTask WaitAsync()
     {
+        Invariant.Assert(_state is not State.Waiting, "One loop runs a connection.");
         _source.Reset();
         if (Interlocked.CompareExchange(ref _state, State.Waiting, State.Running) is State.Running)
         {

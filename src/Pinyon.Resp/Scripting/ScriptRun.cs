@@ -46,6 +46,7 @@ internal sealed class ScriptRun : IDisposable
     {
         bool isBrief = store is not null;
         Buffers buffers = isBrief ? _briefBuffers ??= new(SmallBuffers) : new(engine.Server.Buffers);
+        Invariant.Assert(buffers.Command.Length + buffers.Reply.Length == 0, "One run at a time uses the buffers.");
         _engine = engine;
         _call = call;
         _store = store;

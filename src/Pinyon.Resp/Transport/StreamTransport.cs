@@ -1,4 +1,3 @@
-using System.Buffers;
 using System.Net;
 using System.Net.Security;
 using System.Net.Sockets;
@@ -75,7 +74,7 @@ internal sealed class StreamTransport : IConnectionTransport
         _readOffset += count;
         if (_readOffset < available) return count;
 
-        ArrayPool<byte>.Shared.Return(_readBuffer);
+        BytePool.Shared.Return(_readBuffer);
         _readBuffer = [];
         _readOffset = 0;
         _readResult = InProgress;
@@ -89,7 +88,7 @@ internal sealed class StreamTransport : IConnectionTransport
         if (!_isWriteStarted)
         {
             int count = Math.Min(bytes.Length, BufferBytes);
-            byte[] buffer = ArrayPool<byte>.Shared.Rent(count);
+            byte[] buffer = BytePool.Shared.Rent(count);
             bytes[..count].CopyTo(buffer);
             _writeResult = InProgress;
             _ = WriteAsync(buffer, count);
@@ -116,7 +115,7 @@ internal sealed class StreamTransport : IConnectionTransport
         {
             if (!_isEstablished) await AuthenticateAsync();
             _ = await _stream.ReadAsync(Memory<byte>.Empty);
-            _readBuffer = ArrayPool<byte>.Shared.Rent(BufferBytes);
+            _readBuffer = BytePool.Shared.Rent(BufferBytes);
             received = await _stream.ReadAsync(_readBuffer.AsMemory());
         }
         catch (AuthenticationException exception)
@@ -158,7 +157,7 @@ internal sealed class StreamTransport : IConnectionTransport
             result = IConnectionTransport.Ended;
         }
 
-        ArrayPool<byte>.Shared.Return(buffer);
+        BytePool.Shared.Return(buffer);
         _writeResult = result;
         if (hasWaited) _signal?.SetAndRun();
     }

@@ -21,5 +21,9 @@ internal sealed class ByteQuota(long maxBytes)
     /// <summary>Acquires bytes even beyond the limit.</summary>
     public void Acquire(long bytes) => Interlocked.Add(ref _acquiredBytes, bytes);
 
-    public void Release(long bytes) => Interlocked.Add(ref _acquiredBytes, -bytes);
+    public void Release(long bytes)
+    {
+        long acquired = Interlocked.Add(ref _acquiredBytes, -bytes);
+        Invariant.Assert(acquired >= 0, "Only acquired bytes are released.");
+    }
 }

@@ -1,4 +1,3 @@
-using System.Buffers;
 using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
 using System.Runtime.Intrinsics;
@@ -233,15 +232,13 @@ internal sealed unsafe class EntryMemory(VirtualMemoryRange memory, SizeClasses 
         Unsafe.WriteUnaligned(section + 8, idle);
     }
 
-    // Hashes a key that spans several memory segments by copying it to a temporary buffer first. The copy is cheap
-    // compared with hashing such a long key.
+    // Hashes a key that spans several memory segments by copying its at most 64 KB to the stack. The index calls this
+    // method in the middle of a change, where renting an array could fail.
     private ulong ComputeSegmentedKeyHash(uint entry, in EntryShape shape)
     {
-        byte[] key = ArrayPool<byte>.Shared.Rent(shape.KeyLength);
-        _ = new PayloadReader(this, entry, in shape).TryCopyTo(key.AsSpan(0, shape.KeyLength));
-        ulong hash = KeyHash.Compute(key.AsSpan(0, shape.KeyLength));
-        ArrayPool<byte>.Shared.Return(key);
-        return hash;
+        Span<byte> key = stackalloc byte[shape.KeyLength];
+        _ = new PayloadReader(this, entry, in shape).TryCopyTo(key);
+        return KeyHash.Compute(key);
     }
 
     /// <summary>Copies the eviction policy's queue links and header bits from one entry to another.</summary>

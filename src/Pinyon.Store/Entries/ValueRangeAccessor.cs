@@ -21,8 +21,6 @@ internal sealed class ValueRangeAccessor(EntryMemory entries)
     private const int WordBytes = sizeof(ulong);
     private const int ChunkBytes = 1024;
 
-    private static readonly byte[] Zeros = new byte[ChunkBytes];
-
     // The key is the entry's first segment, because compaction can move the main block.
     private readonly Dictionary<uint, uint[]> _summaries = [];
 
@@ -32,6 +30,9 @@ internal sealed class ValueRangeAccessor(EntryMemory entries)
     /// <summary>Copies the bytes of a value from <paramref name="start"/> until the target is full.</summary>
     public bool TryRead(uint entry, in EntryShape shape, int start, Span<byte> target) =>
         Seek(entry, in shape, start).TryCopyTo(target);
+
+    /// <summary>Allocates in advance what <see cref="Write"/> and <see cref="ClearEnd"/> need for a value.</summary>
+    public void PrepareWrite(uint entry, in EntryShape shape) => _ = GetSummary(entry, in shape);
 
     /// <summary>Overwrites a range within a value. The caller must signal the write to lock-free readers.</summary>
     public void Write(uint entry, in EntryShape shape, int start, scoped ReadOnlySpan<byte> bytes)
@@ -47,11 +48,8 @@ internal sealed class ValueRangeAccessor(EntryMemory entries)
     {
         int start = shape.ValueLength - count;
         PayloadReader value = Seek(entry, in shape, start);
-        for (int rest = count; rest > 0; rest -= ChunkBytes)
-        {
-            value.Overwrite(Zeros.AsSpan(0, Math.Min(rest, ChunkBytes)));
-        }
-
+        ReadOnlySpan<byte> zeros = stackalloc byte[ChunkBytes];
+        for (int rest = count; rest > 0; rest -= ChunkBytes) value.Overwrite(zeros[..Math.Min(rest, ChunkBytes)]);
         if (!_checksums.TryGetValue(entry, out ulong checksum)) return;
 
         int firstNewWord = (start + WordBytes - 1) / WordBytes * WordBytes;

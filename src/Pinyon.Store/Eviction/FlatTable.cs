@@ -23,6 +23,9 @@ internal sealed class FlatTable<TValue>
     private int _growThreshold;
     private int _count;
 
+    /// <summary>Whether the table was refused memory. Each attempt then costs a full garbage collection.</summary>
+    private bool _lacksMemory;
+
     /// <summary>Creates a table that can hold <paramref name="expectedCount"/> items without growing.</summary>
     public FlatTable(long expectedCount)
     {
@@ -59,6 +62,7 @@ internal sealed class FlatTable<TValue>
         return key != 0;
     }
 
+    /// <summary>Sets a key's value. A new key is ignored if the table is full and has no memory to grow.</summary>
     public void Set(uint key, TValue value)
     {
         int index = Find(key);
@@ -66,7 +70,7 @@ internal sealed class FlatTable<TValue>
         {
             if (_count >= _growThreshold)
             {
-                Rehash(_keys.Length + _keys.Length / 4L);
+                if (_lacksMemory || !TryRehash(_keys.Length + _keys.Length / 4L)) return;
                 index = Find(key);
             }
 
@@ -98,10 +102,12 @@ internal sealed class FlatTable<TValue>
     }
 
     /// <summary>Shrinks the table if half of it would suffice, but not below its initial capacity.</summary>
+    /// <remarks>A table that was refused memory may try to grow again afterwards.</remarks>
     public void TrimExcess()
     {
+        _lacksMemory = false;
         long size = Math.Max(_count + _count / 4L, _initialCapacity);
-        if (size <= _keys.Length / 2) Rehash(size);
+        if (size <= _keys.Length / 2) TryRehash(size);
     }
 
     private int GetHomeIndex(uint key) => (int)((ulong)(key * HashMultiplier) * (uint)_keys.Length >> 32);
@@ -117,11 +123,21 @@ internal sealed class FlatTable<TValue>
         return index;
     }
 
-    private void Rehash(long size)
+    // An eviction policy resizes its tables in the middle of a write, which an exception would leave half done.
+    private bool TryRehash(long size)
     {
         uint[] keys = _keys;
         TValue[] values = _values;
-        Allocate(size);
+        try
+        {
+            Allocate(size);
+        }
+        catch (OutOfMemoryException)
+        {
+            _lacksMemory = true;
+            return false;
+        }
+
         for (int i = 0; i < keys.Length; i++)
         {
             if (keys[i] == 0) continue;
@@ -129,14 +145,17 @@ internal sealed class FlatTable<TValue>
             _keys[index] = keys[i];
             _values[index] = values[i];
         }
+
+        return true;
     }
 
     [MemberNotNull(nameof(_keys), nameof(_values))]
     private void Allocate(long size)
     {
         size = Math.Clamp(size, MinCapacity, MaxCapacity);
-        _keys = new uint[size];
+        uint[] keys = new uint[size];
         _values = new TValue[size];
+        _keys = keys;
         _growThreshold = (int)(size * 7 / 8);
     }
 }

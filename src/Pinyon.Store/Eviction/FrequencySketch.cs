@@ -90,7 +90,16 @@ internal sealed unsafe class FrequencySketch
 
     private void Resize(uint blockCount)
     {
-        VirtualMemoryRange memory = Allocate(blockCount);
+        VirtualMemoryRange memory;
+        try
+        {
+            memory = Allocate(blockCount);
+        }
+        catch (Exception error) when (error is OutOfMemoryException or IOException)
+        {
+            return; // The sketch works at any size, while an exception would leave the policy's write half done.
+        }
+
         ulong* words = (ulong*)memory.Start;
         for (uint block = 0; block < blockCount; block++)
         {

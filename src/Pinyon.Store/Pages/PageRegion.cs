@@ -58,18 +58,23 @@ internal sealed class PageRegion
     /// Rents an unused memory page to a shard, and returns the page's number. A page is always available, provided that
     /// no shard exceeds its page limit.
     /// </summary>
-    public int Rent()
+    /// <param name="owner">The shard's ID. It must be above 0, because free pages have the owner 0.</param>
+    public int Rent(short owner)
     {
         lock (_lock)
         {
             if (_firstFreePage == 0)
             {
+                Invariant.Assert(_nextUnusedPage < States.Length, "The page limits of the shards fit in their region.");
                 Memory.Commit((_nextUnusedPage + 1L) * PageBytes + GuardBytes);
+                States[_nextUnusedPage].Owner = owner;
                 return _nextUnusedPage++;
             }
 
             int pageNumber = _firstFreePage;
+            Invariant.Assert(States[pageNumber].Owner == 0, "A free page has no owner.");
             _firstFreePage = States[pageNumber].Next;
+            States[pageNumber].Owner = owner;
             return pageNumber;
         }
     }
@@ -79,6 +84,7 @@ internal sealed class PageRegion
     /// </summary>
     public void Return(int pageNumber)
     {
+        Invariant.Assert(States[pageNumber].Owner != 0, "A page is returned once.");
         Memory.Decommit((long)pageNumber * PageBytes, PageBytes);
         lock (_lock)
         {
@@ -88,7 +94,6 @@ internal sealed class PageRegion
     }
 
     /// <summary>Returns all pages of a shard that no longer accesses them.</summary>
-    /// <param name="owner">The shard's ID. It must be above 0, because free pages have the owner 0.</param>
     public void ReturnAll(short owner)
     {
         for (int pageNumber = TouchedPages; pageNumber > 0; pageNumber--)

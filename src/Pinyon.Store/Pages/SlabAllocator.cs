@@ -77,7 +77,7 @@ internal sealed unsafe class SlabAllocator(PageSource source, SizeClasses classe
 
     public int GetPageCount(int sizeClass) => _classes[sizeClass].PageCount;
 
-    public int GetSizeClass(uint block) => _pages[GetPageNumber(block)].SizeClass;
+    public int GetSizeClass(uint block) => GetPage(GetPageNumber(block)).SizeClass;
 
     /// <summary>
     /// Lowers the allocator's page limit by <paramref name="pages"/>, so that another data structure can use that part
@@ -106,7 +106,8 @@ internal sealed unsafe class SlabAllocator(PageSource source, SizeClasses classe
         ref SizeClassState state = ref _classes[sizeClass];
         int pageNumber = state.FirstPage;
         if (pageNumber == 0) pageNumber = AddPage(sizeClass);
-        ref PageState page = ref _pages[pageNumber];
+        ref PageState page = ref GetPage(pageNumber);
+        Invariant.Assert(page.SizeClass == sizeClass, "A size class lists only its own pages.");
         uint block = page.FirstFreeBlock;
         if (block != 0) page.FirstFreeBlock = FreeListLink(block);
         else block = GetBlock(pageNumber, page.InitializedBlocks++, classes.GetBlockBytes(sizeClass));
@@ -121,7 +122,9 @@ internal sealed unsafe class SlabAllocator(PageSource source, SizeClasses classe
     public void Free(uint block)
     {
         int pageNumber = GetPageNumber(block);
-        ref PageState page = ref _pages[pageNumber];
+        ref PageState page = ref GetPage(pageNumber);
+        Invariant.Assert(page.UsedBlocks > 0 && page.FirstFreeBlock != block, "Only an allocated block is freed.");
+        if (Poison.IsEnabled) Poison.Free(GetBytesAfterLink(block, page.SizeClass));
         FreeListLink(block) = page.FirstFreeBlock;
         page.FirstFreeBlock = block;
         page.UsedBlocks--;
@@ -136,7 +139,8 @@ internal sealed unsafe class SlabAllocator(PageSource source, SizeClasses classe
     /// </summary>
     public void AdjustPinCount(uint block, short delta)
     {
-        ref PageState page = ref _pages[GetPageNumber(block)];
+        ref PageState page = ref GetPage(GetPageNumber(block));
+        Invariant.Assert(page.PinCount + delta >= 0, "Only a pinned block is unpinned.");
         if (page.PinCount == 0) PinnedPages++;
         page.PinCount += delta;
         if (page.PinCount == 0) PinnedPages--;
@@ -156,14 +160,15 @@ internal sealed unsafe class SlabAllocator(PageSource source, SizeClasses classe
     public int BeginCompaction(int sizeClass, Span<uint> used)
     {
         const int MaxPagesExamined = 64;
+        Invariant.Assert(_compactingPage == 0, "A compaction empties its page before the next one begins.");
         int best = 0;
         int remaining = MaxPagesExamined;
         for (int page = _classes[sizeClass].LastPage;
             page != 0 && remaining > 0;
-            page = _pages[page].Previous, remaining--)
+            page = GetPage(page).Previous, remaining--)
         {
-            if (_pages[page].PinCount > 0) continue;
-            if (best == 0 || _pages[page].UsedBlocks < _pages[best].UsedBlocks) best = page;
+            if (GetPage(page).PinCount > 0) continue;
+            if (best == 0 || GetPage(page).UsedBlocks < GetPage(best).UsedBlocks) best = page;
         }
 
         _compactingPage = best;
@@ -177,7 +182,7 @@ internal sealed unsafe class SlabAllocator(PageSource source, SizeClasses classe
     /// </summary>
     public int CopyUsedBlocks(int pageNumber, Span<uint> used)
     {
-        ref PageState page = ref _pages[pageNumber];
+        ref PageState page = ref GetPage(pageNumber);
         int blockBytes = classes.GetBlockBytes(page.SizeClass);
         Span<ulong> free = stackalloc ulong[(page.InitializedBlocks + 63) / 64];
         free.Clear();
@@ -237,12 +242,23 @@ internal sealed unsafe class SlabAllocator(PageSource source, SizeClasses classe
         if (inUse + WarmPages > _maxPages) errors.Add($"{inUse + WarmPages} used and warm pages exceed {_maxPages}");
     }
 
+    private ref PageState GetPage(int pageNumber)
+    {
+        ref PageState page = ref _pages[pageNumber];
+        Invariant.Assert(page.Owner == source.Owner, "A shard owns each page that it touches.");
+        return ref page;
+    }
+
     private int GetPageNumber(uint block) => (int)((nuint)block >> (_pageShift - PageRegion.UnitBits));
 
     private uint GetBlock(int page, int index, int blockBytes) =>
         (uint)((((long)page << _pageShift) + (long)index * blockBytes) >> PageRegion.UnitBits);
 
     private ref uint FreeListLink(uint block) => ref *(uint*)(_origin + ((nuint)block << PageRegion.UnitBits));
+
+    private Span<byte> GetBytesAfterLink(uint block, int sizeClass) => new(
+        _origin + ((nuint)block << PageRegion.UnitBits) + sizeof(uint),
+        classes.GetBlockBytes(sizeClass) - sizeof(uint));
 
     /// <summary>
     /// Returns the size class whose compaction would free the most pages, judged by its number of free blocks. The size
@@ -283,8 +299,8 @@ internal sealed unsafe class SlabAllocator(PageSource source, SizeClasses classe
     private int AddPage(int sizeClass)
     {
         if (AvailablePages <= 0) throw new InvalidOperationException("The allocator has no free page left.");
-        int pageNumber = WarmPages > 0 ? PopWarm() : source.Region.Rent();
-        _pages[pageNumber] = new PageState { Owner = source.Owner, SizeClass = (short)sizeClass };
+        int pageNumber = WarmPages > 0 ? PopWarm() : source.Region.Rent(source.Owner);
+        GetPage(pageNumber) = new PageState { Owner = source.Owner, SizeClass = (short)sizeClass };
         PagesInUse++;
         _classes[sizeClass].PageCount++;
         AdjustFreeBlocks(sizeClass, classes.GetBlocksPerPage(sizeClass));
@@ -297,7 +313,8 @@ internal sealed unsafe class SlabAllocator(PageSource source, SizeClasses classe
     private void RemovePage(int pageNumber)
     {
         if (pageNumber == _compactingPage) _compactingPage = 0;
-        ref PageState page = ref _pages[pageNumber];
+        ref PageState page = ref GetPage(pageNumber);
+        Invariant.Assert(page.PinCount == 0, "A pinned block is not freed.");
         int sizeClass = page.SizeClass;
         if (page.IsListed) UnlinkPage(pageNumber);
         AdjustFreeBlocks(sizeClass, -classes.GetBlocksPerPage(sizeClass));
@@ -317,32 +334,34 @@ internal sealed unsafe class SlabAllocator(PageSource source, SizeClasses classe
     private int PopWarm()
     {
         int pageNumber = _firstWarmPage;
-        _firstWarmPage = _pages[pageNumber].Next;
+        ref PageState page = ref GetPage(pageNumber);
+        Invariant.Assert(page.UsedBlocks == 0, "A warm page is empty.");
+        _firstWarmPage = page.Next;
         WarmPages--;
         return pageNumber;
     }
 
     private void LinkPage(int pageNumber)
     {
-        ref PageState page = ref _pages[pageNumber];
+        ref PageState page = ref GetPage(pageNumber);
         ref SizeClassState state = ref _classes[page.SizeClass];
         page.IsListed = true;
         page.Previous = 0;
         page.Next = state.FirstPage;
         if (state.FirstPage == 0) state.LastPage = pageNumber;
-        else _pages[state.FirstPage].Previous = pageNumber;
+        else GetPage(state.FirstPage).Previous = pageNumber;
         state.FirstPage = pageNumber;
     }
 
     private void UnlinkPage(int pageNumber)
     {
-        ref PageState page = ref _pages[pageNumber];
+        ref PageState page = ref GetPage(pageNumber);
         ref SizeClassState state = ref _classes[page.SizeClass];
         page.IsListed = false;
         if (page.Previous == 0) state.FirstPage = page.Next;
-        else _pages[page.Previous].Next = page.Next;
+        else GetPage(page.Previous).Next = page.Next;
         if (page.Next == 0) state.LastPage = page.Previous;
-        else _pages[page.Next].Previous = page.Previous;
+        else GetPage(page.Next).Previous = page.Previous;
     }
 }
 

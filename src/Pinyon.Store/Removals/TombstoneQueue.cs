@@ -1,4 +1,3 @@
-using System.Buffers;
 using Pinyon.Store.Budget;
 using Pinyon.Store.Entries;
 using Pinyon.Store.Eviction;
@@ -55,17 +54,9 @@ internal sealed unsafe class TombstoneQueue(EntryMemory entries, TombstoneWaterm
     public void RaiseWatermark(uint entry)
     {
         EntryShape shape = entries.ReadShape(entry);
-        byte[]? copy = null;
-        ReadOnlySpan<byte> key = new PayloadReader(entries, entry, in shape).ReadNext(shape.KeyLength);
-        if (key.Length < shape.KeyLength)
-        {
-            copy = ArrayPool<byte>.Shared.Rent(shape.KeyLength);
-            _ = new PayloadReader(entries, entry, in shape).TryCopyTo(copy.AsSpan(0, shape.KeyLength));
-            key = copy.AsSpan(0, shape.KeyLength);
-        }
-
+        Span<byte> key = stackalloc byte[shape.KeyLength];
+        _ = new PayloadReader(entries, entry, in shape).TryCopyTo(key);
         watermarks.Raise(watermarks.GetIndex(key), entries.Version(entry));
-        if (copy is not null) ArrayPool<byte>.Shared.Return(copy);
     }
 
     /// <summary>

@@ -1,4 +1,3 @@
-using System.Buffers;
 using Pinyon.Store.Budget;
 using Pinyon.Store.Entries;
 using Pinyon.Store.Eviction;
@@ -250,10 +249,18 @@ internal sealed unsafe class EntryRegistry : IDisposable
         _counters.Bytes += bytes - oldBytes;
         UnscheduleExpiration(entry);
         Memory.CopyPolicyState(entry, replacement);
-        _sequence.BeginWrite();
-        Index.Replace(entry, replacement, hash);
-        Held.Free(entry);
-        _sequence.EndWrite();
+        try
+        {
+            _sequence.BeginWrite();
+            Index.Replace(entry, replacement, hash);
+            Held.Free(entry);
+            _sequence.EndWrite();
+        }
+        catch (Exception error)
+        {
+            SequenceLock.StopProcess(error);
+        }
+
         ScheduleExpiration(replacement);
         Policy.Move(entry, replacement);
         if (bytes == oldBytes || CountsEntries) Policy.RecordHit(replacement, hash, now);
@@ -278,10 +285,10 @@ internal sealed unsafe class EntryRegistry : IDisposable
         if (isTombstone && reason is RemovalReason.Expired or RemovalReason.Evicted) Tombstones.RaiseWatermark(entry);
         if (isTombstone) Tombstones.Remove(entry);
         else Policy.Remove(entry, hash);
+        if (!isTombstone) CountRemoval(reason);
         bool isDropped = !isTombstone && reason is RemovalReason.Expired or RemovalReason.Evicted;
         if (isDropped) Drop(entry, hash, hasExpired: reason is RemovalReason.Expired);
         else UnlinkAndFree(entry, hash);
-        if (!isTombstone) CountRemoval(reason);
     }
 
     /// <summary>
@@ -295,8 +302,8 @@ internal sealed unsafe class EntryRegistry : IDisposable
         uint victim = Policy.Evict(now);
         if (victim == 0) return false;
         bool isExpired = Memory.GetExpirationOrNever(victim) <= now;
-        Drop(victim, Charges.GetVictimHash(victim), isExpired);
         CountRemoval(isExpired ? RemovalReason.Expired : RemovalReason.Evicted);
+        Drop(victim, Charges.GetVictimHash(victim), isExpired);
         return true;
     }
 
@@ -369,9 +376,16 @@ internal sealed unsafe class EntryRegistry : IDisposable
         // before another thread did. A later time needs no timer wheel update, because the wheel rechecks each entry
         // when it is due.
         if (expirationTime <= Memory.ExpirationTime(entry)) return;
-        _sequence.BeginWrite();
-        Memory.ExpirationTime(entry) = expirationTime;
-        _sequence.EndWrite();
+        try
+        {
+            _sequence.BeginWrite();
+            Memory.ExpirationTime(entry) = expirationTime;
+            _sequence.EndWrite();
+        }
+        catch (Exception error)
+        {
+            SequenceLock.StopProcess(error);
+        }
     }
 
     /// <summary>
@@ -428,9 +442,17 @@ internal sealed unsafe class EntryRegistry : IDisposable
 
     private void Insert(uint entry, ulong hash)
     {
-        _sequence.BeginWrite();
-        Index.Add(entry, hash);
-        _sequence.EndWrite();
+        try
+        {
+            _sequence.BeginWrite();
+            Index.Add(entry, hash);
+            _sequence.EndWrite();
+        }
+        catch (Exception error)
+        {
+            SequenceLock.StopProcess(error);
+        }
+
         ScheduleExpiration(entry);
         _counters.Bytes += Charges.GetBytes(entry);
     }
@@ -439,10 +461,17 @@ internal sealed unsafe class EntryRegistry : IDisposable
     {
         UnscheduleExpiration(entry);
         _counters.Bytes -= Charges.GetBytes(entry);
-        _sequence.BeginWrite();
-        Index.Remove(entry, hash);
-        Held.Free(entry);
-        _sequence.EndWrite();
+        try
+        {
+            _sequence.BeginWrite();
+            Index.Remove(entry, hash);
+            Held.Free(entry);
+            _sequence.EndWrite();
+        }
+        catch (Exception error)
+        {
+            SequenceLock.StopProcess(error);
+        }
     }
 
     // Unlinks an expired or evicted entry, and then reports it. In the opposite order, a lock-free reader could still
@@ -458,12 +487,10 @@ internal sealed unsafe class EntryRegistry : IDisposable
         EntryShape shape = Memory.ReadShape(entry);
         bool hasMarker = shape.Has(EntryLayout.MarkedBit) && shape.ValueLength > 0;
         int length = shape.KeyLength + (hasMarker ? 1 : 0);
-        byte[]? rented = length > EntryLayout.MaxCompactKeyLength ? ArrayPool<byte>.Shared.Rent(length) : null;
-        Span<byte> copy = rented ?? stackalloc byte[EntryLayout.MaxCompactKeyLength];
-        _ = new PayloadReader(Memory, entry, in shape).TryCopyTo(copy[..length]);
+        Span<byte> copy = stackalloc byte[length];
+        _ = new PayloadReader(Memory, entry, in shape).TryCopyTo(copy);
         UnlinkAndFree(entry, hash);
         handler(new EntryKey(copy[..shape.KeyLength], hash), hasExpired, hasMarker ? copy[shape.KeyLength] : default);
-        if (rented is not null) ArrayPool<byte>.Shared.Return(rented);
     }
 
     private void CountRemoval(RemovalReason reason)

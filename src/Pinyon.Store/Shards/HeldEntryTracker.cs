@@ -28,8 +28,7 @@ internal sealed class HeldEntryTracker(
     // Any pinned entry can become detached at any time, so every pinned entry counts against the quota, once,
     // regardless of its number of pins.
     private readonly HashSet<uint> _uncommitted = [];
-    private readonly Dictionary<uint, int> _pinCounts = [];
-    private readonly HashSet<uint> _detached = [];
+    private readonly Dictionary<uint, (int Count, bool IsDetached)> _pins = [];
 
     /// <summary>
     /// The size of the uncommitted entries and of removed entries that are still pinned, in bytes. These entries are
@@ -40,28 +39,33 @@ internal sealed class HeldEntryTracker(
     /// <summary>The total size of all uncommitted and pinned entries, in bytes.</summary>
     public long ImmovableBytes { get; private set; }
 
-    public bool IsEmpty => _uncommitted.Count == 0 && _pinCounts.Count == 0;
+    public bool IsEmpty => _uncommitted.Count == 0 && _pins.Count == 0;
 
     /// <summary>
     /// The entries that have memory but are not in the index: uncommitted entries, and removed entries that are still
     /// pinned. Intended for consistency checks.
     /// </summary>
-    public IEnumerable<uint> UnindexedEntries => _uncommitted.Concat(_detached);
+    public IEnumerable<uint> UnindexedEntries =>
+        _uncommitted.Concat(_pins.Where(static pin => pin.Value.IsDetached).Select(static pin => pin.Key));
 
-    public bool IsPinned(uint entry) => _pinCounts.Count > 0 && _pinCounts.ContainsKey(entry);
+    public bool IsPinned(uint entry) => _pins.Count > 0 && _pins.ContainsKey(entry);
 
     /// <summary>
     /// Reserves <paramref name="bytes"/> bytes of the memory quota for uncommitted entries (values that are still being
     /// written). Returns false if the shard's or the store's limit would be exceeded.
     /// </summary>
-    public bool TryAcquireUncommittedQuota(long bytes, bool ignoresQuota) =>
-        TryAcquire(shared.UncommittedQuota, bytes, ignoresQuota);
+    public bool TryAcquireUncommittedQuota(long bytes, bool ignoresQuota)
+    {
+        _uncommitted.EnsureCapacity(_uncommitted.Count + 1); // AddUncommitted must not fail.
+        return TryAcquire(shared.UncommittedQuota, bytes, ignoresQuota);
+    }
 
     public void ReleaseUncommittedQuota(long bytes) => Release(shared.UncommittedQuota, bytes);
 
     public void AddUncommitted(uint entry)
     {
-        _uncommitted.Add(entry);
+        bool isNew = _uncommitted.Add(entry);
+        Invariant.Assert(isNew, "An uncommitted entry has one writer.");
         UnindexedBytes += charge.GetBytes(entry);
         blocks.AdjustPinCount(entry, 1);
     }
@@ -71,7 +75,8 @@ internal sealed class HeldEntryTracker(
     /// </summary>
     public void RemoveUncommitted(uint entry)
     {
-        _uncommitted.Remove(entry);
+        bool wasUncommitted = _uncommitted.Remove(entry);
+        Invariant.Assert(wasUncommitted, "An entry is committed or discarded once.");
         int bytes = charge.GetBytes(entry);
         UnindexedBytes -= bytes;
         ReleaseUncommittedQuota(bytes);
@@ -84,39 +89,41 @@ internal sealed class HeldEntryTracker(
     /// <returns>False if pinning the entry would exceed the limit for pinned memory.</returns>
     public bool TryPin(uint entry, bool ignoresQuota)
     {
-        if (_pinCounts.TryGetValue(entry, out int pinCount))
+        if (_pins.TryGetValue(entry, out var pins))
         {
-            _pinCounts[entry] = pinCount + 1;
+            _pins[entry] = pins with { Count = pins.Count + 1 };
             return true;
         }
 
+        _pins.EnsureCapacity(_pins.Count + 1);
         if (!TryAcquire(shared.PinQuota, charge.GetBytes(entry), ignoresQuota)) return false;
-        _pinCounts.Add(entry, 1);
+        _pins.Add(entry, (Count: 1, IsDetached: false));
         blocks.AdjustPinCount(entry, 1);
         return true;
     }
 
     public void Unpin(uint entry)
     {
-        int pinCount = _pinCounts[entry] - 1;
-        if (pinCount > 0)
+        bool isPinned = _pins.TryGetValue(entry, out var pins);
+        Invariant.Assert(isPinned, "Each pin is released once.");
+        if (pins.Count > 1)
         {
-            _pinCounts[entry] = pinCount;
+            _pins[entry] = pins with { Count = pins.Count - 1 };
             return;
         }
 
-        _pinCounts.Remove(entry);
+        _pins.Remove(entry);
         int bytes = charge.GetBytes(entry);
         Release(shared.PinQuota, bytes);
         blocks.AdjustPinCount(entry, -1);
-        if (!_detached.Remove(entry)) return;
+        if (!pins.IsDetached) return;
         UnindexedBytes -= bytes;
         blocks.Free(entry);
     }
 
     /// <summary>
     /// Frees the blocks of an entry that was removed from the index. If the entry is pinned, defers freeing until the
-    /// last pin is released.
+    /// last pin is released. Allocates nothing, because it runs within a write of the sequence lock.
     /// </summary>
     public void Free(uint entry)
     {
@@ -126,7 +133,8 @@ internal sealed class HeldEntryTracker(
             return;
         }
 
-        _detached.Add(entry);
+        Invariant.Assert(!_pins[entry].IsDetached, "A pinned entry leaves the index once.");
+        _pins[entry] = _pins[entry] with { IsDetached = true };
         UnindexedBytes += charge.GetBytes(entry);
     }
 

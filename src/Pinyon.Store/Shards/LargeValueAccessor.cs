@@ -51,9 +51,17 @@ internal sealed class LargeValueAccessor(
             if (isUnevictableCopy) writer.RequestPagesForCopy(key.Bytes.Length + length);
             BeginWriteStatus status = writer.AllocateUncommitted(key, (int)length, now, ignoresQuota, out uint entry);
             if (status is not BeginWriteStatus.Started) return status;
-            uncommitted =
-                new UncommittedEntry(this, key, entry, SegmentMemory.GetSegments(registry.Memory, entry), length);
-            return BeginWriteStatus.Started;
+            try
+            {
+                SegmentMemory[] segments = SegmentMemory.GetSegments(registry.Memory, entry);
+                uncommitted = new UncommittedEntry(this, key, entry, segments, length);
+                return BeginWriteStatus.Started;
+            }
+            catch
+            {
+                writer.DiscardUncommitted(entry);
+                throw;
+            }
         }
     }
 
@@ -111,12 +119,20 @@ internal sealed class LargeValueAccessor(
         {
             uint entry = registry.FindLive(key, now);
             if (entry != 0 && !registry.Held.TryPin(entry, ignoresQuota)) return false;
-            if (isAccess) RecordAccessLocked(entry, key.Hash, now);
-            if (entry == 0) return false;
+            try
+            {
+                if (isAccess) RecordAccessLocked(entry, key.Hash, now);
+                if (entry == 0) return false;
 
-            EntryInfo info = registry.Memory.ReadInfo(entry, registry.Memory.ReadShape(entry));
-            pin = new EntryPin(this, entry, SegmentMemory.GetSegments(registry.Memory, entry), in info);
-            return true;
+                EntryInfo info = registry.Memory.ReadInfo(entry, registry.Memory.ReadShape(entry));
+                pin = new EntryPin(this, entry, SegmentMemory.GetSegments(registry.Memory, entry), in info);
+                return true;
+            }
+            catch when (entry != 0)
+            {
+                registry.Held.Unpin(entry);
+                throw;
+            }
         }
     }
 

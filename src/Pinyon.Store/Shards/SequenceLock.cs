@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
 
@@ -56,14 +57,23 @@ internal sealed class SequenceLock
 
     /// <summary>
     /// Marks the start of a write by making the sequence number odd. The caller must hold the shard's lock, and calls
-    /// must not be nested.
+    /// must not be nested. Allocate managed memory first, and pass any exception of the write to
+    /// <see cref="StopProcess"/>.
     /// </summary>
     public void BeginWrite()
     {
+        Invariant.Assert(uint.IsEvenInteger(_value), "A shard has one write at a time, and none after it has closed.");
         _value++;
         Volatile.WriteBarrier();
     }
 
     /// <summary>Marks the end of a write by making the sequence number even again.</summary>
     public void EndWrite() => Volatile.Write(ref _value, _value + 1);
+
+    /// <summary>Ends the process after an exception within a write, which has left the shard half changed.</summary>
+    [DoesNotReturn]
+    public static void StopProcess(Exception error) => Environment.FailFast(
+        "Please report this bug in Pinyon. A write to the store has failed halfway. The process stops, because the "
+            + "cache could otherwise return damaged values.",
+        error);
 }

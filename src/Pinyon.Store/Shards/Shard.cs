@@ -1,4 +1,3 @@
-using System.Buffers;
 using Pinyon.Store.Budget;
 using Pinyon.Store.Entries;
 using Pinyon.Store.Eviction;
@@ -371,12 +370,12 @@ internal sealed class Shard : IDisposable
 
         // Copy the value out and store the entry again, because its header does not have the right fields for the new
         // expiration. The statistics do not count this as a replacement.
-        byte[] copy = ArrayPool<byte>.Shared.Rent(shape.ValueLength);
+        byte[] copy = BytePool.Shared.Rent(shape.ValueLength);
         Span<byte> value = copy.AsSpan(0, shape.ValueLength);
         _memory.TryCopyValue(entry, in shape, value);
         StoreOutcome outcome = _writer.Store(
             entry, key, prefix, value[prefix.Length..], in updated, expirationTime, now, changesOnlyExpiration: true);
-        ArrayPool<byte>.Shared.Return(copy);
+        BytePool.Shared.Return(copy);
         // Count a write if the old entry was evicted to make space for its own copy. That eviction was counted, so
         // without the write, the entry count would no longer equal writes minus removals.
         if (outcome == StoreOutcome.Added) _registry.Counters.Writes++;

@@ -90,7 +90,7 @@ internal static class ShardPlanner
             int shardsInRegion = Math.Min(shardsPerRegion, count - i);
             if (i % shardsPerRegion == 0) region = new PageRegion(shardsInRegion * limits.PageCount, limits.PageBytes);
             ShardLimits shardLimits = GetLimits(options, count, i);
-            shards[i] = new Shard(in shardLimits, region!, (short)(i % shardsPerRegion), shared);
+            shards[i] = new Shard(in shardLimits, region!, ownerId: (short)(1 + (i % shardsPerRegion)), shared);
         }
 
         return shards;

@@ -1,4 +1,3 @@
-using System.Buffers;
 using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
 using Pinyon.Store.Entries;
@@ -231,14 +230,14 @@ internal sealed class ShardReader(Lock shardLock, SequenceLock sequence, ReadBuf
             EntryShape shape = _memory.ReadShape(entry);
             info = _memory.ReadInfo(entry, shape);
             maxLength = Math.Min(maxLength, shape.ValueLength);
-            copy = ArrayPool<byte>.Shared.Rent(maxLength);
+            copy = BytePool.Shared.Rent(maxLength);
             _memory.TryCopyValue(entry, in shape, copy.AsSpan(0, maxLength));
         }
 
         Span<byte> target = TrimBuffer<TSink>(sink.Reserve(in info), info.Length);
         bool hasCopiedEnough = target.Length <= maxLength;
         if (hasCopiedEnough) copy.AsSpan(0, target.Length).CopyTo(target);
-        ArrayPool<byte>.Shared.Return(copy);
+        BytePool.Shared.Return(copy);
         if (!hasCopiedEnough) return ReadLocked(key, now, ref sink, isAccess: false, int.MaxValue);
 
         sink.Commit(in info);

@@ -139,12 +139,17 @@ internal sealed class ShardWriter(
         long charge = ChargeCalculator.Compute(in plan, _memory.Classes);
         if (!_reclaimer.CanFitAfterEviction(in plan, key.Hash)) return noSpace;
         if (!_registry.Held.TryAcquireUncommittedQuota(charge, ignoresQuota)) return BeginWriteStatus.Busy;
-        if (!_reclaimer.TryMakeSpace(in plan, key, new(charge, 0), replaces: false, now))
+        bool hasSpace = false;
+        try
         {
-            _registry.Held.ReleaseUncommittedQuota(charge);
-            return noSpace;
+            hasSpace = _reclaimer.TryMakeSpace(in plan, key, new(charge, 0), replaces: false, now);
+        }
+        finally
+        {
+            if (!hasSpace) _registry.Held.ReleaseUncommittedQuota(charge);
         }
 
+        if (!hasSpace) return noSpace;
         uncommitted = _blocks.Allocate(in shape, in plan);
         _memory.WriteHeader(uncommitted, in shape, in allSections, Expiry.Never);
         _blocks.Fill(uncommitted, in shape, key.Bytes, []);
@@ -275,18 +280,27 @@ internal sealed class ShardWriter(
         bool allowsSpareSections = shape.Has(EntryLayout.ExtendedSection) && shape.Has(EntryLayout.IdleSection);
         bool fits = allowsSpareSections ? (newShape.State & ~shape.State) == 0 : newShape.State == shape.State;
         if (!fits) return null;
+        if (ranges.EncodedLength + addedBytes > 0) _blocks.Ranges.PrepareWrite(entry, in shape);
         if (!TryBeginWrite(entry, in shape, in options, changesOnlyExpiration: true)) return StoreOutcome.OutOfMemory;
 
         _registry.UnscheduleExpiration(entry);
-        _sequence.BeginWrite();
-        _memory.WriteHeader(entry, in shape, in options, expirationTime);
-        if (addedBytes > 0) _blocks.Ranges.ClearEnd(entry, in shape, addedBytes);
-        while (ranges.TryRead(out int offset, out ReadOnlySpan<byte> bytes))
+        try
         {
-            _blocks.Ranges.Write(entry, in shape, origin + offset, bytes);
+            _sequence.BeginWrite();
+            _memory.WriteHeader(entry, in shape, in options, expirationTime);
+            if (addedBytes > 0) _blocks.Ranges.ClearEnd(entry, in shape, addedBytes);
+            while (ranges.TryRead(out int offset, out ReadOnlySpan<byte> bytes))
+            {
+                _blocks.Ranges.Write(entry, in shape, origin + offset, bytes);
+            }
+
+            _sequence.EndWrite();
+        }
+        catch (Exception error)
+        {
+            SequenceLock.StopProcess(error);
         }
 
-        _sequence.EndWrite();
         _registry.ScheduleExpiration(entry);
         _registry.RecordOverwrite(entry, key.Hash, now);
         return EndWrite(StoreOutcome.Replaced);
@@ -322,10 +336,18 @@ internal sealed class ShardWriter(
         if (existing != 0 && CanOverwriteInPlace(existing, in shape))
         {
             _registry.UnscheduleExpiration(existing);
-            _sequence.BeginWrite();
-            _memory.WriteHeader(existing, in shape, in options, expirationTime);
-            _blocks.Fill(existing, in shape, key.Bytes, value, prefix);
-            _sequence.EndWrite();
+            try
+            {
+                _sequence.BeginWrite();
+                _memory.WriteHeader(existing, in shape, in options, expirationTime);
+                _blocks.Fill(existing, in shape, key.Bytes, value, prefix);
+                _sequence.EndWrite();
+            }
+            catch (Exception error)
+            {
+                SequenceLock.StopProcess(error);
+            }
+
             _registry.ScheduleExpiration(existing);
             _registry.RecordOverwrite(existing, key.Hash, now);
             return StoreOutcome.Replaced;

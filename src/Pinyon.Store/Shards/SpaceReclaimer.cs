@@ -189,9 +189,18 @@ internal sealed class SpaceReclaimer(EntryRegistry registry, SequenceLock sequen
 
     private bool TryShrinkIndex()
     {
-        sequence.BeginWrite();
-        bool freed = registry.Index.TryShrinkIfEmpty();
-        sequence.EndWrite();
+        bool freed = false;
+        try
+        {
+            sequence.BeginWrite();
+            freed = registry.Index.TryShrinkIfEmpty();
+            sequence.EndWrite();
+        }
+        catch (Exception error)
+        {
+            SequenceLock.StopProcess(error);
+        }
+
         return freed;
     }
 
@@ -234,10 +243,17 @@ internal sealed class SpaceReclaimer(EntryRegistry registry, SequenceLock sequen
         int count = _allocator.BeginCompaction(sizeClass, _compactionBuffer);
         foreach (uint block in _compactionBuffer.AsSpan(0, count))
         {
-            sequence.BeginWrite();
-            if (sizeClass == _allocator.Classes.QuarterSegmentClass) registry.Blocks.MoveSegment(block);
-            else registry.Move(block);
-            sequence.EndWrite();
+            try
+            {
+                sequence.BeginWrite();
+                if (sizeClass == _allocator.Classes.QuarterSegmentClass) registry.Blocks.MoveSegment(block);
+                else registry.Move(block);
+                sequence.EndWrite();
+            }
+            catch (Exception error)
+            {
+                SequenceLock.StopProcess(error);
+            }
         }
 
         return count > 0;

@@ -189,10 +189,20 @@ public sealed class CacheGroup : ICacheGroup
     }
 
     /// <inheritdoc/>
-    public async ValueTask SetAsync(CacheKey key, CacheValue value, CancellationToken cancellationToken = default)
+    public ValueTask SetAsync(CacheKey key, CacheValue value, CancellationToken cancellationToken = default)
     {
-        CallerContext.LeaveInAsyncMethod();
-        await Router.ExecuteAsync(PeerOperation.Set, ItemMapper.ToItem(key, value), cancellationToken);
+        using var scope = CallerContext.Leave();
+        try
+        {
+            // An async method would allocate a second task for a write that waits.
+            PeerItem item = ItemMapper.ToItem(key, value);
+            ValueTask<PeerResult> write = Router.ExecuteAsync(PeerOperation.Set, item, cancellationToken);
+            return write.IsCompletedSuccessfully ? default : new ValueTask(write.AsTask());
+        }
+        catch (Exception error)
+        {
+            return ValueTask.FromException(error);
+        }
     }
 
     /// <inheritdoc/>

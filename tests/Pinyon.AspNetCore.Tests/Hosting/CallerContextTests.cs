@@ -115,6 +115,10 @@ public sealed class CallerContextTests
 
     private static object? Block(object pending, string? description = null)
     {
+        // An application may block on a ValueTask or await it twice, which only one that wraps a Task survives.
+        FieldInfo? sourceField = pending.GetType().GetField("_obj", BindingFlags.Instance | BindingFlags.NonPublic);
+        object? source = sourceField?.GetValue(pending);
+        (source is null or Task).ShouldBeTrue($"{description ?? "The call"} returns a pooled ValueTask");
         Task task = pending switch
         {
             Task plain => plain,

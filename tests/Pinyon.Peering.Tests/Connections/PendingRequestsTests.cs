@@ -66,7 +66,7 @@ public sealed class PendingRequestsTests
     }
 
     [Fact]
-    public async Task A_reused_request_object_ignores_its_earlier_timeout_and_cancellation()
+    public async Task A_request_ignores_the_timeout_and_cancellation_of_an_earlier_one()
     {
         using var leaving = new CancellationTokenSource();
         PendingRequest first = Open(Second);
@@ -75,7 +75,6 @@ public sealed class PendingRequestsTests
         Complete(first.Id);
         (await answer).ShouldBe(Reply);
         PendingRequest second = Open(3 * Second);
-        second.ShouldBeSameAs(first);
         Task<PeerReply> waits = second.ReplyTask.AsTask();
 
         await leaving.CancelAsync();

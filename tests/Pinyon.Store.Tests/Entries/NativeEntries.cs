@@ -16,7 +16,7 @@ internal sealed class NativeEntries
         var classes = new SizeClasses(PageBytes, PageCount);
         var region = new PageRegion(PageCount, PageBytes);
         Memory = new EntryMemory(region.Memory, classes);
-        Pages = new SlabAllocator(new PageSource(region, 0), classes, PageCount);
+        Pages = new SlabAllocator(new PageSource(region, 1), classes, PageCount);
         _blocks = new EntryBlocks(Memory, Pages);
     }
 

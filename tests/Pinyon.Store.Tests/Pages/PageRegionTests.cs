@@ -13,9 +13,9 @@ public sealed class PageRegionTests
     {
         var region = new PageRegion(PageCount, PageBytes);
 
-        region.Return(region.Rent());
-        region.Rent();
-        region.Rent();
+        region.Return(region.Rent(owner: 1));
+        region.Rent(owner: 1);
+        region.Rent(owner: 1);
 
         region.Memory.CommittedLength.ShouldBe(3 * PageBytes + PageRegion.GuardBytes); // with the unused page 0
     }
@@ -26,7 +26,7 @@ public sealed class PageRegionTests
     {
         var region = new PageRegion(PageCount, PageBytes);
         var memory = new EntryMemory(region.Memory, new SizeClasses(PageBytes, PageCount));
-        region.Return(region.Rent());
+        region.Return(region.Rent(owner: 1));
         const uint UnitsPerPage = PageBytes >> PageRegion.UnitBits;
 
         uint reference = UnitsPerPage - 1;

@@ -11,7 +11,7 @@ public sealed class SlabAllocatorTests
     private readonly SlabAllocator _pages;
 
     public SlabAllocatorTests() =>
-        _pages = new SlabAllocator(new PageSource(new PageRegion(Limit, PageBytes), 0), _classes, Limit);
+        _pages = new SlabAllocator(new PageSource(new PageRegion(Limit, PageBytes), 1), _classes, Limit);
 
     public static TheoryData<int> Seeds => [.. Enumerable.Range(1, 10)];
 

@@ -99,6 +99,10 @@ internal sealed class RunningProcess : IAsyncDisposable
         await _process.WaitForExitAsync();
         _process.Dispose();
         _arrived.Dispose();
+        if (_lines.Any(line => line.Contains(Invariant.MessagePrefix, StringComparison.Ordinal)))
+        {
+            Assert.Fail($"An invariant was violated in another process:\n{Output}");
+        }
     }
 
     private void Add(string? line)

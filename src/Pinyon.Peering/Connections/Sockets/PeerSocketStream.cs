@@ -103,6 +103,7 @@ internal sealed class PeerSocketStream : Stream, ISocketListener, IValueTaskSour
     public override ValueTask<int> ReadAsync(Memory<byte> buffer, CancellationToken cancellationToken = default)
     {
         if (IsForTunnel) return _socket.ReceiveAsync(buffer, cancellationToken);
+        Invariant.Assert(_readBuffer is null, "A socket has one read at a time.");
         int count = _mayHaveData ? TryReceive(buffer.Span) : NoData;
         if (count != NoData) return new(count);
 
@@ -123,6 +124,7 @@ internal sealed class PeerSocketStream : Stream, ISocketListener, IValueTaskSour
     /// </summary>
     public override ValueTask WriteAsync(ReadOnlyMemory<byte> buffer, CancellationToken cancellationToken = default)
     {
+        Invariant.Assert(_write is null, "A socket has one write at a time.");
         if (TrySend(ref buffer)) return default;
         if (IsForTunnel) return new(_socket.SendAsync(buffer, cancellationToken).AsTask());
         if (_thread is not { } thread) throw new IOException("The other side does not read the handshake.");

@@ -191,7 +191,7 @@ internal sealed class StreamingResponse(TimeProvider time)
     private static async Task WriteEscapedAsync(
         PipeWriter writer, CacheEntry entry, int chunkSize, CancellationToken cancellationToken)
     {
-        byte[] buffer = ArrayPool<byte>.Shared.Rent(chunkSize);
+        byte[] buffer = BytePool.Shared.Rent(chunkSize);
         try
         {
             // The number of bytes at the start of the buffer that were carried over from the previous chunk, because
@@ -211,7 +211,7 @@ internal sealed class StreamingResponse(TimeProvider time)
         }
         finally
         {
-            ArrayPool<byte>.Shared.Return(buffer);
+            BytePool.Shared.Return(buffer);
         }
     }
 

@@ -117,6 +117,7 @@ internal sealed class ProcedureContext : IProcedureView, IDisposable
     {
         ProcedureContext context = _unused ?? new ProcedureContext();
         _unused = null;
+        Invariant.Assert(context._host is null, "A reused context has been disposed.");
         context._host = host;
         context.IsReadOnly = isReadOnly;
         context.MaxCopiedBytes = int.MaxValue;
@@ -277,14 +278,8 @@ internal sealed class ProcedureContext : IProcedureView, IDisposable
     public void CountRead(ReadOnlySpan<byte> key, bool isHit)
     {
         KeySpan declared = GetKey(key).Key;
-        if (isHit)
-        {
-            Host.Analyzer.RecordHit(declared.StoreKey, Host.Counters.DirectHits.Increment());
-            return;
-        }
-
-        Host.Counters.Gets.Add(1);
-        Host.Analyzer.RecordMiss(declared.StoreKey, Entries.Reader.Peek(declared).KnownMissCause);
+        if (isHit) Host.KeyReader.CountHit(declared, LookupOptions.Direct);
+        else Host.KeyReader.CountMiss(declared, Entries.Reader.Peek(declared), LookupOptions.Direct);
     }
 
     /// <inheritdoc/>

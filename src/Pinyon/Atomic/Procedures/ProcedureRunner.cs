@@ -1,5 +1,4 @@
 using System.Runtime.CompilerServices;
-using Pinyon.Analysis;
 using Pinyon.Entries;
 using Pinyon.Messages;
 using Pinyon.NearCaching;
@@ -56,9 +55,8 @@ internal sealed class ProcedureRunner(
     /// <summary>The clock that issues entry versions.</summary>
     public HybridClock Clock => node.Clock;
 
-    public required GroupCounters Counters { get; init; }
-
-    public required GroupAnalyzer Analyzer { get; init; }
+    /// <summary>Counts the hits and misses of procedures.</summary>
+    public required KeyReader KeyReader { get; init; }
 
     /// <summary>The locks that distributed transactions hold between their calls.</summary>
     public required TransactionLockManager TransactionLocks { get; init; }

@@ -29,8 +29,7 @@ internal sealed class AtomicExecutorFactory(
             Store = store,
             BufferBudget = Memory,
             MaxResultLength = plan.MaxProcedureResultBytes,
-            Counters = group.Counters,
-            Analyzer = group.Analyzer,
+            KeyReader = group.KeyReader,
             TransactionLocks = locks,
             IsGroupDisabled = () => group.Invalidator.DisabledReason is not null,
         };

@@ -6,7 +6,8 @@ namespace Pinyon.Scheduling;
 /// socket writes. That costs half as much processor time again. A caller can block, so the I/O thread calls
 /// <see cref="Disperse"/> after one <see cref="TimeSlice"/>.
 /// </remarks>
-internal sealed class ContinuationBatch : IThreadPoolWorkItem
+/// <param name="ioThread">The thread that creates and advances the batch.</param>
+internal sealed class ContinuationBatch(IoThread ioThread) : IThreadPoolWorkItem
 {
     [ThreadStatic]
     private static ContinuationBatch? _current;
@@ -18,6 +19,9 @@ internal sealed class ContinuationBatch : IThreadPoolWorkItem
 
     /// <summary>Whether the current thread is running a batch.</summary>
     public static bool IsActive => _current is not null;
+
+    /// <summary>Whether the batch has ended: it has no items left, and accepts no more.</summary>
+    public bool IsClosed => _isClosed;
 
     /// <summary>Adds an item to the batch that the current thread is running, or returns false.</summary>
     public static bool TryAddToCurrent(IThreadPoolWorkItem item) => _current?.TryAdd(item) is true;
@@ -33,8 +37,8 @@ internal sealed class ContinuationBatch : IThreadPoolWorkItem
     }
 
     /// <summary>Starts a new batch, or disperses one that has used its time slice. Called after each turn.</summary>
-    /// <returns>False if the batch has ended.</returns>
-    public bool Advance()
+    /// <remarks>Runs no item itself, because an item could resume further callers.</remarks>
+    public void Advance()
     {
         long now = TimeProvider.System.GetTimestamp();
         if (_startedAt is { } startedAt)
@@ -50,12 +54,11 @@ internal sealed class ContinuationBatch : IThreadPoolWorkItem
             _startedAt = now;
             ThreadPool.UnsafeQueueUserWorkItem(this, preferLocal: false);
         }
-
-        return !_isClosed;
     }
 
     void IThreadPoolWorkItem.Execute()
     {
+        Invariant.Assert(_current is null, "A thread runs one batch of callers at a time.");
         _current = this;
         while (TakeNext() is { } item) item.Execute();
         _current = null;
@@ -67,7 +70,7 @@ internal sealed class ContinuationBatch : IThreadPoolWorkItem
         while (TakeNext() is { } item)
         {
             // Requests must be sent even if the thread pool is blocked.
-            if (item is IFlushable) item.Execute();
+            if (item is IFlushable) ioThread.Post(static flush => ((IThreadPoolWorkItem)flush!).Execute(), item);
             else ThreadPool.UnsafeQueueUserWorkItem(item, preferLocal: false);
         }
     }

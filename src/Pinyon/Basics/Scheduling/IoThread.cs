@@ -19,6 +19,7 @@ internal sealed class IoThread : PinyonContext
 
     private readonly ConcurrentQueue<(SendOrPostCallback Callback, object? State)> _posted = new();
     private readonly WriteCoalescer _coalescer = new();
+    private readonly Thread _thread;
     private ContinuationBatch? _callers;
     private long _turnStartedAt = NotRunning;
     private int _readyCount;
@@ -28,7 +29,8 @@ internal sealed class IoThread : PinyonContext
     public IoThread(string name, ISocketPoller poller)
     {
         Poller = poller;
-        new Thread(Run) { IsBackground = true, Name = name }.UnsafeStart();
+        _thread = new Thread(Run) { IsBackground = true, Name = name };
+        _thread.UnsafeStart();
     }
 
     /// <summary>The sockets that this thread serves.</summary>
@@ -68,13 +70,13 @@ internal sealed class IoThread : PinyonContext
         if (Current != this && Interlocked.Exchange(ref _isSleeping, false)) Poller.Wake();
     }
 
-    /// <summary>Runs an application's continuation on the thread pool. Only this thread may call it.</summary>
-    public void ResumeOnThreadPool(IThreadPoolWorkItem continuation)
-    {
-        while (_callers?.TryAdd(continuation) is not true) _callers = new ContinuationBatch();
-    }
-
     public override SynchronizationContext CreateCopy() => this;
+
+    private void ResumeOnThreadPool(IThreadPoolWorkItem caller)
+    {
+        Invariant.Assert(Thread.CurrentThread == _thread, "Only an I/O thread adds callers to its batch.");
+        while (_callers?.TryAdd(caller) is not true) _callers = new ContinuationBatch(this);
+    }
 
     private void Run()
     {
@@ -97,7 +99,8 @@ internal sealed class IoThread : PinyonContext
 
             // 3. Send the frames that they wrote to each member in one socket write, and resume the callers.
             _coalescer.Flush();
-            if (_callers?.Advance() is false) _callers = null;
+            _callers?.Advance();
+            if (_callers is { IsClosed: true }) _callers = null;
         }
     }
 

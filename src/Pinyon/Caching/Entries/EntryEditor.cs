@@ -1,4 +1,3 @@
-using System.Buffers;
 using Pinyon.Entries.LargeValues;
 using Pinyon.Messages;
 using Pinyon.Replication;
@@ -196,7 +195,7 @@ internal sealed class EntryEditor(
         }
 
         using Lock.Scope scope = isLarge ? LargeBufferLock.EnterScope() : default;
-        byte[] buffer = isLarge ? GC.AllocateUninitializedArray<byte>(length) : ArrayPool<byte>.Shared.Rent(length);
+        byte[] buffer = isLarge ? GC.AllocateUninitializedArray<byte>(length) : BytePool.Shared.Rent(length);
         try
         {
             Span<byte> value = buffer.AsSpan(0, length);
@@ -212,7 +211,7 @@ internal sealed class EntryEditor(
         }
         finally
         {
-            if (!isLarge) ArrayPool<byte>.Shared.Return(buffer);
+            if (!isLarge) BytePool.Shared.Return(buffer);
         }
     }
 

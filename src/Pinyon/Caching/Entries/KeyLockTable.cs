@@ -123,8 +123,11 @@ internal sealed class KeyLockTable(MonotonicTime time)
     }
 
     /// <summary>Returns whether no atomic section has entered the stripe since <see cref="TryBeginRead"/>.</summary>
-    public bool IsReadValid(ulong keyHash, int sequence) =>
-        Volatile.Read(ref _states[GetStripe(keyHash) * Stride].Sequence) == sequence;
+    public bool IsReadValid(ulong keyHash, int sequence)
+    {
+        Volatile.ReadBarrier(); // The entry must be read before the sequence number is read again.
+        return Volatile.Read(ref _states[GetStripe(keyHash) * Stride].Sequence) == sequence;
+    }
 
     /// <summary>Stops the time for this thread until <see cref="EndOnWorker"/>, without taking a stripe.</summary>
     public void BeginOnWorker(long now)

@@ -4,7 +4,6 @@ using System.Text;
 using Pinyon.Entries;
 using Pinyon.Messages;
 using Pinyon.Store;
-using Pinyon.Values;
 using Pinyon.Views;
 
 namespace Pinyon.Operations;
@@ -129,22 +128,20 @@ internal sealed class FrameExecutor(
 
     private bool TryRead(in KeySpan key, int maxLength, ref FrameResult result)
     {
-        if (!views.Current.IsServing(key.Slot) || group.Gate.BlocksRead(key.Hash)) return false;
+        if (!group.KeyReader.CanReadNow(views.Current, key)) return false;
         if (caller.ReadLease is { } lease && group.NearCache?.MayGrant(lease, key.Hash) is true) return false;
 
+        bool isLoad = request.Operation is PeerOperation.Load;
+        LookupOptions options = LookupOptions.NeedsFreshString;
+        if (isLoad && group.HasLoader) options |= LookupOptions.NeedsEntry;
         var buffer = new EntryBuffer(Math.Min(maxLength, FreeBytes), _values);
-        group.KeyReader.Read(key, ref buffer, out EntryHeader entry);
-        if (entry.State is EntryState.Absent)
+        if (!group.KeyReader.TryLookup(key, options, ref buffer, out EntryHeader entry)) return false;
+        if (entry.IsMissing)
         {
             result.Status = PeerStatus.NotFound;
-            result.IsNotLoaded = request.Operation is PeerOperation.Load;
-            if (result.IsNotLoaded && group.HasLoader) return false;
-            group.Analyzer.RecordMiss(key.StoreKey, entry.KnownMissCause);
+            result.IsNotLoaded = isLoad;
             return true;
         }
-
-        bool isFresh = entry is { State: EntryState.Found, IsRefreshDue: false, IsExpired: false };
-        if (!isFresh || entry.Type is not EntryType.String || buffer.IsTooLarge) return false;
 
         string? contentType = buffer.ContentType;
         buffer.AdvanceWriter();
@@ -154,7 +151,6 @@ internal sealed class FrameExecutor(
         result.Version = entry.Version;
         result.TimeToLive = entry.TimeToLive;
         result.Flags = entry.Flags;
-        group.KeyReader.RecordHit(key, entry, group.Counters.Hits);
         return true;
     }
 

@@ -6,15 +6,19 @@ using Pinyon.Loading;
 using Pinyon.Messages;
 using Pinyon.Store;
 using Pinyon.Values;
+using Pinyon.Views;
 
 namespace Pinyon.Operations;
 
-/// <summary>Reads keys from a group's local store, counts the hits, and starts the refreshes that are due.</summary>
-/// <remarks>The caller must have checked that this node serves the key.</remarks>
+/// <summary>Reads keys from a group's local store, counts the reads, and starts the refreshes that are due.</summary>
+/// <remarks>
+/// The caller must have checked that this node may read the key, usually with <see cref="CanReadNow"/>.
+/// </remarks>
 internal sealed class KeyReader(
     EntryStore store,
     EntryReader reader,
     LargeValueReader largeValues,
+    IKeyGate gate,
     ReadThroughLoader? loader,
     GroupCounters counters,
     GroupAnalyzer analyzer)
@@ -32,30 +36,56 @@ internal sealed class KeyReader(
         store.Prefetch(hashes);
     }
 
-    /// <summary>Looks up a key for a client, without waiting, loading or counting.</summary>
-    public void Read(in KeySpan key, ref EntryBuffer buffer, out EntryHeader entry)
+    /// <summary>Returns whether this node serves a key, and no transaction is replacing the key's value.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    public bool CanReadNow(ClusterView view, in KeySpan key) => view.IsServing(key.Slot) && !gate.BlocksRead(key.Hash);
+
+    /// <summary>The lookup of every get: copies a key's entry without waiting, and counts the hit or miss.</summary>
+    /// <param name="key">The key to read.</param>
+    /// <param name="options">The results that the reader can use.</param>
+    /// <param name="buffer">Receives the entry's bytes.</param>
+    /// <param name="entry">Describes the entry.</param>
+    /// <param name="wantedLength">The length above which the reader needs only the entry's metadata.</param>
+    /// <returns>
+    /// False if the value does not fit in the buffer, or the options exclude the result. Nothing is counted then,
+    /// because the read continues on a slower route.
+    /// </returns>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    public bool TryLookup(
+        in KeySpan key,
+        LookupOptions options,
+        ref EntryBuffer buffer,
+        out EntryHeader entry,
+        int wantedLength = int.MaxValue)
     {
+        // 1. Copy the entry, without a lock.
         reader.Read(key, ref buffer, out entry);
         reader.ApplyStaleIfError(key.Hash, ref entry);
+
+        // 2. Check that the reader can use the result.
+        if (options.Has(LookupOptions.NeedsFreshString) && !IsAbsentOrFreshString(entry)) return false;
+        bool isUsable = entry.IsMissing
+            ? !options.Has(LookupOptions.NeedsEntry)
+            : !buffer.IsTooLarge || entry.Length > wantedLength;
+        if (isUsable) Record(key, entry, options);
+        return isUsable;
     }
 
-    /// <summary>Looks up the key of a request's item, and counts a hit.</summary>
+    /// <summary>Looks up the key of a request's item.</summary>
     /// <param name="item">The item. A value above its <see cref="PeerReadOptions.MaxLength"/> is omitted.</param>
     /// <param name="maxLength">The length above which a value gets the status "not sent".</param>
+    /// <param name="options">The results that the reader can use.</param>
     /// <param name="entry">The result of the lookup.</param>
-    public PeerResult Read(in PeerItem item, int maxLength, out EntryHeader entry)
+    public PeerResult Read(in PeerItem item, int maxLength, LookupOptions options, out EntryHeader entry)
     {
-        KeySpan key = item.Key;
-        int wantedLength = item.ReadOptions is { HasMaxLength: true } options ? options.MaxLength : int.MaxValue;
+        int wantedLength = item.ReadOptions is { HasMaxLength: true } read ? read.MaxLength : int.MaxValue;
         var buffer = new EntryBuffer(Math.Min(maxLength, wantedLength));
-        Read(key, ref buffer, out entry);
+        bool isUsable = TryLookup(item.Key, options | GetOptions(item), ref buffer, out entry, wantedLength);
         if (entry.IsMissing) return new PeerResult(PeerStatus.NotFound);
+        if (!isUsable) return new PeerResult(PeerStatus.NotSent);
 
-        bool isOmitted = entry.Length > wantedLength;
-        if (entry.Length > maxLength && !isOmitted) return new PeerResult(PeerStatus.NotSent);
-        RecordHit(key, entry, counters.Hits, item.IsRepeated);
         PeerResult result = PeerResultMapper.ToResult(entry, buffer.ContentType, buffer.Value);
-        return isOmitted ? MarkIncomplete(result, entry) : result;
+        return entry.Length > wantedLength ? MarkIncomplete(result, entry) : result;
     }
 
     /// <summary>
@@ -80,7 +110,7 @@ internal sealed class KeyReader(
         var buffer = new EntryBuffer(maxLength: 0);
         reader.Read(item.Key, ref buffer, out EntryHeader entry);
         if (entry.VisibleVersion != copy.Version || entry.Flags != copy.Flags) return null;
-        RecordHit(item.Key, entry, counters.Hits, item.IsRepeated);
+        Record(item.Key, entry, GetOptions(item));
         return PeerResultMapper.ToResult(entry, buffer.ContentType) with { Status = PeerStatus.Unchanged };
     }
 
@@ -106,7 +136,7 @@ internal sealed class KeyReader(
         Index start = item.ReadOptions?.Start ?? Index.Start;
         (EntryHeader entry, string? contentType, ValueStream? stream) =
             await largeValues.OpenAsync(item.Key, start, token);
-        if (!entry.IsMissing) RecordHit(item.Key, entry, counters.Hits, item.IsRepeated);
+        Record(item.Key, entry, GetOptions(item));
         PeerResult result = PeerResultMapper.ToResult(entry, contentType);
         if (stream?.Length < entry.Length) result = MarkIncomplete(result, entry);
         if (stream is not { Length: 0 }) return (result with { Stream = stream }, entry);
@@ -128,11 +158,33 @@ internal sealed class KeyReader(
         };
     }
 
-    /// <summary>Counts a hit in <paramref name="counter"/>, and starts a background refresh if one is due.</summary>
-    public void RecordHit(in KeySpan key, in EntryHeader entry, StripedCounter counter, bool isRepeated = false)
+    /// <summary>Counts a hit in the group's statistics and its workload analysis.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    public void CountHit(in KeySpan key, LookupOptions options)
     {
-        long number = counter.Increment();
-        if (!isRepeated) analyzer.RecordHit(key.StoreKey, number);
+        long number = (options.Has(LookupOptions.Direct) ? counters.DirectHits : counters.Hits).Increment();
+        if (!options.Has(LookupOptions.Repeated)) analyzer.RecordHit(key.StoreKey, number);
+    }
+
+    /// <summary>Counts a miss in the group's statistics and its workload analysis.</summary>
+    public void CountMiss(in KeySpan key, in EntryHeader entry, LookupOptions options)
+    {
+        if (options.Has(LookupOptions.Direct)) counters.Gets.Add(1);
+        if (!options.Has(LookupOptions.Repeated)) analyzer.RecordMiss(key.StoreKey, entry.KnownMissCause);
+    }
+
+    private static LookupOptions GetOptions(in PeerItem item) =>
+        item.IsRepeated ? LookupOptions.Repeated : LookupOptions.None;
+
+    private static bool IsAbsentOrFreshString(in EntryHeader entry) => entry is { State: EntryState.Absent }
+        or { State: EntryState.Found, Type: EntryType.String, IsRefreshDue: false, IsExpired: false };
+
+    // Counts the hit or miss, and starts a background refresh if one is due.
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    private void Record(in KeySpan key, in EntryHeader entry, LookupOptions options)
+    {
+        if (entry.IsMissing) CountMiss(key, entry, options);
+        else CountHit(key, options);
         if (entry.IsRefreshDue) Refresh(key);
     }
 

@@ -159,7 +159,7 @@ internal sealed class LocalGroup : IAsyncDisposable
         };
         var received = new WriteValueReceiver(largeValues.Writer, entries, replicated, views);
         Executor = new OperationExecutor(this, received, views, node);
-        KeyReader = new KeyReader(_store, reader, largeValues.Reader, Loader, Counters, Analyzer);
+        KeyReader = new KeyReader(_store, reader, largeValues.Reader, Gate, Loader, Counters, Analyzer);
         AtomicExecutor = atomic.Create(this, entries.Editor, _store, gate);
 
         // 5. Diagnostics and maintenance.

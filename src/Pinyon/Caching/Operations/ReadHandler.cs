@@ -196,7 +196,8 @@ internal sealed class ReadHandler(LocalGroup group, ViewPublisher views, NodeCon
         // to find the record and invalidate the requester's copy (see TrackingTable).
         bool isGranted = TryGrant(caller, item);
         if (group.KeyReader.CheckUnchanged(item) is { } unchanged) return WithGrant(caller, item, unchanged, isGranted);
-        PeerResult result = group.KeyReader.Read(item, maxValueBytes, out EntryHeader entry);
+        LookupOptions options = postponesLoads ? LookupOptions.NeedsEntry : LookupOptions.None;
+        PeerResult result = group.KeyReader.Read(item, maxValueBytes, options, out EntryHeader entry);
         if (result.Status is PeerStatus.NotSent) return result;
         if (postponesLoads && entry.IsMissing) return new PeerResult(PeerStatus.Moved, Owner: view.Self);
         return ToResult(caller, request, item, entry, result, isGranted);
@@ -233,7 +234,6 @@ internal sealed class ReadHandler(LocalGroup group, ViewPublisher views, NodeCon
     private PeerResult? ToResult(
         Caller caller, PeerRequest request, in PeerItem item, in EntryHeader entry, in PeerResult read, bool isGranted)
     {
-        if (entry.IsMissing && !item.IsRepeated) group.Analyzer.RecordMiss(item.Key.StoreKey, entry.KnownMissCause);
         if (entry.IsMissing && item.WantsLoadLease)
         {
             return new PeerResult(PeerStatus.NotFound) { Detail = group.LoadLeases.TryGrant(item.Key) };

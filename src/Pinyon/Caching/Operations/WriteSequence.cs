@@ -1,5 +1,4 @@
 using System.Collections.Concurrent;
-using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
 using Pinyon.Messages;
 using Pinyon.NearCaching;
@@ -64,6 +63,7 @@ internal sealed class WriteSequence : IDisposable
     {
         WriteSequence sequence = _spare ?? (Pool.TryDequeue(out WriteSequence? pooled) ? pooled : new());
         _spare = null;
+        Invariant.Assert(sequence._replicas is null && sequence._keys.Count == 0, "A pooled sequence has ended.");
         sequence._nearCache = nearCache;
         sequence._replicas = replicas;
         sequence._views = views;
@@ -165,7 +165,6 @@ internal sealed class WriteSequence : IDisposable
         ReturnToPool();
     }
 
-    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     private async ValueTask<PeerResult> ReplicateAsync(PeerResult result, bool endsSequence)
     {
         using WriteSequence? ending = endsSequence ? this : null;

@@ -35,13 +35,13 @@ internal sealed class FramedBatch(FramedCall call, MemberLink? owner, long repli
         if (Count++ == 0) _first = position;
         else call[_last].Next = (byte)position;
         _last = position;
+        FramedCount = Count;
     }
 
     /// <summary>Appends the items to a frame that has <paramref name="start"/> items so far.</summary>
     public void WriteTo(ArrayBufferWriter<byte> frame, int start)
     {
         Start = start;
-        FramedCount = Count;
         for (int i = 0, position = _first; i < Count; i++)
         {
             ref BatchItem item = ref call[position];
@@ -59,6 +59,7 @@ internal sealed class FramedBatch(FramedCall call, MemberLink? owner, long repli
         lock (call)
         {
             if (_hasEnded || FramedCount < Count) return;
+            Invariant.Assert((uint)(position - Start) < Count, "A batch is detached at one of its own items.");
             FramedCount = position - Start;
             if (awaitReply is null) return;
             PeerRequest request = frame.WithItems(new PeerItem[Count - FramedCount]).Request;
@@ -69,6 +70,7 @@ internal sealed class FramedBatch(FramedCall call, MemberLink? owner, long repli
     /// <summary>Records the batch's part of the frame's reply: its results, and their values.</summary>
     public void Complete(ReadOnlySpan<FrameResult> results, byte[] bytes)
     {
+        Invariant.Assert(results.Length == Count || FramedCount == 0, "A batch gets the results of its own items.");
         if (!TryEnd()) return;
         results = results[..FramedCount];
         int position = _first;
@@ -84,7 +86,7 @@ internal sealed class FramedBatch(FramedCall call, MemberLink? owner, long repli
         call.OnBatchEnded(results, isWhole: FramedCount == Count);
     }
 
-    /// <summary>Ends the wait for the frame's reply with a transport error or the caller's cancellation.</summary>
+    /// <summary>Ends the wait for the frame's reply with an error or the caller's cancellation.</summary>
     public void Fail(Exception error, in PeerRequestSender.SentRequest frame)
     {
         if (!TryEnd()) return;

@@ -64,7 +64,7 @@ internal sealed class FramedCall(RequestRouter router, PeerOperation operation, 
         }
 
         _pending += _batches.Count;
-        foreach (FramedBatch batch in _batches) OpenFrameTable.Append(batch);
+        foreach (FramedBatch batch in _batches) Append(batch);
         _registration = Token.UnsafeRegister(static call => ((FramedCall)call!).OnCancelled(), this);
         return true;
     }
@@ -101,12 +101,17 @@ internal sealed class FramedCall(RequestRouter router, PeerOperation operation, 
 
     public FramedCall GetAwaiter() => this;
 
-    public void GetResult() => _registration.Unregister();
+    public void GetResult()
+    {
+        Invariant.Assert(_pending == (_continuation is null ? 1 : 0), "A caller resumes after all of its batches.");
+        _registration.Unregister();
+    }
 
     public void OnCompleted(Action continuation) => UnsafeOnCompleted(continuation);
 
     public void UnsafeOnCompleted(Action continuation)
     {
+        Invariant.Assert(_continuation is null, "One caller awaits a framed call.");
         _continuation = continuation;
         _context = SynchronizationContext.Current;
         CountDown();
@@ -114,9 +119,24 @@ internal sealed class FramedCall(RequestRouter router, PeerOperation operation, 
 
     void IThreadPoolWorkItem.Execute() => _continuation!();
 
+    // The caller gets an exception only after its other batches have ended, because they write to its items.
+    private static void Append(FramedBatch batch)
+    {
+        try
+        {
+            OpenFrameTable.Append(batch);
+        }
+        catch (Exception error)
+        {
+            batch.Fail(error, frame: default);
+        }
+    }
+
     private void CountDown()
     {
-        if (Interlocked.Decrement(ref _pending) == 0) IoThread.Resume(this, _context);
+        int pending = Interlocked.Decrement(ref _pending);
+        Invariant.Assert(pending >= 0, "Each batch ends once.");
+        if (pending == 0) IoThread.Resume(this, _context);
     }
 
     // The router takes over only after all frames, which must not delay a fallback node or a load on this node.

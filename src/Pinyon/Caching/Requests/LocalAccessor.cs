@@ -79,28 +79,13 @@ internal sealed class LocalAccessor(LocalGroup group, ViewPublisher views, NodeC
     /// <param name="entry">Describes the entry, if one was found.</param>
     public LocalReadStatus Read(in KeySpan key, bool load, ref EntryBuffer buffer, out EntryHeader entry)
     {
-        // 1. Check that this node serves the key, and that no transaction is replacing its value.
         entry = default;
         ClusterView view = views.Current;
-        if (!view.IsServing(key.Slot)) return ReadNearCache(view, key, ref buffer, ref entry);
-        if (group.Gate.BlocksRead(key.Hash)) return LocalReadStatus.NeedsRequest;
+        if (!group.KeyReader.CanReadNow(view, key)) return ReadNearCache(view, key, ref buffer, ref entry);
 
-        // 2. Copy the entry, without a lock.
-        group.KeyReader.Read(key, ref buffer, out entry);
-
-        // 3. Count the read, unless it continues as a request, which does its own counting.
-        if (entry.IsMissing)
-        {
-            if (load && group.HasLoader) return LocalReadStatus.NeedsRequest;
-            group.Counters.Gets.Add(1);
-            group.Analyzer.RecordMiss(key.StoreKey, entry.KnownMissCause);
-        }
-        else
-        {
-            if (buffer.IsTooLarge) return LocalReadStatus.NeedsRequest;
-            group.KeyReader.RecordHit(key, entry, group.Counters.DirectHits);
-        }
-
+        LookupOptions options = LookupOptions.Direct;
+        if (load && group.HasLoader) options |= LookupOptions.NeedsEntry;
+        if (!group.KeyReader.TryLookup(key, options, ref buffer, out entry)) return LocalReadStatus.NeedsRequest;
         if (node.RequestLog.IsEnabled) Log(PeerOperation.Get, key);
         return GetStatus(entry);
     }

@@ -27,20 +27,36 @@ internal sealed class OpenFrame : IFrameSender
     {
         _router = first.Call.Router;
         _call = new RoutedRequest(first.Call.View, first.Call.Operation, new PeerItem[1], first.Call.Deadline);
+        Invariant.Assert(_bytes.WrittenCount == 0, "A spare buffer is empty.");
         TryAdd(first);
     }
 
     public int Count { get; private set; }
 
+    private bool IsSent => !_call.Items[0].Value.IsEmpty;
+
     /// <summary>Copies a batch into the frame, unless the frame is full or has another view or deadline.</summary>
+    /// <remarks>An exception leaves the frame unchanged, so that the other batches keep their positions.</remarks>
     public bool TryAdd(FramedBatch batch)
     {
+        Invariant.Assert(!IsSent, "A sent frame takes no further items.");
         FramedCall call = batch.Call;
         if (Count >= SharedFrame.MaxBatchItems || _bytes.WrittenCount >= SharedFrame.MaxBatchBytes) return false;
         if (call.View != _call.View || call.Deadline.GetDistance(_call.Deadline) > MaxDeadlineSpread) return false;
 
-        _batches.Add(batch);
-        batch.WriteTo(_bytes, Count);
+        int length = _bytes.WrittenCount;
+        try
+        {
+            batch.WriteTo(_bytes, Count);
+            _batches.Add(batch);
+        }
+        catch
+        {
+            _bytes.ResetWrittenCount();
+            _bytes.Advance(length);
+            throw;
+        }
+
         Count += batch.Count;
         return true;
     }
@@ -53,13 +69,10 @@ internal sealed class OpenFrame : IFrameSender
     // Never throws: the callers get every error.
     private async Task SendAsync()
     {
-        var target = new RequestTarget(_batches[0].Owner);
-        PeerProcedure? procedure = _batches[0].Call.ProcedureName is { } name ? new(name, [default]) : null;
-        _call.Items[0] = new PeerItem(Key: default, _bytes.WrittenSpan.ToArray()) { Procedure = procedure };
-        _bytes.ResetWrittenCount();
-        if ((_spareBuffers ??= []).Count < MaxSpareBuffers) _spareBuffers.Push(_bytes);
         try
         {
+            MoveBytesToRequest();
+            var target = new RequestTarget(_batches[0].Owner);
             if (target.Link is not { } link)
             {
                 Complete((await ExecuteLocallyAsync()).Results[0]);
@@ -82,6 +95,15 @@ internal sealed class OpenFrame : IFrameSender
         {
             foreach (FramedBatch batch in _batches) batch.Fail(error, _sent);
         }
+    }
+
+    private void MoveBytesToRequest()
+    {
+        Invariant.Assert(!IsSent, "A frame is sent once, because its buffer then belongs to another frame.");
+        PeerProcedure? procedure = _batches[0].Call.ProcedureName is { } name ? new(name, [default]) : null;
+        _call.Items[0] = new PeerItem(Key: default, _bytes.WrittenSpan.ToArray()) { Procedure = procedure };
+        _bytes.ResetWrittenCount();
+        if ((_spareBuffers ??= []).Count < MaxSpareBuffers) _spareBuffers.Push(_bytes);
     }
 
     private ValueTask<OperationResults> ExecuteLocallyAsync()
@@ -124,6 +146,7 @@ internal sealed class OpenFrame : IFrameSender
             bytes = bytes[length..];
         }
 
+        Invariant.Assert(bytes.IsEmpty, "Each byte of a frame's reply belongs to one caller.");
         return answered;
     }
 }

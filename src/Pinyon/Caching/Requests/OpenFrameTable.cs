@@ -27,6 +27,7 @@ internal sealed class OpenFrameTable : IFlushable, IThreadPoolWorkItem
         IsInTurn && SynchronizationContext.Current is not IoThread { IsRunningSeveral: false };
 
     /// <summary>Appends a caller's batch to the open frame for its group, owner and operation.</summary>
+    /// <remarks>After an exception, the batch is in no frame.</remarks>
     public static void Append(FramedBatch batch)
     {
         if (IsInTurn) (_ofThread ??= new()).Add(batch);
@@ -43,7 +44,7 @@ internal sealed class OpenFrameTable : IFlushable, IThreadPoolWorkItem
     }
 
     /// <summary>Records a write in this thread's frames for <see cref="FlushWriteOf"/>.</summary>
-    public static void RecordWrite(in CacheKey key) => _ofThread!._writtenKeys.Add(key.Hash);
+    public static void RecordWrite(in CacheKey key) => _ofThread?._writtenKeys.Add(key.Hash);
 
     public void Flush()
     {
@@ -67,17 +68,21 @@ internal sealed class OpenFrameTable : IFlushable, IThreadPoolWorkItem
         FramedCall call = batch.Call;
         var key = new Key(call.Router, batch.Owner, batch.Replicas, call.Operation, call.ProcedureName);
         OpenFrame? previous;
-        bool isFirst;
+        bool isFlushScheduled;
         lock (_lock)
         {
             if (_frames.TryGetValue(key, out previous) && previous.TryAdd(batch)) return;
-            isFirst = _frames.Count == 0;
+
+            // Schedule the flush first, so that no exception leaves a frame that nobody sends.
+            isFlushScheduled = _frames.Count > 0 || TryScheduleFlush();
             _frames[key] = new OpenFrame(batch);
         }
 
         previous?.Send();
-        if (isFirst && !WriteCoalescer.TryDeferFlush(this) && !ContinuationBatch.TryAddToCurrent(this)) Flush();
+        if (!isFlushScheduled) Flush();
     }
+
+    private bool TryScheduleFlush() => WriteCoalescer.TryDeferFlush(this) || ContinuationBatch.TryAddToCurrent(this);
 
     private readonly record struct Key(
         RequestRouter Group, MemberLink? Owner, long Replicas, PeerOperation Operation, string? ProcedureName)

@@ -289,7 +289,8 @@ internal sealed class RequestRouter(
         return await RouteBatchAsync(call, token);
     }
 
-    // Executes one item, in a shared frame if possible.
+    // Executes one item, in a shared frame if possible. Applications receive the task, so it must not be pooled: they
+    // may block on it or await it twice, which would hand its state to another caller.
     private ValueTask<T> SendAsync<T>(
         PeerOperation operation, in PeerItem item, bool streams, Func<PeerResult, T> convert, CancellationToken token)
     {
@@ -313,7 +314,6 @@ internal sealed class RequestRouter(
         return RouteSingleAsync(CreateRequest(operation, [item], streams), convert, token);
     }
 
-    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     private async ValueTask<T> FinishAsync<T>(FramedCall framed, bool streams, Func<PeerResult, T> convert)
     {
         await framed;
@@ -380,7 +380,6 @@ internal sealed class RequestRouter(
     // Sends a single item to its owner, then follows redirects and fails over as RouteBatchAsync does. The first
     // request is sent here instead of in an async helper method, because that method's state machine would add about
     // 10% to the cost of the request.
-    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     private async ValueTask<T> RouteSingleAsync<T>(
         RoutedRequest call, Func<PeerResult, T> convertResult, CancellationToken cancellationToken)
     {

@@ -1,4 +1,3 @@
-using System.Buffers;
 using System.Collections.Concurrent;
 using System.Collections.Immutable;
 using System.Runtime.InteropServices;
@@ -217,8 +216,9 @@ internal sealed class SlotTable
             return found[slot] = (ushort)FindNextMember(slot, member => !excluded.Contains(member));
         }
 
-        ushort[] owners = ArrayPool<ushort>.Shared.Rent(KeySlot.Count);
-        _shared._ring.Assign(excluded, owners.AsSpan(0, KeySlot.Count));
+        byte[] buffer = BytePool.Shared.Rent(KeySlot.Count * sizeof(ushort));
+        Span<ushort> owners = MemoryMarshal.Cast<byte, ushort>(buffer.AsSpan())[..KeySlot.Count];
+        _shared._ring.Assign(excluded, owners);
         foreach (int owner in excludesZones ? _zones.GetMembersInZonesOf([prefix[0]]) : [prefix[0]])
         {
             foreach (int other in SlotsAtRank(owner, rank: 0))
@@ -231,7 +231,7 @@ internal sealed class SlotTable
         }
 
         int member = owners[slot];
-        ArrayPool<ushort>.Shared.Return(owners);
+        BytePool.Shared.Return(buffer);
         return member;
     }
 

@@ -1,0 +1,2 @@
+[assembly: Pinyon.TestKit.InvariantCheck]
+[assembly: AssemblyFixture(typeof(Pinyon.TestKit.InvariantCheckAttribute))]

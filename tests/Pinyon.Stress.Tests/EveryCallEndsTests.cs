@@ -1,0 +1,86 @@
+using Pinyon.Stress.Tests.Routes;
+
+namespace Pinyon.Stress.Tests;
+
+/// <summary>
+/// Tests every route of a get and a set with real threads and sockets. See docs/internals/stress-tests.md.
+/// </summary>
+[Trait("Seeds", "many")]
+public sealed class EveryCallEndsTests(ITestOutputHelper output)
+{
+    private static readonly TimeSpan PhaseDuration =
+        TimeSpan.FromMilliseconds(Tier.Size(500, full: 1_000, release: 7_000));
+
+    public static TheoryData<Mishap> Mishaps => [.. Enum.GetValues<Mishap>()];
+
+    [Theory]
+    [MemberData(nameof(Mishaps))]
+    public async Task Every_call_ends_with_its_own_value_or_an_explained_error(Mishap mishap)
+    {
+        Poison.IsEnabled.ShouldBeTrue();
+        using var log = new ClusterLog();
+        await using var cluster = new StressCluster(mishap, log);
+        await cluster.StartAsync();
+        try
+        {
+            await RunPhasesAsync(mishap, cluster, log);
+        }
+        finally
+        {
+            foreach (string warning in log.Warnings.Values) output.WriteLine($"warning: {warning}");
+        }
+
+        await WaitForReleaseAsync(cluster);
+        cluster.FindStoreErrors().ShouldBeEmpty();
+        log.Errors.ShouldBeEmpty();
+    }
+
+    private static async Task WaitForReleaseAsync(StressCluster cluster)
+    {
+        // A cancelled call can go on at the key's owner, until its request times out.
+        var deadline = Deadline.After(TimeSpan.FromSeconds(30), TimeProvider.System);
+        await Wait.UntilAsync(() => !cluster.FindLeaks().Any() || deadline.Remaining == TimeSpan.Zero);
+        if (deadline.Remaining == TimeSpan.Zero) cluster.FindLeaks().ShouldBeEmpty();
+    }
+
+    // Causes the mishaps that do not belong to a single call.
+    private static async Task DisturbAsync(Mishap mishap, StressCluster cluster, CancellationToken stop)
+    {
+        var random = new Random(1);
+        var maxPause = TimeSpan.FromMilliseconds(mishap is Mishap.Disconnect ? 100 : 500);
+        while (!stop.IsCancellationRequested)
+        {
+            await Task.Delay(maxPause * random.NextDouble(), TimeProvider.System, CancellationToken.None);
+            if (mishap is Mishap.JoinAndLeave) await cluster.JoinAndLeaveAsync();
+            if (mishap is Mishap.Disconnect) cluster.ResetConnections(random);
+            if (mishap is Mishap.TimeOut)
+            {
+                TimeSpan stall = StressCluster.ShortTimeout * (0.8 + (0.4 * random.NextDouble()));
+                IoThreadGroup.Peers.Next().Post(_ => Delays.Block(stall), state: null);
+            }
+        }
+    }
+
+    private async Task RunPhasesAsync(Mishap mishap, StressCluster cluster, ClusterLog log)
+    {
+        using var workloads = new Workloads(cluster);
+        Route[][] phases = await workloads.CreateAsync();
+        using var stop = new CancellationTokenSource();
+        var disturbing = Task.Run(() => DisturbAsync(mishap, cluster, stop.Token), CancellationToken.None);
+        try
+        {
+            foreach ((int seed, Route[] routes) in phases.Index())
+            {
+                var phase = new Phase(mishap, routes, log);
+                string[] faults = await phase.RunAsync(PhaseDuration, seed);
+                output.WriteLine($"{phase.Name}: {phase.Summary}");
+                if (faults.Length > 0) Assert.Fail(string.Join('\n', faults));
+            }
+        }
+        finally
+        {
+            await stop.CancelAsync();
+            await disturbing;
+        }
+    }
+}

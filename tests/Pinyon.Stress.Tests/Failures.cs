@@ -1,0 +1,63 @@
+using System.Net.Sockets;
+using Grpc.Core;
+using Pinyon.Server.Grpc;
+using Pinyon.Stress.Tests.Routes;
+using StackExchange.Redis;
+
+namespace Pinyon.Stress.Tests;
+
+/// <summary>The kind of error with which a call has ended, whichever API reports it.</summary>
+internal enum Failure
+{
+    Unexplained,
+
+    /// <summary>The caller has cancelled this call.</summary>
+    Cancelled,
+
+    /// <summary>The test has thrown an exception for one of the call's keys.</summary>
+    Injected,
+
+    /// <summary>The key's owner did not answer in time, or got a write or a load too late to carry it out.</summary>
+    TimedOut,
+
+    /// <summary>The connection to the key's owner broke, or a write got no reply.</summary>
+    OwnerUnreachable,
+
+    /// <summary>A client's connection to its server broke.</summary>
+    ConnectionLost,
+}
+
+internal static class Failures
+{
+    public static Failure Classify(Exception error, Call call) => error switch
+    {
+        OperationCanceledException or RpcException { StatusCode: StatusCode.Cancelled }
+            when call.Token.IsCancellationRequested => Failure.Cancelled,
+        InjectedException or CacheException { Failure: CacheFailure.LoadFailed }
+            when call.Keys.Any(key => error.Message.Contains(InjectedException.Describe(key.Name))) => Failure.Injected,
+        CacheException { Failure: CacheFailure.InvalidReply, InnerException: IOException } => Failure.OwnerUnreachable,
+        CacheException failure => Classify(SnakeCase<CacheFailure>.Of(failure.Failure)),
+        ErrorReplyException reply => Classify(reply.Code),
+        RpcException rpc when rpc.Trailers.GetValue(GrpcErrorMapper.CodeTrailer) is { } code => Classify(code),
+        RedisServerException reply => ClassifyRedisError(reply.Message),
+        RedisConnectionException or HttpRequestException or SocketException => Failure.ConnectionLost,
+        RpcException { Status.DebugException: not null } => Failure.ConnectionLost,
+
+        // The stream of a large value reports its owner's failure in this way.
+        IOException => Failure.OwnerUnreachable,
+        _ => Failure.Unexplained,
+    };
+
+    private static Failure Classify(string code) => code switch
+    {
+        "timed_out" or "not_applied_in_time" or "busy" => Failure.TimedOut,
+        "owner_unreachable" or "outcome_unknown" => Failure.OwnerUnreachable,
+        _ => Failure.Unexplained,
+    };
+
+    private static Failure ClassifyRedisError(string message)
+    {
+        if (message.Contains("request timeout") || message.Contains("deadline")) return Failure.TimedOut;
+        return message.Contains("unreachable") ? Failure.OwnerUnreachable : Failure.Unexplained;
+    }
+}

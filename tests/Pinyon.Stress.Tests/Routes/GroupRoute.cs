@@ -1,0 +1,64 @@
+namespace Pinyon.Stress.Tests.Routes;
+
+/// <summary>Calls the methods of a <see cref="CacheGroup"/> for one key, or for a batch.</summary>
+internal sealed class GroupRoute(string name, CacheGroup[] groups, TrackedKey[] keys) : Route(name, keys)
+{
+    /// <summary>The keys of each node, if its callers do not use all keys.</summary>
+    public TrackedKey[][]? KeysByNode { get; init; }
+
+    /// <summary>Whether the group has a loader, so that a writer can remove a key instead of storing it.</summary>
+    public bool Loads { get; init; }
+
+    public override int NodeCount => groups.Length;
+
+    public override TrackedKey[] GetKeys(int node) => KeysByNode?[node] ?? base.GetKeys(node);
+
+    public override async ValueTask<ReadOnlyMemory<byte>?[]> GetAsync(Call call)
+    {
+        CacheGroup group = groups[call.Node];
+        if (MaxKeys > 1)
+        {
+            CacheKey[] batch = [.. call.Keys.Select(call.CreateKey)];
+            IReadOnlyList<BatchGetResult> results = await call.WaitAsync(group.GetManyAsync(batch, call.Token));
+            return [.. results.Select(static result => result.Error is { } error ? throw error : result.Entry?.Bytes)];
+        }
+
+        CacheKey key = call.CreateKey(call.Key);
+        if (call.IsOneIn(2)) return [(await call.WaitAsync(group.GetAsync(key, call.Token)))?.Bytes];
+        if (call.IsOneIn(2)) return [await ReadStreamAsync(group, key, call)];
+
+        LimitedWriter writer = call.CreateWriter();
+        bool isFound = await call.WaitAsync(group.CopyToAsync(key, writer, call.Token));
+        return [isFound ? writer.Written : ToValue(null)];
+    }
+
+    public override async ValueTask SetAsync(Call call)
+    {
+        CacheGroup group = groups[call.Node];
+        if (MaxKeys > 1)
+        {
+            BatchWrite[] writes = [.. call.Keys.Select(key => new BatchWrite(call.CreateKey(key), CreateValue(key)))];
+            IReadOnlyList<BatchSetResult> results = await call.WaitAsync(group.SetManyAsync(writes, call.Token));
+            if (results.FirstOrDefault(static result => result.Error is not null).Error is { } error) throw error;
+        }
+        else if (Loads && !call.IsOneIn(4))
+        {
+            await call.WaitAsync(group.RemoveAsync(call.CreateKey(call.Key), call.Token));
+        }
+        else
+        {
+            await call.WaitAsync(group.SetAsync(call.CreateKey(call.Key), CreateValue(call.Key), call.Token));
+        }
+
+        CacheValue CreateValue(TrackedKey key) => new(call.CreateValue(key));
+    }
+
+    private static async ValueTask<ReadOnlyMemory<byte>?> ReadStreamAsync(CacheGroup group, CacheKey key, Call call)
+    {
+        await using CacheEntryStream? stream = await call.WaitAsync(group.OpenReadAsync(key, 0, call.Token));
+        if (stream is null) return null;
+        byte[] value = call.Own(new byte[stream.Length]);
+        await stream.ReadExactlyAsync(value, call.Token);
+        return value;
+    }
+}
