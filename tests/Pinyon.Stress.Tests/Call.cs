@@ -26,6 +26,8 @@ internal sealed class Call(TrackedKey[] keys, int node, Mishap? mishap, Random r
 
     public bool Blocks => mishap is Mishap.Block;
 
+    public bool Computes => mishap is Mishap.Compute;
+
     public CancellationToken Token => _cancellation?.Token ?? CancellationToken.None;
 
     /// <summary>Returns true in one of <paramref name="cases"/> calls, to choose a method of a route.</summary>
@@ -76,6 +78,9 @@ internal sealed class Call(TrackedKey[] keys, int node, Mishap? mishap, Random r
         return default;
     }
 
+    public void ComputeForOneTimeSlice() =>
+        Delays.Compute(TimeSpan.FromMilliseconds(TimeSlice.Milliseconds * (0.5 + random.NextDouble())));
+
     /// <summary>Overwrites the arrays that the call has passed or received.</summary>
     public void OverwriteBuffers() => _buffers.ForEach(static buffer => Array.Fill(buffer, (byte)0xEE));
 
@@ -84,12 +89,13 @@ internal sealed class Call(TrackedKey[] keys, int node, Mishap? mishap, Random r
     private void OnStarted()
     {
         // The cache may keep a key, whose memory must then stay readable.
-        _throwingKeys.ForEach(static key => key.ThrowAt(0));
-        switch (_cancellation is null ? -1 : random.Next(3))
+        _throwingKeys.ForEach(static key => key.StopThrowing());
+        if (_cancellation is null) return;
+        switch (random.Next(3))
         {
-            case 0: _cancellation!.Cancel(); break;
-            case 1: _ = _cancellation!.CancelAsync(); break;
-            case 2: _cancellation!.CancelAfter(TimeSpan.FromMilliseconds(1)); break;
+            case 0: _cancellation.Cancel(); break;
+            case 1: _ = _cancellation.CancelAsync(); break;
+            default: _cancellation.CancelAfter(TimeSpan.FromMilliseconds(1)); break;
         }
     }
 }

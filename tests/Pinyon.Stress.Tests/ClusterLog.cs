@@ -1,19 +1,17 @@
 using System.Collections.Concurrent;
 using Microsoft.Extensions.Logging;
+using Pinyon.Diagnostics;
 
 namespace Pinyon.Stress.Tests;
 
 /// <summary>Collects the warnings and errors of all nodes, and notices a failover.</summary>
 internal sealed class ClusterLog : ILoggerProvider, ILogger
 {
-    private const int MemberDownEvent = 3;
-    private const int CatchingUpEvent = 24;
-
     /// <summary>Whether a node has considered a member to be down, which weakens the guarantees.</summary>
     public bool HasFailedOver { get; private set; }
 
-    /// <summary>The first warning of each kind.</summary>
-    public ConcurrentDictionary<EventId, string> Warnings { get; } = [];
+    /// <summary>The first warning of each event, by the event's name.</summary>
+    public ConcurrentDictionary<string, string> Warnings { get; } = [];
 
     public ConcurrentQueue<string> Errors { get; } = [];
 
@@ -32,9 +30,9 @@ internal sealed class ClusterLog : ILoggerProvider, ILogger
         Func<TState, Exception?, string> formatter)
     {
         string message = formatter(state, exception);
-        if (logLevel is LogLevel.Warning) Warnings.TryAdd(eventId, $"{message} {exception?.Message}");
+        if (logLevel is LogLevel.Warning) Warnings.TryAdd($"{eventId}", $"{message} {exception?.Message}");
         if (logLevel > LogLevel.Warning) Errors.Enqueue($"{message} {exception}");
-        if (eventId.Id is MemberDownEvent or CatchingUpEvent) HasFailedOver = true;
+        if (eventId.Name is nameof(NodeLog.LinkDown) or nameof(NodeLog.CatchingUp)) HasFailedOver = true;
     }
 
     public void Dispose()

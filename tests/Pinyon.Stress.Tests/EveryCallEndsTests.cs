@@ -1,5 +1,3 @@
-using Pinyon.Stress.Tests.Routes;
-
 namespace Pinyon.Stress.Tests;
 
 /// <summary>
@@ -30,10 +28,23 @@ public sealed class EveryCallEndsTests(ITestOutputHelper output)
             foreach (string warning in log.Warnings.Values) output.WriteLine($"warning: {warning}");
         }
 
+        if (mishap is not (Mishap.TimeOut or Mishap.Disconnect)) log.HasFailedOver.ShouldBeFalse();
+
+        // HybridCache only logs a failed read. After a cancelled removal, it skips the cluster on purpose.
+        if (GetTypicalFailure(mishap) is null or Failure.Injected) log.Warnings.ShouldNotContainKey("ClusterFailed");
         await WaitForReleaseAsync(cluster);
         cluster.FindStoreErrors().ShouldBeEmpty();
         log.Errors.ShouldBeEmpty();
     }
+
+    private static Failure? GetTypicalFailure(Mishap mishap) => mishap switch
+    {
+        Mishap.Cancel or Mishap.Overwrite => Failure.Cancelled,
+        Mishap.Throw => Failure.Injected,
+        Mishap.TimeOut => Failure.TimedOut,
+        Mishap.Disconnect => Failure.OwnerUnreachable,
+        _ => null,
+    };
 
     private static async Task WaitForReleaseAsync(StressCluster cluster)
     {
@@ -64,23 +75,19 @@ public sealed class EveryCallEndsTests(ITestOutputHelper output)
     private async Task RunPhasesAsync(Mishap mishap, StressCluster cluster, ClusterLog log)
     {
         using var workloads = new Workloads(cluster);
-        Route[][] phases = await workloads.CreateAsync();
+        Phase[] phases = [.. (await workloads.CreateAsync()).Select(routes => new Phase(mishap, routes, log))];
         using var stop = new CancellationTokenSource();
         var disturbing = Task.Run(() => DisturbAsync(mishap, cluster, stop.Token), CancellationToken.None);
-        try
+        string[] faults = [];
+        for (int i = 0; i < phases.Length && faults.Length == 0; i++)
         {
-            foreach ((int seed, Route[] routes) in phases.Index())
-            {
-                var phase = new Phase(mishap, routes, log);
-                string[] faults = await phase.RunAsync(PhaseDuration, seed);
-                output.WriteLine($"{phase.Name}: {phase.Summary}");
-                if (faults.Length > 0) Assert.Fail(string.Join('\n', faults));
-            }
+            faults = await phases[i].RunAsync(PhaseDuration, seed: i);
+            output.WriteLine($"{phases[i].Name}: {phases[i].Summary}");
         }
-        finally
-        {
-            await stop.CancelAsync();
-            await disturbing;
-        }
+
+        await stop.CancelAsync();
+        if (faults.Length > 0) Assert.Fail(string.Join('\n', faults));
+        await disturbing;
+        if (GetTypicalFailure(mishap) is { } typical) phases.ShouldContain(phase => phase.HasFailedWith(typical));
     }
 }

@@ -15,7 +15,7 @@ internal sealed class Phase(Mishap mishap, Route[] routes, ClusterLog log)
     private const int MaxReportedFaults = 10;
 
     /// <summary>The time after the end of the phase by which every call must have ended.</summary>
-    private static readonly TimeSpan Watchdog = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan WatchdogTimeout = TimeSpan.FromSeconds(30);
 
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(20);
     private static readonly TimeSpan ComputeTime = TimeSpan.FromMicroseconds(200);
@@ -33,6 +33,8 @@ internal sealed class Phase(Mishap mishap, Route[] routes, ClusterLog log)
     public string Summary =>
         string.Join(", ", _outcomes.OrderByDescending(each => each.Value).Select(each => $"{each.Value} {each.Key}"));
 
+    public bool HasFailedWith(Failure failure) => _outcomes.ContainsKey($"{failure}");
+
     /// <summary>Runs the callers for at least <paramref name="duration"/>, and returns the faults.</summary>
     public async Task<string[]> RunAsync(TimeSpan duration, int seed)
     {
@@ -40,18 +42,18 @@ internal sealed class Phase(Mishap mishap, Route[] routes, ClusterLog log)
         var callers = Task.WhenAll(
             Enumerable.Range(0, CallerCount).Select(caller => Task.Run(() => RunCallerAsync(caller, seed), token)));
 
-        // On a slow machine, the phase lasts until each route has verified a value.
+        // On a slow machine, the phase lasts until each route is warm, and has returned a value.
         long start = TimeProvider.System.GetTimestamp();
         while (_faults.IsEmpty && !callers.IsCompleted)
         {
             TimeSpan elapsed = TimeProvider.System.GetElapsedTime(start);
-            if (elapsed > duration && _routesWithHits.Count == routes.Length) break;
-            if (elapsed > duration + Watchdog) _faults.Enqueue("a route has returned no value");
+            if (elapsed > duration && routes.All(route => route.IsWarm && _routesWithHits.ContainsKey(route))) break;
+            if (elapsed > duration + WatchdogTimeout) _faults.Enqueue("a route has not been exercised");
             await Task.Delay(PollInterval, TimeProvider.System, token);
         }
 
         _isEnding = true;
-        if (await callers.CompletesWithinAsync(Watchdog, TimeProvider.System, token)) await callers;
+        if (await callers.CompletesWithinAsync(WatchdogTimeout, TimeProvider.System, token)) await callers;
         IEnumerable<string> hanging = _running.OfType<(Route Route, Call Call, string Operation)>()
             .Select(each => $"{each.Route.Name}: the {each.Operation} of {each.Call.Key.Name} never ended");
         return [.. _faults.Take(MaxReportedFaults), .. hanging];
@@ -61,8 +63,9 @@ internal sealed class Phase(Mishap mishap, Route[] routes, ClusterLog log)
     {
         Failure.Cancelled => true,
         Failure.Injected => mishap is Mishap.Throw,
-        Failure.TimedOut => mishap is Mishap.TimeOut || log.HasFailedOver,
-        Failure.OwnerUnreachable => mishap is Mishap.TimeOut or Mishap.Disconnect || log.HasFailedOver,
+        Failure.TimedOut or Failure.Busy => mishap is Mishap.TimeOut,
+        Failure.OutcomeUnknown => mishap is Mishap.TimeOut or Mishap.Disconnect,
+        Failure.OwnerUnreachable => mishap is Mishap.Disconnect || log.HasFailedOver,
         Failure.ConnectionLost => mishap is Mishap.Disconnect,
         _ => false,
     };

@@ -21,7 +21,7 @@ internal sealed class StressCluster(Mishap mishap, ClusterLog log) : IAsyncDispo
     public const string PlainGroup = "default";
 
     /// <summary>A group with a replica, whose keys all enter near caches.</summary>
-    public const string CopiedGroup = "copied";
+    public const string NearCacheGroup = "copied";
 
     /// <summary>A group with a loader, which the servers lack.</summary>
     public const string LoadedGroup = "loaded";
@@ -169,7 +169,7 @@ internal sealed class StressCluster(Mishap mishap, ClusterLog log) : IAsyncDispo
             "--peer-listen", $"{peer}", "--advertise", $"127.0.0.1:{advertised}",
             "--http", $"{http}", "--grpc", $"{grpc}", "--resp", $"{resp}",
             "--memory", $"{MemoryMegabytes}MB", "--request-timeout", $"{RequestTimeout.TotalMilliseconds}ms",
-            "--groups", $"{PlainGroup};near-cache=off,{CopiedGroup};replicas=1;near-cache-min-reads=1,{FullGroup}",
+            "--groups", $"{PlainGroup};near-cache=off,{NearCacheGroup};replicas=1;near-cache-min-reads=1,{FullGroup}",
         ];
         ConfigurationResult configuration = ServerOptionsReader.Read(ConfigurationInput.FromProcess(flags));
         configuration.Errors.ShouldBeEmpty();
@@ -188,8 +188,8 @@ internal sealed class StressCluster(Mishap mishap, ClusterLog log) : IAsyncDispo
                 .Configure(options => options.RequestTimeout = RequestTimeout)
                 .Configure(options => options.MemoryBytes = MemoryMegabytes << 20)
                 .AddGroup(PlainGroup, group => group.EnableNearCache = false)
-                .AddGroup(CopiedGroup, group => group.ReplicaCount = 1)
-                .AddGroup(CopiedGroup, group => group.NearCacheMinReadsPerSecond = 1)
+                .AddGroup(NearCacheGroup, group => group.ReplicaCount = 1)
+                .AddGroup(NearCacheGroup, group => group.NearCacheMinReadsPerSecond = 1)
                 .AddGroup(LoadedGroup, group => group.Loader = LoadAsync)
                 .AddGroup(FullGroup)
                 .AddHybridCache()

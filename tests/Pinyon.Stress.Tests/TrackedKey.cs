@@ -1,6 +1,7 @@
 using System.Buffers.Binary;
 using System.Collections.Concurrent;
 using System.IO.Hashing;
+using System.Runtime.InteropServices;
 
 namespace Pinyon.Stress.Tests;
 
@@ -44,17 +45,19 @@ internal sealed class TrackedKey(string name, int minLength, int maxLength)
     }
 
     /// <summary>Returns the value of the last started write. For a loader, this method is the database.</summary>
-    public byte[] CreateValue()
+    public byte[] CreateValue() => CreateValue(Volatile.Read(ref _started));
+
+    /// <summary>Returns the value of the write with a given number.</summary>
+    public byte[] CreateValue(long number)
     {
-        long number = Volatile.Read(ref _started);
         int mixed = HashCode.Combine(Key, number) & int.MaxValue;
         int paddingOffset = KeyOffset + Key.Bytes.Length + 1;
         byte[] value = new byte[paddingOffset + minLength + (mixed % (maxLength - minLength))];
         BinaryPrimitives.WriteInt32LittleEndian(value.AsSpan(LengthOffset), value.Length);
         BinaryPrimitives.WriteInt64LittleEndian(value.AsSpan(NumberOffset), number);
         Key.Bytes.CopyTo(value.AsMemory(KeyOffset));
-        new Random(mixed).NextBytes(value.AsSpan(paddingOffset, Math.Min(value.Length - paddingOffset, 64)));
-        for (int i = paddingOffset + 64; i < value.Length; i += 61) value[i] = (byte)((mixed + i) % 251);
+        Span<long> padding = MemoryMarshal.Cast<byte, long>(value.AsSpan(paddingOffset));
+        for (int i = 0; i < padding.Length; i++) padding[i] = (long)mixed * (i + 1);
         BinaryPrimitives.WriteUInt64LittleEndian(value, XxHash3.HashToUInt64(value.AsSpan(LengthOffset)));
         return value;
     }

@@ -40,7 +40,7 @@ internal sealed class Workloads(StressCluster cluster) : IDisposable
         return
         [
             [
-                new GroupRoute("framed", members, small),
+                new GroupRoute("framed", members, small) { SetsTwice = true },
                 new GroupRoute("local batch", members, small) { KeysByNode = own, MaxKeys = BatchSize },
             ],
             [
@@ -49,7 +49,7 @@ internal sealed class Workloads(StressCluster cluster) : IDisposable
                 new GroupRoute("batch", plain, mixed) { MaxKeys = BatchSize },
             ],
             [new GroupRoute("large", plain, large)],
-            CreateGroupRoutes("near cache", StressCluster.CopiedGroup, copied),
+            CreateGroupRoutes("near cache", StressCluster.NearCacheGroup, copied),
             CreateGroupRoutes("load", StressCluster.LoadedGroup, loaded),
             CreateGroupRoutes("full cache", StressCluster.FullGroup, evicted),
             [new HybridCacheRoute(GetServices<HybridCache>(), database, objects)],
@@ -71,9 +71,12 @@ internal sealed class Workloads(StressCluster cluster) : IDisposable
         CacheGroup group = GetGroups(StressCluster.FullGroup)[0];
         byte[] bytes = new byte[30_000];
         var random = new Random(0);
+        var deadline = Deadline.After(TimeSpan.FromMinutes(1), TimeProvider.System);
         while (!cluster.IsFull)
         {
-            await group.SetManyAsync([.. Enumerable.Range(0, 32).Select(_ => CreateWrite())]);
+            deadline.Remaining.ShouldNotBe(TimeSpan.Zero, "the cluster does not fill up");
+            BatchWrite[] writes = [.. Enumerable.Range(0, 32).Select(_ => CreateWrite())];
+            await group.SetManyAsync(writes).AsTask().WaitAsync(deadline.Remaining, TimeProvider.System);
         }
 
         BatchWrite CreateWrite() => new($"filler-{random.Next()}", new(bytes.AsMemory(random.Next(bytes.Length))));
@@ -82,10 +85,11 @@ internal sealed class Workloads(StressCluster cluster) : IDisposable
     private Route[] CreateGroupRoutes(string name, string group, TrackedKey[] keys)
     {
         bool evicts = group is StressCluster.FullGroup;
+        bool isCopied = group is StressCluster.NearCacheGroup;
         bool loads = group is StressCluster.LoadedGroup;
         return
         [
-            new GroupRoute(name, GetGroups(group), keys) { Evicts = evicts, Loads = loads },
+            new GroupRoute(name, GetGroups(group), keys) { Evicts = evicts, Loads = loads, MarksHot = isCopied },
             new GroupRoute($"{name} batch", GetGroups(group), keys) { Evicts = evicts, MaxKeys = BatchSize },
         ];
     }

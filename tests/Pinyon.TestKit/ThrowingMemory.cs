@@ -15,8 +15,10 @@ internal sealed class ThrowingMemory(string key, byte[] bytes) : MemoryManager<b
 
     public override Memory<byte> Memory => CreateMemory(bytes.Length);
 
-    /// <summary>Lets the access with this number throw, counting from 1. No access throws after the number 0.</summary>
+    /// <summary>Lets the access with this number throw, counting from 1.</summary>
     public void ThrowAt(int access) => Volatile.Write(ref _accessesUntilThrow, access);
+
+    public void StopThrowing() => Volatile.Write(ref _accessesUntilThrow, 0);
 
     public override Span<byte> GetSpan() =>
         Interlocked.Decrement(ref _accessesUntilThrow) == 0 ? throw new InjectedException(key) : bytes;

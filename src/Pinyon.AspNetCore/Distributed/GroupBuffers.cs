@@ -10,15 +10,15 @@ namespace Pinyon.AspNetCore.Distributed;
 internal static class GroupBuffers
 {
     /// <summary>
-    /// Returns the entry's value as an array, or null if there is no entry. The entry's memory already belongs to the
-    /// caller, so the value is copied only if it does not span a whole array.
+    /// Returns the entry's value as an array that the caller may modify, or null if there is no entry. Copies the value
+    /// only if it is part of a larger array, or may come from a loader, whose bytes several callers share.
     /// </summary>
-    public static byte[]? ToArray(in CacheEntry? entry)
+    public static byte[]? ToArray(CacheGroup group, in CacheEntry? entry)
     {
         if (entry?.Bytes is not { } value) return null;
         bool isWholeArray =
             MemoryMarshal.TryGetArray(value, out ArraySegment<byte> segment) && segment.Array?.Length == segment.Count;
-        return isWholeArray ? segment.Array : value.ToArray();
+        return isWholeArray && !group.Api.HasLoader ? segment.Array : value.ToArray();
     }
 
     /// <inheritdoc cref="CacheGroup.CopyToAsync" path="/summary"/>

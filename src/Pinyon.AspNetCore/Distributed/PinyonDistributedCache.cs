@@ -24,7 +24,7 @@ internal sealed class PinyonDistributedCache(CacheGroup group, string keyPrefix,
     {
         CallerContext.LeaveInAsyncMethod();
         token.ThrowIfCancellationRequested();
-        return GroupBuffers.ToArray(await group.GetAsync(ToCacheKey(key), token));
+        return GroupBuffers.ToArray(group, await group.GetAsync(ToCacheKey(key), token));
     }
 
     public ValueTask<bool> TryGetAsync(string key, IBufferWriter<byte> destination, CancellationToken token = default)

@@ -17,7 +17,7 @@ internal sealed class PinyonOutputCacheStore(CacheGroup group) : IOutputCacheBuf
         CallerContext.LeaveInAsyncMethod();
         ArgumentNullException.ThrowIfNull(key);
         if (group.Api.Removals.HasPending) return null;
-        return GroupBuffers.ToArray(await group.GetAsync(KeyNormalizer.ToKey(key), cancellationToken));
+        return GroupBuffers.ToArray(group, await group.GetAsync(KeyNormalizer.ToKey(key), cancellationToken));
     }
 
     public async ValueTask<bool> TryGetAsync(string key, PipeWriter destination, CancellationToken cancellationToken)

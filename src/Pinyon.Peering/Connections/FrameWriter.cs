@@ -153,13 +153,15 @@ internal sealed class FrameWriter(Action<Exception> onError, TimeProvider time) 
         bool isStarted;
         lock (_lock)
         {
-            bool mayStart = !_isClosed && requestId != SendFlowControl.ConnectionId;
-            isStarted = mayStart && _transfers.TryAdd(requestId, transfer);
+            isStarted = !_isClosed && requestId != SendFlowControl.ConnectionId && !_transfers.ContainsKey(requestId);
             if (isStarted)
             {
+                // Queue the start frame first, because it may need a new block, whose allocation can fail.
                 int length = (int)transfer.UnsentBytes;
-                var start = new TransferStart(transfer.Head, length, _flow.Open(requestId, length));
+                var start = new TransferStart(transfer.Head, length, _flow.GetEarlyBytes(length));
                 _queued.TryAdd(requestId, type, start, TransferStart.Write, FrameHeader.MaxMessageLength);
+                _transfers.Add(requestId, transfer);
+                _flow.Open(requestId, length);
                 if (!TryBeginSendingLocked(type)) return;
             }
         }

@@ -39,19 +39,10 @@ internal sealed class PendingRequest(PendingRequests owner, PeerRequest request)
     /// <summary>Completes the request with the member's response.</summary>
     /// <param name="reply">The reply, which is ignored if there is an exception.</param>
     /// <param name="exception">The rejection, or the reason why the reply is invalid.</param>
-    public void Complete(PeerReply? reply, Exception? exception)
-    {
-        if (exception is null) owner.Observer?.OnReply(reply!);
-        End(reply, exception);
-    }
+    public void Complete(PeerReply? reply, Exception? exception) => End(reply, exception, hasResponse: true);
 
     /// <summary>Fails a request that has got no response.</summary>
-    public void Abandon(Exception exception)
-    {
-        bool isCancelled = exception is OperationCanceledException && request.Operation.IsCancellable();
-        owner.OnAbandoned?.Invoke(Id, isCancelled);
-        End(reply: null, exception);
-    }
+    public void Abandon(Exception exception) => End(reply: null, exception, hasResponse: false);
 
     PeerReply IValueTaskSource<PeerReply>.GetResult(short token)
     {
@@ -82,10 +73,23 @@ internal sealed class PendingRequest(PendingRequests owner, PeerRequest request)
 
     private bool IsPending => _core.GetStatus(_core.Version) is ValueTaskSourceStatus.Pending;
 
-    private void End(PeerReply? reply, Exception? exception)
+    private void End(PeerReply? reply, Exception? exception, bool hasResponse)
     {
         Invariant.Assert(IsPending, "A request ends once.");
-        if (exception is PeerException failure) owner.Observer?.OnFailure(failure);
+        try
+        {
+            bool isCancelled = exception is OperationCanceledException && request.Operation.IsCancellable();
+            if (!hasResponse) owner.OnAbandoned?.Invoke(Id, isCancelled);
+            if (exception is null) owner.Observer?.OnReply(reply!);
+            if (exception is PeerException failure) owner.Observer?.OnFailure(failure);
+        }
+        catch (Exception error)
+        {
+            // No timeout covers the request any more, so its caller must get this error.
+            reply?.Dispose();
+            exception = error;
+        }
+
         if (exception is null) _core.SetResult(reply!);
         else _core.SetException(exception);
         CountDown();

@@ -88,19 +88,19 @@ internal sealed class Requester
     /// <summary>Completes a request with its reply or its rejection.</summary>
     public void OnResponse(FrameHeader frame, ReadOnlyMemory<byte> message)
     {
-        PendingRequest? pending = _pending.Remove(frame.RequestId);
+        // Remove the request last. After an exception, the connection closes, which ends only the pending requests.
         if (frame.Type is not FrameType.Reply)
         {
             PeerException rejection = CreateRejectionException(frame, message.Span);
             _connection.FindTransfer(frame.RequestId)?.Abort(rejection);
-            pending?.Complete(reply: null, rejection);
+            _pending.Remove(frame.RequestId)?.Complete(reply: null, rejection);
+            return;
         }
-        else if (pending is not null)
-        {
-            // Copy the message, because the decoded results are slices of it and the receive buffer is reused.
-            ProtocolError error = ReplyCodec.Read(message.ToArray(), out PeerReply? reply);
-            pending.Complete(reply, Validate(pending.Request, reply, error));
-        }
+
+        // Copy the message, because the decoded results are slices of it and the receive buffer is reused.
+        ProtocolError error = ReplyCodec.Read(message.ToArray(), out PeerReply? reply);
+        PendingRequest? pending = _pending.Remove(frame.RequestId);
+        pending?.Complete(reply, Validate(pending.Request, reply, error));
     }
 
     /// <summary>Lets the sender of a shared frame await a request that the member has detached from it.</summary>
@@ -161,18 +161,26 @@ internal sealed class Requester
         long startedAt = _options.Time.GetTimestamp();
         TimeSpan uploadTime = default;
         transfer.OnProgress = () => uploadTime = _options.Time.GetElapsedTime(startedAt);
+
+        // A caller gets the exception of its own memory. A stream from the store fails if its pin was revoked, and
+        // replication retries such a value only after a PeerException.
         transfer.OnFailed = error => _pending.TryFail(
             id, request.Items[0].Stream is null ? error : CreateException(PeerFailure.Busy, error.Message));
         bool isCollection = request.Items is [{ Type: not EntryType.String }];
         int maxLength = _options.Limits.GetMaxMessageBytes(isStreamed: isCollection);
-        if (transfer.MessageLength > maxLength)
+        try
         {
-            string reason = $"the message is larger than the sender's limit of {maxLength} bytes";
-            _pending.TryFail(id, CreateException(PeerFailure.TooLarge, reason));
-        }
-        else
-        {
+            if (transfer.MessageLength > maxLength)
+            {
+                string reason = $"the message is larger than the sender's limit of {maxLength} bytes";
+                throw CreateException(PeerFailure.TooLarge, reason);
+            }
+
             _writer.StartTransfer(id, FrameType.LargeRequest, transfer);
+        }
+        catch (Exception error)
+        {
+            _pending.TryFail(id, error);
         }
 
         try

@@ -32,11 +32,14 @@ internal sealed class SendFlowControl
     /// <summary>Whether any transfer has credit for more bytes.</summary>
     public bool CanSend => _ready.Count > 0;
 
+    /// <summary>Returns the early credit that <see cref="Open"/> would give a transfer now.</summary>
+    public int GetEarlyBytes(int length) => (int)Math.Min(Math.Min(length, MaxEarlyBytes), _window);
+
     /// <summary>Starts a transfer of <paramref name="length"/> bytes, and returns its early credit.</summary>
     public int Open(uint id, int length)
     {
         Invariant.Assert(id != ConnectionId && length > 0, "A transfer has an ID and a body.");
-        int earlyBytes = (int)Math.Min(Math.Min(length, MaxEarlyBytes), _window);
+        int earlyBytes = GetEarlyBytes(length);
         _window -= earlyBytes;
         _transfers.Add(id, new LinkedListNode<Transfer>(new Transfer(id, length)));
         AddCredit(id, (uint)earlyBytes);

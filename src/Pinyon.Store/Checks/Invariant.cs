@@ -15,6 +15,7 @@ internal static class Invariant
     public static Exception? LastViolation => Volatile.Read(ref _lastViolation);
 
     /// <summary>Fails the current request or background task unless <paramref name="condition"/> holds.</summary>
+    /// <remarks>The exception ends the process within a write to the store, and in a thread's main loop.</remarks>
     /// <exception cref="UnreachableException">The condition does not hold.</exception>
     public static void Assert([DoesNotReturnIf(false)] bool condition, string invariant)
     {

@@ -376,16 +376,9 @@ internal sealed unsafe class EntryRegistry : IDisposable
         // before another thread did. A later time needs no timer wheel update, because the wheel rechecks each entry
         // when it is due.
         if (expirationTime <= Memory.ExpirationTime(entry)) return;
-        try
-        {
-            _sequence.BeginWrite();
-            Memory.ExpirationTime(entry) = expirationTime;
-            _sequence.EndWrite();
-        }
-        catch (Exception error)
-        {
-            SequenceLock.StopProcess(error);
-        }
+        _sequence.BeginWrite();
+        Memory.ExpirationTime(entry) = expirationTime;
+        _sequence.EndWrite();
     }
 
     /// <summary>

@@ -18,6 +18,7 @@ public sealed class BlockedOwnerTests : IAsyncLifetime
     private readonly string _signalFile = Path.Combine(Path.GetTempPath(), Path.GetRandomFileName());
     private readonly WebApplication _app;
     private readonly RunningProcess _owner;
+    private long _errorsOfWarmUp;
 
     public BlockedOwnerTests()
     {
@@ -37,6 +38,7 @@ public sealed class BlockedOwnerTests : IAsyncLifetime
     {
         await _owner.LineAsync("ready", Token);
         await _app.StartAsync(Token);
+        await Wait.UntilAsync(TryWarmUpAsync);
     }
 
     public async ValueTask DisposeAsync()
@@ -62,7 +64,7 @@ public sealed class BlockedOwnerTests : IAsyncLifetime
         (await Cache.GetAsync(key, Token)).AsSpan().SequenceEqual(oldValue).ShouldBeTrue();
         await Cache.SetAsync(key, newValue, Token);
         (await Cache.GetAsync(key, Token)).AsSpan().SequenceEqual(newValue).ShouldBeTrue();
-        Node.Statistics.PeerErrors.ShouldBe(0, "the owner has answered");
+        Node.Statistics.PeerErrors.ShouldBe(_errorsOfWarmUp, "the owner has answered");
     }
 
     [Fact]
@@ -70,7 +72,6 @@ public sealed class BlockedOwnerTests : IAsyncLifetime
     {
         string[] keys = [.. Instances.KeysOf(_app, 1).Take(16)];
         byte[] value = Segments.Bytes(LargeValueBytes);
-        await Task.WhenAll(keys.Select(key => Cache.SetAsync(key, value, Token)));
         Task blocked = _owner.LineAsync("blocked", Token);
 
         var writers = Task.WhenAll(keys.Select(async key =>
@@ -81,7 +82,7 @@ public sealed class BlockedOwnerTests : IAsyncLifetime
         await File.WriteAllTextAsync(_signalFile, "", Token);
 
         await Task.WhenAll(blocked, writers);
-        Node.Statistics.PeerErrors.ShouldBe(0, "the owner has answered");
+        Node.Statistics.PeerErrors.ShouldBe(_errorsOfWarmUp, "the owner has answered");
     }
 
     [Fact]
@@ -95,7 +96,7 @@ public sealed class BlockedOwnerTests : IAsyncLifetime
 
         await Task.WhenAll(keys.Select(key => Cache.SetAsync(key, value, Token)));
 
-        Node.Statistics.PeerErrors.ShouldBe(0, "the owner has answered");
+        Node.Statistics.PeerErrors.ShouldBe(_errorsOfWarmUp, "the owner has answered");
     }
 
     /// <summary>Runs the owner, which blocks its thread pool for as long as a file exists.</summary>
@@ -123,6 +124,18 @@ public sealed class BlockedOwnerTests : IAsyncLifetime
         step.SignalAndWait();
         app.WaitForShutdown();
         return 0;
+    }
+
+    // For its first large writes, the owner's I/O thread spends a quarter of a second in the JIT compiler. On a busy
+    // machine that takes seconds, so those writes can time out or count as stalled before anything is blocked.
+    private async Task<bool> TryWarmUpAsync()
+    {
+        _errorsOfWarmUp = Node.Statistics.PeerErrors;
+        byte[] value = Segments.Bytes(LargeValueBytes);
+        var writes = Task.WhenAll(Instances.KeysOf(_app, 1).Take(16).Select(key => Cache.SetAsync(key, value, Token)));
+        if (await Record.ExceptionAsync(() => writes) is CacheException) return false;
+        await writes;
+        return Node.Statistics is { LinksDown: 0 } statistics && statistics.PeerErrors == _errorsOfWarmUp;
     }
 
     private static WebApplication Build(int number, string[] ports)

@@ -1,5 +1,6 @@
 using System.Buffers;
 using Microsoft.Extensions.Caching.Distributed;
+using Pinyon.TestKit;
 
 namespace Pinyon.AspNetCore.Tests.Distributed;
 

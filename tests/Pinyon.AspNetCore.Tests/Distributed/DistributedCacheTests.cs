@@ -35,6 +35,22 @@ public sealed class DistributedCacheTests : IAsyncLifetime
         options.Get("other").Groups.Single().EnableNearCache.ShouldBeFalse();
     }
 
+    [Fact]
+    public async Task A_caller_that_modifies_a_loaded_value_does_not_change_the_array_of_the_loader()
+    {
+        byte[] row = [1, 2, 3];
+        IServiceCollection services = new ServiceCollection().AddLogging();
+        services.AddPinyon(options => options.MemoryBytes = 16 << 20)
+            .AddGroup("distributed", group => group.Loader = (_, _, _) => new(LoadResult.Found(row)))
+            .AddDistributedCache();
+        await using ServiceProvider provider = services.BuildServiceProvider();
+
+        byte[]? value = await provider.GetRequiredService<IDistributedCache>().GetAsync("key", Token);
+        Array.Clear(value.ShouldNotBeNull());
+
+        row.ShouldBe([1, 2, 3]);
+    }
+
     [Theory]
     [InlineData(1, 3)]
     [InlineData(3, 1)]

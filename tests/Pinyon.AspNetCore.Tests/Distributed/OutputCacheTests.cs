@@ -3,6 +3,7 @@ using System.IO.Pipelines;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.OutputCaching;
 using Microsoft.Extensions.DependencyInjection;
+using Pinyon.TestKit;
 
 namespace Pinyon.AspNetCore.Tests.Distributed;
 

@@ -3,6 +3,7 @@ using Microsoft.AspNetCore.Builder;
 using Microsoft.Extensions.Caching.Distributed;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
+using Pinyon.TestKit;
 using Pinyon.TestKit.Processes;
 
 namespace Pinyon.AspNetCore.Tests.Distributed;

@@ -1,4 +1,5 @@
 using System.Buffers;
+using System.Diagnostics.CodeAnalysis;
 using System.IO.Pipelines;
 using System.Net;
 using System.Reflection;
@@ -115,10 +116,7 @@ public sealed class CallerContextTests
 
     private static object? Block(object pending, string? description = null)
     {
-        // An application may block on a ValueTask or await it twice, which only one that wraps a Task survives.
-        FieldInfo? sourceField = pending.GetType().GetField("_obj", BindingFlags.Instance | BindingFlags.NonPublic);
-        object? source = sourceField?.GetValue(pending);
-        (source is null or Task).ShouldBeTrue($"{description ?? "The call"} returns a pooled ValueTask");
+        IsPooled(pending).ShouldBeFalse($"{description ?? "The call"} returns a pooled ValueTask");
         Task task = pending switch
         {
             Task plain => plain,
@@ -128,6 +126,15 @@ public sealed class CallerContextTests
         };
         task.Wait(Timeout, Token).ShouldBeTrue($"{description ?? "The call"} waits for its caller's context");
         return task.GetType().GetProperty("Result")?.GetValue(task);
+    }
+
+    // An application may block on a ValueTask or await it twice. That is safe only if it wraps a result or a Task.
+    private static bool IsPooled(object pending)
+    {
+        Type type = pending.GetType();
+        if (!type.Name.StartsWith(nameof(ValueTask), StringComparison.Ordinal)) return false;
+        FieldInfo source = type.GetField("_obj", BindingFlags.Instance | BindingFlags.NonPublic).ShouldNotBeNull();
+        return source.GetValue(pending) is not (null or Task);
     }
 
     private static async Task EnumerateAsync<T>(IAsyncEnumerable<T> items)
@@ -205,12 +212,13 @@ public sealed class CallerContextTests
         Block(next);
     }
 
+    [SuppressMessage("Reliability", "CA2012", Justification = "Block inspects each ValueTask, and awaits it once.")]
     private void ReadLargeValue()
     {
         _calledTypes.Add(typeof(CacheEntryStream));
         byte[] buffer = new byte[4 << 20];
-        Block(_group.SetAsync("large", new CacheValue(buffer), Token).AsTask());
-        using var stream = (Stream)Block(_group.OpenReadAsync("large", 0, Token).AsTask())!;
-        while (stream.Position < stream.Length) Block(stream.ReadAsync(buffer, Token).AsTask());
+        Block(_group.SetAsync("large", new CacheValue(buffer), Token));
+        using var stream = (Stream)Block(_group.OpenReadAsync("large", 0, Token))!;
+        while (stream.Position < stream.Length) Block(stream.ReadAsync(buffer, Token));
     }
 }

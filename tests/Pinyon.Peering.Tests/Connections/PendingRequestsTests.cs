@@ -123,6 +123,22 @@ public sealed class PendingRequestsTests
     }
 
     [Fact]
+    public async Task Every_request_ends_even_if_the_cleanup_of_an_abandoned_one_throws()
+    {
+        var calls = new PendingRequests(static () => new TimeoutException(), observer: null, _time)
+        {
+            OnAbandoned = static (_, _) => throw new IOException(),
+        };
+        calls.TryAdd(Request, Second, out PendingRequest? first).ShouldBeTrue();
+        calls.TryAdd(Request, Second, out PendingRequest? second).ShouldBeTrue();
+
+        _time.Advance(Second);
+
+        await Should.ThrowAsync<IOException>(first.ReplyTask.AsTask());
+        await Should.ThrowAsync<IOException>(second.ReplyTask.AsTask());
+    }
+
+    [Fact]
     public async Task New_requests_are_refused_while_all_request_IDs_are_in_use()
     {
         PendingRequest[] all = [.. Enumerable.Range(0, PendingRequests.MaxCount).Select(_ => Open(Second))];

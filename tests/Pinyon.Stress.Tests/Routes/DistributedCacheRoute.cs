@@ -31,21 +31,11 @@ internal sealed class DistributedCacheRoute(IBufferDistributedCache[] caches, Tr
     {
         IBufferDistributedCache cache = caches[call.Node];
         ReadOnlyMemory<byte> bytes = call.CreateValue(call.Key);
-        ReadOnlySequence<byte> value = call.IsOneIn(2) ? new(bytes) : Segment.Split(bytes);
+        ReadOnlySequence<byte> value = call.IsOneIn(2) ? new(bytes) : Segments.InTwo(bytes);
         bool isSynchronous = call.Blocks && call.IsOneIn(2);
         if (!isSynchronous) return call.WaitAsync(cache.SetAsync(call.Key.Name, value, Options, call.Token));
 
         cache.Set(call.Key.Name, value, Options);
         return default;
-    }
-
-    private sealed class Segment : ReadOnlySequenceSegment<byte>
-    {
-        public static ReadOnlySequence<byte> Split(ReadOnlyMemory<byte> bytes)
-        {
-            int half = bytes.Length / 2;
-            var second = new Segment { Memory = bytes[half..], RunningIndex = half };
-            return new(new Segment { Memory = bytes[..half], Next = second }, 0, second, second.Memory.Length);
-        }
     }
 }

@@ -9,6 +9,14 @@ internal sealed class GroupRoute(string name, CacheGroup[] groups, TrackedKey[] 
     /// <summary>Whether the group has a loader, so that a writer can remove a key instead of storing it.</summary>
     public bool Loads { get; init; }
 
+    /// <summary>Whether half of the writes mark their keys as hot, so that near caches copy them at once.</summary>
+    public bool MarksHot { get; init; }
+
+    /// <summary>Whether a caller that computes also writes the key's previous value first, without waiting.</summary>
+    public bool SetsTwice { get; init; }
+
+    public override bool IsWarm => !MarksHot || groups.Any(static group => group.Statistics.NearCache.Hits > 0);
+
     public override int NodeCount => groups.Length;
 
     public override TrackedKey[] GetKeys(int node) => KeysByNode?[node] ?? base.GetKeys(node);
@@ -45,12 +53,26 @@ internal sealed class GroupRoute(string name, CacheGroup[] groups, TrackedKey[] 
         {
             await call.WaitAsync(group.RemoveAsync(call.CreateKey(call.Key), call.Token));
         }
+        else if (SetsTwice && call.Computes)
+        {
+            await SetTwiceAsync(group, call);
+        }
         else
         {
             await call.WaitAsync(group.SetAsync(call.CreateKey(call.Key), CreateValue(call.Key), call.Token));
         }
 
-        CacheValue CreateValue(TrackedKey key) => new(call.CreateValue(key));
+        CacheValue CreateValue(TrackedKey key) => new(call.CreateValue(key)) { IsHot = MarksHot && call.IsOneIn(2) };
+    }
+
+    // The second write must not overtake the first, although the I/O thread may be sending that one's frame just then.
+    private static async ValueTask SetTwiceAsync(CacheGroup group, Call call)
+    {
+        TrackedKey key = call.Key;
+        ValueTask first = group.SetAsync(key.Key, new CacheValue(key.CreateValue(key.Acknowledged)));
+        call.ComputeForOneTimeSlice();
+        await group.SetAsync(key.Key, new CacheValue(key.CreateValue()));
+        await first;
     }
 
     private static async ValueTask<ReadOnlyMemory<byte>?> ReadStreamAsync(CacheGroup group, CacheKey key, Call call)

@@ -14,6 +14,9 @@ internal abstract class Route(string name, TrackedKey[] keys)
     /// <summary>Whether a call starts in a work item of its own, so that it shares no frame.</summary>
     public bool IsAlone { get; init; }
 
+    /// <summary>Whether the calls have begun to take the path that the route is meant to test.</summary>
+    public virtual bool IsWarm => true;
+
     /// <summary>The number of nodes that can receive the calls.</summary>
     public abstract int NodeCount { get; }
 

@@ -295,6 +295,9 @@ internal sealed class Responder(Multiplexer connection, PeerPortContext context,
         AddTransferBytes(-bytes);
         if (transfer.UnsentBytes == 0) return;
         connection.Reject(requestId, RejectionCode.ReplyLost, "The value was replaced, or was read too slowly.");
+
+        // The store reports a replaced value or a disposed group in these ways. Any other error must be logged.
+        if (transfer.Error is not (null or IOException or ObjectDisposedException)) throw transfer.Error;
     }
 
     private void Count(PeerOperation operation, int requests = 1)

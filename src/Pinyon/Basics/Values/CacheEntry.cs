@@ -5,7 +5,8 @@ namespace Pinyon;
 /// <summary>A cached value and its metadata, as read from the cache.</summary>
 public readonly record struct CacheEntry
 {
-    /// <summary>The value's bytes. The memory is a copy that belongs to the caller.</summary>
+    /// <summary>The value's bytes. The cache never changes them, so the caller may keep them.</summary>
+    /// <remarks>Do not modify the memory. The callers that have waited for one load share the loader's bytes.</remarks>
     public ReadOnlyMemory<byte> Bytes { get; init; }
 
     /// <summary>The application-defined flags that were stored with the value.</summary>

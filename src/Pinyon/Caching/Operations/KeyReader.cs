@@ -40,7 +40,11 @@ internal sealed class KeyReader(
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public bool CanReadNow(ClusterView view, in KeySpan key) => view.IsServing(key.Slot) && !gate.BlocksRead(key.Hash);
 
-    /// <summary>The lookup of every get: copies a key's entry without waiting, and counts the hit or miss.</summary>
+    /// <summary>Copies a key's entry without waiting, and counts the hit or miss.</summary>
+    /// <remarks>
+    /// Local gets, frames and requests all use this lookup. A procedure shares only the counting, because it already
+    /// holds its keys' locks, and must not see the stale values that a get may return.
+    /// </remarks>
     /// <param name="key">The key to read.</param>
     /// <param name="options">The results that the reader can use.</param>
     /// <param name="buffer">Receives the entry's bytes.</param>

@@ -8,7 +8,7 @@ internal enum LookupOptions
 {
     None = 0,
 
-    /// <summary>The read has no request that counts it as a get, so the lookup does.</summary>
+    /// <summary>Counts the read as a get of the group. Otherwise, its request has already done so.</summary>
     Direct = 1,
 
     /// <summary>The caller has looked the key up before, so the workload analysis ignores this read.</summary>

@@ -70,8 +70,8 @@ internal sealed class FramedBatch(FramedCall call, MemberLink? owner, long repli
     /// <summary>Records the batch's part of the frame's reply: its results, and their values.</summary>
     public void Complete(ReadOnlySpan<FrameResult> results, byte[] bytes)
     {
-        Invariant.Assert(results.Length == Count || FramedCount == 0, "A batch gets the results of its own items.");
         if (!TryEnd()) return;
+        Invariant.Assert(results.Length == Count || FramedCount == 0, "A batch gets the results of its own items.");
         results = results[..FramedCount];
         int position = _first;
         int start = 0;

@@ -13,7 +13,8 @@ internal sealed class OpenFrameTable : IFlushable, IThreadPoolWorkItem
     [ThreadStatic]
     private static OpenFrameTable? _ofThread;
 
-    // Another thread flushes the table if a caller blocks its ContinuationBatch.
+    // Another thread flushes the table if a caller blocks its ContinuationBatch. Frames are sent under the lock, so
+    // that the caller's next request cannot overtake them.
     private readonly Lock _lock = new();
     private readonly Dictionary<Key, OpenFrame> _frames = [];
     private KeyFilter _writtenKeys;
@@ -48,17 +49,17 @@ internal sealed class OpenFrameTable : IFlushable, IThreadPoolWorkItem
 
     public void Flush()
     {
-        OpenFrame[] frames;
         lock (_lock)
         {
-            frames = [.. _frames.Values];
+            OpenFrame[] frames = [.. _frames.Values];
             _frames.Clear();
+            var coalescer = frames.Length > 1 ? WriteCoalescer.BeginUnlessCoalescing() : null;
+            foreach (OpenFrame frame in frames) frame.Send();
+            coalescer?.Flush();
+
+            // Forget the writes only after they have been sent, because FlushWriteOf reads the filter without the lock.
             _writtenKeys = default;
         }
-
-        var coalescer = frames.Length > 1 ? WriteCoalescer.BeginUnlessCoalescing() : null;
-        foreach (OpenFrame frame in frames) frame.Send();
-        coalescer?.Flush();
     }
 
     void IThreadPoolWorkItem.Execute() => Flush();
@@ -67,19 +68,16 @@ internal sealed class OpenFrameTable : IFlushable, IThreadPoolWorkItem
     {
         FramedCall call = batch.Call;
         var key = new Key(call.Router, batch.Owner, batch.Replicas, call.Operation, call.ProcedureName);
-        OpenFrame? previous;
-        bool isFlushScheduled;
         lock (_lock)
         {
-            if (_frames.TryGetValue(key, out previous) && previous.TryAdd(batch)) return;
+            if (_frames.TryGetValue(key, out OpenFrame? previous) && previous.TryAdd(batch)) return;
 
             // Schedule the flush first, so that no exception leaves a frame that nobody sends.
-            isFlushScheduled = _frames.Count > 0 || TryScheduleFlush();
+            bool isFlushScheduled = _frames.Count > 0 || TryScheduleFlush();
             _frames[key] = new OpenFrame(batch);
+            previous?.Send();
+            if (!isFlushScheduled) Flush();
         }
-
-        previous?.Send();
-        if (!isFlushScheduled) Flush();
     }
 
     private bool TryScheduleFlush() => WriteCoalescer.TryDeferFlush(this) || ContinuationBatch.TryAddToCurrent(this);

@@ -18,6 +18,8 @@ namespace Pinyon.FrontEnds;
 /// <remarks>Unlike the public methods, these methods do not call <see cref="CallerContext.Leave"/>.</remarks>
 internal sealed class GroupApi(RequestRouter router, ClusterScanner scanner, NodeContext node)
 {
+    public bool HasLoader => router.LocalGroup.HasLoader;
+
     public required L2Cache L2 { get; init; }
 
     public required KeyLister Lister { get; init; }

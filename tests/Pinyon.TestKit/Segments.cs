@@ -1,6 +1,6 @@
 using System.Buffers;
 
-namespace Pinyon.AspNetCore.Tests.Distributed;
+namespace Pinyon.TestKit;
 
 /// <summary>Creates test values with one or two segments.</summary>
 internal sealed class Segments : ReadOnlySequenceSegment<byte>
@@ -12,10 +12,10 @@ internal sealed class Segments : ReadOnlySequenceSegment<byte>
         return bytes;
     }
 
-    public static ReadOnlySequence<byte> InTwo(byte[] bytes)
+    public static ReadOnlySequence<byte> InTwo(ReadOnlyMemory<byte> bytes)
     {
         int half = bytes.Length / 2;
-        var last = new Segments { Memory = bytes.AsMemory(half), RunningIndex = half };
-        return new(new Segments { Memory = bytes.AsMemory(0, half), Next = last }, 0, last, last.Memory.Length);
+        var last = new Segments { Memory = bytes[half..], RunningIndex = half };
+        return new(new Segments { Memory = bytes[..half], Next = last }, 0, last, last.Memory.Length);
     }
 }

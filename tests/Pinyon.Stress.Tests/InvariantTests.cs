@@ -4,7 +4,7 @@ using Pinyon.Store.Pages;
 namespace Pinyon.Stress.Tests;
 
 /// <summary>Tests that the assertions and the poison, on which the other tests rely, can fail a test.</summary>
-public sealed class CheckTests
+public sealed class InvariantTests
 {
     private const string MistakeVariable = "PINYON_MISTAKE";
 
