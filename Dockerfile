@@ -17,15 +17,16 @@ RUN [ "${PINYON_SQL}" = false ] || dpkg-query --status libsqlite3-0 >/dev/null 2
 WORKDIR /source
 # Packages are restored in a layer of their own, so that an edit of source code downloads nothing.
 # COPY puts all project files into one folder, so the loop moves src/X.csproj back to src/X/X.csproj.
+# Scripts run through bash, because a copy of the repository may have lost its execute permissions.
 COPY build.sh global.json Directory.Build.props Directory.Packages.props ./
 COPY src/Directory.Build.* src/*/*.csproj src/
 RUN for file in src/*.csproj; do mkdir "${file%.csproj}" && mv "$file" "${file%.csproj}"; done \
-    && ./build.sh restore-native -p:PinyonSql=${PINYON_SQL}
+    && bash build.sh restore-native -p:PinyonSql=${PINYON_SQL}
 COPY . .
 # Analyzers are off so that new rules in a newer SDK cannot break the image build.
 # EventSource support is off because its diagnostics socket cannot be created on a read-only root file system.
-RUN ./build.sh native -p:PinyonSql=${PINYON_SQL} -p:RunAnalyzers=false -p:EventSourceSupport=false \
-    && deploy/image-files.sh artifacts/native/pinyon-server /image \
+RUN bash build.sh native -p:PinyonSql=${PINYON_SQL} -p:RunAnalyzers=false -p:EventSourceSupport=false \
+    && bash deploy/image-files.sh artifacts/native/pinyon-server /image \
     && install artifacts/native/pinyon /image/program \
     && rm -r artifacts
 

@@ -24,17 +24,25 @@ Usage: ./build.sh native [-p:PinyonSql=false] | native-cli | restore-native | pa
 TEXT
 }
 
+# Copies its input, and reports the time whenever that has been silent for 30 s.
+show_progress() {
+    local line
+    while IFS= read -r -t 30 line || { (($? > 128)) && line="Still compiling after $SECONDS s"; }; do echo "$line"; done
+    cat # bash 3.2 cannot tell a timeout from the end of the input
+}
+
 # Usage: publish_native PROJECT ASSEMBLY NAME [OPTION...]
 publish_native() {
     if ! command -v clang gcc >/dev/null; then
         echo "There is no C compiler: install clang or gcc." >&2
         return 1
     fi
+    echo "Compiling $3. On two cores, the server takes up to ten minutes."
     # Intermediate files have a folder of their own, because an ordinary build references other packages.
     dotnet publish "src/$1" -c Release --use-current-runtime --nologo -v quiet -nodeReuse:false \
         -p:PublishAot=true -p:IlcFoldIdenticalMethodBodies=true -p:Http3Support=false -p:UseSharedCompilation=false \
         --artifacts-path artifacts/native/build \
-        -o artifacts/native/publish "${@:4}"
+        -o artifacts/native/publish "${@:4}" | show_progress
     mv "artifacts/native/publish/$2" "$output/$3"
     echo "$output/$3: $(($(wc -c <"$output/$3") >> 10)) KB"
 }

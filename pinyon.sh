@@ -14,7 +14,7 @@ has_changed() {
 }
 
 if ! command -v dotnet >/dev/null; then
-    echo "pinyon.sh: the .NET SDK is missing: install .NET 10 from your distribution or from dotnet.microsoft.com" >&2
+    echo "pinyon.sh: the .NET 10 SDK is missing: see https://dotnet.microsoft.com/download/dotnet/10.0" >&2
     exit 6
 fi
 if [[ ! -e $stamp ]] || has_changed; then

@@ -43,7 +43,7 @@ case $1 in
 esac
 [[ $1 != -- ]] || shift
 command -v dotnet >/dev/null ||
-    fail "the .NET SDK is missing: install .NET 10 from your distribution or from dotnet.microsoft.com"
+    fail "the .NET 10 SDK is missing: see https://dotnet.microsoft.com/download/dotnet/10.0"
 
 # Most of the build time is spent JIT-compiling the build tools, so one MSBuild process and one private compiler server
 # build all projects, without JIT profiling. They run in their own process group, so that one signal stops both.

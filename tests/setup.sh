@@ -12,8 +12,9 @@ Usage: tests/setup.sh [integration | all | release | fuzz]
   integration  etcd, Redis, PostgreSQL, MariaDB, SQLite and clients (the default)
   all          these, and Chromium, a C compiler, promtool, grpcurl, the test
                suite of Redis and frameworks that use Redis; needs micromamba
-  release      those of "integration", and Chromium, a C compiler, Podman, Helm,
-               Compose, the Kubernetes API server, Wine and QEMU; needs micromamba
+  release      those of "integration", and Chromium, a C compiler, Podman, Docker,
+               Helm, Compose, the Kubernetes API server, Wine and QEMU; needs
+               micromamba
   fuzz         only AFL++, for tests/fuzz.sh
 
 Missing Debian packages are installed as root, with sudo if necessary. Other
@@ -47,6 +48,8 @@ install_packages() {
     for package in "${missing[@]}"; do
         if [[ $package =~ ^(etcd-server|redis-server|postgresql|.*-exporter)$ && -d /run/systemd/system ]]; then
             as_root systemctl disable "${package/etcd-server/etcd}"
+        elif [[ $package == docker.io && -d /run/systemd/system ]]; then
+            as_root systemctl disable docker.socket docker containerd
         fi
     done
 }
@@ -162,6 +165,7 @@ case ${1-integration} in
         ;;
     release)
         install_packages "${packages[@]}" "${slow_packages[@]}" podman runc netavark aardvark-dns systemd
+        command -v dockerd >/dev/null || install_packages docker.io
         install_deployment_tools
         install_emulators
         ;;

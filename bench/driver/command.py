@@ -129,8 +129,8 @@ def leave(processes, node):
     node.terminate()
     node.wait(TIMEOUT_SECONDS)
     log = processes.read_log()[earlier:]
-    start, *_ = re.findall(r"^(\S+) Migrating [\d,]+ slots", log, re.MULTILINE)
-    finished = re.findall(r"^(\S+) Finished migrating .* ([\d,]+) entries", log, re.MULTILINE)
+    start, *_ = re.findall(r"^(\S+) Migrating to ", log, re.MULTILINE)
+    finished = re.findall(r"^(\S+) Finished migrating .* entries: ([\d,]+)", log, re.MULTILINE)
     end, _ = finished[-1]
     start_time, end_time = (datetime.datetime.strptime(text, "%H:%M:%S.%f") for text in (start, end))
     elapsed = (end_time - start_time) % datetime.timedelta(days=1)

@@ -69,8 +69,8 @@ def measure_join(running_build, joining_build, value_bytes, count):
             wait_until_ready(joining, lambda: http_request(http_ports[2], "/healthz/ready"))
         log = processes.read_log()[earlier:]
 
-    first = min(map(parse_time, re.findall(r"^(\S+) Migrating [\d,]+ slots", log, re.MULTILINE)))
-    finished = re.findall(r"^(\S+) Finished migrating .* ([\d,]+) entries", log, re.MULTILINE)
+    first = min(map(parse_time, re.findall(r"^(\S+) Migrating to ", log, re.MULTILINE)))
+    finished = re.findall(r"^(\S+) Finished migrating .* entries: ([\d,]+)", log, re.MULTILINE)
     last = max(parse_time(end) for end, _ in finished)
     return {
         "before": reader.summarize(rested - SECONDS_BEFORE, rested),

@@ -52,6 +52,7 @@ internal sealed class EtcdConnectionFactory : IDisposable
             _options.Endpoints[(int)((uint)Interlocked.Increment(ref _lastEndpointIndex) % _options.Endpoints.Count)];
         var handler = new SocketsHttpHandler
         {
+            UseProxy = false,
             KeepAlivePingDelay = KeepAliveInterval,
             KeepAlivePingTimeout = KeepAliveTimeout,
             KeepAlivePingPolicy = HttpKeepAlivePingPolicy.WithActiveRequests,

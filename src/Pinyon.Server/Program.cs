@@ -31,6 +31,7 @@ if (configuration.Options is not { } options)
     return PrintStartupErrors(configuration.Errors);
 }
 
+HttpClient.DefaultProxy = new LoopbackBypassProxy(HttpClient.DefaultProxy);
 if (options.IsCheckOnly)
 {
     return await LoaderChecker.RunCheckCommandAsync(options, Console.Out, TimeProvider.System);

@@ -49,7 +49,7 @@ public sealed class InterruptedMigrationTests(ITestOutputHelper output)
         target.WaitsUntilReady = false;
         await target.StartAsync(FlagsOf(cluster));
         await Task.WhenAll(sources.Select(
-            source => source.Process.LineAsync($"slots to {target.Name}", Cancellation)));
+            source => source.Process.LineAsync($"Migrating to {target.Name}", Cancellation)));
         Signals.SendKill(target.Process.Id);
         await target.Process.ExitAsync(Cancellation);
 

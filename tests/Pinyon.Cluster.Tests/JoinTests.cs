@@ -102,7 +102,7 @@ public sealed class JoinTests(ITestOutputHelper output)
         string log = hangs.Process.Output;
         log.ShouldContain($"Another node named '{hangs.Name}' is running at ", customMessage: log);
         log.ShouldNotContain($"Finished migrating to {stays.Name}", customMessage: log);
-        log.ShouldNotContain($"slots to {stays.Name}: ", customMessage: log);   // a replica resync
+        log.ShouldNotContain($"replicas to {stays.Name}", customMessage: log);
     }
 
     [Fact]

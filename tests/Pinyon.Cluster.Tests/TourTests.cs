@@ -48,11 +48,13 @@ public sealed class TourTests
         tour.Output.ShouldContain("The tour failed: The output should be '1'.");
     }
 
-    // This project's build includes the tour. The nodes would not start if they inherited the invalid setting.
+    // This project's build includes the tour. The nodes would not start if they inherited the invalid setting,
+    // and the proxy is down.
     private static RunningProcess StartTour()
     {
         var tour = RunningProcess.Start(
-            "env", "--default-signal=INT", "SKIP_BUILD=1", "PINYON__WEIGHT=x", $"{RunScript.Root}/run.sh", "tour");
+            "env", "--default-signal=INT", "-u", "no_proxy", "-u", "NO_PROXY", "http_proxy=http://127.0.0.1:9",
+            "SKIP_BUILD=1", "PINYON__WEIGHT=x", $"{RunScript.Root}/run.sh", "tour");
         tour.WaitTimeout = TimeSpan.FromMinutes(5);
         return tour;
     }

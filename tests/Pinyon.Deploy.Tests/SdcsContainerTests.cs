@@ -2,7 +2,7 @@ using Pinyon.Cluster.Tests;
 
 namespace Pinyon.Deploy.Tests;
 
-/// <summary>Runs the Docker commands of docs/reference/compatibility/sdcs.md unchanged.</summary>
+/// <summary>Runs the Docker commands of docs/reference/compatibility/sdcs.md, and SDCS's Compose setup.</summary>
 [Collection(Engine.InTurn)]
 public sealed class SdcsContainerTests(Engine engine)
 {
@@ -24,5 +24,20 @@ public sealed class SdcsContainerTests(Engine engine)
         {
             await shell.RunAsync("podman rm --force --ignore --time 0 sdcs");
         }
+    }
+
+    [Fact]
+    public async Task On_the_Docker_engine_an_SDCS_client_sees_no_failure_while_a_container_is_killed()
+    {
+        Shell shell = await engine.EnterAsync("dockerd", "docker", "docker-compose", "python3");
+
+        await shell.RunAsync("""
+            podman save --quiet built | tests/containers/docker.sh bash -euc '
+                docker load
+                docker tag localhost/built pinyon
+                docker-compose up --detach
+                tests/clients/sdcs_outage.py --kill "docker-compose kill node3" --start "docker-compose start node3" \
+                    http://127.0.0.1:9527 http://127.0.0.1:9528 http://127.0.0.1:9529'
+            """, minutes: 5);
     }
 }

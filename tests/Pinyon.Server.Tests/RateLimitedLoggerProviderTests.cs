@@ -26,7 +26,7 @@ public sealed class RateLimitedLoggerProviderTests : IDisposable
         _lines.Texts.ShouldBe(
         [
             "Critical: flood 1",
-            "Critical: Suppressed 28 similar messages in the last minute. The last one: flood 29",
+            "Critical: Similar messages suppressed in the last minute: 28. The last one: flood 29",
         ]);
 
         _time.Advance(TimeSpan.FromMinutes(1));
@@ -58,7 +58,8 @@ public sealed class RateLimitedLoggerProviderTests : IDisposable
 
         log.Dispose();
 
-        _lines.Texts[^1].ShouldBe("Warning: Suppressed 1 similar messages in the last minute. The last one: flood 2");
+        _lines.Texts[^1].ShouldBe(
+            "Warning: Similar messages suppressed in the last minute: 1. The last one: flood 2");
     }
 
     private static void Write(ILogger logger, LogLevel level, int number, int id = 7) =>

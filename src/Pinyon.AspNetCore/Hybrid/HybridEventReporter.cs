@@ -47,6 +47,7 @@ internal sealed class HybridEventReporter
         _counts[(int)HybridCacheEventKind.LocalHit] = counters.L1Hits;
         _counts[(int)HybridCacheEventKind.Load] = counters.FactoryCalls;
         _analyzer = analyzer;
+        _analyzer.HasFactories = true;
         _meter = meter;
         _logger = logger;
         _time = time;

@@ -59,10 +59,10 @@ internal sealed class NodeHealthCheck(PinyonNode node, IHostApplicationLifetime?
             Waiting => node.Api.Health.JoinObstacle,
             Separated => "Another node has taken this node's name, so this node has separated from the cluster.",
             Draining when migration.SlotsMigrating > 0 =>
-                $"The node is leaving the cluster, and is migrating {migration.SlotsMigrating:N0} slots to others.",
+                $"The node is leaving the cluster, and is migrating its slots ({migration.SlotsMigrating:N0} left).",
             Draining => "The node is leaving the cluster or shutting down.",
             _ when migration.SlotsImporting > 0 =>
-                $"The node is still importing {migration.SlotsImporting:N0} slots from their previous owners.",
+                $"The node is still importing slots from their previous owners ({migration.SlotsImporting:N0} left).",
             _ when IsHostStarting => "The node's application has not finished starting.",
             _ when Problems.Any(problem => problem.Code is HealthProblem.PendingRemovals) =>
                 "The node is replaying the removals that its application made before the join.",

@@ -70,7 +70,8 @@ internal sealed class AnalysisPrinter(IAnsiConsole console)
 
     private static string DescribeReads(TrafficSummary traffic) => traffic.Reads == 0
         ? "no reads"
-        : $"{FormatCount(traffic.Reads, traffic.Estimated)} reads, {FormatShare(traffic.Hits, traffic)} hits";
+        : $"{FormatCount(traffic.Reads, traffic.Estimated)} {(traffic.Reads == 1 ? "read" : "reads")}, "
+            + $"{FormatShare(traffic.Hits, traffic)} hits";
 
     private static TextColumn<PatternAnalysis> Column(string title, Func<PatternAnalysis, string> getCell) =>
         new(title, row => getCell(row)) { IsNumeric = true };

@@ -80,17 +80,21 @@ internal sealed class HttpLoader : IDisposable
         catch (HttpRequestException exception) when (exception.HttpRequestError is HttpRequestError.NameResolutionError
             || exception.InnerException is SocketException { SocketErrorCode: SocketError.TryAgain })
         {
-            return LoadResult.Failed("The request to the origin failed: its host name does not resolve.");
+            return RequestFailed(address, "its host name does not resolve.");
         }
         catch (HttpRequestException exception)
             when (exception.HttpRequestError is HttpRequestError.InvalidResponse or HttpRequestError.ProxyTunnelError)
         {
             // Omit the exception's message. It quotes the response or the proxy's URL, which can contain credentials.
-            return LoadResult.Failed($"The request to the origin failed: {exception.HttpRequestError}.");
+            return RequestFailed(address, $"{exception.HttpRequestError}.");
         }
         catch (HttpRequestException exception)
         {
-            return LoadResult.Failed($"The request to the origin failed: {exception.Message}");
+            return RequestFailed(address, exception.Message);
+        }
+        catch (OperationCanceledException exception) when (exception.InnerException is TimeoutException)
+        {
+            return RequestFailed(address, $"no connection within {Quantity.FormatDuration(ConnectTimeout)}.");
         }
         catch (InvalidDataException exception)
         {
@@ -203,6 +207,13 @@ internal sealed class HttpLoader : IDisposable
             ContentType = ContentTypes.IsValid(contentType) ? contentType : null,
         };
     }
+
+    // Names only the proxy's host and port, because its URL can contain credentials.
+    private static LoadResult RequestFailed(Uri address, string reason) => LoadResult.Failed(
+        !HttpClient.DefaultProxy.IsBypassed(address) && HttpClient.DefaultProxy.GetProxy(address) is { } proxy
+            ? $"The request to the proxy {proxy.Authority} failed: {reason.TrimEnd('.')}. To reach the origin "
+                + "directly, add its host to no_proxy."
+            : $"The request to the origin failed: {reason}");
 
     private LoadResult TooLarge() => LoadResult.Failed($"The origin's response has more than {_maxBytes} bytes.");
 }

@@ -44,7 +44,7 @@ internal sealed partial class RateLimitedLoggerProvider(ILoggerProvider inner, T
     }
 
     [LoggerMessage(
-        EventId = 1, Message = "Suppressed {Count} similar messages in the last minute. The last one: {Last}")]
+        EventId = 1, Message = "Similar messages suppressed in the last minute: {Count}. The last one: {Last}")]
     private static partial void LogSuppressed(ILogger logger, LogLevel level, long count, string last);
 
     /// <summary>Applies the rate limit to the warnings and errors of one log category.</summary>

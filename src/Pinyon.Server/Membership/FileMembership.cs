@@ -140,7 +140,7 @@ internal sealed partial class FileMembership : IMembershipProvider, IDisposable
         LogMembers(_logger, _path, members.Length);
     }
 
-    [LoggerMessage(20, LogLevel.Information, "{Path} lists {Count} members now.")]
+    [LoggerMessage(20, LogLevel.Information, "Read {Path} (members: {Count}).")]
     private static partial void LogMembers(ILogger logger, string path, int count);
 
     [LoggerMessage(21, LogLevel.Warning,

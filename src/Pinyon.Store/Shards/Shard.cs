@@ -244,7 +244,7 @@ internal sealed class Shard : IDisposable
         lock (_lock)
         {
             total.Add(in _registry.Counters);
-            total.ExpiringEntries += _registry.Wheel.Count;
+            total.ExpiringEntries += _registry.Wheel.Count - _registry.Tombstones.Count;
             total.Bytes += _registry.PolicyGrowthBytes + _registry.Held.UnindexedBytes;
             total.HeldBytes += _registry.Held.UnindexedBytes;
             total.UnevictableBytes += _registry.UnevictableBytes;

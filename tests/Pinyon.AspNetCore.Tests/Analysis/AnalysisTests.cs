@@ -64,6 +64,21 @@ public sealed class AnalysisTests
     });
 
     [Fact]
+    public void Only_hits_that_spare_a_factory_count_as_avoided_loads() => RunHybrid(async cluster =>
+    {
+        VirtualNode node = cluster.Nodes[0];
+        await node.Hybrid().GetOrCreateAsync("page", _ => ValueTask.FromResult(1));
+        await node.GetGroup("sessions").SetAsync("session", Value);
+        await cluster.PassAsync(180);
+
+        await node.Hybrid().GetOrCreateAsync("page", _ => ValueTask.FromResult(2));
+        for (int i = 0; i < 200; i++) await node.GetGroup("sessions").GetAsync("session");
+
+        TrafficSummary traffic = (await cluster.AnalyzeAsync()).Traffic;
+        (traffic.Hits, traffic.AvoidedLoads).ShouldBe((201, 1));
+    });
+
+    [Fact]
     public void Members_and_clients_report_the_same_reads_including_L1_hits() => RunHybrid(async cluster =>
     {
         await cluster.AddClientAsync();
@@ -303,5 +318,5 @@ public sealed class AnalysisTests
         VirtualCluster.Run(nodes, pinyon => pinyon.Configure(configure), test);
 
     private static void RunHybrid(Func<VirtualCluster, Task> test) =>
-        VirtualCluster.Run(3, pinyon => pinyon.AddHybridCache(), test);
+        VirtualCluster.Run(3, pinyon => pinyon.AddHybridCache().AddGroup("sessions"), test);
 }

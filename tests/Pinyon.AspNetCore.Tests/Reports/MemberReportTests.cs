@@ -192,7 +192,7 @@ public sealed class MemberReportTests
             MemberStatus row = (await CollectAsync(cluster)).Members[1];
 
             (row.State, row.Report!.Status).ShouldBe(("leaving", "draining"));
-            row.Report.NotReadyReason.ShouldNotBeNull().ShouldContain($"migrating {row.AssignedSlots:N0} slots");
+            row.Report.NotReadyReason.ShouldNotBeNull().ShouldContain($"slots ({row.AssignedSlots:N0} left)");
             row.Report.MigrationProgress.ShouldNotBeNull().ShouldBeInRange(0.3, 0.7);
             await leave;
         });

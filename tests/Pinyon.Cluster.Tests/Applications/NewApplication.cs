@@ -23,7 +23,7 @@ public class NewApplication : IAsyncLifetime
     public static string UseExistingBuild => $"--no-build -m:1 -c {SamplesTests.Configuration}";
 
     /// <summary>The folder of the packages that the repository's build has restored.</summary>
-    protected static string PackageCache => typeof(NewApplication).Assembly
+    public static string PackageCache => typeof(NewApplication).Assembly
         .GetCustomAttributes<AssemblyMetadataAttribute>().Single(item => item.Key == "NuGetPackageRoot").Value!;
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;
@@ -41,13 +41,14 @@ public class NewApplication : IAsyncLifetime
         string[] commands = BlocksOf("start/dotnet.md", "sh")[0].Split('\n', 2);
         await PackAsync(commands[0]);
         LinkOtherPackages();
+        _root.CreateSubdirectory("company");
         await File.WriteAllTextAsync(
             Path.Combine(_root.FullName, "nuget.config"),
             """
             <configuration>
               <config><add key="globalPackagesFolder" value="cache" /></config>
               <fallbackPackageFolders><add key="others" value="others" /></fallbackPackageFolders>
-              <disabledPackageSources><add key="nuget" value="true" /></disabledPackageSources>
+              <packageSources><clear /><add key="company" value="company" /></packageSources>
             </configuration>
             """,
             Token);

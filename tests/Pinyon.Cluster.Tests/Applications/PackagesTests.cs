@@ -41,6 +41,10 @@ public sealed class PackagesTests(NewApplication application) : IClassFixture<Ne
     }
 
     [Fact]
+    public async Task The_application_keeps_the_feeds_of_its_user() =>
+        (await application.RunAsync("dotnet nuget list source")).ShouldContain("company [Enabled]");
+
+    [Fact]
     public async Task The_embedding_guide_connects_three_instances_in_production()
     {
         string[] shownPorts = [":5001", ":5002", ":5003", ":7946", ":7947", ":7948"];

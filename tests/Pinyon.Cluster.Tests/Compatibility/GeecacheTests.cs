@@ -10,6 +10,21 @@ public sealed class GeecacheTests(CompatibilityCluster nodes)
     public Task The_original_Geecache_commands_in_the_guide_work() =>
         new GuidePage("reference/compatibility/geecache.md").TypeAsync();
 
+    [Fact]
+    [Trait("Tier", "full")]
+    public Task Native_nodes_are_ready_after_the_sleep_of_the_original_script()
+    {
+        Assert.SkipWhen(ServerNode.Command.Count > 1, "JIT-compiled nodes need a longer sleep.");
+        return GuidePage.FromConsole("""
+            $ pinyon-server -port=8001 >8001.log &
+            $ pinyon-server -port=8002 >8002.log &
+            $ pinyon-server -port=8003 -api=1 >8003.log &
+            $ sleep 2
+            $ (for i in 1 2 3; do curl -s "http://localhost:9999/api?key=Tom" & done; wait)
+            630630630
+            """).TypeAsync();
+    }
+
     [Theory]
     [MemberData(nameof(CompatibilityCluster.OddKeys), MemberType = typeof(CompatibilityCluster))]
     public async Task A_query_escaped_key_is_found_through_every_node_and_route(string key)

@@ -28,7 +28,11 @@ public sealed class OtlpTests
         await using WebApplication collector = await CollectAsync(http, grpc);
         await using var cluster = LocalCluster.WithFreePorts(2);
         (ServerNode first, ServerNode second) = (cluster.Nodes[0], cluster.Nodes[1]);
-        first.Variables = second.Variables = ["OTEL_EXPORTER_OTLP_TIMEOUT=120000", "OTEL_METRIC_EXPORT_INTERVAL=2000"];
+        first.Variables = second.Variables =
+        [
+            "OTEL_EXPORTER_OTLP_TIMEOUT=120000", "OTEL_METRIC_EXPORT_INTERVAL=2000",
+            "http_proxy=http://127.0.0.1:9", "no_proxy=other.example",
+        ];
         await first.StartAsync("--otlp", $"http://127.0.0.1:{http}", "--trace-sample-ratio", "0");
         await second.StartAsync("--join", first.Peer,
             "--otlp", $"http://127.0.0.1:{grpc}", "--otlp-protocol", "grpc", "--trace-sample-ratio", "1");

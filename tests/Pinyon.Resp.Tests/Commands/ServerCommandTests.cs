@@ -45,6 +45,21 @@ public sealed class ServerCommandTests
     });
 
     [Fact]
+    public void INFO_does_not_count_removed_keys_as_expiring() => RespCluster.Run(nodes: 2, async cluster =>
+    {
+        TestClient client = cluster.Connect();
+        for (int i = 0; i < 20; i++)
+        {
+            await client.PipelineAsync(
+                $"SET a{i} x", $"SET b{i} x", $"DEL b{i}", $"HSET c{i} f x", $"HPEXPIRE c{i} 100 FIELDS 1 f");
+        }
+
+        await cluster.Virtual.AdvanceAsync(TimeSpan.FromSeconds(2));
+
+        (await ReadInfoAsync(client))["db0"].ShouldContain(",expires=0,");
+    });
+
+    [Fact]
     public void INFO_counts_commands_and_CONFIG_RESETSTAT_resets_the_counts() =>
         RespCluster.Run(nodes: 1, async cluster =>
         {

@@ -76,7 +76,7 @@ public sealed class FileMembershipTests : MembershipTests, IDisposable
         Write("a=a.test:7946");
         Pass(Reads);
         source.Current.Members.ShouldBe([A]);
-        _log.Lines[^1].ShouldBe($"Information: {File} lists 1 members now.");
+        _log.Lines[^1].ShouldBe($"Information: Read {File} (members: 1).");
     }
 
     [Fact]
@@ -110,7 +110,7 @@ public sealed class FileMembershipTests : MembershipTests, IDisposable
         Pass(Reads);
 
         source.Current.Members.ShouldBe([A]);
-        _log.Lines.ShouldBe([$"Information: {File} lists 1 members now."]);
+        _log.Lines.ShouldBe([$"Information: Read {File} (members: 1)."]);
     }
 
     [Fact]
@@ -153,7 +153,7 @@ public sealed class FileMembershipTests : MembershipTests, IDisposable
 
         Pass(1);
         source.Current.Members.ShouldBe([A, B]);
-        _log.Lines.ShouldBe([$"Information: {File} lists 2 members now."]);
+        _log.Lines.ShouldBe([$"Information: Read {File} (members: 2)."]);
     }
 
     [Fact]

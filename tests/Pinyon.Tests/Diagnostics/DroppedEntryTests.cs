@@ -15,7 +15,7 @@ public sealed class DroppedEntryTests
                 cluster['a'].Context.Counters.EntriesDroppedAfterOutage.Add(count);
 
                 await cluster.PassAsync(595_000);
-                cluster['a'].FindProblem("dropped_entries").ShouldNotBeNull().ShouldContain($"dropped {count} entries");
+                cluster['a'].FindProblem("dropped_entries").ShouldNotBeNull().ShouldContain($"outage: {count}.");
                 await cluster.PassAsync(10_000);
                 cluster['a'].FindProblem("dropped_entries").ShouldBeNull();
             }

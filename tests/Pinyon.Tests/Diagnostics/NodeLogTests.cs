@@ -8,9 +8,7 @@ namespace Pinyon.Tests.Diagnostics;
 /// <summary>Tests the log events about a node's members.</summary>
 public sealed class NodeLogTests
 {
-    private const string Unanswered =
-        "calls to other members failed or timed out. Check that the other members are running and not overloaded, and "
-        + "that the network is healthy.";
+    private const string Unanswered = "Calls to other members failed or timed out: ";
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
@@ -101,7 +99,7 @@ public sealed class NodeLogTests
 
         for (int tick = 0; tick < 20; tick++) cluster.Time.Advance(TimeSpan.FromMilliseconds(100));
 
-        log.Texts.Count(text => text == $"1 {Unanswered}").ShouldBe(1);
+        log.Texts.Count(text => text.StartsWith($"{Unanswered}1. ", StringComparison.Ordinal)).ShouldBe(1);
     }
 
     [Fact]
@@ -121,8 +119,9 @@ public sealed class NodeLogTests
             PassASecond(cluster);
         }
 
-        log.Texts.Where(text => text.EndsWith(Unanswered, StringComparison.Ordinal))
-            .ShouldBe([$"1 {Unanswered}", $"60 {Unanswered}"]);
+        log.Texts.Where(text => text.StartsWith(Unanswered, StringComparison.Ordinal))
+            .Select(text => text.Split('.')[0])
+            .ShouldBe([$"{Unanswered}1", $"{Unanswered}60"]);
     }
 
     [Theory]

@@ -91,7 +91,7 @@ public sealed class BatchLoaderTests : IAsyncDisposable
         IReadOnlyList<BatchGetResult> found = await cluster["a"].GetGroup("default").GetManyAsync(Keys, Cancellation);
 
         found.ShouldAllBe(result => result.Error!.Failure == CacheFailure.LoadFailed);
-        found[0].Error!.Message.ShouldStartWith("The loader returned 1 results for ");
+        found[0].Error!.Message.ShouldStartWith("The loader must return one result per key: ");
         (await cluster["a"].GetGroup("default").GetAsync("pine", Cancellation)).ShouldBeNull();
     }
 

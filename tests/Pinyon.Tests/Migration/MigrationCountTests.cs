@@ -19,7 +19,7 @@ public sealed class MigrationCountTests
             await Assert.ThrowsAnyAsync<OperationCanceledException>(() => cluster['a'].LeaveAsync(limit.Token));
 
             long all = cluster.On('a').Statistics.Store.Entries;
-            cluster.Log.Texts.ShouldContain(text => text.Contains($"{all:N0} of {all:N0} entries"));
+            cluster.Log.Texts.ShouldContain(text => text.Contains($"entries left: up to {all:N0} of {all:N0})"));
         });
 
     [Fact]

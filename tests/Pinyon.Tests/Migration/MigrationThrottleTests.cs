@@ -220,10 +220,10 @@ public sealed class MigrationThrottleTests
 
             await cluster.PassAsync(30_000);
 
-            string[] lines = [.. cluster.Log.Texts.Where(line => line.Contains("This node stores"))];
+            string[] lines = [.. cluster.Log.Texts.Where(line => line.Contains("stored entries: "))];
             lines[..^1].Length.ShouldBeInRange(2, 3);
             lines[..^1].ShouldAllBe(line => line.StartsWith("Importing "));
-            lines[^1].ShouldBe("Finished importing slots. This node stores 10,000 entries.");
+            lines[^1].ShouldBe("Finished importing slots (stored entries: 10,000).");
         });
 
     [Fact]

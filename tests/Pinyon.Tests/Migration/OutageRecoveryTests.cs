@@ -107,7 +107,7 @@ public sealed class OutageRecoveryTests
 
             int lost = Keys.Count(key => cluster.StoredAt(cluster['a'].GetOwner(key).Name[0], key) is null);
             cluster['c'].Statistics.Migration.EntriesDropped.ShouldBe(lost);
-            cluster.Log.Texts.ShouldContain(line => line.Contains($"Dropped {lost:N0} entries after"));
+            cluster.Log.Texts.ShouldContain(line => line.Contains($"after a member's outage: {lost:N0}."));
         });
 
     [Fact]

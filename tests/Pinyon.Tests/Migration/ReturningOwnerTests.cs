@@ -39,6 +39,8 @@ public sealed class ReturningOwnerTests
             keys[1..].ShouldAllBe(key => cluster.StoredAt('a', key) == "old");
             sentEntries.ShouldBe(1);
             cluster.Log.Texts.ShouldContain(line => line.StartsWith("This node was paused or cut off."));
+            cluster.Log.Texts.Where(line => line.Contains("Finished migrating to a")).TakeLast(2)
+                .ShouldContain(line => line.Contains("entries: 1)"));
         });
 
     [Fact]

@@ -72,7 +72,7 @@ function showTotals({ traffic, requestLatency, loadLatency }) {
     showFigure("ratio", estimate(percent(hits / reads), estimated),
         reads > 0 ? `of ${counted(reads, "read")}, including L1` : "No recent reads");
     showFigure("avoided", estimate(percent(avoidedLoads / reads), estimated),
-        loads > 0 ? `${counted(loads, "load")} reached the origin` : "No loads seen, so only hits count");
+        loads > 0 ? `${counted(loads, "load")} reached the origin` : "No recent loads");
     showFigure("saved", estimate(milliseconds(savedLoadMs)),
         savedLoadMs >= 0 ? `by ${counted(avoidedLoads, "avoided load")}` : "The load time is unknown");
     showLatency("request-latency", requestLatency, "No request had to wait", " · without local hits");

@@ -29,8 +29,9 @@ internal static class ReachabilityCheck
             return new Finding(
                 Severity.Error,
                 $"No member can reach {target.Name}: {MemberText.GetError(target)}",
-                $"Start {target.Name}, or remove it from the member list. If it is running, check that its peer port "
-                    + "is open, and that it has the same cluster name and secret or CA as the other members.");
+                $"If the process of {target.Name} exists, check that it is not frozen, that its peer port is open, and "
+                    + "that it has the same cluster name and secret or CA as the other members. Otherwise start it, or "
+                    + "remove it from the member list.");
         }
 
         return new Finding(

@@ -23,9 +23,8 @@ internal sealed class DroppedEntryMonitor
         {
             _total = total;
             _problemEndsAt = now + ProblemDuration;
-            _problem = $"This node dropped {total - _totalBeforeProblem:N0} entries after a member's outage, because "
-                + "they may have been deleted during the outage. Write the missing keys again, unless a loader "
-                + "restores them.";
+            _problem = $"Entries dropped after a member's outage: {total - _totalBeforeProblem:N0}. They may have "
+                + "been deleted during the outage. Write the missing keys again, unless a loader restores them.";
         }
         else if (now >= _problemEndsAt)
         {

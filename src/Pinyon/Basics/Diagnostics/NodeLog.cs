@@ -69,8 +69,8 @@ internal static partial class NodeLog
     public static partial void ClientDisconnected(ILogger logger, string problem);
 
     [LoggerMessage(45, LogLevel.Warning,
-        "{Count} writes to group {Group} failed, because the group is full of entries that may not be evicted. "
-        + "Delete entries, add memory or nodes, or widen the group's eviction scope.")]
+        "Group {Group} is full of entries that may not be evicted (failed writes: {Count}). Delete entries, add memory "
+        + "or nodes, or widen the group's eviction scope.")]
     public static partial void GroupFull(ILogger logger, long count, string group);
 
     [LoggerMessage(35, LogLevel.Warning,
@@ -85,7 +85,7 @@ internal static partial class NodeLog
     public static partial void MembershipFailed(ILogger logger, Exception exception);
 
     [LoggerMessage(5, LogLevel.Warning,
-        "This node lost {Count} read leases, which allow it to serve other members' keys from its near cache. Reads of "
+        "This node could not serve other members' keys from its near cache (lost read leases: {Count}). Reads of "
         + "those keys had to go to their owners, which is slower. Check for network delays or process pauses.")]
     public static partial void ReadLeasesLost(ILogger logger, long count);
 
@@ -103,17 +103,17 @@ internal static partial class NodeLog
     public static partial void RingMismatch(ILogger logger);
 
     [LoggerMessage(11, LogLevel.Warning,
-        "{Count} calls to other members failed or timed out. Check that the other members are running and not "
+        "Calls to other members failed or timed out: {Count}. Check that the other members are running and not "
         + "overloaded, and that the network is healthy.")]
     public static partial void PeerErrors(ILogger logger, long count);
 
     [LoggerMessage(12, LogLevel.Warning,
-        "{Count} writes were rejected because they arrived after their deadline. Check for overload, process "
+        "Writes that were rejected because they arrived after their deadline: {Count}. Check for overload, process "
         + "pauses or clock differences between nodes.")]
     public static partial void WritesPastDeadline(ILogger logger, long count);
 
     [LoggerMessage(14, LogLevel.Warning,
-        "{Count} large messages between members timed out while they waited for memory from the message budget. Raise "
+        "Large messages between members that timed out while they waited for the message budget: {Count}. Raise "
         + "{Option} to allow more large messages at a time.")]
     public static partial void MessageBudgetTimeouts(ILogger logger, long count, string option);
 
@@ -121,40 +121,38 @@ internal static partial class NodeLog
         "This node was paused or cut off. Other members serve its keys until it has received the missed writes.")]
     public static partial void CatchingUp(ILogger logger);
 
-    [LoggerMessage(18, LogLevel.Information, "Migrating {Slots:N0} slots to {Member}.")]
+    [LoggerMessage(18, LogLevel.Information, "Migrating to {Member} (slots: {Slots:N0}).")]
     public static partial void MigrationStarted(ILogger logger, int slots, string member);
 
     [LoggerMessage(19, LogLevel.Information,
-        "Finished migrating to {Member}: {Slots} slots, {Entries:N0} entries, {Size}.")]
-    public static partial void MigrationCompleted(ILogger logger, int slots, string member, long entries, string size);
+        "Finished migrating to {Member} (slots: {Slots:N0}, entries: {Entries:N0}).")]
+    public static partial void MigrationCompleted(ILogger logger, int slots, string member, long entries);
 
     [LoggerMessage(20, LogLevel.Information,
-        "Resynced the replicas of {Slots:N0} slots to {Member}: {Entries:N0} entries, {Size}.")]
+        "Resynced {Size} of replicas to {Member} (slots: {Slots:N0}, entries: {Entries:N0}).")]
     public static partial void ReplicaResynced(ILogger logger, string member, int slots, long entries, string size);
 
     [LoggerMessage(21, LogLevel.Warning,
-        "Slot migration timed out with {Slots:N0} slots left; up to {Missing:N0} of {Entries:N0} entries were not "
-        + "migrated. {Advice}")]
+        "Slot migration timed out (slots left: {Slots:N0}, entries left: up to {Missing:N0} of {Entries:N0}). "
+        + "{Advice}")]
     public static partial void MigrationTimedOut(ILogger logger, int slots, long missing, long entries, string advice);
 
     [LoggerMessage(22, LogLevel.Warning,
-        "Dropped {Count:N0} entries after a member's outage. They may have been deleted during the outage, and the "
+        "Entries dropped after a member's outage: {Count:N0}. They may have been deleted during the outage, and the "
         + "records of those deletes have expired or did not fit in memory. The keys are now missing.")]
     public static partial void DroppedEntriesAfterOutage(ILogger logger, long count);
 
-    [LoggerMessage(23, LogLevel.Information,
-        "Sending to {Member}: {Entries:N0} entries, {Size} so far.")]
+    [LoggerMessage(23, LogLevel.Information, "Sending to {Member}: {Size} so far (entries: {Entries:N0}).")]
     public static partial void MigrationProgress(ILogger logger, string member, long entries, string size);
 
     [LoggerMessage(46, LogLevel.Warning,
         "Replicas have been missing for 30 s or more. {Problem} Check that enough members are running.")]
     public static partial void ReplicasMissing(ILogger logger, string problem);
 
-    [LoggerMessage(25, LogLevel.Information,
-        "Importing {Slots:N0} slots. This node stores {Entries:N0} entries.")]
+    [LoggerMessage(25, LogLevel.Information, "Importing (slots left: {Slots:N0}, stored entries: {Entries:N0}).")]
     public static partial void ImportProgress(ILogger logger, long slots, long entries);
 
-    [LoggerMessage(26, LogLevel.Information, "Finished importing slots. This node stores {Entries:N0} entries.")]
+    [LoggerMessage(26, LogLevel.Information, "Finished importing slots (stored entries: {Entries:N0}).")]
     public static partial void ImportCompleted(ILogger logger, long entries);
 
     [LoggerMessage(40, LogLevel.Information,

@@ -83,7 +83,7 @@ internal static class TagList
             else yield return tag;
         }
 
-        if (hashCount > 0) yield return $"({hashCount} tags stored as hashes)";
+        if (hashCount > 0) yield return $"(tags stored as hashes: {hashCount})";
     }
 
     public static byte[] Encode(IReadOnlyList<string> tags) =>

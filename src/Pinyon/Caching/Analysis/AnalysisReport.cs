@@ -78,7 +78,7 @@ internal sealed record TrafficSummary
     [Description("The number of keys for which a loader or factory ran.")]
     public required long Loads { get; init; }
 
-    [Description("The reads that did not reach the origin. Where Pinyon sees no loads, these are the hits.")]
+    [Description("The hits that spared a loader or a factory.")]
     public required long AvoidedLoads { get; init; }
 
     [Description("An estimate of the time that the avoided loads would have taken. Absent if it is unknown.")]

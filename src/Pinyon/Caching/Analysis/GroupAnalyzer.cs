@@ -35,6 +35,9 @@ internal sealed class GroupAnalyzer(string group, KeyHistory history, Configured
     /// <summary>Receives the key of each sampled hit, and the number of hits for which it stands.</summary>
     public Action<ReadOnlySpan<byte>, long>? HitSampled { get; set; }
 
+    /// <summary>Whether a HybridCache on this node uses the group.</summary>
+    public bool HasFactories { get; set; }
+
     public ConfiguredPatterns Patterns => patterns;
 
     private Minute Current => _current ??= new Minute(patterns);

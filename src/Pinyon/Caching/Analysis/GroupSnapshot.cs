@@ -42,6 +42,9 @@ internal sealed record GroupSnapshot
 
     public bool IsAudited { get; init; }
 
+    /// <summary>Whether every miss runs a loader or a HybridCache factory.</summary>
+    public bool IsReadThrough { get; init; }
+
     /// <summary>Merges the snapshots that describe the same group.</summary>
     /// <param name="parts">Snapshots of any groups.</param>
     /// <param name="maxRows">The number of detected patterns to keep for each group.</param>
@@ -99,6 +102,7 @@ internal sealed record GroupSnapshot
             IsMemoryEstimated = parts.Any(part => part.IsMemoryEstimated),
             UnscannedPercent = parts.Max(part => part.UnscannedPercent),
             IsAudited = parts.Any(part => part.IsAudited),
+            IsReadThrough = parts.Any(part => part.IsReadThrough),
         };
     }
 }

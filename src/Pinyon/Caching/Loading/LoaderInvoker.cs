@@ -114,7 +114,8 @@ internal sealed class LoaderInvoker(
         LoadResult[] results = [.. (returned ?? []).Take(flights.Count + 1).Select(each => Validate(each, context))];
         return results.Length == flights.Count && returned!.Count == flights.Count
             ? results
-            : FailAll(flights, $"The loader returned {returned?.Count ?? 0} results for {flights.Count} keys.");
+            : FailAll(
+                flights, $"The loader must return one result per key: {flights.Count}, not {returned?.Count ?? 0}.");
     }
 
     // Validates a loader's result and returns a failure if it is invalid. The tag list is copied first, so that the

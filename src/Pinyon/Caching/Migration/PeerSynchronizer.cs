@@ -33,10 +33,14 @@ internal sealed class PeerSynchronizer(
     private CancellationTokenSource? _flushCancellation;
     private volatile SlotScan? _migrationScan;
     private volatile bool _isDisposed;
+    private bool _canSend;
     private Task _backlog = Task.CompletedTask;
 
-    /// <summary>The totals of the ended migration scans that the log has not reported yet.</summary>
-    private (long Entries, long Bytes) _unlogged;
+    /// <summary>The entries of the ended migration scans that the log has not reported yet.</summary>
+    private long _scannedEntries;
+
+    /// <summary>The keys that were queued when the member returned, which migrate without a scan.</summary>
+    private int _missedKeys;
 
     /// <summary>The latest scan of the running migration to the member, or null.</summary>
     public SlotScan? MigrationScan => _migrationScan;
@@ -48,6 +52,8 @@ internal sealed class PeerSynchronizer(
     {
         PeerState before = _peer;
         _peer = peer;
+        if (canSend && !_canSend) _missedKeys = stream.Count;
+        _canSend = canSend;
         LogMigration(before, peer);
         stream.SetPaused(!canSend || peer.IsStreamHeld);
         if (!canSend && peer.Synced.IsEmpty) stream.Clear();
@@ -167,16 +173,17 @@ internal sealed class PeerSynchronizer(
         if (migratedSlots > 0)
         {
             node.Counters.SlotsMigrated.Add(migratedSlots);
-            string size = Quantity.FormatSize(_unlogged.Bytes);
-            NodeLog.MigrationCompleted(node.Logger, (int)migratedSlots, name, _unlogged.Entries, size);
+            long entries = _scannedEntries > 0 ? _scannedEntries : _missedKeys;
+            NodeLog.MigrationCompleted(node.Logger, (int)migratedSlots, name, entries);
+            _missedKeys = 0;
         }
 
-        if (isIdle || migratedSlots > 0) _unlogged = default;
+        if (isIdle || migratedSlots > 0) _scannedEntries = 0;
     }
 
     private void EndMigrationScan()
     {
-        if (_migrationScan is { } scan) _unlogged = (_unlogged.Entries + scan.Entries, _unlogged.Bytes + scan.Bytes);
+        _scannedEntries += _migrationScan?.Entries ?? 0;
         _migrationScan = null;
     }
 }

@@ -48,7 +48,11 @@ internal sealed class GroupInspector(
     public IEnumerable<GroupSnapshot> Analyze() => group.Analyzer.GetSnapshots(IsMissing)
         .Append(profiler.GetSnapshot())
         .OfType<GroupSnapshot>()
-        .Select(snapshot => snapshot with { IsAudited = group.Options.AuditRatio > 0 });
+        .Select(snapshot => snapshot with
+        {
+            IsAudited = group.Options.AuditRatio > 0,
+            IsReadThrough = group.HasLoader || group.Analyzer.HasFactories,
+        });
 
     /// <summary>
     /// Returns up to <paramref name="count"/> of the most frequently read keys from the store, and as many from the

@@ -57,6 +57,15 @@ internal sealed class ReplicationStream(string member, MemoryPlan memory, NodeCo
     /// <summary>The version of the oldest write that is queued or being sent, or 0 if there is none.</summary>
     public ulong UnsentSince => Volatile.Read(ref _unsentSince);
 
+    /// <summary>The number of queued keys.</summary>
+    public int Count
+    {
+        get
+        {
+            lock (_lock) return _writes.Count;
+        }
+    }
+
     /// <summary>Whether no key is queued or being sent.</summary>
     public bool IsEmpty
     {

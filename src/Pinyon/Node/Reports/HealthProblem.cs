@@ -73,7 +73,7 @@ internal sealed record HealthProblem(string Code, string Message)
             "Read the exit code and the log of its previous run. Look for an out-of-memory kill, a failed liveness "
             + "probe, or a deployment that kills it without SIGTERM. Each crash loses its entries without a replica.",
         PendingRemovals => "Restore its connection to the cluster. If it stops first, clear its groups.",
-        MissingReplicas => "Start the members that are down, and stop no other member until the replicas are back.",
+        MissingReplicas => "Bring back the members that are down, and stop no other until the replicas are back.",
         Origin => "Check the origin and the members' logs. If it has spare capacity, raise max-concurrent-loads.",
         Groups => "Give all members the same group settings, and restart the members that have old ones.",
         UnstoredCopies => "Raise --memory on the affected members, and write the lost entries again.",
@@ -81,7 +81,7 @@ internal sealed record HealthProblem(string Code, string Message)
             "Restore the missing keys, and look in the logs for a member that was paused or cut off. This warning ends "
             + "after ten minutes.",
         FullGroup => "Delete keys, raise the limit that the group has reached, or change --eviction-scope.",
-        UnreachableMembers => "Start the members that are down, or check the network between the peer ports.",
+        UnreachableMembers => "Check whether they have exited or are frozen, and the network between the members.",
         SlowMember => "Check CPU load and limit, swapping and network. Replace a single member that stays slow.",
         ConnectionLimit => "Look for clients that leak connections, or raise the limit that the message names.",
         StuckThread => "Take a dump of the process for a bug report, and restart the member.",

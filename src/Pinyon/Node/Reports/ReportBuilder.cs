@@ -28,8 +28,7 @@ internal static class ReportBuilder
             DotnetClients = nodes.Sum(node => node.Clients),
             MissingDotnetClients = nodes.Sum(node => node.MissingClients),
             Findings = Rank(groups.SelectMany(group => new WorkloadAdvisor(group).Advise())),
-            Traffic = Summarize(
-                [.. groups.SelectMany(group => group.Rows)], groups.Any(group => group.AreReadsEstimated)),
+            Traffic = Summarize(groups),
             RequestLatency = DurationHistogram.Sum(groups.Select(group => group.RequestDurations)).Summarize(),
             LoadLatency = DurationHistogram.Sum(groups.Select(group => group.LoadDurations)).Summarize(),
             Groups = [.. groups.Select(Describe).Where(group => group.Patterns.Count > 0)],
@@ -49,7 +48,7 @@ internal static class ReportBuilder
     private static GroupAnalysis Describe(GroupSnapshot group) => new()
     {
         Name = group.Name,
-        Traffic = Summarize(group.Rows, group.AreReadsEstimated),
+        Traffic = Summarize([group]),
         MemoryEstimated = group.IsMemoryEstimated,
         ScannedPercent = 100 - group.UnscannedPercent,
         Audited = group.IsAudited,
@@ -58,27 +57,28 @@ internal static class ReportBuilder
             .. group.Rows
                 .OrderBy(row => row.Pattern is PatternTable.OtherKeys)
                 .ThenByDescending(row => row[Tally.Bytes])
-                .Select(row => Describe(row, group.AreReadsEstimated)),
+                .Select(row => Describe(row, group)),
         ],
         MissedKeys = group.MissedKeys,
         LargestKeys = group.LargestKeys,
     };
 
-    private static PatternAnalysis Describe(PatternRow row, bool isEstimated) => new()
+    private static PatternAnalysis Describe(PatternRow row, GroupSnapshot group) => new()
     {
         Pattern = row.Pattern,
         Entries = row[Tally.Entries],
         Bytes = row[Tally.Bytes],
         NeverReadRatio = GetNeverReadRatio(row),
-        Traffic = Summarize([row], isEstimated),
+        Traffic = Summarize([group with { Rows = [row] }]),
         LoadMs = GetLoadMs(row),
         Audits = row[Tally.Audits],
         StaleAudits = row[Tally.StaleAudits],
     };
 
-    private static TrafficSummary Summarize(IReadOnlyList<PatternRow> rows, bool isEstimated)
+    private static TrafficSummary Summarize(GroupSnapshot[] groups)
     {
-        double[] saved = [.. rows.Select(row => CountAvoidedLoads(row) * GetLoadMs(row)).OfType<double>()];
+        PatternRow[] rows = [.. groups.SelectMany(group => group.Rows)];
+        double[] saved = [.. rows.Select(row => row.Hits * GetLoadMs(row)).OfType<double>()];
         return new TrafficSummary
         {
             Reads = rows.Sum(row => row.Reads),
@@ -92,17 +92,17 @@ internal static class ReportBuilder
                 NoRecord = Sum(Tally.NoRecord),
             },
             Loads = Sum(Tally.Loads),
-            AvoidedLoads = rows.Sum(CountAvoidedLoads),
+            AvoidedLoads = groups.Sum(CountAvoidedLoads),
             SavedLoadMs = saved.Length == 0 ? null : Math.Round(saved.Sum()),
-            Estimated = isEstimated,
+            Estimated = groups.Any(group => group.AreReadsEstimated),
         };
 
         long Sum(Tally tally) => rows.Sum(row => row[tally]);
     }
 
-    // Callers that share one load avoid loads too. Without any load, the callers presumably query the origin.
-    private static long CountAvoidedLoads(PatternRow row) =>
-        row[Tally.Loads] == 0 ? row.Hits : Math.Max(row.Reads - row[Tally.Loads], 0);
+    // In other groups, only a load shows that the keys of a pattern have an origin.
+    private static long CountAvoidedLoads(GroupSnapshot group) =>
+        group.Rows.Where(row => group.IsReadThrough || row[Tally.TimedLoads] > 0).Sum(row => row.Hits);
 
     private static double? GetLoadMs(PatternRow row) => row[Tally.TimedLoads] == 0
         ? null

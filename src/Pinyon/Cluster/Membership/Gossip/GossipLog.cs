@@ -9,7 +9,7 @@ namespace Pinyon.Membership.Gossip;
 internal static partial class GossipLog
 {
     [LoggerMessage(30, LogLevel.Warning,
-        "{Count} gossip messages were dropped or partly ignored, the last one because {Reason}. Membership changes may "
+        "Dropped or partly ignored gossip messages: {Count}, the last one because {Reason}. Membership changes may "
         + "be missed. Check that all nodes have compatible Pinyon versions and synchronized clocks.")]
     public static partial void MessagesDropped(ILogger logger, long count, string reason);
 
@@ -19,7 +19,7 @@ internal static partial class GossipLog
         + "and reachable.")]
     public static partial void NoSeedReplied(ILogger logger, string seeds, string reason);
 
-    [LoggerMessage(32, LogLevel.Error, "The gossip timer failed {Count} times with an exception. Gossip continues.")]
+    [LoggerMessage(32, LogLevel.Error, "Exceptions in the gossip timer: {Count}. Gossip continues.")]
     public static partial void GossipFailed(ILogger logger, long count, Exception exception);
 
     [LoggerMessage(33, LogLevel.Critical, "Gossip found another node with the same name as this node. {Conflict}")]
