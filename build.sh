@@ -24,7 +24,7 @@ Usage: ./build.sh native [-p:PinyonSql=false] | native-cli | restore-native | pa
 TEXT
 }
 
-# Copies its input, and reports the time whenever that has been silent for 30 s.
+# Copies its input, and prints the elapsed time after every 30 s without input.
 show_progress() {
     local line
     while IFS= read -r -t 30 line || { (($? > 128)) && line="Still compiling after $SECONDS s"; }; do echo "$line"; done
@@ -37,7 +37,7 @@ publish_native() {
         echo "There is no C compiler: install clang or gcc." >&2
         return 1
     fi
-    echo "Compiling $3. On two cores, the server takes up to ten minutes."
+    echo "Compiling $3"
     # Intermediate files have a folder of their own, because an ordinary build references other packages.
     dotnet publish "src/$1" -c Release --use-current-runtime --nologo -v quiet -nodeReuse:false \
         -p:PublishAot=true -p:IlcFoldIdenticalMethodBodies=true -p:Http3Support=false -p:UseSharedCompilation=false \
@@ -52,6 +52,7 @@ native_cli() {
 }
 
 native() {
+    echo "On two cores, the native build takes up to ten minutes."
     publish_native Pinyon.Server pinyon-server pinyon-server "$@"
     mv artifacts/native/publish/liblua54.* "$output"
     native_cli "$@"

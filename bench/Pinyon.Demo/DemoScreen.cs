@@ -92,6 +92,7 @@ internal sealed class DemoScreen(DemoCluster cluster, DemoLoad load, DemoOrigin 
         "",
         $"         in the dashboard      {Paint(Bold, $"{DemoCluster.AddressOf(1)}ui/")}",
         $"         in another terminal   {Paint(Bold, "./pinyon.sh analyze")}",
+        "         One is a finding. The tables of misses show the other two.",
         "",
         .. nodes.Select(RowOf),
         "",

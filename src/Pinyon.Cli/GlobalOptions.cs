@@ -43,7 +43,7 @@ internal sealed class GlobalOptions
         Uri address = NodeAddress.Parse(Read(_node, "PINYON_NODE") ?? NodeAddress.Default, caFile is not null);
         string? token = Credentials.ReadToken(Read(_tokenFile, "PINYON_TOKEN_FILE"), GetVariable("PINYON_TOKEN"));
         TimeSpan timeout = arguments.GetValue(_timeout) ?? command.DefaultTimeout;
-        HttpMessageHandler handler = environment.Handler ?? NodeClient.CreateHandler(address, caFile, timeout);
+        HttpMessageHandler handler = environment.Handler ?? NodeClient.CreateHandler(caFile, timeout);
         return new CommandContext
         {
             Arguments = arguments,

@@ -24,8 +24,8 @@ internal static partial class EtcdLog
     public static partial void DeregistrationFailed(ILogger logger, string reason);
 
     [LoggerMessage(55, LogLevel.Warning,
-        "etcd did not respond during startup. This node finds no other member until it does, and keeps retrying. "
-        + "Check that the etcd endpoints are correct and reachable.")]
+        "etcd did not respond during startup. This node finds no other member until etcd responds, and keeps "
+        + "retrying. Check that the etcd endpoints are correct and reachable.")]
     public static partial void JoinTimedOut(ILogger logger);
 
     [LoggerMessage(56, LogLevel.Critical, "This node's name is already registered in etcd by another node. {Conflict}")]

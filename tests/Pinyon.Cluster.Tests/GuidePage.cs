@@ -44,6 +44,7 @@ internal sealed partial class GuidePage
         string text = _sections[0] + string.Concat(titles.Select(title => _sections.Single(s => TitleOf(s) == title)));
         bool isApart = await CanUnshareAsync();
         Tier.RequireProgram("curl");
+        if (text.Contains("python3 ")) Tier.RequireProgram("python3");
         if (text.Contains("$ etcd ")) Tier.RequireProgram("etcd");
         Assert.SkipWhen(text.Contains("/etc/hosts") && !isApart, "This machine does not allow mount namespaces.");
         await using FileStream? turn = isApart ? null : await RunScript.ReservePortsAsync();

@@ -22,14 +22,16 @@ public sealed class ProxyTests
         0
         """).TypeAsync();
 
-    // The name keeps the address from being recognized as loopback.
+    // The names keep the addresses from being recognized as loopback.
     [Fact]
     public Task Etcd_and_members_are_reached_directly() => GuidePage.FromConsole($"""
-        $ echo 127.0.0.1 etcd.example >>/etc/hosts
+        $ echo 127.0.0.1 etcd.example cache >>/etc/hosts
         $ etcd >etcd.log 2>&1 &
         $ {Server} --name a --http 9527 --peer-listen 7946 --peer-transport grpc --etcd etcd.example:2379 >a.log &
         $ {Server} --name b --http 9528 --peer-listen 7947 --peer-transport grpc --etcd etcd.example:2379 >b.log &
         $ until curl -s 127.0.0.1:9528/healthz | grep 'ready.*"members":2' || ((SECONDS > 60)); do sleep 0.1; done
         …"members":2…
+        $ env -u no_proxy -u NO_PROXY http_proxy=http://127.0.0.1:9 pinyon members --node cache:9527
+        b …
         """).TypeAsync();
 }

@@ -36,16 +36,15 @@ internal sealed class NodeClient(
     public TimeSpan Timeout => timeout;
 
     /// <summary>Creates the transport for real connections.</summary>
-    /// <param name="address">The node's URL.</param>
     /// <param name="caFile">A PEM file with the certificates to trust, or null to trust the system's.</param>
     /// <param name="timeout">The time limit for connecting.</param>
-    public static HttpMessageHandler CreateHandler(Uri address, string? caFile, TimeSpan timeout)
+    public static HttpMessageHandler CreateHandler(string? caFile, TimeSpan timeout)
     {
         var handler = new SocketsHttpHandler
         {
             AllowAutoRedirect = false,
             UseCookies = false,
-            UseProxy = !address.IsLoopback,
+            UseProxy = false,
             ConnectTimeout = timeout,
         };
         if (caFile is not null) handler.SslOptions.CertificateChainPolicy = Credentials.ReadTrustedCertificates(caFile);

@@ -208,12 +208,15 @@ internal sealed class HttpLoader : IDisposable
         };
     }
 
-    // Names only the proxy's host and port, because its URL can contain credentials.
-    private static LoadResult RequestFailed(Uri address, string reason) => LoadResult.Failed(
-        !HttpClient.DefaultProxy.IsBypassed(address) && HttpClient.DefaultProxy.GetProxy(address) is { } proxy
-            ? $"The request to the proxy {proxy.Authority} failed: {reason.TrimEnd('.')}. To reach the origin "
-                + "directly, add its host to no_proxy."
-            : $"The request to the origin failed: {reason}");
+    private static LoadResult RequestFailed(Uri address, string reason)
+    {
+        Uri? proxy = HttpClient.DefaultProxy.IsBypassed(address) ? null : HttpClient.DefaultProxy.GetProxy(address);
+        if (proxy is null) return LoadResult.Failed($"The request to the origin failed: {reason}");
+
+        // Name only the proxy's host and port, because its URL can contain credentials.
+        return LoadResult.Failed($"The request to the proxy {proxy.Authority} failed: {reason.TrimEnd('.')}. "
+            + "To reach the origin directly, add its host to no_proxy.");
+    }
 
     private LoadResult TooLarge() => LoadResult.Failed($"The origin's response has more than {_maxBytes} bytes.");
 }

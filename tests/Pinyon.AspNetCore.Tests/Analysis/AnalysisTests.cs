@@ -79,6 +79,15 @@ public sealed class AnalysisTests
     });
 
     [Fact]
+    public void Every_hit_in_a_group_with_a_loader_counts_as_an_avoided_load() => Run(1, LoadNothing, async cluster =>
+    {
+        await cluster.Nodes[0].GetGroup().SetAsync("key", Value);
+        await cluster.Nodes[0].GetGroup().GetAsync("key");
+
+        (await cluster.AnalyzeAsync()).Traffic.AvoidedLoads.ShouldBe(1);
+    });
+
+    [Fact]
     public void Members_and_clients_report_the_same_reads_including_L1_hits() => RunHybrid(async cluster =>
     {
         await cluster.AddClientAsync();

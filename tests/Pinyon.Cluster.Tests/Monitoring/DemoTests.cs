@@ -26,7 +26,8 @@ public sealed class DemoTests(Chromium chromium, ITestOutputHelper output)
         await chromium.OpenAsync("about:blank");
         await using FileStream turn = await RunScript.ReservePortsAsync();
         await TmuxAsync("new-session", "-d", "-x", "80", "-y", "24", "-c", RunScript.Root,
-            "env -u MSBuildExtensionsPath -u MSBuildSDKsPath -u MSBUILD_EXE_PATH ./run.sh demo; echo ended $?; cat");
+            "env -u MSBuildExtensionsPath -u MSBuildSDKsPath -u MSBUILD_EXE_PATH -u no_proxy -u NO_PROXY "
+                + "http_proxy=http://127.0.0.1:9 ./run.sh demo; echo ended $?; cat");
         try
         {
             (await ShowsAsync("./pinyon.sh analyze")).ShouldContain(Dashboard);

@@ -1,3 +1,5 @@
+using System.Net;
+using System.Net.Sockets;
 using System.Text;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
@@ -291,6 +293,18 @@ public sealed class HttpLoaderTests : IAsyncLifetime
 
         result.Status.ShouldBe(LoadStatus.Failed);
         result.Message.ShouldStartWith("The request to the origin failed: ");
+    }
+
+    [Fact]
+    [Trait("Tier", "full")]
+    public async Task A_load_fails_when_the_origin_does_not_complete_the_connection()
+    {
+        using var silent = new TcpListener(IPAddress.Loopback, 0);
+        silent.Start();
+
+        LoadResult result = await LoadAsync("k", $"https://{silent.LocalEndpoint}");
+
+        result.Message.ShouldBe("The request to the origin failed: no connection within 5 s.");
     }
 
     [Fact]

@@ -47,7 +47,7 @@ public sealed class DroppedEntryTests
 
             long lost = keys.Length - cluster.On('b').Statistics.Entries;
             cluster.On('b').Statistics.UnstoredCopies.ShouldBe(lost);
-            cluster['b'].FindProblem("unstored_copies").ShouldNotBeNull().ShouldContain($"no space for {lost} ");
+            cluster['b'].FindProblem("unstored_copies").ShouldNotBeNull().ShouldContain($"evicted (count: {lost})");
 
             // The first entry is logged at once, and the others together a minute later.
             cluster.Log.Events.Count(name => name is "44 CopiesNotStored").ShouldBe(2);

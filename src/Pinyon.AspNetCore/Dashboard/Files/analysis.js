@@ -71,7 +71,7 @@ function showTotals({ traffic, requestLatency, loadLatency }) {
     byId("no-totals").hidden = hasFigures;
     showFigure("ratio", estimate(percent(hits / reads), estimated),
         reads > 0 ? `of ${counted(reads, "read")}, including L1` : "No recent reads");
-    showFigure("avoided", estimate(percent(avoidedLoads / reads), estimated),
+    showFigure("avoided", estimate(percent(avoidedLoads / (avoidedLoads + loads)), estimated),
         loads > 0 ? `${counted(loads, "load")} reached the origin` : "No recent loads");
     showFigure("saved", estimate(milliseconds(savedLoadMs)),
         savedLoadMs >= 0 ? `by ${counted(avoidedLoads, "avoided load")}` : "The load time is unknown");

@@ -39,8 +39,8 @@ internal static partial class NodeLog
     public static partial void PendingRemovalsOverflowed(ILogger logger, string group);
 
     [LoggerMessage(97, LogLevel.Warning,
-        "This instance stops without having replayed {Count} failed removals in the group {Group}. Other instances can "
-        + "serve those entries until they expire, unless you clear the group.")]
+        "This instance stops without having replayed its failed removals in the group {Group} (count: {Count}). "
+        + "Other instances can serve those entries until they expire, unless you clear the group.")]
     public static partial void PendingRemovalsLost(ILogger logger, int count, string group);
 
     [LoggerMessage(68, LogLevel.Information, "Not founding a cluster yet: {Address} {State}.")]
@@ -175,14 +175,14 @@ internal static partial class NodeLog
     public static partial void GroupsAgree(ILogger logger);
 
     [LoggerMessage(44, LogLevel.Warning,
-        "This node had no space for {Count} replicated or migrated entries of group {Group} that may not be evicted. "
-        + "They are lost, or have fewer replicas. Add memory or nodes, or delete entries.")]
+        "This node had no space for replicated or migrated entries of group {Group} that may not be evicted "
+        + "(count: {Count}). They are lost, or have fewer replicas. Add memory or nodes, or delete entries.")]
     public static partial void CopiesNotStored(ILogger logger, long count, string group);
 
     [LoggerMessage(47, LogLevel.Warning,
-        "This node refused {Count} replicated or migrated entries of group {Group} that are too large for its memory. "
-        + "They are lost, or have fewer replicas. Give it as much memory as the other members, or divide large values "
-        + "among several keys.")]
+        "This node refused replicated or migrated entries of group {Group} that are too large for its memory "
+        + "(count: {Count}). They are lost, or have fewer replicas. Give it as much memory as the other members, or "
+        + "divide large values among several keys.")]
     public static partial void CopiesTooLarge(ILogger logger, long count, string group);
 
     [LoggerMessage(37, LogLevel.Warning,

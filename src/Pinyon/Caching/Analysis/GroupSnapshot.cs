@@ -42,7 +42,7 @@ internal sealed record GroupSnapshot
 
     public bool IsAudited { get; init; }
 
-    /// <summary>Whether every miss runs a loader or a HybridCache factory.</summary>
+    /// <summary>Whether the group has a loader or a HybridCache.</summary>
     public bool IsReadThrough { get; init; }
 
     /// <summary>Merges the snapshots that describe the same group.</summary>

@@ -39,8 +39,8 @@ internal sealed class PeerSynchronizer(
     /// <summary>The entries of the ended migration scans that the log has not reported yet.</summary>
     private long _scannedEntries;
 
-    /// <summary>The keys that were queued when the member returned, which migrate without a scan.</summary>
-    private int _missedKeys;
+    /// <summary>The slot of each key that was queued when the member returned. These migrate without a scan.</summary>
+    private List<int> _missedSlots = [];
 
     /// <summary>The latest scan of the running migration to the member, or null.</summary>
     public SlotScan? MigrationScan => _migrationScan;
@@ -52,7 +52,7 @@ internal sealed class PeerSynchronizer(
     {
         PeerState before = _peer;
         _peer = peer;
-        if (canSend && !_canSend) _missedKeys = stream.Count;
+        if (canSend && !_canSend) _missedSlots = stream.GetQueuedSlots();
         _canSend = canSend;
         LogMigration(before, peer);
         stream.SetPaused(!canSend || peer.IsStreamHeld);
@@ -173,12 +173,12 @@ internal sealed class PeerSynchronizer(
         if (migratedSlots > 0)
         {
             node.Counters.SlotsMigrated.Add(migratedSlots);
-            long entries = _scannedEntries > 0 ? _scannedEntries : _missedKeys;
+            long entries = _scannedEntries + _missedSlots.RemoveAll((before.Migrating - peer.Migrating).Contains);
             NodeLog.MigrationCompleted(node.Logger, (int)migratedSlots, name, entries);
-            _missedKeys = 0;
         }
 
         if (isIdle || migratedSlots > 0) _scannedEntries = 0;
+        if (isIdle && migratedSlots > 0) _missedSlots = [];
     }
 
     private void EndMigrationScan()

@@ -57,15 +57,6 @@ internal sealed class ReplicationStream(string member, MemoryPlan memory, NodeCo
     /// <summary>The version of the oldest write that is queued or being sent, or 0 if there is none.</summary>
     public ulong UnsentSince => Volatile.Read(ref _unsentSince);
 
-    /// <summary>The number of queued keys.</summary>
-    public int Count
-    {
-        get
-        {
-            lock (_lock) return _writes.Count;
-        }
-    }
-
     /// <summary>Whether no key is queued or being sent.</summary>
     public bool IsEmpty
     {
@@ -102,6 +93,12 @@ internal sealed class ReplicationStream(string member, MemoryPlan memory, NodeCo
     public bool HasDelivered((int Generation, long Count) position)
     {
         lock (_lock) return IsEmpty || (position.Generation == _generation && position.Count <= _answeredCount);
+    }
+
+    /// <summary>Returns the slot of each queued key.</summary>
+    public List<int> GetQueuedSlots()
+    {
+        lock (_lock) return [.. _order.Select(queued => queued.Key.Slot)];
     }
 
     /// <summary>Stops or resumes sending. A paused stream still queues keys.</summary>

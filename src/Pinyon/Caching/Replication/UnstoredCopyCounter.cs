@@ -33,14 +33,14 @@ internal sealed class UnstoredCopyCounter(GroupOptions options, NodeContext node
                 long now = node.Time.Now;
                 if (_noSpace.IsRecent(now))
                 {
-                    return $"This node had no space for {_noSpace.Total:N0} replicated or migrated entries of the "
-                        + $"group '{options.Name}' that may not be evicted. They are lost, or have fewer replicas. Add "
-                        + "memory, or delete entries.";
+                    return $"This node had no space for replicated or migrated entries of the group '{options.Name}' "
+                        + $"that may not be evicted (count: {_noSpace.Total:N0}). They are lost, or have fewer "
+                        + "replicas. Add memory, or delete entries.";
                 }
 
                 if (!_tooLarge.IsRecent(now)) return null;
-                return $"This node refused {_tooLarge.Total:N0} replicated or migrated entries of the group "
-                    + $"'{options.Name}' that are too large for its memory. They are lost, or have fewer replicas. "
+                return $"This node refused replicated or migrated entries of the group '{options.Name}' that are too "
+                    + $"large for its memory (count: {_tooLarge.Total:N0}). They are lost, or have fewer replicas. "
                     + "Give it as much memory as the other members, or divide large values among several keys.";
             }
         }

@@ -62,7 +62,9 @@ internal sealed record HealthProblem(string Code, string Message)
     public static string GetFix(string code) => code switch
     {
         ForeignNode => "Correct the address in the member list, or give all members the same --cluster.",
-        Membership => "Start the missing members, or correct --min-members and the settings that find members.",
+        Membership =>
+            "Check whether the missing members have exited or are frozen, or correct --min-members and the settings "
+            + "that find members.",
         RingMismatch =>
             "If a member is joining or leaving, run the command again. Otherwise give every node the same members, "
             + "weights and zones; 'pinyon members --node URL' shows a node's list.",
@@ -81,7 +83,7 @@ internal sealed record HealthProblem(string Code, string Message)
             "Restore the missing keys, and look in the logs for a member that was paused or cut off. This warning ends "
             + "after ten minutes.",
         FullGroup => "Delete keys, raise the limit that the group has reached, or change --eviction-scope.",
-        UnreachableMembers => "Check whether they have exited or are frozen, and the network between the members.",
+        UnreachableMembers => "Check whether a member has exited or is frozen, and check the network.",
         SlowMember => "Check CPU load and limit, swapping and network. Replace a single member that stays slow.",
         ConnectionLimit => "Look for clients that leak connections, or raise the limit that the message names.",
         StuckThread => "Take a dump of the process for a bug report, and restart the member.",
