@@ -44,7 +44,7 @@ public sealed class DockerfileTests
     private static IEnumerable<SourceFile> FilesBeforeRestore()
     {
         string[] sources = [.. SourceTree.Current.Files.Single(file => file.Path == "Dockerfile").Lines
-            .TakeWhile(line => !line.Contains("./build.sh", StringComparison.Ordinal))
+            .TakeWhile(line => !line.Contains("bash build.sh", StringComparison.Ordinal))
             .Where(line => line.StartsWith("COPY ", StringComparison.Ordinal))
             .SelectMany(line => line.Split(' ')[1..^1])];
         return SourceTree.Current.Files.Where(file => sources.Any(source => Includes(source, file.Path)));

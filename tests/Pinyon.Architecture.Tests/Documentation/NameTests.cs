@@ -32,6 +32,9 @@ public sealed partial class NameTests
         "HasTrigger", "HasTranslation", "ToTable", "Migrate", "idle_in_transaction_session_timeout",
         "Distinct", "ToList", "DateTime.UtcNow", "TransactionScope", "search_path",
 
+        // The environment's proxy settings
+        "http_proxy", "https_proxy", "no_proxy",
+
         // The folder of traces
         "reference.csv",
 

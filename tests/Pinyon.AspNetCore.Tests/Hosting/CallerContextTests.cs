@@ -132,7 +132,7 @@ public sealed class CallerContextTests
     private static bool IsPooled(object pending)
     {
         Type type = pending.GetType();
-        if (!type.Name.StartsWith(nameof(ValueTask), StringComparison.Ordinal)) return false;
+        if (!type.IsValueType) return false; // a Task or an asynchronous sequence
         FieldInfo source = type.GetField("_obj", BindingFlags.Instance | BindingFlags.NonPublic).ShouldNotBeNull();
         return source.GetValue(pending) is not (null or Task);
     }
