@@ -40,6 +40,11 @@ internal static class Failures
     {
         OperationCanceledException or RpcException { StatusCode: StatusCode.Cancelled }
             when call.Token.IsCancellationRequested => Failure.Cancelled,
+
+        // The gRPC client can report its own abort of a cancelled call as Unavailable (grpc/grpc-dotnet#1214). An abort
+        // by the server or the network has an inner exception, or is an HttpIOException.
+        RpcException { Status.DebugException: IOException { InnerException: null } and not HttpIOException }
+            when call.Token.IsCancellationRequested => Failure.Cancelled,
         InjectedException or CacheException { Failure: CacheFailure.LoadFailed }
             when call.Keys.Any(key => error.Message.Contains(InjectedException.Describe(key.Name))) => Failure.Injected,
         CacheException { Failure: CacheFailure.InvalidReply, InnerException: PeerException peer } => Classify(peer),

@@ -304,7 +304,7 @@ public sealed class HttpLoaderTests : IAsyncLifetime
 
         LoadResult result = await LoadAsync("k", $"https://{silent.LocalEndpoint}");
 
-        result.Message.ShouldBe("The request to the origin failed: no connection within 5 s.");
+        result.Message.ShouldBe("The request to the origin failed: no connection within 5s.");
     }
 
     [Fact]
