@@ -26,6 +26,7 @@ public sealed class ProxyTests
     [Fact]
     public Task Etcd_and_members_are_reached_directly() => GuidePage.FromConsole($"""
         $ echo 127.0.0.1 etcd.example cache >>/etc/hosts
+        $ export PINYON__ALLOWED_HOSTS=cache
         $ etcd >etcd.log 2>&1 &
         $ {Server} --name a --http 9527 --peer-listen 7946 --peer-transport grpc --etcd etcd.example:2379 >a.log &
         $ {Server} --name b --http 9528 --peer-listen 7947 --peer-transport grpc --etcd etcd.example:2379 >b.log &
