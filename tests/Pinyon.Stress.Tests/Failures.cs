@@ -52,7 +52,7 @@ internal static class Failures
         CacheException failure => Classify(SnakeCase<CacheFailure>.Of(failure.Failure)),
         ErrorReplyException reply => Classify(reply.Code),
         RpcException rpc when rpc.Trailers.GetValue(GrpcErrorMapper.CodeTrailer) is { } code => Classify(code),
-        RedisServerException reply => ClassifyRedisError(reply.Message),
+        RedisServerException or RESPite.RespException => ClassifyRedisError(error.Message), // the latter within MGET
         RedisConnectionException or HttpRequestException or SocketException => Failure.ConnectionLost,
         RpcException { Status.DebugException: not null } => Failure.ConnectionLost,
         _ => Failure.Unexplained,
