@@ -33,7 +33,7 @@ groups:
       - alert: PinyonRequestsFail
         expr: >-
           sum by (job, pinyon_node) (rate(pinyon_request_duration_seconds_count{pinyon_result=~
-          "failed|owner_unreachable|timed_out|not_applied_in_time|ownership_conflict|no_such_group|invalid_reply|busy|outcome_unknown"}[5m]))
+          "failed|owner_unreachable|timed_out|not_applied_in_time|ownership_conflict|no_such_group|invalid_reply|busy|outcome_unknown|update_refused"}[5m]))
           / sum by (job, pinyon_node) (rate(pinyon_request_duration_seconds_count[5m])) > 0.01
         for: 5m
         labels: {severity: critical}

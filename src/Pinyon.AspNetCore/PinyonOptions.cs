@@ -121,10 +121,22 @@ public sealed class PinyonOptions
     /// </summary>
     /// <remarks>
     /// Discovery must list instances that are not ready. A node that loses members later stays ready and keeps serving,
-    /// but its health check is degraded. With a value above 1, new nodes that reach only each other also wait up to
-    /// 60 seconds while a discovered address is silent.
+    /// but its health check is degraded. If those members are silent, instead of having left or exited, the node also
+    /// refuses updates (see <see cref="UpdateFailoverTimeout"/>). With a value above 1, new nodes that reach only each
+    /// other wait up to 60 seconds while a discovered address is silent.
     /// </remarks>
     public int MinMembers { get; set; } = 1;
+
+    /// <summary>
+    /// How long updates of a silent member's keys fail with <see cref="CacheFailure.UpdateRefused"/>, before another
+    /// node applies them to its own entries. An update is a write that depends on the current value, such as an
+    /// increment or a conditional set. The range is zero to one hour, and the default is 10 seconds.
+    /// </summary>
+    /// <remarks>
+    /// An outage that is at least two seconds shorter loses no update. Reads, sets and removals are never refused, and
+    /// a process that has exited is replaced at once. Zero refuses no update, even below <see cref="MinMembers"/>.
+    /// </remarks>
+    public TimeSpan UpdateFailoverTimeout { get; set; } = NodeDefaults.UpdateFailoverTimeout;
 
     /// <summary>
     /// The name that this node shares with the members that can fail together with it, such as its host or availability
@@ -367,6 +379,7 @@ public sealed class PinyonOptions
         MemoryBytes = MemoryBytes,
         MemoryPlan = MemoryPlan,
         MinMembers = MinMembers,
+        UpdateFailoverTimeout = UpdateFailoverTimeout,
         Client = Client,
         HasLocalCache = EnableLocalCache ?? !IsServerlessClient,
         RequestTimeout = RequestTimeout,

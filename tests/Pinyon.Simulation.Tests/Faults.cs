@@ -235,7 +235,7 @@ internal static class Faults
         });
     }
 
-    // TCP retransmits across a short interruption, so only a longer one loses messages.
-    private static InProcessLinkState GetCutState(World world, TimeSpan duration) =>
+    /// <summary>Returns the state of a cut link. TCP retransmits, so only a longer cut loses messages.</summary>
+    public static InProcessLinkState GetCutState(World world, TimeSpan duration) =>
         world.Windows.IsDetectable(duration) ? InProcessLinkState.Silent : InProcessLinkState.Held;
 }

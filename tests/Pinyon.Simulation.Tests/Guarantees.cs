@@ -15,6 +15,15 @@ internal static class Guarantees
     /// </summary>
     public static readonly TimeSpan ConvergenceTime = TimeSpan.FromSeconds(5);
 
+    /// <summary>The longest outage of one node that loses no update.</summary>
+    public static readonly TimeSpan ShortOutage = TimeSpan.FromSeconds(8);
+
+    /// <summary>The time after which the keys of a silent node can be updated again, if clients have tried.</summary>
+    public static readonly TimeSpan UpdateFailoverTime = TimeSpan.FromSeconds(13);
+
+    /// <summary>The time in which a node notices that it is cut off, and below its minimum of members.</summary>
+    public static readonly TimeSpan IsolationNoticeTime = TimeSpan.FromSeconds(8);
+
     /// <summary>The time after the last fault in which gossip gives all members the same member list.</summary>
     public static readonly TimeSpan GossipTime = TimeSpan.FromSeconds(60);
 

@@ -11,7 +11,8 @@ internal static class SeedsCommand
         Runs a world for each of COUNT seeds (1,000), from SEED (1) on. With --kind, runs
         only the seeds of that kind or, if no kind has exactly that NAME, of the kinds
         whose names contain it. The names "large" and "starved" select such clusters of
-        every kind, and "return" the worlds that check the return guarantee.
+        every kind. "return" and "outage" select the worlds that check the guarantees for
+        returns and for updates.
         Prints a line for each failing seed and for each kind.
         With a COUNT of 1, explains the failure; --trace then prints the nodes' logs, all
         calls between members with what they say of KEY, and the history of KEY.

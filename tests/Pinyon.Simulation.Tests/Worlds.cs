@@ -1,3 +1,4 @@
+using Pinyon.Simulation.Tests.Outages;
 using Pinyon.Simulation.Tests.Returns;
 using static Pinyon.Simulation.Tests.ScenarioKinds;
 
@@ -139,7 +140,7 @@ internal static class Worlds
 
     /// <summary>Returns the seeds of the kinds that <see cref="FindKinds"/> finds, in ascending order.</summary>
     /// <param name="from">The least seed.</param>
-    /// <param name="name">A kind, "return", or "large" or "starved" for such clusters of every kind.</param>
+    /// <param name="name">A kind, "return", "outage", or "large" or "starved" for such clusters of every kind.</param>
     public static IEnumerable<int> FindSeeds(int from, string name)
     {
         IEnumerable<int> seeds = Enumerable.Range(from, int.MaxValue - from);
@@ -148,6 +149,7 @@ internal static class Worlds
         {
             "" => seeds,
             "return" => seeds.Where(seed => seed >= ReturnWorlds.FirstSeed),
+            "outage" => seeds.Where(seed => seed >= OutageWorlds.FirstSeed),
             "large" => seeds.Where(IsLarge),
             "starved" => seeds.Where(IsStarved),
             _ when kinds.Length == 0 => [],
@@ -162,6 +164,7 @@ internal static class Worlds
     {
         // The first numbers of Random are similar for similar seeds, so scramble the seed.
         var random = new Random((int)((ulong)seed * 0x9E3779B97F4A7C15 >> 33));
+        if (seed >= OutageWorlds.FirstSeed) return OutageWorlds.Of(seed, random);
         if (seed >= ReturnWorlds.FirstSeed) return ReturnWorlds.Of(seed, random);
 
         Kind kind = kindName is null ? Select(seed) : Ordinary.Concat(Storms).Single(each => each.Name == kindName);

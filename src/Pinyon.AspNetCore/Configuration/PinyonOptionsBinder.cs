@@ -49,6 +49,7 @@ internal static class PinyonOptionsBinder
         reader.Bind(nameof(options.ClusterName), AnyText, value => options.ClusterName = value);
         reader.Bind(nameof(options.Weight), WholeNumber, value => options.Weight = value);
         reader.Bind(nameof(options.MinMembers), WholeNumber, value => options.MinMembers = value);
+        reader.Bind(nameof(options.UpdateFailoverTimeout), Duration, value => options.UpdateFailoverTimeout = value);
         reader.Bind(nameof(options.Zone), Parsed<string>.Valid, value => options.Zone = value);
         reader.Bind(nameof(options.PeerEndpoint), EndpointWithAnyPort, value => options.PeerEndpoint = value);
         reader.Bind(nameof(options.AdvertisedEndpoint), Address, value => options.AdvertisedEndpoint = value);

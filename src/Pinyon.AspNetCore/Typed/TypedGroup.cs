@@ -95,9 +95,9 @@ internal sealed class TypedGroup<T>(
         string key, CacheEntry entry, LocalLoader<T> load, CancellationToken cancellationToken)
     {
         // 1. Remove an entry of another type, so that the key's owner loads the key once for all callers.
-        if (entry.Flags is not TypeIdentifier.Unreadable)
+        bool isOtherType = entry.Flags is not TypeIdentifier.Unreadable;
+        if (isOtherType && await TryUpdateAsync(group.RemoveAsync(key, entry.Version, cancellationToken)))
         {
-            await group.RemoveAsync(key, entry.Version, cancellationToken);
             if (await group.GetAsync(key, cancellationToken) is not { } reloaded) return null;
             if (CheckType(reloaded)) return codec.Read(reloaded.Bytes);
             entry = reloaded;
@@ -114,8 +114,23 @@ internal sealed class TypedGroup<T>(
 
         // A tagged object is not stored, because this write would not notice the removal of a tag during the load.
         var isUnchanged = WriteCondition.IfVersion(entry.Version);
-        if (tags.Count == 0) await group.TrySetAsync(key, value, isUnchanged, cancellationToken);
+        if (tags.Count == 0) await TryUpdateAsync(group.TrySetAsync(key, value, isUnchanged, cancellationToken));
         return codec.Read(value.Bytes);
+    }
+
+    // Returns false if an outage has blocked the conditional write, which must not fail a read.
+    private static async ValueTask<bool> TryUpdateAsync<TResult>(ValueTask<TResult> update)
+    {
+        try
+        {
+            await update;
+            return true;
+        }
+        catch (CacheException exception)
+            when (exception.Failure is CacheFailure.UpdateRefused or CacheFailure.OwnershipConflict)
+        {
+            return false;
+        }
     }
 }
 

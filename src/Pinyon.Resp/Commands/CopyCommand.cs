@@ -1,3 +1,4 @@
+using Pinyon.Messages;
 using Pinyon.Entries;
 using Pinyon.Procedures;
 using Pinyon.Resp.Codec;
@@ -78,7 +79,7 @@ internal static class CopyCommand
         CacheGroup group = node.GetGroup(targetGroup);
         bool isCopied = false;
         session.Writes.Add(targetGroup, session.Server.Time.GetTimestamp());
-        await SessionTransaction.RunAsync(session, isReadOnly: false, async transaction =>
+        await SessionTransaction.RunAsync(session, ProcedureKind.Update, async transaction =>
         {
             var sources = new SnapshotTransfer(node.GetGroup(session.GroupName), session);
             KeySnapshot source = await sources.ReadAsync(keys[0], readsValue: true);

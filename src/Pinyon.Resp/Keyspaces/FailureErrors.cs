@@ -17,9 +17,11 @@ internal static class FailureErrors
             "TRYAGAIN The node that owns the key is unreachable, and no other node can run this command for it. "
                 + "If this persists, check the connections between the nodes.",
         CacheFailure.OwnershipConflict =>
-            "TRYAGAIN The nodes do not agree on who owns the key. If this persists, compare their member lists.",
+            "TRYAGAIN The nodes do not agree on who owns the key. Nothing was changed. If this persists, compare their "
+                + "member lists.",
         CacheFailure.NotJoined => RespErrors.NotJoined,
-        CacheFailure.Busy or CacheFailure.NotAppliedInTime => $"TRYAGAIN {exception.Message}",
+        CacheFailure.Busy or CacheFailure.NotAppliedInTime or CacheFailure.UpdateRefused =>
+            $"TRYAGAIN {exception.Message}",
         CacheFailure.TimedOut => $"ERR The command timed out. {exception.Message}",
         CacheFailure.OutcomeUnknown => $"ERR Read the key before you repeat the command. {exception.Message}",
         CacheFailure.LoadFailed => $"ERR The key could not be loaded from its origin: {exception.Message}",

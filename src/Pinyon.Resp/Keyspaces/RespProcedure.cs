@@ -194,7 +194,7 @@ internal sealed class RespProcedure(CommandTable commands, UnixClock clock, Memo
         if (needsNoLock) return await RunOnSnapshotAsync(session, group, call, writer: null);
 
         ReadOnlyMemory<byte> replies = default;
-        await SessionTransaction.RunAsync(session, isReadOnly: call.Kind is ProcedureKind.ReadOnly, async transaction =>
+        await SessionTransaction.RunAsync(session, call.Kind, async transaction =>
         {
             replies = await TryMoveAsync(session, group, call);
             if (replies.IsEmpty) replies = await RunOnSnapshotAsync(session, group, call, transaction.Coordinator);

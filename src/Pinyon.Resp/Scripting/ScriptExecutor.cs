@@ -71,7 +71,7 @@ internal sealed class ScriptExecutor(RespSession session, ScriptCall call, Store
 
         // 2. In a database with a single owner, run any other script there too, while it blocks the database.
         bool mayBlock = !isInExec && !call.IsTracked && GroupCall.IsAvailable(session);
-        if (mayBlock && await GroupCall.SendAsync(session, command.Encoded, call.IsReadOnly) is { } result)
+        if (mayBlock && await GroupCall.SendAsync(session, command.Encoded, call.Kind) is { } result)
         {
             return !result.IsEmpty && ReplyFrames.GetLength(result.Span) == result.Length
                 ? result
@@ -79,7 +79,7 @@ internal sealed class ScriptExecutor(RespSession session, ScriptCall call, Store
         }
 
         // 3. Otherwise run the script on this node, and each of its commands at the owner of that command's keys.
-        await SessionTransaction.RunAsync(session, call.IsReadOnly, async transaction =>
+        await SessionTransaction.RunAsync(session, call.Kind, async transaction =>
         {
             using var driver = new ScriptDriver(session, transaction, call);
             reply = await driver.RunAsync(command);

@@ -1,3 +1,4 @@
+using Pinyon.Messages;
 using Pinyon.Procedures;
 using Pinyon.Requests;
 using Pinyon.Resp.Codec;
@@ -32,8 +33,8 @@ internal sealed class DistributedExec(RespSession session, List<QueuedCommand> q
     public async ValueTask<bool> RunAsync(int[] indexes, KeyValuePair<WatchedKey, ulong>[] watches)
     {
         bool isUnchanged = false;
-        bool isReadOnly = !Array.Exists(indexes, index => queue[index].Row.Has(CommandFlags.Write));
-        await SessionTransaction.RunAsync(session, isReadOnly, async transaction =>
+        ProcedureKind kind = TransactionPart.GetKind(indexes.Select(index => queue[index]), watches.Length > 0);
+        await SessionTransaction.RunAsync(session, kind, async transaction =>
         {
             transaction.DropReplies = () => DropReplies(indexes);
             isUnchanged = await RunAttemptAsync(indexes, watches);

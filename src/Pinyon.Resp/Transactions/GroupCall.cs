@@ -34,12 +34,11 @@ internal static class GroupCall
     /// <exception cref="CacheException">The call failed.</exception>
     /// <exception cref="GroupCallException">The owner has stopped the commands, and written nothing.</exception>
     public static async ValueTask<ReadOnlyMemory<byte>?> SendAsync(
-        RespSession session, ReadOnlyMemory<byte> commands, bool isReadOnly)
+        RespSession session, ReadOnlyMemory<byte> commands, ProcedureKind kind)
     {
         CacheGroup group = session.Server.Node.GetGroup(session.GroupName);
         bool mayWriteNode = session.Grant?.AllowsNode(RespPermissions.Write) is true;
         byte[] argument = new GroupCallHeader(session.Protocol, session.TokenId, mayWriteNode).Encode(commands.Span);
-        ProcedureKind kind = isReadOnly ? ProcedureKind.ReadOnly : ProcedureKind.Update;
         var call = new ProcedureCall(ProcedureName, kind, Keys: [default], argument)
         {
             MaxCopiedBytes = (int)session.Memory.ValueBytes,

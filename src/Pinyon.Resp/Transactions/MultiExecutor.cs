@@ -1,3 +1,4 @@
+using Pinyon.Messages;
 using Pinyon.Requests;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
@@ -142,10 +143,10 @@ internal sealed class MultiExecutor(RespSession session, MultiState state, RespW
         int database = session.Database;
         string groupName = session.GroupName;
         KeyValuePair<WatchedKey, ulong>[] watches = _watches;
-        bool isReadOnly = !_queue.Exists(MayWrite);
+        ProcedureKind kind = TransactionPart.GetKind(_queue, hasWatches: watches.Length > 0);
         try
         {
-            await SessionTransaction.RunAsync(session, isReadOnly, async _ =>
+            await SessionTransaction.RunAsync(session, kind, async _ =>
             {
                 Rewind();
                 int barrier = await RunSegmentAsync(start);
@@ -294,10 +295,10 @@ internal sealed class MultiExecutor(RespSession session, MultiState state, RespW
         using var commands = new RespWriter();
         foreach ((WatchedKey watched, ulong stamp) in _watches) WatchProtocol.WriteCheck(commands, watched.Key, stamp);
         foreach (int index in indexes) commands.WriteRaw(_queue[index].Call.Encoded.Span);
-        bool isReadOnly = !indexes.Any(index => _queue[index].Row.Has(CommandFlags.Write));
+        ProcedureKind kind = TransactionPart.GetKind(indexes.Select(index => _queue[index]), _watches.Length > 0);
         try
         {
-            if (await GroupCall.SendAsync(session, commands.Detach(), isReadOnly) is not { } result) return false;
+            if (await GroupCall.SendAsync(session, commands.Detach(), kind) is not { } result) return false;
             StoreReplies(indexes, result);
             return true;
         }

@@ -28,11 +28,11 @@ internal sealed class SessionTransaction(TransactionCoordinator coordinator, Tra
 
     /// <summary>Runs <paramref name="body"/> in the session's open transaction, or else in a new one.</summary>
     /// <param name="session">The session.</param>
-    /// <param name="isReadOnly">Whether the body only reads, so that a new transaction can share its locks.</param>
+    /// <param name="kind">What the body does as a whole. If it only reads, a new transaction shares its locks.</param>
     /// <param name="body">Returns false to abort a new transaction. It runs again after each conflict.</param>
     /// <inheritdoc cref="TransactionCoordinator.RunAsync" path="/exception"/>
     public static async ValueTask RunAsync(
-        RespSession session, bool isReadOnly, Func<SessionTransaction, ValueTask<bool>> body)
+        RespSession session, ProcedureKind kind, Func<SessionTransaction, ValueTask<bool>> body)
     {
         if (session.Features.Get<SessionTransaction>() is { } open)
         {
@@ -41,10 +41,11 @@ internal sealed class SessionTransaction(TransactionCoordinator coordinator, Tra
         }
 
         // A client that may not write gets no locks, with which it could stall the clients that may.
-        TransactionMode mode = isReadOnly ? TransactionMode.Shared : TransactionMode.Locking;
+        TransactionMode mode = kind is ProcedureKind.ReadOnly ? TransactionMode.Shared : TransactionMode.Locking;
         if (!MayWrite(session)) mode = TransactionMode.Optimistic;
 
         TransactionCoordinator created = session.Server.Node.GetGroup(session.GroupName).Api.CreateTransaction(mode);
+        created.IsUpdate &= kind is ProcedureKind.Update;
         using var permits = new TransactionPermits(created, session.Server.Time);
         SessionTransaction transaction = session.Features.Set(new SessionTransaction(created, permits));
         try

@@ -1,6 +1,7 @@
 using Pinyon.Messages;
 using Pinyon.Procedures;
 using Pinyon.Resp.Codec;
+using Pinyon.Resp.Execution;
 using Pinyon.Resp.Keyspaces;
 
 namespace Pinyon.Resp.Transactions;
@@ -40,9 +41,9 @@ internal sealed class TransactionPart
             ReturnsValues |= command.ReturnsValue && kind is not ProcedureKind.PlainWrite;
         }
 
-        // A read among plain writes makes an update, because the read would see those writes if the part were resent.
-        ProcedureKind combined = writes > 0 ? ProcedureKind.Update : ProcedureKind.ReadOnly;
-        if (isPlain) combined = ProcedureKind.PlainWrite;
+        // A read among plain writes forbids resending the part, because the read would then see those writes.
+        ProcedureKind combined =
+            isPlain ? ProcedureKind.PlainWrite : GetKind(indexes.Select(index => queue[index]), watches.Length > 0);
         Call = RespProcedure.CreateCall(combined, [.. keys.Distinct()], commands.Detach(), protocol);
 
         // A single write other than MSET is refused as a whole anyway.
@@ -60,6 +61,20 @@ internal sealed class TransactionPart
 
     /// <summary>The call if the part is the whole transaction, and must therefore reserve its memory itself.</summary>
     public ProcedureCall StandaloneCall { get; }
+
+    /// <summary>Returns what queued commands do as a whole, in a transaction that is never resent.</summary>
+    /// <param name="commands">The commands.</param>
+    /// <param name="hasWatches">Whether the transaction depends on watched keys.</param>
+    public static ProcedureKind GetKind(IEnumerable<QueuedCommand> commands, bool hasWatches)
+    {
+        QueuedCommand[] writes = [.. commands.Where(static queued => queued.Row.Has(CommandFlags.Write))];
+        if (writes.Length == 0) return ProcedureKind.ReadOnly;
+        return hasWatches || writes.Any(IsUpdate) ? ProcedureKind.Update : ProcedureKind.Unrepeatable;
+
+        static bool IsUpdate(QueuedCommand queued) => queued.Row is DataCommand data
+            ? data.GetKind(queued.Call.Arguments) is ProcedureKind.Update
+            : queued.Row is ForwardableCommand;
+    }
 
     /// <summary>Returns whether a command needs nothing but its keys, so that their owner can run it.</summary>
     public static bool CanContain(QueuedCommand queued) =>

@@ -76,6 +76,9 @@ internal sealed record ApiError(string Code, int Status, bool IsRetryable, strin
     public static readonly ApiError OwnershipConflict =
         Transient("ownership_conflict", 503, "The nodes do not agree on who owns the key. Try again.");
 
+    public static readonly ApiError UpdateRefused = Transient(
+        "update_refused", 503, "The update was not applied, because the key's owner is silent or cut off. Try again.");
+
     public static readonly ApiError Busy = Transient("busy", 503, "Too many requests are waiting. Try again.");
 
     public static readonly ApiError NotJoined =
@@ -114,6 +117,7 @@ internal sealed record ApiError(string Code, int Status, bool IsRetryable, strin
         CacheFailure.WrongType => WrongType,
         CacheFailure.OutOfMemory => OutOfMemory,
         CacheFailure.NotJoined => NotJoined,
+        CacheFailure.UpdateRefused => UpdateRefused,
         _ => InvalidReply,
     };
 

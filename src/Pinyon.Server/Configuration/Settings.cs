@@ -165,9 +165,16 @@ internal static class Settings
             { Key = nameof(PinyonOptions.ClusterName), Default = "pinyon" },
         new("--min-members COUNT", "The number of members, including this node, that a starting node must reach. Until "
             + "then, it is not ready, its reads miss, and it refuses writes. A node that loses members later stays "
-            + "ready, but /healthz and the log report a problem.",
+            + "ready, but /healthz and the log report a problem. If those members are silent, instead of having left "
+            + "or exited, the node also refuses updates, such as INCR and HSET.",
             "Use a majority of the nodes, so that a node that restarts without its network cannot overwrite the "
             + "cluster's entries. Discovery must then list unready nodes too.") { Default = "1", Min = "1" },
+        new("--update-failover-timeout TIME", "How long updates of a silent member's keys fail, before another node "
+            + "applies them to its own entries. An update is a write that depends on the current value, such as INCR "
+            + "or HSET. An outage that is at least 2 s shorter loses no update. A process that has exited is replaced "
+            + "at once.",
+            "A longer timeout protects longer outages, but updates fail for longer after a host has died. With 0s, "
+            + "no update is refused, even below --min-members.") { Default = "10s", Min = "0s", Max = "1h" },
         new("--weight COUNT", "This node's relative share of the keys, in a cluster that is formed with --join or "
             + "--etcd.",
             "Give a node with twice the memory twice the weight.")

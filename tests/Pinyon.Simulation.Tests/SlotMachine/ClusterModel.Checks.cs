@@ -8,6 +8,8 @@ internal sealed partial class ClusterModel
 {
     private bool MustHaveWrite => _write is WriteState.Acknowledged or WriteState.Replicated;
 
+    private bool IsUpdate => _options.MinMembersOfUpdate is not null;
+
     /// <summary>Returns the invariant that this state violates, or null.</summary>
     public string? FindViolation()
     {
@@ -24,6 +26,7 @@ internal sealed partial class ClusterModel
         }
 
         if (MustHaveWrite && !isStored) return "The write is lost.";
+        if (IsUpdate && FindUnsafeUpdate() is { } unsafeUpdate) return unsafeUpdate;
         if ((_wasRunningNodeDown && !_options.IsSingleAbsence) || _options.MayKillDuringChange) return null;
         if (servers > 1) return "Two nodes serve the slot.";
         return MustHaveWrite && isMissed ? "A node serves the slot without the write." : null;
@@ -39,6 +42,7 @@ internal sealed partial class ClusterModel
             string name = OneSlot.Names[node];
             if (!IsStaying(node)) return $"{name} never exits.";
             if (machine.IsServing != (node == copies[0])) return "The preferred member is not the only owner.";
+            if (machine.IsServing && !machine.MayUpdate) return "The owner never applies updates.";
             if (machine.IsDraining) return $"{name} keeps draining.";
             if (machine.IsStoring != copies.Contains(node)) return $"{name} is wrong about storing the slot.";
             if (!machine.IsStoring) continue;
@@ -76,6 +80,16 @@ internal sealed partial class ClusterModel
 
     public override string ToString() => string.Join(" | ", Indexes.Select(node =>
         $"{OneSlot.Names[node]}{(_nodes[node].HasWrite ? "*" : "")}: {_nodes[node].Machine?.ToString() ?? "-"}"));
+
+    private string? FindUnsafeUpdate()
+    {
+        int[] updaters = [.. Indexes.Where(node => _nodes[node].Machine is { MayUpdate: true })];
+        if (updaters.Length > 1) return "Two nodes apply updates.";
+
+        // After a long outage, only an update that a replica has confirmed must be known.
+        bool mustBeKnown = _options.Budget.Contains(StepKind.Outlast) ? _write is WriteState.Replicated : MustHaveWrite;
+        return mustBeKnown && updaters.Any(node => !_nodes[node].HasWrite) ? "An update uses an old entry." : null;
+    }
 
     // Rounds, generations and transfer IDs grow without bound, but each new value is higher than all earlier ones, and
     // they arrive in order. So it only matters which copies of a sender's counter are equal.

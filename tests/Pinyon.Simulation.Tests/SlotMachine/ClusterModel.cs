@@ -92,7 +92,9 @@ internal sealed partial class ClusterModel
             StepKind.ReceiveStatus or StepKind.Batch => GetStatus(peer, node) is not null,
             StepKind.Delay => GetStatus(peer, node) is not null && _nodes[node].Delayed[peer] is null,
             StepKind.ReceiveDelayedStatus => _nodes[node].Delayed[peer] is not null,
-            StepKind.DetectDown or StepKind.DetectExit => !IsRunning(peer) && IsConsideredUp(known),
+            StepKind.DetectDown => !IsRunning(peer) && IsConsideredUp(known),
+            StepKind.DetectExit => !IsRunning(peer) && (IsConsideredUp(known) || known is { IsAwaited: true }),
+            StepKind.Outlast => machine.MayOutlast(peer) && HaveExchangedStatuses(node, GetThird(node, peer)),
             StepKind.Suspect => IsRunning(peer) && IsConsideredUp(known),
             StepKind.NoticeCut => node == _absent && OneSlot.Contains(_cutLinks, peer) && IsConsideredUp(known),
             StepKind.GiveUp => known is { Presence: Presence.Down }
@@ -119,6 +121,13 @@ internal sealed partial class ClusterModel
 
     private static bool IsConsideredUp(PeerState? peer) => peer?.Presence is Presence.Up or Presence.Unknown;
 
+    private static int GetThird(int one, int other) => Indexes.Single(index => index != one && index != other);
+
+    // A reservation lasts much longer than an exchange of statuses.
+    private bool HaveExchangedStatuses(int one, int other) => Array.TrueForAll<Step>(
+        [new(StepKind.ReceiveStatus, one, other), new(StepKind.ReceiveStatus, other, one)],
+        step => !CanTake(step) || Take(step).GetFingerprint() == GetFingerprint());
+
     private bool CanTakeAlone(StepKind kind, int node)
     {
         MachineState? machine = _nodes[node].Machine;
@@ -126,7 +135,7 @@ internal sealed partial class ClusterModel
         {
             StepKind.UpdateMembers => !HasCurrentMembers(node),
             StepKind.ContinueLeave => _nodes[node].Leave is not LeavePhase.Staying && machine!.CanExit,
-            StepKind.Write => machine is { IsServing: true } && IsUsed(node),
+            StepKind.Write => machine is { MayUpdate: true } && (IsUpdate || IsUsed(node)),
             StepKind.Join => !IsListed(node),
             StepKind.Restart => IsListed(node) && machine is null,
             StepKind.Leave => IsStaying(node) && HasOtherSurvivor(node),
@@ -202,8 +211,11 @@ internal sealed partial class ClusterModel
                 MarkDown(node, peer);
                 break;
             case StepKind.DetectExit:
-                Raise(node, new(MachineEventKind.PeerAbsent, peer));
+                Raise(node, new(MachineEventKind.PeerExited, peer));
                 Raise(node, new(MachineEventKind.WritesDropped, peer));
+                break;
+            case StepKind.Outlast:
+                Raise(node, new(MachineEventKind.ReservationExpired, peer));
                 break;
             case StepKind.GiveUp:
                 bool isDown = _nodes[node].Machine!.Peers[peer]!.Presence is Presence.Down;
@@ -263,7 +275,7 @@ internal sealed partial class ClusterModel
 
     private void ReceiveBatch(int node, int sender)
     {
-        int third = Indexes.Single(index => index != node && index != sender);
+        int third = GetThird(node, sender);
         _nodes[node].Delayed = default;
         Raise(node, new(MachineEventKind.Status, sender, GetStatus(sender, node))
         {

@@ -18,6 +18,10 @@ namespace Pinyon.Simulation.Tests.SlotMachine;
 /// That also holds when one node returns from a pause or a confirmed cut, for the nodes that callers are sent to.
 /// </item>
 /// <item>
+/// If the write is an update, at most one node applies updates, and that node has the write, throughout any outage of
+/// one node. If the outage outlasts a reservation, that needs a minimum of two members, and a replicated write.
+/// </item>
+/// <item>
 /// Without further faults, every state leads to one in which the preferred member is the only owner, its replica is
 /// synced, both have the write, and no other node stores the slot.
 /// </item>
@@ -90,6 +94,32 @@ public sealed class ExhaustiveCheckTests(ITestOutputHelper output)
     [Trait("Tier", "integration")]
     public void A_node_that_returns_is_not_used_before_it_has_the_write(string faults) =>
         Check(new ModelOptions(Replicas: 1, faults) { IsSingleAbsence = true }).ShouldBeNull();
+
+    [Theory]
+    [InlineData(1, "Pause")]
+    [InlineData(1, "Freeze")]
+    [InlineData(1, "Suspect Outlast")]
+    [InlineData(1, "Kill Restart")]
+    [InlineData(2, "Pause Outlast Outlast")]
+    [InlineData(3, "Leave")]
+    [InlineData(1, "Pause Overflow", Traits = ["Tier", "full"])]
+    [InlineData(1, "Partition", Traits = ["Tier", "full"])]
+    [InlineData(1, "CutOff NoticeCut NoticeCut", Traits = ["Tier", "full"])]
+    [InlineData(2, "CutOff NoticeCut NoticeCut", Traits = ["Tier", "full"])]
+    [InlineData(2, "Partition Outlast Outlast", Traits = ["Tier", "full"])]
+    [InlineData(3, "Kill Restart", Traits = ["Tier", "full"])]
+    [Trait("Tier", "integration")]
+    public void A_slot_has_one_updater_which_has_the_last_update(int minMembers, string faults)
+    {
+        Check(new ModelOptions(Replicas: 0, faults) { MinMembersOfUpdate = minMembers }).ShouldBeNull();
+        Check(new ModelOptions(Replicas: 1, faults) { MinMembersOfUpdate = minMembers }).ShouldBeNull();
+    }
+
+    [Fact]
+    [Trait("Tier", "integration")]
+    public void Without_a_minimum_of_members_both_sides_of_a_long_partition_apply_updates() =>
+        Check(new ModelOptions(Replicas: 1, "Partition Outlast") { MinMembersOfUpdate = 1 })!
+            .ShouldStartWith("Two nodes apply updates.");
 
     [Theory]
     [InlineData("owners are not announced", 0, "Join")]

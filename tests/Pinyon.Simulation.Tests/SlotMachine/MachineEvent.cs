@@ -40,6 +40,12 @@ internal readonly record struct MachineEvent(MachineEventKind Kind, int Argument
             case MachineEventKind.PeerDown or MachineEventKind.PeerAbsent:
                 machine.OnPeerDown(Peer, isAbsent: Kind is MachineEventKind.PeerAbsent);
                 break;
+            case MachineEventKind.PeerExited:
+                machine.OnPeerDown(Peer, isAbsent: true, hasEnded: true);
+                break;
+            case MachineEventKind.ReservationExpired:
+                machine.OnReservationExpired(Peer);
+                break;
             case MachineEventKind.WritesDropped:
                 machine.OnResyncNeeded(Peer);
                 break;

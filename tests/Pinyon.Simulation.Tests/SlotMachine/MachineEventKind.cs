@@ -7,6 +7,8 @@ internal enum MachineEventKind
     StatusFromUnreachablePeer,
     PeerDown,
     PeerAbsent,
+    PeerExited,
+    ReservationExpired,
     WritesDropped,
     ScanCompleted,
     FlushCompleted,

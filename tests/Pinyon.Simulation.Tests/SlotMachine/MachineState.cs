@@ -52,6 +52,8 @@ internal sealed class MachineState
 
     public bool IsServing => !_machine.Owned.IsEmpty && _machine.Suspended.IsEmpty;
 
+    public bool MayUpdate => IsServing && !IsBlocked;
+
     public bool IsStoring => !_machine.Stored.Any.IsEmpty;
 
     public bool IsComplete => !_machine.Complete.IsEmpty;
@@ -60,14 +62,21 @@ internal sealed class MachineState
 
     private Fingerprint Process { get; }
 
+    private bool IsBlocked =>
+        States.BlockedUpdates?.Contains(OneSlot.Number, hasReplicas: _machine.ReplicaCounts.Min > 0) is true;
+
     private SlotStates States =>
         field ??= _machine.GetStates(peer => new Member(peer.Name, $"{peer.Name}:7946"));
 
     /// <summary>Starts a process. As in <see cref="SlotCoordinator"/>, run ID 0 founds the cluster.</summary>
-    public static MachineState Start(int node, int runId, int members, int replicas)
+    public static MachineState Start(int node, int runId, int members, ModelOptions options)
     {
-        var machine = new SlotStateMachine(
-            OneSlot.Names[node], (ulong)runId, OneSlot.GetTable(members), (replicas, replicas), OneSlot.Slot);
+        (int, int) replicas = (options.Replicas, options.Replicas);
+        SlotTable table = OneSlot.GetTable(members);
+        var machine = new SlotStateMachine(OneSlot.Names[node], (ulong)runId, table, replicas, OneSlot.Slot)
+        {
+            Updates = options.MinMembersOfUpdate is { } minMembers ? new UpdateArbiter(minMembers) : null,
+        };
         if (runId == 0) machine.OnFounding();
         else machine.OnRoundRequested();
         return new MachineState(machine, default(Fingerprint).Add(node).Add(runId), members, previous: null);
@@ -88,6 +97,10 @@ internal sealed class MachineState
         _known.TryAdd(identity, next);
         return _transitions[input] = new Transition(_known[identity], replacedScans);
     }
+
+    /// <summary>Returns whether the slot is reserved for a lost node, and only until a timeout.</summary>
+    public bool MayOutlast(int peer) => Peers[peer] is { IsDown: true, Reserved.IsEmpty: false } lost
+        && _machine.Updates!.MayExpire(lost, _machine.Peers);
 
     /// <summary>Returns whether this node sends its writes to another node.</summary>
     public bool ReplicatesTo(int peer) => Peers[peer] is { Replicated.Any.IsEmpty: false };
@@ -118,12 +131,12 @@ internal sealed class MachineState
     {
         IEnumerable<string> peers = _machine.Peers.Select(peer =>
             $"{peer.Name} {peer.Presence} {peer.SideSize}:{peer.Status?.SideSize}"
-            + $"{Mark(peer.Superseded, "superseded")}{Mark(peer.Owned, "owns")}"
+            + $"{Mark(peer.Superseded, "superseded")}{Mark(peer.Owned, "owns")}{Mark(peer.Reserved, "reserved")}"
             + $"{Mark(peer.Replicated.Any, "replicated")}"
             + $"{Mark(peer.Synced, "synced")}{(peer.Transfer is null ? "" : " transfer")}");
         return $"{SlotRoles.Of(_machine)}{Mark(_machine.Complete, "complete")}{Mark(_machine.Lost, "lost")}"
             + $"{Mark(_machine.Yielded, "yielded")}{Mark(_machine.Suspended, "suspended")}"
-            + $" ({string.Join(", ", peers)})";
+            + $"{(IsBlocked ? " blocked" : "")} ({string.Join(", ", peers)})";
 
         static string Mark(SlotSet set, string name) => set.IsEmpty ? "" : $" {name}";
     }
@@ -138,6 +151,7 @@ internal sealed class MachineState
         .Add(_machine.Owned, _machine.Draining, _machine.Complete, _machine.Lost)
         .Add(_machine.OwnerlessInThisRound, _machine.OwnerlessInLastRound)
         .Add(_machine.Yielded, _machine.Unconfirmed, _machine.Suspended)
+        .Add(_machine.Updates?.Unconfirmed.IsEmpty is false)
         .Add(_machine.Arbiter.Forgotten.Sum(peer => (peer.SideSize + 1) << (2 * OneSlot.Names.IndexOf(peer.Name))))
         .Add(_machine.Stored);
 
@@ -146,9 +160,9 @@ internal sealed class MachineState
         .Add((long)peer.Presence)
         .Add(peer.Status)
         .Add(peer.Replicated)
-        .Add(peer.Migrating, peer.Synced, peer.Scanning, peer.Sealed, peer.Superseded)
+        .Add(peer.Migrating, peer.Synced, peer.Scanning, peer.Sealed, peer.Superseded, peer.Reserved)
         .Add(peer.SideSize)
-        .Add(peer.IsLost, peer.Yielding.IsEmpty)
+        .Add(peer.IsLost, peer.IsMissing, peer.Yielding.IsEmpty)
         .Add(peer.Scan is null, peer.Flush is null, peer.Flush is { IsMigration: true }, peer.Transfer is null)
         .Add(peer.AnsweredRound >= Round, peer.AnsweredRound == ClaimRound)
         .Add(peer.Generation == 0);

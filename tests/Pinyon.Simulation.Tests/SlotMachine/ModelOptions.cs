@@ -24,6 +24,12 @@ internal sealed record ModelOptions(int Replicas, string Faults)
     /// <summary>Whether the only failure is one node's absence, whose return must cause no stale read.</summary>
     public bool IsSingleAbsence { get; init; }
 
+    /// <summary>
+    /// The minimum of members if the write is an update, which clients send to any node. Null for a plain write, and
+    /// for nodes that never refuse an update.
+    /// </summary>
+    public int? MinMembersOfUpdate { get; init; }
+
     /// <summary>Plants a bug by changing each status, given the receiver's state for the sender.</summary>
     public Func<StatusMessage, PeerState?, StatusMessage>? Distort { get; init; }
 
@@ -31,6 +37,6 @@ internal sealed record ModelOptions(int Replicas, string Faults)
     public MachineState Start(int node, int runId, int members)
     {
         if (_started.TryGetValue((node, runId, members), out MachineState? known)) return known;
-        return _started[(node, runId, members)] = MachineState.Start(node, runId, members, Replicas);
+        return _started[(node, runId, members)] = MachineState.Start(node, runId, members, this);
     }
 }

@@ -15,8 +15,10 @@ internal static class OneSlot
 
     private static readonly SlotTable[] Tables = [.. Enumerable.Range(1, AllMembers).Select(CreateTable)];
 
+    public static int Number { get; } = Enumerable.Range(0, KeySlot.Count).First(PrefersNameOrder);
+
     /// <summary>The set that contains only the slot.</summary>
-    public static SlotSet Slot { get; } = SlotSet.Of([Enumerable.Range(0, KeySlot.Count).First(PrefersNameOrder)]);
+    public static SlotSet Slot { get; } = SlotSet.Of([Number]);
 
     public static SlotTable GetTable(int members) => Tables[members - 1];
 

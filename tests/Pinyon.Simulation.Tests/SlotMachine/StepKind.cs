@@ -65,6 +65,9 @@ internal enum StepKind
     /// <summary>The node that was cut off loses a peer from which it has received no status since.</summary>
     NoticeCut,
 
+    /// <summary>The peer has been lost for so long that the node may update its slots.</summary>
+    Outlast,
+
     /// <summary>The node's stream to the peer drops its keys.</summary>
     Overflow,
 

@@ -24,6 +24,6 @@ internal sealed record ProcedureCall(string Name, ProcedureKind Kind, CacheKey[]
         MaxCopiedBytes = MaxCopiedBytes,
         Origin = Origin,
         Ticket = ticket,
-        Kind = ticket is null ? Kind : ProcedureKind.Update,
+        Kind = Kind,
     }.ToItem(Argument);
 }

@@ -52,7 +52,9 @@ internal sealed class ProcedureContext : IProcedureView, IDisposable
     {
     }
 
-    public bool IsReadOnly { get; private set; }
+    public bool IsReadOnly => Kind is ProcedureKind.ReadOnly;
+
+    public ProcedureKind Kind { get; private set; }
 
     /// <summary>Whether <see cref="TryBegin"/> has begun the procedure, which then cannot await replicas.</summary>
     public bool IsSynchronous { get; private set; }
@@ -113,13 +115,13 @@ internal sealed class ProcedureContext : IProcedureView, IDisposable
     private EntryEditor Entries => Host.Entries;
 
     /// <summary>Returns a context without keys. Reuses this thread's previous context if possible.</summary>
-    public static ProcedureContext Create(ProcedureRunner host, bool isReadOnly)
+    public static ProcedureContext Create(ProcedureRunner host, ProcedureKind kind)
     {
         ProcedureContext context = _unused ?? new ProcedureContext();
         _unused = null;
         Invariant.Assert(context._host is null, "A reused context has been disposed.");
         context._host = host;
-        context.IsReadOnly = isReadOnly;
+        context.Kind = kind;
         context.MaxCopiedBytes = int.MaxValue;
         context.RefusedBytes = 0;
         context.Sequence = null;

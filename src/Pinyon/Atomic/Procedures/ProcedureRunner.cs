@@ -69,7 +69,7 @@ internal sealed class ProcedureRunner(
     /// <summary>Runs a read-only procedure inline, or redirects it if this node does not serve its keys.</summary>
     /// <returns><see cref="PeerStatus.TookTooLong"/> if the procedure needs <see cref="RunOnWorkerAsync"/>.</returns>
     public PeerResult Read(PeerRequest request, in PeerItem item) =>
-        FindRefusal(request, item, sequence: null) ?? RunInline(item, notAfter: 0, isReadOnly: true, sequence: null);
+        FindRefusal(request, item, sequence: null) ?? RunInline(item, notAfter: 0, ProcedureKind.ReadOnly, null);
 
     /// <summary>Runs a procedure that may write inline.</summary>
     /// <param name="request">The request.</param>
@@ -81,8 +81,11 @@ internal sealed class ProcedureRunner(
     public PeerResult Write(PeerRequest request, in PeerItem item, WriteSequence? sequence)
     {
         if (sequence is not null && FindRefusal(request, item, sequence) is { } refusal) return refusal;
-        return RunInline(item, request.Header.NotAfter, isReadOnly: false, sequence);
+        return RunInline(item, request.Header.NotAfter, item.Procedure!.Kind, sequence);
     }
+
+    /// <inheritdoc cref="KeyWriter.FindRefusal"/>
+    public PeerResult? FindWriteRefusal(PeerRequest request, in PeerItem item) => keyWriter.FindRefusal(request, item);
 
     /// <summary>Runs a procedure that is too long to run inline on a worker, with its keys locked.</summary>
     /// <param name="request">The request.</param>
@@ -109,7 +112,7 @@ internal sealed class ProcedureRunner(
     /// returns its result for missing keys.
     /// </summary>
     public PeerResult ReadBeforeJoin(in PeerItem item) =>
-        RunInline(item, notAfter: 0, isReadOnly: true, sequence: null);
+        RunInline(item, notAfter: 0, ProcedureKind.ReadOnly, sequence: null);
 
     /// <summary>
     /// Opens keys for one step of a transaction, at the time when that began. The step runs inline, and
@@ -220,7 +223,7 @@ internal sealed class ProcedureRunner(
         bool isAdmitted = context.Sequence is { } sequence
             ? sequence.TryExtend(key)
             : context.IsReadOnly || keyWriter.TryAdmitLocked(key.Hash, key.Slot);
-        if (!isAdmitted) return false;
+        if (!isAdmitted || IsBlockedUpdate(context, key.Slot)) return false;
 
         // 2. The key may have been written since the procedure began, so the writes need a newer version.
         Open(context, context.Now);
@@ -237,7 +240,7 @@ internal sealed class ProcedureRunner(
     /// <summary>Unlocks the keys that <see cref="TryBegin"/> has locked, which makes the writes visible.</summary>
     public void End(ProcedureContext context) => UnlockKeys(context, origin: 0);
 
-    // Returns false if a procedure has no sequence, and its writes would need one.
+    // Returns false if a procedure has no sequence, and its writes would need one or must be refused.
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private bool TryAdmitLocked(ProcedureContext context)
     {
@@ -245,10 +248,15 @@ internal sealed class ProcedureRunner(
         foreach (ref readonly DeclaredKey key in context.Keys)
         {
             if (!keyWriter.TryAdmitLocked(key.Key.Hash, key.Key.Slot)) return false;
+            if (IsBlockedUpdate(context, key.Key.Slot)) return false;
         }
 
         return true;
     }
+
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    private bool IsBlockedUpdate(ProcedureContext context, int slot) =>
+        keyWriter.BlocksUpdates(slot) && context.Kind is ProcedureKind.Update;
 
     // Returns whether the keys share a slot, or this node is the owner of all their slots. A fallback node has been
     // chosen for the slot of the first key only.
@@ -271,23 +279,23 @@ internal sealed class ProcedureRunner(
     {
         ClusterView view = views.Current;
         if (sequence is null && view.ShouldRedirect(item.Key.Slot, request.Header, out PeerResult moved)) return moved;
-        if (sequence is not null && FallbackWritePolicy.FindRefusal(view, request, item) is { } refusal) return refusal;
+        if (sequence is not null && keyWriter.FindRefusal(request, item) is { } refusal) return refusal;
         return AreColocated(view, item.Procedure!.Keys) ? null : new PeerResult(PeerStatus.SeveralOwners);
     }
 
-    private ProcedureContext CreateContext(CacheKey[] keys, bool isReadOnly, WriteSequence? sequence)
+    private ProcedureContext CreateContext(CacheKey[] keys, ProcedureKind kind, WriteSequence? sequence)
     {
-        var context = ProcedureContext.Create(this, isReadOnly);
+        var context = ProcedureContext.Create(this, kind);
         foreach (CacheKey key in keys) context.Declare(key);
         context.Sequence = sequence;
         return context;
     }
 
-    private PeerResult RunInline(in PeerItem item, ulong notAfter, bool isReadOnly, WriteSequence? sequence)
+    private PeerResult RunInline(in PeerItem item, ulong notAfter, ProcedureKind kind, WriteSequence? sequence)
     {
         PeerProcedure call = item.Procedure!;
         if (call.Keys.Length > MaxInlineKeys) return new PeerResult(PeerStatus.TookTooLong);
-        using ProcedureContext context = CreateContext(call.Keys, isReadOnly, sequence);
+        using ProcedureContext context = CreateContext(call.Keys, kind, sequence);
         LockKeys(context);
         try
         {
@@ -306,7 +314,7 @@ internal sealed class ProcedureRunner(
 
     private PeerResult? TryRunInline(Step step)
     {
-        using ProcedureContext context = CreateContext(step.Keys, isReadOnly: step.Sequence is null, step.Sequence);
+        using ProcedureContext context = CreateContext(step.Keys, step.Kind, step.Sequence);
         LockKeys(context, step.Time);
         try
         {
@@ -376,7 +384,7 @@ internal sealed class ProcedureRunner(
 
     private PeerResult RunAttemptOnWorker(Step step, WorkMeter meter)
     {
-        using ProcedureContext context = CreateContext(step.Keys, isReadOnly: step.Sequence is null, step.Sequence);
+        using ProcedureContext context = CreateContext(step.Keys, step.Kind, step.Sequence);
         CacheKey[] keys = Array.ConvertAll(context.Keys.ToArray(), static declared => declared.Key);
         using var scope = new WorkerKeyScope(entries.Reader, keys, step.Time!.Value);
         context.MoveToWorker(meter, scope);
@@ -451,6 +459,9 @@ internal sealed class ProcedureRunner(
     private readonly record struct Step(
         CacheKey[] Keys, WriteSequence? Sequence, Func<ProcedureContext, PeerResult> Run)
     {
+        /// <summary>The kind of the step's context. The refusals of updates precede a step.</summary>
+        public ProcedureKind Kind => Sequence is null ? ProcedureKind.ReadOnly : ProcedureKind.Unrepeatable;
+
         /// <summary>The time by which entries expire, or null for the time at which the keys are locked.</summary>
         public long? Time { get; init; }
 

@@ -145,9 +145,8 @@ internal sealed class AtomicExecutor(
 
     private PeerResult? FindRefusal(PeerRequest request, in PeerItem item)
     {
-        ClusterView view = views.Current;
-        if (FallbackWritePolicy.FindRefusal(view, request, item) is { } refusal) return refusal;
-        if (!view.IsServingAll(item.Procedure!.Keys)) return new PeerResult(PeerStatus.SeveralOwners);
+        if (runner.FindWriteRefusal(request, item) is { } refusal) return refusal;
+        if (!views.Current.IsServingAll(item.Procedure!.Keys)) return new PeerResult(PeerStatus.SeveralOwners);
         return runner.Table.Find(item.Procedure.Name) is null ? new(PeerStatus.NoSuchProcedure) : null;
     }
 
@@ -164,7 +163,7 @@ internal sealed class AtomicExecutor(
         while (deadline.Remaining > TimeSpan.Zero)
         {
             // Even a read locks the group, so it is refused wherever a write would be.
-            if (FallbackWritePolicy.FindRefusal(views.Current, request, request.Items[0]) is { } moved) return [moved];
+            if (runner.FindWriteRefusal(request, request.Items[0]) is { } refusal) return [refusal];
             using var transaction = new GroupTransaction(runner, watermarks, node);
             try
             {

@@ -79,6 +79,7 @@ internal sealed class GroupTransaction : IUncommittedKeys, IDisposable
         }
 
         if (!_admission.TryAdmit([item.Key], out _)) throw new TransactionAbortedException();
+        if (_procedures.FindWriteRefusal(request, item) is { } refusal) return refusal;
         KeyLockTable stripes = _procedures.Entries.Reader.KeyLocks;
         _holder.EntryTime = stripes.Enter(KeyLockTable.AllStripes);
         _clearedUpTo = _watermarks.Group;

@@ -105,7 +105,8 @@ internal sealed class TransactionAttempt : IAsyncDisposable
     private void Record(Participant called, in ItemOutcome outcome)
     {
         // The member has not accepted the call, so it holds nothing for it.
-        if (outcome.CannotRunAtOwner || outcome.NeedsFailover || outcome.Result.Status is PeerStatus.Moved) return;
+        if (outcome.CannotRunAtOwner || outcome.NeedsFailover) return;
+        if (outcome.Result.Status is PeerStatus.Moved or PeerStatus.UpdateRefused) return;
         lock (_lock)
         {
             HoldsLocks |= !outcome.IsLocked;

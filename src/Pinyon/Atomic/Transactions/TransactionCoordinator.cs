@@ -41,6 +41,12 @@ internal sealed class TransactionCoordinator(TransactionMode mode, TransactionTu
 
     public TransactionMode Mode => mode;
 
+    /// <summary>
+    /// Whether the transaction's writes may depend on the entries that it reads, so that an outage refuses all of its
+    /// calls like updates. Set it before <see cref="RunAsync"/>.
+    /// </summary>
+    public bool IsUpdate { get; set; } = mode is TransactionMode.Locking;
+
     /// <summary>The effects of the current attempt that others must not see before its commit.</summary>
     public DeferredEffects Effects { get; private set; } = new();
 
@@ -168,7 +174,8 @@ internal sealed class TransactionCoordinator(TransactionMode mode, TransactionTu
     {
         var ticket = new TransactionTicket(
             _attempt.Id, _timestamp, _attemptMode, MayWaitForOlder: !_attempt.HoldsLocks && calls.Length == 1);
-        PeerItem[] items = Array.ConvertAll(calls, call => call.ToItem(ticket));
+        ProcedureKind kind = IsUpdate ? ProcedureKind.Update : ProcedureKind.Unrepeatable;
+        PeerItem[] items = Array.ConvertAll(calls, call => (call with { Kind = kind }).ToItem(ticket));
         RoutedRequest request = group.CreateRequest(PeerOperation.UpdateProcedure, items);
         request.MaxRedirects = MaxRedirects;
         _attempt.Track(group, request);

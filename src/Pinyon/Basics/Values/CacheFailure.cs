@@ -28,6 +28,7 @@ public enum CacheFailure
 
     /// <summary>
     /// The members disagree about which of them owns the key, and following the redirect did not resolve the conflict.
+    /// Or an update has waited too long for an owner that is catching up after an outage. Nothing was changed.
     /// </summary>
     OwnershipConflict,
 
@@ -86,4 +87,10 @@ public enum CacheFailure
     /// later or on another node.
     /// </summary>
     NotJoined,
+
+    /// <summary>
+    /// A conditional write or an atomic update was not applied, because it could have used a missing or old entry: the
+    /// key's owner has stopped answering, or reaches fewer than its minimum of members. It can be repeated later.
+    /// </summary>
+    UpdateRefused,
 }

@@ -49,6 +49,9 @@ internal sealed class PeerSession(Member member, SlotCoordinator coordinator, Vi
     /// <summary>The monotonic time at which the member became unreachable, or null while it is reachable.</summary>
     public long? DownSince { get; set; }
 
+    /// <summary>The monotonic time at which the member last became reachable again.</summary>
+    public long ReturnedAt { get; set; }
+
     /// <summary>Sends entries to the member.</summary>
     public required PeerSynchronizer Synchronizer { get; init; }
 

@@ -34,6 +34,17 @@ internal sealed class PeerState(string name)
 
     public bool IsLost => LostRunId is not null;
 
+    /// <summary>
+    /// The slots that the member claimed when it was lost, and may still update (see <see cref="UpdateArbiter"/>).
+    /// </summary>
+    public SlotSet Reserved { get; set; } = SlotSet.Empty;
+
+    /// <summary>Whether the member has fallen silent, and this node has been below its minimum ever since.</summary>
+    public bool IsMissing { get; set; }
+
+    /// <summary>Whether updates depend on the member's return, or on the end of its process.</summary>
+    public bool IsAwaited => IsMissing || !Reserved.IsEmpty;
+
     /// <inheritdoc cref="SlotStatus.SideSize"/>
     public int SideSize { get; set; } = SlotStatus.SideSizeAlone;
 

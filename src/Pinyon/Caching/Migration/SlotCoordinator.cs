@@ -16,12 +16,14 @@ namespace Pinyon.Migration;
 /// <param name="scanners">The scanners of all groups. Each enumeration reflects the groups at that time.</param>
 /// <param name="invalidateCopies">Invalidates the copies that other nodes have cached in some slots.</param>
 /// <param name="replication">The replication streams and the history of outages.</param>
+/// <param name="options">The node's options.</param>
 /// <param name="node">The shared services of this node.</param>
 internal sealed class SlotCoordinator(
     ViewPublisher views,
     IEnumerable<SlotScanner> scanners,
     Func<SlotSet, Task> invalidateCopies,
     ReplicationContext replication,
+    PinyonNodeOptions options,
     NodeContext node)
     : ISlotCoordinator, IViewObserver, IDisposable
 {
@@ -92,6 +94,8 @@ internal sealed class SlotCoordinator(
 
     /// <summary>Whether requests wait for the round that follows a pause of this process.</summary>
     internal bool IsResuming => _machine is { Unconfirmed.IsEmpty: false };
+
+    private ReservationTimer Reservations => field ??= new(options.UpdateFailoverTimeout, this, views);
 
     private bool IsViewOutdated => _hasChanged || _publishLock.CurrentCount == 0;
 
@@ -194,6 +198,11 @@ internal sealed class SlotCoordinator(
         views.Pauses.GracePeriod = views.Current.Slots.IsLargeCluster ? grace : TimeSpan.Zero;
         HandlePause();
         if (_machine is not { } machine) return;
+        if (views.Current.States.Awaited != MemberSet.Empty)
+        {
+            lock (_lock) Reservations.Tick(machine, _sessions, now);
+        }
+
         _statuses.SendWaiting(_sessions, Pacer);
         if (_areRequestsWaiting || Pacer.MayPublishOnTick)
         {
@@ -293,7 +302,7 @@ internal sealed class SlotCoordinator(
 
     void IViewObserver.OnLinkChanged(MemberLink link)
     {
-        if (link.State is LinkState.Down) OnPeerDown(link.Member.Name, link.HasExited);
+        if (link.State is LinkState.Down) OnPeerDown(link.Member.Name, link.HasExited, link.IsStarting);
         else if (_sessions.GetValueOrDefault(link.Member.Name) is { DownSince: not null } session) session.Send();
     }
 
@@ -330,19 +339,22 @@ internal sealed class SlotCoordinator(
         return PublishSoonAsync();
     }
 
-    internal void OnPeerDown(string name, bool hasExited) => Apply(machine =>
+    internal void OnPeerDown(string name, bool hasExited, bool isRestarting = false) => Apply(machine =>
     {
         if (machine.FindPeer(name) is not { } peer || !_sessions.TryGetValue(name, out PeerSession? session)) return;
         _areRequestsWaiting |= !peer.Owned.IsEmpty;
         session.DownSince ??= node.Time.Now;
+        bool hasLeft = false;
         if (peer.Status is { } status)
         {
             Pacer.RecordLoss();
-            bool hasLeft = status.IsLeaving && (hasExited || (status.Owned | status.Draining).IsEmpty);
+            hasLeft = status.IsLeaving && (hasExited || (status.Owned | status.Draining).IsEmpty);
             replication.Outages.Begin(name, status.RunId, isLost: !hasLeft);
         }
 
-        if (peer.Presence is not Presence.Absent) machine.OnPeerDown(name, isAbsent: hasExited);
+        bool hasEnded = hasExited || isRestarting || hasLeft;
+        bool isNews = peer.Presence is not Presence.Absent || (hasEnded && peer.IsAwaited);
+        if (isNews) machine.OnPeerDown(name, isAbsent: hasExited, hasEnded);
         if (hasExited && !peer.Synced.IsEmpty) machine.OnResyncNeeded(name);
     });
 
@@ -352,7 +364,7 @@ internal sealed class SlotCoordinator(
         lock (_lock)
         {
             if (isOvertaken() || _machine!.FindPeer(name) is not { } peer) return;
-            if (peer.Status is not null) OnPeerDown(name, hasExited: false);
+            if (peer.Status is not null) OnPeerDown(name, hasExited: false, isRestarting: true);
             else if (!peer.IsDown) OnPeerSilent(name);
         }
     }
@@ -424,6 +436,7 @@ internal sealed class SlotCoordinator(
         if (message.Status.IsLeaving) Pacer.RecordLoss();
         if (isReachable)
         {
+            if (session.DownSince is not null) session.ReturnedAt = node.Time.Now;
             session.DownSince = null;
             replication.Outages.End(name, message.Status.RunId, message.OutageStart);
         }
@@ -551,7 +564,10 @@ internal sealed class SlotCoordinator(
     }
 
     private SlotStateMachine CreateMachine(ulong runId) =>
-        new(views.Current.Self.Name, runId, views.Current.Slots, GetReplicaCounts(), SlotSet.All);
+        new(views.Current.Self.Name, runId, views.Current.Slots, GetReplicaCounts(), SlotSet.All)
+        {
+            Updates = options.UpdateFailoverTimeout > TimeSpan.Zero ? new UpdateArbiter(options.MinMembers) : null,
+        };
 
     private (int Min, int Max) GetReplicaCounts()
     {

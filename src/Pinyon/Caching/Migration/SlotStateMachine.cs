@@ -65,6 +65,8 @@ internal sealed class SlotStateMachine
     // its entries, so that the migration back to it needs only the changes. If the sides are equal, neither owner
     // yields, and an ordinary migration merges the slot at the preferred member.
     //
+    // Even then, only one of the two applies updates, unless the outage is long (see UpdateArbiter).
+    //
     // All rules are written as operations on sets of slots, but treat each slot on its own. Only a member's capacity
     // applies to all of its slots together.
 
@@ -138,6 +140,9 @@ internal sealed class SlotStateMachine
     public SlotSet Suspended { get; private set; } = SlotSet.Empty;
 
     public OutageArbiter Arbiter { get; private set; } = new();
+
+    /// <summary>Decides where this node may apply updates. If it is null, that is in every served slot.</summary>
+    public UpdateArbiter? Updates { get; set; }
 
     /// <summary>The slots in any state but None.</summary>
     public ReplicaSlots Stored { get; private set; } = ReplicaSlots.Empty;
@@ -376,11 +381,23 @@ internal sealed class SlotStateMachine
     }
 
     /// <summary>Handles a member that has become unreachable, or has been so for long enough to be replaced.</summary>
-    public void OnPeerDown(string name, bool isAbsent)
+    /// <param name="name">The member's name.</param>
+    /// <param name="isAbsent">Whether to replace the member as a replica.</param>
+    /// <param name="hasEnded">Whether the member's process is known to have exited or completed a leave.</param>
+    public void OnPeerDown(string name, bool isAbsent, bool hasEnded = false)
     {
         if (!_peers.TryGetValue(name, out PeerState? peer)) return;
+        if (hasEnded) CancelReservation(peer);
+        else if (peer.IsUp && Updates is not null) Reserve(peer);
         bool staysAbsent = peer.Presence is Presence.Absent or Presence.Unknown;
         MarkDown(peer, isAbsent || staysAbsent ? Presence.Absent : Presence.Down);
+        Step();
+    }
+
+    /// <summary>Lets this node update the slots of a member that has been lost, or catching up, for too long.</summary>
+    public void OnReservationExpired(string name)
+    {
+        _peers.GetValueOrDefault(name)?.Reserved = SlotSet.Empty;
         Step();
     }
 
@@ -469,6 +486,8 @@ internal sealed class SlotStateMachine
     public SlotStates GetStates(Func<PeerState, Member> getMember) => new(Owned - Suspended, Wanted - Owned)
     {
         IsJoining = IsJoining,
+        Awaited = new(Peers.Where(peer => peer.IsAwaited).Select(peer => peer.Name)),
+        BlockedUpdates = Updates?.FindBlocked(Peers, Owned, Round),
         Sealed = Claimed - Owned,
         Suspended = Suspended,
         Draining = Draining,
@@ -495,6 +514,7 @@ internal sealed class SlotStateMachine
         var clone = (SlotStateMachine)MemberwiseClone();
         clone._peers = new(Peers.Select(peer => KeyValuePair.Create(peer.Name, peer.Clone())), StringComparer.Ordinal);
         clone.Arbiter = Arbiter.Clone();
+        clone.Updates = Updates?.Clone();
         return clone;
     }
 
@@ -502,6 +522,7 @@ internal sealed class SlotStateMachine
     private void Step()
     {
         // 1. Take over: become the owner of the slots that have none, and whose heir is this node.
+        if (Updates?.CountMembers(_peers.Values, Claimed) is true) Round = ++ClaimRound;
         UpdatePlacement();
         var ownedByPeers = SlotSet.Union(UpPeers, peer => peer.Owned);
         SlotSet ownerless = _slots - Claimed - ownedByPeers;
@@ -522,16 +543,17 @@ internal sealed class SlotStateMachine
         ChooseReplicas(claimed);
         foreach (PeerState peer in Peers) RequestScanAndFlush(peer);
         OutageArbiter.EndOutages(UpPeers, claimed, Round);
+        Updates?.Release(UpPeers, claimed, Round, IsInRound);
 
         // 5. Retain: drop the slots in which this node has no role.
         IsJoining &= Peers.Any(peer => peer.Presence is Presence.Unknown);
         UpdateStored(claimed | Draining | Yielded, ownedElsewhere: ownedByPeers | _transferred);
         _transferred = SlotSet.Empty;
 
-        // 6. Forget the processes that are neither members nor reachable, unless writes are queued for them.
+        // 6. Forget the processes that are neither members nor reachable, unless writes or updates wait for them.
         foreach (PeerState peer in Peers.Where(peer => peer.IsDown && !IsListed(peer)).ToArray())
         {
-            if (!peer.Synced.IsEmpty) continue;
+            if (!peer.Synced.IsEmpty || peer.IsAwaited) continue;
             _peers.Remove(peer.Name);
             Arbiter.Remember(peer);
         }
@@ -797,6 +819,23 @@ internal sealed class SlotStateMachine
         {
             if (dropped.Overlaps(peer.Status!.Replicated.Any)) peer.Generation = ++_lastId;
         }
+    }
+
+    private void Reserve(PeerState peer)
+    {
+        peer.IsMissing = true;
+        peer.Reserved |= peer.Owned - Claimed;
+        if (peer.Transfer is not { } transfer) return;
+
+        // The member can still accept the transfer, until it has answered a later status.
+        peer.Reserved |= transfer.Slots;
+        Round = ++ClaimRound;
+    }
+
+    private static void CancelReservation(PeerState peer)
+    {
+        peer.IsMissing = false;
+        peer.Reserved = SlotSet.Empty;
     }
 
     private void MarkDown(PeerState peer, Presence presence)

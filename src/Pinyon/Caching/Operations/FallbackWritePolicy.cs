@@ -17,7 +17,7 @@ internal static class FallbackWritePolicy
     //   caller ── ✕ ── owner        The owner does not reply. The fallback node takes the slot over and accepts the
     //      └── fallback ✕─┘         write. It hands the slot back when the owner returns (see SlotStateMachine).
     //
-    // A conditional write or an update is evaluated on the fallback node's own entry, which may be missing or old.
+    // The fallback node's entries may be missing or old, so at first it refuses updates (see UpdateArbiter).
 
     /// <summary>
     /// Pings the owners and earlier fallback nodes of the request's slots, to find out whether they are really

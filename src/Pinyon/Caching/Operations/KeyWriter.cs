@@ -47,6 +47,8 @@ internal sealed class KeyWriter(
     /// <summary>Receives the changes that callers make, or null if nobody listens.</summary>
     public IKeyObserver? Observer { get; set; }
 
+    private bool HasReplicas => replicas.Sender.Counts.Lowest > 0;
+
     /// <summary>Applies one write, or changes nothing and reports it as locked if it has to wait.</summary>
     public void Apply(ref KeyWrite write)
     {
@@ -123,6 +125,25 @@ internal sealed class KeyWriter(
     public bool TryAdmitLocked(ulong keyHash, int slot) =>
         views.Current.IsServing(slot) && !replicas.MustWait(slot) && copies?.TryInvalidateLocked(keyHash) is not false;
 
+    /// <summary>Returns whether an outage keeps this node from applying updates in a slot that it serves.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    public bool BlocksUpdates(int slot) => views.Current.States.BlockedUpdates?.Contains(slot, HasReplicas) is true;
+
+    /// <summary>Returns the refusal or redirect for a write that this node must not apply, or else null.</summary>
+    public PeerResult? FindRefusal(PeerRequest request, in PeerItem item)
+    {
+        ClusterView view = views.Current;
+        if (FallbackWritePolicy.FindRefusal(view, request, item) is { } refusal) return refusal;
+        if (view.States.BlockedUpdates is not { } blocked || !request.Operation.IsUpdate(item)) return null;
+
+        CacheKey[] keys = item.Procedure?.Keys ?? [item.Key];
+        if (keys.Any(key => blocked.Refused.Contains(key.Slot))) return new PeerResult(PeerStatus.UpdateRefused);
+
+        // A redirect to this node itself makes the caller retry shortly.
+        bool mustWait = keys.Any(key => blocked.Contains(key.Slot, HasReplicas));
+        return mustWait ? new PeerResult(PeerStatus.Moved, Owner: view.Self) : null;
+    }
+
     /// <summary>Takes steps 3 and 4 of <see cref="Apply"/> for a procedure's write, but notifies no observer.</summary>
     public void OnWrittenLocked(in CacheKey key, ulong version, bool isRemoval, WriteSequence? sequence)
     {
@@ -144,13 +165,16 @@ internal sealed class KeyWriter(
         }
 
         if (Gate.BlocksWrite(key.Hash)) return false;
-        return isAdmitted ? views.Current.IsServing(key.Slot) : TryAdmitLocked(key.Hash, key.Slot);
+        bool isServed = isAdmitted ? views.Current.IsServing(key.Slot) : TryAdmitLocked(key.Hash, key.Slot);
+
+        // A takeover also blocks the updates, so check them after the ownership.
+        return isServed && !(BlocksUpdates(key.Slot) && write.Operation.IsUpdate(write.Item));
     }
 
-    // A request whose slot has moved since its admission gets a redirect.
+    // A request gets a redirect if its slot has moved since its admission, and a refusal if it is a blocked update.
     private void Refuse(ref KeyWrite write) =>
         write.Result = write is { Sequence: not null, Request: { } request }
-            && FallbackWritePolicy.FindRefusal(views.Current, request, write.Item) is { } refusal
+            && FindRefusal(request, write.Item) is { } refusal
                 ? refusal
                 : new PeerResult(PeerStatus.Locked);
 

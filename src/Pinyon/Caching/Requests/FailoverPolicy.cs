@@ -170,7 +170,7 @@ internal sealed class FailoverPolicy(ViewPublisher views, NodeContext node)
 
         if (IsInDoubtWrite(call, outcome))
         {
-            Invariant.Assert(!call.Operation.DependsOnEntry(call.Items[index]), "An update in doubt is never resent.");
+            Invariant.Assert(!call.Operation.IsUnrepeatable(call.Items[index]), "An update in doubt is never resent.");
             call.SaveFirstError(index);
         }
 

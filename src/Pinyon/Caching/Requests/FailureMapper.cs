@@ -18,7 +18,7 @@ internal static class FailureMapper
     /// </summary>
     public static CacheException ToException(PeerException exception, PeerOperation operation, in PeerItem item)
     {
-        if (!WasNotApplied(exception, item) && operation.DependsOnEntry(item))
+        if (!WasNotApplied(exception, item) && operation.IsUnrepeatable(item))
         {
             string message = $"The write may or may not have been applied: {exception.Message}";
             return new CacheException(CacheFailure.OutcomeUnknown, message, exception);
@@ -69,7 +69,12 @@ internal static class FailureMapper
     public static ItemOutcome ResolveStatus(ItemOutcome outcome) =>
         outcome.Error is not null ? outcome : outcome.Result.Status switch
         {
-            PeerStatus.Moved => Fail(CacheFailure.OwnershipConflict, "The members do not agree on who owns the key."),
+            PeerStatus.Moved => Fail(
+                CacheFailure.OwnershipConflict, "The members do not agree on who owns the key. Nothing was changed."),
+            PeerStatus.UpdateRefused => Fail(
+                CacheFailure.UpdateRefused,
+                "The update was not applied, because the key's owner does not answer, or is cut off from other "
+                    + "members. Try again in a few seconds. If this persists, check the health of the nodes."),
             PeerStatus.DeadlineExceeded => Fail(
                 CacheFailure.NotAppliedInTime,
                 "The write reached the key's owner after its deadline. Check the members' clocks."),

@@ -103,7 +103,7 @@ internal sealed record RoutedRequest(
         {
             for (int i = 0; i < Items.Length; i++)
             {
-                if (Operation.DependsOnEntry(Items[i])) return false;
+                if (Operation.IsUnrepeatable(Items[i])) return false;
             }
 
             return true;

@@ -28,8 +28,11 @@ public sealed class PinyonNodeOptions
         set;
     }
 
-    /// <summary>The number of slot owners that the node must reach to join, and later to be healthy.</summary>
+    /// <summary>The number of slot owners that the node must reach to join, and later to apply updates.</summary>
     internal int MinMembers { get; set; } = 1;
+
+    /// <summary>How long updates of a silent member's keys are refused. Zero refuses none.</summary>
+    internal TimeSpan UpdateFailoverTimeout { get; set; } = TimeSpan.FromSeconds(10);
 
     /// <summary>Makes the node a client, which ignores <see cref="Membership"/>. Null for a member.</summary>
     internal ClientNodeOptions? Client { get; set; }
@@ -156,6 +159,9 @@ public sealed class PinyonNodeOptions
         Require(nameof(Name), Member.IsValidName(Name ?? ""), $"must have 1 to {Member.MaxNameLength} characters, "
             + "not only spaces, and no unpaired surrogate or U+FFFD");
         Require(nameof(MinMembers), MinMembers >= 1, $"must be 1 or more, not {MinMembers}");
+        Require(nameof(UpdateFailoverTimeout),
+            UpdateFailoverTimeout >= TimeSpan.Zero && UpdateFailoverTimeout <= TimeSpan.FromHours(1),
+            $"must be from 0s to 1h, not {Quantity.FormatDuration(UpdateFailoverTimeout)}");
         Require(nameof(KeyPatterns), ConfiguredPatterns.AreValid(KeyPatterns), "must have at most "
             + $"{ConfiguredPatterns.MaxCount} patterns, each of 1 to {ConfiguredPatterns.MaxLength} characters");
         Require(nameof(TimeProvider), TimeProvider is not null, "must not be null");

@@ -10,8 +10,8 @@ namespace Pinyon.Messages;
 /// </summary>
 internal static class PeerOperations
 {
-    /// <summary>The statuses with which an owner or a fallback node refuses any write of a key.</summary>
-    private static readonly PeerStatus[] Refusals = [DeadlineExceeded, RejectedByFallback];
+    /// <summary>The statuses with which an owner or a fallback node refuses a write of a key.</summary>
+    private static readonly PeerStatus[] Refusals = [DeadlineExceeded, RejectedByFallback, UpdateRefused];
 
     /// <summary>The statuses of a write whose value does not fit in the store.</summary>
     private static readonly PeerStatus[] NoSpace = [TooLarge, OutOfMemory, Busy];
@@ -231,14 +231,15 @@ internal static class PeerOperations
     public static bool NeedsTakeover(this PeerOperation operation) =>
         operation.GetDefinition().CanReturn(RejectedByFallback);
 
-    /// <summary>
-    /// Returns whether the outcome of a write depends on the existing entry, as it does for updates and conditional
-    /// writes.
-    /// </summary>
-    public static bool DependsOnEntry(this PeerOperation operation, in PeerItem item) =>
+    /// <summary>Returns whether an item is a write that depends on the current value.</summary>
+    public static bool IsUpdate(this PeerOperation operation, in PeerItem item) =>
         operation.Has(NotRepeatable)
             ? item.Procedure is null or { Kind: ProcedureKind.Update }
             : item.When is not Condition.Always && operation.IsWrite();
+
+    /// <summary>Returns whether an item's outcome could change if it was sent again after a lost reply.</summary>
+    public static bool IsUnrepeatable(this PeerOperation operation, in PeerItem item) =>
+        operation.IsUpdate(item) || item.Procedure is { Kind: ProcedureKind.Unrepeatable };
 
     /// <summary>
     /// Returns whether <paramref name="status"/> means that a write took effect: the key was stored, updated or
@@ -266,6 +267,7 @@ internal static class PeerOperations
             NotFound => item.Update is null or { ChangesExpiration: true },
             Stored => item.Update is null or { ChangesExpiration: false },
             Unchanged => item.Detail is CachedCopy,
+            UpdateRefused => operation.IsUpdate(item),
             Skipped => item.Procedure!.MaxEarlierBytes is not null,
             _ => true,
         };

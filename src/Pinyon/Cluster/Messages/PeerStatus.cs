@@ -161,4 +161,10 @@ internal enum PeerStatus : byte
 
     /// <summary>The procedure did not run, because of its <see cref="PeerProcedure.MaxEarlierBytes"/>.</summary>
     Skipped,
+
+    /// <summary>
+    /// The receiver has not applied an update, because the key's last owner is silent, or because the receiver reaches
+    /// too few members.
+    /// </summary>
+    UpdateRefused,
 }

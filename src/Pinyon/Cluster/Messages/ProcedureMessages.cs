@@ -76,6 +76,12 @@ internal enum ProcedureKind : byte
     PlainWrite,
 
     /// <summary>
+    /// No write of the procedure depends on the existing entries, but it is never resent if its reply is lost. It is
+    /// part of a distributed transaction, or its reads would then see later writes.
+    /// </summary>
+    Unrepeatable,
+
+    /// <summary>
     /// The procedure's writes depend on the existing entries. It is never resent if its reply is lost.
     /// </summary>
     Update,

@@ -105,8 +105,7 @@ internal sealed class GroupApi(RequestRouter router, ClusterScanner scanner, Nod
         scanner.CountAsync(SlotSet.All.Where(includesSlot), cancellationToken);
 
     /// <summary>Creates the context of a procedure that runs synchronously if this node owns its keys.</summary>
-    public ProcedureContext CreateProcedureContext(ProcedureKind kind) =>
-        ProcedureContext.Create(Procedures, isReadOnly: kind is ProcedureKind.ReadOnly);
+    public ProcedureContext CreateProcedureContext(ProcedureKind kind) => ProcedureContext.Create(Procedures, kind);
 
     /// <summary>Runs procedures of one kind that write different keys, with one request to each owner.</summary>
     /// <param name="calls">The procedures.</param>

@@ -232,7 +232,7 @@ internal ref struct RoundPlanner(
             }
             else if (Array.Exists(call.Keys, key => writtenLater.Contains(key.Hash)))
             {
-                items[indexes[i]].Detail = call with { Kind = ProcedureKind.Update };
+                items[indexes[i]].Detail = call with { Kind = ProcedureKind.Unrepeatable };
             }
         }
     }

@@ -22,6 +22,9 @@ internal sealed record HealthProblem(string Code, string Message)
     /// <summary>The member's latest requests to some other members have failed.</summary>
     public const string UnreachableMembers = "unreachable_members";
 
+    /// <summary>The member refuses updates, because their owner is silent, or it reaches too few members.</summary>
+    public const string RefusedUpdates = "refused_updates";
+
     /// <summary>Members have failed recently, and are no longer listed. Only a diagnosis reports this.</summary>
     public const string LostMembers = "lost_members";
 
@@ -84,6 +87,8 @@ internal sealed record HealthProblem(string Code, string Message)
             + "after ten minutes.",
         FullGroup => "Delete keys, raise the limit that the group has reached, or change --eviction-scope.",
         UnreachableMembers => "Check whether a member has exited or is frozen, and check the network.",
+        RefusedUpdates =>
+            "Restore the network, or kill a frozen process. If a host is gone for good, start another member.",
         SlowMember => "Check CPU load and limit, swapping and network. Replace a single member that stays slow.",
         ConnectionLimit => "Look for clients that leak connections, or raise the limit that the message names.",
         StuckThread => "Take a dump of the process for a bug report, and restart the member.",

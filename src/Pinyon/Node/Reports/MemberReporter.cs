@@ -83,6 +83,7 @@ internal sealed class MemberReporter(
             {
                 [nameof(options.RequestTimeout)] = Quantity.FormatDuration(options.RequestTimeout),
                 [nameof(options.MinMembers)] = $"{options.MinMembers}",
+                [nameof(options.UpdateFailoverTimeout)] = Quantity.FormatDuration(options.UpdateFailoverTimeout),
                 [nameof(options.KeyPatterns)] = string.Join(',', options.KeyPatterns.DefaultIfEmpty("none")),
             },
             Groups = groupReports,

@@ -3,6 +3,7 @@ using Pinyon.Groups;
 using Pinyon.Migration;
 using Pinyon.Operations;
 using Pinyon.Views;
+using Pinyon.Views.Slots;
 
 namespace Pinyon.Reports;
 
@@ -88,6 +89,7 @@ internal sealed class NodeHealth(
                 + "until this instance reaches the cluster, so keep it running.");
         }
 
+        if (DescribeRefusedUpdates() is { } refused) yield return new(HealthProblem.RefusedUpdates, refused);
         if (members.Problem is { } membership) yield return new(HealthProblem.Membership, membership);
         if (HasRingMismatch)
         {
@@ -134,6 +136,20 @@ internal sealed class NodeHealth(
         source.ReplicaMonitor.Check();
         if (views.LocalState.StartGate.IsOpen) HasFinishedJoining(); // Records the import even if no probe asks.
         if (slots.HasStarted && !IsLeaving) _log.LogImportProgress(now.Migration.SlotsImporting);
+    }
+
+    private string? DescribeRefusedUpdates()
+    {
+        SlotStates states = views.Current.States;
+        if (states.BlockedUpdates is not { Refused.IsEmpty: false } blocked) return null;
+
+        string silent = string.Join(", ", states.Awaited.Names.Where(name => states.FindPeer(name)?.IsUp is false));
+        return blocked.IsBelowMinimum
+            ? $"This node refuses all updates, because it is below {node.DescribeOption("MinMembers")}. "
+                + $"That ends when a member returns, exits or joins. Silent members: {silent}."
+            : "This node refuses updates of the keys that it has taken over, until their owner returns or exits, or "
+                + $"no member has reached it for {node.DescribeOption("UpdateFailoverTimeout")}. "
+                + $"Silent members: {silent}.";
     }
 
     private IEnumerable<string> Find(Func<LocalGroup, string?> problem) => groups.All.Select(problem).OfType<string>();

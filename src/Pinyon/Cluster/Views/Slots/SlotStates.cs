@@ -43,6 +43,12 @@ internal sealed record SlotStates(SlotSet Served, SlotSet Importing)
     /// </summary>
     public bool IsJoining { get; init; }
 
+    /// <summary>The served slots in which this node applies no updates, or null if there are none.</summary>
+    public BlockedUpdates? BlockedUpdates { get; init; }
+
+    /// <summary>The members that have fallen silent, and that updates wait for, here or at another member.</summary>
+    public MemberSet Awaited { get; init; } = MemberSet.Empty;
+
     /// <summary>The roles of the other members.</summary>
     public ImmutableArray<PeerSlots> Peers { get; init; } = [];
 
@@ -60,7 +66,7 @@ internal sealed record SlotStates(SlotSet Served, SlotSet Importing)
         && (Served, Importing, Sealed, Draining).Equals((other.Served, other.Importing, other.Sealed, other.Draining))
         && (Migrating, Stored, Complete).Equals((other.Migrating, other.Stored, other.Complete))
         && (Suspended, Yielded, Outdated).Equals((other.Suspended, other.Yielded, other.Outdated))
-        && IsJoining == other.IsJoining
+        && (IsJoining, BlockedUpdates, Awaited).Equals((other.IsJoining, other.BlockedUpdates, other.Awaited))
         && Peers.SequenceEqual(other.Peers);
 
     public override int GetHashCode() => Served.GetHashCode();
