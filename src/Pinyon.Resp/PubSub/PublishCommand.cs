@@ -44,7 +44,7 @@ internal sealed class PublishCommand(string name, SubscriptionKind kind, string 
     /// Defers the message of a valid call until a transaction's commit. The transaction may still restart, and a
     /// subscriber must find its writes.
     /// </summary>
-    /// <returns>The number of subscriptions in the cluster that would receive the message now.</returns>
+    /// <returns>The result of <see cref="CountReceiversAsync"/>.</returns>
     /// <exception cref="ScriptException">The transaction's publications are too large.</exception>
     public async Task<long> DeferAsync(RespServer server, string group, StoredCommand call, DeferredEffects effects)
     {
@@ -55,6 +55,13 @@ internal sealed class PublishCommand(string name, SubscriptionKind kind, string 
                     + "written. Store the data under a key, and publish the key");
         }
 
+        return await CountReceiversAsync(server, call);
+    }
+
+    /// <summary>Returns the number of subscriptions in the cluster that would receive the message now.</summary>
+    /// <exception cref="CacheException">A member is too busy to answer.</exception>
+    public async Task<long> CountReceiversAsync(RespServer server, StoredCommand call)
+    {
         SubscriptionKind[] kinds = kind is SubscriptionKind.Channel ? [kind, SubscriptionKind.Pattern] : [kind];
         SubscriptionCollector collector = server.Node.Api.Channels.Collector;
         long[][] counts = await Task.WhenAll(

@@ -25,6 +25,10 @@ internal sealed class MultiExecutor(RespSession session, MultiState state, RespW
     //
     // If several segments use keys, they share one distributed transaction, which can restart. The barriers between
     // them must therefore be repeatable.
+    //
+    // No message is sent unless the transaction commits. A barrier that is not repeatable can make the transaction
+    // start after the reply has begun. The messages of earlier segments are then held back until the commit, and a
+    // failure becomes the reply of each later PUBLISH.
 
     private const string NoLocksError = "EXECABORT A transaction that writes must start in a database that the token "
         + "may write. Nothing was written. Select that database before MULTI.";
@@ -36,12 +40,17 @@ internal sealed class MultiExecutor(RespSession session, MultiState state, RespW
     private readonly int _lastScriptIndex =
         state.Commands.FindLastIndex(static queued => IsScript(queued.Row) && MayWrite(queued));
 
+    /// <summary>Sends the messages of the segments before the transaction.</summary>
+    private readonly List<Func<Task>> _heldMessages = [];
+
     /// <summary>The watched keys that have not been checked yet.</summary>
     private KeyValuePair<WatchedKey, ulong>[] _watches = [.. state.Watches];
 
     private bool _hasWatchedKeyChanged;
 
-    /// <summary>The positions of the first and the last use of a key, if there is a barrier between them.</summary>
+    /// <summary>
+    /// The positions of the first and the last use of a key, if a barrier is between them or a message before them.
+    /// </summary>
     private (int First, int Last)? _sharedRange;
 
     private CacheGroup Group => session.Server.Node.GetGroup(session.GroupName);
@@ -72,6 +81,8 @@ internal sealed class MultiExecutor(RespSession session, MultiState state, RespW
 
     private static bool IsScript(Command command) => command is ForwardableCommand;
 
+    private static bool IsPublish(QueuedCommand queued) => queued.Row is PublishCommand;
+
     private static bool MayWrite(QueuedCommand queued) => queued.Row.Has(CommandFlags.Write);
 
     private static bool IsBarrier(QueuedCommand queued)
@@ -99,15 +110,13 @@ internal sealed class MultiExecutor(RespSession session, MultiState state, RespW
     {
         int[] pending = [.. Enumerable.Range(0, _queue.Count).Where(IsPending)];
         if (pending is not [.., int last]) return null;
-        int first = _watches.Length > 0 || ShouldHoldBackMessages(pending[0]) ? 0 : pending[0];
-        return FindBarrier(first) < last ? (first, last) : null;
+        int first = _watches.Length > 0 || ShouldStartEarly(pending[0]) ? 0 : pending[0];
+        return FindBarrier(first) < last || _queue[..first].Exists(IsPublish) ? (first, last) : null;
     }
 
-    // Messages must follow the commit, and must not be sent without one. A transaction with a PUBLISH therefore begins
-    // at the start of the queue, unless it would then be refused.
-    private bool ShouldHoldBackMessages(int firstKey) =>
-        _queue.Exists(static queued => queued.Row is PublishCommand)
-        && SessionTransaction.MayWrite(session)
+    // A transaction with a PUBLISH begins at the start of the queue if it can, so that EXEC fails as a whole.
+    private bool ShouldStartEarly(int firstKey) =>
+        _queue.Exists(IsPublish)
         && !_queue[..firstKey].Exists(static queued => IsBarrier(queued) && IsUnrepeatable(queued.Row));
 
     // The first database decides whether a transaction gets locks.
@@ -146,9 +155,10 @@ internal sealed class MultiExecutor(RespSession session, MultiState state, RespW
         ProcedureKind kind = TransactionPart.GetKind(_queue, hasWatches: watches.Length > 0);
         try
         {
-            await SessionTransaction.RunAsync(session, kind, async _ =>
+            await SessionTransaction.RunAsync(session, kind, async transaction =>
             {
                 Rewind();
+                _heldMessages.ForEach(transaction.Coordinator.Effects.Add);
                 int barrier = await RunSegmentAsync(start);
                 for (; barrier < last && !_hasWatchedKeyChanged; barrier = await RunSegmentAsync(barrier + 1))
                 {
@@ -161,7 +171,7 @@ internal sealed class MultiExecutor(RespSession session, MultiState state, RespW
         catch (CacheException exception) when (start > 0)
         {
             Rewind();
-            _replies.SetError(GetPending(start, last + 1), FailureErrors.ToError(exception));
+            ReportFailure(start, GetPending(start, last + 1), exception);
         }
         finally
         {
@@ -212,6 +222,7 @@ internal sealed class MultiExecutor(RespSession session, MultiState state, RespW
             // 2. Write their replies, and run the commands between them and the barrier itself.
             ShrinkReservation();
             if (next == 0) reply.WriteArrayHeader(_queue.Count);
+            if (barrier < _sharedRange?.First) await HoldBackMessagesAsync(next, barrier);
             for (; next <= barrier && next < _queue.Count; next++)
             {
                 bool hasRun = _replies.Contains(next);
@@ -241,13 +252,45 @@ internal sealed class MultiExecutor(RespSession session, MultiState state, RespW
         }
         catch (CacheException exception) when (start > 0 && !session.HoldsLocks)
         {
-            // The reply has begun, so the failure cannot be reported for EXEC as a whole.
-            _replies.SetError(indexes, FailureErrors.ToError(exception));
+            ReportFailure(start, indexes, exception);
         }
 
         _watches = [];
         if (!_hasWatchedKeyChanged) Record(indexes);
         return end;
+    }
+
+    // Fails the commands of a transaction and all remaining PUBLISH commands, because the reply to EXEC has begun.
+    private void ReportFailure(int start, int[] indexes, CacheException failure)
+    {
+        IEnumerable<int> messages = Enumerable.Range(start, _queue.Count - start).Where(i => IsPublish(_queue[i]));
+        _replies.SetError([.. indexes, .. messages], FailureErrors.ToError(failure));
+    }
+
+    // Stores the replies of the PUBLISH commands in a segment before the transaction, but does not send their messages.
+    private async ValueTask HoldBackMessagesAsync(int start, int end)
+    {
+        string group = session.GroupName;
+        for (int index = start; index < end; index++)
+        {
+            if (_queue[index] is not (PublishCommand row, var call)) continue;
+            using var output = new RespWriter();
+            string? error =
+                session.FindAccessError(row, call.Arguments) ?? PublishCommand.FindError(session, call.Arguments);
+            try
+            {
+                if (error is null) output.WriteInteger(await row.CountReceiversAsync(session.Server, call));
+            }
+            catch (CacheException exception)
+            {
+                error = FailureErrors.ToError(exception);
+            }
+
+            if (error is null) _heldMessages.Add(() => row.StartAsync(session.Server, group, call));
+            else output.WriteError(error);
+            _replies.Set([index], output.ToArray());
+            Record([index]);
+        }
     }
 
     // Does for a segment's data commands what the connection and the executor do before any other command. The
@@ -277,7 +320,7 @@ internal sealed class MultiExecutor(RespSession session, MultiState state, RespW
         if (indexes.Length == 0 || indexes.Any(index => !TransactionPart.CanContain(_queue[index]))) return false;
         if (SessionTransaction.IsOpen(session) || _watches.Any(watch => watch.Key.Group != group)) return false;
 
-        var part = new TransactionPart(_queue, indexes, _watches, session.Protocol);
+        var part = new TransactionPart(_queue, indexes, _watches, session.Protocol, _queue.Exists(IsPublish));
         return group.Api.Local.HasOneOwner(part.Call.Keys)
             && await TryCompleteAsync(part, await group.Api.CallAsync(part.StandaloneCall, session.Disconnected));
     }
@@ -398,7 +441,7 @@ internal sealed class MultiExecutor(RespSession session, MultiState state, RespW
     }
 
     private bool IsPublishBeforeScript(int index) =>
-        index < _lastScriptIndex && _queue[index].Row is PublishCommand && !_replies.Contains(index);
+        index < _lastScriptIndex && IsPublish(_queue[index]) && !_replies.Contains(index);
 
     // A data command without keys has no owner, so it runs afterwards like PING.
     private bool IsPending(int index) => !_replies.Contains(index) && _queue[index] switch

@@ -14,8 +14,13 @@ internal sealed class TransactionPart
     /// <param name="indexes">The positions of the part's commands in the queue, in ascending order.</param>
     /// <param name="watches">The keys that must still have the given change stamps for the commands to run.</param>
     /// <param name="protocol">The protocol of the replies.</param>
+    /// <param name="publishes">Whether messages follow the part unless its call fails.</param>
     public TransactionPart(
-        List<QueuedCommand> queue, int[] indexes, KeyValuePair<WatchedKey, ulong>[] watches, RespProtocol protocol)
+        List<QueuedCommand> queue,
+        int[] indexes,
+        KeyValuePair<WatchedKey, ulong>[] watches,
+        RespProtocol protocol,
+        bool publishes = false)
     {
         Indexes = indexes;
         using var commands = new RespWriter();
@@ -46,8 +51,9 @@ internal sealed class TransactionPart
             isPlain ? ProcedureKind.PlainWrite : GetKind(indexes.Select(index => queue[index]), watches.Length > 0);
         Call = RespProcedure.CreateCall(combined, [.. keys.Distinct()], commands.Detach(), protocol);
 
-        // A single write other than MSET is refused as a whole anyway.
-        StandaloneCall = writes > 1 ? Call with { Name = Call.Name + RespProcedure.AtomicSuffix } : Call;
+        // A single write other than MSET is refused as a whole anyway, but its call would still succeed.
+        bool isAtomic = writes > 1 || (writes == 1 && publishes);
+        StandaloneCall = isAtomic ? Call with { Name = Call.Name + RespProcedure.AtomicSuffix } : Call;
     }
 
     /// <summary>The positions of the part's commands in the queue.</summary>
