@@ -111,7 +111,7 @@ internal static class ScriptCommands
         try
         {
             Script script = await GetExchange(session).CompileAsync(command[2], session.TokenId);
-            await GetExchange(session).AddAsync(script, session.TokenId);
+            await GetExchange(session).LoadAsync(script, session.TokenId);
             reply.WriteBulkString(script.Sha);
         }
         catch (ScriptException exception)

@@ -46,13 +46,16 @@ internal sealed class ScriptExchange : IDisposable
 
         /// <summary>Answers <see cref="Kill"/>: a script was stopped.</summary>
         Killed,
+
+        /// <summary>Like <see cref="Add"/>, for a script that is not <see cref="Script.IsLoaded"/>.</summary>
+        AddEvaluated,
     }
 
     public ScriptCache Cache { get; }
 
-    /// <summary>Adds a script to the caches of all reachable members.</summary>
-    public Task AddAsync(Script script, ulong tokenId) =>
-        BroadcastAsync([(byte)Kind.Add, .. ScriptCall.EncodeTokenId(tokenId), .. Cache.Add(script, tokenId).Source]);
+    /// <summary>Loads a script into the caches of all reachable members.</summary>
+    public Task LoadAsync(Script script, ulong tokenId) =>
+        ShareAsync(Cache.Add(script, tokenId, isLoaded: true), tokenId);
 
     /// <summary>Returns a script from this node's cache, or else from another member's. Null if none has it.</summary>
     public async ValueTask<Script?> FindAsync(ReadOnlyMemory<byte> sha, ulong tokenId)
@@ -86,7 +89,7 @@ internal sealed class ScriptExchange : IDisposable
         if (Cache.FindBySource(source.Span) is { } known) return known;
         var script = new Script(source.ToArray());
         string? error = await _server.Features.GetRequired<ScriptEngine>().FindSyntaxErrorAsync(script, tokenId);
-        return error is null ? Cache.Add(script, tokenId) : throw new ScriptException(error);
+        return error is null ? Cache.Add(script, tokenId, isLoaded: false) : throw new ScriptException(error);
     }
 
     /// <summary>Stops the scripts of all reachable members. Returns an error reply if none was stopped.</summary>
@@ -111,8 +114,14 @@ internal sealed class ScriptExchange : IDisposable
         {
             if (cancellationToken.IsCancellationRequested) return;
             if (_server.Time.GetElapsedTime(startedAt) >= HandOverTimeout) return;
-            await Task.WhenAll(batch.Select(each => AddAsync(each.Script, each.TokenId)));
+            await Task.WhenAll(batch.Select(each => ShareAsync(each.Script, each.TokenId)));
         }
+    }
+
+    private Task ShareAsync(Script script, ulong tokenId)
+    {
+        Kind kind = script.IsLoaded ? Kind.Add : Kind.AddEvaluated;
+        return BroadcastAsync([(byte)kind, .. ScriptCall.EncodeTokenId(tokenId), .. script.Source]);
     }
 
     private async Task BroadcastAsync(byte[] message)
@@ -131,8 +140,9 @@ internal sealed class ScriptExchange : IDisposable
     {
         switch (message.Span)
         {
-            case [(byte)Kind.Add, .. var added] when added.Length >= IdLength:
-                Cache.Add(added[IdLength..], BinaryPrimitives.ReadUInt64LittleEndian(added));
+            case [(byte)Kind.Add or (byte)Kind.AddEvaluated, .. var added] when added.Length >= IdLength:
+                bool isLoaded = message.Span[0] is (byte)Kind.Add;
+                Cache.Add(added[IdLength..], BinaryPrimitives.ReadUInt64LittleEndian(added), isLoaded);
                 break;
             case [(byte)Kind.Request, .. var request] when request.Length > IdLength + ShaLength:
                 if (Cache.Find(request.Slice(IdLength, ShaLength)) is not { } script) break;

@@ -63,7 +63,7 @@ internal sealed class ScriptProcedure(ScriptEngine engine, ScriptCache cache)
         if (!Enum.IsDefined((RespProtocol)header[0]) || view is not ProcedureContext store) throw Malformed();
 
         ulong tokenId = BinaryPrimitives.ReadUInt64LittleEndian(header[4..]);
-        Script script = cache.Find(sha) ?? cache.Add(rest[length..], tokenId);
+        Script script = cache.GetOrAdd(sha, rest[length..], tokenId);
         CacheKey[] keys = ScriptCall.GetKeys(arguments);
         var call = new ScriptCall(script, keys, (RespPermissions)header[1], header[2] != 0, (RespProtocol)header[0])
         {

@@ -36,6 +36,14 @@ internal sealed partial class Script(byte[] source)
 
     public byte[] Source => source;
 
+    /// <summary>
+    /// Whether a client has loaded the script or asked for it by its SHA-1, and thus relies on the cache to keep it.
+    /// </summary>
+    public bool IsLoaded { get; set; }
+
+    /// <summary>The logical time of the <see cref="ScriptCache"/> at which the script was last used.</summary>
+    public long LastUsedAt { get; set; }
+
     /// <summary>Whether the first line is <c>#!lua</c> with the flag <c>no-writes</c>.</summary>
     public bool IsReadOnly { get; } =
         source.AsSpan(0, GetHeaderLength(source)).IndexOf("no-writes"u8) >= 0;
