@@ -1,5 +1,6 @@
 using Microsoft.Extensions.DependencyInjection;
 using Pinyon.AspNetCore.Serialization;
+using Pinyon.AspNetCore.Tests.Testing;
 using Pinyon.Testing;
 
 namespace Pinyon.AspNetCore.Tests;
@@ -61,6 +62,18 @@ public sealed class TypedGroupTests
 
         (await trees.GetIfPresentAsync("pine")).ShouldBeNull();
     });
+
+    [Theory]
+    [InlineData(TypeIdentifier.Unreadable)]
+    [InlineData(TypeIdentifier.MinId + 1)]
+    public void An_entry_of_another_type_is_loaded_again_while_updates_are_refused(uint flags) =>
+        Run(async (cluster, _) =>
+        {
+            VirtualNode node = await StoresUnderFaultsTests.FreezeOwnerAsync(cluster, "oak", "trees");
+            await node.GetGroup("trees").SetAsync("oak", new CacheValue("{}"u8.ToArray(), flags));
+
+            (await node.Get<ITypedGroup<Tree>>().GetAsync("oak")).ShouldBe(new Tree("oak"));
+        });
 
     private static void Run(Func<VirtualCluster, ITypedGroup<Tree>, Task> test) => VirtualCluster.Run(
         nodes: 3,

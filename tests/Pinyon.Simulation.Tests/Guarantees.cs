@@ -15,6 +15,9 @@ internal static class Guarantees
     /// </summary>
     public static readonly TimeSpan ConvergenceTime = TimeSpan.FromSeconds(5);
 
+    /// <summary>The time in which a ping, which can follow one that was lost, reveals a member's return.</summary>
+    public static readonly TimeSpan ReturnNoticeTime = TimeSpan.FromSeconds(2);
+
     /// <summary>The longest outage of one node that loses no update.</summary>
     public static readonly TimeSpan ShortOutage = TimeSpan.FromSeconds(8);
 

@@ -1,14 +1,14 @@
 namespace Pinyon.Simulation.Tests;
 
-/// <summary>Checks that a fallback node accepts increments, and that a waking owner syncs before it serves.</summary>
+/// <summary>Checks that a waking owner receives the writes of its fallback node before it serves.</summary>
 internal static class WakingOwner
 {
     /// <summary>A time in which a request fails over.</summary>
     private static readonly TimeSpan FailoverTime = TimeSpan.FromSeconds(3);
 
     /// <summary>
-    /// Sets a counter to 5 and freezes its owner. Resets the counter through another node, and increments it there and
-    /// then at the woken owner.
+    /// Sets a counter to 5 and freezes its owner. Resets the counter through another node, and increments it at the
+    /// woken owner.
     /// </summary>
     /// <exception cref="RuleException">An increment was refused, or was applied to the old value.</exception>
     public static async Task RunAsync(World world)
@@ -30,23 +30,21 @@ internal static class WakingOwner
             return;
         }
 
-        int increments = world.Random.Next(2);
-        if (increments > 0) await IncrementAsync(other, key, expected: 1, "A fallback node");
         await freeze;
-        await IncrementAsync(owner, key, expected: increments + 1, "A waking owner");
+        await IncrementAsync(owner, key);
     }
 
-    private static async Task IncrementAsync(SimulatedNode node, string key, long expected, string subject)
+    private static async Task IncrementAsync(SimulatedNode node, string key)
     {
         try
         {
             long value = await node.Group.IncrementAsync(key);
-            if (value == expected) return;
-            throw new RuleException($"{subject} has incremented an old value.", $"'{key}' is {value}, not {expected}.");
+            if (value == 1) return;
+            throw new RuleException("A waking owner has incremented an old value.", $"'{key}' is {value}, not 1.");
         }
         catch (CacheException error)
         {
-            throw new RuleException($"{subject} has refused an increment.", $"'{key}': {error.Message}");
+            throw new RuleException("A waking owner has refused an increment.", $"'{key}': {error.Message}");
         }
     }
 }

@@ -1,6 +1,7 @@
 using Pinyon.Messages;
 using Pinyon.Procedures;
 using Pinyon.Resp.Codec;
+using Pinyon.Resp.Connections;
 using Pinyon.Resp.Execution;
 using Pinyon.Resp.Keyspaces;
 

@@ -5,8 +5,8 @@ using Pinyon.TestKit;
 namespace Pinyon.Cluster.Tests.Soak;
 
 /// <summary>
-/// The clients that saturate an origin, remove tags, create sessions and scan, through any node and without retries.
-/// Their results count whenever no killed node is in the member list.
+/// The clients that saturate an origin, remove tags, create sessions, count and scan, through any node and without
+/// retries. Their results count whenever no killed node is in the member list.
 /// </summary>
 internal sealed class FeatureLoad(LoadBalancer balancer, SoakChecker checker, SoakReport report, SoakLog log)
 {
@@ -33,6 +33,7 @@ internal sealed class FeatureLoad(LoadBalancer balancer, SoakChecker checker, So
         RequestPacer.RunAsync(LoadsPerSecond, goesOn, LoadAsync),
         RequestPacer.RunAsync(10, goesOn, number => JudgeAsync(SoakAim.Removals, RemoveTagAsync(number))),
         RequestPacer.RunAsync(5, goesOn, number => JudgeAsync(SoakAim.Sessions, UseSessionAsync(number))),
+        RequestPacer.RunAsync(20, goesOn, number => JudgeAsync(SoakAim.Updates, CountAsync(number))),
         RequestPacer.RunAsync(1, goesOn, _ => JudgeAsync(SoakAim.Scans, ScanAsync())));
 
     /// <summary>Waits until the given number of further loads from the saturated origin have succeeded.</summary>
@@ -65,6 +66,9 @@ internal sealed class FeatureLoad(LoadBalancer balancer, SoakChecker checker, So
         await Task.Delay(SessionPause, TimeProvider.System);
         await ExpectAsync(path, isPresent: true);
     }
+
+    private Task<string?> CountAsync(int number) =>
+        SendAsync(HttpMethod.Post, $"{Release.DefaultGroup}/increment/visits-{number % 100}");
 
     private async Task ScanAsync()
     {

@@ -11,6 +11,8 @@ internal sealed record SoakAim(string Name, double MinRatio)
 
     public static SoakAim Scans { get; } = new("complete scans", 1);
 
+    public static SoakAim Updates { get; } = new("applied updates", 1);
+
     /// <summary>HybridCache hides a failed read by running the factory. Removals make 12% of reads miss.</summary>
     public static SoakAim HybridHits { get; } = new("HybridCache hits", 0.75);
 }

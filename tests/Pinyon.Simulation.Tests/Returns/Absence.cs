@@ -4,7 +4,8 @@ namespace Pinyon.Simulation.Tests.Returns;
 
 /// <summary>
 /// Freezes or cuts off one node while clients use the others, and lets it return. Unlike the other faults, this one
-/// excuses no stale read and no lost write, and no request may fail from the return on.
+/// excuses no stale read and no lost write. From the return on, no request may fail, except that updates are refused
+/// until the members have noticed the return.
 /// </summary>
 internal sealed class Absence(World world, AbsenceKind kind)
 {
@@ -22,6 +23,7 @@ internal sealed class Absence(World world, AbsenceKind kind)
     private readonly List<Task> _bufferedReads = [];
     private SimulatedNode? _absent;
     private bool _mayFail;
+    private TimeSpan _refusalsEnd;
     private bool _isOver;
 
     public async Task RunAsync()
@@ -77,6 +79,7 @@ internal sealed class Absence(World world, AbsenceKind kind)
         world.Random.Shuffle(others);
         world.Events.AddFault($"{node.Member.Name} is absent: {kind}");
         _mayFail = true;
+        _refusalsEnd = TimeSpan.MaxValue;
         if (kind is AbsenceKind.Freeze) world.Freeze(node);
         else await CutOffAsync(node, others);
 
@@ -88,6 +91,7 @@ internal sealed class Absence(World world, AbsenceKind kind)
         _mayFail = false;
         if (kind is AbsenceKind.Freeze) _bufferedReads.Add(ThawAsync(node));
         else await ReconnectAsync(node, others);
+        _refusalsEnd = world.Now + Guarantees.ReturnNoticeTime + world.MaxPingTime;
     }
 
     private async Task CutOffAsync(SimulatedNode node, SimulatedNode[] others)
@@ -156,7 +160,7 @@ internal sealed class Absence(World world, AbsenceKind kind)
             {
                 0 => key.SetAsync(AnyCaller(), MayFail()),
                 1 => key.RemoveAsync(AnyCaller(), MayFail()),
-                < 5 => key.IncrementAsync(AnyCaller(), MayFail()),
+                < 5 => key.IncrementAsync(AnyCaller(), MayFail(), mayBeRefused: world.Now < _refusalsEnd),
                 _ => key.GetAsync(AnyCaller(), MayFail()),
             });
             await world.PauseAsync(2 * world.Scenario.MaxPause);

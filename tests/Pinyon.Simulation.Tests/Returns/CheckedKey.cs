@@ -34,15 +34,23 @@ internal sealed class CheckedKey(string name, World world)
         _acknowledged = _values.Count - 1;
     });
 
-    public Task IncrementAsync(SimulatedNode node, Func<bool> mayFail) => RunAsync(node, mayFail, async group =>
-    {
-        long[] results = [.. GetAllowedValues(_acknowledged).Select(value => value + 1)];
-        _values.AddRange(results);
-        long result = await group.IncrementAsync(Key, 1);
-        Check(node, result, results);
-        _values.Add(result);
-        _acknowledged = _values.Count - 1;
-    });
+    public Task IncrementAsync(SimulatedNode node, Func<bool> mayFail, bool mayBeRefused) =>
+        RunAsync(node, mayFail, async group =>
+        {
+            long[] results = [.. GetAllowedValues(_acknowledged).Select(value => value + 1)];
+            _values.AddRange(results);
+            try
+            {
+                long result = await group.IncrementAsync(Key, 1);
+                Check(node, result, results);
+                _values.Add(result);
+                _acknowledged = _values.Count - 1;
+            }
+            catch (CacheException exception) when (exception.Failure is CacheFailure.UpdateRefused && mayBeRefused)
+            {
+                _values.RemoveRange(_values.Count - results.Length, results.Length);
+            }
+        });
 
     public Task GetAsync(SimulatedNode node, Func<bool> mayFail) => RunAsync(node, mayFail, async group =>
     {

@@ -47,6 +47,7 @@ public sealed class ProcedureRoutingTests
 
         (await group.RunAsync("get {t}a; get {t}b; get {t}c", ProcedureKind.ReadOnly)).ShouldBe("3 nil 1");
         (await group.RunAsync("set {t}b 2; remove {t}c", ProcedureKind.PlainWrite)).ShouldBe("Stored True");
+        await cluster.AdvanceAsync(TimeSpan.FromSeconds(11)); // Until then, updates are refused.
         (await group.RunAsync("add {t}a 1; add {t}b 1")).ShouldBe("4 3");
         await cluster.HealAsync();
         await cluster.AdvanceAsync(TimeSpan.FromSeconds(5));

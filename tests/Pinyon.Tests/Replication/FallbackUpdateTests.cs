@@ -135,7 +135,7 @@ public sealed class FallbackUpdateTests
 
         (await GetIncrementFailureAsync(cluster)).ShouldBe(CacheFailure.OutcomeUnknown);
         await ping;
-        await cluster.PassAsync(10);
+        await cluster.PassAsync(11_000); // Until then, updates are refused.
         (await cluster.On('d').IncrementAsync(Key, 10)).ShouldBe(51);
 
         await ReconnectOwnerAsync(cluster);

@@ -35,7 +35,7 @@ internal sealed class PeerState(string name)
     public bool IsLost => LostRunId is not null;
 
     /// <summary>
-    /// The slots that the member claimed when it was lost, and may still update (see <see cref="UpdateArbiter"/>).
+    /// The slots that the member had when it was lost, and may still update (see <see cref="UpdateArbiter"/>).
     /// </summary>
     public SlotSet Reserved { get; set; } = SlotSet.Empty;
 

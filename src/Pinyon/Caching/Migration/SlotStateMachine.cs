@@ -823,8 +823,9 @@ internal sealed class SlotStateMachine
 
     private void Reserve(PeerState peer)
     {
+        // The status that reports the member's newest slots may have been deferred.
+        peer.Reserved |= (peer.Owned | _ownerSelector!.GetPreferred(peer.Name)) - Claimed;
         peer.IsMissing = true;
-        peer.Reserved |= peer.Owned - Claimed;
         if (peer.Transfer is not { } transfer) return;
 
         // The member can still accept the transfer, until it has answered a later status.

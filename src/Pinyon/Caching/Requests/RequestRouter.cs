@@ -583,7 +583,10 @@ internal sealed class RequestRouter(
         RoutedRequest call, List<int> indexes, int redirects, CancellationToken token)
     {
         if (call.CreateRedirectBatches(indexes, views.Current) is not { } moved) return;
-        if (call.Deadline.Remaining == TimeSpan.Zero || redirects >= call.MaxRedirects) return;
+
+        // A redirected write has not been applied. A last attempt that ran out of time would make that uncertain.
+        TimeSpan minRemaining = call.Operation.IsWrite() ? call.Deadline.Elapsed / 10 : TimeSpan.Zero;
+        if (call.Deadline.Remaining <= minRemaining || redirects >= call.MaxRedirects) return;
         if (redirects >= 2)
         {
             TimeSpan delay = MinRedirectDelay * (1 << Math.Min(redirects - 2, 16));

@@ -300,6 +300,11 @@ internal sealed class GossipNode
         // from the cluster's member table, so the other members already know them.
         if (IsAnnounced) _rumors.Add(rumor);
         if (!wasLive && rumor.Member.IsLive) _prober.AddToRound(rumor.Name);
+        if (!wasLive || rumor.State is not MemberState.Dead) return;
+
+        // Restart the backoff. After a short partition, updates wait until both sides list each other again.
+        _reconnectInterval = GossipParameters.MinReconnectInterval;
+        _nextReconnectAt = Math.Min(_nextReconnectAt, _time + _reconnectInterval);
     }
 
     /// <summary>Sends the pending rumors to a few random members, and schedules the next gossip round.</summary>
