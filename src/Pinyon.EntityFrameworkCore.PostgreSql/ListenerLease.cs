@@ -35,7 +35,17 @@ internal sealed class ListenerLease(CacheGroup group, string key)
     public async Task<bool> TryWriteAsync(ListenerStatus status, WriteCondition condition, CancellationToken token)
     {
         byte[] json = JsonSerializer.SerializeToUtf8Bytes(status, LeaseJsonContext.Default.ListenerStatus);
-        return (await group.TrySetAsync(key, new CacheValue(json, timeToLive: Duration), condition, token)).IsStored;
+        var value = new CacheValue(json, timeToLive: Duration);
+        try
+        {
+            return (await group.TrySetAsync(key, value, condition, token)).IsStored;
+        }
+        catch (CacheException exception) when (exception.Failure is CacheFailure.UpdateRefused)
+        {
+            // Two listeners are better than none. The next renewal reveals which of them has the lease.
+            await group.SetAsync(key, value, token);
+            return true;
+        }
     }
 
     /// <summary>

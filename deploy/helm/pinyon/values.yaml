@@ -4,6 +4,7 @@ imagePullSecrets: []
 
 # A starting pod is ready only after it has reached a majority of the nodes. Scaling that changes the majority restarts
 # the pods one at a time. To avoid that, set settings.min-members to a fixed number.
+# A pod that is cut off from the majority refuses updates, such as INCR. With two nodes, a dead host has that effect.
 nodes: 3
 
 # Whether the nodes serve Redis clients, on port 6379 of the Service.

@@ -131,7 +131,8 @@ internal sealed record NodeProblem
 {
     [Description("One of foreign_node, membership, ring_mismatch, unreachable_members, lost_members, crash_loop, "
         + "missing_replicas, groups, origin, unstored_copies, dropped_entries, full_group, slow_member, "
-        + "connection_limit, pending_removals, stuck_thread and open_access. Later versions can add codes.")]
+        + "connection_limit, pending_removals, refused_updates, stuck_thread and open_access. Later versions can "
+        + "add codes.")]
     public required string Code { get; init; }
 
     [Description("A description of the problem.")]

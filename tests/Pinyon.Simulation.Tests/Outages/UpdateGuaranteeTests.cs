@@ -5,7 +5,7 @@ namespace Pinyon.Simulation.Tests.Outages;
 /// <summary>Checks the guarantee for updates with many seeds.</summary>
 [Trait("Seeds", "many")]
 [Trait("Tier", "integration")]
-public sealed class OutageTests
+public sealed class UpdateGuaranteeTests
 {
     [Fact]
     public void An_outage_of_one_node_loses_no_acknowledged_update()

@@ -14,7 +14,7 @@ namespace Pinyon.Cluster.Tests;
 /// </summary>
 /// <remarks>The tests run alone, because a starved node would count as a second failure.</remarks>
 [Collection(typeof(RunsAlone))]
-public sealed class OutageTests(ITestOutputHelper output) : IAsyncDisposable
+public sealed class UpdatesDuringOutageTests(ITestOutputHelper output) : IAsyncDisposable
 {
     private const int KeyCount = 90;
     private const int InitialCount = 1_000;

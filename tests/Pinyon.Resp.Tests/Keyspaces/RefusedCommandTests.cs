@@ -6,7 +6,7 @@ namespace Pinyon.Resp.Tests.Keyspaces;
 /// <summary>
 /// Tests which commands run while the owner of the key A is frozen. In a sharded database, B has another owner.
 /// </summary>
-public sealed class OutageTests
+public sealed class RefusedCommandTests
 {
     private const string Refusal = "TRYAGAIN The update was not applied";
 
