@@ -62,7 +62,8 @@ public sealed class RefusedCommandTests
         {
             foreach (int node in new[] { 0, 1 })
             {
-                (await send(node, commands)).ShouldAllBe(reply => !reply.StartsWith('-') && !reply.Contains("TRYAGAIN"));
+                string[] replies = await send(node, commands);
+                replies.ShouldAllBe(reply => !reply.StartsWith('-') && !reply.Contains("TRYAGAIN"));
             }
         });
 
