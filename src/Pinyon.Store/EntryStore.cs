@@ -125,6 +125,13 @@ internal sealed class EntryStore : IDisposable
         set => _shared.RetainsExpired = value;
     }
 
+    /// <inheritdoc cref="SharedShardState.MayGrow"/>
+    public Func<ReadOnlySpan<byte>, bool> MayGrow
+    {
+        get => _shared.MayGrow;
+        set => _shared.MayGrow = value;
+    }
+
     /// <summary>The used fraction of the limit on unevictable entries in the store's share of the budget.</summary>
     public double UnevictableUsage => _share?.UnevictableQuota.Usage ?? 0;
 
@@ -289,15 +296,15 @@ internal sealed class EntryStore : IDisposable
     /// <summary>Returns whether an entry with the given expiration is within the store's eviction scope.</summary>
     public bool IsEvictable(long expiresAt, long timeToIdle) => _shared.EvictionScope.Includes(expiresAt, timeToIdle);
 
-    /// <summary>Reserves memory for entries that may not be evicted, until <see cref="ReleaseUnevictable"/>.</summary>
-    public bool TryReserveUnevictable(long bytes)
+    /// <summary>Reserves memory for a key's unevictable entry, until <see cref="ReleaseUnevictable"/>.</summary>
+    public bool TryReserveUnevictable(scoped EntryKey key, long bytes)
     {
-        for (int attempt = 1; _share?.UnevictableQuota.TryAcquire(bytes, mayOverdraw: false) is false; attempt++)
+        for (int attempt = 1; ; attempt++)
         {
+            UnevictableQuota? quota = _share?.UnevictableQuota;
+            if (MayGrow(key.Bytes) && quota?.TryAcquire(bytes, mayOverdraw: false) is not false) return true;
             if (!TryFreeMemory(attempt)) return false;
         }
-
-        return true;
     }
 
     public void ReleaseUnevictable(long bytes) => _share?.UnevictableQuota.Release(bytes);

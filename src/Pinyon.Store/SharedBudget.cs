@@ -76,6 +76,16 @@ internal sealed class SharedBudget
     /// </summary>
     public Action<long>? WriteEvicted { get; set; }
 
+    /// <inheritdoc cref="UnevictableQuota.IsFull"/>
+    public bool IsFull => UnevictableQuota.IsFull;
+
+    /// <inheritdoc cref="UnevictableQuota.Filled"/>
+    public Action? Filled
+    {
+        get => UnevictableQuota.Filled;
+        set => UnevictableQuota.Filled = value;
+    }
+
     /// <summary>
     /// The limit on the unevictable entries of all shares together. The shares' own limits add up to it, but a share
     /// exceeds its own limit when a new share lowers its guarantee, or when it receives copies from other stores.

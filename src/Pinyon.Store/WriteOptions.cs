@@ -58,7 +58,7 @@ internal readonly record struct WriteOptions(
 
     /// <summary>
     /// Whether the entry may not be evicted, and another store has already accepted it. Refusing such an entry could
-    /// lose it, so only the limit of the whole <see cref="SharedBudget"/> applies, not that of the store's share.
+    /// lose it, so it has a higher limit in the whole <see cref="SharedBudget"/>, and none in the store's share.
     /// </summary>
     public bool IsUnevictableCopy { get; init; }
 

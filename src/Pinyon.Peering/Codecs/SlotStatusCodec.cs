@@ -45,6 +45,7 @@ internal sealed class SlotStatusCodec : DetailCodec<SlotStatusMessage>
         WriteNames(status.Unreachable, ref message);
         message.Write((byte)status.Capacity.ReplicaCount);
         message.Write((ushort)status.Capacity.MaxSlots);
+        message.Write(status.Capacity.IsFull);
         message.Write(status.Round);
         message.Write((ushort)status.SideSize);
         WriteSlots(status.Superseded, ref message);
@@ -128,7 +129,7 @@ internal sealed class SlotStatusCodec : DetailCodec<SlotStatusMessage>
             Yielded = ReadSlots(ref message),
             Partial = ReadSlots(ref message),
             Unreachable = ReadNames(ref message),
-            Capacity = new SlotCapacity(message.ReadByte(), message.ReadUInt16()),
+            Capacity = new SlotCapacity(message.ReadByte(), message.ReadUInt16()) { IsFull = message.ReadBoolean() },
             Round = message.ReadInt64(),
             SideSize = message.ReadUInt16(),
             Superseded = ReadSlots(ref message),

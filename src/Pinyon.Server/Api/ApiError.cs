@@ -96,7 +96,7 @@ internal sealed record ApiError(string Code, int Status, bool IsRetryable, strin
         "outcome_unknown", 504, "The write may or may not have been applied. Read the key before you retry.");
 
     public static readonly ApiError OutOfMemory =
-        Permanent("out_of_memory", 507, "The group is full on the key's owner, and may not evict entries.");
+        Permanent("out_of_memory", 507, "The group is full on the key's owner or replica, and may not evict entries.");
 
     public static IReadOnlyList<ApiError> All => Table;
 

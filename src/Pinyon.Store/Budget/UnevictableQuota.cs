@@ -1,16 +1,20 @@
 namespace Pinyon.Store.Budget;
 
-/// <summary>A thread-safe limit on the memory of entries that may not be evicted: three quarters of a budget.</summary>
+/// <summary>A thread-safe limit on the memory of entries that may not be evicted.</summary>
 /// <remarks>
-/// The remaining quarter covers the near cache, tombstones, partly filled pages, and the second copy of a value that is
-/// being replaced. It also leaves pages for shares that are added when the quota is already used up.
+/// The rest of the budget covers the near cache, tombstones, partly filled pages, and the second copy of a value that
+/// is being replaced. It also leaves pages for shares that are added when the quota is already used up.
 /// </remarks>
 /// <param name="parent">The quota of the whole shared budget, which is charged too, or null.</param>
 internal sealed class UnevictableQuota(UnevictableQuota? parent = null)
 {
     // Adding an expiration makes an entry 16 bytes larger. It must still be possible in a full store, because it is how
-    // clients free memory, so such a change may exceed the limit by 1/16.
-    private const int OverdraftDivisor = 16;
+    // clients free memory, so such a change may exceed the limit by 1/12.
+    private const int OverdraftDivisor = 12;
+
+    // Refusing a copy of another store's entry can lose an acknowledged write. Copies keep arriving until their owners
+    // have learned that this store is full, so they may exceed the limit by 1/6, up to seven eighths of the budget.
+    private const int CopyOverdraftDivisor = 6;
 
     private long _acquiredBytes;
 
@@ -21,7 +25,14 @@ internal sealed class UnevictableQuota(UnevictableQuota? parent = null)
         set => Volatile.Write(ref field, value);
     }
 
+    /// <summary>The limit for clients' writes: three quarters of the budget.</summary>
     public long MaxBytes => BudgetBytes / 4 * 3;
+
+    /// <summary>Whether copies or overdrafts have exceeded <see cref="MaxBytes"/>.</summary>
+    public bool IsFull => Volatile.Read(ref _acquiredBytes) > MaxBytes;
+
+    /// <summary>Called when <see cref="IsFull"/> becomes true. The caller may hold a shard's lock.</summary>
+    public Action? Filled { get; set; }
 
     /// <summary>The fraction of <see cref="MaxBytes"/> that is in use.</summary>
     public double Usage => (double)Volatile.Read(ref _acquiredBytes) / Math.Max(MaxBytes, 1);
@@ -32,14 +43,7 @@ internal sealed class UnevictableQuota(UnevictableQuota? parent = null)
     public bool TryAcquire(long bytes, bool mayOverdraw)
     {
         long limit = mayOverdraw ? MaxBytes + MaxBytes / OverdraftDivisor : MaxBytes;
-        long acquired;
-        do
-        {
-            acquired = Volatile.Read(ref _acquiredBytes);
-            if (acquired + bytes > limit) return false;
-        }
-        while (Interlocked.CompareExchange(ref _acquiredBytes, acquired + bytes, acquired) != acquired);
-
+        if (!TryAdd(bytes, limit)) return false;
         if (parent is null || parent.TryAcquire(bytes, mayOverdraw)) return true;
         Interlocked.Add(ref _acquiredBytes, -bytes);
         return false;
@@ -48,7 +52,7 @@ internal sealed class UnevictableQuota(UnevictableQuota? parent = null)
     /// <summary>Charges a copy of another store's entry, to which only the parent's limit applies.</summary>
     public bool TryAcquireForCopy(long bytes)
     {
-        if (parent is null) return TryAcquire(bytes, mayOverdraw: false);
+        if (parent is null) return TryAdd(bytes, MaxBytes + MaxBytes / CopyOverdraftDivisor);
         if (!parent.TryAcquireForCopy(bytes)) return false;
         Interlocked.Add(ref _acquiredBytes, bytes);
         return true;
@@ -58,5 +62,19 @@ internal sealed class UnevictableQuota(UnevictableQuota? parent = null)
     {
         Interlocked.Add(ref _acquiredBytes, -bytes);
         parent?.Release(bytes);
+    }
+
+    private bool TryAdd(long bytes, long limit)
+    {
+        long acquired;
+        do
+        {
+            acquired = Volatile.Read(ref _acquiredBytes);
+            if (acquired + bytes > limit) return false;
+        }
+        while (Interlocked.CompareExchange(ref _acquiredBytes, acquired + bytes, acquired) != acquired);
+
+        if (acquired <= MaxBytes && acquired + bytes > MaxBytes) Filled?.Invoke();
+        return true;
     }
 }

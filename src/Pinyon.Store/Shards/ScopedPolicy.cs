@@ -70,11 +70,13 @@ internal sealed unsafe class ScopedPolicy(
     }
 
     /// <summary>Acquires the quota that a write needs. If it succeeds, call <see cref="EndWrite"/> later.</summary>
+    /// <param name="key">The key that is written.</param>
     /// <param name="existing">The key's current entry or tombstone, or 0 if it has neither.</param>
     /// <param name="bytes">The size of the entry after the write.</param>
     /// <param name="options">The expiration of the entry after the write.</param>
     /// <param name="changesOnlyExpiration">Whether the write keeps the existing entry's value.</param>
-    public bool TryBeginWrite(uint existing, long bytes, scoped in WriteOptions options, bool changesOnlyExpiration)
+    public bool TryBeginWrite(
+        scoped EntryKey key, uint existing, long bytes, scoped in WriteOptions options, bool changesOnlyExpiration)
     {
         long oldBytes = existing != 0 && IsUnevictable(existing) ? _entries.Next(existing) : 0;
         long newBytes = _scope.Includes(options.ExpiresAt, options.TimeToIdle) ? 0 : bytes;
@@ -84,7 +86,7 @@ internal sealed unsafe class ScopedPolicy(
         {
             bool fits = options.IsUnevictableCopy
                 ? _quota.TryAcquireForCopy(growth)
-                : _quota.TryAcquire(growth, mayOverdraw);
+                : (mayOverdraw || shared.MayGrow(key.Bytes)) && _quota.TryAcquire(growth, mayOverdraw);
             if (!fits) return false;
         }
 

@@ -79,7 +79,7 @@ internal sealed class ShardWriter(
         bool changesOnlyExpiration = false)
     {
         var shape = EntryShape.Create(key.Bytes.Length, prefix.Length + value.Length, in options, _memory.Classes);
-        if (!TryBeginWrite(existing, in shape, in options, changesOnlyExpiration)) return StoreOutcome.OutOfMemory;
+        if (!TryBeginWrite(key, existing, in shape, in options, changesOnlyExpiration)) return StoreOutcome.OutOfMemory;
         return EndWrite(StoreWithinQuota(existing, in shape, key, prefix, value, in options, expirationTime, now));
     }
 
@@ -183,7 +183,7 @@ internal sealed class ShardWriter(
         long now)
     {
         EntryShape shape = _memory.ReadShape(uncommitted).Resize(length);
-        if (!TryBeginWrite(existing, in shape, in options, changesOnlyExpiration: false))
+        if (!TryBeginWrite(key, existing, in shape, in options, changesOnlyExpiration: false))
         {
             return StoreOutcome.OutOfMemory;
         }
@@ -281,7 +281,10 @@ internal sealed class ShardWriter(
         bool fits = allowsSpareSections ? (newShape.State & ~shape.State) == 0 : newShape.State == shape.State;
         if (!fits) return null;
         if (ranges.EncodedLength + addedBytes > 0) _blocks.Ranges.PrepareWrite(entry, in shape);
-        if (!TryBeginWrite(entry, in shape, in options, changesOnlyExpiration: true)) return StoreOutcome.OutOfMemory;
+        if (!TryBeginWrite(key, entry, in shape, in options, changesOnlyExpiration: true))
+        {
+            return StoreOutcome.OutOfMemory;
+        }
 
         _registry.UnscheduleExpiration(entry);
         try
@@ -308,11 +311,16 @@ internal sealed class ShardWriter(
 
     // Acquires the memory quota that a write needs if it leaves an unevictable entry with the given shape.
     private bool TryBeginWrite(
-        uint existing, in EntryShape shape, scoped in WriteOptions options, bool changesOnlyExpiration)
+        scoped EntryKey key,
+        uint existing,
+        in EntryShape shape,
+        scoped in WriteOptions options,
+        bool changesOnlyExpiration)
     {
         if (_registry.Scoped is not { } scoped) return true;
         BlockPlan plan = shape.PlanBlocks(_memory.Classes);
-        return scoped.TryBeginWrite(existing, _registry.GetWeight(in plan).Bytes, in options, changesOnlyExpiration);
+        long bytes = _registry.GetWeight(in plan).Bytes;
+        return scoped.TryBeginWrite(key, existing, bytes, in options, changesOnlyExpiration);
     }
 
     // Returns the quota that a write did not use. If the write found no space, attributes that to unevictable entries.

@@ -25,6 +25,12 @@ internal sealed class SharedShardState(StoreOptions options, BudgetShare? share 
     /// </summary>
     public Func<ulong, long, bool> RetainsExpired { get; set; } = static (_, _) => false;
 
+    /// <summary>
+    /// Receives a key, and returns whether a client's write may add unevictable memory to it. Otherwise the write fails
+    /// as out of memory. The caller may hold a shard's lock.
+    /// </summary>
+    public Func<ReadOnlySpan<byte>, bool> MayGrow { get; set; } = static _ => true;
+
     public MidpointSettings Midpoint { get; } = new()
     {
         OldPercent = options.MidpointOldPercent,

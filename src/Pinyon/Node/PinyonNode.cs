@@ -154,7 +154,11 @@ public sealed class PinyonNode : IAsyncDisposable, IDisposable
 
             // 3. Slot migration, and the services that span groups.
             _slots = _components.Add(new SlotCoordinator(
-                Views, LocalGroups.SlotScanners, LocalGroups.InvalidateCopiesAsync, Replication, options, Context));
+                Views, LocalGroups.SlotScanners, LocalGroups.InvalidateCopiesAsync, Replication, options, Context)
+            {
+                IsFull = () => _memory.IsFull,
+            });
+            _memory.Filled = () => Context.Tasks.Defer(_slots.AnnounceFullness);
             Views.Initialize(_slots, isClient ? new SlotStates(SlotSet.Empty, SlotSet.Empty) : Views.Current.States);
             if (!isClient && !options.WaitForJoin) _slots.StartAsFounder();
             LocalGroups.SetStoredSlots(Views.Current.States.Stored);

@@ -267,7 +267,10 @@ internal static class Messages
             SideSize = random.Next(1000),
             Superseded = AnySlots(random),
             Covered = AnySlots(random),
-            Capacity = new SlotCapacity(random.Next(GroupOptions.MaxReplicaCount + 1), random.Next(KeySlot.Count)),
+            Capacity = new SlotCapacity(random.Next(GroupOptions.MaxReplicaCount + 1), random.Next(KeySlot.Count))
+            {
+                IsFull = IsYes(random),
+            },
             Round = AnyTime(random),
             Replicated = ReplicaSlots.Create(random.Next(GroupOptions.MaxReplicaCount + 1), _ => AnySlots(random)),
             Synced = AnySlots(random),

@@ -23,7 +23,9 @@ public sealed class FullReplicaTests
             var value = new CacheValue(new byte[10_000]);
             CacheKey[] keys = [.. GroupCluster.CreateKeys(10 * Count).Where(key => cluster.GetOwner(key) == owner)];
 
-            foreach (CacheKey key in keys[..Count]) await owner.GetGroup().SetAsync(key, value);
+            // The owner applies all writes before the replica can announce that it is full.
+            cluster.Delay(replica, TimeSpan.FromMilliseconds(10));
+            await Task.WhenAll(keys[..Count].Select(key => owner.GetGroup().SetAsync(key, value).AsTask()));
 
             GroupStatistics stored = replica.GetGroup().Statistics;
             stored.Entries.ShouldBeInRange(1, Count - 1);

@@ -22,7 +22,7 @@ internal struct StoreReservation(EntryStore store)
         long growth = GetUnevictableBytes(write.Key, entry) - GetUnevictableBytes(write.Key, write.Stored);
         long missingBytes = growth - write.ReservedStoreBytes;
         if (missingBytes <= 0) return WriteStatus.Stored;
-        if (!store.TryReserveUnevictable(missingBytes)) return WriteStatus.OutOfMemory;
+        if (!store.TryReserveUnevictable(write.Key.StoreKey, missingBytes)) return WriteStatus.OutOfMemory;
         write.ReservedStoreBytes += missingBytes;
         _bytes += missingBytes;
         return WriteStatus.Stored;

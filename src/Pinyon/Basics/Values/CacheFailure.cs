@@ -76,8 +76,8 @@ public enum CacheFailure
     WrongType,
 
     /// <summary>
-    /// The group is full on the key's owner, and its eviction settings forbid evicting entries to make space. The write
-    /// was not applied.
+    /// The group is full on the key's owner or replica, and its eviction settings forbid evicting entries to make
+    /// space. The write was not applied.
     /// </summary>
     OutOfMemory,
 

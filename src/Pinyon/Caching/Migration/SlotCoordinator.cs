@@ -90,6 +90,9 @@ internal sealed class SlotCoordinator(
     /// <summary>The restarts of members without a graceful leave.</summary>
     public CrashHistory Crashes { get; } = new();
 
+    /// <summary>Returns the current value of <see cref="SlotCapacity.IsFull"/> for this node.</summary>
+    public required Func<bool> IsFull { private get; init; }
+
     internal MigrationPacer Pacer { get; } = new(views, node);
 
     /// <summary>Whether requests wait for the round that follows a pause of this process.</summary>
@@ -203,6 +206,7 @@ internal sealed class SlotCoordinator(
             lock (_lock) Reservations.Tick(machine, _sessions, now);
         }
 
+        AnnounceFullness();
         _statuses.SendWaiting(_sessions, Pacer);
         if (_areRequestsWaiting || Pacer.MayPublishOnTick)
         {
@@ -227,6 +231,12 @@ internal sealed class SlotCoordinator(
 
         if (replication.Outages.Count == 0) return;
         foreach (string name in _sessions.Keys) replication.Outages.CatchUpIf(name, () => HasAllRemovals(name));
+    }
+
+    /// <summary>Tells the members if this node has become full, or has space again.</summary>
+    public void AnnounceFullness()
+    {
+        if (_machine is { } machine && machine.Capacity.IsFull != IsFull()) Apply(static _ => { });
     }
 
     /// <summary>Handles a change of the groups, or of their replica counts on any member.</summary>
@@ -584,8 +594,10 @@ internal sealed class SlotCoordinator(
             .Where(group => group is { Usage: > 0, ReplicaCount: > 0 })
             .DefaultIfEmpty()
             .MaxBy(group => group.Usage);
-        if (replicaCount == 0) return default;
-        return SlotCapacity.Estimate(replicaCount, usage, (machine.Stored[replicaCount] & machine.Complete).Count);
+        SlotCapacity capacity = replicaCount == 0
+            ? default
+            : SlotCapacity.Estimate(replicaCount, usage, (machine.Stored[replicaCount] & machine.Complete).Count);
+        return capacity with { IsFull = IsFull() };
     }
 
     private Decisions TakeDecisionsLocked(SlotStateMachine machine)

@@ -499,6 +499,7 @@ internal sealed class SlotStateMachine
         Peers = [.. Peers.Select(peer => new PeerSlots(getMember(peer), peer.IsUp)
         {
             RunId = peer.Status?.RunId ?? 0,
+            IsFull = peer is { IsUp: true, Status.Capacity.IsFull: true },
             Served = peer.IsUp ? peer.Served | peer.Sealed | _heirs.GetValueOrDefault(peer.Name, SlotSet.Empty)
                 : SlotSet.Empty,
             Complete = GetCurrentCopies(peer.Name),

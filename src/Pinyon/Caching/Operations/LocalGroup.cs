@@ -142,6 +142,7 @@ internal sealed class LocalGroup : IAsyncDisposable
             IsDraining = slot => views.Current.States.Draining.Contains(slot),
         };
         Replicas = new GroupReplicator(options, replicated, views, replication, node, shared.ReplicaTimeout);
+        _store.MayGrow = key => !Replicas.HasFullRecipient(key, SlotMapping);
         SlotScanner = new SlotScanner(_store, reader, Replicas.Sender, replication, node);
         ReadReporter = new ReadReporter(_store, reader, Replicas.Sender, views, node);
         NearCacheHitReporter? hitReporter = NearCache is null

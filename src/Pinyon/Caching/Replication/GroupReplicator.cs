@@ -4,6 +4,7 @@ using System.Runtime.InteropServices;
 using Pinyon.Loading;
 using Pinyon.Messages;
 using Pinyon.Placement;
+using Pinyon.Values;
 using Pinyon.Views;
 using Pinyon.Views.Slots;
 
@@ -84,6 +85,17 @@ internal sealed class GroupReplicator(
         foreach (PeerSlots peer in views.Current.States.Recipients)
         {
             if (Sender.IsRecipient(peer, slot)) return true;
+        }
+
+        return false;
+    }
+
+    /// <summary>Returns whether a member that receives the writes to a key has announced that it is full.</summary>
+    public bool HasFullRecipient(ReadOnlySpan<byte> key, SlotMapping mapping)
+    {
+        foreach (PeerSlots peer in views.Current.States.Recipients)
+        {
+            if (peer.IsFull && Sender.IsRecipient(peer, mapping.GetSlot(key))) return true;
         }
 
         return false;

@@ -101,7 +101,8 @@ internal static class FailureMapper
             PeerStatus.WrongType => new ItemOutcome(default, CreateWrongTypeException()),
             PeerStatus.OutOfMemory => Fail(
                 CacheFailure.OutOfMemory,
-                "The group is full on the key's owner and may not evict entries. Remove entries or add memory."),
+                "The group is full on the key's owner or replica and may not evict entries. Remove entries or add "
+                + "memory."),
             _ => outcome,
         };
 

@@ -18,6 +18,12 @@ internal readonly record struct SlotCapacity(int ReplicaCount, int MaxSlots)
     // The usage is rounded up to such steps, because each change of the capacity is sent to all members.
     private const double UsageSteps = 128;
 
+    /// <summary>
+    /// Whether the unevictable entries of all groups fill the member. Owners then refuse the writes that would add
+    /// unevictable memory to the slots that they replicate to the member.
+    /// </summary>
+    public bool IsFull { get; init; }
+
     public bool IsLimited => ReplicaCount > 0;
 
     /// <summary>Estimates the capacity, assuming that other slots are as large as the stored ones.</summary>

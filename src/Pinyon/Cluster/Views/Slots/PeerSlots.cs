@@ -10,6 +10,9 @@ internal sealed record PeerSlots(Member Member, bool IsUp)
     /// <summary>Identifies the member's process, or is 0 if the member has not reported yet.</summary>
     public ulong RunId { get; init; }
 
+    /// <summary>Whether the member is up, and has announced that it has no space for unevictable entries.</summary>
+    public bool IsFull { get; init; }
+
     /// <summary>The slots that the member serves or is about to serve.</summary>
     public SlotSet Served { get; init; } = SlotSet.Empty;
 
