@@ -64,7 +64,6 @@ spec:
   replicas: 3
   serviceName: pinyon-members
   podManagementPolicy: Parallel
-  minReadySeconds: 30
   selector:
     matchLabels: {app.kubernetes.io/name: pinyon, app.kubernetes.io/instance: "pinyon"}
   template:

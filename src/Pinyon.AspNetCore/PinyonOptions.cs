@@ -207,7 +207,8 @@ public sealed class PinyonOptions
     /// <summary>
     /// How long shutdown waits for a migration of this node's entries that makes no progress. The remaining entries are
     /// then lost. The range is zero to one day, and the default is 25 seconds. A stopping host also ends the migration
-    /// after five sixths of its <c>HostOptions.ShutdownTimeout</c>, so raise that timeout for a large cache.
+    /// after five sixths of its <c>HostOptions.ShutdownTimeout</c>, so raise that timeout for a large cache. A starting
+    /// node waits equally long for replicas that make no progress, and is then ready without them.
     /// </summary>
     public TimeSpan MigrationTimeout { get; set; } = TimeSpan.FromSeconds(25);
 
@@ -383,6 +384,7 @@ public sealed class PinyonOptions
         Client = Client,
         HasLocalCache = EnableLocalCache ?? !IsServerlessClient,
         RequestTimeout = RequestTimeout,
+        MigrationTimeout = MigrationTimeout,
         MigrationBytesPerSecond = MigrationBytesPerSecond,
         KeyPatterns = KeyPatterns,
         GroupPrefix = GroupPrefix,

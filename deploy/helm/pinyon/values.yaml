@@ -54,8 +54,6 @@ migrationMegabytesPerSecond: 4
 # How long a leaving node waits for a migration that makes no progress, and then for in-flight requests.
 migrationSeconds: 30
 drainSeconds: 5
-# The pause between pods in a rolling upgrade, after the new pod is ready. Replicas resync during this pause.
-minReadySeconds: 30
 
 # The memory covers settings.memory-bytes, 128 MB for the process, and headroom for large requests and messages.
 resources:

@@ -12,7 +12,7 @@ namespace Pinyon.AspNetCore.Monitoring;
 /// </summary>
 /// <remarks>
 /// A node reports waiting while it cannot join its cluster, and serves every key in all other states. It reports
-/// joining until it has imported its slots for the first time, which makes a rolling upgrade wait for the import. Later
+/// joining until it has received its slots and replicas for the first time, which makes a rolling upgrade wait. Later
 /// problems with members never make a node unready, because all nodes would leave the load balancer at the same time.
 /// </remarks>
 internal sealed class NodeHealthCheck(PinyonNode node, IHostApplicationLifetime? lifetime) : IHealthCheck
@@ -63,6 +63,8 @@ internal sealed class NodeHealthCheck(PinyonNode node, IHostApplicationLifetime?
             Draining => "The node is leaving the cluster or shutting down.",
             _ when migration.SlotsImporting > 0 =>
                 $"The node is still importing slots from their previous owners ({migration.SlotsImporting:N0} left).",
+            _ when node.Api.Health.MissingReplicaSlots is > 0 and var slots =>
+                $"The node is still receiving its replicas ({slots:N0} slots left).",
             _ when IsHostStarting => "The node's application has not finished starting.",
             _ when Problems.Any(problem => problem.Code is HealthProblem.PendingRemovals) =>
                 "The node is replaying the removals that its application made before the join.",

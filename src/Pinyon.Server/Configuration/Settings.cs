@@ -321,7 +321,8 @@ internal static class Settings
             { Default = "5s", Min = "0s", Max = "1h" },
         new("--migration-timeout TIME", "How long shutdown waits for a migration of this node's entries that makes no "
             + "progress. The remaining entries are then lost. A migration that makes progress continues until it is "
-            + "complete, or until a second signal arrives.",
+            + "complete, or until a second signal arrives. A starting node waits equally long for replicas that make "
+            + "no progress, and is then ready without them.",
             "A longer timeout tolerates longer stalls of other members. The process supervisor must wait for the "
             + "migration, whose duration pinyon doctor estimates, plus this timeout, --drain-timeout and one request "
             + "timeout.")

@@ -197,7 +197,10 @@ public sealed class PinyonNode : IAsyncDisposable, IDisposable
             {
                 Groups = groups,
                 Databases = databases,
-                Health = new NodeHealth(StatisticsSource, membershipMonitor, LocalGroups, _slots, Views, Context),
+                Health = new NodeHealth(StatisticsSource, membershipMonitor, LocalGroups, _slots, Views, Context)
+                {
+                    Resync = new InitialResync(_slots, Replication.Scans, options.MigrationTimeout, Context.Time),
+                },
                 Channels = channels,
                 KeyEvents = _keyEvents,
                 Reports = reports,

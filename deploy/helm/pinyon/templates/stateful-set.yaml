@@ -8,7 +8,6 @@ spec:
   replicas: {{ .Values.nodes }}
   serviceName: {{ .Release.Name }}-members
   podManagementPolicy: Parallel
-  minReadySeconds: {{ .Values.minReadySeconds }}
   selector:
     matchLabels: {{ include "pinyon.labels" . }}
   template:

@@ -252,6 +252,12 @@ internal sealed class SlotCoordinator(
         });
     }
 
+    /// <inheritdoc cref="SlotStateMachine.GetMissingCopies"/>
+    public SlotSet GetMissingCopies()
+    {
+        lock (_lock) return _machine?.GetMissingCopies() ?? SlotSet.Empty;
+    }
+
     /// <summary>Returns the slots of which a member has all entries, apart from the keys in its stream.</summary>
     public SlotSet GetSyncedSlots(string member)
     {

@@ -224,6 +224,17 @@ internal sealed class SlotStateMachine
     /// <summary>Returns whether this node may need another status from a member, or to learn of its failure.</summary>
     public bool IsWaitingFor(PeerState peer) => _isMoving || !peer.IsUp || !IsAtRest(peer);
 
+    /// <summary>Returns the slots that reachable owners replicate here, and of which no copy is complete yet.</summary>
+    public SlotSet GetMissingCopies()
+    {
+        // An owner announces no copies while it has not heard from this process, or considers this node unlisted or
+        // down, and therefore wants this node's slots. Until then, expect the copies that the placement assigns.
+        IEnumerable<PeerState> unaware =
+            UpPeers.Where(peer => peer.Status!.AcknowledgedRunId != _runId || peer.Status.Wanted.Overlaps(Wanted));
+        SlotSet expected = GetCopies(_name, SlotSet.Union(unaware, peer => peer.Owned)).Any;
+        return (expected | SlotSet.Union(UpPeers, peer => peer.Status!.Replicated.Any)) - Complete;
+    }
+
     /// <summary>Returns whether a member lacks none of this node's writes, apart from the keys in its stream.</summary>
     public bool HasSentWrites(PeerState peer) =>
         peer is { IsUp: true, Scan: null, Superseded.IsEmpty: true, Yielding.IsEmpty: true }

@@ -149,7 +149,8 @@ internal sealed class LocalGroup : IAsyncDisposable
             ? null
             : new NearCacheHitReporter(Name, NearCache, reader, new ReadReportPeriod(_store), views, node);
         Receiver = new ReplicationReceiver(
-            replicated, Watermarks, Replicas, replication.Outages, NearCache?.Invalidator, views, node);
+            replicated, Watermarks, Replicas, replication.Outages, replication.Scans, NearCache?.Invalidator, views,
+            node);
 
         // 4. The execution of requests.
         KeyWriter = new KeyWriter(entries, Receiver, Replicas, NearCache?.Invalidator, flights, hotKeys, views)

@@ -16,6 +16,7 @@ namespace Pinyon.Replication;
 /// <param name="watermarks">The group's invalidation watermarks.</param>
 /// <param name="replicator">Forwards accepted entries to other members.</param>
 /// <param name="outages">Tells whether a sender may have missed removals.</param>
+/// <param name="scans">Records the progress of other members' scans to this node.</param>
 /// <param name="copies">Invalidates the cached copies of entries, or is null without a near cache.</param>
 /// <param name="views">Publishes the cluster view.</param>
 /// <param name="node">The shared services of this node.</param>
@@ -24,6 +25,7 @@ internal sealed class ReplicationReceiver(
     InvalidationWatermarks watermarks,
     GroupReplicator replicator,
     OutageHistory outages,
+    ScanActivity scans,
     NearCacheInvalidator? copies,
     ViewPublisher views,
     NodeContext node)
@@ -83,6 +85,10 @@ internal sealed class ReplicationReceiver(
         }
 
         PeerResult result = entries.Apply(item, request.Header.NotAfter, received, out bool hasChanged);
+
+        // A scanned entry carries its access frequency, and a client's write does not.
+        bool isScanned = item.State!.Frequency is not AccessFrequency.Unspecified && !states.Complete.Contains(slot);
+        if (isScanned && hasChanged) scans.OnReceived();
 
         // Read the states again, because this node may have taken the slot over meanwhile.
         states = views.Current.States;

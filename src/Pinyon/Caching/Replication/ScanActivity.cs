@@ -7,6 +7,7 @@ internal sealed class ScanActivity(MonotonicTime time)
     private long _bytesInFlight;
     private long _acceptedKeys;
     private long _acceptedAt;
+    private long _receivedAt;
 
     /// <summary>The size of the batches that members have not accepted yet, in bytes.</summary>
     public long BytesInFlight => Volatile.Read(ref _bytesInFlight);
@@ -16,6 +17,11 @@ internal sealed class ScanActivity(MonotonicTime time)
 
     /// <summary>The time since a member last accepted scanned keys, or since <see cref="RestartIdleTime"/>.</summary>
     public TimeSpan IdleTime => TimeSpan.FromMilliseconds(time.Now - Volatile.Read(ref _acceptedAt));
+
+    /// <summary>The monotonic time at which this node last stored an entry from another member's scan.</summary>
+    public long ReceivedAt => Volatile.Read(ref _receivedAt);
+
+    public void OnReceived() => Volatile.Write(ref _receivedAt, time.Now);
 
     public void AddBytesInFlight(long bytes) => Interlocked.Add(ref _bytesInFlight, bytes);
 

@@ -34,6 +34,9 @@ public sealed class PinyonNodeOptions
     /// <summary>How long updates of a silent member's keys are refused. Zero refuses none.</summary>
     internal TimeSpan UpdateFailoverTimeout { get; set; } = TimeSpan.FromSeconds(10);
 
+    /// <summary>How long a starting node waits without progress for its replicas, before it is ready.</summary>
+    internal TimeSpan MigrationTimeout { get; set; } = TimeSpan.FromSeconds(25);
+
     /// <summary>Makes the node a client, which ignores <see cref="Membership"/>. Null for a member.</summary>
     internal ClientNodeOptions? Client { get; set; }
 

@@ -28,6 +28,11 @@ internal sealed class NodeHealth(
     /// <summary>The record of contacts with nodes of other clusters, or null while the node has no peer port.</summary>
     public ForeignNodeLog? ForeignNodes { get; set; }
 
+    public required InitialResync Resync { private get; init; }
+
+    /// <summary>The number of slots whose replicas this node has yet to receive.</summary>
+    public int MissingReplicaSlots => slots.GetMissingCopies().Count;
+
     public StuckThreadMonitor Threads { get; } = new(node.Workers);
 
     /// <inheritdoc cref="PinyonNode.HasRingMismatch"/>
@@ -46,13 +51,15 @@ internal sealed class NodeHealth(
     public string? DiscoveryProblem => (views.Membership as IDiscoveryHealth)?.Problem;
 
     /// <summary>
-    /// Returns whether this node has received the slots that were assigned to it when it joined, has finished waiting
-    /// for silent members, and has replayed the removals from before its join. Once true, the result stays true.
+    /// Returns whether this node has received the slots and replicas that were assigned to it when it joined, has
+    /// finished waiting for silent members, and has replayed the removals from before its join. Once true, the result
+    /// stays true.
     /// </summary>
     public bool HasFinishedJoining()
     {
         if (_hasBeenReady) return true;
         if (slots.MayShareSlots() || !views.Current.States.Importing.IsEmpty) return false;
+        if (!Resync.HasEnded()) return false;
         if (node.IsClient || CountPendingRemovals() == 0) _hasBeenReady = true;
         return _hasBeenReady;
     }
