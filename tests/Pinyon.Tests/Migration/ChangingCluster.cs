@@ -167,6 +167,14 @@ internal sealed class ChangingCluster : IAsyncDisposable
         }
     }
 
+    /// <summary>Starts a node, and waits until a readiness probe would succeed.</summary>
+    public async Task StartUntilReadyAsync(char name, string members)
+    {
+        Start($"{name}", members, isReady: false);
+        await this[name].JoinAsync();
+        while (!this[name].Api.Health.HasFinishedJoining()) await PassAsync(10);
+    }
+
     /// <summary>Gives a member a new run ID in all later member lists, as gossip does after a restart.</summary>
     public void RenewRunId(char name) => _runIds[name] = _runIds.GetValueOrDefault(name) + 1;
 
