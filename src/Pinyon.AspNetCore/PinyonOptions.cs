@@ -133,8 +133,9 @@ public sealed class PinyonOptions
     /// increment or a conditional set. The range is zero to one hour, and the default is 10 seconds.
     /// </summary>
     /// <remarks>
-    /// An outage that is at least two seconds shorter loses no update. Reads, sets and removals are never refused, and
-    /// a process that has exited is replaced at once. Zero refuses no update, even below <see cref="MinMembers"/>.
+    /// An outage that ends two seconds before this timeout loses no update. The timeout does not run while another
+    /// member reaches the owner, or below <see cref="MinMembers"/>. Reads, sets and removals are never refused, nor are
+    /// the keys of a process that has exited. Zero refuses no update at all.
     /// </remarks>
     public TimeSpan UpdateFailoverTimeout { get; set; } = NodeDefaults.UpdateFailoverTimeout;
 

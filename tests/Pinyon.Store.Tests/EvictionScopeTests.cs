@@ -81,6 +81,22 @@ public sealed class EvictionScopeTests : IDisposable
     }
 
     [Fact]
+    public void Expirations_and_reserved_writes_succeed_after_copies_have_reached_their_limit()
+    {
+        EntryStore store = AddStore(EvictionScope.None);
+        Fill(store, 100);
+        var copy = new WriteOptions(Version: 1) { IsUnevictableCopy = true };
+        int copies = 0;
+        while (store.Write(Key($"copy{copies}"), new byte[100], copy, 0).Status is WriteStatus.Stored) copies++;
+
+        Enumerable.Range(0, 100).ShouldAllBe(i => Expire(store, $"fill{i}", Later) == WriteStatus.Stored);
+        var reserved = new WriteOptions(Version: 1) { IsReserved = true };
+        store.Write(Key("reserved"), new byte[1000], reserved, 0).Status.ShouldBe(WriteStatus.Stored);
+        store.Statistics.UnevictableBytes.ShouldBeGreaterThan(Budget / 8 * 7);
+        ShouldBeConsistent();
+    }
+
+    [Fact]
     public void A_store_added_after_the_unevictable_limit_is_hit_takes_only_evictable_entries()
     {
         EntryStore first = AddStore(EvictionScope.None);

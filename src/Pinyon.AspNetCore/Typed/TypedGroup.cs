@@ -126,8 +126,7 @@ internal sealed class TypedGroup<T>(
             await update;
             return true;
         }
-        catch (CacheException exception)
-            when (exception.Failure is CacheFailure.UpdateRefused or CacheFailure.OwnershipConflict)
+        catch (CacheException exception) when (exception.Failure is CacheFailure.UpdateRefused)
         {
             return false;
         }

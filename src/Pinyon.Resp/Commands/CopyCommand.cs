@@ -1,5 +1,5 @@
-using Pinyon.Messages;
 using Pinyon.Entries;
+using Pinyon.Messages;
 using Pinyon.Procedures;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;

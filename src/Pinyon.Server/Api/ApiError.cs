@@ -77,7 +77,10 @@ internal sealed record ApiError(string Code, int Status, bool IsRetryable, strin
         Transient("ownership_conflict", 503, "The nodes do not agree on who owns the key. Try again.");
 
     public static readonly ApiError UpdateRefused = Transient(
-        "update_refused", 503, "The update was not applied, because the key's owner is silent or cut off. Try again.");
+        "update_refused",
+        503,
+        "The update was not applied, because the key's owner is silent, or fewer nodes than --min-members answer. "
+        + "Try again.");
 
     public static readonly ApiError Busy = Transient("busy", 503, "Too many requests are waiting. Try again.");
 
@@ -95,8 +98,10 @@ internal sealed record ApiError(string Code, int Status, bool IsRetryable, strin
     public static readonly ApiError OutcomeUnknown = Permanent(
         "outcome_unknown", 504, "The write may or may not have been applied. Read the key before you retry.");
 
-    public static readonly ApiError OutOfMemory =
-        Permanent("out_of_memory", 507, "The group is full on the key's owner or replica, and may not evict entries.");
+    public static readonly ApiError OutOfMemory = Permanent(
+        "out_of_memory",
+        507,
+        "The group is full on the key's owner or replica, and may not evict entries. Delete keys, or add memory.");
 
     public static IReadOnlyList<ApiError> All => Table;
 

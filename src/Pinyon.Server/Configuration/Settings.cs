@@ -171,8 +171,8 @@ internal static class Settings
             + "cluster's entries. Discovery must then list unready nodes too.") { Default = "1", Min = "1" },
         new("--update-failover-timeout TIME", "How long updates of a silent member's keys fail, before another node "
             + "applies them to its own entries. An update is a write that depends on the current value, such as INCR "
-            + "or HSET. An outage that is at least 2 s shorter loses no update. A process that has exited is replaced "
-            + "at once.",
+            + "or HSET. An outage that ends 2 s before this timeout loses no update. The keys of a process that has "
+            + "exited are taken over at once.",
             "A longer timeout protects longer outages, but updates fail for longer after a host has died. With 0s, "
             + "no update is refused, even below --min-members.") { Default = "10s", Min = "0s", Max = "1h" },
         new("--weight COUNT", "This node's relative share of the keys, in a cluster that is formed with --join or "

@@ -9,7 +9,7 @@ namespace Pinyon.Store.Budget;
 internal sealed class UnevictableQuota(UnevictableQuota? parent = null)
 {
     // Adding an expiration makes an entry 16 bytes larger. It must still be possible in a full store, because it is how
-    // clients free memory, so such a change may exceed the limit by 1/12.
+    // clients free memory, so such changes have an overdraft of 1/12, however far copies have exceeded the limit.
     private const int OverdraftDivisor = 12;
 
     // Refusing a copy of another store's entry can lose an acknowledged write. Copies keep arriving until their owners
@@ -17,6 +17,9 @@ internal sealed class UnevictableQuota(UnevictableQuota? parent = null)
     private const int CopyOverdraftDivisor = 6;
 
     private long _acquiredBytes;
+
+    /// <summary>The used part of the overdraft, which released bytes pay back first.</summary>
+    private long _overdrawnBytes;
 
     /// <summary>The budget from which the limit is derived, in bytes. Lowering it releases nothing.</summary>
     public long BudgetBytes
@@ -42,10 +45,9 @@ internal sealed class UnevictableQuota(UnevictableQuota? parent = null)
     /// <param name="mayOverdraw">Whether the bytes were reserved, or only add an expiration to an entry.</param>
     public bool TryAcquire(long bytes, bool mayOverdraw)
     {
-        long limit = mayOverdraw ? MaxBytes + MaxBytes / OverdraftDivisor : MaxBytes;
-        if (!TryAdd(bytes, limit)) return false;
+        if (!TryAdd(bytes, MaxBytes) && !(mayOverdraw && TryOverdraw(bytes))) return false;
         if (parent is null || parent.TryAcquire(bytes, mayOverdraw)) return true;
-        Interlocked.Add(ref _acquiredBytes, -bytes);
+        Subtract(bytes);
         return false;
     }
 
@@ -60,8 +62,35 @@ internal sealed class UnevictableQuota(UnevictableQuota? parent = null)
 
     public void Release(long bytes)
     {
-        Interlocked.Add(ref _acquiredBytes, -bytes);
+        Subtract(bytes);
         parent?.Release(bytes);
+    }
+
+    private bool TryOverdraw(long bytes)
+    {
+        if (Interlocked.Add(ref _overdrawnBytes, bytes) <= MaxBytes / OverdraftDivisor)
+        {
+            return TryAdd(bytes, long.MaxValue);
+        }
+
+        PayBack(bytes);
+        return false;
+    }
+
+    private void Subtract(long bytes)
+    {
+        Interlocked.Add(ref _acquiredBytes, -bytes);
+        PayBack(bytes);
+    }
+
+    private void PayBack(long bytes)
+    {
+        long owed;
+        do
+        {
+            owed = Volatile.Read(ref _overdrawnBytes);
+        }
+        while (owed > 0 && Interlocked.CompareExchange(ref _overdrawnBytes, Math.Max(owed - bytes, 0), owed) != owed);
     }
 
     private bool TryAdd(long bytes, long limit)

@@ -200,6 +200,7 @@ public sealed class PinyonNode : IAsyncDisposable, IDisposable
                 Health = new NodeHealth(StatisticsSource, membershipMonitor, LocalGroups, _slots, Views, Context)
                 {
                     Resync = new InitialResync(_slots, Replication.Scans, options.MigrationTimeout, Context.Time),
+                    UpdateFailoverTimeout = options.UpdateFailoverTimeout,
                 },
                 Channels = channels,
                 KeyEvents = _keyEvents,

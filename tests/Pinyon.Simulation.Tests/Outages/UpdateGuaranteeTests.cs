@@ -7,6 +7,13 @@ namespace Pinyon.Simulation.Tests.Outages;
 [Trait("Tier", "integration")]
 public sealed class UpdateGuaranteeTests
 {
+    private static readonly string[] Corruptions =
+    [
+        "An update has used a missing or old entry.",
+        "Two updates have used the same entry.",
+        "An isolated node has acknowledged an update.",
+    ];
+
     [Fact]
     public void An_outage_of_one_node_loses_no_acknowledged_update()
     {
@@ -24,11 +31,11 @@ public sealed class UpdateGuaranteeTests
     [InlineData("outage-freeze")]
     [InlineData("outage-cut")]
     public void The_checker_notices_that_no_update_is_refused(string kind) =>
-        FindViolation(kind, options => options.UpdateFailoverTimeout = TimeSpan.Zero).ShouldContain("update");
+        FindViolation(kind, options => options.UpdateFailoverTimeout = TimeSpan.Zero).ShouldBeOneOf(Corruptions);
 
     [Fact]
     public void The_checker_notices_that_an_isolated_node_has_no_minimum() =>
-        FindViolation("outage-longcut", options => options.MinMembers = 1).ShouldContain("update");
+        FindViolation("outage-longcut", options => options.MinMembers = 1).ShouldBeOneOf(Corruptions);
 
     private static string FindViolation(string kind, Action<PinyonNodeOptions> weaken)
     {

@@ -44,7 +44,8 @@ internal readonly record struct MachineEvent(MachineEventKind Kind, int Argument
                 machine.OnPeerDown(Peer, isAbsent: true, hasEnded: true);
                 break;
             case MachineEventKind.ReservationExpired:
-                machine.OnReservationExpired(Peer);
+                machine.RecordReservationExpiry(Peer);
+                machine.ApplyRecordedEvents();
                 break;
             case MachineEventKind.WritesDropped:
                 machine.OnResyncNeeded(Peer);

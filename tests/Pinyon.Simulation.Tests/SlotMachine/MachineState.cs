@@ -151,7 +151,7 @@ internal sealed class MachineState
         .Add(_machine.Owned, _machine.Draining, _machine.Complete, _machine.Lost)
         .Add(_machine.OwnerlessInThisRound, _machine.OwnerlessInLastRound)
         .Add(_machine.Yielded, _machine.Unconfirmed, _machine.Suspended)
-        .Add(_machine.Updates?.Unconfirmed.IsEmpty is false)
+        .Add(_machine.Updates?.Doubtful.IsEmpty is false)
         .Add(_machine.Arbiter.Forgotten.Sum(peer => (peer.SideSize + 1) << (2 * OneSlot.Names.IndexOf(peer.Name))))
         .Add(_machine.Stored);
 

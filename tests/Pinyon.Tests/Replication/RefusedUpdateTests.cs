@@ -1,6 +1,8 @@
+using Pinyon.Messages;
 using Pinyon.Reports;
 using Pinyon.Testing.InProcess;
 using Pinyon.Tests.Migration;
+using Pinyon.Tests.Operations;
 
 namespace Pinyon.Tests.Replication;
 
@@ -49,6 +51,20 @@ public sealed class RefusedUpdateTests
 
         static async Task ShouldBeRefusedAsync<T>(ValueTask<T> update) =>
             (await Assert.ThrowsAsync<CacheException>(update.AsTask)).Failure.ShouldBe(CacheFailure.UpdateRefused);
+    });
+
+    [Fact]
+    public void A_streamed_conditional_value_is_refused_before_it_is_read() => Run(1, async cluster =>
+    {
+        await cluster.CutOffAsync('a', "bc");
+        var value = new ChunkedValueStream(new byte[1 << 20], 60_000);
+        var header = new PeerHeader(0, 0, IsRedirected: true, NotAfter: ulong.MaxValue);
+        var item = new PeerItem(Key) { Stream = value, When = Condition.IfAbsent };
+
+        using PeerReply reply = await cluster['b'].Handler.HandleAsync(
+            new PeerRequest(PeerOperation.Set, cluster.On('b').Name, header, [item]), CancellationToken.None);
+
+        (reply.Results[0].Status, value.Position).ShouldBe((PeerStatus.UpdateRefused, 0));
     });
 
     [Theory]
@@ -120,8 +136,8 @@ public sealed class RefusedUpdateTests
         // The node regains its minimum, but cannot reach its heir yet.
         cluster.SetLinks("a", "c", InProcessLinkState.Up);
         await cluster.PassAsync(30_000);
-        (await IncrementAsync(cluster, "bc")).ShouldBe("44 45");
-        await Assert.ThrowsAsync<CacheException>(() => cluster.On('a').IncrementAsync(Key).AsTask());
+        (await IncrementAsync(cluster, "bca")).ShouldBe("44 45 UpdateRefused");
+        DescribeHealth(cluster, 'a').ShouldNotBeNull();
 
         await HealAsync(cluster);
         (await IncrementAsync(cluster, "abc")).ShouldBe("46 47 48");

@@ -33,7 +33,8 @@ internal static class HealthCheck
         {
             NodeProblem problem = members.Key;
             string prefix = problem.Code is HealthProblem.CrashLoop ? "" : $"On {Format.Names(members)}: ";
-            yield return new Finding(Severity.Warning, prefix + problem.Message, HealthProblem.GetFix(problem.Code));
+            Severity severity = problem.Code is HealthProblem.RefusedUpdates ? Severity.Error : Severity.Warning;
+            yield return new Finding(severity, prefix + problem.Message, HealthProblem.GetFix(problem.Code));
         }
     }
 

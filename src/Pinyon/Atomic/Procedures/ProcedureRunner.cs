@@ -85,7 +85,8 @@ internal sealed class ProcedureRunner(
     }
 
     /// <inheritdoc cref="KeyWriter.FindRefusal"/>
-    public PeerResult? FindWriteRefusal(PeerRequest request, in PeerItem item) => keyWriter.FindRefusal(request, item);
+    public PeerResult? FindWriteRefusal(PeerRequest request, in PeerItem item, ClusterView? view = null) =>
+        keyWriter.FindRefusal(view ?? views.Current, request, item);
 
     /// <summary>Runs a procedure that is too long to run inline on a worker, with its keys locked.</summary>
     /// <param name="request">The request.</param>
@@ -256,7 +257,7 @@ internal sealed class ProcedureRunner(
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private bool IsBlockedUpdate(ProcedureContext context, int slot) =>
-        keyWriter.BlocksUpdates(slot) && context.Kind is ProcedureKind.Update;
+        context.Kind is ProcedureKind.Update && !keyWriter.MayUpdate(slot);
 
     // Returns whether the keys share a slot, or this node is the owner of all their slots. A fallback node has been
     // chosen for the slot of the first key only.
@@ -279,7 +280,7 @@ internal sealed class ProcedureRunner(
     {
         ClusterView view = views.Current;
         if (sequence is null && view.ShouldRedirect(item.Key.Slot, request.Header, out PeerResult moved)) return moved;
-        if (sequence is not null && keyWriter.FindRefusal(request, item) is { } refusal) return refusal;
+        if (sequence is not null && keyWriter.FindRefusal(view, request, item) is { } refusal) return refusal;
         return AreColocated(view, item.Procedure!.Keys) ? null : new PeerResult(PeerStatus.SeveralOwners);
     }
 
@@ -459,7 +460,7 @@ internal sealed class ProcedureRunner(
     private readonly record struct Step(
         CacheKey[] Keys, WriteSequence? Sequence, Func<ProcedureContext, PeerResult> Run)
     {
-        /// <summary>The kind of the step's context. The refusals of updates precede a step.</summary>
+        /// <summary>The kind of the step's context. It is never an update, because the caller has checked that.</summary>
         public ProcedureKind Kind => Sequence is null ? ProcedureKind.ReadOnly : ProcedureKind.Unrepeatable;
 
         /// <summary>The time by which entries expire, or null for the time at which the keys are locked.</summary>

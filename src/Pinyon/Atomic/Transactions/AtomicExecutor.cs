@@ -145,8 +145,9 @@ internal sealed class AtomicExecutor(
 
     private PeerResult? FindRefusal(PeerRequest request, in PeerItem item)
     {
-        if (runner.FindWriteRefusal(request, item) is { } refusal) return refusal;
-        if (!views.Current.IsServingAll(item.Procedure!.Keys)) return new PeerResult(PeerStatus.SeveralOwners);
+        ClusterView view = views.Current;
+        if (runner.FindWriteRefusal(request, item, view) is { } refusal) return refusal;
+        if (!view.IsServingAll(item.Procedure!.Keys)) return new PeerResult(PeerStatus.SeveralOwners);
         return runner.Table.Find(item.Procedure.Name) is null ? new(PeerStatus.NoSuchProcedure) : null;
     }
 

@@ -106,7 +106,7 @@ internal sealed class TransactionAttempt : IAsyncDisposable
     {
         // The member has not accepted the call, so it holds nothing for it.
         if (outcome.CannotRunAtOwner || outcome.NeedsFailover) return;
-        if (outcome.Result.Status is PeerStatus.Moved or PeerStatus.UpdateRefused) return;
+        if (outcome.Result.Status is PeerStatus.Moved or PeerStatus.UpdateRefused or PeerStatus.UpdatePostponed) return;
         lock (_lock)
         {
             HoldsLocks |= !outcome.IsLocked;

@@ -31,6 +31,7 @@ internal sealed class NodeHealthLogger(
     private long _checksWithMismatch;
     private int _checksWhileImporting;
     private bool _hasStuckThread;
+    private string? _refusedUpdates;
 
     /// <summary>
     /// Whether other members have reported a different member list than this node's for more than 10 seconds.
@@ -83,6 +84,15 @@ internal sealed class NodeHealthLogger(
     {
         if (problem is not null && !_hasStuckThread) NodeLog.StuckThread(logger, problem);
         _hasStuckThread = problem is not null;
+    }
+
+    /// <summary>Logs a change of the reason for which this node refuses updates, which is null if it does not.</summary>
+    public void LogRefusedUpdates(string? problem)
+    {
+        if (problem == _refusedUpdates) return;
+        _refusedUpdates = problem;
+        if (problem is null) NodeLog.UpdatesResumed(logger);
+        else NodeLog.UpdatesRefused(logger, problem);
     }
 
     private long CountEntries() => statistics.Groups.Sum(group => group.Value.Store.Entries);

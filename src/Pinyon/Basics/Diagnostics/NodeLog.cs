@@ -210,6 +210,12 @@ internal static partial class NodeLog
     [LoggerMessage(71, LogLevel.Information, "No reachable member is slow any more.")]
     public static partial void NoSlowMember(ILogger logger);
 
+    [LoggerMessage(91, LogLevel.Warning, "Updates such as increments fail. {Problem}")]
+    public static partial void UpdatesRefused(ILogger logger, string problem);
+
+    [LoggerMessage(92, LogLevel.Information, "This node applies updates again.")]
+    public static partial void UpdatesResumed(ILogger logger);
+
     [LoggerMessage(90, LogLevel.Error, "{Problem} Take a dump of the process for a bug report, and restart it.")]
     public static partial void StuckThread(ILogger logger, string problem);
 

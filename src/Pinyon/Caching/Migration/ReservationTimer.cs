@@ -36,7 +36,7 @@ internal sealed class ReservationTimer(TimeSpan timeout, SlotCoordinator coordin
         }
         else if (mayExpire && now - since >= timeout.TotalMilliseconds)
         {
-            coordinator.Apply(machine => machine.OnReservationExpired(peer.Name));
+            coordinator.Apply(machine => machine.RecordReservationExpiry(peer.Name));
         }
         else if (link is null && now - session.RequestedAt >= StatusScheduler.RepeatInterval.TotalMilliseconds)
         {

@@ -37,6 +37,9 @@ internal sealed class SlotCoordinator(
     /// <summary>The maximum number of processes outside the member list whose slots this node tracks.</summary>
     public const int MaxUnlistedPeers = 256;
 
+    /// <summary>How long a node announces fullness at least, so that one at its limit sends few statuses.</summary>
+    private const long MinFullMilliseconds = 1_000;
+
     /// <summary>The run ID in the status of all members that start a cluster together, without joining.</summary>
     private const ulong FoundingRunId = 0;
 
@@ -56,6 +59,7 @@ internal sealed class SlotCoordinator(
     private bool _hasDeferredStatuses;
     private ulong _sequence = node.Clock.Now;
     private long _checkedAt;
+    private long _staysFullUntil = long.MinValue;
     private long _agreementDeadline = long.MinValue;
 
     /// <summary>The end of the latest pause of this process that the state machine knows of.</summary>
@@ -236,7 +240,7 @@ internal sealed class SlotCoordinator(
     /// <summary>Tells the members if this node has become full, or has space again.</summary>
     public void AnnounceFullness()
     {
-        if (_machine is { } machine && machine.Capacity.IsFull != IsFull()) Apply(static _ => { });
+        if (_machine is { } machine && machine.Capacity.IsFull != CountsAsFull()) Apply(static _ => { });
     }
 
     /// <summary>Handles a change of the groups, or of their replica counts on any member.</summary>
@@ -603,8 +607,12 @@ internal sealed class SlotCoordinator(
         SlotCapacity capacity = replicaCount == 0
             ? default
             : SlotCapacity.Estimate(replicaCount, usage, (machine.Stored[replicaCount] & machine.Complete).Count);
-        return capacity with { IsFull = IsFull() };
+        bool isFull = CountsAsFull();
+        if (isFull && !machine.Capacity.IsFull) _staysFullUntil = node.Time.Now + MinFullMilliseconds;
+        return capacity with { IsFull = isFull };
     }
+
+    private bool CountsAsFull() => IsFull() || node.Time.Now < Volatile.Read(ref _staysFullUntil);
 
     private Decisions TakeDecisionsLocked(SlotStateMachine machine)
     {

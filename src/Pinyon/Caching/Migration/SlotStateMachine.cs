@@ -406,10 +406,10 @@ internal sealed class SlotStateMachine
     }
 
     /// <summary>Lets this node update the slots of a member that has been lost, or catching up, for too long.</summary>
-    public void OnReservationExpired(string name)
+    public void RecordReservationExpiry(string name)
     {
         _peers.GetValueOrDefault(name)?.Reserved = SlotSet.Empty;
-        Step();
+        _hasRecordedEvents = true;
     }
 
     /// <summary>Stops waiting for the status of a member that is reachable, but does not send its status.</summary>

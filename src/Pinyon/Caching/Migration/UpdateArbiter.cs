@@ -30,7 +30,7 @@ internal sealed class UpdateArbiter(int minMembers)
     public bool IsBelowMinimum { get; private set; }
 
     /// <summary>The slots that others may have updated while this node was below its minimum.</summary>
-    public SlotSet Unconfirmed { get; private set; } = SlotSet.Empty;
+    public SlotSet Doubtful { get; private set; } = SlotSet.Empty;
 
     /// <summary>Updates <see cref="IsBelowMinimum"/>.</summary>
     /// <returns>True if this node has just regained its minimum, and must ask all members for their status.</returns>
@@ -43,7 +43,7 @@ internal sealed class UpdateArbiter(int minMembers)
         bool wasBelowMinimum = IsBelowMinimum;
         IsBelowMinimum = peers.Any(peer => peer.IsMissing);
         if (IsBelowMinimum || !wasBelowMinimum) return false;
-        Unconfirmed = claimed;
+        Doubtful = claimed;
         return true;
     }
 
@@ -55,9 +55,9 @@ internal sealed class UpdateArbiter(int minMembers)
             peer.Reserved &= GetUndrained(peer) | peer.Status!.Yielded;
         }
 
-        Unconfirmed &= claimed;
-        if (isInRound || Unconfirmed.IsEmpty) return;
-        Unconfirmed &= SlotSet.Union(upPeers, peer => GetUndrained(peer) | peer.Status!.Superseded);
+        Doubtful &= claimed;
+        if (isInRound || Doubtful.IsEmpty) return;
+        Doubtful &= SlotSet.Union(upPeers, peer => GetUndrained(peer) | peer.Status!.Superseded);
     }
 
     /// <summary>Returns whether a member's reservation ends when its time is up.</summary>
@@ -70,7 +70,7 @@ internal sealed class UpdateArbiter(int minMembers)
     /// <summary>Returns the owned slots in which this node must not apply updates, or null if there are none.</summary>
     public BlockedUpdates? FindBlocked(IEnumerable<PeerState> peers, SlotSet owned, long round)
     {
-        SlotSet doubtful = IsBelowMinimum ? owned : Unconfirmed;
+        SlotSet doubtful = IsBelowMinimum ? owned : Doubtful;
         SlotSet blocked = owned & (doubtful | SlotSet.Union(peers, peer => peer.Reserved));
         if (blocked.IsEmpty) return null;
 

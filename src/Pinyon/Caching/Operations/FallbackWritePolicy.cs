@@ -76,13 +76,6 @@ internal static class FallbackWritePolicy
         return [.. request.Items.Select(static _ => new PeerResult(PeerStatus.Ok))];
     }
 
-    /// <summary>Returns the refusal or redirect for a write that this node must not apply, or else null.</summary>
-    /// <param name="view">The current cluster view.</param>
-    /// <param name="request">The write request.</param>
-    /// <param name="item">The item to check.</param>
-    public static PeerResult? FindRefusal(ClusterView view, PeerRequest request, in PeerItem item) =>
-        view.IsServing(item.Key.Slot) ? null : CreateRefusal(view, request, item.Key.Slot);
-
     /// <summary>Returns the refusal or redirect for a write that this node does not apply.</summary>
     public static PeerResult CreateRefusal(ClusterView view, PeerRequest request, int slot)
     {

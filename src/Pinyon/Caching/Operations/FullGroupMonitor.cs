@@ -18,7 +18,8 @@ internal sealed class FullGroupMonitor(string group, EntryStore store, NodeConte
 
     /// <summary>A health message if a write has recently been rejected, or null.</summary>
     public string? Problem => node.Time.Now < Volatile.Read(ref _problemEndsAt)
-        ? $"Writes to the group '{group}' fail, because it is full of entries that may not be evicted."
+        ? $"Writes to the group '{group}' have failed in the last minute, because it was full of entries that may not "
+            + "be evicted. Such entries can use three quarters of the memory."
         : null;
 
     /// <summary>Looks for newly rejected writes. Calls must not overlap.</summary>

@@ -125,23 +125,25 @@ internal sealed class KeyWriter(
     public bool TryAdmitLocked(ulong keyHash, int slot) =>
         views.Current.IsServing(slot) && !replicas.MustWait(slot) && copies?.TryInvalidateLocked(keyHash) is not false;
 
-    /// <summary>Returns whether an outage keeps this node from applying updates in a slot that it serves.</summary>
+    /// <summary>Returns whether this node serves a slot, and no outage keeps it from applying updates there.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    public bool BlocksUpdates(int slot) => views.Current.States.BlockedUpdates?.Contains(slot, HasReplicas) is true;
+    public bool MayUpdate(int slot)
+    {
+        // Only served slots are blocked, so both answers must come from one view.
+        ClusterView view = views.Current;
+        return view.IsServing(slot) && view.States.BlockedUpdates?.Contains(slot, HasReplicas) is not true;
+    }
 
     /// <summary>Returns the refusal or redirect for a write that this node must not apply, or else null.</summary>
-    public PeerResult? FindRefusal(PeerRequest request, in PeerItem item)
+    public PeerResult? FindRefusal(ClusterView view, PeerRequest request, in PeerItem item)
     {
-        ClusterView view = views.Current;
-        if (FallbackWritePolicy.FindRefusal(view, request, item) is { } refusal) return refusal;
+        if (!view.IsServing(item.Key.Slot)) return FallbackWritePolicy.CreateRefusal(view, request, item.Key.Slot);
         if (view.States.BlockedUpdates is not { } blocked || !request.Operation.IsUpdate(item)) return null;
 
         CacheKey[] keys = item.Procedure?.Keys ?? [item.Key];
         if (keys.Any(key => blocked.Refused.Contains(key.Slot))) return new PeerResult(PeerStatus.UpdateRefused);
-
-        // A redirect to this node itself makes the caller retry shortly.
         bool mustWait = keys.Any(key => blocked.Contains(key.Slot, HasReplicas));
-        return mustWait ? new PeerResult(PeerStatus.Moved, Owner: view.Self) : null;
+        return mustWait ? new PeerResult(PeerStatus.UpdatePostponed, Owner: view.Self) : null;
     }
 
     /// <summary>Takes steps 3 and 4 of <see cref="Apply"/> for a procedure's write, but notifies no observer.</summary>
@@ -166,15 +168,13 @@ internal sealed class KeyWriter(
 
         if (Gate.BlocksWrite(key.Hash)) return false;
         bool isServed = isAdmitted ? views.Current.IsServing(key.Slot) : TryAdmitLocked(key.Hash, key.Slot);
-
-        // A takeover also blocks the updates, so check them after the ownership.
-        return isServed && !(BlocksUpdates(key.Slot) && write.Operation.IsUpdate(write.Item));
+        return isServed && (!write.Operation.IsUpdate(write.Item) || MayUpdate(key.Slot));
     }
 
     // A request gets a redirect if its slot has moved since its admission, and a refusal if it is a blocked update.
     private void Refuse(ref KeyWrite write) =>
         write.Result = write is { Sequence: not null, Request: { } request }
-            && FindRefusal(request, write.Item) is { } refusal
+            && FindRefusal(views.Current, request, write.Item) is { } refusal
                 ? refusal
                 : new PeerResult(PeerStatus.Locked);
 

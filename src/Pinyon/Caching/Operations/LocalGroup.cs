@@ -159,7 +159,7 @@ internal sealed class LocalGroup : IAsyncDisposable
             KeyLocks = KeyLocks,
             Gate = Gate,
         };
-        var received = new WriteValueReceiver(largeValues.Writer, entries, replicated, views);
+        var received = new WriteValueReceiver(largeValues.Writer, entries, replicated, KeyWriter, views);
         Executor = new OperationExecutor(this, received, views, node);
         KeyReader = new KeyReader(_store, reader, largeValues.Reader, Gate, Loader, Counters, Analyzer);
         AtomicExecutor = atomic.Create(this, entries.Editor, _store, gate);

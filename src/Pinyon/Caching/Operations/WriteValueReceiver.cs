@@ -15,9 +15,14 @@ namespace Pinyon.Operations;
 /// <param name="largeValueWriter">Receives large values into the store.</param>
 /// <param name="mutator">Computes the times of a loaded value.</param>
 /// <param name="replicated">Builds the entry prefix for a replicated value.</param>
+/// <param name="keyWriter">Decides whether this node may apply the write.</param>
 /// <param name="views">The source of the current cluster view.</param>
 internal sealed class WriteValueReceiver(
-    LargeValueWriter largeValueWriter, EntryMutator mutator, ReplicaStore replicated, ViewPublisher views)
+    LargeValueWriter largeValueWriter,
+    EntryMutator mutator,
+    ReplicaStore replicated,
+    KeyWriter keyWriter,
+    ViewPublisher views)
 {
     /// <summary>
     /// Reads the streamed value of a write request into an uncommitted entry, or returns the reason for rejecting it.
@@ -28,8 +33,7 @@ internal sealed class WriteValueReceiver(
     public async ValueTask<ReceivedValue> ReceiveAsync(PeerRequest request, CancellationToken cancellationToken)
     {
         PeerItem item = request.Items[0];
-        if (request.Operation.IsForOwner()
-            && FallbackWritePolicy.FindRefusal(views.Current, request, item) is { } refused)
+        if (request.Operation.IsForOwner() && keyWriter.FindRefusal(views.Current, request, item) is { } refused)
         {
             return new ReceivedValue(request, refused); // Redirect the write before reading any of the value.
         }

@@ -73,8 +73,14 @@ internal static class FailureMapper
                 CacheFailure.OwnershipConflict, "The members do not agree on who owns the key. Nothing was changed."),
             PeerStatus.UpdateRefused => Fail(
                 CacheFailure.UpdateRefused,
-                "The update was not applied, because the key's owner does not answer, or is cut off from other "
-                    + "members. Try again in a few seconds. If this persists, check the health of the nodes."),
+                "The update was not applied, because the key's owner is silent, or fewer members than the minimum "
+                    + "answer. Try again. If this lasts, the health of the nodes says which members to restore."),
+            PeerStatus.UpdatePostponed => outcome with
+            {
+                Error = new CacheException(
+                    CacheFailure.UpdateRefused,
+                    "The update was not applied, because the key's owner is catching up after an outage. Try again."),
+            },
             PeerStatus.DeadlineExceeded => Fail(
                 CacheFailure.NotAppliedInTime,
                 "The write reached the key's owner after its deadline. Check the members' clocks."),

@@ -44,7 +44,8 @@ internal readonly record struct ItemOutcome(PeerResult Result, CacheException? E
     public bool IsLocked => Result.Status is PeerStatus.Locked;
 
     /// <summary>Whether the operation did not run, because its key is locked or its slot is migrating.</summary>
-    public bool IsPostponed => IsLocked || Error?.Failure is CacheFailure.OwnershipConflict;
+    public bool IsPostponed =>
+        IsLocked || Result.Status is PeerStatus.UpdatePostponed || Error?.Failure is CacheFailure.OwnershipConflict;
 
     /// <summary>Whether a procedure has run, but its result was dropped because of its size.</summary>
     public bool IsResultTooLarge => Result.Status is PeerStatus.ResultTooLarge;

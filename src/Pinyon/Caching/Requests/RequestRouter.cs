@@ -584,8 +584,9 @@ internal sealed class RequestRouter(
     {
         if (call.CreateRedirectBatches(indexes, views.Current) is not { } moved) return;
 
-        // A redirected write has not been applied. A last attempt that ran out of time would make that uncertain.
-        TimeSpan minRemaining = call.Operation.IsWrite() ? call.Deadline.Elapsed / 10 : TimeSpan.Zero;
+        // A postponed update has not been applied. A last attempt that ran out of time would make that uncertain.
+        bool isPostponed = indexes.Exists(index => call.Outcomes[index].Result.Status is PeerStatus.UpdatePostponed);
+        TimeSpan minRemaining = isPostponed ? call.Deadline.Elapsed / 10 : TimeSpan.Zero;
         if (call.Deadline.Remaining <= minRemaining || redirects >= call.MaxRedirects) return;
         if (redirects >= 2)
         {

@@ -262,7 +262,7 @@ internal sealed record RoutedRequest(
         {
             ref readonly ItemOutcome outcome = ref Outcomes[index];
             bool isUnreachable = outcome.IsRedirectTargetUnreachable(isRead: !Operation.IsWrite());
-            bool isMoved = outcome is { Error: null, Result: { Status: PeerStatus.Moved, Owner: not null } };
+            bool isMoved = outcome is { Error: null, Result.Owner: not null };
             if (!isMoved && !isUnreachable) continue;
             lock (LazyInitializer.EnsureInitialized(ref _redirectLock))
             {

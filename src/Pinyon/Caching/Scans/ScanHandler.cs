@@ -18,7 +18,7 @@ internal sealed class ScanHandler(LocalKeyScanner scanner, ViewPublisher views, 
         while (true)
         {
             ClusterView view = views.Current;
-            if (FallbackWritePolicy.FindRefusal(view, request, item) is { } refusal) return refusal;
+            if (!view.IsServing(item.Key.Slot)) return FallbackWritePolicy.CreateRefusal(view, request, item.Key.Slot);
 
             // A page is bounded, but can take tens of milliseconds.
             PeerScanPage page;

@@ -11,7 +11,8 @@ namespace Pinyon.Messages;
 internal static class PeerOperations
 {
     /// <summary>The statuses with which an owner or a fallback node refuses a write of a key.</summary>
-    private static readonly PeerStatus[] Refusals = [DeadlineExceeded, RejectedByFallback, UpdateRefused];
+    private static readonly PeerStatus[] Refusals =
+        [DeadlineExceeded, RejectedByFallback, UpdateRefused, UpdatePostponed];
 
     /// <summary>The statuses of a write whose value does not fit in the store.</summary>
     private static readonly PeerStatus[] NoSpace = [TooLarge, OutOfMemory, Busy];
@@ -267,7 +268,7 @@ internal static class PeerOperations
             NotFound => item.Update is null or { ChangesExpiration: true },
             Stored => item.Update is null or { ChangesExpiration: false },
             Unchanged => item.Detail is CachedCopy,
-            UpdateRefused => operation.IsUpdate(item),
+            UpdateRefused or UpdatePostponed => operation.IsUpdate(item),
             Skipped => item.Procedure!.MaxEarlierBytes is not null,
             _ => true,
         };

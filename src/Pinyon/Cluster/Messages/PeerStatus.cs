@@ -167,4 +167,10 @@ internal enum PeerStatus : byte
     /// too few members.
     /// </summary>
     UpdateRefused,
+
+    /// <summary>
+    /// The receiver has not applied an update, because another member may have writes that it lacks. It names itself as
+    /// the owner, and the caller retries shortly.
+    /// </summary>
+    UpdatePostponed,
 }

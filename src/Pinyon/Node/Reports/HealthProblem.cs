@@ -85,10 +85,11 @@ internal sealed record HealthProblem(string Code, string Message)
         DroppedEntries =>
             "Restore the missing keys, and look in the logs for a member that was paused or cut off. This warning ends "
             + "after ten minutes.",
-        FullGroup => "Delete keys, raise the limit that the group has reached, or change --eviction-scope.",
+        FullGroup => "Delete keys, raise --memory or the group's own limit, add nodes, or change --eviction-scope.",
         UnreachableMembers => "Check whether a member has exited or is frozen, and check the network.",
         RefusedUpdates =>
-            "Restore the network, or kill a frozen process. If a host is gone for good, start another member.",
+            "If this lasts, restore the network, kill a frozen process, or start another member in place of a lost "
+            + "host.",
         SlowMember => "Check CPU load and limit, swapping and network. Replace a single member that stays slow.",
         ConnectionLimit => "Look for clients that leak connections, or raise the limit that the message names.",
         StuckThread => "Take a dump of the process for a bug report, and restart the member.",

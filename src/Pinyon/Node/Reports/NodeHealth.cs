@@ -30,6 +30,8 @@ internal sealed class NodeHealth(
 
     public required InitialResync Resync { private get; init; }
 
+    public required TimeSpan UpdateFailoverTimeout { private get; init; }
+
     /// <summary>The number of slots whose replicas this node has yet to receive.</summary>
     public int MissingReplicaSlots => slots.GetMissingCopies().Count;
 
@@ -138,6 +140,7 @@ internal sealed class NodeHealth(
         NodeStatistics now = source.Statistics;
         _log.Check(now, views.Current.RingChecksum, views.Current.TakeRingMismatch(), node.Time.Now);
         _log.LogStuckThread(Threads.Problem);
+        _log.LogRefusedUpdates(DescribeRefusedUpdates());
         _droppedEntries.Check(now.Migration.EntriesDropped, node.Time.Now);
         members.Check();
         source.ReplicaMonitor.Check();
@@ -148,14 +151,19 @@ internal sealed class NodeHealth(
     private string? DescribeRefusedUpdates()
     {
         SlotStates states = views.Current.States;
-        if (states.BlockedUpdates is not { Refused.IsEmpty: false } blocked) return null;
+        if (states.BlockedUpdates is not { } blocked) return null;
+        if (blocked.Refused.IsEmpty)
+        {
+            return "This node holds back updates of some keys after an outage, until it has exchanged the missed "
+                + "writes with the member that served them.";
+        }
 
         string silent = string.Join(", ", states.Awaited.Names.Where(name => states.FindPeer(name)?.IsUp is false));
         return blocked.IsBelowMinimum
             ? $"This node refuses all updates, because it is below {node.DescribeOption("MinMembers")}. "
                 + $"That ends when a member returns, exits or joins. Silent members: {silent}."
-            : "This node refuses updates of the keys that it has taken over, until their owner returns or exits, or "
-                + $"no member has reached it for {node.DescribeOption("UpdateFailoverTimeout")}. "
+            : "This node refuses updates of the keys that it has taken over. That ends when their owner returns, "
+                + $"exits, or has been silent towards all members for {Quantity.FormatDuration(UpdateFailoverTimeout)}. "
                 + $"Silent members: {silent}.";
     }
 
