@@ -68,7 +68,7 @@ internal sealed class ObservedCommand(RelationalCommandBuilderDependencies depen
         IRelationalConnection connection = parameterObject.Connection;
         using ForeignCommandDetector.Suppression suppression = ForeignCommandDetector.Suppress();
         int? rowCount = null;
-        connection.Open();
+        bool wasClosed = connection.Open();
         try
         {
             BeginRead(parameterObject)?.Abandon(); // A raw command can return data in output parameters.
@@ -77,7 +77,7 @@ internal sealed class ObservedCommand(RelationalCommandBuilderDependencies depen
         }
         finally
         {
-            CloseAndReportAsync(parameterObject, rowCount, isAsync: false).ThrowIfFailed();
+            CloseAndReportAsync(parameterObject, rowCount, wasClosed, isAsync: false).ThrowIfFailed();
         }
     }
 
@@ -87,7 +87,7 @@ internal sealed class ObservedCommand(RelationalCommandBuilderDependencies depen
         CallerContext.LeaveInAsyncMethod();
         using ForeignCommandDetector.Suppression suppression = ForeignCommandDetector.Suppress();
         int? rowCount = null;
-        await parameterObject.Connection.OpenAsync(cancellationToken);
+        bool wasClosed = await parameterObject.Connection.OpenAsync(cancellationToken);
         try
         {
             BeginRead(parameterObject)?.Abandon();
@@ -96,7 +96,7 @@ internal sealed class ObservedCommand(RelationalCommandBuilderDependencies depen
         }
         finally
         {
-            await CloseAndReportAsync(parameterObject, rowCount, isAsync: true);
+            await CloseAndReportAsync(parameterObject, rowCount, wasClosed, isAsync: true);
         }
     }
 
@@ -126,7 +126,8 @@ internal sealed class ObservedCommand(RelationalCommandBuilderDependencies depen
     }
 
     // The row count is null after a failure or a cancellation, when the command may still have been applied.
-    private Task CloseAndReportAsync(RelationalCommandParameterObject execution, int? rowCount, bool isAsync)
+    private Task CloseAndReportAsync(
+        RelationalCommandParameterObject execution, int? rowCount, bool wasClosed, bool isAsync)
     {
         // Migrate runs some commands at every start. Only a real migration writes a row, to its history table.
         bool hasNoEffect = execution.CommandSource is CommandSource.Migrations
@@ -134,7 +135,7 @@ internal sealed class ObservedCommand(RelationalCommandBuilderDependencies depen
             : rowCount == 0 && FootprintRecorder.Find(CommandText).NeedsAffectedRows;
         DbContext context = execution.Connection.Context;
         return context.GetService<TransactionTracker>()
-            .CloseAndReportAsync(execution.Connection, hasNoEffect ? null : _changes, isAsync);
+            .CloseAndReportAsync(execution.Connection, hasNoEffect ? null : _changes, wasClosed, isAsync);
     }
 
     /// <summary>Makes EF Core create an <see cref="ObservedCommand"/> for every statement.</summary>

@@ -30,7 +30,14 @@ internal static class NewValueReader
         bool isSqlite = context.Database.ProviderName is ProviderNames.Sqlite;
         string statements = string.Concat(tables.Select(rows => FormatQuery(sql, rows.Key, rows)));
         var rowCounts = new int[tables.Length];
-        if (!await SideQuery.TryRunAsync(context.Database.GetDbConnection(), statements, AddRow, isAsync)) return;
+        try
+        {
+            await SideQuery.RunAsync(context, statements, AddRow, isAsync);
+        }
+        catch (Exception)
+        {
+            return; // The commit has succeeded, and unread rows only invalidate more.
+        }
 
         // A missing row may only be hidden, for example by row-level security.
         foreach ((IGrouping<ITable, string> rows, int count) in tables.Zip(rowCounts))

@@ -18,7 +18,7 @@ internal sealed class SaveRecorder(IBatchExecutor inner, TransactionTracker tran
     public int Execute(IEnumerable<ModificationCommandBatch> commandBatches, IRelationalConnection connection)
     {
         List<IReadOnlyModificationCommand> commands = [];
-        connection.Open();
+        bool wasClosed = connection.Open();
         try
         {
             return inner.Execute(Record(commandBatches, commands), connection);
@@ -31,7 +31,7 @@ internal sealed class SaveRecorder(IBatchExecutor inner, TransactionTracker tran
         finally
         {
             ChangeSet changes = ToChanges(commands, connection);
-            transactions.CloseAndReportAsync(connection, changes, isAsync: false).ThrowIfFailed();
+            transactions.CloseAndReportAsync(connection, changes, wasClosed, isAsync: false).ThrowIfFailed();
         }
     }
 
@@ -42,7 +42,7 @@ internal sealed class SaveRecorder(IBatchExecutor inner, TransactionTracker tran
     {
         CallerContext.LeaveInAsyncMethod();
         List<IReadOnlyModificationCommand> commands = [];
-        await connection.OpenAsync(cancellationToken);
+        bool wasClosed = await connection.OpenAsync(cancellationToken);
         try
         {
             return await inner.ExecuteAsync(Record(commandBatches, commands), connection, cancellationToken);
@@ -54,7 +54,8 @@ internal sealed class SaveRecorder(IBatchExecutor inner, TransactionTracker tran
         }
         finally
         {
-            await transactions.CloseAndReportAsync(connection, ToChanges(commands, connection), isAsync: true);
+            ChangeSet changes = ToChanges(commands, connection);
+            await transactions.CloseAndReportAsync(connection, changes, wasClosed, isAsync: true);
         }
     }
 

@@ -36,15 +36,27 @@ internal sealed class TransactionTracker(ChangeInvalidator invalidator) : DbTran
     public Task ReportAsync(DbContext context, ChangeSet changes, bool isAsync) =>
         changes.IsEmpty || TryDefer(context, changes) ? Task.CompletedTask : InvalidateAsync(changes, isAsync);
 
+    /// <summary>Returns whether a registered context has written in the open transaction of a context.</summary>
+    public bool HasWritten(DbContext context) =>
+        context.Database.CurrentTransaction is null && OpenTransactions.FindAmbient(context) is { } ambient
+            ? _ambient.TryGetValue(ambient, out _)
+            : _explicit.TryGetValue(context.Database.GetDbConnection(), out _);
+
     /// <summary>Closes a connection, and then reports its changes, if any, even if closing has failed.</summary>
     /// <remarks>In this order, a slow cache does not occupy the database's connection pool.</remarks>
-    public async Task CloseAndReportAsync(IRelationalConnection connection, ChangeSet? changes, bool isAsync)
+    /// <param name="connection">The connection.</param>
+    /// <param name="changes">The changes, or null.</param>
+    /// <param name="wasClosed">Whether the connection was closed before the changes.</param>
+    /// <param name="isAsync">False to block, and to return a completed task.</param>
+    public async Task CloseAndReportAsync(
+        IRelationalConnection connection, ChangeSet? changes, bool wasClosed, bool isAsync)
     {
         DbContext context = connection.Context;
         try
         {
             bool isCommitted = changes is not null && !OpenTransactions.Contains(context);
-            if (isCommitted) await NewValueReader.ReadAsync(context, changes!, isAsync);
+            bool canRead = isCommitted && (wasClosed || !OpenTransactions.MayBeHidden(context));
+            if (canRead) await NewValueReader.ReadAsync(context, changes!, isAsync);
             _ = isAsync ? await connection.CloseAsync() : connection.Close();
         }
         finally
@@ -75,6 +87,13 @@ internal sealed class TransactionTracker(ChangeInvalidator invalidator) : DbTran
         return result;
     }
 
+    public override InterceptionResult TransactionCommitting(
+        DbTransaction transaction, TransactionEventData eventData, InterceptionResult result)
+    {
+        OpenTransactions.ThrowIfAborted(GetConnection(eventData));
+        return result;
+    }
+
     public override void TransactionCommitted(DbTransaction transaction, TransactionEndEventData eventData) =>
         OnCommittedAsync(eventData, isAsync: false).ThrowIfFailed();
 
@@ -97,6 +116,13 @@ internal sealed class TransactionTracker(ChangeInvalidator invalidator) : DbTran
         DbTransaction result,
         CancellationToken cancellationToken = default) =>
         new(TransactionUsed(connection, eventData, result));
+
+    public override ValueTask<InterceptionResult> TransactionCommittingAsync(
+        DbTransaction transaction,
+        TransactionEventData eventData,
+        InterceptionResult result,
+        CancellationToken cancellationToken = default) =>
+        new(TransactionCommitting(transaction, eventData, result));
 
     public override Task TransactionCommittedAsync(
         DbTransaction transaction, TransactionEndEventData eventData, CancellationToken cancellationToken = default) =>

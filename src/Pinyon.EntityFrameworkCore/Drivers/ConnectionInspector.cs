@@ -64,5 +64,6 @@ internal static class ConnectionInspector
         return false;
     }
 
-    private static bool IsNpgsql(DbConnection connection) => NpgsqlConnector?.DeclaringType == connection.GetType();
+    /// <summary>Returns whether a connection is Npgsql's own, and not a wrapper.</summary>
+    public static bool IsNpgsql(DbConnection connection) => NpgsqlConnector?.DeclaringType == connection.GetType();
 }

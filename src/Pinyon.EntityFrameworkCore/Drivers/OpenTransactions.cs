@@ -1,5 +1,6 @@
 using System.Data.Common;
 using System.Runtime.CompilerServices;
+using System.Runtime.ExceptionServices;
 using System.Transactions;
 using Microsoft.EntityFrameworkCore;
 using Microsoft.EntityFrameworkCore.Infrastructure;
@@ -22,11 +23,30 @@ internal static class OpenTransactions
 
     public static void Remove(DbConnection connection) => Starts.Remove(connection);
 
+    /// <summary>Makes the commit of a context's transaction throw, unless ADO.NET commits it.</summary>
+    public static void Abort(DbContext context, Exception cause)
+    {
+        if (Starts.TryGetValue(context.Database.GetDbConnection(), out Start? start)) start.AbortCause = cause;
+        FindAmbient(context)?.Rollback(cause);
+    }
+
+    /// <summary>Throws the cause that <see cref="Abort"/> has recorded for a connection's transaction.</summary>
+    public static void ThrowIfAborted(DbConnection connection)
+    {
+        Starts.TryGetValue(connection, out Start? start);
+        if (start?.AbortCause is { } cause) ExceptionDispatchInfo.Throw(cause);
+    }
+
     /// <summary>Returns whether the commands of a context run in a transaction that is still open.</summary>
     public static bool Contains(DbContext context) =>
         context.Database.CurrentTransaction is not null
         || FindAmbient(context) is not null
         || ConnectionInspector.HasTransaction(context.Database.GetDbConnection());
+
+    /// <summary>Returns whether <see cref="Contains"/> can miss a transaction that a failed query aborts.</summary>
+    public static bool MayBeHidden(DbContext context) =>
+        context.Database.ProviderName is ProviderNames.PostgreSql
+        && !ConnectionInspector.IsNpgsql(context.Database.GetDbConnection());
 
     /// <summary>Returns whether a PostgreSQL process with the given ID runs a transaction of EF Core.</summary>
     public static bool ContainsProcess(int id) =>
@@ -49,5 +69,8 @@ internal static class OpenTransactions
         return connection?.EnlistedTransaction ?? connection?.CurrentAmbientTransaction;
     }
 
-    private sealed record Start(Guid Id, DateTimeOffset Time);
+    private sealed record Start(Guid Id, DateTimeOffset Time)
+    {
+        public Exception? AbortCause { get; set; }
+    }
 }

@@ -1,8 +1,10 @@
 using System.Data;
 using System.Data.Common;
 using Microsoft.EntityFrameworkCore;
+using Microsoft.EntityFrameworkCore.Infrastructure;
 using Microsoft.EntityFrameworkCore.Storage;
 using Pinyon.AspNetCore.Hybrid;
+using Pinyon.EntityFrameworkCore.Commits;
 using Pinyon.EntityFrameworkCore.Drivers;
 using Pinyon.EntityFrameworkCore.Tags;
 
@@ -20,6 +22,9 @@ internal sealed class FactoryRead
 
     /// <summary>The first version of PostgreSQL with that function. A failure would abort the transaction.</summary>
     private const int MinProofVersion = 13;
+
+    /// <summary>PostgreSQL's error code for a command in an aborted transaction.</summary>
+    private const string InFailedTransaction = "25P02";
 
     private readonly EntryDependencies _factory;
     private readonly DbContext _context;
@@ -113,6 +118,7 @@ internal sealed class FactoryRead
 
     /// <summary>Gives the factory the exact dependency. The reader must be disposed, and the connection open.</summary>
     /// <param name="isAsync">False to return a completed task.</param>
+    /// <exception cref="DbException">The query that examines the open transaction has failed.</exception>
     public async Task CompleteAsync(bool isAsync)
     {
         DbConnection connection = _context.Database.GetDbConnection();
@@ -149,13 +155,33 @@ internal sealed class FactoryRead
 
         // A buffered result can outlive its transaction.
         if (_context.Database.CurrentTransaction != _transaction || !OpenTransactions.Contains(_context)) return false;
+        if (_context.GetService<TransactionTracker>().HasWritten(_context)) return false;
 
         bool isClean = false;
-        return await SideQuery.TryRunAsync(connection, ProofQuery, ReadProof, isAsync) && isClean;
+        try
+        {
+            await SideQuery.RunAsync(_context, ProofQuery, ReadProof, isAsync);
+            return isClean;
+        }
+        catch (DbException exception) when (WasRefused(exception))
+        {
+            return false;
+        }
+        catch (Exception exception)
+        {
+            // Throwing is not enough, because fail-safe can hide the exception from the transaction's owner.
+            OpenTransactions.Abort(_context, exception);
+            throw;
+        }
 
         void ReadProof(DbDataReader row, int _) => isClean = row.GetBoolean(0)
             && (row.GetString(1) is "read committed" || OpenTransactions.HasBegunAfter(_context, _factory.StartedAt));
     }
+
+    // Returns whether a query has not run, because the application's own command had already aborted the transaction,
+    // or still uses the connection.
+    private static bool WasRefused(DbException exception) =>
+        exception.SqlState is InFailedTransaction || exception.GetType().Name is "NpgsqlOperationInProgressException";
 
     private static bool SupportsProof(DbConnection connection) =>
         connection.State is ConnectionState.Open
