@@ -57,6 +57,15 @@ internal static class ListWorkload
             .OrderByDescending(row => row.Count).ThenBy(row => row.Id).Take(id)),
         ["filtering count"] = (db, id) => Show(db.Brands.Select(b => new { b.Id, b.Followers.Count })
             .OrderBy(row => row.Id).Take(3).Where(row => row.Count >= id)),
+        ["keywords"] = (db, id) => Show(db.Keywords.Where(k => k.ProductId == id).OrderBy(k => k.Name)),
+        ["key with text"] = (db, id) => db.Keywords.Find(id, "k1"),
+        ["joined keywords"] = (db, id) => db.Products.Include(p => p.Keywords).SingleOrDefault(p => p.Id == id)
+            ?.Keywords.Sum(k => k.Weight),
+        ["text part"] = (db, id) => Show(db.Keywords.Where(k => k.Name == "k" + id).OrderBy(k => k.ProductId)),
+        ["keywords by weight"] = (db, id) =>
+            Show(db.Keywords.Where(k => k.Weight == id).OrderBy(k => k.ProductId).ThenBy(k => k.Name)),
+        ["captions"] = (db, id) => db.Captions.Count(c => c.LabelId == Label.IdOf(id)),
+        ["captions by line"] = (db, id) => db.Captions.Count(c => c.Line == id && c.Language == "l0"),
     };
 
     /// <summary>Changes that take an ID and a random number. The caller saves the context afterwards.</summary>
@@ -83,13 +92,26 @@ internal static class ListWorkload
         ["follower"] = (db, id, n) => _ = db.Followers.Find(id, n % 3) is { } follower
             ? db.Remove(follower)
             : db.Add(new Follower { BrandId = id, Person = n % 3 }),
+        ["keyword"] = (db, id, n) => GetKeyword(db, id, n)?.Weight = 1 + (n % 3),
+        ["keywords"] = (db, _, n) => Array.ForEach([1, 2, 3], id => GetKeyword(db, id, n)?.Weight = 1 + (n % 3)),
+        ["deleted keyword"] = (db, id, _) =>
+            db.RemoveRange(db.Keywords.Where(k => k.ProductId == id).OrderBy(k => k.Name).Take(1)),
+        ["update by key part"] = (db, id, n) =>
+            db.Keywords.Where(k => k.ProductId == id).ExecuteUpdate(set => set.SetProperty(k => k.Weight, 1 + (n % 3))),
+        ["delete by text part"] = (db, id, _) => db.Keywords.Where(k => k.Name == "k" + id).ExecuteDelete(),
+        ["moved keywords"] = (db, id, n) => db.Keywords
+            .Where(k => k.ProductId == id && db.Products.Any(p => p.Id == 1 + (n % 3) && p.Keywords.Count == 0))
+            .ExecuteUpdate(set => set.SetProperty(k => k.ProductId, 1 + (n % 3))),
+        ["caption"] = (db, id, n) => _ = db.Captions.Find($"l{n % 2}", Label.IdOf(id), 1 + (n % 3)) is { } caption
+            ? db.Remove(caption)
+            : db.Add(new Caption { Language = $"l{n % 2}", LabelId = Label.IdOf(id), Line = 1 + (n % 3) }),
     };
 
     /// <summary>Returns a random change for PostgreSQL.</summary>
     public static string CreateSql(Random random)
     {
         (int offer, int id, int n) = (random.Next(1, 9), random.Next(1, 4), random.Next(1000));
-        return random.Next(9) switch
+        return random.Next(14) switch
         {
             0 => $"""UPDATE "Offers" SET "Cents" = {n} WHERE "Id" = {offer}""",
             1 => $"""UPDATE "Offers" SET "Shelf" = {id} WHERE "Id" = {offer}""",
@@ -102,6 +124,19 @@ internal static class ListWorkload
                 """,
             6 => $"""INSERT INTO "Followers" VALUES ({id}, {n % 3}) ON CONFLICT DO NOTHING""",
             7 => $"""DELETE FROM "Followers" WHERE "Person" = {n % 3}""",
+            8 or 9 => $"""
+                INSERT INTO "Keywords" ("ProductId", "Name", "Weight") VALUES ({id}, 'k{n % 2}', {1 + (n % 3)})
+                ON CONFLICT ("ProductId", "Name") DO UPDATE SET "Weight" = excluded."Weight"
+                """,
+            10 => $"""DELETE FROM "Keywords" WHERE "Weight" = {id}""",
+            11 => $"""
+                UPDATE "Keywords" SET "ProductId" = {id} WHERE "ProductId" = {1 + (n % 3)}
+                AND "Name" NOT IN (SELECT "Name" FROM "Keywords" WHERE "ProductId" = {id})
+                """,
+            12 => $"""
+                INSERT INTO "Captions" ("Language", "LabelId", "Line")
+                VALUES ('l{n % 2}', '{Label.IdOf(id)}', {1 + (n % 3)}) ON CONFLICT DO NOTHING
+                """,
             _ => $"""
                 UPDATE "Brands" SET "Slug" = NULL WHERE "Slug" = 's{id}';
                 UPDATE "Brands" SET "Slug" = 's{id}', "Rank" = {n} WHERE "Id" = {1 + (n % 3)}
@@ -151,6 +186,15 @@ internal static class ListWorkload
     {
         int key = (2 * id) - (random % 2);
         return db.Offers.Find(key) ?? db.Add(Offer.Create(key)).Entity;
+    }
+
+    // Returns null if the product has been deleted.
+    private static Keyword? GetKeyword(ShopContext db, int id, int random)
+    {
+        if (!db.Products.Any(p => p.Id == id)) return null;
+
+        string name = $"k{1 + (random % 2)}";
+        return db.Keywords.Find(id, name) ?? db.Add(new Keyword { ProductId = id, Name = name }).Entity;
     }
 
     // Returns an entity that knows nothing but its key.

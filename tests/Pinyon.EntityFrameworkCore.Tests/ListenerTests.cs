@@ -100,6 +100,35 @@ public sealed class ListenerTests(PostgresServer postgres) : IClassFixture<Postg
             shop.ReadAsync($"shelf:{shelf}", db => db.Offers.Where(offer => offer.Shelf == shelf).ToList().Count);
     }
 
+    [Theory]
+    [InlineData("DEFAULT")]
+    [InlineData("FULL")]
+    public async Task A_change_to_a_key_with_a_text_part_invalidates_only_its_old_and_new_integer_part(string identity)
+    {
+        await using Shop shop = await StartListeningAsync();
+        await ExecuteAsync(shop, $"""ALTER TABLE "Keywords" REPLICA IDENTITY {identity}""");
+        await CountAsync(3);
+        (string Sql, (int, int) Counts)[] steps =
+        [
+            ("""INSERT INTO "Keywords" ("ProductId", "Name", "Weight") VALUES (1, '3', 3)""", (1, 0)),
+            ("""UPDATE "Keywords" SET "ProductId" = 2""", (0, 1)),
+            ("""UPDATE "Keywords" SET "Name" = 'hidden' """, (0, 0)),
+            ("""UPDATE "Keywords" SET "Name" = 'shown' """, (0, 1)),
+            ("""DELETE FROM "Products" WHERE "Id" = 2""", (0, 0)),
+        ];
+
+        foreach ((string sql, (int, int) counts) in steps)
+        {
+            await ExecuteAsync(shop, sql);
+            await Wait.UntilAsync(async () => (await CountAsync(1), await CountAsync(2)) == counts, sql);
+        }
+
+        (await shop.Get<PinyonHybridCache>().TryGetAsync<int>("keywords:3")).Found.ShouldBeTrue();
+
+        Task<int> CountAsync(int id) =>
+            shop.ReadAsync($"keywords:{id}", db => db.Keywords.Count(k => k.ProductId == id && k.Name != "hidden"));
+    }
+
     [Fact]
     public async Task Each_tenant_database_has_its_own_listener_and_tags()
     {

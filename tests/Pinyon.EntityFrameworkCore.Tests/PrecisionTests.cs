@@ -36,6 +36,27 @@ public sealed class PrecisionTests(PostgresServer postgres) : IClassFixture<Post
         shop.GetNotices().ShouldBeEmpty();
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_change_to_a_key_with_a_text_part_keeps_the_queries_by_other_values_of_its_other_parts(
+        bool usesPostgres)
+    {
+        string[] queries = ["keywords", "key with text", "joined keywords", "captions", "captions by line"];
+        await using Shop shop = await Shop.StartAsync(usesPostgres ? await postgres.NewDatabaseAsync() : null);
+        foreach (string name in queries) await ReadAsync(shop, name, 2);
+
+        foreach (string change in new[] { "keyword", "keyword", "update by key part", "deleted keyword", "caption" })
+        {
+            await using ShopContext db = shop.Open();
+            ListWorkload.Changes[change](db, 1, change.Length * 3);
+            await db.SaveChangesAsync();
+        }
+
+        foreach (string name in queries) (await IsCachedAsync(shop, name)).ShouldBeTrue(name);
+        shop.GetNotices().ShouldBeEmpty();
+    }
+
     [Fact]
     public async Task A_save_of_many_tables_sends_one_more_command_after_its_commit()
     {

@@ -31,6 +31,10 @@ internal sealed class ShopContext(DbContextOptions<ShopContext> options) : DbCon
 
     public DbSet<Follower> Followers => Set<Follower>();
 
+    public DbSet<Keyword> Keywords => Set<Keyword>();
+
+    public DbSet<Caption> Captions => Set<Caption>();
+
     /// <summary>A PostgreSQL function that reads the reviews.</summary>
     public static int CountReviews(int productId) => throw new NotSupportedException();
 
@@ -79,6 +83,9 @@ internal sealed class ShopContext(DbContextOptions<ShopContext> options) : DbCon
         modelBuilder.Entity<Brand>().HasIndex(brand => brand.Code).IsUnique().HasFilter("\"Rank\" < 0");
         modelBuilder.Entity<Offer>().HasIndex(offer => offer.Shelf);
         modelBuilder.Entity<Follower>().HasKey(follower => new { follower.BrandId, follower.Person });
+        modelBuilder.Entity<Keyword>().HasKey(keyword => new { keyword.ProductId, keyword.Name });
+        modelBuilder.Entity<Keyword>().HasIndex(keyword => keyword.Weight);
+        modelBuilder.Entity<Caption>().HasKey(caption => new { caption.Language, caption.LabelId, caption.Line });
 
         // Both databases ignore trailing spaces in these keys.
         if (Database.IsSqlite()) modelBuilder.Entity<Coupon>().Property(coupon => coupon.Id).UseCollation("RTRIM");
@@ -146,6 +153,26 @@ internal sealed class Follower
     public int Person { get; set; }
 }
 
+internal sealed class Keyword
+{
+    public int ProductId { get; set; }
+
+    public required string Name { get; set; }
+
+    public int Weight { get; set; }
+
+    public override string ToString() => $"{ProductId}:{Name}:{Weight}";
+}
+
+internal sealed class Caption
+{
+    public required string Language { get; set; }
+
+    public Guid LabelId { get; set; }
+
+    public int Line { get; set; }
+}
+
 internal sealed class Category
 {
     public int Id { get; set; }
@@ -180,6 +207,8 @@ internal class Product
     public List<Label> Labels { get; } = [];
 
     public List<Review> Reviews { get; } = [];
+
+    public List<Keyword> Keywords { get; } = [];
 
     public ILazyLoader? Loader { get; set; }
 }

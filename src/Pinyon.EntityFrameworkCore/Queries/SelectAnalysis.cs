@@ -81,7 +81,7 @@ internal sealed class SelectAnalysis
     {
         string alias = Unwrap(source).Alias!;
         ColumnName[] key = [.. RowKey.GetColumns(table).Select(column => (alias, column.Name))];
-        bool isReturned = CanReturnKey(source) && key.All(_returned.ContainsKey);
+        bool isReturned = CanReturnKey(source) && RowKey.IdentifiesRow(table) && key.All(_returned.ContainsKey);
         ValueSource? returnedKey = isReturned ? ValueSource.FromResult([.. key.Select(name => _returned[name])]) : null;
         return new TableAccess(table, FindFixedColumns(source), returnedKey);
     }

@@ -43,9 +43,9 @@ internal sealed class TableAccess
         ? _fixedColumns.Values.Append(_returnedKey).OfType<ValueSource>()
         : [];
 
-    private bool IsKeyFixed => _keyColumns.All(column => _fixedColumns.ContainsKey(column.Name));
+    private bool IsKeyFixed => _keyColumns.Length > 0 && _keyColumns.All(key => _fixedColumns.ContainsKey(key.Name));
 
-    /// <summary>Returns the keys of all rows that a command can access, or null if they are unknown.</summary>
+    /// <summary>Returns the <see cref="RowKey"/>s of all rows that a command can access, or null if unknown.</summary>
     public string[]? FindKeys(ExecutionValues execution)
     {
         if (!IsKeyFixed) return null;
@@ -66,7 +66,8 @@ internal sealed class TableAccess
     {
         // 1. A lookup by primary key depends on its rows, even if they are absent.
         string table = Table.Name;
-        if (FindKeys(execution) is { } keys) return [names.WholeTable(table), .. GetRowTags(keys)];
+        string[]? keys = RowKey.IdentifiesRow(Table) ? FindKeys(execution) : null;
+        if (keys is not null) return [names.WholeTable(table), .. GetRowTags(keys)];
 
         // 2. No other row can get the values of a unique index while the row that was found is unchanged.
         IReadOnlyCollection<string>? rows = execution.Find(_returnedKey);
@@ -90,7 +91,7 @@ internal sealed class TableAccess
     // An index suggests that a value selects few rows. A column without one would be just as correct.
     private bool CanBeTag(IColumn column)
     {
-        if (_keyColumns.Contains(column)) return _keyColumns.Length > 1;
+        if (_keyColumns.Contains(column)) return Table.PrimaryKey!.Columns.Count > 1;
 
         bool isIndexed = Table.Indexes.Any(index => index.Columns.Contains(column))
             || Table.UniqueConstraints.Any(key => key.Columns.Contains(column))

@@ -16,7 +16,7 @@ internal static class ChangeNotices
         new(InvalidatesTable, "many_rows", $"More than {DatabaseTags.MaxRows} rows changed at once.");
 
     public static DependencyNotice UnknownKey { get; } = new(
-        InvalidatesTable, "unknown_key", "A change did not identify its rows by an integer or GUID primary key.");
+        InvalidatesTable, "unknown_key", "A change did not name the integer or GUID parts of its rows' primary keys.");
 
     public static DependencyNotice Cascade { get; } = new(
         InvalidatesTable, "cascade", "A parent row was deleted or got a new key, which can cascade to this table.");

@@ -54,7 +54,9 @@ internal sealed class ChangeSet(string database)
     /// <summary>Records a statement's change to known rows, and the changes that the database derives.</summary>
     public void AddStatement(ITable table, IEnumerable<string> keys, bool deletes)
     {
-        foreach (string key in keys) GetTable(table.Name).AddRow((table, key), isUnread: !deletes);
+        // Only a query that identifies its rows depends on values outside their keys.
+        bool needsValues = !deletes && RowKey.IdentifiesRow(table);
+        foreach (string key in keys) GetTable(table.Name).AddRow((table, key), isUnread: needsValues);
         AddDerivedChanges(table, cascades: deletes);
     }
 
@@ -157,7 +159,8 @@ internal sealed class ChangeSet(string database)
         {
             if (UnknownRows is not null) return [names.AnyRow(table), names.WholeTable(table)];
 
-            List<string> tags = [names.AnyRow(table), .. _rows.Select(row => names.Row(table, row.Key))];
+            List<string> tags = [names.AnyRow(table)];
+            tags.AddRange(_rows.Where(row => RowKey.IdentifiesRow(row.Table)).Select(row => names.Row(table, row.Key)));
             tags.AddRange(_rows
                 .Where(row => row.Table.PrimaryKey!.Columns.Count > 1)
                 .SelectMany(row => RowKey.Split(row.Table, row.Key))

@@ -3,15 +3,25 @@ using Microsoft.EntityFrameworkCore.Metadata;
 namespace Pinyon.EntityFrameworkCore.Tags;
 
 /// <summary>Formats primary keys so that keys that are equal in the database have the same text.</summary>
+/// <remarks>
+/// A key's text omits the columns that are never tags, such as strings. Several rows can share such a partial key, so
+/// it has no row tag, and only supplies the values of its parts.
+/// </remarks>
 internal static class RowKey
 {
     private const char Separator = ',';
 
-    /// <summary>Returns the columns of a table's primary key, in the order of their values in a key's text.</summary>
+    /// <summary>Returns the primary key's columns that a key's text contains, in the order of their values.</summary>
     public static IColumn[] GetColumns(ITable table) =>
-        [.. (table.PrimaryKey?.Columns ?? []).OrderBy(column => column.Name, StringComparer.OrdinalIgnoreCase)];
+    [
+        .. (table.PrimaryKey?.Columns ?? []).Where(MayBeTag)
+            .OrderBy(column => column.Name, StringComparer.OrdinalIgnoreCase),
+    ];
 
-    /// <summary>Returns the text of a row's primary key, or null if the row cannot be identified.</summary>
+    /// <summary>Returns whether the text of a table's key contains all columns of the primary key.</summary>
+    public static bool IdentifiesRow(ITable table) => table.PrimaryKey?.Columns.All(MayBeTag) is true;
+
+    /// <summary>Returns the text of a row's primary key, or null if it is unknown or empty.</summary>
     /// <param name="table">The row's table.</param>
     /// <param name="getValue">Returns a key column's <see cref="TagValue"/>, or null if it is unknown.</param>
     public static string? TryFormat(ITable table, Func<IColumn, string?> getValue)
@@ -26,4 +36,8 @@ internal static class RowKey
     /// <summary>Returns the columns and values in the text of a key.</summary>
     public static IEnumerable<(IColumn Column, string Value)> Split(ITable table, string key) =>
         GetColumns(table).Zip(key.Split(Separator));
+
+    // The store type counts too, because another model can use a column as a tag that this model converts to text.
+    private static bool MayBeTag(IColumn column) => TagValue.Qualifies(column.StoreTypeMapping)
+        || TagValue.IsQualifyingStoreType(column.StoreTypeMapping.StoreTypeNameBase);
 }
