@@ -2,6 +2,7 @@ using System.Diagnostics;
 using System.Diagnostics.Metrics;
 using System.Transactions;
 using Microsoft.EntityFrameworkCore.Infrastructure;
+using Microsoft.EntityFrameworkCore.Query;
 
 namespace Pinyon.EntityFrameworkCore.Tests;
 
@@ -55,6 +56,25 @@ public sealed class PrecisionTests(PostgresServer postgres) : IClassFixture<Post
 
         foreach (string name in queries) (await IsCachedAsync(shop, name)).ShouldBeTrue(name);
         shop.GetNotices().ShouldBeEmpty();
+    }
+
+    [Fact]
+    public async Task A_replaced_SQL_generator_makes_entries_depend_on_every_table_and_warns_once()
+    {
+        await using Shop shop = await Shop.StartAsync();
+        await shop.ReadAsync("raw", each => each.Labels.FromSql($"SELECT * FROM Labels").Count());
+        shop.GetNotices().ShouldBeEmpty();
+        var options = new DbContextOptionsBuilder<ShopContext>(shop.Get<DbContextOptions<ShopContext>>());
+        await using var db = new ShopContext(options.ReplaceService<IQuerySqlGeneratorFactory, Generators>().Options);
+        await shop.ReadAsync("labels", _ => db.Labels.Count());
+        await shop.ReadAsync("brands", _ => db.Brands.Count());
+        (await shop.Get<PinyonHybridCache>().TryGetAsync<int>("labels")).Found.ShouldBeTrue();
+
+        db.Add(new Payment());
+        await db.SaveChangesAsync();
+
+        (await shop.Get<PinyonHybridCache>().TryGetAsync<int>("labels")).Found.ShouldBeFalse();
+        shop.Log.Count(line => line.Contains(nameof(IQuerySqlGeneratorFactory))).ShouldBe(1);
     }
 
     [Fact]
@@ -205,6 +225,11 @@ public sealed class PrecisionTests(PostgresServer postgres) : IClassFixture<Post
 
     private static async Task<bool> IsCachedAsync(Shop shop, string key) =>
         (await shop.Get<PinyonHybridCache>().TryGetAsync<string>(key)).Found;
+
+    private sealed class Generators(QuerySqlGeneratorDependencies dependencies) : IQuerySqlGeneratorFactory
+    {
+        public QuerySqlGenerator Create() => new(dependencies);
+    }
 
     private sealed class TriggerDeclarer(ModelCustomizerDependencies dependencies) : ModelCustomizer(dependencies)
     {

@@ -26,6 +26,12 @@ internal sealed class FactoryRead
     /// <summary>PostgreSQL's error code for a command in an aborted transaction.</summary>
     private const string InFailedTransaction = "25P02";
 
+    private static readonly DependencyNotice ReplacedGenerator = new(
+        NoticeEffect.DependsOnAllTables,
+        "sql_generator",
+        "The context replaces IQuerySqlGeneratorFactory, so the tables of its queries, ExecuteUpdate and ExecuteDelete "
+        + "are unknown. Remove the replacement, or set IgnoreDependencies and your own tags.");
+
     private readonly EntryDependencies _factory;
     private readonly DbContext _context;
     private readonly string _generatedSql;
@@ -48,6 +54,10 @@ internal sealed class FactoryRead
         _context = context;
         _generatedSql = sql;
         _footprint = FootprintRecorder.Find(sql);
+        if (FootprintRecorder.IsBypassed(context, sql))
+        {
+            factory.Add(Dependency.None with { Notice = ReplacedGenerator });
+        }
 
         DbConnection connection = context.Database.GetDbConnection();
         _pending = factory.BeginRead(Assess(connection));

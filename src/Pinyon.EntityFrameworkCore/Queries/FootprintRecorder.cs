@@ -1,6 +1,8 @@
 using System.Linq.Expressions;
 using System.Runtime.CompilerServices;
 using System.Text.RegularExpressions;
+using Microsoft.EntityFrameworkCore;
+using Microsoft.EntityFrameworkCore.Infrastructure;
 using Microsoft.EntityFrameworkCore.Query;
 using Microsoft.EntityFrameworkCore.Storage;
 using Pinyon.EntityFrameworkCore.Drivers;
@@ -40,6 +42,10 @@ internal sealed partial class FootprintRecorder(
             && Comments.IsMatch($"{sent.AsSpan(start + generated.Length)}\n");
         return Find(hasOnlyComments ? generated : sent);
     }
+
+    /// <summary>Returns whether a statement lacks a footprint because its context has another SQL generator.</summary>
+    public static bool IsBypassed(DbContext context, string sql) =>
+        !Footprints.TryGetValue(sql, out _) && context.GetService<IQuerySqlGeneratorFactory>() is not FootprintRecorder;
 
     public QuerySqlGenerator Create() => new RecordingGenerator(inner.Create(), dependencies);
 
