@@ -355,6 +355,12 @@ def render_proxy(page, data):
     page.table(["CPU time, three Pinyon nodes", "No replica", "One replica"], [
         [case, figure(subjects[resp.THREE_NODES], "cpu"), figure(subjects[proxy.REPLICATED], "cpu")]
         for case, subjects in cases.items() if proxy.REPLICATED in subjects])
+    page.prose("""
+        With `--otlp`, a node measures every request, and offers it to the sampler. Only sampled HTTP and gRPC requests
+        start a trace, so these Redis commands show the cost of the requests that are not recorded.""")
+    page.table(["CPU time, three Pinyon nodes", "`--otlp`, 1 % sampled", "No telemetry", "Ratio"], [
+        ratio_row(case, subjects[proxy.TRACED], subjects[resp.THREE_NODES], "cpu")
+        for case, subjects in data["tracing"].items()])
 
 
 def render_scripts(page, data):

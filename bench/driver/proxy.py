@@ -47,6 +47,7 @@ CASES = {
 # Further clusters, in which only these cases are measured: the number of servers, and the round trip in milliseconds.
 VARIANTS = {"1 ms between servers": (3, 1), "12 servers": (12, 0)}
 VARIANT_CASES = (f"GET, pipeline {PIPELINE}", f"SET, pipeline {PIPELINE}", "MGET of 20")
+TRACED = "Pinyon, 1 % traced"
 
 
 def measure(plan):
@@ -65,7 +66,22 @@ def measure(plan):
             servers = cluster | (replicated if case.with_replica else {}) | (single if case.with_one_node else {})
             subjects = {label: prepare(server, case, cores[-1]) for label, server in servers.items()}
             cases[name] = interleave(plan, name, subjects, warmup=0.4, seconds=0.8)
-    return {"redis": read_name(redis), "cases": cases, "variants": dict(measure_variants(plan, redis, cores))}
+    variants = dict(measure_variants(plan, redis, cores))
+    return {"redis": read_name(redis), "cases": cases, "variants": variants, "tracing": measure_tracing(plan, cores)}
+
+
+def measure_tracing(plan, cores):
+    """Compares clusters with and without OpenTelemetry. Nothing listens at the collector's address."""
+    with Processes(core=cores[0]) as processes:
+        flags = ("--groups", "default;near-cache=off;replicas=0")
+        tracing = ("--otlp", f"http://127.0.0.1:{free_ports(1)[0]}", "--trace-sample-ratio", "0.01")
+        servers = {THREE_NODES: start_pinyon(processes, 3, *flags, build=NATIVE),
+                   TRACED: start_pinyon(processes, 3, *flags, *tracing, build=NATIVE)}
+        cases = {}
+        for name in (*VARIANT_CASES, "GET, no pipeline"):
+            subjects = {label: prepare(server, CASES[name], cores[-1]) for label, server in servers.items()}
+            cases[name] = interleave(plan, f"{name}, traced", subjects, warmup=0.4, seconds=0.8)
+        return cases
 
 
 def measure_variants(plan, redis, cores):

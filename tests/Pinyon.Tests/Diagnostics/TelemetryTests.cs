@@ -165,6 +165,29 @@ public sealed class TelemetryTests
             .ShouldBe([("load at b", request.SpanId)]);
     }
 
+    [Theory]
+    [InlineData(ActivitySamplingResult.None)]
+    [InlineData(ActivitySamplingResult.PropagationData)]
+    [InlineData(ActivitySamplingResult.AllDataAndRecorded)]
+    public async Task Only_a_recorded_request_leaves_its_shared_frame(ActivitySamplingResult sampling)
+    {
+        await using var cluster = TestCluster.Of("a", "b");
+        CacheKey[] keys = [.. TestCluster.KeysOf(cluster["a"], "b").Take(5)];
+        List<PeerHeader> headers = [];
+        cluster.Transport.BeforeDelivery = (_, request) =>
+        {
+            headers.Add(request.Header);
+            return default;
+        };
+        using var listener = Listener(_ => { }, sampling);
+
+        await cluster["a"].GetGroup("default").GetManyAsync(keys, Token);
+
+        bool isRecorded = sampling is ActivitySamplingResult.AllDataAndRecorded;
+        PeerHeader header = headers.ShouldHaveSingleItem();
+        (header.IsSharedFrame, header.TraceParent is not null).ShouldBe((!isRecorded, isRecorded));
+    }
+
     [Fact]
     public async Task A_peer_request_carries_no_trace_parent_when_nothing_listens()
     {
@@ -227,12 +250,13 @@ public sealed class TelemetryTests
             ]);
     }
 
-    private static ActivityListener Listener(Action<Activity> ended)
+    private static ActivityListener Listener(
+        Action<Activity> ended, ActivitySamplingResult sampling = ActivitySamplingResult.AllDataAndRecorded)
     {
         var listener = new ActivityListener
         {
             ShouldListenTo = source => source.Name == "Pinyon",
-            Sample = (ref ActivityCreationOptions<ActivityContext> _) => ActivitySamplingResult.AllDataAndRecorded,
+            Sample = (ref ActivityCreationOptions<ActivityContext> _) => sampling,
             ActivityStopped = ended,
         };
         ActivitySource.AddActivityListener(listener);

@@ -59,8 +59,9 @@ internal sealed class NodeMeter : IDisposable
     /// </summary>
     public bool IsMeasuringPeerCalls => _peerCallDuration.Enabled || Activities.HasListeners();
 
-    /// <summary>Whether anything listens to the traces of requests.</summary>
-    public static bool IsTracing => Activities.HasListeners();
+    /// <summary>Whether the current request has an activity that its listener records.</summary>
+    public static bool IsRequestRecorded =>
+        Activities.HasListeners() && Activity.Current is { IsAllDataRequested: true, Source.Name: Name };
 
     /// <summary>Starts measuring and tracing a cache request from a caller of this node.</summary>
     /// <returns>
@@ -81,15 +82,18 @@ internal sealed class NodeMeter : IDisposable
             : null;
 
     /// <summary>Starts measuring and tracing an outgoing call to another member.</summary>
+    /// <param name="operation">The requested operation.</param>
+    /// <param name="member">The name of the member.</param>
+    /// <param name="isShared">Whether the call carries several requests, so that it belongs to no trace.</param>
     /// <returns>
     /// The measurement, which must be disposed when the call completes, or null if no listener is attached.
     /// </returns>
-    public RequestMeasurement? StartPeerCall<T>(T operation, string member)
+    public RequestMeasurement? StartPeerCall<T>(T operation, string member, bool isShared)
         where T : struct, Enum
     {
         if (!IsMeasuringPeerCalls) return null;
         string name = SnakeCase<T>.Of(operation);
-        Activity? activity = Activities.StartActivity($"{name} at {member}", ActivityKind.Client);
+        Activity? activity = isShared ? null : Activities.StartActivity($"{name} at {member}", ActivityKind.Client);
 
         // Put the member's name only on the activity. Metric listeners keep a time series for each tag value until the
         // process exits, and every new pod has a new name.
@@ -127,9 +131,10 @@ internal sealed class NodeMeter : IDisposable
     private Histogram<double> CreateDurationHistogram(string name, string description) =>
         _meter.CreateHistogram(name, unit: "s", description, tags: null, Boundaries);
 
-    private RequestMeasurement StartMeasurement(
+    private RequestMeasurement? StartMeasurement(
         Histogram<double> duration, Activity? activity, string operation, string? group)
     {
+        if (activity is null && !duration.Enabled) return null;
         TagList tags = new() { { "pinyon.node", _nodeName } };
         if (group is not null) tags.Add("pinyon.group", group);
         tags.Add("pinyon.operation", operation);

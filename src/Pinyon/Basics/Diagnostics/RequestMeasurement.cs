@@ -67,9 +67,12 @@ internal sealed class RequestMeasurement : IDisposable
     {
         _tags.Add("pinyon.result", Result);
         _duration.Record(_time.GetElapsedTime(_start).TotalSeconds, _tags);
-        if (_activity is null) return;
-        foreach (KeyValuePair<string, object?> tag in _tags) _activity.SetTag(tag.Key, tag.Value);
-        _activity.Dispose();
+        if (_activity is { IsAllDataRequested: true })
+        {
+            foreach (KeyValuePair<string, object?> tag in _tags) _activity.SetTag(tag.Key, tag.Value);
+        }
+
+        _activity?.Dispose();
     }
 
     /// <summary>Marks the request as failed in its result tag and its activity status.</summary>

@@ -331,9 +331,9 @@ internal sealed class RequestRouter(
 
     private bool UsesFrames(PeerOperation operation, int itemCount)
     {
-        // A frame gains nothing for a lone item. A request that is logged or traced needs a header of its own.
+        // A frame gains nothing for a lone item. A request that is logged or recorded needs a header of its own.
         if (itemCount == 1 && !OpenFrameTable.IsShared) return false;
-        if (!Local.IsOpen || node.RequestLog.IsEnabled || NodeMeter.IsTracing) return false;
+        if (!Local.IsOpen || node.RequestLog.IsEnabled || NodeMeter.IsRequestRecorded) return false;
         if (operation.Has(OperationTraits.ChangesLargeValues)) return LocalGroup.Replicas.AwaitedCount == 0;
         return SharedFrame.Supports(operation);
     }

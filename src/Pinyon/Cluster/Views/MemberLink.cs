@@ -409,7 +409,8 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
     private async ValueTask<PeerReply> SendInstrumentedAsync(
         PeerRequest request, TimeSpan timeout, CancellationToken cancellationToken)
     {
-        using RequestMeasurement? measurement = _node.Meter.StartPeerCall(request.Operation, Member.Name);
+        using RequestMeasurement? measurement =
+            _node.Meter.StartPeerCall(request.Operation, Member.Name, request.Header.IsSharedFrame);
         if (measurement?.TraceParent is { } trace)
         {
             request = request with { Header = request.Header with { TraceParent = trace } };
