@@ -49,6 +49,9 @@ internal sealed class PageTrackingPolicy(L2Cache l2, DependencyReporter notices,
     // This method must not be async, or the middleware's call to the store would not see the async-local value.
     public ValueTask ServeResponseAsync(OutputCacheContext context, CancellationToken cancellation)
     {
+        // An aborted request's response can be incomplete, and the requests that wait for it would receive it too.
+        if (context.HttpContext.RequestAborted.IsCancellationRequested) context.AllowCacheStorage = false;
+
         Page? page = context.HttpContext.Features.Get<Page>();
         Stored.Value = page;
         if (page is null) return default;

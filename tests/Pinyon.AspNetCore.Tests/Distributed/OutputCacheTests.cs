@@ -13,6 +13,8 @@ public sealed class OutputCacheTests : IAsyncLifetime
     private readonly Instances _instances = new(1, 1, 1);
     private readonly HttpClient _client = new(new SocketsHttpHandler { UseProxy = false });
     private readonly SemaphoreSlim _served = new(0);
+    private readonly TaskCompletionSource _isRendering = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly TaskCompletionSource _isWaiting = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private int _made;
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;
@@ -40,6 +42,22 @@ public sealed class OutputCacheTests : IAsyncLifetime
         (await GetEverywhereAsync("/pines")).ShouldBe([1, 1, 1]);
         _instances.Clock.Advance(TimeSpan.FromMinutes(2));
         (await GetEverywhereAsync("/pines")).ShouldBe([2, 2, 2]);
+    }
+
+    [Fact]
+    public async Task A_request_that_waits_for_an_aborted_one_renders_its_own_page()
+    {
+        using var abort = new CancellationTokenSource();
+        Uri url = _instances.UrlOf(0, "/slow");
+        Task first = _client.GetStringAsync(url, abort.Token);
+        await _isRendering.Task.WaitAsync(Token);
+        Task<string> second = _client.GetStringAsync(url, Token);
+        await _isWaiting.Task.WaitAsync(Token);
+
+        await abort.CancelAsync();
+
+        (await second).ShouldBe("page");
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => first);
     }
 
     [Fact]
@@ -95,15 +113,28 @@ public sealed class OutputCacheTests : IAsyncLifetime
     {
         app.Use(async (context, next) =>
         {
-            await next(context);
+            // The key's owner is this instance, so the lookup is synchronous, and a pending request waits for the page.
+            bool isSecond = _isRendering.Task.IsCompleted;
+            Task request = next(context);
+            if (isSecond) _isWaiting.TrySetResult();
+            await request;
             _served.Release();   // a response is sent before it is stored
         });
         app.UseOutputCache();
+        app.MapGet("/slow", RenderSlowlyAsync).CacheOutput();
         foreach (string name in new[] { "pines", "jays" })
         {
             app.MapGet($"/{name}", (int length) => $"{Interlocked.Increment(ref _made)}".PadLeft(length))
                 .CacheOutput(policy => policy.Tag(name).Expire(TimeSpan.FromHours(1)).SetVaryByHost(false));
         }
+    }
+
+    // The first request ends when it is aborted, and writes nothing, like a JSON result.
+    private async Task<string> RenderSlowlyAsync(CancellationToken aborted)
+    {
+        if (!_isRendering.TrySetResult()) return "page";
+        await Task.Delay(Timeout.Infinite, aborted).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        return "";
     }
 
     private IOutputCacheBufferStore StoreAt(int number) =>

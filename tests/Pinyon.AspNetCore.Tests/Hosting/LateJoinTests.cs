@@ -61,6 +61,49 @@ public sealed class LateJoinTests
         });
 
     [Fact]
+    public void The_HybridCache_writes_of_a_starting_application_wait_once_and_are_replayed_as_removals() =>
+        VirtualCluster.Run(1, Needs(1), async cluster =>
+        {
+            PinyonHybridCache running = cluster.Nodes[0].Get<PinyonHybridCache>();
+            string[] keys = ["set", "removed", "expired", "tagged", "local"];
+            foreach (string key in keys) await running.SetAsync(key, "old", tags: [key], cancellationToken: Token);
+            VirtualNode node = await cluster.AddAsync(Needs(3) + IsStarting([]));
+            PinyonHybridCache starting = node.Get<PinyonHybridCache>();
+            DateTimeOffset began = cluster.Time.GetUtcNow();
+
+            await starting.SetAsync("set", "new", cancellationToken: Token);
+            await starting.RemoveAsync("removed", Token);
+            await starting.ExpireAsync("expired", Token);
+            await starting.RemoveByTagAsync("tagged", Token);
+            await starting.SetAsync("local", "new", new PinyonEntryOptions { IsLocalOnly = true }, null, Token);
+
+            (cluster.Time.GetUtcNow() - began).TotalSeconds.ShouldBe(3, tolerance: 0.1);
+            GetStatus(node).ShouldBe("waiting");
+            Task adding = cluster.AddAsync();
+            while (GetStatus(node) is not "ready") await cluster.AdvanceAsync(TimeSpan.FromMilliseconds(10));
+            foreach (string key in keys)
+            {
+                (await running.TryGetAsync<string>(key, cancellationToken: Token)).Found.ShouldBe(key is "local", key);
+            }
+
+            await adding;
+        });
+
+    [Fact]
+    public void An_application_that_ends_with_pending_removals_logs_an_error() =>
+        VirtualCluster.Run(1, Needs(1), async cluster =>
+        {
+            using var log = new LogLines();
+            VirtualNode node = await cluster.AddAsync(Needs(3) + IsStarting(log));
+            await node.Get<HybridCache>().SetAsync("k", "seed", cancellationToken: Token);
+
+            await cluster.StopAsync(node);
+            await node.Node.DisposeAsync();
+
+            log.ShouldContain(line => line.StartsWith("Error This instance stops without", StringComparison.Ordinal));
+        });
+
+    [Fact]
     public void A_node_below_MinMembers_warns_only_after_a_grace_period() =>
         VirtualCluster.Run(1, Needs(3), async cluster =>
         {
@@ -142,6 +185,10 @@ public sealed class LateJoinTests
 
     private static Action<PinyonBuilder> Needs(int members) => pinyon =>
         pinyon.AddGroup("default").AddHybridCache().Configure(options => options.MinMembers = members);
+
+    private static Action<PinyonBuilder> IsStarting(LogLines log) => pinyon => pinyon.Services
+        .AddSingleton<ILoggerProvider>(log)
+        .AddSingleton<IHostApplicationLifetime>(new HostLifetime(NullLogger<HostLifetime>.Instance));
 
     private static string GetStatus(VirtualNode node) => new NodeHealthCheck(node.Node, lifetime: null).Status;
 

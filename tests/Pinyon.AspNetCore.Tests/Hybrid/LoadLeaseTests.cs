@@ -63,6 +63,46 @@ public sealed class LoadLeaseTests
         trio.Loads.ShouldBe(2);
     });
 
+    /// <summary>The request of a caller that stops waiting disposes the objects that its factory uses.</summary>
+    [Theory]
+    [InlineData("cancelled")]
+    [InlineData("timed out")]
+    public void One_waiting_caller_runs_its_own_factory_if_a_factory_fails_without_its_caller(string how) =>
+        Trio.Run(async trio =>
+        {
+            using var first = new CancellationTokenSource();
+            var timeout = new PinyonEntryOptions { FactoryHardTimeout = TimeSpan.FromSeconds(0.5) };
+            Task<string> aborted = trio.GetAsync(trio.A, null, 1, how is "timed out" ? timeout : null, first.Token);
+            await trio.PassAsync(0.1);
+            Task<string>[] waiting = [trio.GetAsync(trio.A, "own", 1), trio.GetAsync(trio.A, "own", 1)];
+            await trio.PassAsync(0.1);
+
+            if (how is "cancelled") first.Cancel();
+
+            (await Task.WhenAll(waiting)).ShouldBe(["own", "own"]);
+            trio.Loads.ShouldBe(2);
+            aborted.IsCompletedSuccessfully.ShouldBeFalse();
+            await trio.ShouldAllHaveAsync("own");
+        });
+
+    [Fact]
+    public void A_waiting_callers_factory_is_preferred_to_the_fail_safe_value_of_an_abandoned_one() =>
+        Trio.Run(async trio =>
+        {
+            var options = new PinyonEntryOptions { IsFailSafeEnabled = true };
+            await trio.GetAsync(trio.A, "old", options: options);
+            await trio.A.ExpireAsync(Key);
+            using var first = new CancellationTokenSource();
+            _ = trio.GetAsync(trio.A, null, 1, options, first.Token);
+            await trio.PassAsync(0.1);
+            Task<string> waiting = trio.GetAsync(trio.A, "new", options: options);
+            await trio.PassAsync(0.1);
+
+            first.Cancel();
+
+            (await waiting).ShouldBe("new");
+        });
+
     [Fact]
     public void The_lease_of_a_killed_instance_is_released_within_two_seconds() => Trio.Run(async trio =>
     {

@@ -10,19 +10,15 @@ internal static class BatchRemover
     /// <param name="group">The group.</param>
     /// <param name="names">The keys or tags.</param>
     /// <param name="remove">Removes one name, or queues its replay and throws if the token is cancelled.</param>
-    /// <param name="stopWaiting">Leaves the remaining removals to their replay.</param>
     public static async Task RemoveAsync(
-        CacheGroup group,
-        string[] names,
-        Func<string, CancellationToken, ValueTask> remove,
-        CancellationToken stopWaiting)
+        CacheGroup group, string[] names, Func<string, CancellationToken, ValueTask> remove)
     {
         Task? firstFailure = null;
         Deadline deadline = group.Api.CreateDeadline();
         foreach (string[] batch in names.Chunk(MaxConcurrentRemovals))
         {
             bool isOverdue = group.Api.L2.IsDisconnected || deadline.Remaining == TimeSpan.Zero;
-            CancellationToken token = firstFailure is not null && isOverdue ? new(canceled: true) : stopWaiting;
+            var token = new CancellationToken(canceled: firstFailure is not null && isOverdue);
             Task removals = group.Api.Removals.StartTogether(
                 () => Task.WhenAll(batch.Select(async name => await remove(name, token))));
             await removals.CompletesWithinAsync(

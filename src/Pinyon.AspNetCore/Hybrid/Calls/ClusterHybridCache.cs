@@ -207,7 +207,7 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
     }
 
     public override ValueTask RemoveAsync(IEnumerable<string> keys, CancellationToken cancellationToken = default) =>
-        WaitAsync(() => BatchRemover.RemoveAsync(Group, [.. keys ?? []], RemoveAsync, default), cancellationToken);
+        WaitAsync(() => BatchRemover.RemoveAsync(Group, [.. keys ?? []], RemoveAsync), cancellationToken);
 
     public override ValueTask RemoveByTagAsync(string tag, CancellationToken cancellationToken = default) =>
         _pages is null ? RemoveEntriesAsync(tag, cancellationToken) : RemoveByTagAsync([tag], cancellationToken);
@@ -216,14 +216,11 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
     {
         string[] names = [.. (tags ?? []).Where(tag => !string.IsNullOrEmpty(tag))];
         string[] pageTags = names.Contains(EntryTagValidator.WildcardTag) ? [PageTag, .. names] : names;
-        return WaitAsync(() => IncludePagesAsync(RemoveEntriesAsync(names, default), pageTags), cancellationToken);
+        return WaitAsync(() => IncludePagesAsync(RemoveEntriesAsync(names), pageTags), cancellationToken);
     }
 
     /// <summary>Removes the entries that have any of some tags, but not the pages that were built from them.</summary>
-    /// <param name="tags">The tags.</param>
-    /// <param name="stopWaiting">Leaves the remaining removals to their replay.</param>
-    public Task RemoveEntriesAsync(string[] tags, CancellationToken stopWaiting) =>
-        BatchRemover.RemoveAsync(Group, tags, RemoveEntriesAsync, stopWaiting);
+    public Task RemoveEntriesAsync(string[] tags) => BatchRemover.RemoveAsync(Group, tags, RemoveEntriesAsync);
 
     public override ValueTask ExpireAsync(string key, CancellationToken cancellationToken = default) =>
         TryCreateCall(key, null, null, CancellationToken.None) is { } call
@@ -277,7 +274,7 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
     }
 
     private Task IncludePagesAsync(Task entries, string[] pageTags) =>
-        _pages?.RemoveAfterAsync(entries, pageTags, CancellationToken.None) ?? entries;
+        _pages?.RemoveAfterAsync(entries, pageTags) ?? entries;
 
     // Cancellation ends only the wait for the removals, because the caller has already changed its data.
     private async ValueTask WaitAsync(Func<Task> startRemovals, CancellationToken cancellationToken)

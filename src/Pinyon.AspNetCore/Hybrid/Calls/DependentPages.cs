@@ -18,8 +18,7 @@ internal sealed class DependentPages(CacheGroup group)
     /// <summary>Waits for the removal of entries, and then removes the tags from the pages.</summary>
     /// <param name="entries">The removal of the entries. If it fails, the pages' removal is left to its replay.</param>
     /// <param name="tags">The tags.</param>
-    /// <param name="stopWaiting">Leaves the remaining removals to their replay.</param>
-    public async Task RemoveAfterAsync(Task entries, string[] tags, CancellationToken stopWaiting)
+    public async Task RemoveAfterAsync(Task entries, string[] tags)
     {
         try
         {
@@ -31,12 +30,12 @@ internal sealed class DependentPages(CacheGroup group)
             throw;
         }
 
-        await BatchRemover.RemoveAsync(group, tags, RemoveAsync, stopWaiting);
+        await BatchRemover.RemoveAsync(group, tags, RemoveAsync);
     }
 
     /// <summary>Removes a tag in the background. Until then, this instance serves no page.</summary>
     public void RemoveLater(string tag) => group.Api.Removals.RemoveTagLater(KeyNormalizer.ToTag(tag));
 
-    private ValueTask RemoveAsync(string tag, CancellationToken stopWaiting) =>
-        new(group.Api.Removals.RemoveByTagAsync(KeyNormalizer.ToTag(tag), stopWaiting));
+    private ValueTask RemoveAsync(string tag, CancellationToken cancellationToken) =>
+        new(group.Api.Removals.RemoveByTagAsync(KeyNormalizer.ToTag(tag), cancellationToken));
 }

@@ -11,7 +11,6 @@ namespace Pinyon.AspNetCore.Hybrid.Calls;
 internal sealed class HybridCacheReader(HybridCacheComponents components, FactoryAuditor? auditor)
 {
     private readonly TieredReader _tiers = components.Tiers;
-    private readonly LocalFlightTable _flights = components.Flights;
 
     /// <summary>Looks up a key in the L1 cache and the cluster, without loading it on a miss.</summary>
     public async ValueTask<(bool Found, T? Value)> TryGetAsync<T>(HybridCall call, CancellationToken cancellationToken)
@@ -26,7 +25,8 @@ internal sealed class HybridCacheReader(HybridCacheComponents components, Factor
         return (canReturnValue, canReturnValue ? lookup.Value : default);
     }
 
-    public async ValueTask<T> GetOrCreateAsync<T>(
+    /// <summary>Returns a key's value. On a miss, one caller in the cluster runs its factory for all others.</summary>
+    public ValueTask<T> GetOrCreateAsync<T>(
         HybridCall call,
         Func<PinyonEntryContext, CancellationToken, ValueTask<T>> factory,
         bool audits,
@@ -34,106 +34,65 @@ internal sealed class HybridCacheReader(HybridCacheComponents components, Factor
     {
         if (call.Options.HasFlag(HybridCacheEntryFlags.DisableUnderlyingData))
         {
-            return (await TryGetAsync<T>(call, cancellationToken)).Value!;
+            return GetOrDefaultAsync<T>(call, cancellationToken);
         }
 
-        long callerSequence = _flights.NextSequence();
-        long startTime = _tiers.NodeTime;
-        LocalFlight? flight = null;
-        bool continueInBackground = false;
-        bool isNested = FactoryScope.GetDepth(components, call.KeyText) > 0;
         EntryDependencies? outer = components.BeginNestedRead();
+        ValueTask<T> read = ReadThroughAsync(call, factory, audits, outer, cancellationToken);
+        return outer is null ? read : RecordFailureAsync(read, outer);
+    }
 
-        // Whether this call has just started a load. In a batch, that load then pauses the key.
-        bool isNew = false;
+    // The outer factory may handle an exception of its nested call, and return an incomplete result.
+    private static async ValueTask<T> RecordFailureAsync<T>(ValueTask<T> read, EntryDependencies outer)
+    {
         try
         {
-            while (true)
-            {
-                isNew = false;
-
-                // 1. Look up the key. Every caller does its own lookup, so that it sees all writes that completed
-                //    before its call began. A miss also takes the load lease, which saves a round trip.
-                long lookupSequence = _flights.LastSequence;
-                bool wantsLoadLease = flight is null && !isNested && call.WritesCluster;
-                TieredLookupResult<T> lookup = await _tiers.LookupAsync<T>(
-                    call, isRepeated: flight is not null, wantsLoadLease, cancellationToken);
-                if (flight is null) ReportLookup(call, lookup);
-                if (lookup.IsHit)
-                {
-                    outer?.Add(_tiers.GetDependency(call, lookup.Entry!));
-                    if (lookup.Entry!.TryBeginRefresh(_tiers.Now)) isNew = TryStartEagerRefresh(call, factory, lookup);
-                    bool isFactoryIdle = flight is null && !isNew;
-                    if (audits && isFactoryIdle)
-                    {
-                        await auditor!.AuditAsync(call, lookup.Entry, factory, cancellationToken);
-                    }
-
-                    return lookup.Value;
-                }
-
-                // 2. Join the key's in-progress load, or start one. If this call comes from inside the factory for the
-                //    same key, joining would deadlock, so run the nested factory directly, without caching.
-                if (isNested) return await RunWithinOwnFactoryAsync(call, factory, outer, cancellationToken);
-
-                bool keepsFlight = !call.StartsOwnLoad && flight?.IsStillValidFor(callerSequence) == true;
-                if (!keepsFlight)
-                {
-                    _flights.Leave(flight, continueInBackground: false);
-                    flight = JoinOrStartFlight(call, factory, lookup, lookupSequence, out isNew);
-                }
-
-                // 3. Wait for the load. If the load may have read its value before a write that this caller must see,
-                //    discard the result and repeat the loop. LocalFlightTable explains how this is detected.
-                if (!isNew) call.Batch?.Pause();
-                Task signal = (isNew, keepsFlight) switch
-                {
-                    (true, _) => flight!.Completed.Task,
-                    (_, true) => flight!.CompletedOrOverdue.Task,
-                    _ => flight!.Detached.Task,
-                };
-                TimeSpan timeout = GetRemainingTimeout(call, lookup, flight, startTime);
-                bool isSignaled = await signal.CompletesWithinAsync(timeout, components.Time, cancellationToken);
-                // Yield the thread that completed the load, because it resumes all waiting callers one after another.
-                // Otherwise a caller that blocks would delay the other callers.
-                await Task.Yield();
-                if (!isSignaled)
-                {
-                    continueInBackground = call.Options.AllowTimedOutFactoryBackgroundCompletion is not false;
-                    outer?.Add(Dependency.Uncacheable);
-                    return HandleTimeout(call, lookup);
-                }
-
-                if (!flight.Completed.Task.IsCompleted || callerSequence > flight.ValidThroughSequence) continue;
-                var outcome = (LocalFlightResult<T>)await flight.Completed.Task;
-                if (outcome.Dependency.IsUnshareable && !isNew)
-                {
-                    call = call with { StartsOwnLoad = true };
-                    continue;
-                }
-
-                if (outcome.IsOmitted && call.Batch is null)
-                {
-                    flight = null; // A batch factory had no value for the key, so run this caller's own factory.
-                    continue;
-                }
-
-                outer?.Add(outcome.Dependency);
-                call.Batch?.IsOmitted = outcome.IsOmitted;
-                bool usesFailSafe = outcome.Error is not null && HasFailSafeValue(call, lookup);
-                return usesFailSafe ? UseFailSafeValue(call, lookup) : outcome.GetValue(isNew);
-            }
+            return await read;
         }
-        catch (Exception) when (outer is not null)
+        catch (Exception)
         {
-            // The outer factory may handle the exception, and return an incomplete result.
             outer.Add(Dependency.Uncacheable);
             throw;
         }
-        finally
+    }
+
+    private async ValueTask<T> GetOrDefaultAsync<T>(HybridCall call, CancellationToken cancellationToken) =>
+        (await TryGetAsync<T>(call, cancellationToken)).Value!;
+
+    // "outer" has the dependencies of the factory or page that makes this call, if there is one.
+    private async ValueTask<T> ReadThroughAsync<T>(
+        HybridCall call,
+        Func<PinyonEntryContext, CancellationToken, ValueTask<T>> factory,
+        bool audits,
+        EntryDependencies? outer,
+        CancellationToken cancellationToken)
+    {
+        bool isWithinOwnFactory = FactoryScope.GetDepth(components, call.KeyText) > 0;
+        using var waiter = new LocalFlightWaiter<T>(call, factory, components, cancellationToken);
+        while (true)
         {
-            if (!isNew) call.Batch?.Pause();
-            _flights.Leave(flight, continueInBackground);
+            // 1. Look up the key. Every caller does that itself, so that it sees all writes from before its call.
+            TieredLookupResult<T> lookup = await waiter.LookupAsync(mayLoad: !isWithinOwnFactory);
+            if (!waiter.HasWaited) ReportLookup(call, lookup);
+            if (lookup.IsHit)
+            {
+                bool isFactoryIdle = !TryStartRefresh(call, waiter, lookup) && !waiter.HasWaited;
+                if (audits && isFactoryIdle) await auditor!.AuditAsync(call, lookup.Entry!, factory, cancellationToken);
+                outer?.Add(_tiers.GetDependency(call, lookup.Entry!));
+                return lookup.Value;
+            }
+
+            // 2. A factory that asks for its own key would wait for itself, so run the inner factory uncached.
+            if (isWithinOwnFactory) return await RunWithinOwnFactoryAsync(call, factory, outer, cancellationToken);
+
+            // 3. Join the key's load or start one, and wait for it.
+            bool isInTime = await waiter.WaitAsync(lookup, HasFailSafeValue(call, lookup));
+            if (!isInTime) return HandleTimeout(call, lookup, outer);
+
+            // 4. Use the result, or start over if it is not valid for this caller.
+            if (waiter.TakeResult() is not { } result) continue;
+            outer?.Add(result.Dependency);
+            return GetValue(call, lookup, result, waiter.IsInitiator);
         }
     }
 
@@ -152,57 +111,24 @@ internal sealed class HybridCacheReader(HybridCacheComponents components, Factor
         return value;
     }
 
-    private LocalFlight JoinOrStartFlight<T>(
-        HybridCall call,
-        Func<PinyonEntryContext, CancellationToken, ValueTask<T>> factory,
-        in TieredLookupResult<T> lookup,
-        long lookupSequence,
-        out bool isNew)
+    private bool TryStartRefresh<T>(HybridCall call, LocalFlightWaiter<T> waiter, in TieredLookupResult<T> lookup)
     {
-        LocalFlight flight = _flights.Join(call, typeof(T), _tiers.NodeTime, out isNew);
-        if (!isNew)
-        {
-            _tiers.L2.ReleaseLoadLease(call.Key, lookup.LoadLease);
-            return flight;
-        }
-
-        if (lookup.LoadLease != 0) flight.ValidThroughSequence = lookupSequence;
-        _ = new HybridLoadOperation<T>(flight, factory, lookup, components).StartAsync();
-        return flight;
+        if (lookup.Entry!.TryBeginRefresh(_tiers.Now)) waiter.StartRefresh(lookup);
+        if (waiter.IsInitiator) Report(HybridCacheEventKind.EagerRefresh, call);
+        return waiter.IsInitiator;
     }
 
-    private bool TryStartEagerRefresh<T>(
-        HybridCall call,
-        Func<PinyonEntryContext, CancellationToken, ValueTask<T>> factory,
-        in TieredLookupResult<T> lookup)
+    private T GetValue<T>(
+        HybridCall call, in TieredLookupResult<T> lookup, LocalFlightResult<T> result, bool isInitiator)
     {
-        LocalFlight flight = JoinOrStartFlight(call, factory, lookup, _flights.LastSequence, out bool isNew);
-        _flights.Leave(flight, continueInBackground: true);
-        if (isNew) Report(HybridCacheEventKind.EagerRefresh, call);
-        return isNew;
+        call.Batch?.IsOmitted = result.IsOmitted;
+        bool usesFailSafe = result.Error is not null && HasFailSafeValue(call, lookup);
+        return usesFailSafe ? UseFailSafeValue(call, lookup) : result.GetValue(isInitiator);
     }
 
-    // Returns how much longer the caller may wait for a load, given the call's soft and hard factory timeouts. The
-    // total wait is capped at twice the maximum factory time, because a caller normally waits for at most two loads:
-    // one that was already running and turns out to be stale, and a new one.
-    private TimeSpan GetRemainingTimeout<T>(
-        HybridCall call, in TieredLookupResult<T> lookup, LocalFlight flight, long startTime)
+    private T HandleTimeout<T>(HybridCall call, in TieredLookupResult<T> lookup, EntryDependencies? outer)
     {
-        long maxWait = 2 * EntryLifetime.ToMilliseconds(components.MaxFactoryTime, 0);
-        long hardTimeout = Math.Min(maxWait, EntryLifetime.ToMilliseconds(call.Options.FactoryHardTimeout, maxWait));
-        long deadline = startTime + hardTimeout;
-        if (HasFailSafeValue(call, lookup) && call.Options.FactorySoftTimeout is { } softTimeout)
-        {
-            deadline = Math.Min(
-                deadline,
-                Math.Min(startTime, flight.StartTime) + EntryLifetime.ToMilliseconds(softTimeout, hardTimeout));
-        }
-
-        return TimeSpan.FromMilliseconds(Math.Max(0, deadline - _tiers.NodeTime));
-    }
-
-    private T HandleTimeout<T>(HybridCall call, in TieredLookupResult<T> lookup)
-    {
+        outer?.Add(Dependency.Uncacheable);
         Report(HybridCacheEventKind.FactoryTimedOut, call);
         return HasFailSafeValue(call, lookup)
             ? UseFailSafeValue(call, lookup)

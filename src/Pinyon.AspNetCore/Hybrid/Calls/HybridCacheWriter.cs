@@ -13,6 +13,7 @@ namespace Pinyon.AspNetCore.Hybrid.Calls;
 /// <remarks>
 /// Every method throws a <see cref="CacheException"/> if the write failed and the old value may still be cached.
 /// This instance no longer returns that value, and <see cref="RemovalReplayer"/> removes it as soon as possible.
+/// While the application starts without its cluster, each write becomes such a removal, and does not throw.
 /// </remarks>
 internal sealed class HybridCacheWriter(HybridCacheComponents components)
 {
@@ -33,6 +34,13 @@ internal sealed class HybridCacheWriter(HybridCacheComponents components)
         {
             components.Flights.DetachAndWrite(
                 call.KeyText, () => _tiers.StorePrivate(call, entry!, lifetime, _tiers.L2.NextVersion()));
+        }
+        else if (await _removals.MustDeferAsync(CancellationToken.None))
+        {
+            // Each instance creates its own local-only objects, so the others keep theirs.
+            if (call is { WritesCluster: true, IsLocalOnly: false }) _removals.RemoveLater(call.Key);
+            RemoveFromL1(call);
+            return;
         }
         else if (item is { } payload && await TrySetAsync(call, payload, cancellationToken) is { } version)
         {
@@ -120,6 +128,7 @@ internal sealed class HybridCacheWriter(HybridCacheComponents components)
     {
         try
         {
+            if (await _removals.MustDeferAsync(cancellationToken)) return false;
             if (await _group.GetIfPresentAsync(call.Key, cancellationToken) is not { } found) return false;
             if (!PayloadHeader.TryRead(found.Bytes, out PayloadHeader header, out _)) return false;
             long timeToLive = TimeMath.ToMilliseconds(found.TimeToLive);

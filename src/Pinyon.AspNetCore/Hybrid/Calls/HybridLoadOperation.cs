@@ -54,12 +54,16 @@ internal sealed class HybridLoadOperation<T>(
         }
         catch (Exception exception)
         {
+            bool isOrphan = flight.IsOrphan;
             Exception reason = ReportFailure(exception);
             // A cancellation does not count as a failure of the load.
             if (_cancellation.IsCancellationRequested) await _leases.AbandonAsync(Lease);
             else await _leases.FailAsync(Lease);
             flight.ValidThroughSequence = long.MaxValue;
-            outcome = new LocalFlightResult<T>(default!, null, ExceptionDispatchInfo.Capture(reason));
+            outcome = new LocalFlightResult<T>(default!, null, ExceptionDispatchInfo.Capture(reason))
+            {
+                HasFailedAsOrphan = isOrphan,
+            };
         }
 
         if (_dependencies?.Combine() is { IsUnshareable: true, Notice: { } notice })
@@ -93,7 +97,7 @@ internal sealed class HybridLoadOperation<T>(
             _ = running.CompletesWithinAsync(Timeout.InfiniteTimeSpan, components.Time, default).AsTask();
             value = await _leases.RenewUntilCompletedAsync(Lease, running, OnSuperseded, _cancellation);
         }
-        catch (Exception exception) when (HasFailSafeValue && !IsAbandoned)
+        catch (Exception exception) when (HasFailSafeValue && !IsAbandoned && !HasOtherFactory)
         {
             ReportFailure(exception);
             return await FailSafeAsync(_lastLookup.Entry!);
@@ -120,6 +124,9 @@ internal sealed class HybridLoadOperation<T>(
 
     // Whether the load was cancelled by its last caller or by the disposal of the cache, and not by its timeout.
     private bool IsAbandoned => !_hasTimedOut && _cancellation.IsCancellationRequested;
+
+    // Whether a waiting caller runs its own factory if this one fails.
+    private bool HasOtherFactory => flight.IsOrphan && flight.WaiterCount > (flight.HasInitiatorLeft ? 0 : 1);
 
     private bool HasFailSafeValue =>
         _call.Options.IsFailSafeEnabled is true && !_isRefresh && _lastLookup.HasFailSafeValue(_tiers.Now);
@@ -290,6 +297,9 @@ internal sealed record LocalFlightResult<T>(T Value, TypedL1Entry<T>? Entry, Exc
 {
     /// <summary>Whether the load was part of a batch whose factory returned no value for the key.</summary>
     public bool IsOmitted { get; init; }
+
+    /// <summary>Whether the load failed after its initiator had stopped waiting, which may be the cause.</summary>
+    public bool HasFailedAsOrphan { get; init; }
 
     /// <summary>The dependency of a factory that receives this result from a nested call.</summary>
     public Dependency Dependency { get; init; } = Dependency.Uncacheable;

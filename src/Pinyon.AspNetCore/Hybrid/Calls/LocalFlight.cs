@@ -15,8 +15,25 @@ internal sealed class LocalFlight(HybridCall call, Type valueType)
     /// <summary>Cancels the load's factory. This source has no timer, so it does not need to be disposed.</summary>
     public CancellationTokenSource Cancellation { get; } = new();
 
-    /// <summary>Completes with a <see cref="LocalFlightResult{T}"/> when the load has succeeded or failed.</summary>
-    public TaskCompletionSource<object> Completed { get; } = new();
+    /// <summary>The load's <see cref="LocalFlightResult{T}"/>, or null while the load is running.</summary>
+    public object? Result
+    {
+        get => Volatile.Read(ref field);
+        set => Volatile.Write(ref field, value);
+    }
+
+    /// <summary>Completes when the load has a <see cref="Result"/>.</summary>
+    public TaskCompletionSource Completed { get; } = new();
+
+    /// <summary>The cancellation token of the initiator, which is the caller whose factory the load runs.</summary>
+    public CancellationToken InitiatorCancellation { get; set; }
+
+    public bool HasInitiatorLeft { get; set; }
+
+    /// <summary>
+    /// Whether the initiator has stopped waiting. Its request may then have disposed the objects that its factory uses.
+    /// </summary>
+    public bool IsOrphan => HasInitiatorLeft || InitiatorCancellation.IsCancellationRequested;
 
     /// <summary>
     /// Completes when the load finishes or when a write invalidates it. In both cases, callers that joined the load

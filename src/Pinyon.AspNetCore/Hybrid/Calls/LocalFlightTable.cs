@@ -62,11 +62,12 @@ internal sealed class LocalFlightTable
     /// Removes one waiter from a load. When the last waiter leaves, cancels the factory, unless a waiter has asked for
     /// the load to continue in the background.
     /// </summary>
-    public void Leave(LocalFlight? flight, bool continueInBackground)
+    public void Leave(LocalFlight? flight, bool isInitiator, bool continueInBackground)
     {
         if (flight is null || flight.Completed.Task.IsCompleted) return;
         lock (_lock)
         {
+            flight.HasInitiatorLeft |= isInitiator;
             flight.ContinuesInBackground |= continueInBackground;
             if (--flight.WaiterCount > 0 || flight.ContinuesInBackground) return;
             RemoveLocked(flight);
@@ -79,7 +80,8 @@ internal sealed class LocalFlightTable
     public void Complete(LocalFlight flight, object result)
     {
         lock (_lock) RemoveLocked(flight);
-        flight.Completed.SetResult(result);
+        flight.Result = result;
+        flight.Completed.SetResult();
         flight.CompletedOrOverdue.TrySetResult();
         flight.Detached.TrySetResult();
     }

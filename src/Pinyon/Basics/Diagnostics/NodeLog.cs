@@ -38,8 +38,13 @@ internal static partial class NodeLog
         + "when it reaches the cluster, so keep it running.")]
     public static partial void PendingRemovalsOverflowed(ILogger logger, string group);
 
-    [LoggerMessage(97, LogLevel.Warning,
-        "This instance stops without having replayed its failed removals in the group {Group} (count: {Count}). "
+    [LoggerMessage(94, LogLevel.Warning,
+        "The application has changed cached data before this instance has joined its cluster. Other instances can "
+        + "serve the old entries until it joins. It removes them before it reports that it is ready.")]
+    public static partial void WritesDeferred(ILogger logger);
+
+    [LoggerMessage(97, LogLevel.Error,
+        "This instance stops without having replayed its pending removals in the group {Group} (count: {Count}). "
         + "Other instances can serve those entries until they expire, unless you clear the group.")]
     public static partial void PendingRemovalsLost(ILogger logger, int count, string group);
 

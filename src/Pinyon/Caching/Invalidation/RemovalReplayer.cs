@@ -8,7 +8,8 @@ namespace Pinyon.Invalidation;
 /// <summary>Removes entries of a group, and repeats a failed or cancelled removal until it succeeds.</summary>
 /// <remarks>
 /// A replay can also remove a later write, so use this class only for entries that can be computed again. A removal
-/// that throws has been applied to this node's own copies. The model is FusionCache's auto-recovery.
+/// that throws has been applied to this node's own copies. The model is FusionCache's auto-recovery. While an
+/// application starts without its cluster, a removal is left to its replay, and does not throw.
 /// </remarks>
 internal sealed class RemovalReplayer(
     RequestRouter router, Broadcaster broadcaster, ViewPublisher views, NodeContext node)
@@ -49,6 +50,10 @@ internal sealed class RemovalReplayer(
     public Task ClearAsync(CancellationToken cancellationToken) =>
         RunAsync(new PendingRemoval(PeerOperation.Clear, name: default), cancellationToken);
 
+    /// <inheritdoc cref="StartGate.MustDeferAsync" path="/summary"/>
+    public ValueTask<bool> MustDeferAsync(CancellationToken cancellationToken) =>
+        StartGate.IsOpen ? new(false) : StartGate.MustDeferAsync(router.CreateDeadline().Remaining, cancellationToken);
+
     /// <inheritdoc cref="TagRemovalBatcher.StartTogether"/>
     public Task StartTogether(Func<Task> start) => router.LocalGroup.Invalidator.TagBatcher.StartTogether(start);
 
@@ -68,7 +73,8 @@ internal sealed class RemovalReplayer(
         try
         {
             cancellationToken.ThrowIfCancellationRequested();
-            await SendAsync(removal, cancellationToken);
+            if (await MustDeferAsync(cancellationToken)) Enqueue(removal);
+            else await SendAsync(removal, cancellationToken);
         }
         catch (Exception exception) when (exception is CacheException or OperationCanceledException)
         {

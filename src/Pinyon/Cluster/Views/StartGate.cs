@@ -37,6 +37,8 @@ internal sealed class StartGate(Func<Task>? start, TimeProvider time)
     private long _refusingSince;
     private int _waiters;
     private bool _hasLoggedWait;
+    private bool _hasLoggedDeferral;
+    private long _firstDeferrableAt = long.MinValue;
     private long _openCount;
 
     /// <summary>Whether requests may proceed without calling <see cref="WaitAsync"/>.</summary>
@@ -119,6 +121,35 @@ internal sealed class StartGate(Func<Task>? start, TimeProvider time)
         finally
         {
             Interlocked.Decrement(ref _waiters);
+        }
+    }
+
+    /// <summary>
+    /// Returns whether the application is starting without its cluster, so that a write that can be replayed as a
+    /// removal must return without its effect. Such writes first wait for the join, but all of them only once.
+    /// </summary>
+    /// <param name="timeout">The time from the first call in which the node can still join.</param>
+    /// <param name="cancellationToken">Cancels the wait.</param>
+    public async ValueTask<bool> MustDeferAsync(TimeSpan timeout, CancellationToken cancellationToken)
+    {
+        if (IsOpen || !IsApplicationStarting) return false;
+
+        Interlocked.CompareExchange(ref _firstDeferrableAt, time.GetTimestamp(), comparand: long.MinValue);
+        TimeSpan remaining = timeout - time.GetElapsedTime(Volatile.Read(ref _firstDeferrableAt));
+        if (remaining > TimeSpan.Zero)
+        {
+            Task joining = StartAndJoinAsync();
+            if (await joining.CompletesWithinAsync(remaining, time, cancellationToken)) await joining;
+        }
+
+        if (IsOpen) return false;
+        if (!Interlocked.Exchange(ref _hasLoggedDeferral, true)) NodeLog.WritesDeferred(Logger);
+        return true;
+
+        async Task StartAndJoinAsync()
+        {
+            await StartAsync(CancellationToken.None);
+            await Opened;
         }
     }
 

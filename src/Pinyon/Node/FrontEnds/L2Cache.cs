@@ -45,9 +45,6 @@ internal sealed class L2Cache(RequestRouter router, LoadLeaseRequester leases, V
     /// <inheritdoc cref="ViewPublisher.IsDisconnectedClient"/>
     public bool IsDisconnected => views.IsDisconnectedClient;
 
-    /// <summary>Whether this node is a member that has not joined its cluster yet.</summary>
-    public bool IsJoining => !node.IsClient && !views.LocalState.StartGate.IsOpen;
-
     public BackgroundTasks Tasks => node.Tasks;
 
     public GroupCounters Counters => router.LocalGroup.Counters;

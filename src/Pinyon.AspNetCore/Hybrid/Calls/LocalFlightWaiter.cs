@@ -1,0 +1,143 @@
+using Pinyon.AspNetCore.Hybrid.Tiers;
+
+namespace Pinyon.AspNetCore.Hybrid.Calls;
+
+/// <summary>
+/// One caller's part in the loads of its key: it joins or starts a <see cref="LocalFlight"/>, waits for it, and decides
+/// whether the result is valid for this caller. Disposing it leaves the load. Not thread-safe.
+/// </summary>
+/// <param name="call">The call.</param>
+/// <param name="factory">The caller's factory, which runs only if this caller starts a load.</param>
+/// <param name="components">The components of the cache.</param>
+/// <param name="cancellationToken">Ends the caller's wait.</param>
+internal sealed class LocalFlightWaiter<T>(
+    HybridCall call,
+    Func<PinyonEntryContext, CancellationToken, ValueTask<T>> factory,
+    HybridCacheComponents components,
+    CancellationToken cancellationToken)
+    : IDisposable
+{
+    private readonly long _callerSequence = components.Flights.NextSequence();
+    private readonly long _startTime = components.Tiers.NodeTime;
+    private HybridCall _call = call;
+    private LocalFlight? _flight;
+
+    /// <summary>The number of the latest caller when this caller's latest lookup began.</summary>
+    private long _lookupSequence;
+
+    private bool _continuesInBackground;
+
+    /// <summary>Whether this caller has waited for a load, so that its next lookup is a repetition.</summary>
+    public bool HasWaited => _flight is not null;
+
+    /// <summary>Whether this caller has just started a load. In a batch, that load then pauses the key.</summary>
+    public bool IsInitiator { get; private set; }
+
+    private LocalFlightTable Flights => components.Flights;
+
+    /// <summary>Looks up the key. A first miss can take the load lease too, which saves a round trip.</summary>
+    public ValueTask<TieredLookupResult<T>> LookupAsync(bool mayLoad)
+    {
+        IsInitiator = false;
+        _lookupSequence = Flights.LastSequence;
+        bool wantsLoadLease = mayLoad && !HasWaited && _call.WritesCluster;
+        return components.Tiers.LookupAsync<T>(_call, isRepeated: HasWaited, wantsLoadLease, cancellationToken);
+    }
+
+    /// <summary>Reloads an entry in the background, unless its key is being loaded already.</summary>
+    public void StartRefresh(in TieredLookupResult<T> lookup)
+    {
+        _lookupSequence = Flights.LastSequence;
+        Flights.Leave(JoinOrStart(lookup), IsInitiator, continueInBackground: true);
+    }
+
+    /// <summary>Joins or starts the key's load, and waits until it has ended or may have become stale.</summary>
+    /// <param name="lookup">The latest lookup, which has missed.</param>
+    /// <param name="hasFailSafeValue">Whether the caller has a value for the case of a soft timeout.</param>
+    /// <returns>False if the call's factory timeout has passed.</returns>
+    public async ValueTask<bool> WaitAsync(TieredLookupResult<T> lookup, bool hasFailSafeValue)
+    {
+        Task signal = Attach(lookup);
+        if (!IsInitiator) _call.Batch?.Pause();
+        TimeSpan timeout = GetRemainingTimeout(hasFailSafeValue);
+        bool isSignaled = await signal.CompletesWithinAsync(timeout, components.Time, cancellationToken);
+
+        // Yield the thread that completed the load, because it resumes all waiting callers one after another.
+        // Otherwise a caller that blocks would delay the other callers.
+        await Task.Yield();
+        _continuesInBackground = !isSignaled && _call.Options.AllowTimedOutFactoryBackgroundCompletion is not false;
+        return isSignaled;
+    }
+
+    /// <summary>Returns the load's result, or null if this caller must not use it, and has to start over.</summary>
+    public LocalFlightResult<T>? TakeResult()
+    {
+        // The load may have read its value before a write that this caller must see (see LocalFlightTable).
+        if (_flight!.Result is not LocalFlightResult<T> result) return null;
+        if (_callerSequence > _flight.ValidThroughSequence) return null;
+        if (IsInitiator) return result;
+
+        // A result that depends on its initiator, such as on its open transaction, makes each caller load for itself.
+        if (result.Dependency.IsUnshareable)
+        {
+            _call = _call with { StartsOwnLoad = true };
+            return null;
+        }
+
+        // One of the waiting callers runs its own factory if the load has failed without its initiator, or if a batch
+        // factory had no value for the key.
+        bool needsOtherFactory = result.HasFailedAsOrphan || (result.IsOmitted && _call.Batch is null);
+        if (needsOtherFactory) _flight = null;
+        return needsOtherFactory ? null : result;
+    }
+
+    public void Dispose()
+    {
+        if (!IsInitiator) _call.Batch?.Pause();
+        Flights.Leave(_flight, IsInitiator, _continuesInBackground);
+    }
+
+    // Returns the task that ends this caller's wait.
+    private Task Attach(in TieredLookupResult<T> lookup)
+    {
+        bool keepsFlight = !_call.StartsOwnLoad && _flight?.IsStillValidFor(_callerSequence) is true;
+        if (keepsFlight) return _flight!.CompletedOrOverdue.Task;
+
+        Flights.Leave(_flight, isInitiator: false, continueInBackground: false);
+        _flight = JoinOrStart(lookup);
+        return IsInitiator ? _flight.Completed.Task : _flight.Detached.Task;
+    }
+
+    private LocalFlight JoinOrStart(in TieredLookupResult<T> lookup)
+    {
+        LocalFlight flight = Flights.Join(_call, typeof(T), components.Tiers.NodeTime, out bool isNew);
+        IsInitiator = isNew;
+        if (!isNew)
+        {
+            components.Tiers.L2.ReleaseLoadLease(_call.Key, lookup.LoadLease);
+            return flight;
+        }
+
+        flight.InitiatorCancellation = cancellationToken;
+        if (lookup.LoadLease != 0) flight.ValidThroughSequence = _lookupSequence;
+        _ = new HybridLoadOperation<T>(flight, factory, lookup, components).StartAsync();
+        return flight;
+    }
+
+    // Returns how much longer the caller may wait for a load, given the call's soft and hard factory timeouts. The
+    // total wait is capped at twice the maximum factory time, because a caller normally waits for at most two loads:
+    // one that was already running and turns out to be stale, and a new one.
+    private TimeSpan GetRemainingTimeout(bool hasFailSafeValue)
+    {
+        long maxWait = 2 * EntryLifetime.ToMilliseconds(components.MaxFactoryTime, 0);
+        long hardTimeout = Math.Min(maxWait, EntryLifetime.ToMilliseconds(_call.Options.FactoryHardTimeout, maxWait));
+        long deadline = _startTime + hardTimeout;
+        if (hasFailSafeValue && _call.Options.FactorySoftTimeout is { } softTimeout)
+        {
+            long softStart = Math.Min(_startTime, _flight!.StartTime);
+            deadline = Math.Min(deadline, softStart + EntryLifetime.ToMilliseconds(softTimeout, hardTimeout));
+        }
+
+        return TimeSpan.FromMilliseconds(Math.Max(0, deadline - components.Tiers.NodeTime));
+    }
+}
