@@ -116,8 +116,8 @@ public sealed class PinyonOptions
     /// <summary>
     /// The number of members, including this node, that a starting node must reach. Until then, the node is not ready,
     /// its reads miss, its loaders and factories run uncached, and its writes and removals fail with
-    /// <see cref="CacheFailure.NotJoined"/>. Before the host has started, they first wait for up to five minutes, except
-    /// that those of <c>HybridCache</c> return, and are replayed as removals. The default is 1.
+    /// <see cref="CacheFailure.NotJoined"/>. Before the host has started, they first wait for up to five minutes. But
+    /// those of <c>HybridCache</c> return, and are replayed as removals. The default is 1.
     /// </summary>
     /// <remarks>
     /// Discovery must list instances that are not ready. A node that loses members later stays ready and keeps serving,

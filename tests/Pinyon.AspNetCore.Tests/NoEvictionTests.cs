@@ -65,7 +65,7 @@ public sealed class NoEvictionTests
         await FillAsync(cluster.Nodes[0].GetGroup(), length: 100_000);
 
         await cluster.AdvanceAsync(TimeSpan.FromSeconds(55));
-        health.Problem.ShouldNotBeNull().ShouldStartWith("Writes to the group 'default' fail");
+        health.Problem.ShouldNotBeNull().ShouldStartWith("Writes to the group 'default' have failed");
         await cluster.AdvanceAsync(TimeSpan.FromSeconds(10));
         health.Problem.ShouldBeNull();
     });

@@ -126,7 +126,8 @@ internal sealed class TypedGroup<T>(
             await update;
             return true;
         }
-        catch (CacheException exception) when (exception.Failure is CacheFailure.UpdateRefused)
+        catch (CacheException exception)
+            when (exception.Failure is CacheFailure.UpdateRefused or CacheFailure.OwnershipConflict)
         {
             return false;
         }

@@ -117,7 +117,6 @@ internal sealed class MultiExecutor(RespSession session, MultiState state, RespW
     // A transaction with a PUBLISH begins at the start of the queue if it can, so that EXEC fails as a whole.
     private bool ShouldStartEarly(int firstKey) =>
         _queue.Exists(IsPublish)
-        && SessionTransaction.MayWrite(session)
         && !_queue[..firstKey].Exists(static queued => IsBarrier(queued) && IsUnrepeatable(queued.Row));
 
     // The first database decides whether a transaction gets locks.

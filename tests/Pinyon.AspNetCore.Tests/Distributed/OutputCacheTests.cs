@@ -133,7 +133,8 @@ public sealed class OutputCacheTests : IAsyncLifetime
     private async Task<string> RenderSlowlyAsync(CancellationToken aborted)
     {
         if (!_isRendering.TrySetResult()) return "page";
-        await Task.Delay(Timeout.Infinite, aborted).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        Task never = new TaskCompletionSource().Task;
+        await never.WaitAsync(aborted).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         return "";
     }
 

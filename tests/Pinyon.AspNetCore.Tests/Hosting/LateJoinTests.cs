@@ -97,7 +97,6 @@ public sealed class LateJoinTests
             VirtualNode node = await cluster.AddAsync(Needs(3) + IsStarting(log));
             await node.Get<HybridCache>().SetAsync("k", "seed", cancellationToken: Token);
 
-            await cluster.StopAsync(node);
             await node.Node.DisposeAsync();
 
             log.ShouldContain(line => line.StartsWith("Error This instance stops without", StringComparison.Ordinal));

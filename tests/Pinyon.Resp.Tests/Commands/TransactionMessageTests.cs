@@ -108,19 +108,6 @@ public sealed class TransactionMessageTests
             Authenticator = new TestTokens().Add("writer", RespPermissions.Write).Add("reader", RespPermissions.Read),
         });
 
-    [Fact]
-    public void A_transaction_with_a_message_may_select_the_only_database_that_its_token_may_write() =>
-        RespCluster.Run(
-            2,
-            async cluster =>
-            {
-                string[] replies = await cluster.Connect().PipelineAsync(
-                    "AUTH tenant", "MULTI", "SELECT 1", "SET a 1", "PUBLISH news 1", "EXEC");
-
-                replies[^1].ShouldStartWith("[OK, OK, ");
-            },
-            options: new RespOptions { Authenticator = new TestTokens().Add("tenant", RespPermissions.Write, "db1") });
-
     // Runs a test with a client and a subscriber, and checks that the subscriber receives no further message.
     private static void Run(GroupPlacement placement, Func<TestClient, TestClient, Task> test) => RespCluster.Run(
         2,

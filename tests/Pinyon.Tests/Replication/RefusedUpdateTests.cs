@@ -1,5 +1,6 @@
 using Pinyon.Messages;
 using Pinyon.Reports;
+using Pinyon.Store;
 using Pinyon.Testing.InProcess;
 using Pinyon.Tests.Migration;
 using Pinyon.Tests.Operations;
@@ -78,7 +79,7 @@ public sealed class RefusedUpdateTests
 
             await cluster.PassAsync(9_800);
             (await IncrementAsync(cluster, "bc")).ShouldBe("UpdateRefused UpdateRefused");
-            DescribeHealth(cluster, 'b').ShouldEndWith("UpdateFailoverTimeout. Silent members: a.");
+            DescribeHealth(cluster, 'b').ShouldEndWith("for 10s. Silent members: a.");
 
             await cluster.PassAsync(400);
             (await IncrementAsync(cluster, "bc")).ShouldBe("42 43");
@@ -95,7 +96,8 @@ public sealed class RefusedUpdateTests
             cluster.Transport.Latency = () => TimeSpan.FromMilliseconds(40);
             await cluster.PassAsync(2_000);
 
-            (await IncrementAsync(cluster, "ac")).ShouldBe("OwnershipConflict OwnershipConflict");
+            (await IncrementAsync(cluster, "ac")).ShouldBe("UpdateRefused UpdateRefused");
+            DescribeHealth(cluster, 'b').ShouldStartWith("This node holds back updates");
 
             await HealAsync(cluster);
             (await IncrementAsync(cluster, "c")).ShouldBe("42");
@@ -136,8 +138,7 @@ public sealed class RefusedUpdateTests
         // The node regains its minimum, but cannot reach its heir yet.
         cluster.SetLinks("a", "c", InProcessLinkState.Up);
         await cluster.PassAsync(30_000);
-        (await IncrementAsync(cluster, "bca")).ShouldBe("44 45 UpdateRefused");
-        DescribeHealth(cluster, 'a').ShouldNotBeNull();
+        (await IncrementAsync(cluster, "bca")).ShouldBe("44 45 OwnershipConflict");
 
         await HealAsync(cluster);
         (await IncrementAsync(cluster, "abc")).ShouldBe("46 47 48");

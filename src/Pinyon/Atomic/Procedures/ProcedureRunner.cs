@@ -460,7 +460,7 @@ internal sealed class ProcedureRunner(
     private readonly record struct Step(
         CacheKey[] Keys, WriteSequence? Sequence, Func<ProcedureContext, PeerResult> Run)
     {
-        /// <summary>The kind of the step's context. It is never an update, because the caller has checked that.</summary>
+        /// <summary>The kind of the step's context. The caller has already refused a blocked update.</summary>
         public ProcedureKind Kind => Sequence is null ? ProcedureKind.ReadOnly : ProcedureKind.Unrepeatable;
 
         /// <summary>The time by which entries expire, or null for the time at which the keys are locked.</summary>

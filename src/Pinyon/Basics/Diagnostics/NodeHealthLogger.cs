@@ -86,7 +86,7 @@ internal sealed class NodeHealthLogger(
         _hasStuckThread = problem is not null;
     }
 
-    /// <summary>Logs a change of the reason for which this node refuses updates, which is null if it does not.</summary>
+    /// <summary>Logs each change of the reason for refusing updates, which is null while none is refused.</summary>
     public void LogRefusedUpdates(string? problem)
     {
         if (problem == _refusedUpdates) return;

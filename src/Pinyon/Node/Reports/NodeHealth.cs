@@ -163,7 +163,7 @@ internal sealed class NodeHealth(
             ? $"This node refuses all updates, because it is below {node.DescribeOption("MinMembers")}. "
                 + $"That ends when a member returns, exits or joins. Silent members: {silent}."
             : "This node refuses updates of the keys that it has taken over. That ends when their owner returns, "
-                + $"exits, or has been silent towards all members for {Quantity.FormatDuration(UpdateFailoverTimeout)}. "
+                + $"exits, or has answered no member for {Quantity.FormatDuration(UpdateFailoverTimeout)}. "
                 + $"Silent members: {silent}.";
     }
 
