@@ -358,7 +358,7 @@ def render_proxy(page, data):
     page.prose("""
         With `--otlp`, a node measures every request, and offers it to the sampler. Only sampled HTTP and gRPC requests
         start a trace, so these Redis commands show the cost of the requests that are not recorded.""")
-    page.table(["CPU time, three Pinyon nodes", "`--otlp`, 1 % sampled", "No telemetry", "Ratio"], [
+    page.table(["CPU time, three Pinyon nodes", "With `--otlp`", "No telemetry", "Ratio"], [
         ratio_row(case, subjects[proxy.TRACED], subjects[resp.THREE_NODES], "cpu")
         for case, subjects in data["tracing"].items()])
 

@@ -47,7 +47,7 @@ CASES = {
 # Further clusters, in which only these cases are measured: the number of servers, and the round trip in milliseconds.
 VARIANTS = {"1 ms between servers": (3, 1), "12 servers": (12, 0)}
 VARIANT_CASES = (f"GET, pipeline {PIPELINE}", f"SET, pipeline {PIPELINE}", "MGET of 20")
-TRACED = "Pinyon, 1 % traced"
+TRACED = "Pinyon, telemetry"
 
 
 def measure(plan):

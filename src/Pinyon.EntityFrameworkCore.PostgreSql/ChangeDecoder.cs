@@ -97,7 +97,7 @@ internal sealed class ChangeDecoder(ITable[] tables)
         }
 
         changes.AddRow(table, key);
-        if (isNew) AddValues(table, values, changes);
+        if (isNew && RowKey.IdentifiesRow(table)) AddValues(table, values, changes);
 
         bool IsInIdentity(IColumn key) =>
             relation.Columns.Any(each => each.ColumnName == key.Name && each.Flags.HasFlag(ColumnFlags.PartOfKey));

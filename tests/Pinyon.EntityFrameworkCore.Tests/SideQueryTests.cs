@@ -95,6 +95,47 @@ public sealed class SideQueryTests(PostgresServer postgres) : IClassFixture<Post
         (await shop.Get<PinyonHybridCache>().TryGetAsync<int>("labels")).Found.ShouldBeFalse();
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_transaction_that_ADO_NET_commits_gets_no_proof(bool isPassedToContext)
+    {
+        await using Shop shop = await StartAsync(beforeProof: Cancel);
+        await using ShopContext db = shop.Open();
+        await db.Database.OpenConnectionAsync();
+        await using DbTransaction transaction = await db.Database.GetDbConnection().BeginTransactionAsync();
+        if (isPassedToContext) await db.Database.UseTransactionAsync(transaction);
+        await db.Database.GetDbConnection().ExecuteAsync(Write);
+
+        await shop.ReadAsync("labels", _ => db.Labels.Count());
+        await transaction.CommitAsync();
+
+        (await shop.ReadPriceAsync(1)).ShouldBe(7);
+    }
+
+    [Fact]
+    public async Task A_commit_invalidates_while_the_read_after_it_is_stalled()
+    {
+        await using Shop shop = await StartAsync();
+        await shop.ReadPriceAsync(1);
+        await using ShopContext db = shop.Open();
+        await using ShopContext blocker = shop.OpenUnobserved();
+        await using IDbContextTransaction transaction = await db.Database.BeginTransactionAsync();
+        Workload.Changes["update by key"](db, 1, 7);
+        db.Database.SetCommandTimeout(0);
+        await using IDbContextTransaction blocking = await blocker.Database.BeginTransactionAsync();
+        Task locking = blocker.Database.ExecuteSqlAsync($"""LOCK "Products" """);
+        await WaitForSessionAsync(shop, "relation");
+
+        Task commit = transaction.CommitAsync();
+
+        await Wait.UntilAsync(async () => !await shop.HasPriceAsync(1));
+        commit.IsCompleted.ShouldBeFalse();
+        await locking;
+        await blocking.RollbackAsync();
+        await commit;
+    }
+
     [Fact]
     public async Task A_query_that_aborts_its_transaction_throws_its_own_error()
     {

@@ -17,11 +17,16 @@ namespace Pinyon.EntityFrameworkCore.Commits;
 /// </remarks>
 internal static class NewValueReader
 {
+    /// <summary>The time after which the changes are invalidated without the values, if the read is stalled.</summary>
+    private static readonly TimeSpan MaxInvalidationDelay = TimeSpan.FromSeconds(1);
+
     /// <summary>Adds the new values to committed changes with one command. Rows that fail remain unread.</summary>
     /// <param name="context">A context whose connection is open, and has no open transaction.</param>
     /// <param name="changes">The changes.</param>
+    /// <param name="invalidator">Invalidates the changes early if the read is stalled.</param>
     /// <param name="isAsync">False to return a completed task.</param>
-    public static async Task ReadAsync(DbContext context, ChangeSet changes, bool isAsync)
+    public static async Task ReadAsync(
+        DbContext context, ChangeSet changes, ChangeInvalidator invalidator, bool isAsync)
     {
         IGrouping<ITable, string>[] tables = [.. changes.UnreadRows];
         if (tables.Length == 0) return;
@@ -30,6 +35,9 @@ internal static class NewValueReader
         bool isSqlite = context.Database.ProviderName is ProviderNames.Sqlite;
         string statements = string.Concat(tables.Select(rows => FormatQuery(sql, rows.Key, rows)));
         var rowCounts = new int[tables.Length];
+        ChangeSet unread = changes.Clone();
+        using ITimer timer = TimeProvider.System.CreateTimer(
+            state => _ = invalidator.InvalidateAsync(unread), null, MaxInvalidationDelay, Timeout.InfiniteTimeSpan);
         try
         {
             await SideQuery.RunAsync(context, statements, AddRow, isAsync);

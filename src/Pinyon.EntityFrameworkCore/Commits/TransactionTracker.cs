@@ -56,7 +56,7 @@ internal sealed class TransactionTracker(ChangeInvalidator invalidator) : DbTran
         {
             bool isCommitted = changes is not null && !OpenTransactions.Contains(context);
             bool canRead = isCommitted && (wasClosed || !OpenTransactions.MayBeHidden(context));
-            if (canRead) await NewValueReader.ReadAsync(context, changes!, isAsync);
+            if (canRead) await NewValueReader.ReadAsync(context, changes!, invalidator, isAsync);
             _ = isAsync ? await connection.CloseAsync() : connection.Close();
         }
         finally
@@ -149,7 +149,7 @@ internal sealed class TransactionTracker(ChangeInvalidator invalidator) : DbTran
         if (End(eventData) is not { } changes) return;
 
         CallerContext.LeaveInAsyncMethod();
-        await NewValueReader.ReadAsync(eventData.Context!, changes, isAsync);
+        await NewValueReader.ReadAsync(eventData.Context!, changes, invalidator, isAsync);
         await InvalidateAsync(changes, isAsync);
     }
 

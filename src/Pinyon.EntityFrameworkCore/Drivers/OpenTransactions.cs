@@ -23,14 +23,21 @@ internal static class OpenTransactions
 
     public static void Remove(DbConnection connection) => Starts.Remove(connection);
 
-    /// <summary>Makes the commit of a context's transaction throw, unless ADO.NET commits it.</summary>
-    public static void Abort(DbContext context, Exception cause)
+    /// <summary>
+    /// Returns an action that makes the commit of a context's current transaction throw, or null if ADO.NET has begun
+    /// the transaction, whose commit Pinyon does not see.
+    /// </summary>
+    public static Action<Exception>? FindAbort(DbContext context)
     {
-        if (Starts.TryGetValue(context.Database.GetDbConnection(), out Start? start)) start.AbortCause = cause;
-        FindAmbient(context)?.Rollback(cause);
+        bool isAmbient = context.Database.CurrentTransaction is null;
+        if (isAmbient) return FindAmbient(context) is { } ambient ? ambient.Rollback : null;
+        return HasBegunAfter(context, DateTimeOffset.MinValue)
+            && Starts.TryGetValue(context.Database.GetDbConnection(), out Start? start)
+                ? cause => start.AbortCause = cause
+                : null;
     }
 
-    /// <summary>Throws the cause that <see cref="Abort"/> has recorded for a connection's transaction.</summary>
+    /// <summary>Throws the cause that <see cref="FindAbort"/> has recorded for a connection's transaction.</summary>
     public static void ThrowIfAborted(DbConnection connection)
     {
         Starts.TryGetValue(connection, out Start? start);

@@ -166,6 +166,7 @@ internal sealed class FactoryRead
         // A buffered result can outlive its transaction.
         if (_context.Database.CurrentTransaction != _transaction || !OpenTransactions.Contains(_context)) return false;
         if (_context.GetService<TransactionTracker>().HasWritten(_context)) return false;
+        if (OpenTransactions.FindAbort(_context) is not { } abort) return false;
 
         bool isClean = false;
         try
@@ -180,7 +181,7 @@ internal sealed class FactoryRead
         catch (Exception exception)
         {
             // Throwing is not enough, because fail-safe can hide the exception from the transaction's owner.
-            OpenTransactions.Abort(_context, exception);
+            abort(exception);
             throw;
         }
 

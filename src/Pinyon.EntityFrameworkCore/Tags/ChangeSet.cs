@@ -51,6 +51,13 @@ internal sealed class ChangeSet(string database)
     /// <summary>Records that the values of all <see cref="UnreadRows"/> of a table have been added.</summary>
     public void MarkRead(ITable table) => GetTable(table.Name).UnreadRows.RemoveWhere(row => row.Table == table);
 
+    public ChangeSet Clone()
+    {
+        var copy = new ChangeSet(database);
+        copy.UnionWith(this);
+        return copy;
+    }
+
     /// <summary>Records a statement's change to known rows, and the changes that the database derives.</summary>
     public void AddStatement(ITable table, IEnumerable<string> keys, bool deletes)
     {

@@ -47,8 +47,10 @@ public sealed class OutputCacheTests : IAsyncLifetime
     [Fact]
     public async Task A_request_that_waits_for_an_aborted_one_renders_its_own_page()
     {
+        await using var alone = new Instances(1);
+        await alone.StartAsync(node => node.AddOutputCache(), Map);
         using var abort = new CancellationTokenSource();
-        Uri url = _instances.UrlOf(0, "/slow");
+        Uri url = alone.UrlOf(0, "/slow");
         Task first = _client.GetStringAsync(url, abort.Token);
         await _isRendering.Task.WaitAsync(Token);
         Task<string> second = _client.GetStringAsync(url, Token);
@@ -113,7 +115,7 @@ public sealed class OutputCacheTests : IAsyncLifetime
     {
         app.Use(async (context, next) =>
         {
-            // The key's owner is this instance, so the lookup is synchronous, and a pending request waits for the page.
+            // A single instance looks up the page synchronously, so a pending request waits for the page.
             bool isSecond = _isRendering.Task.IsCompleted;
             Task request = next(context);
             if (isSecond) _isWaiting.TrySetResult();

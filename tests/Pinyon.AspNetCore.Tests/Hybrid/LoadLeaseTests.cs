@@ -104,6 +104,26 @@ public sealed class LoadLeaseTests
         });
 
     [Fact]
+    public void Fail_safe_protects_an_origin_that_fails_only_after_each_initiator_has_timed_out() =>
+        Trio.Run(async trio =>
+        {
+            var options =
+                new PinyonEntryOptions { IsFailSafeEnabled = true, FactoryHardTimeout = TimeSpan.FromSeconds(1) };
+            await trio.GetAsync(trio.A, "old", options: options);
+            await trio.A.ExpireAsync(Key);
+
+            List<Task<string>> calls = [];
+            while (trio.Seconds < 30)
+            {
+                calls.Add(trio.GetAsync(trio.A, null, 5, options));
+                await trio.PassAsync(0.3);
+            }
+
+            trio.Loads.ShouldBe(3);
+            (await Task.WhenAll(calls)).ShouldAllBe(value => value == "old");
+        });
+
+    [Fact]
     public void The_lease_of_a_killed_instance_is_released_within_two_seconds() => Trio.Run(async trio =>
     {
         _ = trio.GetAsync(trio.A, "a", 60);

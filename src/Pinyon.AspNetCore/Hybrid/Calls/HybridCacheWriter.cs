@@ -35,10 +35,10 @@ internal sealed class HybridCacheWriter(HybridCacheComponents components)
             components.Flights.DetachAndWrite(
                 call.KeyText, () => _tiers.StorePrivate(call, entry!, lifetime, _tiers.L2.NextVersion()));
         }
-        else if (await _removals.MustDeferAsync(CancellationToken.None))
+        else if (call.WritesCluster && await _removals.MustDeferAsync(CancellationToken.None))
         {
             // Each instance creates its own local-only objects, so the others keep theirs.
-            if (call is { WritesCluster: true, IsLocalOnly: false }) _removals.RemoveLater(call.Key);
+            if (!call.IsLocalOnly) _removals.RemoveLater(call.Key);
             RemoveFromL1(call);
             return;
         }

@@ -125,8 +125,10 @@ internal sealed class HybridLoadOperation<T>(
     // Whether the load was cancelled by its last caller or by the disposal of the cache, and not by its timeout.
     private bool IsAbandoned => !_hasTimedOut && _cancellation.IsCancellationRequested;
 
-    // Whether a waiting caller runs its own factory if this one fails.
-    private bool HasOtherFactory => flight.IsOrphan && flight.WaiterCount > (flight.HasInitiatorLeft ? 0 : 1);
+    // Whether a waiting caller runs its own factory if this one fails. A second failure blames the origin, which the
+    // fail-safe value must then protect.
+    private bool HasOtherFactory =>
+        flight is { IsOrphan: true, IsRetry: false } && flight.WaiterCount > (flight.HasInitiatorLeft ? 0 : 1);
 
     private bool HasFailSafeValue =>
         _call.Options.IsFailSafeEnabled is true && !_isRefresh && _lastLookup.HasFailSafeValue(_tiers.Now);

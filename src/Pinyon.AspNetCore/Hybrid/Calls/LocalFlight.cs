@@ -28,7 +28,11 @@ internal sealed class LocalFlight(HybridCall call, Type valueType)
     /// <summary>The cancellation token of the initiator, which is the caller whose factory the load runs.</summary>
     public CancellationToken InitiatorCancellation { get; set; }
 
+    /// <summary>Set under the table's lock. A reader without that lock may see the change late.</summary>
     public bool HasInitiatorLeft { get; set; }
+
+    /// <summary>Whether the initiator has already waited for a load that failed as an orphan.</summary>
+    public bool IsRetry { get; set; }
 
     /// <summary>
     /// Whether the initiator has stopped waiting. Its request may then have disposed the objects that its factory uses.

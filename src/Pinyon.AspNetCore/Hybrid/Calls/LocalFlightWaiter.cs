@@ -26,9 +26,10 @@ internal sealed class LocalFlightWaiter<T>(
     private long _lookupSequence;
 
     private bool _continuesInBackground;
+    private bool _hasWaitedForOrphan;
 
     /// <summary>Whether this caller has waited for a load, so that its next lookup is a repetition.</summary>
-    public bool HasWaited => _flight is not null;
+    public bool HasWaited { get; private set; }
 
     /// <summary>Whether this caller has just started a load. In a batch, that load then pauses the key.</summary>
     public bool IsInitiator { get; private set; }
@@ -40,7 +41,7 @@ internal sealed class LocalFlightWaiter<T>(
     {
         IsInitiator = false;
         _lookupSequence = Flights.LastSequence;
-        bool wantsLoadLease = mayLoad && !HasWaited && _call.WritesCluster;
+        bool wantsLoadLease = mayLoad && _flight is null && _call.WritesCluster;
         return components.Tiers.LookupAsync<T>(_call, isRepeated: HasWaited, wantsLoadLease, cancellationToken);
     }
 
@@ -57,6 +58,7 @@ internal sealed class LocalFlightWaiter<T>(
     /// <returns>False if the call's factory timeout has passed.</returns>
     public async ValueTask<bool> WaitAsync(TieredLookupResult<T> lookup, bool hasFailSafeValue)
     {
+        HasWaited = true;
         Task signal = Attach(lookup);
         if (!IsInitiator) _call.Batch?.Pause();
         TimeSpan timeout = GetRemainingTimeout(hasFailSafeValue);
@@ -87,6 +89,7 @@ internal sealed class LocalFlightWaiter<T>(
         // One of the waiting callers runs its own factory if the load has failed without its initiator, or if a batch
         // factory had no value for the key.
         bool needsOtherFactory = result.HasFailedAsOrphan || (result.IsOmitted && _call.Batch is null);
+        _hasWaitedForOrphan |= result.HasFailedAsOrphan;
         if (needsOtherFactory) _flight = null;
         return needsOtherFactory ? null : result;
     }
@@ -119,6 +122,7 @@ internal sealed class LocalFlightWaiter<T>(
         }
 
         flight.InitiatorCancellation = cancellationToken;
+        flight.IsRetry = _hasWaitedForOrphan;
         if (lookup.LoadLease != 0) flight.ValidThroughSequence = _lookupSequence;
         _ = new HybridLoadOperation<T>(flight, factory, lookup, components).StartAsync();
         return flight;
