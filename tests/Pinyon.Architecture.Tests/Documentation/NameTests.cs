@@ -30,7 +30,7 @@ public sealed partial class NameTests
         // EF Core and PostgreSQL
         "ExecuteDelete", "ExecuteUpdate", "ExecuteSql", "AsNoTracking", "IDbContextFactory", "UseTransaction",
         "HasTrigger", "HasTranslation", "ToTable", "Migrate", "idle_in_transaction_session_timeout",
-        "IQuerySqlGeneratorFactory",
+        "IQuerySqlGeneratorFactory", "SetLocking",
         "Distinct", "ToList", "DateTime.UtcNow", "TransactionScope", "search_path",
 
         // The environment's proxy settings

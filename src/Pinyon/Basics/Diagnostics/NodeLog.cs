@@ -39,8 +39,8 @@ internal static partial class NodeLog
     public static partial void PendingRemovalsOverflowed(ILogger logger, string group);
 
     [LoggerMessage(94, LogLevel.Warning,
-        "The application has changed cached data before this instance has joined its cluster. Other instances can "
-        + "serve the old entries until it joins. It removes them before it reports that it is ready.")]
+        "The application has changed cached data before this instance has joined its cluster, so no new value was "
+        + "stored. Other instances can serve the old entries until this one has joined and removed them.")]
     public static partial void WritesDeferred(ILogger logger);
 
     [LoggerMessage(97, LogLevel.Error,
