@@ -42,6 +42,59 @@ public sealed class SideQueryTests(PostgresServer postgres) : IClassFixture<Post
         (await shop.ReadPriceAsync(1)).ShouldBe(7);
     }
 
+    [Fact]
+    public async Task A_caller_that_is_cancelled_during_the_proof_can_use_its_connection_again()
+    {
+        await using Shop shop = await StartAsync(beforeProof: Stall);
+        await using ShopContext db = shop.Open();
+        await using IDbContextTransaction transaction = await db.Database.BeginTransactionAsync();
+        await db.Database.GetDbConnection().ExecuteAsync(Write);
+        using var cancellation = new CancellationTokenSource();
+        Task<int> read = shop.Get<PinyonHybridCache>().GetOrCreateAsync(
+            "labels", async token => await db.Labels.CountAsync(token), cancellationToken: cancellation.Token).AsTask();
+        await WaitForSessionAsync(shop, "PgSleep");
+
+        await cancellation.CancelAsync();
+
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => read);
+        ((NpgsqlConnection)db.Database.GetDbConnection()).FullState.ShouldBe(ConnectionState.Open);
+        await transaction.CommitAsync();
+        (await shop.ReadPriceAsync(1)).ShouldBe(7);
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task No_later_write_commits_after_a_hidden_failure_of_the_proof(bool isAmbient)
+    {
+        await using Shop shop = await StartAsync(beforeProof: Cancel);
+
+        await Should.ThrowAsync<Exception>(() => CommitAsync(shop, isAmbient, async db =>
+        {
+            await db.Database.OpenConnectionAsync();
+            await Should.ThrowAsync<DbException>(() => shop.ReadAsync("labels", _ => db.Labels.Count()));
+            await db.Database.GetDbConnection().ExecuteAsync(Write);
+        }));
+
+        (await shop.ReadPriceAsync(1)).ShouldBe(0);
+    }
+
+    [Fact]
+    public async Task A_context_that_joins_a_transaction_after_a_failed_proof_cannot_commit_it()
+    {
+        await using Shop shop = await StartAsync(beforeProof: Cancel);
+        await using ShopContext db = shop.Open();
+        await using IDbContextTransaction transaction = await db.Database.BeginTransactionAsync();
+        await Should.ThrowAsync<DbException>(() => shop.ReadAsync("labels", _ => db.Labels.Count()));
+        await using ShopContext other = new(
+            new DbContextOptionsBuilder<ShopContext>(shop.Get<DbContextOptions<ShopContext>>())
+                .UseNpgsql((string?)null).UseNpgsql(db.Database.GetDbConnection()).Options);
+
+        await other.Database.UseTransactionAsync(transaction.GetDbTransaction());
+
+        await Should.ThrowAsync<InvalidOperationException>(() => transaction.CommitAsync());
+    }
+
     [Theory]
     [InlineData(Stall, false)]
     [InlineData(Cancel, false)]

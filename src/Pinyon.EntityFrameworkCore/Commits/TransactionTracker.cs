@@ -54,8 +54,10 @@ internal sealed class TransactionTracker(ChangeInvalidator invalidator) : DbTran
         DbContext context = connection.Context;
         try
         {
+            // A connection that the application has opened may have a hidden transaction, or settings of its session.
+            // A failed read would lose them in silence.
             bool isCommitted = changes is not null && !OpenTransactions.Contains(context);
-            bool canRead = isCommitted && (wasClosed || !OpenTransactions.MayBeHidden(context));
+            bool canRead = isCommitted && (wasClosed || context.Database.ProviderName is ProviderNames.Sqlite);
             if (canRead) await NewValueReader.ReadAsync(context, changes!, invalidator, isAsync);
             _ = isAsync ? await connection.CloseAsync() : connection.Close();
         }
@@ -79,7 +81,7 @@ internal sealed class TransactionTracker(ChangeInvalidator invalidator) : DbTran
     public override DbTransaction TransactionUsed(
         DbConnection connection, TransactionEventData eventData, DbTransaction result)
     {
-        OpenTransactions.Add(connection, eventData.TransactionId, DateTimeOffset.MinValue);
+        OpenTransactions.Join(connection, eventData.TransactionId);
         if (TryAddExternal(connection)) return result;
 
         // The remaining changes are also retained, because a further context may be joining their transaction.

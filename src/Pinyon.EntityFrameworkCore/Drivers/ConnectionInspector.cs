@@ -64,6 +64,5 @@ internal static class ConnectionInspector
         return false;
     }
 
-    /// <summary>Returns whether a connection is Npgsql's own, and not a wrapper.</summary>
-    public static bool IsNpgsql(DbConnection connection) => NpgsqlConnector?.DeclaringType == connection.GetType();
+    private static bool IsNpgsql(DbConnection connection) => NpgsqlConnector?.DeclaringType == connection.GetType();
 }

@@ -1,6 +1,5 @@
 using System.Data.Common;
 using System.Runtime.CompilerServices;
-using System.Runtime.ExceptionServices;
 using System.Transactions;
 using Microsoft.EntityFrameworkCore;
 using Microsoft.EntityFrameworkCore.Infrastructure;
@@ -21,6 +20,13 @@ internal static class OpenTransactions
     public static void Add(DbConnection connection, Guid id, DateTimeOffset time) =>
         Starts.AddOrUpdate(connection, new Start(id, time));
 
+    /// <summary>Records a transaction that a context has joined, and that may have been aborted before.</summary>
+    public static void Join(DbConnection connection, Guid id)
+    {
+        Starts.TryGetValue(connection, out Start? earlier);
+        Starts.AddOrUpdate(connection, new Start(id, DateTimeOffset.MinValue) { AbortCause = earlier?.AbortCause });
+    }
+
     public static void Remove(DbConnection connection) => Starts.Remove(connection);
 
     /// <summary>
@@ -29,19 +35,26 @@ internal static class OpenTransactions
     /// </summary>
     public static Action<Exception>? FindAbort(DbContext context)
     {
-        bool isAmbient = context.Database.CurrentTransaction is null;
-        if (isAmbient) return FindAmbient(context) is { } ambient ? ambient.Rollback : null;
+        // A rollback would let the connection's later commands commit by themselves.
+        if (context.Database.CurrentTransaction is null && FindAmbient(context) is { } ambient)
+        {
+            return _ => ambient.DependentClone(DependentCloneOption.RollbackIfNotComplete);
+        }
+
         return HasBegunAfter(context, DateTimeOffset.MinValue)
             && Starts.TryGetValue(context.Database.GetDbConnection(), out Start? start)
                 ? cause => start.AbortCause = cause
                 : null;
     }
 
-    /// <summary>Throws the cause that <see cref="FindAbort"/> has recorded for a connection's transaction.</summary>
+    /// <summary>Throws if the action from <see cref="FindAbort"/> has run for a connection's transaction.</summary>
     public static void ThrowIfAborted(DbConnection connection)
     {
         Starts.TryGetValue(connection, out Start? start);
-        if (start?.AbortCause is { } cause) ExceptionDispatchInfo.Throw(cause);
+        if (start?.AbortCause is not { } cause) return;
+
+        // An execution strategy must not retry, because EF Core may have reconnected, and saved later changes alone.
+        throw new InvalidOperationException("The transaction cannot commit, because a query in it has failed.", cause);
     }
 
     /// <summary>Returns whether the commands of a context run in a transaction that is still open.</summary>
@@ -49,11 +62,6 @@ internal static class OpenTransactions
         context.Database.CurrentTransaction is not null
         || FindAmbient(context) is not null
         || ConnectionInspector.HasTransaction(context.Database.GetDbConnection());
-
-    /// <summary>Returns whether <see cref="Contains"/> can miss a transaction that a failed query aborts.</summary>
-    public static bool MayBeHidden(DbContext context) =>
-        context.Database.ProviderName is ProviderNames.PostgreSql
-        && !ConnectionInspector.IsNpgsql(context.Database.GetDbConnection());
 
     /// <summary>Returns whether a PostgreSQL process with the given ID runs a transaction of EF Core.</summary>
     public static bool ContainsProcess(int id) =>

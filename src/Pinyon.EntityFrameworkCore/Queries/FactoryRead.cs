@@ -4,6 +4,7 @@ using Microsoft.EntityFrameworkCore;
 using Microsoft.EntityFrameworkCore.Infrastructure;
 using Microsoft.EntityFrameworkCore.Storage;
 using Pinyon.AspNetCore.Hybrid;
+using Pinyon.AspNetCore.Hybrid.Calls;
 using Pinyon.EntityFrameworkCore.Commits;
 using Pinyon.EntityFrameworkCore.Drivers;
 using Pinyon.EntityFrameworkCore.Tags;
@@ -168,6 +169,9 @@ internal sealed class FactoryRead
         if (_context.GetService<TransactionTracker>().HasWritten(_context)) return false;
         if (OpenTransactions.FindAbort(_context) is not { } abort) return false;
 
+        // A caller that left now would dispose the connection under the query, and Npgsql would hang.
+        var ended = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        FactoryScope.HoldInitiators(ended.Task);
         bool isClean = false;
         try
         {
@@ -183,6 +187,10 @@ internal sealed class FactoryRead
             // Throwing is not enough, because fail-safe can hide the exception from the transaction's owner.
             abort(exception);
             throw;
+        }
+        finally
+        {
+            ended.SetResult();
         }
 
         void ReadProof(DbDataReader row, int _) => isClean = row.GetBoolean(0)

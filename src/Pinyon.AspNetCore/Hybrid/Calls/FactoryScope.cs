@@ -36,6 +36,9 @@ internal sealed class FactoryScope(object cache, ICollection<string> keys, Entry
     /// <summary>Returns whether reads are recorded at the moment, or is null if they always are.</summary>
     public Func<bool>? IsTracking { get; set; }
 
+    /// <summary>The load that runs the factory, or null.</summary>
+    public LocalFlight? Flight { get; set; }
+
     private EntryDependencies? TrackedDependencies => IsTracking?.Invoke() is false ? null : _dependencies;
 
     // Mirrors whether Current has a value. A thread-static flag is faster to read than the async context.
@@ -76,6 +79,15 @@ internal sealed class FactoryScope(object cache, ICollection<string> keys, Entry
         }
 
         return depth;
+    }
+
+    /// <summary>Keeps the initiators of all enclosing factories from leaving until a task has completed.</summary>
+    public static void HoldInitiators(Task work)
+    {
+        for (FactoryScope? scope = Current.Value; scope is not null; scope = scope._parent)
+        {
+            scope.Flight?.HoldInitiator(work);
+        }
     }
 
     public void Dispose()

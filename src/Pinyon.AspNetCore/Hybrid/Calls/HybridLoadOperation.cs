@@ -225,6 +225,7 @@ internal sealed class HybridLoadOperation<T>(
         await IoThread.LeaveAsync();
         _cancellation.ThrowIfCancellationRequested();
         using var running = FactoryScope.Enter(components, _call.KeyText, _dependencies);
+        running.Flight = flight;
         components.Events.Report(HybridCacheEventKind.Load, _call.KeyText, _call.Tags);
         _tiers.L2.LogLoad(_call.Key);
         long startedAt = components.Time.GetTimestamp();

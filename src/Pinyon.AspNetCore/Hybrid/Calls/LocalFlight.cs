@@ -31,6 +31,9 @@ internal sealed class LocalFlight(HybridCall call, Type valueType)
     /// <summary>Set under the table's lock. A reader without that lock may see the change late.</summary>
     public bool HasInitiatorLeft { get; set; }
 
+    /// <summary>The work on the initiator's objects that it must await even if it stops waiting for the load.</summary>
+    public Task HoldsInitiator { get; private set; } = Task.CompletedTask;
+
     /// <summary>Whether the initiator has already waited for a load that failed as an orphan.</summary>
     public bool IsRetry { get; set; }
 
@@ -102,5 +105,11 @@ internal sealed class LocalFlight(HybridCall call, Type valueType)
             // Ignore an exception from a cancellation callback that the factory registered. The cancellation has still
             // taken effect, and the load ends without waiting for the factory.
         }
+    }
+
+    /// <summary>Adds to <see cref="HoldsInitiator"/> a task that does not fail.</summary>
+    public void HoldInitiator(Task work)
+    {
+        lock (Completed) HoldsInitiator = Task.WhenAll(HoldsInitiator, work);
     }
 }

@@ -62,7 +62,15 @@ internal sealed class LocalFlightWaiter<T>(
         Task signal = Attach(lookup);
         if (!IsInitiator) _call.Batch?.Pause();
         TimeSpan timeout = GetRemainingTimeout(hasFailSafeValue);
-        bool isSignaled = await signal.CompletesWithinAsync(timeout, components.Time, cancellationToken);
+        bool isSignaled;
+        try
+        {
+            isSignaled = await signal.CompletesWithinAsync(timeout, components.Time, cancellationToken);
+        }
+        finally
+        {
+            if (IsInitiator && !signal.IsCompleted) await _flight!.HoldsInitiator;
+        }
 
         // Yield the thread that completed the load, because it resumes all waiting callers one after another.
         // Otherwise a caller that blocks would delay the other callers.
