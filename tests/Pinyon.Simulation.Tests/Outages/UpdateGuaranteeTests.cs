@@ -48,6 +48,6 @@ public sealed class UpdateGuaranteeTests
                 Scenario scenario = Worlds.Of(seed);
                 Simulation.Run(scenario with { Configure = scenario.Configure + weaken }, seed);
             }
-        }).Headline;
+        }).Headline.Split(": ")[^1];
     }
 }
