@@ -28,7 +28,7 @@ internal static class CacheSetup
                 builder.Services.AddSingleton<Catalog>();
                 return;
             case "Pinyon": // Embedded, or a client if the configuration has Pinyon:Servers.
-                builder.AddPinyon().AddHybridCache(options => options.MaxLocalBytes = LocalBytes).AddDistributedCache();
+                AddPinyon(builder);
                 break;
             case "Microsoft":
                 // Nothing invalidates the L1 of other instances, so the usual advice is a short L1 expiration.
@@ -51,12 +51,16 @@ internal static class CacheSetup
         builder.Services.AddSingleton<Catalog, TaggedCatalog>();
     }
 
+    // In production, the instances find each other through the database.
+    private static PinyonBuilder AddPinyon(WebApplicationBuilder builder) => builder.AddPinyon()
+        .AddHybridCache(options => options.MaxLocalBytes = LocalBytes)
+        .AddDistributedCache()
+        .UseDatabaseDiscovery<ShopDatabase>()
+        .AddHealthCheck();
+
     private static void AddPinyonWithAutomaticTags(WebApplicationBuilder builder)
     {
-        PinyonBuilder pinyon = builder.AddPinyon()
-            .AddHybridCache(options => options.MaxLocalBytes = LocalBytes)
-            .AddDistributedCache()
-            .AddEntityFrameworkCore<ShopDatabase>();
+        PinyonBuilder pinyon = AddPinyon(builder).AddEntityFrameworkCore<ShopDatabase>();
         if (builder.Configuration.GetConnectionString("PostgreSql") is not null)
         {
             // Follows the changes of other programs. The database needs wal_level=logical, and:

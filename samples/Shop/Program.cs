@@ -2,7 +2,6 @@
 using Microsoft.AspNetCore.DataProtection;
 using Microsoft.EntityFrameworkCore;
 using Microsoft.Extensions.Caching.Hybrid;
-using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Pinyon;
 using Shop;
 
@@ -65,11 +64,8 @@ if (node is null)
 else
 {
     app.MapPinyonHealth();
-}
-
-if (app.Services.GetService<HealthCheckService>() is not null)
-{
-    app.MapHealthChecks("/healthz/listener"); // Only the PostgreSQL listener registers a health check.
+    app.MapHealthChecks("/health");
+    app.MapHealthChecks("/healthz/listener", new() { Predicate = check => check.Name.Contains("postgresql") });
 }
 
 app.Run();

@@ -313,11 +313,19 @@ public sealed class PinyonOptions
     internal bool UsesEtcd => Etcd?.Addresses.Count > 0;
 
     /// <summary>Whether the options refer to any member other than this node.</summary>
-    internal bool HasPeers => Members.Count > 1 || Membership is not null || DiscoveryAddresses.Length > 0;
+    internal bool HasPeers =>
+        Members.Count > 1 || Membership is not null || DiscoveryAddresses.Length > 0 || UsesDatabase;
+
+    /// <summary>The table of <c>UseDatabaseDiscovery</c>, or null if that was not called.</summary>
+    internal DatabaseDiscoveryOptions? Database { get; set; }
+
+    /// <summary>Whether the members are found through the database, which every other setting replaces.</summary>
+    internal bool UsesDatabase => this is { Database.ReasonToSkip: null, IsClient: false, JoinLocal: null }
+        && this is { Members.Count: 0, HasCustomMembership: false, DiscoveryAddresses: [], Transport: null };
 
     /// <summary>Whether members are discovered by gossip, DNS or etcd, instead of a list or custom provider.</summary>
-    internal bool UsesDiscovery =>
-        Members.Count == 0 && !HasCustomMembership && (DiscoveryAddresses.Length > 0 || PeerEndpoint is not null);
+    internal bool UsesDiscovery => Members.Count == 0 && !HasCustomMembership
+        && (DiscoveryAddresses.Length > 0 || PeerEndpoint is not null || UsesDatabase);
 
     /// <summary>This node's entry in <see cref="Members"/>, or null if it is not listed.</summary>
     internal Member? OwnEntry => Members.FirstOrDefault(member => member?.Name == Name);
@@ -363,7 +371,8 @@ public sealed class PinyonOptions
     {
         if (PeerSecret is { } text) return PeerIdentity.FromSecretText(Name, text, time);
         if (PeerSecretFile is { } secret) return PeerIdentity.FromSecret(Name, secret, loggers, time);
-        return PeerCertificate is { } files ? PeerIdentity.FromCertificate(Name, files, loggers, time) : null;
+        if (PeerCertificate is { } files) return PeerIdentity.FromCertificate(Name, files, loggers, time);
+        return UsesDatabase ? PeerIdentity.FromFingerprints(time) : null;
     }
 
     /// <summary>

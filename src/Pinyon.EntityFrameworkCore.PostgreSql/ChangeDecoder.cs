@@ -8,7 +8,8 @@ namespace Pinyon.EntityFrameworkCore.PostgreSql;
 
 /// <summary>Translates logical replication into changed rows. It reads only integers and GUIDs.</summary>
 /// <param name="tables">The tables of the model, whose primary keys identify rows in tags.</param>
-internal sealed class ChangeDecoder(ITable[] tables)
+/// <param name="ignored">The names of the tables whose rows are ignored.</param>
+internal sealed class ChangeDecoder(ITable[] tables, string[] ignored)
 {
     // PostgreSQL's IDs of types. A user's type may be a domain over one of the others.
     private const uint Int8 = 20;
@@ -79,7 +80,7 @@ internal sealed class ChangeDecoder(ITable[] tables)
     {
         string name = relation.RelationName;
         string schema = relation.Namespace;
-        if (changes.HasUnknownRows(name)) return;
+        if (changes.HasUnknownRows(name) || ignored.Contains(name)) return;
 
         // PostgreSQL reports a column's previous value only if the column belongs to the replica identity.
         ITable[] candidates = [.. _tables[name].Where(each => (each.Schema ?? schema) == schema)];

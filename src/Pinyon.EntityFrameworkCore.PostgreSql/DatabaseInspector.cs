@@ -69,7 +69,8 @@ internal sealed class DatabaseInspector(FollowedDatabase database) : IAsyncDispo
     // The row versions (xmin) of the catalogs reveal even a table that was removed and added again between two checks.
     private const string PublicationVersionQuery = """
         SELECT md5(concat(xmin, ARRAY(SELECT xmin::text FROM pg_publication_rel WHERE prpubid = p.oid ORDER BY oid),
-            ARRAY(SELECT relid FROM pg_get_publication_tables(pubname) ORDER BY relid)))
+            ARRAY(SELECT relid FROM pg_get_publication_tables(pubname) JOIN pg_class c ON c.oid = relid
+                WHERE relname <> ALL ($2) ORDER BY relid)))
         FROM pg_publication p WHERE pubname = $1
         """;
 
@@ -101,7 +102,7 @@ internal sealed class DatabaseInspector(FollowedDatabase database) : IAsyncDispo
 
     /// <summary>Returns a text that changes when the publication is altered, or null if it does not exist.</summary>
     public Task<string?> GetPublicationVersionAsync(CancellationToken token) =>
-        QueryAsync<string>(PublicationVersionQuery, [Publication], token);
+        QueryAsync<string>(PublicationVersionQuery, [Publication, database.MemberTables], token);
 
     /// <summary>Returns the positions of the log that a slot retains, or zeros if the slot is gone.</summary>
     public async Task<(ulong Start, ulong End)> GetRetainedLogAsync(string slot, CancellationToken token) =>

@@ -2,6 +2,7 @@ using Microsoft.EntityFrameworkCore;
 using Microsoft.EntityFrameworkCore.Metadata;
 using Microsoft.Extensions.DependencyInjection;
 using Npgsql;
+using Pinyon.EntityFrameworkCore.Discovery;
 using Pinyon.EntityFrameworkCore.Tags;
 
 namespace Pinyon.EntityFrameworkCore.PostgreSql;
@@ -28,6 +29,9 @@ internal sealed class FollowedDatabase
 
     /// <summary>The tables of the context's model.</summary>
     public required ITable[] Tables { get; init; }
+
+    /// <summary>The names of the tables of database discovery, whose changes invalidate nothing.</summary>
+    public required string[] MemberTables { get; init; }
 
     public required PostgreSqlListenerOptions Options { get; init; }
 
@@ -70,6 +74,8 @@ internal sealed class FollowedDatabase
             LeaseKey = $"{server}/{name}/{options.Publication}/{typeof(TContext).FullName}/{groups}",
             ConnectionString = settings.ConnectionString,
             Tables = [.. context.Model.GetRelationalModel().Tables],
+            MemberTables =
+                [MemberTableName.DefaultName, .. services.GetServices<MemberTableName>().Select(table => table.Name)],
             Options = options,
         };
     }

@@ -157,7 +157,7 @@ internal sealed class LogFollower(
     private async Task ReceiveAsync(PgOutputReplicationSlot slot, CancellationToken token)
     {
         var options = new PgOutputReplicationOptions(database.Options.Publication, PgOutputProtocolVersion.V1);
-        var decoder = new ChangeDecoder(database.Tables);
+        var decoder = new ChangeDecoder(database.Tables, database.MemberTables);
         var changes = new ChangeSet(database.Name);
         uint transactionId = 0;
         await foreach (PgOutputReplicationMessage message in _connection!.StartReplication(slot, options, token))

@@ -93,6 +93,13 @@ internal sealed class PeerIdentity : IDisposable
         return new(files: [], _ => fixedCredentials, loggers: null, time);
     }
 
+    /// <summary>Creates an identity whose <see cref="Credentials"/> are <see cref="FingerprintCredentials"/>.</summary>
+    public static PeerIdentity FromFingerprints(TimeProvider time)
+    {
+        var credentials = new FingerprintCredentials(time.GetUtcNow());
+        return new(files: [], _ => credentials, loggers: null, time);
+    }
+
     /// <summary>
     /// Creates an identity from a certificate issued by the cluster's own CA. Each member's name must be a DNS name in
     /// its certificate.

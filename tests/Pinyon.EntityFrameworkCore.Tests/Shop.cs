@@ -120,7 +120,7 @@ internal sealed class Shop : IAsyncDisposable
         return builder.Build();
     }
 
-    private sealed class QueueLogger(ConcurrentQueue<string> lines, string node) : ILoggerProvider, ILogger
+    internal sealed class QueueLogger(ConcurrentQueue<string> lines, string node) : ILoggerProvider, ILogger
     {
         public ILogger CreateLogger(string categoryName) => this;
 

@@ -38,10 +38,13 @@ internal static class OwnAddress
     }
 
     /// <summary>
-    /// Returns the one address of <paramref name="family"/> that is neither loopback nor IPv6 link-local, or null if
+    /// Returns the one address of <paramref name="family"/> that <see cref="IsRoutable"/>, or null if
     /// <paramref name="addresses"/> contains none or several.
     /// </summary>
-    public static IPAddress? FindSingle(IEnumerable<IPAddress> addresses, AddressFamily family) => addresses
-        .Where(ip => ip.AddressFamily == family && !IPAddress.IsLoopback(ip) && !ip.IsIPv6LinkLocal)
-        .ToArray() is [var only] ? only : null;
+    public static IPAddress? FindSingle(IEnumerable<IPAddress> addresses, AddressFamily family) =>
+        addresses.Where(ip => ip.AddressFamily == family && IsRoutable(ip)).ToArray() is [var only] ? only : null;
+
+    /// <summary>Returns false for a loopback or link-local address, such as a Fargate task's 169.254.172.2.</summary>
+    public static bool IsRoutable(IPAddress ip) =>
+        !IPAddress.IsLoopback(ip) && !ip.IsIPv6LinkLocal && ip.GetAddressBytes() is not [169, 254, _, _];
 }

@@ -133,7 +133,8 @@ internal sealed class PinyonOptionsValidator : IValidateOptions<PinyonOptions>
         {
             yield return $"{weight} must be from 1 to {Member.MaxWeight}, not {options.Weight}.";
         }
-        else if (options.Weight != 1 && options is not ({ UsesDiscovery: true, Dns: null } or { JoinLocal: true }))
+        else if (options.Weight != 1
+            && options is not ({ UsesDiscovery: true, Dns: null, UsesDatabase: false } or { JoinLocal: true }))
         {
             yield return $"{weight} must be 1 unless members use gossip or etcd; no other provider publishes weights.";
         }
@@ -206,7 +207,7 @@ internal sealed class PinyonOptionsValidator : IValidateOptions<PinyonOptions>
 
     private static IEnumerable<string> ValidateOwnAddress(PinyonOptions options)
     {
-        if (!options.UsesDiscovery) yield break;
+        if (!options.UsesDiscovery || options is { UsesDatabase: true, AdvertisedEndpoint: null }) yield break;
 
         // Check that other members can reach this node's address; a loopback address is an error if they are on other
         // machines. If PeerEndpoint is set explicitly, only seeds count as other members, because members on one
@@ -266,7 +267,7 @@ internal sealed class PinyonOptionsValidator : IValidateOptions<PinyonOptions>
             return [$"{subject} takes the name of a file, not its contents or a URL."];
         }
 
-        if (!HasValidName(options)) return [];
+        if (!HasValidName(options) || !options.AuthenticatesPeers) return [];
         try
         {
             options.CreateIdentity(NullLoggerFactory.Instance, TimeProvider.System)?.Dispose();
@@ -280,7 +281,7 @@ internal sealed class PinyonOptionsValidator : IValidateOptions<PinyonOptions>
 
     private static IEnumerable<string> ValidatePeerPortIsProtected(PinyonOptions options)
     {
-        if (options.AuthenticatesPeers || options.InsecurePeers) yield break;
+        if (options.AuthenticatesPeers || options.InsecurePeers || options.UsesDatabase) yield break;
 
         string risk = "where non-members could read and write all entries; "
             + $"give all members {options.Describe(Secret)}, or allow it with {options.Describe(Insecure)}.";

@@ -13,8 +13,8 @@ internal static partial class HostingLog
 
     [LoggerMessage(2, LogLevel.Warning,
         "{Name} is alone because no cluster is configured: other instances of this application will not see its writes "
-        + "or removals. To join a cluster, set Pinyon:Dns, Pinyon:Seeds or Pinyon:Servers. To run a single "
-        + "instance without this warning, set Pinyon:JoinLocal to false.")]
+        + "or removals. To join a cluster, call UseDatabaseDiscovery, or set Pinyon:Dns, Pinyon:Seeds or "
+        + "Pinyon:Servers. To run a single instance without this warning, set Pinyon:JoinLocal to false.")]
     public static partial void NoClusterConfigured(ILogger logger, string name);
 
     [LoggerMessage(3, LogLevel.Warning,

@@ -8,10 +8,11 @@ using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Options;
 using Pinyon.AspNetCore.Configuration;
+using Pinyon.AspNetCore.Discovery;
 using Pinyon.AspNetCore.Monitoring;
 using Pinyon.Diagnostics;
-using Pinyon.Membership.Dns;
 using Pinyon.Membership.Gossip;
+using Pinyon.Membership.Polling;
 using Pinyon.Messages;
 using Pinyon.Peering;
 using Pinyon.Peering.Connections;
@@ -103,7 +104,7 @@ internal static class NodeFactory
 
         // A server, or another client, may have the same configured name.
         string suffix = $"-{RandomNumberGenerator.GetHexString(8, lowercase: true)}";
-        node.Name = node.Name[..Math.Min(node.Name.Length, Member.MaxNameLength - suffix.Length)] + suffix;
+        node.Name = FreePeerPort.AddSuffix(node.Name, suffix);
         return node;
     }
 
@@ -137,6 +138,7 @@ internal static class NodeFactory
         GetOptions(services, key) switch
         {
             { UsesDiscovery: false } options => options.CreateStaticMembership(),
+            { UsesDatabase: true } => CreateDatabaseMembership(services, key),
             { Dns: null, UsesEtcd: false } => CreateGossip(services, key),
             _ => CreateServiceDiscovery(services, key),
         };
@@ -153,6 +155,23 @@ internal static class NodeFactory
                 HasTemporarySeeds = services.GetRequiredKeyedService<NodeSetup>(key).JoinsLocalInstances,
             },
             services.GetRequiredService<ILoggerFactory>());
+    }
+
+    private static DatabaseMembership CreateDatabaseMembership(IServiceProvider services, string? key)
+    {
+        PinyonOptions options = GetOptions(services, key);
+        var peering = services.GetRequiredKeyedService<PeeringOptions>(key);
+        var membership = new DatabaseMembership(
+            CreateLocalMember(options),
+            options.ClusterName,
+            options.Database!.Table,
+            peering.Identity!.Credentials as FingerprintCredentials,
+            services.GetRequiredKeyedService<PeerTransport>(key),
+            services.GetRequiredService<ILoggerFactory>().CreateLogger<DatabaseMembership>(),
+            services.GetTimeProvider());
+        peering.Verifier.ListAddresses = static () => [DatabaseMembership.CommonAddress];
+        peering.Verifier.Introductions = membership;
+        return membership;
     }
 
     /// <summary>
@@ -187,7 +206,7 @@ internal static class NodeFactory
         var lifetime = services.GetService<IHostApplicationLifetime>();
         if (options.IsClient) return new(server: null, setup, peering.Identity) { Node = node, Lifetime = lifetime };
 
-        peering.Verifier.IsFoundByRunId = options.UsesDiscovery && options.Dns is null;
+        peering.Verifier.IsFoundByRunId = options is { UsesDiscovery: true, Dns: null, UsesDatabase: false };
         if (!options.UsesDiscovery)
         {
             peering.Verifier.ListAddresses = () => node.Api.Membership.Current.Members.Select(member => member.Address);
@@ -274,7 +293,7 @@ internal static class NodeFactory
     /// The wildcard address for listening on all interfaces. IPv6 is preferred because the peer port also accepts IPv4
     /// connections on it.
     /// </summary>
-    private static IPAddress WildcardAddress => Socket.OSSupportsIPv6 ? IPAddress.IPv6Any : IPAddress.Any;
+    public static IPAddress WildcardAddress => Socket.OSSupportsIPv6 ? IPAddress.IPv6Any : IPAddress.Any;
 }
 
 /// <summary>Adds a hosted node's health, file descriptors and peer certificate to the node's report.</summary>

@@ -1,5 +1,6 @@
 using System.Net.Sockets;
 using Microsoft.Extensions.Hosting;
+using Pinyon.AspNetCore.Discovery;
 using Pinyon.Peering;
 using Pinyon.Peering.Identity;
 
@@ -119,10 +120,11 @@ internal sealed class NodeHostedService(PeerServer? server, NodeSetup setup, Pee
 
     public Task StopAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
-    public Task StoppedAsync(CancellationToken cancellationToken)
+    public async Task StoppedAsync(CancellationToken cancellationToken)
     {
-        using var scope = CallerContext.Leave();
-        return server is null ? Task.CompletedTask : server.StopAsync(cancellationToken);
+        CallerContext.LeaveInAsyncMethod();
+        if (server is not null) await server.StopAsync(cancellationToken);
+        if (Membership is DatabaseMembership database) await database.UnregisterAsync();
     }
 
     public async ValueTask DisposeAsync()
@@ -140,6 +142,7 @@ internal sealed class NodeHostedService(PeerServer? server, NodeSetup setup, Pee
         if (!HasHostStarted) await LeaveAsync();
         identity?.Dispose();
         if (server is not null) await server.DisposeAsync();
+        if (Membership is DatabaseMembership database) await database.UnregisterAsync();
     }
 
     public void Dispose() => BlockingCall.Dispose(this);

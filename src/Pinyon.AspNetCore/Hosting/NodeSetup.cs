@@ -6,6 +6,7 @@ using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using Pinyon.AspNetCore.Configuration;
+using Pinyon.AspNetCore.Discovery;
 using Pinyon.Configuration;
 using Pinyon.Messages;
 
@@ -27,12 +28,20 @@ internal sealed class NodeSetup : IDisposable
         Logger = services.GetRequiredService<ILoggerFactory>().CreateLogger("Pinyon.Hosting");
         WarnAboutGroupsNotInCode();
         IHostEnvironment? host = services.GetService<IHostEnvironment>();
+        DatabaseLocation? database = LocateDatabase();
         bool isUnconfigured = Options.JoinLocal is null && HasNoClusterConfiguration(services, key);
         bool hasDefaultCluster = Options.ClusterName == new PinyonOptions().ClusterName;
         if (Options.IsClient)
         {
             var servers = ValueParsers.ListOf(Options.Servers!, ValueParsers.Address);
             Options.Client = new ClientNodeOptions(servers.Value) { ResolveAsync = ResolveAsync };
+        }
+        else if (database is not null)
+        {
+            string application = host?.ApplicationName ?? Assembly.GetEntryAssembly()?.GetName().Name ?? "";
+            string cluster = FreePeerPort.AddSuffix(application, key is null ? "" : $"/{key}");
+            if (hasDefaultCluster && Member.IsValidName(cluster)) Options.ClusterName = cluster;
+            _freePort = UseDatabase(database);
         }
         else if (Options.PeerEndpoint is { Port: 0 } endpoint)
         {
@@ -76,6 +85,7 @@ internal sealed class NodeSetup : IDisposable
     {
         _localRegistry?.Dispose();
         _freePort?.Dispose();
+        Options.Database?.Table.Dispose();
     }
 
     /// <summary>
@@ -141,6 +151,45 @@ internal sealed class NodeSetup : IDisposable
         {
             HostingLog.GroupOnlyInConfiguration(Logger, group.Name, others);
         }
+    }
+
+    // Returns null if the members are not found through a database.
+    private DatabaseLocation? LocateDatabase()
+    {
+        if (Options.Database is not { } discovery) return null;
+        if (Options.UsesDatabase && discovery.Locate() is { } location) return location;
+
+        string reason = discovery.ReasonToSkip ?? (Options.UsesDatabase
+            ? "the context is not relational"
+            : "Servers, JoinLocal or another kind of discovery is configured");
+        DiscoveryLog.Skipped(Logger, reason);
+        discovery.Table.Dispose();
+        Options.Database = null;
+        return null;
+    }
+
+    // Fills in the endpoints and the name that are not configured, and returns the port if it has chosen one.
+    private FreePeerPort? UseDatabase(DatabaseLocation database)
+    {
+        bool isLocal = database.IsFile && Options.AdvertisedEndpoint is null;
+        FreePeerPort? port = Options.PeerEndpoint switch
+        {
+            null => FreePeerPort.Open(
+                isLocal ? IPAddress.Loopback : NodeFactory.WildcardAddress,
+                Options,
+                DatabaseDiscoverySetup.GetPorts(Options)),
+            { Port: 0 } endpoint => FreePeerPort.Open(endpoint.Address, Options),
+            _ => null,
+        };
+        if (port is not null) Options.PeerEndpoint = port.EndPoint;
+        HostPort address = Options.AdvertisedEndpoint ??=
+            new HostPort($"{DatabaseDiscoverySetup.FindOwnAddress(Options, database)}", Options.OwnPort);
+
+        // Containers can have the same host name. A process that restarts at its address gets its name and slots back.
+        string suffix = $"-{LocalInstanceRegistry.ShortHash($"{address}")[..6]}";
+        if (HasDefaultName) Options.Name = FreePeerPort.AddSuffix(Options.Name, suffix);
+        DiscoveryLog.Started(Logger, Options.Name, Options.ClusterName, Options.Database!.Table.Name, address);
+        return port;
     }
 
     private FreePeerPort UsePort(FreePeerPort port, bool makeNameUnique)

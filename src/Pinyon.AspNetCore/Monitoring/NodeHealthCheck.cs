@@ -24,6 +24,7 @@ internal sealed class NodeHealthCheck(PinyonNode node, IHostApplicationLifetime?
             bool isHostStopping = lifetime is { ApplicationStopping.IsCancellationRequested: true };
             if (node.Api.Health.IsLeaving || isHostStopping) return Draining;
             if (node.Api.Health.IsSeparated) return Separated;
+            if (node.Api.Health.IsJoinOverdue && !IsHostStarting) return Ready;
             if (node.Api.Health.JoinObstacle is not null) return Waiting;
             return !IsHostStarting && node.Api.Health.HasFinishedJoining() ? Ready : Joining;
         }

@@ -20,4 +20,7 @@ internal static partial class IdentityLog
 
     [LoggerMessage(43, LogLevel.Warning, "Rejected a connection to the peer port from {From}: {Reason}")]
     public static partial void ConnectionRejected(ILogger logger, EndPoint? from, string reason);
+
+    [LoggerMessage(44, LogLevel.Debug, "Rejected a connection from {From}, whose certificate is not known yet.")]
+    public static partial void CertificateUnknown(ILogger logger, EndPoint? from);
 }

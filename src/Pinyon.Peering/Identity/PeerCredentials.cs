@@ -5,10 +5,10 @@ using System.Security.Cryptography.X509Certificates;
 namespace Pinyon.Peering.Identity;
 
 /// <summary>
-/// An immutable pair of this node's TLS certificate and the rules for validating other members' certificates.
+/// A pair of this node's TLS certificate and the rules for validating other members' certificates.
 /// </summary>
 /// <param name="localCertificate">This node's certificate.</param>
-/// <param name="authorities">The cluster's CA certificates. Empty if the cluster uses a shared secret.</param>
+/// <param name="authorities">The cluster's CA certificates. Empty if the cluster has no CA.</param>
 internal abstract class PeerCredentials(
     SslStreamCertificateContext localCertificate, X509Certificate2Collection authorities)
 {

@@ -204,7 +204,9 @@ internal sealed class PeerListener : IAsyncDisposable
         }
         catch (Exception exception)
         {
-            IdentityLog.ConnectionRejected(_context.Logger, pending.RemoteEndPoint, exception.Message);
+            bool isRoutine = exception is PeerCertificateException { IsRoutine: true };
+            if (isRoutine) IdentityLog.CertificateUnknown(_context.Logger, pending.RemoteEndPoint);
+            else IdentityLog.ConnectionRejected(_context.Logger, pending.RemoteEndPoint, exception.Message);
             _context.Closed.Add(1);
             pending.Dispose();
         }

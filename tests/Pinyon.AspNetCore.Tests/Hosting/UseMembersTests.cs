@@ -4,6 +4,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Options;
 using Pinyon.AspNetCore.Configuration;
+using Pinyon.AspNetCore.Discovery;
 using Pinyon.TestKit.Processes;
 
 namespace Pinyon.AspNetCore.Tests.Hosting;
@@ -46,6 +47,7 @@ public sealed class UseMembersTests
 
     [Theory]
     [InlineData("shop:7000", "10.0.0.7:7000", "127.0.0.1", "fe80::1", "10.0.0.7")]
+    [InlineData("shop:7000", "10.0.0.7:7000", "169.254.172.2", "10.0.0.7")]
     [InlineData("shop:7000", null, "10.0.0.7", "172.17.0.1")]
     [InlineData("localhost:7000", "127.0.0.1:7000", "10.0.0.7")]
     public void The_advertised_address_defaults_to_the_only_address_of_the_machine(
@@ -60,6 +62,17 @@ public sealed class UseMembersTests
         };
 
         (PinyonOptionsValidator.FindErrors(options).Count == 0 ? $"{OwnAddress.Resolve(options)}" : null).ShouldBe(own);
+    }
+
+    [Fact]
+    public void Database_discovery_uses_the_private_address_and_ports_of_App_Service()
+    {
+        Dictionary<string, string> variables =
+            new() { ["WEBSITE_PRIVATE_IP"] = "10.1.0.254", ["WEBSITE_PRIVATE_PORTS"] = "20001,20002" };
+        var options = new PinyonOptions { ReadEnvironment = variables.GetValueOrDefault };
+
+        DatabaseDiscoverySetup.GetPorts(options).ShouldBe([20001, 20002]);
+        $"{DatabaseDiscoverySetup.FindOwnAddress(options, new DatabaseLocation("db"))}".ShouldBe("10.1.0.254");
     }
 
     [Fact]

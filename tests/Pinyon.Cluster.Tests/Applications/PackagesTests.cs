@@ -49,7 +49,7 @@ public sealed class PackagesTests(NewApplication application) : IClassFixture<Ne
     {
         string[] shownPorts = [":5001", ":5002", ":5003", ":7946", ":7947", ":7948"];
         var ports = shownPorts.ToDictionary(port => port, _ => $":{Ports.Next()}");
-        await File.WriteAllTextAsync(Path.Combine(application.Folder, "Program.cs"), Blocks("csharp")[0], Token);
+        await File.WriteAllTextAsync(Path.Combine(application.Folder, "Program.cs"), Blocks("csharp")[1], Token);
         await File.WriteAllTextAsync(
             Path.Combine(application.Folder, "appsettings.Production.json"), Blocks("json")[0], Token);
         string[] scripts = Blocks("sh");

@@ -26,11 +26,16 @@ internal sealed class TestDatabase(string kind) : IAsyncDisposable
     /// <summary>Further command-line options of the PostgreSQL server.</summary>
     public string PostgresOptions { get; init; } = "";
 
+    /// <summary>The host of a PostgreSQL server that is not on this machine's loopback address.</summary>
+    public Hosts.Host? Host { get; init; }
+
     /// <summary>The connection string, or the file of SQLite.</summary>
     public string Connection => kind == "sqlite"
         ? Path.Combine(_directory, "db")
-        : $"Host=127.0.0.1;Port={Port};SslMode={(kind == "postgres" ? "Require" : "Required")};"
+        : $"Host={Address};Port={Port};SslMode={(kind == "postgres" ? "Require" : "Required")};"
             + $"Database=shop;Username=jay;Password={Password}";
+
+    private string Address => Host?.Address ?? "127.0.0.1";
 
     private static string? Postgres => Directory.Exists(PostgresVersions)
         ? Directory.GetDirectories(PostgresVersions).FirstOrDefault(version => File.Exists($"{version}/bin/postgres"))
@@ -42,7 +47,8 @@ internal sealed class TestDatabase(string kind) : IAsyncDisposable
         initdb -D data -U jay -A scram-sha-256 --pwfile <(echo {Password}) -E UTF8 --no-locale --no-sync
         echo 'CREATE DATABASE shop' | postgres --single -F -D data postgres
         postgres --single -F -D data shop <table.sql
-        exec postgres -F -D data -h 127.0.0.1 -p {Port} -k '' -l --ssl-cert-file=../cert --ssl-key-file=../key \
+        echo 'host all all all scram-sha-256' >>data/pg_hba.conf
+        exec postgres -F -D data -h {Address} -p {Port} -k '' -l --ssl-cert-file=../cert --ssl-key-file=../key \
             {PostgresOptions}
         """;
 
@@ -78,7 +84,8 @@ internal sealed class TestDatabase(string kind) : IAsyncDisposable
         string shell = Environment.IsPrivilegedProcess
             ? "chown -R 65534 .; exec setpriv --reuid 65534 --regid 65534 --clear-groups bash"
             : "exec bash";
-        _process = RunningProcess.Start("bash", "-ec", $"cd \"$0\"; {shell} -ec \"$1\"", _directory, script);
+        string[] command = [.. Host?.Prefix ?? [], "bash", "-ec", $"cd \"$0\"; {shell} -ec \"$1\"", _directory, script];
+        _process = RunningProcess.Start(command[0], command[1..]);
         await _process.LineAsync(ready, cancellation);
     }
 

@@ -1,7 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 using Microsoft.Extensions.Time.Testing;
-using Pinyon.Membership.Dns;
+using Pinyon.Membership.Polling;
 
 namespace Pinyon.Tests.Membership;
 
@@ -259,12 +259,12 @@ public sealed class DnsMembershipTests : MembershipTests, IMemberIntroducer, IAs
     public void Addresses_from_a_flood_of_introductions_are_capped_and_then_forgotten()
     {
         for (int i = 0; i < 1000; i++) Introduce($"n{i}", $"10.1.{i / 250}.{i % 250}");
-        Introduce("a", "10.0.0.1").Count.ShouldBe(DnsMemberTable.MaxUnlistedAddresses + 1);
+        Introduce("a", "10.0.0.1").Count.ShouldBe(AddressTable.MaxUnlistedAddresses + 1);
         int asked = _asked;
 
         Answer("10.0.0.1");
 
-        (_asked - asked).ShouldBe(DnsMemberTable.MaxUnlistedAddresses);
+        (_asked - asked).ShouldBe(AddressTable.MaxUnlistedAddresses);
         Introduce("a", "10.0.0.1").ShouldBe([new HostPort("10.0.0.1", 7946)]);
     }
 

@@ -7,4 +7,8 @@ namespace Pinyon.Membership;
 /// base type.
 /// </summary>
 /// <param name="reason">Why the certificate was rejected, as a phrase that is appended to another message.</param>
-internal sealed class PeerCertificateException(string reason) : AuthenticationException(reason);
+internal sealed class PeerCertificateException(string reason) : AuthenticationException(reason)
+{
+    /// <summary>Whether members are rejected in this way too, until this node has learned of them.</summary>
+    public bool IsRoutine { get; init; }
+}

@@ -24,6 +24,9 @@ internal sealed class JoinCondition(ViewPublisher views, int minMembers, IAddres
     //   A minimum of 1 permits serving alone, and so skips this wait, unless the credentials were refused before.
     //
     // An address that refuses the connection has no running node, so a cold start does not wait.
+    //
+    // A registry of all processes replaces these guesses. Founding then waits until each registered process answers,
+    // without a time limit. A member counts only when it has also reached this node.
 
     /// <summary>The average time between two pings of a waiting node, however many members there are.</summary>
     private static readonly TimeSpan PingInterval = TimeSpan.FromMilliseconds(50);
@@ -42,6 +45,8 @@ internal sealed class JoinCondition(ViewPublisher views, int minMembers, IAddres
     private long? _foundingDeadline;
     private bool _wasRefused;
     private bool _hasTimedOut;
+
+    private IMemberRegistry? Registry => views.Membership as IMemberRegistry;
 
     /// <summary>Returns true if this node may join. Otherwise gives the <see cref="StartGate"/> the reason.</summary>
     public async Task<bool> CheckAsync(CancellationToken cancellationToken)
@@ -106,6 +111,7 @@ internal sealed class JoinCondition(ViewPublisher views, int minMembers, IAddres
         string? shortage = minMembers > 1 && reached < minMembers ? DescribeShortage(reached) : null;
 
         // 2. Join an established cluster.
+        if (Registry is not null) return await CheckRegistryAsync(Registry, answered, cancellationToken) ?? shortage;
         if (probe is null || answered.Exists(HasJoined)) return shortage;
 
         // 3. Probe the other addresses at intervals, and always before founding a cluster.
@@ -128,6 +134,44 @@ internal sealed class JoinCondition(ViewPublisher views, int minMembers, IAddres
         };
     }
 
+    private async Task<string?> CheckRegistryAsync(
+        IMemberRegistry registry, List<MemberLink> answered, CancellationToken cancellationToken)
+    {
+        string? obstacle = answered.Exists(HasJoined)
+            ? await FindUnreadyMemberAsync(registry, cancellationToken)
+            : registry.FindFoundingObstacle([.. answered.Select(link => link.Member.Address)]);
+        if (obstacle is null) return null;
+
+        // The application works without its cache, so an obstacle must not keep it out of service.
+        _foundingDeadline ??= node.Time.Now + (long)FoundingTimeout.TotalMilliseconds;
+        if (node.Time.Now >= _foundingDeadline) views.LocalState.StartGate.IsOverdue = true;
+        return obstacle;
+    }
+
+    // A running member that does not trust this node yet would count as down, and both would serve its slots.
+    private async Task<string?> FindUnreadyMemberAsync(IMemberRegistry registry, CancellationToken cancellationToken)
+    {
+        ClusterView view = views.Current;
+        HostPort[] unknown = [.. registry.ReportedAddresses.Except(view.Members.Select(member => member.Address))];
+        if (unknown.Length == 0 || probe is null) return null;
+        if (FindRunning() is null || node.Time.Now - _probedAt >= ProbeInterval.TotalMilliseconds)
+        {
+            _probed = await probe.ProbeAddressesAsync(view.Self.Address, unknown, skipped: [], cancellationToken);
+            _probedAt = node.Time.Now;
+        }
+
+        return FindRunning() is { } running
+            ? $"This node and the member at {running.Address} have not accepted each other's certificates yet. Check "
+                + "that both can use the database, or that they have the same peer secret."
+            : null;
+
+        ProbedAddress? FindRunning() => Array.Find(_probed, each => unknown.Contains(each.Address) && each.State switch
+        {
+            AddressState.Answers => !view.Members.Any(member => member.Name == each.NodeName),
+            var state => state is AddressState.RefusesCredentials,
+        });
+    }
+
     // Returns the members that answer. Stops waiting once they suffice to join an established cluster.
     private async Task<List<MemberLink>> PingMembersAsync(ClusterView view)
     {
@@ -147,7 +191,8 @@ internal sealed class JoinCondition(ViewPublisher views, int minMembers, IAddres
     private async Task<MemberLink?> PingAsync(MemberLink link)
     {
         TimeSpan timeout = LinkProber.PingTimeout + link.GracePeriod;
-        return await link.TrySendAsync(PeerRequest.CreatePing(node.Clock.Now), timeout) ? link : null;
+        bool hasAnswered = await link.TrySendAsync(PeerRequest.CreatePing(node.Clock.Now), timeout);
+        return hasAnswered && Registry?.WasReachedBy(link.Member.Name) is not false ? link : null;
     }
 
     // Only the nodes that this node contacts are heard. Otherwise anyone could keep it unready by connecting to it.

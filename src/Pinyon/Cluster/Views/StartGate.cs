@@ -47,6 +47,9 @@ internal sealed class StartGate(Func<Task>? start, TimeProvider time)
     /// <summary>A message that says why the started node cannot join its cluster and what to check, or null.</summary>
     public string? Obstacle => _obstacle;
 
+    /// <summary>Whether the node has waited for its join for so long that it is ready without it. Stays true.</summary>
+    public bool IsOverdue { get; set; }
+
     /// <summary>A task that completes when the node has joined its cluster.</summary>
     public Task Opened => IsOpen ? Task.CompletedTask : ResumeOnCallerContextAsync(_opened.Task);
 

@@ -46,6 +46,9 @@ internal sealed class NodeHealth(
     /// <summary>Why this member cannot join its cluster, or null. A client never waits to join.</summary>
     public string? JoinObstacle => node.IsClient ? null : views.LocalState.StartGate.Obstacle;
 
+    /// <inheritdoc cref="StartGate.IsOverdue"/>
+    public bool IsJoinOverdue => views.LocalState.StartGate.IsOverdue;
+
     /// <inheritdoc cref="IDiscoveryHealth.IsSeparated"/>
     public bool IsSeparated => views.Membership is IDiscoveryHealth { IsSeparated: true };
 

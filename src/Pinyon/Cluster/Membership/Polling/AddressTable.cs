@@ -1,15 +1,15 @@
-namespace Pinyon.Membership.Dns;
+namespace Pinyon.Membership.Polling;
 
 /// <summary>
-/// Records which addresses DNS lists, which member has replied at each address, and which addresses need a probe. This
-/// class is thread-safe.
+/// Records which addresses are listed, which member has replied at each address, and which addresses need a probe.
+/// This class is thread-safe.
 /// </summary>
 /// <remarks>
-/// An address is unlisted if the latest DNS response did not contain it. A listed address keeps its member when a probe
-/// fails. An unlisted address keeps its member only for as long as the member replies.
+/// An address is unlisted if the latest list did not contain it. A listed address keeps its member when a probe fails.
+/// An unlisted address keeps its member only for as long as the member replies.
 /// </remarks>
 /// <param name="self">This node, with its run ID.</param>
-internal sealed class DnsMemberTable(Member self)
+internal sealed class AddressTable(Member self)
 {
     /// <summary>The maximum number of unlisted addresses that this node takes from other nodes.</summary>
     public const int MaxUnlistedAddresses = 128;
@@ -20,6 +20,12 @@ internal sealed class DnsMemberTable(Member self)
     private readonly Lock _lock = new();
     private readonly Dictionary<HostPort, Member> _members = [];
     private HashSet<HostPort> _listed = [];
+
+    /// <summary>The addresses in the latest reply from each address of a member.</summary>
+    private readonly Dictionary<HostPort, IReadOnlyList<HostPort>> _reports = [];
+
+    /// <summary>The names of the nodes that have introduced themselves.</summary>
+    private readonly HashSet<string> _introducedNames = new(StringComparer.Ordinal);
 
     /// <summary>The addresses that the next poll must probe because of an introduction.</summary>
     private HashSet<HostPort> _introduced = [];
@@ -83,6 +89,21 @@ internal sealed class DnsMemberTable(Member self)
         }
     }
 
+    /// <summary>The addresses that the members knew when they last replied.</summary>
+    public HostPort[] ReportedAddresses
+    {
+        get
+        {
+            lock (_lock) return [.. _reports.Values.SelectMany(addresses => addresses).Distinct()];
+        }
+    }
+
+    /// <summary>Returns whether a node has reached this node's peer port.</summary>
+    public bool HasIntroducedItself(string name)
+    {
+        lock (_lock) return _introducedNames.Contains(name);
+    }
+
     /// <summary>Returns whether a member has this node's name, and has started before this node.</summary>
     public bool IsOlderNamesake(Member member) =>
         member.Name == self.Name && member.RunId != 0 && member.RunId < self.RunId;
@@ -96,7 +117,7 @@ internal sealed class DnsMemberTable(Member self)
         }
     }
 
-    /// <summary>Replaces the listed addresses with those of a DNS response.</summary>
+    /// <summary>Replaces the listed addresses.</summary>
     public void SetListed(IEnumerable<HostPort> addresses)
     {
         lock (_lock) _listed = [.. addresses];
@@ -108,6 +129,12 @@ internal sealed class DnsMemberTable(Member self)
     {
         lock (_lock)
         {
+            if (_introducedNames.Count > 2 * MaxKnownAddresses)
+            {
+                _introducedNames.IntersectWith(_members.Values.Select(member => member.Name));
+            }
+
+            _introducedNames.Add(sender.Name);
             Member[] namesakes = [.. _members.Values.Where(member => member.Name == sender.Name)];
             if (sender.Name == self.Name || namesakes.Any(member => member.RunId == sender.RunId)) return false;
 
@@ -121,7 +148,7 @@ internal sealed class DnsMemberTable(Member self)
     }
 
     /// <summary>Starts a poll, and returns the addresses that the poll must probe.</summary>
-    public HostPort[] BeginPoll(DnsProbeScope scope)
+    public HostPort[] BeginPoll(ProbeScope scope)
     {
         lock (_lock)
         {
@@ -129,12 +156,12 @@ internal sealed class DnsMemberTable(Member self)
             _introduced = [];
 
             // An unlisted node repeats its introduction to all members, because a member that has lost contact with the
-            // node cannot find it again through DNS.
+            // node cannot find it again in the list.
             bool isSelfListed = _listed.Any(address => _members.GetValueOrDefault(address)?.Name == self.Name);
             IEnumerable<HostPort> known = scope switch
             {
-                DnsProbeScope.New => [],
-                DnsProbeScope.Unlisted when isSelfListed => _members.Keys.Except(_listed),
+                ProbeScope.New => [],
+                ProbeScope.Unlisted when isSelfListed => _members.Keys.Except(_listed),
                 _ => _members.Keys,
             };
             return [.. _listed.Except(_members.Keys).Union(_introducedEarlier).Union(known)];
@@ -176,13 +203,20 @@ internal sealed class DnsMemberTable(Member self)
             bool isListed = _listed.Contains(address);
             if (reply is not null && (isListed || MayBeUnlistedMember(reply))) _members[address] = reply.Member;
             else if (!isListed) _members.Remove(address);
+
+            if (!_members.ContainsKey(address)) _reports.Remove(address);
+            else if (reply?.KnownAddresses is { } known) _reports[address] = known;
         }
     }
 
     /// <summary>Forgets the member at an address.</summary>
     public void Remove(HostPort address)
     {
-        lock (_lock) _members.Remove(address);
+        lock (_lock)
+        {
+            _members.Remove(address);
+            _reports.Remove(address);
+        }
     }
 
     private static bool IsIPv6(HostPort address) => address.Host.Contains(':', StringComparison.Ordinal);
@@ -205,13 +239,13 @@ internal sealed class DnsMemberTable(Member self)
         _members.Keys.Concat(_introducedEarlier).Concat(_introduced).Except(_listed);
 }
 
-/// <summary>Selects the addresses that one poll of <see cref="DnsMembership"/> probes.</summary>
-internal enum DnsProbeScope
+/// <summary>Selects the addresses that one poll of <see cref="PollingMembership"/> probes.</summary>
+internal enum ProbeScope
 {
     /// <summary>The listed addresses at which no member has replied yet, and those of newly introduced nodes.</summary>
     New,
 
-    /// <summary>The new addresses, and those of the members that DNS does not list.</summary>
+    /// <summary>The new addresses, and those of the members that are not listed.</summary>
     Unlisted,
 
     /// <summary>All addresses.</summary>

@@ -1,0 +1,134 @@
+using System.Security.Cryptography;
+using Microsoft.Extensions.Logging;
+using Pinyon.Membership.Polling;
+using Pinyon.Peering.Identity;
+
+namespace Pinyon.AspNetCore.Discovery;
+
+/// <summary>
+/// A membership provider that takes the members' addresses, and the fingerprints of their certificates, from a table
+/// in the application's database. See docs/internals/decisions/20-database-discovery.md.
+/// </summary>
+/// <remarks>While the table cannot be read, the latest rows stay in effect.</remarks>
+internal sealed class DatabaseMembership : PollingMembership, IMemberRegistry
+{
+    /// <summary>Stands for the table in the handshake, where an introduction needs a common address.</summary>
+    public static readonly HostPort CommonAddress = new("database", 1);
+
+    private readonly string _tableName;
+    private readonly MemberTablePoller _poller;
+    private readonly FingerprintCredentials? _credentials;
+    private readonly CancellationTokenSource _portClosed = new();
+    private Task? _polling;
+
+    /// <summary>Creates the provider, which uses the table once <c>JoinAsync</c> has been called.</summary>
+    /// <param name="self">This node, with the address at which other members reach it.</param>
+    /// <param name="cluster">The cluster's name.</param>
+    /// <param name="table">The table.</param>
+    /// <param name="credentials">Receives the fingerprints, or is null if the members use a secret or a CA.</param>
+    /// <param name="introducer">Identifies the member at an address, and introduces this node to it.</param>
+    /// <param name="logger">Receives the failures.</param>
+    /// <param name="time">The clock.</param>
+    public DatabaseMembership(
+        Member self,
+        string cluster,
+        IMemberTable table,
+        FingerprintCredentials? credentials,
+        IMemberIntroducer introducer,
+        ILogger logger,
+        TimeProvider time)
+        : base(self, introducer, logger, time)
+    {
+        string id = RandomNumberGenerator.GetHexString(32, lowercase: true);
+        var own = new MemberRow(id, cluster, self.Name, $"{self.Address}", credentials?.Fingerprint, Version: 0);
+        _tableName = table.Name;
+        _poller = new MemberTablePoller(table, own, Logger, time);
+        _credentials = credentials;
+        credentials?.OnUnknownCertificate = _poller.RequestRead;
+    }
+
+    public IEnumerable<HostPort> ReportedAddresses => Addresses.ReportedAddresses;
+
+    // An application may create its database only after it has started.
+    protected override bool IsJoinOver => base.IsJoinOver || _poller.Failure is not null;
+
+    private IEnumerable<HostPort> RegisteredAddresses => _poller.Rows
+        .Select(row => HostPort.TryParse(row.Address, out HostPort address) ? address : (HostPort?)null)
+        .OfType<HostPort>();
+
+    private IEnumerable<HostPort> OtherAddresses => RegisteredAddresses.Where(address => address != Self.Address);
+
+    public bool WasReachedBy(string name) => Addresses.HasIntroducedItself(name);
+
+    public string? FindFoundingObstacle(IReadOnlyCollection<HostPort> answered)
+    {
+        if (!_poller.IsRegistered) return $"It is not registered in the table {_tableName}. {_poller.Failure}";
+
+        string expiry = $"The row of an ended process expires after {MemberTablePoller.ExpiryTime.TotalSeconds} s.";
+        if (OtherAddresses.Except(answered).ToArray() is [var silent, ..])
+        {
+            string cause = FindOneWayLink() ?? DescribeSilence(silent);
+            return $"A cluster may be running without this node. {cause} {expiry}";
+        }
+
+        // Only one of these processes can have answered.
+        return RegisteredAddresses.GroupBy(address => address).FirstOrDefault(rows => rows.Count() > 1) is { } shared
+            ? $"Several processes have registered the address {shared.Key}. {expiry} If they are running, set "
+                + "AdvertisedEndpoint on each of them."
+            : null;
+    }
+
+    /// <summary>Deletes this process's row. The peer port must be closed, or a newcomer could miss this node.</summary>
+    public async Task UnregisterAsync()
+    {
+        await _portClosed.CancelAsync();
+        if (_polling is not null) await _polling;
+    }
+
+    public override async ValueTask DisposeAsync()
+    {
+        CallerContext.LeaveInAsyncMethod();
+        await UnregisterAsync();
+        await base.DisposeAsync();
+    }
+
+    protected override async Task<IEnumerable<HostPort>?> ListAsync(CancellationToken cancellationToken)
+    {
+        _polling ??= _poller.RunAsync(OnRead, _portClosed.Token);
+        await _poller.Polled.WaitAsync(cancellationToken);
+
+        // The others may have deleted this node's row. Without its own address, it keeps introducing itself to them.
+        return _poller.IsRegistered ? RegisteredAddresses : OtherAddresses;
+    }
+
+    protected override string? FindProblem()
+    {
+        if (_poller.Failure is { } failure)
+        {
+            return $"This node cannot admit new instances, because it cannot use the table {_tableName}. {failure}";
+        }
+
+        return Addresses.SilentAddresses.Intersect(OtherAddresses).ToArray() is [var silent, ..]
+            ? DescribeSilence(silent)
+            : FindOneWayLink();
+    }
+
+    private string DescribeSilence(HostPort address) =>
+        $"The instance at {address} does not answer. If it is running, check that it can use the database, and open "
+        + $"the TCP ports {address} and {Self.Address} between the instances.";
+
+    private string? FindOneWayLink() =>
+        Array.Find(Addresses.OtherMembers, member => !WasReachedBy(member.Name)) is { } other
+            ? $"The instance at {other.Address} has not connected to this one. Open the TCP port {Self.Address} to it."
+            : null;
+
+    private void OnRead(MemberRow[] rows)
+    {
+        foreach (MemberRow row in rows.Where(row => row.Fingerprint is not null))
+        {
+            _credentials?.Trust(row.Fingerprint!, row.Name);
+        }
+
+        RequestPoll();
+    }
+}

@@ -1,0 +1,154 @@
+using System.Data.Common;
+using System.Diagnostics.CodeAnalysis;
+using System.Text.RegularExpressions;
+using Microsoft.EntityFrameworkCore;
+using Microsoft.EntityFrameworkCore.Infrastructure;
+using Microsoft.EntityFrameworkCore.Migrations;
+using Microsoft.EntityFrameworkCore.Storage;
+using Microsoft.Extensions.DependencyInjection;
+using Pinyon.AspNetCore.Discovery;
+using Pinyon.AspNetCore.Hosting;
+using Pinyon.EntityFrameworkCore.Drivers;
+
+namespace Pinyon.EntityFrameworkCore.Discovery;
+
+/// <summary>The member table in the database of one of the application's contexts.</summary>
+/// <param name="services">The application's root services.</param>
+/// <param name="contextType">The type of the application's context.</param>
+/// <param name="table">The table's name.</param>
+[RequiresUnreferencedCode(MemberContext.DynamicCodeWarning)]
+[RequiresDynamicCode(MemberContext.DynamicCodeWarning)]
+internal sealed partial class MemberTable(IServiceProvider services, Type contextType, MemberTableName table)
+    : IMemberTable
+{
+    // The context outlives the polls, so that the row can be deleted while the application's services are being
+    // disposed. It opens its connection only for each command.
+    private IServiceScope? _scope;
+    private MemberContext? _context;
+
+    public string Name => table.Schema is null ? table.Name : $"{table.Schema}.{table.Name}";
+
+    private DbSet<MemberRow> Rows => _context!.Set<MemberRow>();
+
+    /// <summary>Matches the host in data sources such as <c>tcp://db:5432</c> and <c>tcp:db\first,1433</c>.</summary>
+    [GeneratedRegex(@"^(?:tcp:(?://)?)?(?:\[(?<host>[^\]]+)\]|(?<host>[\w.-]+)(?:$|[,\\]|:\d+$))")]
+    private static partial Regex HostPattern { get; }
+
+    public DatabaseLocation? Locate()
+    {
+        if (!TryCreateContext()) return null;
+        if (_context!.Database.ProviderName is ProviderNames.Sqlite) return new(Host: "", IsFile: true);
+        return new(HostPattern.Match($"{_context.Database.GetDbConnection().DataSource}").Groups["host"].Value);
+    }
+
+    public async Task PrepareAsync(CancellationToken cancellationToken)
+    {
+        // 1. Never create the database, which connecting to SQLite would do.
+        if (!TryCreateContext()) throw new InvalidOperationException($"{contextType.Name} is not relational.");
+        var database = _context!.GetService<IRelationalDatabaseCreator>();
+        if (!await database.ExistsAsync(cancellationToken))
+        {
+            throw new InvalidOperationException("The database does not exist yet.");
+        }
+
+        // 2. EnsureCreated skips the application's tables if it finds any table.
+        if (await FindReadErrorAsync(cancellationToken) is null) return;
+        if (!await database.HasTablesAsync(cancellationToken))
+        {
+            throw new InvalidOperationException("The application has not created its own tables yet.");
+        }
+
+        // 3. Create the table. That fails if another process has just done so.
+        IReadOnlyList<MigrationCommand> commands = _context!.GenerateCreation();
+        try
+        {
+            await _context.GetService<IMigrationCommandExecutor>()
+                .ExecuteNonQueryAsync(commands, _context.GetService<IRelationalConnection>(), cancellationToken);
+        }
+        catch (DbException refusal)
+        {
+            if (await FindReadErrorAsync(cancellationToken) is not { } error) return;
+            string sql = string.Concat(commands.Select(command => command.CommandText.ReplaceLineEndings(" "))).Trim();
+            throw new InvalidOperationException(
+                $"It cannot be read ({GetFirstLine(error)}) or created ({GetFirstLine(refusal)}). Let the "
+                + $"application's account select, insert, update and delete its rows. If it is missing, run: {sql}");
+        }
+    }
+
+    public async Task WriteAsync(MemberRow row, CancellationToken cancellationToken)
+    {
+        int count = await Rows.Where(each => each.Id == row.Id)
+            .ExecuteUpdateAsync(update => update.SetProperty(each => each.Version, row.Version), cancellationToken);
+        if (count > 0) return;
+
+        _context!.ChangeTracker.Clear();
+        Rows.Add(row);
+        await _context.SaveChangesAsync(cancellationToken);
+    }
+
+    public Task<MemberRow[]> ReadAsync(string cluster, int limit, CancellationToken cancellationToken) =>
+        Rows.AsNoTracking().OrderBy(row => row.Cluster == cluster ? 0 : 1).Take(limit).ToArrayAsync(cancellationToken);
+
+    public async Task<bool> DeleteAsync(MemberRow row, CancellationToken cancellationToken) =>
+        await Rows.Where(each => each.Id == row.Id && each.Version <= row.Version)
+            .ExecuteDeleteAsync(cancellationToken) > 0;
+
+    public void Dispose()
+    {
+        _context?.Dispose();
+        _scope?.Dispose();
+    }
+
+    private static string GetFirstLine(Exception exception) => exception.Message.Split('\n')[0].TrimEnd('\r', '.');
+
+    private async Task<DbException?> FindReadErrorAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            await ReadAsync(cluster: "", limit: 1, cancellationToken);
+            return null;
+        }
+        catch (DbException exception)
+        {
+            return exception;
+        }
+    }
+
+    // Returns false if the application's context is not relational.
+    private bool TryCreateContext()
+    {
+        Dispose();
+        _scope = services.CreateScope();
+        IDbContextOptions options = ResolveOptions(_scope);
+        if (options.Extensions.OfType<RelationalOptionsExtension>().FirstOrDefault() is not { } provider) return false;
+
+        if (provider.Connection is { } connection)
+        {
+            using IServiceScope other = services.CreateScope();
+            bool isShared = RelationalOptionsExtension.Extract(ResolveOptions(other)).Connection == connection;
+            if (isShared) throw Refuse("shares one DbConnection, on which polling would disturb its queries");
+        }
+
+        _context = new MemberContext(options, table);
+        bool hasConnection = _context.Database.GetDbConnection().ConnectionString is [_, ..]
+            || MemberContext.GetConnectionInterceptors(options).Any();
+        return hasConnection ? true : throw Refuse("has no connection string outside a request");
+    }
+
+    private IDbContextOptions ResolveOptions(IServiceScope scope)
+    {
+        try
+        {
+            return ((DbContext)scope.ServiceProvider.GetRequiredService(contextType)).GetService<IDbContextOptions>();
+        }
+        catch (Exception exception)
+        {
+            throw Refuse($"cannot be created outside a request ({GetFirstLine(exception)})", exception);
+        }
+    }
+
+    private StartupException Refuse(string reason, Exception? cause = null) => new(
+        $"{contextType.Name} {reason}. Register an empty context with its own connection string for "
+        + "UseDatabaseDiscovery.",
+        cause);
+}
