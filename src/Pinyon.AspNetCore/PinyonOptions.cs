@@ -363,6 +363,13 @@ public sealed class PinyonOptions
     /// <summary>Returns the name by which validation errors refer to an option.</summary>
     internal string Describe(string key, string? group = null) => DescribeOption(key, group);
 
+    /// <summary>Turns discovery through the database off, together with the endpoints that were meant for it.</summary>
+    internal void SkipDatabase(string reason)
+    {
+        if (UsesDatabase) (PeerEndpoint, AdvertisedEndpoint) = (null, null);
+        Database = Database! with { ReasonToSkip = reason };
+    }
+
     /// <summary>
     /// Loads the secret or certificate that authenticates this node to other members. Returns null if neither is
     /// configured.

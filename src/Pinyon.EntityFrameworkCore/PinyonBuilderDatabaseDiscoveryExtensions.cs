@@ -16,8 +16,8 @@ public static class PinyonBuilderDatabaseDiscoveryExtensions
     /// the first free TCP port from 7946 to 7955.
     /// </summary>
     /// <typeparam name="TContext">
-    /// A registered context that can connect outside a request, and that does not share its <c>DbConnection</c>.
-    /// Otherwise the application fails to start. Only its connection settings are used.
+    /// A registered context that can connect outside a request, does not share its <c>DbConnection</c>, and does not
+    /// depend on the cache. Otherwise the application fails to start. Only its connection settings are used.
     /// </typeparam>
     /// <param name="builder">The builder of the node.</param>
     /// <param name="table">The table's name. It is created once the database has another table.</param>
@@ -45,9 +45,11 @@ public static class PinyonBuilderDatabaseDiscoveryExtensions
 
         var name = new MemberTableName(table, schema);
         builder.Services.AddSingleton(name);
-        builder.Options.Configure<IServiceProvider>((options, services) => options.Database = new(
-            new MemberTable(services, typeof(TContext), name),
-            FindReasonToSkip(services.GetService<IHostEnvironment>())));
+        builder.Options.PostConfigure<IServiceProvider>((options, services) =>
+        {
+            options.Database = new(new ContextMemberTable(services, typeof(TContext), name), ReasonToSkip: null);
+            if (FindReasonToSkip(services.GetService<IHostEnvironment>()) is { } reason) options.SkipDatabase(reason);
+        });
         return builder;
     }
 

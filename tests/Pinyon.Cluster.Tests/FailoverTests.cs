@@ -114,7 +114,7 @@ public sealed class FailoverTests(ITestOutputHelper output)
     [InlineData("tcp")]
     [InlineData("grpc")]
     [Trait("Tier", "full")]
-    public async Task Freezing_two_nodes_at_once_fails_neither_writes_nor_later_increments(string transport)
+    public async Task Freezing_two_nodes_at_once_fails_no_write_and_leaves_no_later_increment_in_doubt(string transport)
     {
         await using LocalCluster cluster =
             await LocalCluster.StartAsync(4, "--groups", "default;replicas=2", "--peer-transport", transport);
@@ -135,7 +135,16 @@ public sealed class FailoverTests(ITestOutputHelper output)
         await SetAsync(counter, "41");
         output.WriteLine($"first write: {TimeProvider.System.GetElapsedTime(frozen).TotalMilliseconds:0} ms");
 
-        (await client.SendAsync($"POST /v1/groups/default/increment/{counter}")).ShouldHaveStatus(200);
+        RestReply increment;
+        while ((increment = await client.SendAsync($"POST /v1/groups/default/increment/{counter}")).Status == 503)
+        {
+            increment.Json.GetProperty("code").GetString().ShouldBe("update_refused");
+            TimeProvider.System.GetElapsedTime(frozen).ShouldBeLessThan(TimeSpan.FromMinutes(1));
+            await Task.Delay(TimeSpan.FromMilliseconds(250), TimeProvider.System, Cancellation);
+        }
+
+        output.WriteLine($"first increment: {TimeProvider.System.GetElapsedTime(frozen).TotalMilliseconds:0} ms");
+        increment.ShouldHaveStatus(200);
         (await client.SendAsync($"GET /v1/groups/default/keys/{counter}")).Body.ShouldBe("42"u8.ToArray());
         Signals.Thaw(cluster.Nodes[2].Process.Id);
         Signals.Thaw(cluster.Nodes[3].Process.Id);

@@ -1,6 +1,8 @@
 using System.Collections.Concurrent;
 using System.Data.Common;
+using System.Net;
 using System.Reflection;
+using System.Transactions;
 using Microsoft.Data.Sqlite;
 using Microsoft.EntityFrameworkCore.Diagnostics;
 using Microsoft.Extensions.Caching.Hybrid;
@@ -93,6 +95,25 @@ public sealed class DatabaseDiscoveryTests(PostgresServer postgres) : IClassFixt
     }
 
     [Fact]
+    public async Task An_instance_founds_no_cluster_while_the_table_has_more_rows_than_it_reads()
+    {
+        await CreateAsync(UseSqlite);
+        IHost first = Build(UseSqlite);
+        await first.StartAsync();
+        await WaitForClusterAsync(first);
+        await ExecuteAsync(UseSqlite, """
+            WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 2000)
+            INSERT INTO pinyon_members SELECT i, cluster_name, i, '?', NULL, 0 FROM n, pinyon_members
+            """);
+        await first.StopAsync();
+        IHost second = Build(UseSqlite);
+
+        await second.StartAsync();
+
+        (await CheckAsync(second)).Description!.ShouldContain("has more rows than this node reads");
+    }
+
+    [Fact]
     public async Task Only_the_connection_settings_of_the_application_are_used()
     {
         string database = await postgres.NewDatabaseAsync();
@@ -113,17 +134,18 @@ public sealed class DatabaseDiscoveryTests(PostgresServer postgres) : IClassFixt
     }
 
     [Fact]
-    public async Task An_injected_data_source_with_one_connection_is_free_between_polls()
+    public async Task Polls_hold_neither_the_only_connection_of_a_data_source_nor_an_ambient_transaction()
     {
         string database = await postgres.NewDatabaseAsync();
         await CreateAsync(options => options.UseNpgsql(database));
         await using var source = NpgsqlDataSource.Create($"{database};Maximum Pool Size=1");
         IHost host = Build(options => options.UseNpgsql(), pinyon => pinyon.Services.AddSingleton(source));
 
-        await host.StartAsync();
+        using (new TransactionScope(TransactionScopeAsyncFlowOption.Enabled)) await host.StartAsync();
 
         await WaitForClusterAsync(host);
         (await CountNotesAsync(host)).ShouldBe(0);
+        (await ExecuteAsync(options => options.UseNpgsql(database), CountRows)).ShouldBe(1L);
         await host.StopAsync();
     }
 
@@ -151,25 +173,25 @@ public sealed class DatabaseDiscoveryTests(PostgresServer postgres) : IClassFixt
         loads.ShouldBe(1);
 
         // Raw SQL depends on every table.
-        ValueTask<int> ReadAsync() => Get<HybridCache>(host).GetOrCreateAsync("raw", async _ =>
+        ValueTask<int> ReadAsync() => Get<HybridCache>(host).GetOrCreateAsync("raw", async token =>
         {
             loads++;
             await using NoteContext db = Get<IDbContextFactory<NoteContext>>(host).CreateDbContext();
-            return (await db.Database.SqlQuery<int>($"SELECT 1").ToListAsync())[0];
+            return (await db.Database.SqlQuery<int>($"SELECT 1").ToListAsync(token))[0];
         });
     }
 
     [Fact]
-    public async Task A_context_whose_interceptor_uses_the_cache_can_be_used()
+    public async Task A_context_whose_interceptor_uses_the_cache_fails_the_start_with_advice()
     {
         await CreateAsync(UseSqlite);
         IHost host = Build(_ => { }, pinyon => pinyon.Services.ConfigureDbContext<NoteContext>(
             (services, options) => UseSqlite(options.AddInterceptors(new Observer(services.GetService<HybridCache>()))),
             ServiceLifetime.Singleton));
 
-        await host.StartAsync();
+        Exception error = await Assert.ThrowsAnyAsync<InvalidOperationException>(() => host.StartAsync());
 
-        await WaitForClusterAsync(host);
+        error.Message.ShouldMatch("depends on the cache.* Register an empty context");
     }
 
     [Fact]
@@ -218,15 +240,19 @@ public sealed class DatabaseDiscoveryTests(PostgresServer postgres) : IClassFixt
         EF.IsDesignTime = reason.Contains("tool");
         IHost host = Build(
             reason.Contains("relational") ? options => options.UseInMemoryDatabase("notes") : UseSqlite,
-            pinyon => pinyon.Configure(options => options.JoinLocal = reason.Contains("JoinLocal") ? false : null),
+            pinyon => pinyon.Configure(options =>
+            {
+                // Without a secret, only database discovery could use this endpoint.
+                if (reason.Contains("JoinLocal")) options.JoinLocal = false;
+                else options.PeerEndpoint = IPEndPoint.Parse("192.0.2.1:7946");
+            }),
             settings: new()
             {
                 EnvironmentName = reason.Contains("Development") ? Environments.Development : null,
                 ApplicationName = reason.Contains("program") || reason.Contains("Development") ? "Tested" : null,
             });
 
-        await host.StartAsync().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        EF.IsDesignTime = false;
+        await host.StartAsync();
 
         (await CheckAsync(host)).Status.ShouldBe(HealthStatus.Healthy);
         _log.Count(line => line.Contains($"UseDatabaseDiscovery has no effect, because {reason}")).ShouldBe(1);
@@ -235,6 +261,7 @@ public sealed class DatabaseDiscoveryTests(PostgresServer postgres) : IClassFixt
 
     public async ValueTask DisposeAsync()
     {
+        EF.IsDesignTime = false;
         TestContext.Current.TestOutputHelper!.WriteLine(string.Join('\n', _log));
         await Task.WhenAll(_hosts.Select(host => host.StopAsync(new CancellationToken(canceled: true))))
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -257,11 +284,12 @@ public sealed class DatabaseDiscoveryTests(PostgresServer postgres) : IClassFixt
         }
     }
 
-    private static ValueTask<int> CountNotesAsync(IHost host) => Get<HybridCache>(host).GetOrCreateAsync("n", async _ =>
-    {
-        await using NoteContext db = Get<IDbContextFactory<NoteContext>>(host).CreateDbContext();
-        return await db.Set<Note>().CountAsync();
-    });
+    private static ValueTask<int> CountNotesAsync(IHost host) =>
+        Get<HybridCache>(host).GetOrCreateAsync("notes", async token =>
+        {
+            await using NoteContext db = Get<IDbContextFactory<NoteContext>>(host).CreateDbContext();
+            return await db.Set<Note>().CountAsync(token);
+        });
 
     private static NoteContext Open(Action<DbContextOptionsBuilder> useDatabase)
     {
@@ -303,7 +331,7 @@ public sealed class DatabaseDiscoveryTests(PostgresServer postgres) : IClassFixt
         {
             options.MemoryBytes = 64 << 20;
             options.RequestTimeout = TimeSpan.FromSeconds(30);
-            options.PeerEndpoint = new System.Net.IPEndPoint(System.Net.IPAddress.Loopback, Ports.Next());
+            options.PeerEndpoint = new IPEndPoint(IPAddress.Loopback, Ports.Next());
         });
         pinyon.AddHybridCache().AddEntityFrameworkCore<NoteContext>().AddHealthCheck();
         (discover ?? (each => each.UseDatabaseDiscovery<NoteContext>()))(pinyon);

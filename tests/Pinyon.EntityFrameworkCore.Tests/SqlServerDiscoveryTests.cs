@@ -20,7 +20,7 @@ public sealed class SqlServerDiscoveryTests
     public void The_host_is_taken_from_the_data_source(string server, string host)
     {
         using ServiceProvider services = Register($"Server={server}", new Recorder());
-        using var table = new MemberTable(services, typeof(NoteContext), Name);
+        using var table = new ContextMemberTable(services, typeof(NoteContext), Name);
 
         table.Locate().ShouldBe(new DatabaseLocation(host));
     }
@@ -30,7 +30,7 @@ public sealed class SqlServerDiscoveryTests
     {
         var recorder = new Recorder();
         await using ServiceProvider services = Register("Server=absent", recorder);
-        using var table = new MemberTable(services, typeof(NoteContext), Name);
+        using var table = new ContextMemberTable(services, typeof(NoteContext), Name);
         var row = new MemberRow("id", "shop", "a", "10.0.0.1:7946", Fingerprint: null, Version: 1);
         table.Locate();
 

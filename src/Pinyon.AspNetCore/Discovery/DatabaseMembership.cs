@@ -19,7 +19,9 @@ internal sealed class DatabaseMembership : PollingMembership, IMemberRegistry
     private readonly MemberTablePoller _poller;
     private readonly FingerprintCredentials? _credentials;
     private readonly CancellationTokenSource _portClosed = new();
+    private readonly TimeProvider _time;
     private Task? _polling;
+    private Task? _unregistering;
 
     /// <summary>Creates the provider, which uses the table once <c>JoinAsync</c> has been called.</summary>
     /// <param name="self">This node, with the address at which other members reach it.</param>
@@ -42,6 +44,10 @@ internal sealed class DatabaseMembership : PollingMembership, IMemberRegistry
         string id = RandomNumberGenerator.GetHexString(32, lowercase: true);
         var own = new MemberRow(id, cluster, self.Name, $"{self.Address}", credentials?.Fingerprint, Version: 0);
         _tableName = table.Name;
+        _time = time;
+
+        // Otherwise a forged row would suffice to receive entries, even through a firewall that admits nobody.
+        Addresses.RequiresIntroductions = true;
         _poller = new MemberTablePoller(table, own, Logger, time);
         _credentials = credentials;
         credentials?.OnUnknownCertificate = _poller.RequestRead;
@@ -58,11 +64,10 @@ internal sealed class DatabaseMembership : PollingMembership, IMemberRegistry
 
     private IEnumerable<HostPort> OtherAddresses => RegisteredAddresses.Where(address => address != Self.Address);
 
-    public bool WasReachedBy(string name) => Addresses.HasIntroducedItself(name);
-
     public string? FindFoundingObstacle(IReadOnlyCollection<HostPort> answered)
     {
-        if (!_poller.IsRegistered) return $"It is not registered in the table {_tableName}. {_poller.Failure}";
+        if (!_poller.IsRegistered) return $"This node is not registered in {_tableName}. {_poller.Failure}";
+        if (_poller.IsTruncated) return $"The table {_tableName} has more rows than this node reads. Delete them all.";
 
         string expiry = $"The row of an ended process expires after {MemberTablePoller.ExpiryTime.TotalSeconds} s.";
         if (OtherAddresses.Except(answered).ToArray() is [var silent, ..])
@@ -73,17 +78,13 @@ internal sealed class DatabaseMembership : PollingMembership, IMemberRegistry
 
         // Only one of these processes can have answered.
         return RegisteredAddresses.GroupBy(address => address).FirstOrDefault(rows => rows.Count() > 1) is { } shared
-            ? $"Several processes have registered the address {shared.Key}. {expiry} If they are running, set "
-                + "AdvertisedEndpoint on each of them."
+            ? $"This node waits for the row of an earlier process at {shared.Key}. {expiry} If the wait lasts, several "
+                + "instances have that address, and need an AdvertisedEndpoint."
             : null;
     }
 
     /// <summary>Deletes this process's row. The peer port must be closed, or a newcomer could miss this node.</summary>
-    public async Task UnregisterAsync()
-    {
-        await _portClosed.CancelAsync();
-        if (_polling is not null) await _polling;
-    }
+    public Task UnregisterAsync() => _unregistering ??= StopPollingAsync();
 
     public override async ValueTask DisposeAsync()
     {
@@ -113,14 +114,19 @@ internal sealed class DatabaseMembership : PollingMembership, IMemberRegistry
             : FindOneWayLink();
     }
 
+    private async Task StopPollingAsync()
+    {
+        await _portClosed.CancelAsync();
+        if (_polling is not null) await _polling.CompletesWithinAsync(MemberTablePoller.PollTimeout, _time, default);
+    }
+
     private string DescribeSilence(HostPort address) =>
         $"The instance at {address} does not answer. If it is running, check that it can use the database, and open "
         + $"the TCP ports {address} and {Self.Address} between the instances.";
 
-    private string? FindOneWayLink() =>
-        Array.Find(Addresses.OtherMembers, member => !WasReachedBy(member.Name)) is { } other
-            ? $"The instance at {other.Address} has not connected to this one. Open the TCP port {Self.Address} to it."
-            : null;
+    private string? FindOneWayLink() => Addresses.OneWayAddresses is [var other, ..]
+        ? $"The instance at {other} has not connected to this one. Open the TCP port {Self.Address} to it."
+        : null;
 
     private void OnRead(MemberRow[] rows)
     {

@@ -23,4 +23,9 @@ internal static partial class DiscoveryLog
         "The cluster {Other} uses this database too, and its commits do not invalidate the entries of {Cluster}. If "
         + "it changes cached data, give both applications the same Pinyon:ClusterName.")]
     public static partial void OtherCluster(ILogger logger, string other, string cluster);
+
+    [LoggerMessage(125, LogLevel.Warning,
+        "The row of another process, {Name} at {Address}, has expired. That process has probably ended. If not, it "
+        + "cannot use the database, and may cache separately until it can.")]
+    public static partial void RowExpired(ILogger logger, string name, string address);
 }

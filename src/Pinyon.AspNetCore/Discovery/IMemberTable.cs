@@ -10,7 +10,7 @@ internal interface IMemberTable : IDisposable
     string Name { get; }
 
     /// <summary>Returns where the database is, without connecting, or null if it is not relational.</summary>
-    /// <exception cref="Hosting.StartupException">The application's context has no connection of its own.</exception>
+    /// <exception cref="InvalidOperationException">The context has no connection of its own.</exception>
     DatabaseLocation? Locate();
 
     /// <summary>Starts over with the application's current settings, and creates the table if it is missing.</summary>

@@ -1,3 +1,4 @@
+using System.Data.Common;
 using Microsoft.Extensions.Logging;
 
 namespace Pinyon.AspNetCore.Discovery;
@@ -20,14 +21,15 @@ internal sealed class MemberTablePoller(IMemberTable table, MemberRow own, ILogg
 
     public static readonly TimeSpan ExpiryTime = TimeSpan.FromSeconds(15);
 
-    /// <summary>The shortest time between polls, which limits the load that strangers can cause.</summary>
+    /// <summary>The shortest time between polls, which limits the load that unknown certificates can cause.</summary>
     private static readonly TimeSpan MinPollInterval = TimeSpan.FromSeconds(1);
 
-    private static readonly TimeSpan PollTimeout = TimeSpan.FromSeconds(5);
+    public static readonly TimeSpan PollTimeout = TimeSpan.FromSeconds(5);
 
     private readonly TaskCompletionSource _polled = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private volatile TaskCompletionSource _readRequested = new();
     private volatile MemberRow[] _rows = [];
+    private volatile bool _isTruncated;
     private volatile string? _failure = "It has not been read yet.";
 
     /// <summary>The time at which each row of the latest read was first seen with its version.</summary>
@@ -41,11 +43,18 @@ internal sealed class MemberTablePoller(IMemberTable table, MemberRow own, ILogg
     /// <summary>The unexpired rows of this cluster, including the own one, from the latest successful poll.</summary>
     public IReadOnlyList<MemberRow> Rows => _rows;
 
-    /// <summary>One or more sentences on why the latest poll has failed, or null.</summary>
-    public string? Failure => _failure;
+    /// <summary>
+    /// One or more sentences on why this process's row may have expired, or null. A poll can also hang, or be frozen.
+    /// </summary>
+    public string? Failure =>
+        _failure ?? (time.GetElapsedTime(Volatile.Read(ref _renewedAt)) < ExpiryTime ? null : TimeoutFailure);
 
-    /// <summary>Whether no other process can have found this process's row expired since the latest poll.</summary>
-    public bool IsRegistered => Failure is null && time.GetElapsedTime(Volatile.Read(ref _renewedAt)) < ExpiryTime;
+    /// <summary>Whether <see cref="Rows"/> may lack some rows of this cluster.</summary>
+    public bool IsTruncated => _isTruncated;
+
+    public bool IsRegistered => Failure is null;
+
+    private static string TimeoutFailure => $"The database has not answered within {PollTimeout.TotalSeconds} s.";
 
     /// <summary>Completes when the first poll has succeeded or failed.</summary>
     public Task Polled => _polled.Task;
@@ -58,24 +67,47 @@ internal sealed class MemberTablePoller(IMemberTable table, MemberRow own, ILogg
     /// <param name="stopping">Must not be cancelled while the peer port is open.</param>
     public async Task RunAsync(Action<MemberRow[]> onRead, CancellationToken stopping)
     {
-        while (!stopping.IsCancellationRequested)
+        await Task.Yield(); // A driver or an interceptor can block.
+        try
         {
-            _readRequested = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-            await RunWithTimeoutAsync(token => PollAsync(onRead, token), stopping);
-            _polled.TrySetResult();
+            while (true)
+            {
+                _readRequested = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+                await RunWithTimeoutAsync(token => PollAsync(onRead, token), stopping);
+                _polled.TrySetResult();
 
-            var minDelay = Task.Delay(MinPollInterval, time, stopping);
-            await Task.WhenAny(Task.Delay(GetDelay(), time, stopping), Task.WhenAll(minDelay, _readRequested.Task));
+                TimeSpan delay = GetDelay();
+                await Task.Delay(MinPollInterval, time, stopping);
+                await _readRequested.Task.CompletesWithinAsync(delay - MinPollInterval, time, stopping);
+            }
         }
+        catch (OperationCanceledException) when (IsRegistered)
+        {
+            await RunWithTimeoutAsync(token => table.DeleteAsync(_own, token), default);
+        }
+        catch (OperationCanceledException)
+        {
+            // The database has just failed, so leave the row to expire.
+        }
+    }
 
-        if (_own.Version > 0) await RunWithTimeoutAsync(token => table.DeleteAsync(_own, token), default);
+    // EF Core wraps a transient error in a general one. A message may end with SQL for the reader to copy.
+    private static string Describe(Exception exception)
+    {
+        string message = exception.InnerException is DbException { IsTransient: true } cause
+            ? cause.Message
+            : exception.Message;
+        return message is [.., '.' or ';'] ? message : $"{message}.";
     }
 
     // A starting application may be about to create its database, so the first retries follow quickly.
     private TimeSpan GetDelay()
     {
-        TimeSpan delay =
-            _failureCount > 0 ? _failureCount * MinPollInterval : RenewalInterval - time.GetElapsedTime(_renewedAt);
+        TimeSpan delay = _failureCount > 0
+            ? _failureCount * MinPollInterval
+            : _rows.Select(row => ExpiryTime - time.GetElapsedTime(_unchangedSince[row]))
+                .Append(RenewalInterval - time.GetElapsedTime(_renewedAt))
+                .Min();
         return TimeSpan.FromTicks(Math.Clamp(delay.Ticks, MinPollInterval.Ticks, RenewalInterval.Ticks));
     }
 
@@ -85,27 +117,33 @@ internal sealed class MemberTablePoller(IMemberTable table, MemberRow own, ILogg
         using var cancellation = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, stopping);
         try
         {
-            await work(cancellation.Token);
+            // Npgsql needs half a minute to give up on a frozen server.
+            Task running = work(cancellation.Token);
+            if (!await running.CompletesWithinAsync(PollTimeout, time, default)) Report(TimeoutFailure);
+            await running;
         }
         catch (Exception exception)
         {
             if (stopping.IsCancellationRequested) return;
-            string failure = timeout.IsCancellationRequested
-                ? $"The database has not answered within {Quantity.FormatDuration(PollTimeout)}."
-                : $"{exception.Message.TrimEnd('.')}.";
-            if (failure != _failure) DiscoveryLog.TableFailed(logger, table.Name, failure);
-            _failure = failure;
+            Report(timeout.IsCancellationRequested ? TimeoutFailure : Describe(exception));
             _failureCount++;
             _unchangedSince = [];
         }
+    }
+
+    private void Report(string failure)
+    {
+        if (failure != _failure) DiscoveryLog.TableFailed(logger, table.Name, failure);
+        _failure = failure;
+        _polled.TrySetResult();
     }
 
     private async Task PollAsync(Action<MemberRow[]> onRead, CancellationToken cancellationToken)
     {
         // 1. Write this process's row, unless this is an early read.
         long startedAt = time.GetTimestamp();
-        if (Failure is not null) await table.PrepareAsync(cancellationToken);
-        if (Failure is not null || time.GetElapsedTime(_renewedAt) > RenewalInterval - MinPollInterval)
+        if (_failure is not null) await table.PrepareAsync(cancellationToken);
+        if (_failure is not null || time.GetElapsedTime(_renewedAt) > RenewalInterval - MinPollInterval)
         {
             _own = _own with { Version = _own.Version + 1 };
             await table.WriteAsync(_own, cancellationToken);
@@ -123,9 +161,12 @@ internal sealed class MemberTablePoller(IMemberTable table, MemberRow own, ILogg
         foreach (MemberRow row in all.Where(row => row.Cluster == _own.Cluster))
         {
             bool isExpired = time.GetElapsedTime(_unchangedSince[row], startedAt) >= ExpiryTime;
-            if (!isExpired || !await table.DeleteAsync(row, cancellationToken)) rows.Add(row);
+            bool isDeleted = isExpired && await table.DeleteAsync(row, cancellationToken);
+            if (isDeleted) DiscoveryLog.RowExpired(logger, row.Name, row.Address);
+            else rows.Add(row);
         }
 
+        _isTruncated = all.Count(row => row.Cluster == _own.Cluster) == MaxRows;
         _rows = [.. rows];
         if (_failureCount > 0) DiscoveryLog.TableRecovered(logger, table.Name);
         _failureCount = 0;

@@ -156,15 +156,15 @@ internal sealed class NodeSetup : IDisposable
     // Returns null if the members are not found through a database.
     private DatabaseLocation? LocateDatabase()
     {
-        if (Options.Database is not { } discovery) return null;
-        if (Options.UsesDatabase && discovery.Locate() is { } location) return location;
+        if (Options.Database is null) return null;
+        if (Options.UsesDatabase)
+        {
+            if (Options.Database.Table.Locate() is { } location) return location;
+            Options.SkipDatabase("the context is not relational");
+        }
 
-        string reason = discovery.ReasonToSkip ?? (Options.UsesDatabase
-            ? "the context is not relational"
-            : "Servers, JoinLocal or another kind of discovery is configured");
-        DiscoveryLog.Skipped(Logger, reason);
-        discovery.Table.Dispose();
-        Options.Database = null;
+        DiscoveryLog.Skipped(
+            Logger, Options.Database.ReasonToSkip ?? "Servers, JoinLocal or another kind of discovery is configured");
         return null;
     }
 

@@ -43,7 +43,7 @@ internal sealed class ClusterVerifier(string clusterName, ForeignNodeLog foreign
     /// </summary>
     public bool IsFoundByRunId { get; set; }
 
-    /// <summary>Receives the introductions of verified clients, or null if this node does not use DNS.</summary>
+    /// <summary>Receives the introductions of verified clients, or null without DNS or database discovery.</summary>
     public IIntroductionReceiver? Introductions { get; set; }
 
     /// <summary>Returns the hello message with which this node opens a connection.</summary>

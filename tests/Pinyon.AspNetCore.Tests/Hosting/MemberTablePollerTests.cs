@@ -36,7 +36,7 @@ public sealed class MemberTablePollerTests : IMemberTable
         await PassAsync(17);
         poller.Rows.Count.ShouldBe(2);
 
-        await PassAsync(2);
+        await PassAsync(3);
 
         _rows.Keys.ShouldBe([Own.Id]);
         poller.Rows.ShouldHaveSingleItem();
@@ -51,14 +51,14 @@ public sealed class MemberTablePollerTests : IMemberTable
         _fault = token => hangs ? Task.Delay(Hour, _time, token) : throw new IOException("Refused");
         await PassAsync(60);
         (poller.IsRegistered, poller.Rows.Count).ShouldBe((false, 2));
-        _log.ShouldHaveSingleItem().ShouldEndWith(hangs ? "has not answered within 5s." : "Refused.");
+        _log.ShouldHaveSingleItem().ShouldEndWith(hangs ? "has not answered within 5 s." : "Refused.");
 
         _fault = _ => Task.CompletedTask;
         while (!poller.IsRegistered) await PassAsync(0.1);
 
         await PassAsync(14);
         poller.Rows.Count.ShouldBe(2);
-        await PassAsync(2);
+        await PassAsync(3);
         poller.Rows.ShouldHaveSingleItem();
     });
 
@@ -72,7 +72,7 @@ public sealed class MemberTablePollerTests : IMemberTable
         }
 
         _statements.Count(statement => statement is "read").ShouldBe(10);
-        _statements.Count(statement => statement is "write").ShouldBe(2);
+        _statements.Count(statement => statement is "write").ShouldBe(3);
     });
 
     [Fact]
@@ -106,6 +106,7 @@ public sealed class MemberTablePollerTests : IMemberTable
     async Task<MemberRow[]> IMemberTable.ReadAsync(string cluster, int limit, CancellationToken cancellationToken)
     {
         await _fault(cancellationToken);
+        await PassAsync(0.01);
         _statements.Add("read");
         return [.. _rows.Values];
     }
@@ -124,6 +125,7 @@ public sealed class MemberTablePollerTests : IMemberTable
         var poller = new MemberTablePoller(this, Own, _log, _time);
         Task polling = poller.RunAsync(_ => { }, stopping.Token);
         await test(poller);
+        await PassAsync(0.1);
         stopping.Cancel();
         await polling;
         _rows.ShouldNotContainKey(Own.Id);

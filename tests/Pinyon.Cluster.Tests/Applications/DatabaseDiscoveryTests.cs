@@ -1,4 +1,9 @@
 using System.Net.Http.Json;
+using Microsoft.Extensions.Logging.Abstractions;
+using Pinyon.Diagnostics;
+using Pinyon.Peering;
+using Pinyon.Peering.Connections;
+using Pinyon.Peering.Identity;
 using Pinyon.TestKit;
 using Pinyon.TestKit.Hosts;
 
@@ -90,7 +95,7 @@ public sealed class DatabaseDiscoveryTests(ITestOutputHelper output) : IAsyncLif
         _network.Heal();
         _network.Cut(members[1].Host, DatabaseHost);
         Instance newcomer = Start(2);
-        await newcomer.Process.LineAsync("have not accepted each other's certificates", Token);
+        await newcomer.Process.LineAsync("have not accepted each other", Token);
         await Wait.UntilAsync(async () => await RunSqlAsync("SELECT count(*) FROM pinyon_members") is "2");
         await Task.Delay(TimeSpan.FromSeconds(6), Time, Token);
         (await IsReadyAsync(newcomer)).ShouldBeFalse();
@@ -129,16 +134,17 @@ public sealed class DatabaseDiscoveryTests(ITestOutputHelper output) : IAsyncLif
         }
 
         (await CountQueriesAsync(members)).ShouldBe(0);
-        await SetPriceAsync(blocked[0], cents: 777);
+
+        // The shop removes its tags by hand, which throws. The removal is replayed all the same.
+        await Assert.ThrowsAsync<HttpRequestException>(() => SetPriceAsync(blocked[0], cents: 777));
         _network.Heal();
         _network.Configure(blocked[1].Host, "iptables -F INPUT");
         await WaitForClusterAsync([.. members, .. blocked]);
         (await GetAsync(members[0], "/products/1")).ShouldContain("7.77");
     }
 
-    /// <summary>A system with a restored copy has everything that an attacker with a dump of the table has.</summary>
     [Fact]
-    public async Task A_restored_copy_and_a_stranger_with_a_dump_cannot_join()
+    public async Task A_system_with_a_restored_copy_forms_its_own_cluster()
     {
         Instance[] production = await StartClusterAsync(0, 1);
         await CountQueriesAsync(production);
@@ -152,14 +158,39 @@ public sealed class DatabaseDiscoveryTests(ITestOutputHelper output) : IAsyncLif
         (await CountQueriesAsync(staging)).ShouldBe(PageCount);
         (await CountQueriesAsync(production)).ShouldBe(0);
         await WaitForClusterAsync(production);
+    }
 
-        // The dump has no private key, so the stranger must use one of its own. The member ends the connection.
-        string answer = await RunAsync($"""
-            cd "$(mktemp -d)" && trap 'rm -r "$PWD"' EXIT
-            openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=pinyon -keyout k -out c 2>&-
-            openssl s_client -connect 10.77.1.2:7946 -cert c -key k -quiet </dev/null 2>&- | wc -c
-            """);
-        answer.ShouldBe("0");
+    [Fact]
+    public async Task An_attacker_with_a_dump_is_refused_until_it_can_write_the_table()
+    {
+        await StartClusterAsync(0);
+        string[] dump = (await RunSqlAsync("SELECT fingerprint, node_name FROM pinyon_members")).Split('|');
+        using var identity = PeerIdentity.FromFingerprints(Time);
+        var credentials = (FingerprintCredentials)identity.Credentials;
+        credentials.Trust(dump[0], dump[1]);
+        var verifier = new ClusterVerifier("Shop", new ForeignNodeLog(NullLogger.Instance, Time));
+        using var attacker =
+            new PeerTransport(TestPeering.RealTime with { Identity = identity, Verifier = verifier });
+
+        await ShouldBeRefusedAsync();
+        await RunSqlAsync(
+            $"INSERT INTO pinyon_members VALUES ('x', 'Other', 'x', '?', '{credentials.Fingerprint}', 1)");
+        await ShouldBeRefusedAsync();
+        await RunSqlAsync("UPDATE pinyon_members SET cluster_name = 'Shop'");
+
+        await Wait.UntilAsync(async () => await ProbeAsync() is not null);
+
+        Task<Member?> ProbeAsync() =>
+            _network.Hosts[1].Run(() => attacker.ProbeAsync(new HostPort("10.77.1.2", 7946), Token).AsTask());
+
+        async Task ShouldBeRefusedAsync()
+        {
+            for (int i = 0; i < 3; i++)
+            {
+                (await ProbeAsync()).ShouldBeNull();
+                await Task.Delay(TimeSpan.FromSeconds(1), Time, Token);
+            }
+        }
     }
 
     [Fact]

@@ -51,6 +51,9 @@ internal static partial class NodeLog
     [LoggerMessage(68, LogLevel.Information, "Not founding a cluster yet: {Address} {State}.")]
     public static partial void FoundingDelayed(ILogger logger, HostPort address, string state);
 
+    [LoggerMessage(93, LogLevel.Information, "Not joining a cluster yet. {Obstacle}")]
+    public static partial void JoinDelayed(ILogger logger, string obstacle);
+
     [LoggerMessage(69, LogLevel.Warning,
         "This node stops waiting and founds a new cluster, although {Cause}. If a cluster is running there, the two "
         + "cache separately. Repair the network, or remove the address from discovery.")]

@@ -9,10 +9,7 @@ internal interface IMemberRegistry
     /// <summary>The addresses of the nodes that the answering members know.</summary>
     IEnumerable<HostPort> ReportedAddresses { get; }
 
-    /// <summary>Returns whether a member has connected to this node's peer port.</summary>
-    bool WasReachedBy(string name);
-
     /// <summary>Returns why a cluster may be running without the given members, or null if none can be.</summary>
-    /// <param name="answered">The addresses of the members that this node reaches, and that reach this node.</param>
+    /// <param name="answered">The addresses of the members that answer this node.</param>
     string? FindFoundingObstacle(IReadOnlyCollection<HostPort> answered);
 }

@@ -26,7 +26,7 @@ internal sealed class JoinCondition(ViewPublisher views, int minMembers, IAddres
     // An address that refuses the connection has no running node, so a cold start does not wait.
     //
     // A registry of all processes replaces these guesses. Founding then waits until each registered process answers,
-    // without a time limit. A member counts only when it has also reached this node.
+    // without a time limit.
 
     /// <summary>The average time between two pings of a waiting node, however many members there are.</summary>
     private static readonly TimeSpan PingInterval = TimeSpan.FromMilliseconds(50);
@@ -142,6 +142,8 @@ internal sealed class JoinCondition(ViewPublisher views, int minMembers, IAddres
             : registry.FindFoundingObstacle([.. answered.Select(link => link.Member.Address)]);
         if (obstacle is null) return null;
 
+        if (_foundingDeadline is null) NodeLog.JoinDelayed(node.Logger, obstacle);
+
         // The application works without its cache, so an obstacle must not keep it out of service.
         _foundingDeadline ??= node.Time.Now + (long)FoundingTimeout.TotalMilliseconds;
         if (node.Time.Now >= _foundingDeadline) views.LocalState.StartGate.IsOverdue = true;
@@ -161,8 +163,8 @@ internal sealed class JoinCondition(ViewPublisher views, int minMembers, IAddres
         }
 
         return FindRunning() is { } running
-            ? $"This node and the member at {running.Address} have not accepted each other's certificates yet. Check "
-                + "that both can use the database, or that they have the same peer secret."
+            ? $"This node and the member at {running.Address} have not accepted each other yet. Check that both can "
+                + $"use the database, and open the TCP ports {running.Address} and {view.Self.Address} between them."
             : null;
 
         ProbedAddress? FindRunning() => Array.Find(_probed, each => unknown.Contains(each.Address) && each.State switch
@@ -191,8 +193,7 @@ internal sealed class JoinCondition(ViewPublisher views, int minMembers, IAddres
     private async Task<MemberLink?> PingAsync(MemberLink link)
     {
         TimeSpan timeout = LinkProber.PingTimeout + link.GracePeriod;
-        bool hasAnswered = await link.TrySendAsync(PeerRequest.CreatePing(node.Clock.Now), timeout);
-        return hasAnswered && Registry?.WasReachedBy(link.Member.Name) is not false ? link : null;
+        return await link.TrySendAsync(PeerRequest.CreatePing(node.Clock.Now), timeout) ? link : null;
     }
 
     // Only the nodes that this node contacts are heard. Otherwise anyone could keep it unready by connecting to it.

@@ -24,14 +24,26 @@ internal sealed class AddressTable(Member self)
     /// <summary>The addresses in the latest reply from each address of a member.</summary>
     private readonly Dictionary<HostPort, IReadOnlyList<HostPort>> _reports = [];
 
-    /// <summary>The names of the nodes that have introduced themselves.</summary>
-    private readonly HashSet<string> _introducedNames = new(StringComparer.Ordinal);
+    /// <summary>The nodes that have introduced themselves, if <see cref="RequiresIntroductions"/> is set.</summary>
+    private readonly HashSet<(string Name, HostPort Address)> _senders = [];
 
     /// <summary>The addresses that the next poll must probe because of an introduction.</summary>
     private HashSet<HostPort> _introduced = [];
 
     /// <summary>The addresses that the running poll probes because of an introduction.</summary>
     private HashSet<HostPort> _introducedEarlier = [];
+
+    /// <summary>Whether a node that replies is a member only once it has also reached this node's peer port.</summary>
+    public bool RequiresIntroductions { get; set; }
+
+    /// <summary>The addresses of the nodes that lack only their introduction to be members.</summary>
+    public HostPort[] OneWayAddresses
+    {
+        get
+        {
+            lock (_lock) return [.. _members.Values.Where(LacksIntroduction).Select(member => member.Address)];
+        }
+    }
 
     /// <summary>The other members, one for each name. Those at unlisted addresses are suspect.</summary>
     public Member[] OtherMembers
@@ -44,7 +56,7 @@ internal sealed class AddressTable(Member self)
             lock (_lock)
             {
                 return [.. _members.Values
-                    .Where(member => member.Name != self.Name)
+                    .Where(member => member.Name != self.Name && !LacksIntroduction(member))
                     .OrderByDescending(member => _listed.Contains(member.Address))
                     .ThenBy(member => member.RunId)
                     .ThenByDescending(member => member.Address.Host, StringComparer.Ordinal)
@@ -98,12 +110,6 @@ internal sealed class AddressTable(Member self)
         }
     }
 
-    /// <summary>Returns whether a node has reached this node's peer port.</summary>
-    public bool HasIntroducedItself(string name)
-    {
-        lock (_lock) return _introducedNames.Contains(name);
-    }
-
     /// <summary>Returns whether a member has this node's name, and has started before this node.</summary>
     public bool IsOlderNamesake(Member member) =>
         member.Name == self.Name && member.RunId != 0 && member.RunId < self.RunId;
@@ -124,19 +130,15 @@ internal sealed class AddressTable(Member self)
     }
 
     /// <summary>Schedules a probe of a node that has introduced itself, unless its process is already known.</summary>
-    /// <returns>True if a probe was scheduled.</returns>
+    /// <returns>True if the next poll has something to do.</returns>
     public bool AddIntroduction(Member sender)
     {
         lock (_lock)
         {
-            if (_introducedNames.Count > 2 * MaxKnownAddresses)
-            {
-                _introducedNames.IntersectWith(_members.Values.Select(member => member.Name));
-            }
-
-            _introducedNames.Add(sender.Name);
+            if (_senders.Count > MaxKnownAddresses) _senders.RemoveWhere(each => !_members.ContainsKey(each.Address));
+            bool isFirst = RequiresIntroductions && _senders.Add((sender.Name, sender.Address));
             Member[] namesakes = [.. _members.Values.Where(member => member.Name == sender.Name)];
-            if (sender.Name == self.Name || namesakes.Any(member => member.RunId == sender.RunId)) return false;
+            if (sender.Name == self.Name || namesakes.Any(member => member.RunId == sender.RunId)) return isFirst;
 
             // Probe the known addresses too, because a member that has restarted may advertise another address than
             // the listed one.
@@ -164,7 +166,7 @@ internal sealed class AddressTable(Member self)
                 ProbeScope.Unlisted when isSelfListed => _members.Keys.Except(_listed),
                 _ => _members.Keys,
             };
-            return [.. _listed.Except(_members.Keys).Union(_introducedEarlier).Union(known)];
+            return [.. _listed.Except(_members.Keys).Union(_introducedEarlier).Union(known).Union(OneWayAddresses)];
         }
     }
 
@@ -229,6 +231,9 @@ internal sealed class AddressTable(Member self)
         if (IsKnownAtItsAddress(reply.Member)) return true;
         return reply.KnownAddresses is not null && !FindAddresses(reply.Member.Name).Any();
     }
+
+    private bool LacksIntroduction(Member member) =>
+        RequiresIntroductions && member.Name != self.Name && !_senders.Contains((member.Name, member.Address));
 
     private bool IsKnownAtItsAddress(Member member) => _members.GetValueOrDefault(member.Address)?.Name == member.Name;
 

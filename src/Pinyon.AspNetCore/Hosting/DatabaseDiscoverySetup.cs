@@ -1,8 +1,9 @@
 using System.Net;
 using System.Net.Sockets;
 using Pinyon.AspNetCore.Configuration;
+using Pinyon.AspNetCore.Discovery;
 
-namespace Pinyon.AspNetCore.Discovery;
+namespace Pinyon.AspNetCore.Hosting;
 
 /// <summary>Chooses the address and the ports of a node that finds its members through the database.</summary>
 internal static class DatabaseDiscoverySetup

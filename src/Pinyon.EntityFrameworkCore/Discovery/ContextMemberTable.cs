@@ -1,3 +1,4 @@
+using System.Data;
 using System.Data.Common;
 using System.Diagnostics.CodeAnalysis;
 using System.Text.RegularExpressions;
@@ -18,20 +19,29 @@ namespace Pinyon.EntityFrameworkCore.Discovery;
 /// <param name="table">The table's name.</param>
 [RequiresUnreferencedCode(MemberContext.DynamicCodeWarning)]
 [RequiresDynamicCode(MemberContext.DynamicCodeWarning)]
-internal sealed partial class MemberTable(IServiceProvider services, Type contextType, MemberTableName table)
+internal sealed partial class ContextMemberTable(IServiceProvider services, Type contextType, MemberTableName table)
     : IMemberTable
 {
+    private const string NoConnectionString = "has no connection string outside a request";
+    private const string Rights = "Let the application's account select, insert, update and delete its rows.";
+
     // The context outlives the polls, so that the row can be deleted while the application's services are being
     // disposed. It opens its connection only for each command.
-    private IServiceScope? _scope;
+    private AsyncServiceScope? _scope;
     private MemberContext? _context;
+    private bool _isResolving;
 
     public string Name => table.Schema is null ? table.Name : $"{table.Schema}.{table.Name}";
 
     private DbSet<MemberRow> Rows => _context!.Set<MemberRow>();
 
+    private bool HasConnectionString => _context!.Database.GetDbConnection().ConnectionString is [_, ..];
+
     /// <summary>Matches the host in data sources such as <c>tcp://db:5432</c> and <c>tcp:db\first,1433</c>.</summary>
-    [GeneratedRegex(@"^(?:tcp:(?://)?)?(?:\[(?<host>[^\]]+)\]|(?<host>[\w.-]+)(?:$|[,\\]|:\d+$))")]
+    [GeneratedRegex(
+        @"^(?:tcp:(?://)?)?(?:\[(?<host>[^\]]+)\]|(?<host>[\w.-]+)(?:$|[,\\]|:\d+$))",
+        RegexOptions.None,
+        matchTimeoutMilliseconds: 1000)]
     private static partial Regex HostPattern { get; }
 
     public DatabaseLocation? Locate()
@@ -46,7 +56,7 @@ internal sealed partial class MemberTable(IServiceProvider services, Type contex
         // 1. Never create the database, which connecting to SQLite would do.
         if (!TryCreateContext()) throw new InvalidOperationException($"{contextType.Name} is not relational.");
         var database = _context!.GetService<IRelationalDatabaseCreator>();
-        if (!await database.ExistsAsync(cancellationToken))
+        if (!await ExistsAsync(database, cancellationToken))
         {
             throw new InvalidOperationException("The database does not exist yet.");
         }
@@ -70,8 +80,9 @@ internal sealed partial class MemberTable(IServiceProvider services, Type contex
             if (await FindReadErrorAsync(cancellationToken) is not { } error) return;
             string sql = string.Concat(commands.Select(command => command.CommandText.ReplaceLineEndings(" "))).Trim();
             throw new InvalidOperationException(
-                $"It cannot be read ({GetFirstLine(error)}) or created ({GetFirstLine(refusal)}). Let the "
-                + $"application's account select, insert, update and delete its rows. If it is missing, run: {sql}");
+                $"It cannot be read ({GetFirstLine(error)}) or created ({GetFirstLine(refusal)}). {Rights} "
+                + $"If it is missing, run: {sql}",
+                refusal);
         }
     }
 
@@ -89,17 +100,38 @@ internal sealed partial class MemberTable(IServiceProvider services, Type contex
     public Task<MemberRow[]> ReadAsync(string cluster, int limit, CancellationToken cancellationToken) =>
         Rows.AsNoTracking().OrderBy(row => row.Cluster == cluster ? 0 : 1).Take(limit).ToArrayAsync(cancellationToken);
 
-    public async Task<bool> DeleteAsync(MemberRow row, CancellationToken cancellationToken) =>
-        await Rows.Where(each => each.Id == row.Id && each.Version <= row.Version)
-            .ExecuteDeleteAsync(cancellationToken) > 0;
+    public async Task<bool> DeleteAsync(MemberRow row, CancellationToken cancellationToken)
+    {
+        try
+        {
+            return await Rows.Where(each => each.Id == row.Id && each.Version <= row.Version)
+                .ExecuteDeleteAsync(cancellationToken) > 0;
+        }
+        catch (DbException error)
+        {
+            throw new InvalidOperationException($"A row cannot be deleted ({GetFirstLine(error)}). {Rights}", error);
+        }
+    }
 
     public void Dispose()
     {
         _context?.Dispose();
-        _scope?.Dispose();
+        if (_scope is { } scope) BlockingCall.Dispose(scope);
     }
 
     private static string GetFirstLine(Exception exception) => exception.Message.Split('\n')[0].TrimEnd('\r', '.');
+
+    private async Task<bool> ExistsAsync(IRelationalDatabaseCreator database, CancellationToken cancellationToken)
+    {
+        try
+        {
+            return await database.ExistsAsync(cancellationToken);
+        }
+        catch (Exception exception) when (!HasConnectionString)
+        {
+            throw Refuse(NoConnectionString, exception);
+        }
+    }
 
     private async Task<DbException?> FindReadErrorAsync(CancellationToken cancellationToken)
     {
@@ -117,8 +149,11 @@ internal sealed partial class MemberTable(IServiceProvider services, Type contex
     // Returns false if the application's context is not relational.
     private bool TryCreateContext()
     {
+        // The creation of the cache has called this method again.
+        if (_isResolving) throw Refuse("or one of its interceptors depends on the cache, which needs its connection");
+
         Dispose();
-        _scope = services.CreateScope();
+        _scope = services.CreateAsyncScope();
         IDbContextOptions options = ResolveOptions(_scope);
         if (options.Extensions.OfType<RelationalOptionsExtension>().FirstOrDefault() is not { } provider) return false;
 
@@ -126,24 +161,29 @@ internal sealed partial class MemberTable(IServiceProvider services, Type contex
         {
             using IServiceScope other = services.CreateScope();
             bool isShared = RelationalOptionsExtension.Extract(ResolveOptions(other)).Connection == connection;
+            isShared |= connection.State is not ConnectionState.Closed;
             if (isShared) throw Refuse("shares one DbConnection, on which polling would disturb its queries");
         }
 
         _context = new MemberContext(options, table);
-        bool hasConnection = _context.Database.GetDbConnection().ConnectionString is [_, ..]
-            || MemberContext.GetConnectionInterceptors(options).Any();
-        return hasConnection ? true : throw Refuse("has no connection string outside a request");
+        if (HasConnectionString || MemberContext.GetConnectionInterceptors(options).Any()) return true;
+        throw Refuse(NoConnectionString);
     }
 
     private IDbContextOptions ResolveOptions(IServiceScope scope)
     {
+        _isResolving = true;
         try
         {
             return ((DbContext)scope.ServiceProvider.GetRequiredService(contextType)).GetService<IDbContextOptions>();
         }
-        catch (Exception exception)
+        catch (Exception exception) when (exception is not StartupException)
         {
             throw Refuse($"cannot be created outside a request ({GetFirstLine(exception)})", exception);
+        }
+        finally
+        {
+            _isResolving = false;
         }
     }
 
