@@ -38,6 +38,29 @@ public sealed class GrpcTunnelTests : IAsyncDisposable
         _secrets.Delete(recursive: true);
     }
 
+    [Fact]
+    public async Task A_writer_whose_context_continues_inline_survives_a_full_queue()
+    {
+        await using var stream = new ChunkStream();
+        await using ChunkStream other = stream.CreateOtherEnd();
+        byte[] bytes = new byte[8 * ChunkStream.MaxChunkBytes];
+        CancellationToken token = TestContext.Current.CancellationToken;
+        Task writing = Task.CompletedTask;
+        await Task.Run(
+            () =>
+            {
+                InlineContext.Enter();
+                writing = stream.WriteAsync(bytes, token).AsTask();
+                InlineContext.Exit();
+            },
+            token);
+
+        Task reading = other.ReadExactlyAsync(new byte[bytes.Length], token).AsTask();
+
+        await writing;
+        await reading;
+    }
+
     [Theory]
     [InlineData(true, false)]
     [InlineData(true, true)]

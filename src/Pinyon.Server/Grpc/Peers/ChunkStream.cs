@@ -79,7 +79,8 @@ internal sealed class ChunkStream : Stream
     {
         while (!buffer.IsEmpty)
         {
-            bool isOpen = await Outgoing.Writer.WaitToWriteAsync(cancellationToken);
+            // The caller's context may continue inline, and a channel must not be used from within its own wake-up.
+            bool isOpen = await Outgoing.Writer.WaitToWriteAsync(cancellationToken).ConfigureAwait(false);
             if (!isOpen) throw new IOException("The gRPC call has ended.");
             var data = ByteString.CopyFrom(buffer.Span[..Math.Min(buffer.Length, MaxChunkBytes)]);
             if (Outgoing.Writer.TryWrite(new Chunk { Data = data })) buffer = buffer[data.Length..];
