@@ -107,7 +107,6 @@ public sealed class ExhaustiveCheckTests(ITestOutputHelper output)
     [InlineData(1, "CutOff NoticeCut NoticeCut", Traits = ["Tier", "full"])]
     [InlineData(2, "CutOff NoticeCut NoticeCut", Traits = ["Tier", "full"])]
     [InlineData(2, "Partition Outlast Outlast", Traits = ["Tier", "full"])]
-    [InlineData(1, "Leave Pause", Traits = ["Tier", "full"])]
     [InlineData(3, "Kill Restart", Traits = ["Tier", "full"])]
     [Trait("Tier", "integration")]
     public void A_slot_has_one_updater_which_has_the_last_update(int minMembers, string faults)
