@@ -294,7 +294,7 @@ public sealed class DatabaseDiscoveryTests(PostgresServer postgres) : IClassFixt
     private static NoteContext Open(Action<DbContextOptionsBuilder> useDatabase)
     {
         var options = new DbContextOptionsBuilder<NoteContext>();
-        useDatabase(options);
+        useDatabase(options.AllowManyConfigurations());
         return new NoteContext(options.Options);
     }
 
@@ -326,7 +326,7 @@ public sealed class DatabaseDiscoveryTests(PostgresServer postgres) : IClassFixt
         HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(settings);
         builder.Logging.AddProvider(new Shop.QueueLogger(_log, $"n{_hosts.Count}"));
         builder.Logging.AddFilter("Microsoft", LogLevel.None);
-        builder.Services.AddDbContextFactory<NoteContext>(useDatabase);
+        builder.Services.AddDbContextFactory<NoteContext>(options => useDatabase(options.AllowManyConfigurations()));
         PinyonBuilder pinyon = builder.AddPinyon(options =>
         {
             options.MemoryBytes = 64 << 20;

@@ -116,7 +116,7 @@ public sealed class DependencyTests(PostgresServer postgres) : IClassFixture<Pos
         string database = await postgres.NewDatabaseAsync();
         await using Shop shop = await Shop.StartAsync(database, configure: pinyon => pinyon
             .AddEntityFrameworkCore<TranslatingContext>().Services
-            .AddDbContextFactory<TranslatingContext>(options => options.UseNpgsql(database)));
+            .AddDbContextFactory<TranslatingContext>(db => db.AllowManyConfigurations().UseNpgsql(database)));
         await using TranslatingContext db = shop.Get<IDbContextFactory<TranslatingContext>>().CreateDbContext();
         await shop.ReadAsync("count", _ => db.Payments.Count());
         await ChangeAsync(shop, "price", id: 1);

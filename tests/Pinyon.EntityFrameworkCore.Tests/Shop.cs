@@ -101,6 +101,7 @@ internal sealed class Shop : IAsyncDisposable
     {
         if (_postgres is not null) options.UseNpgsql(_postgres);
         else options.UseSqlite($"Data Source={_folder.FullName}/shop.db");
+        options.AllowManyConfigurations();
         options.ConfigureWarnings(warnings => warnings.Ignore(RelationalEventId.AmbientTransactionWarning));
     }
 

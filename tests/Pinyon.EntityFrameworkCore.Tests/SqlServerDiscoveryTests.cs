@@ -51,7 +51,8 @@ public sealed class SqlServerDiscoveryTests
     }
 
     private static ServiceProvider Register(string connection, Recorder recorder) => new ServiceCollection()
-        .AddDbContext<NoteContext>(options => options.UseSqlServer(connection).AddInterceptors(recorder))
+        .AddDbContext<NoteContext>(options =>
+            options.AllowManyConfigurations().UseSqlServer(connection).AddInterceptors(recorder))
         .BuildServiceProvider();
 
     /// <summary>Keeps the connection closed, and answers as an empty table. Discovery copies it as a whole.</summary>

@@ -117,11 +117,11 @@ public sealed class UnobservedDataTests(PostgresServer postgres) : IClassFixture
     public async Task An_application_whose_test_uses_the_in_memory_provider_runs_its_queries_uncached()
     {
         HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(new());
-        builder.Services.AddDbContext<PricingContext>(options => options.UseNpgsql("Host=production"));
+        builder.Services.AddDbContext<PricingContext>(db => db.AllowManyConfigurations().UseNpgsql("Host=production"));
         builder.AddPinyon().AddHybridCache().AddPostgreSqlListener<PricingContext>();
         builder.Services.Remove(builder.Services.Single(
             service => service.ServiceType == typeof(IDbContextOptionsConfiguration<PricingContext>)));
-        builder.Services.AddDbContext<PricingContext>(options => options.UseInMemoryDatabase("prices"));
+        builder.Services.AddDbContext<PricingContext>(db => db.AllowManyConfigurations().UseInMemoryDatabase("prices"));
         using IHost host = builder.Build();
         await host.StartAsync();
         var cache = host.Services.GetRequiredService<PinyonHybridCache>();

@@ -66,6 +66,7 @@ internal sealed class MemberContext(IDbContextOptions application, MemberTableNa
             .UseApplicationServiceProvider(services)
             .AddInterceptors(GetConnectionInterceptors(application))
             .UseLoggerFactory(NullLoggerFactory.Instance)
+            .ConfigureWarnings(warnings => warnings.Ignore(CoreEventId.ManyServiceProvidersCreatedWarning))
             .ReplaceService<IModelCacheKeyFactory, ModelKeyFactory>()
             .Options;
     }

@@ -37,7 +37,7 @@ internal sealed class SlotCoordinator(
     /// <summary>The maximum number of processes outside the member list whose slots this node tracks.</summary>
     public const int MaxUnlistedPeers = 256;
 
-    /// <summary>How long a node announces fullness at least, so that one at its limit sends few statuses.</summary>
+    /// <summary>How long a node that was full this recently stays full again, so that it sends few statuses.</summary>
     private const long MinFullMilliseconds = 1_000;
 
     /// <summary>The run ID in the status of all members that start a cluster together, without joining.</summary>
@@ -59,6 +59,7 @@ internal sealed class SlotCoordinator(
     private bool _hasDeferredStatuses;
     private ulong _sequence = node.Clock.Now;
     private long _checkedAt;
+    private long _wasFullAt = long.MinValue;
     private long _staysFullUntil = long.MinValue;
     private long _agreementDeadline = long.MinValue;
 
@@ -608,7 +609,9 @@ internal sealed class SlotCoordinator(
             ? default
             : SlotCapacity.Estimate(replicaCount, usage, (machine.Stored[replicaCount] & machine.Complete).Count);
         bool isFull = CountsAsFull();
-        if (isFull && !machine.Capacity.IsFull) _staysFullUntil = node.Time.Now + MinFullMilliseconds;
+        long now = node.Time.Now;
+        if (machine.Capacity.IsFull) _wasFullAt = now;
+        else if (isFull && now < _wasFullAt + MinFullMilliseconds) _staysFullUntil = now + MinFullMilliseconds;
         return capacity with { IsFull = isFull };
     }
 
