@@ -10,15 +10,13 @@ import sys
 import traceback
 from pathlib import Path
 
-import analysis
 import builds
 import clients
-import command
 import dependencies
+import dump
 import environment
 import eviction
 import failover
-import idle
 import instructions
 import isolation
 import join
@@ -45,8 +43,7 @@ SECTIONS = {
     "shop": (shop.measure, ["redis-server"]),
     "dependencies": (dependencies.measure, ["redis-server"]),
     "http": (speed.measure_http, ["wrk"]),
-    "command": (command.measure_get, ["curl"]),
-    "dump": (command.measure_dump, ["time"]),
+    "dump": (dump.measure, ["time"]),
     "peers": (speed.measure_peers, ["go"]),
     "resp": (resp.measure, ["redis-server", "redis-benchmark", "taskset"]),
     "instructions": (instructions.measure, ["redis-benchmark", "taskset", "valgrind", "vgdb"]),
@@ -57,20 +54,18 @@ SECTIONS = {
     "isolation": (isolation.measure, []),
     "redis": (speed.measure_redis, ["redis-server"]),
     "memory": (memory.measure, ["redis-server"]),
-    "idle": (idle.measure, []),
     "hybrid": (speed.measure_hybrid, []),
     "clients": (clients.measure, ["redis-server"]),
     "startup": (startup.measure, ["redis-server"]),
     "outages": (outages.measure, ["redis-server"]),
     "quiet": (quiet.measure, ["redis-server", "unshare", "ip"]),
-    "analysis": (analysis.measure, ["redis-benchmark", "taskset"]),
     "local": (speed.measure_local, ["go"]),
     "eviction": (eviction.measure, []),
     "failover": (failover.measure, []),
     "join": (join.measure, []),
     "scale": (scale.measure, ["etcd", "redis-server"]),
 }
-NATIVE_SECTIONS = {"analysis", "clients", "instructions", "join", "proxy", "scale", "scripts", "shop", "workloads"}
+NATIVE_SECTIONS = {"clients", "instructions", "join", "memory", "proxy", "scale", "scripts", "shop", "workloads"}
 
 
 def parse_arguments():
@@ -121,7 +116,7 @@ def measure(names, plan, results_directory, target, build):
             builds.build_precompiled()
         if NATIVE_SECTIONS & set(names):
             builds.build_native()
-        elif {"command", "dump"} & set(names):
+        elif "dump" in names:
             builds.build_command()
     if "go" in programs:
         builds.build_groupcache()

@@ -79,7 +79,7 @@ def build_command():
 
 def build_native():
     progress("Building the native server and the native pinyon command")
-    run(["./build.sh", "native", "-p:PinyonSql=false", "-p:RunAnalyzers=false"])
+    run(["./build.sh", "native", "-p:RunAnalyzers=false"])
 
 
 def build_baseline(checkout):

@@ -1,7 +1,6 @@
 """Draws SVG charts. Each chart has its own background, so it is readable on any page and in either color scheme."""
 
 import math
-import textwrap
 from html import escape
 
 WIDTH = 760
@@ -13,15 +12,9 @@ text { font: 13px system-ui, sans-serif; fill: #1f2328 } .title { font-size: 15p
   text { fill: #e6edf3 } .card { fill: #0d1117; stroke: #3d444d } .grid { stroke: #3d444d }
 }
 """
-GRID_WIDTH = 830
-GRID_STYLE = """
-text { font-size: 12px } .group { font-size: 14px } .note { fill: #59636e } .result { font-size: 10px }
-.win { fill: #8fdcb0 } .tie { fill: #b6d7fb } .loss { fill: #ffbf8a } .other { fill: #d1d9e0 }
-.track { opacity: 0.25 }
-@media (prefers-color-scheme: dark) {
-  .note { fill: #9198a1 } .win { fill: #1a6b41 } .tie { fill: #1f4b85 } .loss { fill: #96460f }
-  .other { fill: #3d444d }
-}
+TABLE_STYLE = """
+.note { font-size: 12px; fill: #59636e } .pinyon, .other { opacity: 0.35 }
+@media (prefers-color-scheme: dark) { .note { fill: #9198a1 } }
 """
 LINE_STYLES = (("#3b8eea", "none"), ("#2f9e6e", "7 3"), ("#e0762f", "2 3"))
 
@@ -46,44 +39,29 @@ def bar_chart(title, groups, format_value):
     return document(title, y + 14, shapes)
 
 
-def grid_chart(title, panels, footnote):
-    """Draws panels of bars with one row per cache and one column per measure. Each column has its own scale.
+def table_chart(title, columns, rows, notes):
+    """Draws a table with a bar behind each figure. Each row has its own scale, and the first column is Pinyon's.
 
-    A panel is (heading, note, {measure: {cache: (value, formatted value, result or None)}}).
+    `columns` is [(heading, subheading)], and `rows` is {label: [(value, formatted value) per column]}.
     """
-    left, right, gap = 164, GRID_WIDTH - 16, 6
-    shapes, y = [], 40
-    for heading, note, columns in panels:
-        shapes.append(f'<path class="grid" d="M16 {y}H{right}"/>')
-        shapes.append(text(16, y + 22, heading, 'class="group"'))
-        shapes.append(text(16, y + 39, note, 'class="note"'))
-        width = (right - left + gap) / len(columns) - gap
-        title_lines = {measure: [line for part in measure.split(": ") for line in textwrap.wrap(part, int(width / 7))]
-                       for measure in columns}
-        top = y + 52 + 14 * max(map(len, title_lines.values()))
-        caches = dict.fromkeys(cache for bars in columns.values() for cache in bars)
-        row_tops = {cache: top + 22 * index for index, cache in enumerate(caches)}
-        shapes += [text(16, row_top + 14, cache) for cache, row_top in row_tops.items()]
-        for index, (measure, bars) in enumerate(columns.items()):
-            x = left + index * (width + gap)
-            for lines_below, line in enumerate(reversed(title_lines[measure])):
-                shapes.append(text(x, top - 6 - 14 * lines_below, line))
-            highest = max(value for value, _, _ in bars.values()) or 1
-            for cache, (value, label, result) in bars.items():
-                shapes += labeled_bar(x, row_tops[cache], width, value / highest, label, result)
-        y = top + 22 * len(caches) + 9
-    shapes.append(text(16, y + 10, footnote, 'class="note"'))
-    return document(title, y + 24, shapes, GRID_WIDTH, STYLE + GRID_STYLE)
-
-
-def labeled_bar(x, y, width, share, label, result):
-    """Returns the shapes of a bar that fills `share` of `width`, with its figure and its result on top."""
-    shapes = [f'<rect class="{kind}" x="{x:.1f}" y="{y}" width="{length:.1f}" height="19" rx="2"/>'
-              for kind, length in ((f"{result or 'other'} track", width), (result or "other", width * share))]
-    shapes.append(text(x + 4, y + 14, label))
-    if result:
-        shapes.append(text(x + width - 4, y + 14, result, 'class="result" text-anchor="end"'))
-    return shapes
+    left, gap = 240, 10
+    width = (WIDTH - 16 - left + gap) / len(columns) - gap
+    column_lefts = [left + index * (width + gap) for index in range(len(columns))]
+    shapes, y = [], 82
+    for x, (heading, subheading) in zip(column_lefts, columns):
+        shapes += [text(x, 56, heading, 'class="group"'), text(x, 72, subheading, 'class="note"')]
+    for label, figures in rows.items():
+        shapes.append(text(16, y + 16, label))
+        highest = max(value for value, _ in figures) or 1
+        for x, (value, formatted) in zip(column_lefts, figures):
+            kind, length = "pinyon" if x == left else "other", max(width * value / highest, 1)
+            shapes.append(f'<rect class="{kind}" x="{x:.1f}" y="{y}" width="{length:.1f}" height="22" rx="2"/>')
+            shapes.append(text(x + 6, y + 16, formatted))
+        y += 27
+    for note in notes:
+        y += 17
+        shapes.append(text(16, y, note, 'class="note"'))
+    return document(title, y + 16, shapes, STYLE + TABLE_STYLE)
 
 
 def latency_chart(title, x_label, series):
@@ -120,11 +98,11 @@ def text(x, y, content, attributes=""):
     return f'<text x="{x:.1f}" y="{y:.1f}" {attributes}>{escape(content)}</text>'
 
 
-def document(title, height, shapes, width=WIDTH, style=STYLE):
+def document(title, height, shapes, style=STYLE):
     return "\n".join([
-        f'<svg xmlns="http://www.w3.org/2000/svg" width="{width}" height="{height}" viewBox="0 0 {width} {height}">',
+        f'<svg xmlns="http://www.w3.org/2000/svg" width="{WIDTH}" height="{height}" viewBox="0 0 {WIDTH} {height}">',
         f"<title>{escape(title)}</title><style>{style}</style>",
-        f'<rect class="card" x="0.5" y="0.5" width="{width - 1}" height="{height - 1}" rx="6"/>',
+        f'<rect class="card" x="0.5" y="0.5" width="{WIDTH - 1}" height="{height - 1}" rx="6"/>',
         text(16, 27, title, 'class="title"'),
         *shapes,
         "</svg>\n",

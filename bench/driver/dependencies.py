@@ -16,7 +16,7 @@ from rounds import interleave, progress
 from shop_traffic import INITIAL_CENTS, TIMEOUT_SECONDS, format_request, price_update, read_prices
 
 LISTENER, DIRECT = "Listener", "Direct removal"
-TRACKED, UNTRACKED = "With tracking", "Without"
+TRACKED, UNTRACKED = "With tracking", "Without tracking"
 CHANGES_PER_ROUND = 200
 CHANGED_PRODUCTS = 50
 POLL_MS = 1

@@ -54,7 +54,6 @@ def versions():
         "Go": find(r" go(\d\S+)", output("go", "version")),
         "wrk": find(r"wrk \D*(\d[\d.]+)", output("wrk", "--version")),
         "twemproxy": output("dpkg-query", "-W", "-f", "${Version}", "nutcracker"),
-        "curl": find(r"^curl (\S+)", output("curl", "--version")),
         **{name: find(rf'"{re.escape(name)}" Version="\[(.*?)\]"', packages) for name in PACKAGES},
     }
     return ", ".join(f"{name} {version}" for name, version in found.items() if version)

@@ -3,6 +3,7 @@
 import time
 from contextlib import ExitStack
 
+from builds import NATIVE
 from processes import KEY_FORMAT, VALUE, Processes, resident_bytes
 from resp_servers import fill, latest_programs, start_other, start_pinyon
 from rounds import progress
@@ -52,7 +53,7 @@ def start_servers(processes, plan):
     # Garnet is left out because it sizes its index in advance, so its growth would omit the index.
     # To save time, only the last listed version of each other product is measured.
     programs = latest_programs(plan.resp_servers)
-    return [start_pinyon(processes, 1), *(start_other(processes, program) for program in programs)]
+    return [start_pinyon(processes, 1, build=NATIVE), *(start_other(processes, program) for program in programs)]
 
 
 def read_resident_bytes(servers):

@@ -5,11 +5,10 @@ import re
 import statistics
 import textwrap
 
-import analysis
 import charts
 import clients
-import command
 import dependencies
+import dump
 import failover
 import instructions
 import isolation
@@ -128,7 +127,8 @@ def render_shop(page, data):
         A relay adds a round trip of {shop.ROUND_TRIP_MS} ms between the instances, the cache server and PostgreSQL.
 
         A response is stale if it shows an older price than the last one that was acknowledged before the request began.
-        A stale response can save a query. CPU time covers the instances, the cache server and PostgreSQL. Memory is the
+        A stale response can save a query. The queries include the read with which automatic tags follow each commit,
+        but not the price change itself. CPU time covers the instances, the cache server and PostgreSQL. Memory is the
         proportional set size of the instances and the cache server at the end of a phase.""")
     totals = {cache: [add_up_healthy_phases(phases) for phases in rounds] for cache, rounds in data.items()}
     titles = {"queries": "Database queries", "stale": "Stale responses", "cpu_seconds": "CPU seconds"}
@@ -141,8 +141,8 @@ def render_shop(page, data):
 def render_shop_phases(page, data):
     seconds = shop.PHASE_SECONDS
     page.prose("""
-        Each result compares a Pinyon variant with the better alternative. Stale responses, lost carts and failed
-        requests have a row only in the phases in which a cache had any.""")
+        The two results compare automatic tags with HybridCache and with FusionCache. Lost carts and failed requests
+        have a row only in the phases in which a cache had any.""")
     descriptions = {
         "cold": "**Cold start.** New processes and empty caches",
         "steady": f"**Steady state.** After {seconds['warmup']} more seconds of warm-up",
@@ -179,23 +179,23 @@ def select_phase(data, phase):
 
 
 def render_shop_table(page, title, subjects, measures, with_results=True):
-    def cell(cache, field, format_value):
-        text = figure(subjects[cache], field, format_value)
-        if with_results and cache.startswith(PINYON):
-            *_, result = compare(title, subjects, field, format_value, cache)
-            return f"{text} {result}"
-        return text
-
-    page.table([title, *subjects], [
-        [label, *(cell(cache, field, format_value) for cache in subjects)] for label, field, format_value in measures
-        if any(sample[field] for samples in subjects.values() for sample in samples)])
+    rows = []
+    for label, field, format_value in measures:
+        is_rare = field in ("lost_cart", "failed")
+        if is_rare and not any(sample[field] for samples in subjects.values() for sample in samples):
+            continue
+        rows.append([label, *(figure(samples, field, format_value) for samples in subjects.values())])
+        if with_results:
+            rows[-1].append("; ".join(compare(label, subjects, field, pinyon=shop.AUTOMATIC, rivals=[rival])[-1]
+                                      for rival in (shop.MICROSOFT, shop.FUSION)))
+    page.table([title, *subjects, *(["Result"] if with_results else [])], rows)
 
 
 def render_automatic_tags(page, data, totals):
     page.prose("""
         **Automatic and hand-written tags**, both embedded. With automatic tags, a product page depends on its row, and
         a list on its category. The listener invalidates every page when it first starts, and can do so again after a
-        kill. Only the queries for pages are counted, although automatic tags also read each changed row once more.""")
+        kill. This table counts only the queries for pages.""")
     periods = {"cold start to end of deployment": totals, "steady state": select_phase(data, "steady"),
                "kill": select_phase(data, "kill")}
     page.table(["Queries", "Automatic", "Hand-written", "Ratio"], [
@@ -257,14 +257,9 @@ def render_http(page, data):
         compare(name, subjects, "cpu", pinyon=name) for name in (speed.ONE_NODE, speed.THREE_NODES)])
 
 
-def render_command(page, subjects):
-    page.prose("The native `pinyon get` and `curl` fetch the same key over HTTP, timed from process start to exit.")
-    page.comparisons("Time", [compare("get", subjects, "time")])
-
-
 def render_dump(page, data):
     small, large = data["small"], data["large"]
-    migration = large["routes"][command.DIRECT]["migration"]
+    migration = large["routes"][dump.DIRECT]["migration"]
     page.prose(f"""
         The command loads a file into new nodes, which run without tiered compilation, and dumps the entries again. One
         node owns almost all keys. When that node leaves without a rate limit, it migrates its entries at
@@ -286,8 +281,11 @@ def render_remote(page, data, chart_name):
 def render_peers(page, data):
     page.prose("""
         One process reads keys that a second process owns, and neither cache keeps local copies. groupcache sends one
-        HTTP request per key, and may keep a connection open for every caller. Pinyon multiplexes the requests on its
-        own protocol.""")
+        HTTP request per key, and may keep a connection open for every caller. It is Debian's package, whose code dates
+        from January 2020.
+
+        Pinyon's calls are `CacheGroup.GetAsync`, and concurrent callers [share frames](../internals/forwarding.md).
+        **The result does not apply to HybridCache**, whose reads do not use shared frames.""")
     render_remote(page, data, "peers")
 
 
@@ -481,16 +479,6 @@ def render_quiet(page, data):
             for label, field, format_value in rows])
 
 
-def render_analysis(page, data):
-    error = max(abs(true - reported) for _, true, reported in data["shares"])
-    page.prose(f"""
-        A client overfills a native server with known keys, and checks {len(data["shares"])} shares of reads, misses
-        and memory in the analysis report. In one run, the largest error was {100 * error:.1f} percentage points. The
-        table shows a server with {analysis.ENTRIES:,} entries on one core, with and without one report per second.""")
-    page.table(["Server", "GETs", "p99 latency"], [
-        [name, figure(samples, "rate", rate), figure(samples, "p99")] for name, samples in data["reads"].items()])
-
-
 def render_collections(page, data):
     page.prose(f"""
         Each server has one core and receives the same commands, in pipelines of {resp.PIPELINE} on {resp.CONNECTIONS}
@@ -521,7 +509,7 @@ def render_memory(page, data):
     page.prose(f"""
         A new server receives {data["entries"]:,} entries. The overhead is the growth of its resident memory per entry,
         minus the key and the value. In every server, the overhead varies with the size and the number of entries.
-        Pinyon's figures include the .NET runtime. Garnet is left out, because it allocates its index in advance.""")
+        Pinyon is the native server, as we ship it. Garnet is left out, because it allocates its index in advance.""")
     labels = {
         "empty": "Empty server",
         "overhead": "Overhead per entry",
@@ -544,14 +532,6 @@ def render_isolation(page, data):
         for name, samples in data["latency"].items()])
     (few, many), (few_threads, many_threads) = isolation.CLIENT_COUNTS, data["threads"]
     page.prose(f"A server has {few_threads} threads with {few} active .NET clients, and {many_threads} with {many}.")
-
-
-def render_idle(page, data):
-    samples = data["samples"]
-    page.prose(f"""
-        In a cluster of {data["nodes"]} empty nodes that use gossip and receive no requests, a node uses
-        {figure(samples, "cpu", "{:.2%}".format)} of one core. It has {figure(samples, "threads", whole)} threads,
-        including {figure(samples, "connection_threads", whole)} for its connections to other nodes.""")
 
 
 def render_hybrid(page, data):
@@ -722,7 +702,6 @@ SECTIONS = {
     "shop": ("A shop on four caches", render_shop),
     "dependencies": ("Automatic invalidation", render_dependencies),
     "http": ("REST, gRPC and a bare Kestrel", render_http),
-    "command": ("The pinyon command and curl", render_command),
     "dump": ("Dump, load and slot migration", render_dump),
     "peers": ("Peer gets and groupcache", render_peers),
     "resp": ("The Redis protocol", render_resp),
@@ -734,13 +713,11 @@ SECTIONS = {
     "isolation": ("Beside slow commands", render_isolation),
     "redis": ("IDistributedCache and Redis", render_redis),
     "memory": ("Memory", render_memory),
-    "idle": ("An idle cluster", render_idle),
     "hybrid": ("HybridCache and FusionCache", render_hybrid),
     "clients": ("Applications as clients", render_clients),
     "startup": ("Application startup", render_startup),
     "outages": ("Outages", render_outages),
     "quiet": ("Idle, paused and joining instances", render_quiet),
-    "analysis": ("Analysis", render_analysis),
     "local": ("Local operations", render_local),
     "eviction": ("Eviction policies", render_eviction),
     "failover": ("Node failure", render_failover),
@@ -770,7 +747,7 @@ def render_setup(page, setups, rounds):
         A **win** or a **loss** means that the same cache was ahead in every round, and that the medians differ by more
         than {MIN_DIFFERENCE:.0%}. With fewer than {MIN_PAIRED_ROUNDS} rounds, the two ranges must not overlap.
         Everything else is a **tie**: this run cannot tell the difference from noise. Among so many comparisons, a few
-        narrow results will be chance. Where several alternatives ran, a row shows the one against which Pinyon did
+        narrow results will be chance. The column "Compared with" names the alternative against which Pinyon did
         worst.""")
 
 
@@ -781,17 +758,25 @@ def link(text, name, file=""):
 
 def render_introduction(page, texts, setups, rounds):
     """Adds everything before the first measured section, given {section name: its text on both pages}."""
-    counts = {name: summary.count_results(text) for name, text in texts.items()}
-    wins, ties, losses = map(sum, zip(*counts.values()))
+    def describe(description, row):
+        others = "; ".join(f"{name.removesuffix(', Redis')}: {median}" for name, median in row.others.items())
+        return [link(description, row.section), others, row.ours]
+
     page.blocks += ["# Benchmarks", f"## {page_update.SUMMARY}"]
     page.prose(f"""
-        Of [all comparisons](#how-to-read-the-results), Pinyon wins {wins}, ties {ties} and loses {losses}. This table
-        is a selection, in which the shop embeds Pinyon. The [details]({DETAILS_FILE}) have the shop's phases, outages
-        and joins, and [Performance](../concepts/performance.md) explains the results.""")
-    page.table(["Measurement", "Others", PINYON, "Result"], summary.headline_rows(texts, link), text_columns=2)
+        [Performance](../concepts/performance.md) explains these results. First, {link("a shop", "shop")} embeds Pinyon
+        with automatic tags, and each alternative needs Redis and hand-written tags. The two results compare Pinyon with
+        each of them. The [details]({DETAILS_FILE}) have all phases and variants.""")
+    page.table(["Shop", PINYON, "Microsoft's HybridCache", "FusionCache", "Result"], [
+        [description, row.ours, *row.others.values(), row.result]
+        for description, row in summary.select(texts, summary.SHOP).items()])
+    page.prose("Fresh pages have further costs. The last three rows are from one run.")
+    page.table(["Cost", "Others", "Pinyon, embedded"], [
+        describe(*item) for item in summary.select(texts, summary.COSTS).items()], text_columns=2)
+    page.table(["Measurement", "Others", PINYON, "Result"], [
+        [*describe(description, row), row.result]
+        for description, row in summary.select(texts, summary.OPERATIONS).items()], text_columns=2)
     render_setup(page, setups, rounds)
-    page.table(["Comparison", "Wins", "Ties", "Losses"],
-               [[link(SECTIONS[name][0], name), *map(str, row)] for name, row in counts.items() if any(row)])
 
 
 def write_pages(target, sections, details, setups, rounds):

@@ -50,12 +50,14 @@ def create_tables(database):
 
 
 def count_queries(database):
-    """Returns the number of queries so far for each kind of page.
+    """Returns the number of queries so far: all that the cache causes, and those for each kind of page.
 
-    PostgreSQL counts a price change's lookup together with a product page's, so one is subtracted for each update."""
-    lookups, lists, updates = database.count_statements(
-        'SELECT p.%FROM "Products"%WHERE%"Id" =%', 'SELECT%FROM "Products"%WHERE%"Category" =%', 'UPDATE "Products"%')
-    return {"product_queries": lookups - updates, "list_queries": lists}
+    With every cache, a price change first looks up its product. PostgreSQL counts that lookup together with a product
+    page's, so one is subtracted for each update."""
+    reads, lookups, lists, updates = database.count_statements(
+        'SELECT%FROM "Products"%', 'SELECT p.%FROM "Products"%WHERE%"Id" =%',
+        'SELECT%FROM "Products"%WHERE%"Category" =%', 'UPDATE "Products"%')
+    return {"queries": reads - updates, "product_queries": lookups - updates, "list_queries": lists}
 
 
 def measure_cache(plan, database, cache, seed):
@@ -86,7 +88,6 @@ def measure_cache(plan, database, cache, seed):
 
     for phase, sample in samples.items():
         sample |= traffic.summarize(*periods[phase])
-        sample["queries"] = sample["product_queries"] + sample["list_queries"]
         sample["cpu"] /= sample["requests"]
         progress(f"    {phase}: " + ", ".join(f"{name} {value:.4g}" for name, value in sample.items()))
     for cause, count in traffic.failures.most_common():

@@ -26,14 +26,17 @@ def shop_round(seconds):
 
 
 def sample_data(name, pinyon_seconds):
-    """Returns five rounds for the command, idle, hybrid or shop section. The other caches take two seconds."""
+    """Returns five rounds for the local, hybrid, memory or shop section. The other caches take two seconds."""
     if name == "shop":
         return {cache: [shop_round(pinyon_seconds if cache.startswith("Pinyon") else 2)] * 5 for cache in shop.CACHES}
-    if name == "idle":
-        return {"nodes": 3, "samples": [{"cpu": 0.01, "threads": 9, "connection_threads": 1}] * 5}
-    subjects = {"Pinyon": [{"time": pinyon_seconds}] * 5,
-                "Microsoft": [{"time": 2}] * 5, "FusionCache": [{"time": 2}] * 5}
-    return {"string": subjects} if name == "hybrid" else subjects
+    if name == "memory":
+        samples = [dict.fromkeys(("empty", "overhead", "overhead_with_ttl", "connections"), 1)] * 5
+        return {"entries": 1, "connections": 1, "servers": {"Pinyon": samples, "Redis": samples}}
+    if name == "local":
+        return {"get": dict.fromkeys(("Pinyon node", "MemoryCache", "MemoryCache with a copy", "groupcache"),
+                                     [{"time": 2}] * 5)}
+    return {"string": {"Pinyon": [{"time": pinyon_seconds}] * 5,
+                       "Microsoft": [{"time": 2}] * 5, "FusionCache": [{"time": 2}] * 5}}
 
 
 class WriteSectionTests(unittest.TestCase):
@@ -70,7 +73,7 @@ class WriteSectionTests(unittest.TestCase):
         self.write(name, NEW)
         new = self.read_parts()
         self.assertEqual(list(old), list(new))
-        derived = {"## Summary", "## Setup", "## How to read the results"}
+        derived = {"## Summary", "## Setup"}
         return {part for part in old if old[part] != new[part]} - derived
 
     def test_only_the_written_section_and_its_chart_change(self):
@@ -80,63 +83,51 @@ class WriteSectionTests(unittest.TestCase):
         self.assertEqual(self.find_changes("shop"),
                          {"## A shop on four caches", "Details ## A shop on four caches", "shop.svg", "overview.svg"})
 
-    def test_the_counts_cover_the_new_section_and_the_kept_sections(self):
-        self.write("command", OLD)
-        self.write("hybrid", OLD)
-        self.write("command", NEW, pinyon_seconds=3)
+    def test_the_summary_and_the_overview_compare_automatic_tags_with_each_alternative(self):
+        data = sample_data("shop", 1) | {shop.AUTOMATIC: [shop_round(3)] * 5, shop.FUSION: [shop_round(4)] * 5}
 
-        self.assertIn("wins 2, ties 0 and loses 1.", self.read())
-        self.assertEqual(self.read_rows("[")[-2:], [
-            "| [The pinyon command and curl](#the-pinyon-command-and-curl) | 0 | 0 | 1 |",
-            "| [HybridCache and FusionCache](#hybridcache-and-fusioncache) | 2 | 0 | 0 |"])
+        page.write_section(self.target, "shop", {"environment": OLD, "data": data})
 
-    def test_the_summary_and_the_overview_follow_a_win_that_becomes_a_loss(self):
-        headline = "[Shop in steady state, CPU](#a-shop-on-four-caches) | HybridCache: 2.00 s; FusionCache: 2.00 s"
-        self.write("shop", OLD)
-        self.assertEqual(self.read_rows(headline), [f"| {headline} | 1.00 s | win |"])
-        self.assertNotIn(">loss<", self.read("benchmarks/overview.svg"))
+        self.assertEqual(self.read_rows("p99 latency"), ["| p99 latency | 3.00 s | 2.00 s | 4.00 s | **loss**; win |"])
+        self.assertEqual(re.findall(r">(\S+ s)<", self.read("benchmarks/overview.svg")),
+                         ["3.00 s", "2.00 s", "4.00 s"] * 3)
 
-        self.write("shop", NEW, pinyon_seconds=3)
-        self.assertEqual(self.read_rows(headline), [f"| {headline} | 3.00 s | **loss** |"])
-        self.assertIn(">3.00 s<", self.read("benchmarks/overview.svg"))
-        self.assertNotIn(">win<", self.read("benchmarks/overview.svg"))
-
-    def test_a_shop_measure_has_a_row_only_if_some_round_is_not_zero(self):
+    def test_failed_requests_have_a_row_only_if_some_round_has_any(self):
         data = sample_data("shop", 1)
         data[shop.CLIENT][0] = shop_round(1) | {"kill": shop_round(1)["kill"] | {"failed": 1}}
 
         page.write_section(self.target, "shop", {"environment": OLD, "data": data})
 
         self.assertEqual(self.read_rows("Failed requests", page.DETAILS_FILE),
-                         ["| Failed requests | 0 tie | 0 tie | 0 (0–1) tie | 0 | 0 |"])
+                         ["| Failed requests | 0 | 0 | 0 (0–1) | 0 | 0 | tie; tie |"])
 
     def test_every_section_names_its_own_revision(self):
         self.write("shop", OLD)
-        self.write("idle", NEW)
+        self.write("memory", NEW)
 
-        self.assertIn("## An idle cluster\n\nRevision bbbb, 2020-02-02.\n", self.read())
+        self.assertIn("## Memory\n\nRevision bbbb, 2020-02-02.\n", self.read())
         for name in (self.target.name, page.DETAILS_FILE):
             self.assertIn("## A shop on four caches\n\nRevision aaaa, 2020-01-01.", self.read(name))
 
     def test_the_setup_names_the_machine_of_every_section(self):
-        for name in ("command", "idle", "hybrid"):
+        for name in ("local", "memory", "hybrid"):
             self.write(name, OLD)
 
-        self.write("idle", NEW)
+        self.write("memory", NEW)
         self.assertEqual(self.read_rows("Machine"),
-                         ["| Machine | Four cores | An idle cluster |", "| Machine | Two cores | All others |"])
-        self.write("command", NEW)
+                         ["| Machine | Four cores | Memory |", "| Machine | Two cores | All others |"])
+        self.write("local", NEW)
         self.assertEqual(self.read_rows("Machine"), [
             "| Machine | Two cores | HybridCache and FusionCache |", "| Machine | Four cores | All others |"])
         self.write("hybrid", NEW)
         self.assertEqual(self.read_rows("Machine"), ["| Machine | Four cores | All |"])
 
     def test_a_section_that_fails_to_render_leaves_the_page_unchanged(self):
-        self.write("command", OLD)
+        self.write("local", OLD)
         old_text = self.read()
 
         with self.assertRaises(KeyError):
-            page.write_section(self.target, "command", {"environment": NEW, "data": {}})
+            page.write_section(self.target, "local", {"environment": NEW, "data": {}})
 
         self.assertEqual(self.read(), old_text)
 
@@ -152,13 +143,13 @@ class WriteSectionTests(unittest.TestCase):
         self.assertEqual(set(setups), {heading for heading, _ in page.SECTIONS.values()})
         self.assertEqual(self.read_parts(), committed)
 
-    def test_the_committed_pages_have_every_headline_and_every_panel_of_the_overview(self):
+    def test_the_committed_pages_have_every_row_of_the_summary_and_the_overview(self):
         self.copy_committed_pages()
 
-        for description, *_ in summary.HEADLINES:
-            self.assertEqual(len(self.read_rows(f"[{description}]")), 1, description)
-        for label in ("Peer, 32 callers", "MemoryCache", "deployment", "Lost carts", *shop.CACHES):
-            self.assertIn(f">{label}<", self.read("benchmarks/overview.svg"))
+        for description in summary.SHOP | summary.COSTS | summary.OPERATIONS:
+            self.assertRegex(self.read_parts()["## Summary"], rf"\| \[?{re.escape(description)}(\]| \|)")
+        for description in summary.OVERVIEW:
+            self.assertIn(f">{description}<", self.read("benchmarks/overview.svg"))
 
     def test_a_formatted_figure_is_read_back_in_its_base_unit(self):
         for format_value, value in ((duration, 834e-9), (duration, 16.6e-6), (duration, 0.994), (duration, 3.25),

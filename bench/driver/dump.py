@@ -1,19 +1,17 @@
-"""The sections that measure the native pinyon command: one get, and a dump and load of many entries."""
+"""The dump section: the native pinyon command dumps and loads many entries, and a leaving node migrates them."""
 
 import datetime
 import json
-import os
 import re
-import shutil
 import subprocess
 import tempfile
 import time
 from pathlib import Path
 
 from builds import COMMAND, CURRENT
-from processes import (GROUP_PATH, KEY_FORMAT, KEYS_PATH, TIMEOUT_SECONDS, VALUE, Processes, child_environment,
-                       fill_over_http, free_ports, http_request, read_statistics, wait_until_ready)
-from rounds import interleave, progress
+from processes import (GROUP_PATH, TIMEOUT_SECONDS, Processes, child_environment, fill_over_http, free_ports,
+                       http_request, read_statistics, wait_until_ready)
+from rounds import progress
 
 OWNER_WEIGHT = 100  # The maximum. The other node has weight 1, because it must be able to take over the entries.
 DIRECT, FORWARDED = "at the owner", "through another node"
@@ -22,41 +20,7 @@ DIRECT, FORWARDED = "at the owner", "through another node"
 OPTIMIZE_AT_ONCE = {"DOTNET_TieredCompilation": "0"}
 
 
-def measure_get(plan):
-    with Processes() as processes:
-        _, [port] = processes.start_cluster(CURRENT, 1)
-        fill_over_http(port)
-        node, key = f"http://127.0.0.1:{port}", KEY_FORMAT % 0
-        subjects = {
-            "Pinyon": repeat([str(COMMAND), "get", key, "--node", node]),
-            "curl": repeat([shutil.which("curl"), "--disable", "--silent", "--fail", node + KEYS_PATH + key]),
-        }
-        return interleave(plan, "get", subjects, warmup=1, seconds=1, turns=5)
-
-
-def repeat(command):
-    """Returns a function that runs a command repeatedly, and measures each run from its start to its exit."""
-    variables = child_environment()
-
-    def measure(seconds):
-        runs, cpu, start = 0, 0, time.perf_counter()
-        with tempfile.TemporaryFile() as output:
-            # The subprocess module would add more time to each run, which would bring the ratio closer to 1.
-            redirect = [(os.POSIX_SPAWN_DUP2, output.fileno(), 1)]
-            while time.perf_counter() < start + seconds:
-                _, _, usage = os.wait4(os.posix_spawn(command[0], command, variables, file_actions=redirect), 0)
-                cpu += usage.ru_utime + usage.ru_stime
-                runs += 1
-            elapsed = time.perf_counter() - start
-            output.seek(0)
-            if output.read().decode() != VALUE * runs:
-                raise RuntimeError(f"The command did not print the value: {command}")
-        return {"rate": runs / elapsed, "time": elapsed / runs, "cpu": cpu / runs}
-
-    return measure
-
-
-def measure_dump(plan):
+def measure(plan):
     """Returns the two entry counts, and {route: {operation: [sample per round]}} for each of them."""
     large = 20_000 if plan.quick else 1_000_000
     small = large // 4
