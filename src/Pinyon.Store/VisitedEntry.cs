@@ -1,13 +1,15 @@
+using Pinyon.Store.Shards;
+
 namespace Pinyon.Store;
 
 /// <summary>An entry that a scan visits. Holds a copy of the key and metadata, and reads the value on demand.</summary>
 internal readonly ref struct VisitedEntry
 {
-    private readonly IScanValueSource _source;
+    private readonly ScanBuffer _source;
     private readonly long _now;
 
     internal VisitedEntry(
-        IScanValueSource source, ReadOnlySpan<byte> key, scoped in EntryInfo info, uint consumerMask, long now)
+        ScanBuffer source, ReadOnlySpan<byte> key, scoped in EntryInfo info, uint consumerMask, long now)
     {
         _source = source;
         _now = now;
@@ -37,11 +39,4 @@ internal readonly ref struct VisitedEntry
     /// <returns>False if the entry no longer exists.</returns>
     public bool TryReadStart(int maxBytes, out ReadOnlySpan<byte> start, out EntryInfo info) =>
         _source.TryCopyStart(new EntryKey(Key), _now, maxBytes, out start, out info);
-}
-
-/// <summary>Reads values on demand for <see cref="VisitedEntry.TryReadStart"/> during a scan.</summary>
-internal interface IScanValueSource
-{
-    /// <summary>Copies the first bytes of a key's current value, or returns false if the key has no entry.</summary>
-    bool TryCopyStart(scoped EntryKey key, long now, int maxBytes, out ReadOnlySpan<byte> start, out EntryInfo info);
 }

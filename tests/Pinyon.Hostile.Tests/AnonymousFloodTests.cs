@@ -2,7 +2,7 @@ using System.Net;
 using System.Net.Security;
 using System.Net.Sockets;
 using System.Text;
-using Pinyon.Load.Hostile;
+using Pinyon.Hostile.Tests.Clients;
 
 namespace Pinyon.Hostile.Tests;
 

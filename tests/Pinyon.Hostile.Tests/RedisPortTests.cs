@@ -1,7 +1,7 @@
 using System.Net;
 using System.Text.Json;
-using Pinyon.Load.Hostile;
-using static Pinyon.Load.Hostile.RedisKinds;
+using Pinyon.Hostile.Tests.Clients;
+using static Pinyon.Hostile.Tests.Clients.RedisKinds;
 
 namespace Pinyon.Hostile.Tests;
 

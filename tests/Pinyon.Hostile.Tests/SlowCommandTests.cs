@@ -1,4 +1,4 @@
-using static Pinyon.Load.Hostile.RedisKinds;
+using static Pinyon.Hostile.Tests.Clients.RedisKinds;
 
 namespace Pinyon.Hostile.Tests;
 

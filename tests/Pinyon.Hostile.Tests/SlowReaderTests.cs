@@ -1,5 +1,5 @@
 using System.Net;
-using Pinyon.Load.Hostile;
+using Pinyon.Hostile.Tests.Clients;
 
 namespace Pinyon.Hostile.Tests;
 

@@ -8,7 +8,7 @@ namespace Pinyon.Store.Shards;
 /// Buffers the keys and metadata of one bucket group during a scan, so that the scan's sink can be called after the
 /// shard's lock is released.
 /// </summary>
-internal sealed class ScanBuffer : IScanValueSource
+internal sealed class ScanBuffer
 {
     // A scan processes one bucket group of the index (at most about 90 entries) at a time. Under the shard's lock, it
     // filters the entries and copies the keys and metadata of the matching ones into this object's buffers. A rejected
@@ -79,6 +79,7 @@ internal sealed class ScanBuffer : IScanValueSource
         }
     }
 
+    /// <summary>Copies the first bytes of a key's current value, or returns false if the key has no entry.</summary>
     public bool TryCopyStart(
         scoped EntryKey key, long now, int maxBytes, out ReadOnlySpan<byte> start, out EntryInfo info)
     {

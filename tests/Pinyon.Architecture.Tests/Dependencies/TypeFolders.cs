@@ -4,8 +4,8 @@ namespace Pinyon.Architecture.Tests.Dependencies;
 
 /// <summary>Attributes types to the folders and layers that contain their source files.</summary>
 /// <remarks>
-/// Other packages put their public types into the core's namespaces. The dependency and cycle rules are about folders,
-/// so they must see such a type under the namespace that its folder would give it.
+/// Other packages put their public types into the core's namespaces. The dependency rules are about folders, so they
+/// must see such a type under the namespace that its folder would give it.
 /// </remarks>
 internal static class TypeFolders
 {

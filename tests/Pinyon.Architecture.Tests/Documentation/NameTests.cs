@@ -61,7 +61,7 @@ public sealed partial class NameTests
     public void Every_name_that_the_documentation_quotes_exists() =>
         Pages.Where(page => page.Path != "docs/reference/configuration.md")   // its keys are generated from the code
             .SelectMany(page => FindViolations(page, Ours.Value))
-            .ShouldBeOnly(KnownViolations.Read("Documentation/Known.txt"));
+            .ShouldBeNone();
 
     [Theory]
     [InlineData("`Flight`")]

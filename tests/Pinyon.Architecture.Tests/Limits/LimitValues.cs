@@ -14,16 +14,6 @@ internal static class LimitValues
         .SelectMany(project => Assembly.Load(project.Assembly).GetTypes())
         .ToLookup(type => type.Name, StringComparer.Ordinal));
 
-    /// <summary>The types of the product.</summary>
-    public static IEnumerable<Type> AllTypes => Types.Value.SelectMany(sameName => sameName);
-
-    /// <summary>Formats a constant or option that is a <see cref="TimeSpan"/> or a number of milliseconds.</summary>
-    public static string FormatDuration(string name)
-    {
-        TimeSpan time = ValueOf(name) is TimeSpan span ? span : TimeSpan.FromMilliseconds(NumberOf(name));
-        return time.TotalSeconds >= 1 ? $"{time.TotalSeconds} s" : $"{time.TotalMilliseconds} ms";
-    }
-
     /// <summary>Formats a constant or option as a duration, size or count, depending on the documented unit.</summary>
     public static string Format(string name, string unit) => unit switch
     {
@@ -37,6 +27,13 @@ internal static class LimitValues
         var settings = (IEnumerable<object>)Types.Value["Settings"].Single().GetProperty("All", Any)!.GetValue(null)!;
         return settings.Where(setting => Read(setting, "Flag") == flag).Select(setting => Read(setting, "Default"))
             .SingleOrDefault() ?? throw new InvalidOperationException($"{flag} is not a setting with a default.");
+    }
+
+    /// <summary>Formats a constant or option that is a <see cref="TimeSpan"/> or a number of milliseconds.</summary>
+    private static string FormatDuration(string name)
+    {
+        TimeSpan time = ValueOf(name) is TimeSpan span ? span : TimeSpan.FromMilliseconds(NumberOf(name));
+        return time.TotalSeconds >= 1 ? $"{time.TotalSeconds} s" : $"{time.TotalMilliseconds} ms";
     }
 
     private static long NumberOf(string name) => Convert.ToInt64(ValueOf(name), CultureInfo.InvariantCulture);

@@ -1,7 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 
-namespace Pinyon.Load.Hostile;
+namespace Pinyon.Hostile.Tests.Clients;
 
 /// <summary>Opens many connections of one <see cref="HostileKind"/>, and holds them open until disposed.</summary>
 internal sealed class HostileClients : IDisposable

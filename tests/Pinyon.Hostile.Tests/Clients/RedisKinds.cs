@@ -1,6 +1,6 @@
 using System.Text;
 
-namespace Pinyon.Load.Hostile;
+namespace Pinyon.Hostile.Tests.Clients;
 
 /// <summary>The kinds of abusive clients of the Redis port.</summary>
 internal static class RedisKinds

@@ -1,12 +1,12 @@
 using System.Text;
 
-namespace Pinyon.Load.Hostile;
+namespace Pinyon.Hostile.Tests.Clients;
 
 /// <summary>One kind of abusive client behavior.</summary>
-/// <param name="Name">The name on the command line.</param>
+/// <param name="Name">The name by which a test selects the kind.</param>
 /// <param name="Port">The port to which the client connects.</param>
 /// <param name="Bytes">The bytes that each connection sends. The connection then stays open and never reads.</param>
-/// <param name="Description">The help text.</param>
+/// <param name="Description">What the client does.</param>
 internal sealed record HostileKind(string Name, HostilePort Port, byte[] Bytes, string Description)
 {
     /// <summary>

@@ -1,7 +1,7 @@
 using System.Buffers.Binary;
 using System.Text;
 
-namespace Pinyon.Load.Hostile;
+namespace Pinyon.Hostile.Tests.Clients;
 
 /// <summary>Encodes HTTP/2 frames by hand, so that a hostile client can violate the protocol.</summary>
 internal static class Http2Bytes

@@ -1,6 +1,6 @@
 using System.Text;
 
-namespace Pinyon.Load.Hostile;
+namespace Pinyon.Hostile.Tests.Clients;
 
 /// <summary>Encodes peer protocol messages by hand, so that a hostile client can violate the protocol.</summary>
 internal static class PeerProtocolBytes

@@ -1,4 +1,4 @@
-namespace Pinyon.Load.Hostile;
+namespace Pinyon.Hostile.Tests.Clients;
 
 /// <summary>The port of a node that a <see cref="HostileKind"/> attacks.</summary>
 internal enum HostilePort

@@ -1,3 +1,0 @@
-using Pinyon.Load;
-
-return await LoadProgram.RunAsync(args);

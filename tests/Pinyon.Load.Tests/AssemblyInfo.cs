@@ -1,1 +1,0 @@
-[assembly: Trait("Tier", "integration")]
