@@ -324,7 +324,7 @@ public sealed class DatabaseDiscoveryTests(PostgresServer postgres) : IClassFixt
         settings ??= new();
         settings.ApplicationName ??= Assembly.GetEntryAssembly()!.GetName().Name;
         HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(settings);
-        builder.Logging.AddProvider(new Shop.QueueLogger(_log, $"n{_hosts.Count}"));
+        builder.Logging.AddProvider(Shop.CreateLogProvider(_log, $"n{_hosts.Count}"));
         builder.Logging.AddFilter("Microsoft", LogLevel.None);
         builder.Services.AddDbContextFactory<NoteContext>(options => useDatabase(options.AllowManyConfigurations()));
         PinyonBuilder pinyon = builder.AddPinyon(options =>

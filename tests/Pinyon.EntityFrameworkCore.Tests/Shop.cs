@@ -108,7 +108,7 @@ internal sealed class Shop : IAsyncDisposable
     public IHost Build(Member self, Member[] members, Action<PinyonBuilder>? configure)
     {
         HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(new());
-        builder.Logging.AddProvider(new QueueLogger(Log, self.Name)).AddFilter("Microsoft", LogLevel.None);
+        builder.Logging.AddProvider(CreateLogProvider(Log, self.Name)).AddFilter("Microsoft", LogLevel.None);
         PinyonBuilder pinyon = builder.AddPinyon(options =>
         {
             options.Name = self.Name;
@@ -121,21 +121,8 @@ internal sealed class Shop : IAsyncDisposable
         return builder.Build();
     }
 
-    internal sealed class QueueLogger(ConcurrentQueue<string> lines, string node) : ILoggerProvider, ILogger
-    {
-        public ILogger CreateLogger(string categoryName) => this;
-
-        public IDisposable? BeginScope<TState>(TState state)
-            where TState : notnull => null;
-
-        public bool IsEnabled(LogLevel logLevel) => true;
-
-        public void Log<T>(
-            LogLevel logLevel, EventId eventId, T state, Exception? exception, Func<T, Exception?, string> formatter) =>
-            lines.Enqueue($"{node} {formatter(state, exception)}");
-
-        public void Dispose()
-        {
-        }
-    }
+    /// <summary>Creates a provider that adds each message to a queue, after the name of the node.</summary>
+    public static FakeLoggerProvider CreateLogProvider(ConcurrentQueue<string> lines, string node) =>
+        new(FakeLogCollector.Create(
+            new() { OutputFormatter = record => $"{node} {record.Message}", OutputSink = lines.Enqueue }));
 }

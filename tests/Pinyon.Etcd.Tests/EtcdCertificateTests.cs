@@ -34,7 +34,7 @@ public sealed class EtcdCertificateTests : IAsyncLifetime
 
         _members.Join("a", OptionsWith(others));
 
-        (await _members.Log.WaitForAsync("Registering this member failed")).ShouldContain("certificate");
+        (await _members.WaitForWarningAsync("Registering this member failed")).ShouldContain("certificate");
     }
 
     [Fact]
@@ -51,10 +51,11 @@ public sealed class EtcdCertificateTests : IAsyncLifetime
     [InlineData(true)]
     public async Task The_renewal_of_an_expired_certificate_takes_effect_without_a_restart(bool isLogBroken)
     {
-        _members.Log.IsBroken = isLogBroken;
+        var broken = new FakeLogCollectorOptions { OutputSink = _ => throw new IOException("The disk is full.") };
+        if (isLogBroken) _members.Log = FakeLogCollector.Create(broken);
         _certificates.Write("client", TimeSpan.FromDays(-0.5));
         EtcdMembership a = _members.Join("a", OptionsWith(_certificates));
-        await _members.Log.WaitForAsync("Registering this member failed");
+        await _members.WaitForWarningAsync("Registering this member failed");
 
         _certificates.Write("client", TimeSpan.FromDays(1));
 

@@ -59,7 +59,7 @@ public sealed class EtcdFaultTests : IAsyncLifetime
         var (a, b, before) = await StartTwoAsync();
 
         foreach (EtcdServer server in _etcd) await server.KillAsync();
-        await _members.Log.WaitForAsync("Watching the members failed");
+        await _members.WaitForWarningAsync("Watching the members failed");
         a.Current.Members.ShouldBe(before.Members);
         await Task.WhenAll(_etcd.Select(server => server.RestartAsync()));
         _members.Join("c", Endpoints);
@@ -93,7 +93,7 @@ public sealed class EtcdFaultTests : IAsyncLifetime
         await _etcd[1].KillAsync();
 
         // The isolated endpoint replies to pings, but its member list may be stale for as long as it is isolated.
-        (await _members.Log.WaitForAsync("Watching the members failed")).ShouldContain("no leader");
+        (await _members.WaitForWarningAsync("Watching the members failed")).ShouldContain("no leader");
     }
 
     private async Task<EtcdServer> FindLeaderAsync()

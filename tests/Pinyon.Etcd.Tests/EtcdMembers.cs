@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using Microsoft.Extensions.Logging;
 
 namespace Pinyon.Etcd.Tests;
 
@@ -11,7 +12,7 @@ internal sealed class EtcdMembers : IMemberProbe, IAsyncDisposable
     private readonly List<EtcdMembership> _started = [];
 
     /// <summary>The warnings that the members log.</summary>
-    public WarningLog Log { get; } = new();
+    public FakeLogCollector Log { get; set; } = new();
 
     public static string KeyOf(string name) => $"/pinyon/pinyon/members/{name}";
 
@@ -35,10 +36,19 @@ internal sealed class EtcdMembers : IMemberProbe, IAsyncDisposable
     /// <summary>Creates a member that has not joined yet.</summary>
     public EtcdMembership Create(string name, EtcdOptions options, TimeProvider? time = null)
     {
-        var source = new EtcdMembership(new Member(name, $"{name}.test:7946"), options, this, Log, time);
+        ILoggerFactory loggers = Log.CreateFactory(LogLevel.Warning);
+        var source = new EtcdMembership(new Member(name, $"{name}.test:7946"), options, this, loggers, time);
         _started.Add(source);
         MarkAlive(source.Current.Members.Single(member => member.Name == name));
         return source;
+    }
+
+    /// <summary>Waits for a warning that starts with the given text, clears the log, and returns the warning.</summary>
+    public async Task<string> WaitForWarningAsync(string start)
+    {
+        string warning = await Log.WaitForAsync(each => each.Message.StartsWith(start, StringComparison.Ordinal));
+        Log.Clear();
+        return warning;
     }
 
     /// <summary>Waits until a membership provider lists the named members, all alive.</summary>

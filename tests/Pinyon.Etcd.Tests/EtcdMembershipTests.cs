@@ -109,7 +109,7 @@ public sealed class EtcdMembershipTests : MembershipTests, IAsyncLifetime
 
         await _etcd.ControlAsync("put", KeyOf("a"), """{"address":"rival.test:7946","runId":"7"}""");
 
-        string conflict = await _members.Log.WaitForAsync("This node's name is already registered in etcd");
+        string conflict = await _members.WaitForWarningAsync("This node's name is already registered in etcd");
         conflict.ShouldContain("Another node named 'a' is running");
         conflict.ShouldContain("rival.test:7946");
         a.Current.Members.ShouldHaveSingleItem().Name.ShouldBe("a");
@@ -147,7 +147,7 @@ public sealed class EtcdMembershipTests : MembershipTests, IAsyncLifetime
     protected override async Task<bool> TryFailAsync(IMembershipProvider source)
     {
         await _etcd.KillAsync();
-        await _members.Log.WaitForAsync("Watching the members failed");
+        await _members.WaitForWarningAsync("Watching the members failed");
         await _etcd.RestartAsync();
         return true;
     }

@@ -31,7 +31,7 @@ public sealed class EtcdOutageTests : IAsyncLifetime
 
             await _etcd.KillAsync();
 
-            await _members.Log.WaitForAsync("Watching the members failed");
+            await _members.WaitForWarningAsync("Watching the members failed");
             await _etcd.RestartAsync();
         }
     }
@@ -45,7 +45,7 @@ public sealed class EtcdOutageTests : IAsyncLifetime
 
         await a.JoinAsync(TestContext.Current.CancellationToken); // continues alone after a timeout
 
-        IReadOnlyList<string> warnings = _members.Log.Take();
+        IReadOnlyList<string> warnings = _members.Log.Texts;
         warnings.Count(warning => warning.Contains("space exceeded")).ShouldBe(1, string.Join('\n', warnings));
     }
 

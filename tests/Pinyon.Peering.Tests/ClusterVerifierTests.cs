@@ -1,3 +1,4 @@
+using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Time.Testing;
 using Pinyon.Diagnostics;
 using Pinyon.Membership.Gossip.Messages;
@@ -10,17 +11,15 @@ using Pinyon.Peering.Tests.Identity;
 namespace Pinyon.Peering.Tests;
 
 /// <summary>Tests that no kind of connection carries data to or from a node that is not the intended member.</summary>
-public sealed class ClusterVerifierTests : IDisposable
+public sealed class ClusterVerifierTests
 {
     private static readonly TimeSpan LongTimeout = TimeSpan.FromSeconds(30);
 
     private readonly RecordingPeerHandler _handler = new() { Hello = new PeerHello("n3", RunId: 7, Clock: 1) };
     private readonly FakeTimeProvider _time = new();
-    private readonly LogRecorder _log = new();
+    private readonly FakeLogCollector _log = new();
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;
-
-    public void Dispose() => _log.Dispose();
 
     [Theory]
     [InlineData("billing", "n3", 0, 10, false, "belongs to cluster 'billing', not 'shop'")]
@@ -61,7 +60,7 @@ public sealed class ClusterVerifierTests : IDisposable
         await Should.ThrowAsync<ForeignNodeException>(
             gossip.SendAsync(new GossipPeer(address), new byte[1], useNewConnection: true, Token));
 
-        _log.Lines.Count.ShouldBe(2);
+        _log.DetailedLines.Count.ShouldBe(2);
         host.Warnings.ShouldBeEmpty();
         host.Port.ForeignContacts.ShouldBe(2);
         options.Verifier.ForeignNodes.Problem
@@ -106,14 +105,14 @@ public sealed class ClusterVerifierTests : IDisposable
             server.AnswerClient(_handler.Hello, new HelloMessage(PeerHello.Unknown) { ClusterName = $"a\n{i}" });
         }
 
-        _log.Lines.Count.ShouldBe(ForeignNodeLog.MaxLoggedNodes);
-        _log.Lines.ShouldAllBe(line => !line.Contains('\n'));
+        _log.DetailedLines.Count.ShouldBe(ForeignNodeLog.MaxLoggedNodes);
+        _log.DetailedLines.ShouldAllBe(line => !line.Contains('\n'));
         server.ForeignNodes.Problem.ShouldBeNull();
     }
 
     private PeeringOptions CreateOptions(string cluster, bool isEncrypted = false) => TestPeering.Untimed with
     {
-        Verifier = new ClusterVerifier(cluster, new ForeignNodeLog(_log, _time)),
+        Verifier = new ClusterVerifier(cluster, new ForeignNodeLog(_log.CreateLogger(LogLevel.Warning), _time)),
         Identity = isEncrypted ? MemberFiles.WithSecret("n3", MemberFiles.Secret) : null,
         TimeProvider = _time,
     };

@@ -52,13 +52,13 @@ public sealed class ServerHostTests : IDisposable
         using var scene = new TestMachine();
         await using WebApplication app = ServerHost.Build(
             scene.OptionsOf(taken, $"{port}", free, $"{Ports.Next()}", "--memory", "16MB"), TimeProvider.System);
-        using var log = new ErrorLines();
+        using var log = new FakeLoggerProvider();
         app.Services.GetRequiredService<ILoggerFactory>().AddProvider(log);
 
         var fault = await Should.ThrowAsync<Exception>(app.StartAsync(TestContext.Current.CancellationToken));
 
         StartupErrors.GetMessages(fault).ShouldHaveSingleItem().ShouldContain($"127.0.0.1:{port}");
-        log.Lines.ShouldBeEmpty();
+        log.Collector.GetTexts(LogLevel.Warning).ShouldBeEmpty();
     }
 
     [Fact]
@@ -83,13 +83,13 @@ public sealed class ServerHostTests : IDisposable
         using TestMachine scene = new TestMachine().WithFile("tokens", "");
         await using WebApplication app = ServerHost.Build(
             scene.OptionsOf("--http", address, "--tokens", "tokens", "--memory", "16MB"), TimeProvider.System);
-        using var log = new ErrorLines();
+        using var log = new FakeLoggerProvider();
         app.Services.GetRequiredService<ILoggerFactory>().AddProvider(log);
 
         LifetimeLog life = app.Services.GetServices<IHostedService>().OfType<LifetimeLog>().Single();
         await life.StartedAsync(TestContext.Current.CancellationToken);
 
-        log.Lines.ShouldBe(!isWarned ? [] :
+        log.Collector.GetTexts(LogLevel.Warning).ShouldBe(!isWarned ? [] :
         [
             $"Clients send their tokens to {address} unencrypted, so anyone on the network path can steal them. "
                 + "Enable TLS with --http-cert and --http-key.",

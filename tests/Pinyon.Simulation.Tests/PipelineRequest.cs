@@ -128,7 +128,7 @@ internal sealed class PipelineRequest(
     private void Record(Command command, ItemOutcome outcome, Command[] later)
     {
         Operation ended = client.Ended(command.Operation, outcome.Error);
-        if (outcome.Result.Status is PeerStatus.SeveralOwners)
+        if (outcome.Result.Status is PeerStatus.SeveralOwners or PeerStatus.NeedsTransaction)
         {
             // Only a plain write is repeated after a lost reply, so only its first attempt can have been applied.
             bool isPlainWrite = command.PeerOperation is PeerOperation.WriteProcedure;

@@ -215,9 +215,9 @@ public sealed class SharedFrameTests
             bool[] areLate = await Task.WhenAll(new[] { first, second }.Select(async timeout =>
             {
                 var deadline = Deadline.After(TimeSpan.FromMilliseconds(timeout), _time);
-                ItemOutcome[] outcomes = await caller.Router.ExecuteBatchAsync(
+                ForwardResult result = await caller.Router.ExecuteBatchAsync(
                     PeerOperation.Get, [new BatchItem { Key = key }], [0], deadline, CancellationToken.None);
-                return outcomes is [{ Error.Failure: CacheFailure.TimedOut }];
+                return result.Outcomes is [{ Error.Failure: CacheFailure.TimedOut }];
             }));
 
             areLate.ShouldBe([first < _frameDelay, second < _frameDelay]);

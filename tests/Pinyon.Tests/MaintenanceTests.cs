@@ -1,6 +1,5 @@
 using Pinyon.Testing.InProcess;
 using Pinyon.TestKit;
-using Pinyon.Tests.Diagnostics;
 using Pinyon.Tests.Operations;
 
 namespace Pinyon.Tests;
@@ -11,7 +10,7 @@ public sealed class MaintenanceTests : IAsyncDisposable
     private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(30);
 
     private readonly ManualTimeProvider _time = new();
-    private readonly RecordedLog _log = new();
+    private readonly FakeLogCollector _log = new();
     private readonly PinyonNode _node;
     private Action? _onClockRead;
 
@@ -22,7 +21,7 @@ public sealed class MaintenanceTests : IAsyncDisposable
         Transport = new InProcessTransport(_time),
         MemoryBytes = 16 << 20,
         TimeProvider = new WatchedTimeProvider(_time, () => _onClockRead?.Invoke()),
-        LoggerFactory = _log,
+        LoggerFactory = _log.CreateFactory(),
     });
 
     public ValueTask DisposeAsync() => _node.DisposeAsync();

@@ -57,8 +57,8 @@ internal enum ProtocolError
     WrongDetail,
 
     /// <summary>
-    /// A result's owner field is invalid. A redirect (<see cref="PeerStatus.Moved"/>) must name an owner with a valid
-    /// name, address and weight, and other results must not name an owner.
+    /// A result's <see cref="PeerResult.Owner"/> is missing, is not allowed for its status, or has an invalid name,
+    /// address or weight.
     /// </summary>
     BadOwner,
 }

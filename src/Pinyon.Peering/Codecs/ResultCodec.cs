@@ -145,7 +145,7 @@ internal static class ResultCodec
         if ((result.TimeToLive | result.NearCacheMilliseconds) < 0) return ProtocolError.BadDuration;
 
         bool hasOwner = result.Owner is not null;
-        bool isRedirect = status is PeerStatus.Moved or PeerStatus.UpdatePostponed;
+        bool isRedirect = status is PeerStatus.Moved or PeerStatus.TryAgain or PeerStatus.UpdatePostponed;
         return hasOwner == isRedirect && hasOwner == fields.HasFlag(Fields.Owner)
             ? ProtocolError.None
             : ProtocolError.BadOwner;

@@ -279,7 +279,7 @@ internal sealed class OutboundConnection
     private void AnnounceGroups()
     {
         GroupAnnouncement? announcement = _groups?.Announcement;
-        if (announcement is null || ReferenceEquals(announcement, _sentAnnouncement)) return;
+        if (announcement is null || !announcement.IsDueAfter(_sentAnnouncement)) return;
         Writer.TryAdd(0, FrameType.Groups, announcement, AnnouncementCodec.Write);
         _sentAnnouncement = announcement;
     }

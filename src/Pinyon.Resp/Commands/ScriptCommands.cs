@@ -90,8 +90,8 @@ internal static class ScriptCommands
     {
         ScriptProcedure procedure = session.Server.Features.GetRequired<ScriptProcedure>();
         CacheGroup group = session.Server.Node.GetGroup(session.GroupName);
-        if (procedure.TryRunLocally(group, call, arguments) is not { IsEmpty: false } result) return false;
-        ScriptExecutor.WriteResult(result.Span, reply);
+        if (!procedure.TryRunLocally(group, call, arguments, out var result) || result is null) return false;
+        ScriptExecutor.WriteResult(result.Value.Span, reply);
         return true;
     }
 

@@ -14,7 +14,7 @@ internal sealed class CommandDispatcher(RespSession session, ICommandExecutor ex
     /// <summary>The position in the output from which the running command's reply is dropped (CLIENT REPLY).</summary>
     private int _mutedFrom = NotMuted;
 
-    /// <summary>The permissions for the selected database that the current round has verified.</summary>
+    /// <summary>The permissions for the selected database that the current window has verified.</summary>
     private RespPermissions _verified;
 
     public CommandParser Parser { get; } = new();
@@ -22,35 +22,35 @@ internal sealed class CommandDispatcher(RespSession session, ICommandExecutor ex
     /// <summary>Whether <see cref="CompleteAsync"/> has work to do.</summary>
     public bool HasPending => executor.HasPending;
 
-    /// <summary>Dispatches one round of the input, and consumes the commands that the executor takes.</summary>
+    /// <summary>Dispatches one window of the input, and consumes the commands that the executor takes.</summary>
     [SkipLocalsInit]
-    public DispatchResult DispatchRound(RespConnection connection)
+    public DispatchResult DispatchWindow(RespConnection connection)
     {
         // 1. Parse the commands.
         RespOptions options = session.Server.Options;
         Parser.Limits = session.Grant is null
             ? CommandLimits.Unauthenticated
             : new CommandLimits(options.MaxArguments, options.MaxCommandBytes);
-        var round = new CommandRound(connection.Input.Span, stackalloc ArgumentRange[CommandRound.MaxArguments]);
-        ParseStatus status = round.Parse(Parser, session.Server.Commands);
+        var window = new CommandWindow(connection.Input.Span, stackalloc ArgumentRange[CommandWindow.MaxArguments]);
+        ParseStatus status = window.Parse(Parser, session.Server.Commands);
 
         // 2. Run them until one has to wait, or the connection has done its share of work.
         DispatchResult result = DispatchResult.Dispatched;
         int next = 0;
         _verified = RespPermissions.None;
-        if (round.Count > 1) executor.BeginRound(round.KeyHashes);
-        while (next < round.Count && (next == 0 || connection.TryContinueTurn()))
+        if (window.Count > 1) executor.BeginWindow(window.KeyHashes);
+        while (next < window.Count && (next == 0 || connection.TryContinueTurn()))
         {
-            result = Dispatch(round.GetRow(next), round.GetArguments(next));
+            result = Dispatch(window.GetRow(next), window.GetArguments(next));
             if (result is not DispatchResult.Dispatched) break;
-            connection.Input.Consume(round.GetLength(next++));
+            connection.Input.Consume(window.GetLength(next++));
         }
 
-        if (round.Count > 1) executor.EndRound();
+        if (window.Count > 1) executor.EndWindow();
 
-        // 3. The input that follows the round matters only if all commands have run.
-        if (next < round.Count) Parser.Reset();
-        if (next < round.Count || status is ParseStatus.Complete) return result;
+        // 3. The input that follows the window matters only if all commands have run.
+        if (next < window.Count) Parser.Reset();
+        if (next < window.Count || status is ParseStatus.Complete) return result;
         return status is ParseStatus.Incomplete ? DispatchResult.NeedsInput : RefuseConnection(Parser.Error!);
     }
 
@@ -124,7 +124,7 @@ internal sealed class CommandDispatcher(RespSession session, ICommandExecutor ex
             row is not null && row.Has(CommandFlags.PubSub) && row.Has(CommandFlags.AllowedWhileSubscribed);
     }
 
-    // Once a command on keys has passed, the round's other such commands can lack only further permissions.
+    // Once a command on keys has passed, the window's other such commands can lack only further permissions.
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private string? FindError(Command command, in CommandArguments arguments)
     {
@@ -185,7 +185,7 @@ internal sealed class CommandDispatcher(RespSession session, ICommandExecutor ex
     }
 }
 
-/// <summary>The outcome of <see cref="CommandDispatcher.DispatchRound"/>.</summary>
+/// <summary>The outcome of <see cref="CommandDispatcher.DispatchWindow"/>.</summary>
 internal enum DispatchResult
 {
     /// <summary>The consumed commands have run, are pending, or have been answered with an error.</summary>

@@ -11,13 +11,13 @@ internal interface ICommandExecutor : IDisposable
     /// <summary>Whether an accepted command has not written its reply yet.</summary>
     bool HasPending { get; }
 
-    /// <summary>Announces a <see cref="CommandRound"/> of several commands, with the hashes of their keys.</summary>
-    void BeginRound(ReadOnlySpan<ulong> keyHashes)
+    /// <summary>Announces a <see cref="CommandWindow"/> of several commands, with the hashes of their keys.</summary>
+    void BeginWindow(ReadOnlySpan<ulong> keyHashes)
     {
     }
 
-    /// <summary>Ends the round that <see cref="BeginRound"/> has announced, before anything is awaited.</summary>
-    void EndRound()
+    /// <summary>Ends the window that <see cref="BeginWindow"/> has announced, before anything is awaited.</summary>
+    void EndWindow()
     {
     }
 

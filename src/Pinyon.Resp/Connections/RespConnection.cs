@@ -327,7 +327,7 @@ internal sealed class RespConnection : IDisposable
         WritePushesIfIdle();
         while (Input.Length > 0)
         {
-            DispatchResult result = _dispatcher.DispatchRound(this);
+            DispatchResult result = _dispatcher.DispatchWindow(this);
             bool continues = TryContinueTurn();
             if (Session.NextCommandStartsAt > _turnEndsAt) _turns = MaxConsecutiveTurns;
             if (result is not DispatchResult.Dispatched) return result is DispatchResult.NeedsInput;

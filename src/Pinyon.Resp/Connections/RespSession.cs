@@ -87,7 +87,7 @@ internal sealed class RespSession
 
     /// <summary>
     /// The timestamp from which the next command's duration is measured: the end of the previous timed command or
-    /// round, or the time at which the connection resumed dispatching.
+    /// window, or the time at which the connection resumed dispatching.
     /// </summary>
     public long NextCommandStartsAt { get; set; }
 

@@ -19,8 +19,8 @@ internal sealed class CommandExecutor(RespSession session) : ICommandExecutor
     // Any other command is a barrier: it starts after all earlier commands, and ends before the next one starts.
     // The exception is PUBLISH, of which consecutive calls run together in a PublishPipeline.
 
-    /// <summary>The most work of a command that is not timed. A round of such commands fits in one slice.</summary>
-    private const long MaxUntimedCost = WorkMeter.SliceCost / CommandRound.MaxCommands;
+    /// <summary>The most work of a command that is not timed. A window of such commands fits in one slice.</summary>
+    private const long MaxUntimedCost = WorkMeter.SliceCost / CommandWindow.MaxCommands;
 
     private readonly BulkStringWriter _values = new();
     private readonly RespProcedure _procedure = session.Server.Features.GetRequired<RespProcedure>();
@@ -47,13 +47,13 @@ internal sealed class CommandExecutor(RespSession session) : ICommandExecutor
         ? group
         : _group = session.Server.Node.GetGroup(session.GroupName);
 
-    public void BeginRound(ReadOnlySpan<ulong> keyHashes)
+    public void BeginWindow(ReadOnlySpan<ulong> keyHashes)
     {
-        _recorder.BeginRound();
+        _recorder.BeginWindow();
         _group?.Api.Local.Prefetch(keyHashes);
     }
 
-    public void EndRound() => _recorder.EndRound();
+    public void EndWindow() => _recorder.EndWindow();
 
     public bool TryExecute(Command command, in CommandArguments arguments, RespWriter output)
     {

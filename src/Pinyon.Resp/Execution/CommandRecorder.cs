@@ -22,9 +22,9 @@ internal sealed class CommandRecorder(RespSession session)
     /// <summary>Whether <see cref="RecordUntimed"/> may be used.</summary>
     public bool AllowsUntimed { get; private set; }
 
-    public void BeginRound() => AllowsUntimed = !_monitor.SlowLog.IsSlow(MinUntimedThreshold - 1);
+    public void BeginWindow() => AllowsUntimed = !_monitor.SlowLog.IsSlow(MinUntimedThreshold - 1);
 
-    public void EndRound()
+    public void EndWindow()
     {
         AllowsUntimed = false;
         Flush();
@@ -51,7 +51,7 @@ internal sealed class CommandRecorder(RespSession session)
         if (command.Has(CommandFlags.Write)) RecordWrite(command, arguments, startedAt, isError);
     }
 
-    /// <summary>Records a brief and successful command of a round without reading the clock.</summary>
+    /// <summary>Records a brief and successful command of a window without reading the clock.</summary>
     public void RecordUntimed(Command command, in CommandArguments arguments)
     {
         _untimed[_untimedCount++] = command;

@@ -196,19 +196,19 @@ internal sealed class RespProcedure(CommandTable commands, UnixClock clock, Memo
         ReadOnlyMemory<byte> replies = default;
         await SessionTransaction.RunAsync(session, call.Kind, async transaction =>
         {
-            replies = await TryMoveAsync(session, group, call);
-            if (replies.IsEmpty) replies = await RunOnSnapshotAsync(session, group, call, transaction.Coordinator);
+            replies = await TryMoveAsync(session, group, call)
+                ?? await RunOnSnapshotAsync(session, group, call, transaction.Coordinator);
             return true;
         });
         return replies;
     }
 
-    // Returns no reply unless the call is a single command that only moves or pops items.
-    private async Task<ReadOnlyMemory<byte>> TryMoveAsync(RespSession session, CacheGroup group, ProcedureCall call)
+    // Returns null unless the call is a single command that only moves or pops items.
+    private async Task<ReadOnlyMemory<byte>?> TryMoveAsync(RespSession session, CacheGroup group, ProcedureCall call)
     {
         CommandArguments arguments = Parse(call.Argument.Span, out int length);
-        if (length < call.Argument.Length || call.Keys.All(key => key == call.Keys[0])) return default;
-        if (commands.Resolve(arguments, out _) is not DataCommand { RunAcrossOwners: { } run }) return default;
+        if (length < call.Argument.Length || call.Keys.All(key => key == call.Keys[0])) return null;
+        if (commands.Resolve(arguments, out _) is not DataCommand { RunAcrossOwners: { } run }) return null;
         StoredCommand command = arguments.AttachTo(call.Argument);
 
         // Running the command on missing keys validates its arguments.
@@ -347,7 +347,7 @@ internal sealed class RespProcedure(CommandTable commands, UnixClock clock, Memo
             rest = rest[consumed..];
             if (WatchProtocol.IsStep(arguments))
             {
-                if (!WatchProtocol.Execute(arguments, keyspace, replies)) return default;
+                if (!WatchProtocol.Execute(arguments, keyspace, replies)) return WatchProtocol.KeyChanged;
                 continue;
             }
 

@@ -90,7 +90,7 @@ internal sealed class SnapshotTransfer(CacheGroup group, RespSession session)
     private KeySnapshot[] Decode(KeySnapshot[] requested, ItemOutcome result)
     {
         ReadOnlyMemory<byte> encoded = result.GetProcedureResult();
-        if (encoded.IsEmpty) throw CopyLimit.CreateError(group);
+        if (SnapshotProcedures.IsTooLarge(encoded)) throw CopyLimit.CreateError(group);
         return SnapshotCodec.TryDecode(encoded, _clock, out KeySnapshot[]? snapshots)
             && snapshots.Select(static each => each.Key).SequenceEqual(requested.Select(static each => each.Key))
                 ? snapshots

@@ -66,8 +66,7 @@ internal sealed class ScriptExecutor(RespSession session, ScriptCall call, Store
         }
 
         // 1. Run a short script at the owner of its keys, in one call.
-        ReadOnlyMemory<byte> reply = isInExec ? default : await RunAtOwnerAsync(attempt);
-        if (!reply.IsEmpty) return reply;
+        if (!isInExec && await RunAtOwnerAsync(attempt) is { } ownerReply) return ownerReply;
 
         // 2. In a database with a single owner, run any other script there too, while it blocks the database.
         bool mayBlock = !isInExec && !call.IsTracked && GroupCall.IsAvailable(session);
@@ -79,6 +78,7 @@ internal sealed class ScriptExecutor(RespSession session, ScriptCall call, Store
         }
 
         // 3. Otherwise run the script on this node, and each of its commands at the owner of that command's keys.
+        ReadOnlyMemory<byte> reply = default;
         await SessionTransaction.RunAsync(session, call.Kind, async transaction =>
         {
             using var driver = new ScriptDriver(session, transaction, call);
@@ -88,8 +88,8 @@ internal sealed class ScriptExecutor(RespSession session, ScriptCall call, Store
         return reply;
     }
 
-    // Returns an empty reply if the script needs a transaction.
-    private ValueTask<ReadOnlyMemory<byte>> RunAtOwnerAsync(ItemOutcome? attempt)
+    // Returns null if the script needs a transaction.
+    private ValueTask<ReadOnlyMemory<byte>?> RunAtOwnerAsync(ItemOutcome? attempt)
     {
         if (attempt is { NeedsMemory: false } answered) return new(ScriptProcedure.Decode(call, answered));
         CacheGroup group = session.Server.Node.GetGroup(session.GroupName);

@@ -26,28 +26,31 @@ internal sealed class ScriptProcedure(ScriptEngine engine, ScriptCache cache)
     private const int HeaderBytes = 4 + sizeof(ulong);
     private const int ShaBytes = ScriptCache.ShaLength;
 
-    /// <summary>Makes the attempt on this node.</summary>
-    /// <returns>
-    /// The reply; nothing if the script needs a transaction; or null if this node cannot lock the keys at once.
-    /// </returns>
-    public ReadOnlyMemory<byte>? TryRunLocally(CacheGroup group, ScriptCall call, CommandArguments arguments)
+    /// <summary>Makes the attempt on this node, or returns false if this node cannot lock the keys at once.</summary>
+    /// <param name="group">The script's database.</param>
+    /// <param name="call">The script and its keys.</param>
+    /// <param name="arguments">The command that runs the script.</param>
+    /// <param name="reply">The reply, or null if the script needs a transaction.</param>
+    public bool TryRunLocally(
+        CacheGroup group, ScriptCall call, CommandArguments arguments, out ReadOnlyMemory<byte>? reply)
     {
+        reply = null;
         using ProcedureContext context = group.Api.CreateProcedureContext(call.Kind);
         foreach (CacheKey key in call.Keys) context.Declare(key);
-        if (!context.TryBegin()) return null;
-        return Run(context, call, arguments);
+        if (!context.TryBegin()) return false;
+        reply = Run(context, call, arguments);
+        return true;
     }
 
     /// <summary>Makes the attempt on this node or at another owner.</summary>
-    /// <returns>The reply, or nothing if the script needs a transaction.</returns>
+    /// <returns>The reply, or null if the script needs a transaction.</returns>
     /// <exception cref="CacheException">The owner could not be reached, or its reply was lost.</exception>
-    public async ValueTask<ReadOnlyMemory<byte>> RunAsync(CacheGroup group, ScriptCall call, StoredCommand command)
+    public async ValueTask<ReadOnlyMemory<byte>?> RunAsync(CacheGroup group, ScriptCall call, StoredCommand command)
     {
-        if (IsTooLarge(call, command.Arguments)) return default;
-        if (TryRunLocally(group, call, command.Arguments) is { } reply) return reply;
-        return call.Keys.Length > 0 && group.Api.Local.HasOneOwner(call.Keys)
-            ? Decode(call, await group.Api.CallAsync(Encode(call, command)))
-            : default;
+        if (IsTooLarge(call, command.Arguments)) return null;
+        if (TryRunLocally(group, call, command.Arguments, out ReadOnlyMemory<byte>? reply)) return reply;
+        if (call.Keys.Length == 0 || !group.Api.Local.HasOneOwner(call.Keys)) return null;
+        return Decode(call, await group.Api.CallAsync(Encode(call, command)));
     }
 
     /// <summary>Makes the attempt for another member.</summary>
@@ -70,9 +73,9 @@ internal sealed class ScriptProcedure(ScriptEngine engine, ScriptCache cache)
             IsTracked = header[3] != 0, // confines the script, for whichever reason
             TokenId = tokenId,
         };
-        ReadOnlyMemory<byte> reply = Run(store, call, arguments);
-        if (reply.IsEmpty && store.RefusedBytes == 0) throw new WriteBufferFullException();
-        return (byte[])[Convert.ToByte(script.HasUsedUndeclaredKeys), .. reply.Span];
+        ReadOnlyMemory<byte>? reply = Run(store, call, arguments);
+        if (reply is null && store.RefusedBytes == 0) throw new WriteBufferFullException();
+        return (byte[])[Convert.ToByte(script.HasUsedUndeclaredKeys), .. reply.GetValueOrDefault().Span];
     }
 
     public static bool IsTooLarge(ScriptCall call, CommandArguments arguments) =>
@@ -92,11 +95,11 @@ internal sealed class ScriptProcedure(ScriptEngine engine, ScriptCache cache)
     }
 
     /// <summary>Interprets the outcome of a procedure call from <see cref="Encode"/>.</summary>
-    /// <returns>The reply, or nothing if the script needs a transaction.</returns>
+    /// <returns>The reply, or null if the script needs a transaction.</returns>
     /// <exception cref="CacheException">The owner could not be reached, or its reply was lost.</exception>
-    public static ReadOnlyMemory<byte> Decode(ScriptCall call, in ItemOutcome outcome)
+    public static ReadOnlyMemory<byte>? Decode(ScriptCall call, in ItemOutcome outcome)
     {
-        if (outcome.CannotRunAtOwner || outcome.IsLocked) return default;
+        if (outcome.CannotRunAtOwner || outcome.IsLocked) return null;
 
         // The reply is copied to the client, whose later replies would be misread after an incomplete one.
         ReadOnlyMemory<byte> result = outcome.GetProcedureResult();
@@ -111,8 +114,8 @@ internal sealed class ScriptProcedure(ScriptEngine engine, ScriptCache cache)
 
     private static InvalidDataException Malformed() => new("The request to run a script is malformed.");
 
-    // Returns nothing, and has written nothing, if the script is too long or too large, or would have to wait.
-    private ReadOnlyMemory<byte> Run(ProcedureContext store, ScriptCall call, CommandArguments arguments)
+    // Returns null, and has written nothing, if the script is too long or too large, or would have to wait.
+    private ReadOnlyMemory<byte>? Run(ProcedureContext store, ScriptCall call, CommandArguments arguments)
     {
         try
         {
@@ -123,14 +126,14 @@ internal sealed class ScriptProcedure(ScriptEngine engine, ScriptCache cache)
                 if (step is LuaStep.Ended) return Commit(run, store, call.Script);
 
                 // If only the clock has ended the slice, the operating system has probably preempted the script.
-                if (step is LuaStep.Called || !run.HasInstructionsLeft || attempt == MaxAttempts) return default;
+                if (step is LuaStep.Called || !run.HasInstructionsLeft || attempt == MaxAttempts) return null;
             }
         }
         catch (Exception error)
             when (error is ScriptException or BufferLimitException or WriteBufferFullException
                 or WorkInterruptedException)
         {
-            return default;
+            return null;
         }
         catch (CacheException failure)
         {
@@ -139,9 +142,10 @@ internal sealed class ScriptProcedure(ScriptEngine engine, ScriptCache cache)
     }
 
     // The sender of a pipeline may have less memory for the reply. It is then told the length, and tries again.
-    private static ReadOnlyMemory<byte> Commit(ScriptRun run, ProcedureContext store, Script script)
+    private static ReadOnlyMemory<byte>? Commit(ScriptRun run, ProcedureContext store, Script script)
     {
         script.RecordRun(run.HasUsedUndeclaredKeys);
-        return store.MayCopy(run.Result.Length) && run.Writes!.TryCommitAtOnce() ? run.Result : default;
+        if (!store.MayCopy(run.Result.Length) || !run.Writes!.TryCommitAtOnce()) return null;
+        return run.Result;
     }
 }

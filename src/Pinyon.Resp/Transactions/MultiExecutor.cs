@@ -353,7 +353,7 @@ internal sealed class MultiExecutor(RespSession session, MultiState state, RespW
 
     private void StoreReplies(int[] indexes, ReadOnlyMemory<byte> result)
     {
-        _hasWatchedKeyChanged = _watches.Length > 0 && result.IsEmpty;
+        _hasWatchedKeyChanged = _watches.Length > 0 && WatchProtocol.IsKeyChanged(result);
         if (!_hasWatchedKeyChanged) _replies.Set(indexes, result);
     }
 

@@ -9,14 +9,19 @@ namespace Pinyon.Resp.Transactions;
 /// </summary>
 /// <remarks>
 /// The owner keeps no list of watchers. <c>WATCH key</c> returns the key's change stamp, which the client's node keeps.
-/// <c>WATCH key stamp</c> precedes the commands of <c>EXEC</c>, and ends the transaction with an empty result if the
-/// key has another stamp.
+/// <c>WATCH key stamp</c> precedes the commands of <c>EXEC</c>, and ends the transaction with <see cref="KeyChanged"/>
+/// if the key has another stamp.
 /// </remarks>
 internal static class WatchProtocol
 {
+    /// <summary>The result of a transaction whose watched key has changed. Any other result has a reply.</summary>
+    public static ReadOnlyMemory<byte> KeyChanged => ReadOnlyMemory<byte>.Empty;
+
     private static ReadOnlySpan<byte> Name => "WATCH"u8;
 
     public static bool IsStep(CommandArguments arguments) => arguments.Count is 2 or 3 && arguments.Is(0, Name);
+
+    public static bool IsKeyChanged(ReadOnlyMemory<byte> result) => result.IsEmpty;
 
     /// <summary>Encodes the step that returns a key's change stamp.</summary>
     public static void WriteQuery(RespWriter commands, in CacheKey key)

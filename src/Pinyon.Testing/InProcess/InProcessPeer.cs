@@ -228,7 +228,7 @@ internal sealed class InProcessPeer(
     {
         if (observer?.Groups is not { } local || handler.Groups is not { } remote) return;
         GroupAnnouncement announcement = local.Announcement;
-        bool isKnown = _announced.Receiver == handler && ReferenceEquals(_announced.Announcement, announcement);
+        bool isKnown = _announced.Receiver == handler && !announcement.IsDueAfter(_announced.Announcement);
         if (_isOpen && isKnown) return;
 
         remote.Receive(PassThroughCodec(announcement));

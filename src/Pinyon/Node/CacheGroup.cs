@@ -48,7 +48,7 @@ public sealed class CacheGroup : ICacheGroup
 
     internal CacheGroup(
         RequestRouter router,
-        LeaseWaiterLimiter waiters,
+        LoadLeaseWaiterLimiter waiters,
         ScanPassCache scans,
         TransactionTurnLimiter readerTurns,
         ViewPublisher views,

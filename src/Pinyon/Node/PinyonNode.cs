@@ -459,7 +459,7 @@ public sealed class PinyonNode : IAsyncDisposable, IDisposable
 
     private CacheGroupTable CreateCacheGroups(LocalGroup[] declared, PinyonNodeOptions options)
     {
-        var leaseWaiters = new LeaseWaiterLimiter(options.MemoryPlan.LeaseWaiters);
+        var leaseWaiters = new LoadLeaseWaiterLimiter(options.MemoryPlan.LeaseWaiters);
         var scans = new ScanPassCache();
         var readerTurns = new TransactionTurnLimiter(Context.TimeProvider, Context.Tasks);
         return new CacheGroupTable(declared, LocalGroups, group =>

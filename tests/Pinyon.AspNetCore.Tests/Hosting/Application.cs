@@ -1,4 +1,3 @@
-using System.Collections.Concurrent;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
@@ -8,7 +7,7 @@ using Pinyon.TestKit;
 namespace Pinyon.AspNetCore.Tests.Hosting;
 
 /// <summary>A host with a node and a recorded log.</summary>
-internal sealed class Application : ILogger, ILoggerProvider
+internal sealed class Application : IDisposable
 {
     private readonly IHost _host;
 
@@ -20,16 +19,16 @@ internal sealed class Application : ILogger, ILoggerProvider
         var configuration = new ConfigurationManager();
         configuration.AddCommandLine(settings);
         HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(new() { Configuration = configuration });
-        builder.Logging.AddProvider(this);
+        builder.Logging.AddProvider(new FakeLoggerProvider(Log));
         PinyonBuilder pinyon = builder.AddPinyon(options => options.MemoryBytes = 16 << 20);
         add?.Invoke(pinyon);
         _host = builder.Build();
     }
 
-    public ConcurrentQueue<string> Log { get; } = [];
+    public FakeLogCollector Log { get; } = new();
 
     /// <summary>The exceptions that were logged at the default levels, Information and above.</summary>
-    public ConcurrentQueue<Exception> Exceptions { get; } = [];
+    public IReadOnlyList<Exception> Exceptions => Log.GetExceptions(LogLevel.Information);
 
     public IServiceProvider Services => _host.Services;
 
@@ -61,18 +60,4 @@ internal sealed class Application : ILogger, ILoggerProvider
     public Task StopAsync() => _host.StopAsync(Token);
 
     public void Dispose() => _host.Dispose();
-
-    ILogger ILoggerProvider.CreateLogger(string categoryName) => this;
-
-    IDisposable? ILogger.BeginScope<TState>(TState state) => null;
-
-    bool ILogger.IsEnabled(LogLevel logLevel) => true;
-
-    void ILogger.Log<TState>(
-        LogLevel logLevel, EventId eventId, TState state, Exception? exception,
-        Func<TState, Exception?, string> formatter)
-    {
-        Log.Enqueue($"{logLevel}: {formatter(state, exception)}");
-        if (exception is not null && logLevel >= LogLevel.Information) Exceptions.Enqueue(exception);
-    }
 }

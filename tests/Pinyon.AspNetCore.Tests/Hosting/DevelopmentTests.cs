@@ -29,7 +29,7 @@ public sealed class DevelopmentTests : IDisposable
         await shop.StartAsync();
         await blog.StartAsync();
 
-        blog.Log.ShouldContain(line => line.EndsWith("Other instances on this machine: 0."));
+        blog.Log.Lines.ShouldContain(line => line.EndsWith("Other instances on this machine: 0."));
         blog.Node.Members.ShouldHaveSingleItem();
     }
 
@@ -55,7 +55,7 @@ public sealed class DevelopmentTests : IDisposable
 
         await app.StartAsync();
 
-        app.Log.Any(line => line.Contains($"The group '{group}' is defined in the configuration but not in code"))
+        app.Log.Lines.Any(line => line.Contains($"The group '{group}' is defined in the configuration but not in code"))
             .ShouldBe(warns);
     }
 
@@ -72,7 +72,7 @@ public sealed class DevelopmentTests : IDisposable
         await app.StartAsync();
 
         app.Services.GetRequiredService<NodeHostedService>().Server.ShouldBeNull();
-        app.Log.Any(line => line.Contains($"Warning: {app.Node.Self.Name} is alone")).ShouldBe(warns);
+        app.Log.Lines.Any(line => line.Contains($"Warning: {app.Node.Self.Name} is alone")).ShouldBe(warns);
     }
 
     [Fact]

@@ -40,7 +40,7 @@ public sealed class ForwardedServerTests : IDisposable
         Application client = await StartClientAsync(Forward(_portOfA).Address, secret);
 
         await ShouldWriteToAsync(client, server);
-        client.Log.ShouldContain(line => line.Contains($"advertises 127.0.0.1:{_advertisedPort}"));
+        client.Log.Lines.ShouldContain(line => line.Contains($"advertises 127.0.0.1:{_advertisedPort}"));
     }
 
     [Theory]
@@ -107,7 +107,7 @@ public sealed class ForwardedServerTests : IDisposable
 
         await ShouldWriteToAsync(client, a);
         await Assert.ThrowsAsync<CacheException>(() => ShouldWriteToAsync(client, b));
-        client.Log.ShouldContain(line => line.Contains("server b at localhost") && line.Contains("--advertise"));
+        client.Log.Lines.ShouldContain(line => line.Contains("server b at localhost") && line.Contains("--advertise"));
         client.Node.FindProblem(HealthProblem.UnreachableMembers).ShouldNotBeNull().ShouldContain("--advertise");
     }
 
@@ -124,7 +124,7 @@ public sealed class ForwardedServerTests : IDisposable
         await WaitUntilReachedAsync(client, "b");
         await ShouldWriteToAsync(client, b);
         (await client.Node.PingAsync("a", Token)).ShouldBeFalse();
-        client.Log.ShouldContain(line => line.Contains("is named 'b', not 'a'"));
+        client.Log.Lines.ShouldContain(line => line.Contains("is named 'b', not 'a'"));
 
         // A write in doubt would be repeated at once if its member counted as exited.
         client.Node.Views.Current.FindLink("a")!.HasExited.ShouldBeFalse();

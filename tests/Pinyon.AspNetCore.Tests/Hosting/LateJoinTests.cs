@@ -4,7 +4,6 @@ using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 using Pinyon.AspNetCore.Monitoring;
-using Pinyon.AspNetCore.Tests.Hybrid;
 using Pinyon.Reports;
 using Pinyon.Testing;
 using Pinyon.TestKit;
@@ -43,7 +42,7 @@ public sealed class LateJoinTests
     public void A_write_of_a_starting_application_waits_for_the_join(string end) =>
         VirtualCluster.Run(1, Needs(3), async cluster =>
         {
-            using var log = new LogLines();
+            using var log = new FakeLoggerProvider();
             var lifetime = new HostLifetime(NullLogger<HostLifetime>.Instance);
             VirtualNode node = await cluster.AddAsync(Needs(3) + (pinyon =>
                 pinyon.Services.AddSingleton<ILoggerProvider>(log).AddSingleton<IHostApplicationLifetime>(lifetime)));
@@ -52,7 +51,8 @@ public sealed class LateJoinTests
             await cluster.AdvanceAsync(TimeSpan.FromMinutes(1));
 
             write.IsCompleted.ShouldBeFalse();
-            log.ShouldContain(line => line.Contains("writes to the cache while it starts", StringComparison.Ordinal));
+            log.Collector.Lines.ShouldContain(
+                line => line.Contains("writes to the cache while it starts", StringComparison.Ordinal));
             if (end is "join") await cluster.AddAsync();
             if (end is "stop") lifetime.StopApplication();
             await cluster.AdvanceAsync(TimeSpan.FromSeconds(end is "timeout" ? 240 : 5));
@@ -67,7 +67,7 @@ public sealed class LateJoinTests
             PinyonHybridCache running = cluster.Nodes[0].Get<PinyonHybridCache>();
             string[] keys = ["set", "removed", "expired", "tagged", "local"];
             foreach (string key in keys) await running.SetAsync(key, "old", tags: [key], cancellationToken: Token);
-            VirtualNode node = await cluster.AddAsync(Needs(3) + IsStarting([]));
+            VirtualNode node = await cluster.AddAsync(Needs(3) + IsStarting(new FakeLoggerProvider()));
             PinyonHybridCache starting = node.Get<PinyonHybridCache>();
             DateTimeOffset began = cluster.Time.GetUtcNow();
 
@@ -93,26 +93,27 @@ public sealed class LateJoinTests
     public void An_application_that_ends_with_pending_removals_logs_an_error() =>
         VirtualCluster.Run(1, Needs(1), async cluster =>
         {
-            using var log = new LogLines();
+            using var log = new FakeLoggerProvider();
             VirtualNode node = await cluster.AddAsync(Needs(3) + IsStarting(log));
             await node.Get<HybridCache>().SetAsync("k", "seed", cancellationToken: Token);
 
             await node.Node.DisposeAsync();
 
-            log.ShouldContain(line => line.StartsWith("Error This instance stops without", StringComparison.Ordinal));
+            log.Collector.Lines.ShouldContain(
+                line => line.StartsWith("Error: This instance stops without", StringComparison.Ordinal));
         });
 
     [Fact]
     public void A_node_below_MinMembers_warns_only_after_a_grace_period() =>
         VirtualCluster.Run(1, Needs(3), async cluster =>
         {
-            using var log = new LogLines();
+            using var log = new FakeLoggerProvider();
             Task added = cluster.AddAsync(Needs(3) + (pinyon => pinyon.Services.AddSingleton<ILoggerProvider>(log)));
 
             await cluster.AdvanceAsync(TimeSpan.FromSeconds(10));
-            log.ShouldNotContain(line => line.Contains("is not ready", StringComparison.Ordinal));
+            log.Collector.Lines.ShouldNotContain(line => line.Contains("is not ready", StringComparison.Ordinal));
             await cluster.AdvanceAsync(TimeSpan.FromSeconds(10));
-            log.ShouldContain(line => line.Contains("is not ready", StringComparison.Ordinal));
+            log.Collector.Lines.ShouldContain(line => line.Contains("is not ready", StringComparison.Ordinal));
             await added;
         });
 
@@ -185,7 +186,7 @@ public sealed class LateJoinTests
     private static Action<PinyonBuilder> Needs(int members) => pinyon =>
         pinyon.AddGroup("default").AddHybridCache().Configure(options => options.MinMembers = members);
 
-    private static Action<PinyonBuilder> IsStarting(LogLines log) => pinyon => pinyon.Services
+    private static Action<PinyonBuilder> IsStarting(FakeLoggerProvider log) => pinyon => pinyon.Services
         .AddSingleton<ILoggerProvider>(log)
         .AddSingleton<IHostApplicationLifetime>(new HostLifetime(NullLogger<HostLifetime>.Instance));
 

@@ -175,7 +175,7 @@ public sealed class LifecycleTests
         await Application.ShouldFormAClusterAsync(owner, reader);
         string key = Keys.First(each => reader.Node.GetOwner(each).Name == "n0");
         await GroupOf(owner).SetAsync(key, new CacheValue(new byte[24 << 20]), Token);
-        owner.Exceptions.Clear();
+        owner.Log.Clear();
 
         await using (CacheEntryStream? stream = await GroupOf(reader).OpenReadAsync(key, 0, Token))
         {

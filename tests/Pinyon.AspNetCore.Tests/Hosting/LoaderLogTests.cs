@@ -17,6 +17,7 @@ public sealed class LoaderLogTests
         }
 
         app.Exceptions.ShouldBe([error]);
-        app.Log.ShouldContain(line => line.StartsWith("Warning: The loader of group users failed: The database is"));
+        app.Log.Lines.ShouldContain(
+            line => line.StartsWith("Warning: The loader of group users failed: The database is"));
     }
 }

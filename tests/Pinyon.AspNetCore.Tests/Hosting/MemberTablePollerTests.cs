@@ -1,5 +1,4 @@
 using Pinyon.AspNetCore.Discovery;
-using Pinyon.AspNetCore.Tests.Hybrid;
 using Pinyon.Testing.InProcess;
 
 namespace Pinyon.AspNetCore.Tests.Hosting;
@@ -14,7 +13,7 @@ public sealed class MemberTablePollerTests : IMemberTable
     private readonly ManualTimeProvider _time = new();
     private readonly Dictionary<string, MemberRow> _rows = new() { [Other.Id] = Other };
     private readonly List<string> _statements = [];
-    private readonly LogLines _log = [];
+    private readonly FakeLogCollector _log = new();
     private Func<CancellationToken, Task> _fault = _ => Task.CompletedTask;
 
     string IMemberTable.Name => "members";
@@ -51,7 +50,7 @@ public sealed class MemberTablePollerTests : IMemberTable
         _fault = token => hangs ? Task.Delay(Hour, _time, token) : throw new IOException("Refused");
         await PassAsync(60);
         (poller.IsRegistered, poller.Rows.Count).ShouldBe((false, 2));
-        _log.ShouldHaveSingleItem().ShouldEndWith(hangs ? "has not answered within 5 s." : "Refused.");
+        _log.Lines.ShouldHaveSingleItem().ShouldEndWith(hangs ? "has not answered within 5 s." : "Refused.");
 
         _fault = _ => Task.CompletedTask;
         while (!poller.IsRegistered) await PassAsync(0.1);
@@ -80,7 +79,7 @@ public sealed class MemberTablePollerTests : IMemberTable
     {
         _rows[Other.Id] = Other with { Id = "foreign", Cluster = "admin" };
         await PassAsync(60);
-        _log.ShouldBeEmpty();
+        _log.Lines.ShouldBeEmpty();
 
         for (int version = 2; version < 5; version++)
         {
@@ -88,7 +87,7 @@ public sealed class MemberTablePollerTests : IMemberTable
             await PassAsync(5);
         }
 
-        _log.ShouldHaveSingleItem().ShouldStartWith("Warning The cluster admin uses this database too");
+        _log.Lines.ShouldHaveSingleItem().ShouldStartWith("Warning: The cluster admin uses this database too");
         (_rows.Count, poller.Rows.Count).ShouldBe((2, 1));
     });
 
@@ -114,7 +113,9 @@ public sealed class MemberTablePollerTests : IMemberTable
     Task<bool> IMemberTable.DeleteAsync(MemberRow row, CancellationToken cancellationToken) =>
         Task.FromResult(_rows.GetValueOrDefault(row.Id) == row && _rows.Remove(row.Id));
 
-    public void Dispose() => _log.Dispose();
+    public void Dispose()
+    {
+    }
 
     private Task PassAsync(double seconds) => Task.Delay(TimeSpan.FromSeconds(seconds), _time);
 
@@ -122,7 +123,7 @@ public sealed class MemberTablePollerTests : IMemberTable
     private void Run(Func<MemberTablePoller, Task> test) => VirtualTimeContext.Run(_time, Hour, async () =>
     {
         using var stopping = new CancellationTokenSource();
-        var poller = new MemberTablePoller(this, Own, _log, _time);
+        var poller = new MemberTablePoller(this, Own, new FakeLogger(_log), _time);
         Task polling = poller.RunAsync(_ => { }, stopping.Token);
         await test(poller);
         await PassAsync(0.1);

@@ -6,7 +6,7 @@ using Pinyon.TestKit.Processes;
 
 namespace Pinyon.AspNetCore.Tests.Hosting;
 
-/// <summary>Tests an application like the one in the README, with default settings, under a memory limit.</summary>
+/// <summary>Tests an application like the quick start, with default settings, under a memory limit.</summary>
 public sealed class MemoryLimitTests(ITestOutputHelper output)
 {
     public const string Command = "shop";

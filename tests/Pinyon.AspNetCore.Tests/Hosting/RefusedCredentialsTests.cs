@@ -34,7 +34,7 @@ public sealed class RefusedCredentialsTests : IDisposable
         GetStatus(newcomer).ShouldBe("waiting");
         newcomer.Node.FindProblem(HealthProblem.Membership)
             .ShouldNotBeNull().ShouldMatch($"credentials.*:{_memberPort}");
-        newcomer.Log.ShouldContain(line => line.Contains("credentials", StringComparison.Ordinal));
+        newcomer.Log.Lines.ShouldContain(line => line.Contains("credentials", StringComparison.Ordinal));
         GetStatus(member).ShouldBe("ready");
     }
 

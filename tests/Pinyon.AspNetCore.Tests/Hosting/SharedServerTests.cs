@@ -4,10 +4,8 @@ using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Hosting.Internal;
-using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using Pinyon.AspNetCore.Tests.Distributed;
-using Pinyon.AspNetCore.Tests.Hybrid;
 using Pinyon.Testing;
 using Pinyon.TestKit;
 using ZiggyCreatures.Caching.Fusion;
@@ -126,10 +124,10 @@ public sealed class SharedServerTests
 
     private static void Run(Func<VirtualCluster, Task> test) => VirtualCluster.Run(nodes: 2, RecordLog, test);
 
-    private static void RecordLog(PinyonBuilder pinyon) => pinyon.Services.AddSingleton<ILoggerProvider, LogLines>();
+    private static void RecordLog(PinyonBuilder pinyon) => pinyon.Services.AddFakeLogging();
 
-    private static int CountWarnings(VirtualNode node) => ((LogLines)node.Get<ILoggerProvider>()).Count(line =>
-        line.StartsWith("Warning The applications Blog and Shop share the group hybrid", StringComparison.Ordinal));
+    private static int CountWarnings(VirtualNode node) => node.Get<FakeLogCollector>().Lines.Count(line =>
+        line.StartsWith("Warning: The applications Blog and Shop share the group hybrid", StringComparison.Ordinal));
 
     private static PinyonBuilder Bind(PinyonBuilder pinyon, params string[] settings) =>
         pinyon.Bind(new ConfigurationBuilder().AddCommandLine(settings).Build().GetSection("Pinyon"));

@@ -42,7 +42,7 @@ public sealed class HybridEventTests
     [Fact]
     public void Repeated_cache_and_OnEvent_failures_are_logged_once_at_the_right_level()
     {
-        using var log = new LogLines();
+        using var log = new FakeLoggerProvider();
         Trio.Run(
             async trio =>
             {
@@ -56,10 +56,10 @@ public sealed class HybridEventTests
             },
             pinyon => pinyon.Services.AddSingleton<ILoggerProvider>(log));
 
-        log.Where(line => line.Contains("for the key")).Select(line => line.Split('.')[0]).ShouldBe(
+        log.Collector.Lines.Where(line => line.Contains("for the key")).Select(line => line.Split('.')[0]).ShouldBe(
         [
-            "Error HybridCache cached nothing for the key 'a?long key', because the key is invalid",
-            "Warning HybridCache's OnEvent callback threw an exception while it handled an event for the key "
+            "Error: HybridCache cached nothing for the key 'a?long key', because the key is invalid",
+            "Warning: HybridCache's OnEvent callback threw an exception while it handled an event for the key "
                 + "'a?long key'",
         ]);
     }

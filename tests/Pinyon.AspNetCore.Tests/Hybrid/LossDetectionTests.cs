@@ -135,7 +135,7 @@ public sealed class LossDetectionTests
     [Fact]
     public void Each_lossy_type_is_logged_once_with_the_fix()
     {
-        using var log = new LogLines();
+        using var log = new FakeLoggerProvider();
         Trio.Run(
             async trio =>
             {
@@ -148,7 +148,8 @@ public sealed class LossDetectionTests
             },
             more: pinyon => pinyon.Services.AddSingleton<ILoggerProvider>(log));
 
-        string[] warnings = [.. log.Where(line => line.StartsWith("Warning HybridCache", StringComparison.Ordinal))];
+        string[] warnings =
+            [.. log.Collector.Lines.Where(line => line.StartsWith("Warning: HybridCache", StringComparison.Ordinal))];
         warnings.Length.ShouldBe(2);
         warnings[0].ShouldContain("Page.Total");
         warnings[1].ShouldContain("LocalDate.Year");

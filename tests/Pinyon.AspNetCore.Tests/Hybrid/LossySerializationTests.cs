@@ -40,7 +40,7 @@ public sealed partial class LossySerializationTests
     [Fact]
     public void A_typed_group_returns_lossy_types_uncached_and_logs_the_fix()
     {
-        using var log = new LogLines();
+        using var log = new FakeLoggerProvider();
         Trio.Run(
             async trio =>
             {
@@ -55,7 +55,8 @@ public sealed partial class LossySerializationTests
             more: pinyon => pinyon.AddTypedGroup<Account, AccountLoader>("accounts")
                 .Services.AddSingleton<ILoggerProvider>(log));
 
-        log.Count(line => line.Contains("Account.Balance") && line.Contains("[JsonInclude]")).ShouldBe(3);
+        log.Collector.Lines.Count(line => line.Contains("Account.Balance") && line.Contains("[JsonInclude]"))
+            .ShouldBe(3);
     }
 
     private static async Task ShouldReturnFiveAsync<T>(

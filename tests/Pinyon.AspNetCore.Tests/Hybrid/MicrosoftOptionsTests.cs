@@ -46,7 +46,7 @@ public sealed class MicrosoftOptionsTests
     [Fact]
     public void Microsoft_options_that_cannot_be_applied_are_logged()
     {
-        using var log = new LogLines();
+        using var log = new FakeLoggerProvider();
         VirtualCluster.Run(
             1,
             pinyon => pinyon.AddKeyedHybridCache("pages").Services.AddSingleton<ILoggerProvider>(log)
@@ -57,9 +57,9 @@ public sealed class MicrosoftOptionsTests
                 }),
             _ => Task.CompletedTask);
 
-        log.ShouldContain(line => line.Contains("MaximumPayloadBytes"));
-        log.ShouldContain(line => line.Contains("DistributedCacheServiceKey"));
-        log.ShouldContain(line => line.Contains("A later registration"));
+        log.Collector.Lines.ShouldContain(line => line.Contains("MaximumPayloadBytes"));
+        log.Collector.Lines.ShouldContain(line => line.Contains("DistributedCacheServiceKey"));
+        log.Collector.Lines.ShouldContain(line => line.Contains("A later registration"));
     }
 
     [Theory]
@@ -70,7 +70,7 @@ public sealed class MicrosoftOptionsTests
     [InlineData("", false)]
     public void Registering_only_the_cache_of_Microsoft_causes_a_warning_with_the_fix(string calls, bool isWarned)
     {
-        using var log = new LogLines();
+        using var log = new FakeLoggerProvider();
         VirtualCluster.Run(
             1,
             pinyon =>
@@ -85,7 +85,7 @@ public sealed class MicrosoftOptionsTests
             },
             _ => Task.CompletedTask);
 
-        log.Count(line => line.Contains("AddPinyon().AddHybridCache()")).ShouldBe(isWarned ? 1 : 0);
+        log.Collector.Lines.Count(line => line.Contains("AddPinyon().AddHybridCache()")).ShouldBe(isWarned ? 1 : 0);
     }
 
     private static void ConfigureMicrosoft(HybridCacheOptions options)

@@ -97,7 +97,7 @@ public sealed class TypeMismatchTests
     [Fact]
     public void A_typed_group_treats_a_value_of_another_type_as_a_miss()
     {
-        using var log = new LogLines();
+        using var log = new FakeLoggerProvider();
         Trio.Run(
             async trio =>
             {
@@ -115,7 +115,7 @@ public sealed class TypeMismatchTests
             more: pinyon => pinyon.AddTypedGroup<Customer>("shop").AddTypedGroup<Order, OrderLoader>("shop")
                 .Services.AddSingleton<ILoggerProvider>(log));
 
-        log.Count(line => line.Contains("has a value of another type")).ShouldBe(2);
+        log.Collector.Lines.Count(line => line.Contains("has a value of another type")).ShouldBe(2);
     }
 
     private static async Task ShouldHitAsync<TCached, TRequested>(Trio trio, TCached value)

@@ -357,7 +357,9 @@ internal static class Messages
             (uint)AnyNumber(random),
             AnyNumber(random),
             AnyTime(random),
-            status is PeerStatus.Moved or PeerStatus.UpdatePostponed ? owner with { RunId = AnyNumber(random) } : null)
+            status is PeerStatus.Moved or PeerStatus.TryAgain or PeerStatus.UpdatePostponed
+                ? owner with { RunId = AnyNumber(random) }
+                : null)
         {
             NearCacheMilliseconds = AnyTime(random),
             ContentType = AnyContentType(random),

@@ -46,7 +46,8 @@ public sealed class ReplyCodecTests
         "ConditionFailed", "Busy", "TimedOut", "NotANumber", "Overflow", "RejectedByFallback", "Unchanged",
         "LoadLeaseGranted", "WrongType", "OutOfMemory", "Executed", "SeveralOwners", "NoSuchProcedure",
         "ResultTooLarge", "ProcedureFailed", "NeedsMemory", "Refused", "NotShared", "Locked", "Conflict", "Removed",
-        "Updated", "Ok", "LoadOverdue", "TookTooLong", "Skipped", "UpdateRefused", "UpdatePostponed",
+        "Updated", "Ok", "LoadOverdue", "TookTooLong", "Skipped", "UpdateRefused", "UpdatePostponed", "TryAgain",
+        "NeedsTransaction", "SlotMigrating", "NeedsSequence",
     ]);
 
     [Theory]

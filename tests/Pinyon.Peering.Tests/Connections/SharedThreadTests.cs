@@ -146,7 +146,7 @@ public sealed class SharedThreadTests : IAsyncDisposable
     {
         await ConnectAsync(0, isEncrypted: false, isPortable: false);
         var formatted = new TaskCompletionSource<bool>();
-        var logger = new NonThrowingLogger(new LogRecorder());
+        var logger = new NonThrowingLogger(new FakeLogger());
 
         IoThreadGroup.Peers.Next().Post(_ => logger.Log(LogLevel.Warning, default, 0, null, Format), state: null);
 
@@ -165,7 +165,7 @@ public sealed class SharedThreadTests : IAsyncDisposable
         const int Limit = NonThrowingLogger.MaxQueuedMessages;
         const int LaterLine = -1;
         await ConnectAsync(0, isEncrypted: false, isPortable: false);
-        var logger = new NonThrowingLogger(new LogRecorder());
+        var logger = new NonThrowingLogger(new FakeLogger());
         IoThread thread = IoThreadGroup.Peers.Next();
         var flooded = new TaskCompletionSource();
         var finished = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);

@@ -41,7 +41,7 @@ public sealed class GossipTransportTests
         await Should.ThrowAsync<PeerCertificateException>(
             outsider.SendAsync(new GossipPeer(one.Address), Hello(), useNewConnection: false, Token));
 
-        (await one.Log.First.WaitAsync(Token)).ShouldContain("not created with the cluster's secret");
+        (await one.Log.WaitForAsync(_ => true)).ShouldContain("not created with the cluster's secret");
         one.Membership.Current.Members.Length.ShouldBe(1);
     }
 
@@ -112,8 +112,8 @@ public sealed class GossipTransportTests
 
         one.Membership.Statistics.Dropped.ShouldBe(5);
         one.Membership.Current.Members.Length.ShouldBe(1);
-        await one.Log.First;
-        one.Log.Lines.ShouldHaveSingleItem().ShouldContain("it was malformed");
+        await one.Log.WaitForAsync(_ => true);
+        one.Log.DetailedLines.ShouldHaveSingleItem().ShouldContain("it was malformed");
     }
 
     [Fact]
@@ -186,7 +186,7 @@ public sealed class GossipTransportTests
         private GossipingNode(
             string name, IReadOnlyList<HostPort> seeds, PeeringOptions options, IPAddress address)
         {
-            var loggers = LoggerFactory.Create(logging => logging.AddProvider(Log));
+            ILoggerFactory loggers = Log.CreateFactory(LogLevel.Warning);
             Address = new HostPort("127.0.0.1", Pinyon.TestKit.Processes.Ports.Next());
             _time = options.TimeProvider as ManualTimeProvider;
             _transport = new PeerTransport(options);
@@ -205,7 +205,7 @@ public sealed class GossipTransportTests
 
         public GossipMembership Membership { get; }
 
-        public LogRecorder Log { get; } = new();
+        public FakeLogCollector Log { get; } = new();
 
         public long Connections => _server.Statistics.PeerConnections;
 

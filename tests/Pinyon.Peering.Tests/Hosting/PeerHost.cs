@@ -10,9 +10,9 @@ namespace Pinyon.Peering.Tests.Hosting;
 internal sealed class PeerHost : IAsyncDisposable
 {
     private readonly PeerServer _server;
-    private readonly LogRecorder _log;
+    private readonly FakeLogCollector _log;
 
-    private PeerHost(PeerServer server, Uri address, LogRecorder log)
+    private PeerHost(PeerServer server, Uri address, FakeLogCollector log)
     {
         _server = server;
         _log = log;
@@ -22,14 +22,14 @@ internal sealed class PeerHost : IAsyncDisposable
     public Uri Address { get; }
 
     /// <summary>The logged warnings and errors.</summary>
-    public IReadOnlyCollection<string> Warnings => _log.Lines;
+    public IReadOnlyCollection<string> Warnings => _log.DetailedLines;
 
     /// <summary>Starts a peer port.</summary>
     public static async Task<PeerHost> StartAsync(
         IPeerHandler handler, PeeringOptions? options = null, MessageBudgets? budgets = null, int? port = null)
     {
-        var log = new LogRecorder();
-        var loggers = LoggerFactory.Create(logging => logging.AddProvider(log));
+        var log = new FakeLogCollector();
+        ILoggerFactory loggers = log.CreateFactory(LogLevel.Warning);
         var server = new PeerServer(
             handler,
             budgets ?? MessageBudgets.Unbounded,

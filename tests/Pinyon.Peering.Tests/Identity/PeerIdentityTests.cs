@@ -18,7 +18,7 @@ public sealed class PeerIdentityTests : IAsyncLifetime
     private readonly MemberFiles _owner = new();
     private readonly MemberFiles _caller = new();
     private readonly TestAuthority _authority = new();
-    private readonly LogRecorder _log = new();
+    private readonly FakeLogCollector _log = new();
     private PeerHost? _host;
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;
@@ -98,7 +98,7 @@ public sealed class PeerIdentityTests : IAsyncLifetime
         await stop.CancelAsync();
         await load;
         Thumbprint(owner).ShouldNotBe(before);
-        _log.Lines.ShouldBeEmpty();
+        _log.DetailedLines.ShouldBeEmpty();
     }
 
     [Theory]
@@ -171,7 +171,7 @@ public sealed class PeerIdentityTests : IAsyncLifetime
         _time.Advance(10 * Look);
 
         Thumbprint(identity).ShouldBe(before);
-        _log.Lines.Single().ShouldContain("the certificate is for node7, not for node1");
+        _log.DetailedLines.Single().ShouldContain("the certificate is for node7, not for node1");
     }
 
     [Fact]
@@ -201,7 +201,7 @@ public sealed class PeerIdentityTests : IAsyncLifetime
         files.WriteAuthorities(_authority);
         files.WriteCertificate(_authority.Issue(name));
         return PeerIdentity.FromCertificate(
-            name, files.Certificate, LoggerFactory.Create(logging => logging.AddProvider(_log)), _time);
+            name, files.Certificate, _log.CreateFactory(LogLevel.Warning), _time);
     }
 
     private async Task StartAsync(PeerIdentity identity) =>

@@ -1,8 +1,8 @@
 using System.Buffers;
+using Microsoft.Extensions.Logging;
 using Pinyon.Messages;
 using Pinyon.Peering.Connections;
 using Pinyon.Peering.Connections.Serving;
-using Pinyon.Peering.Tests.Hosting;
 using Pinyon.Peering.Transfers;
 using Pinyon.Testing.InProcess;
 using Pinyon.TestKit.Network;
@@ -27,7 +27,7 @@ internal sealed class ConnectedPair : IPeerHandler
         Time = time;
         Budgets = new MessageBudgets(4 * BudgetBytes, time);
         var limits = new TransferLimits(Budgets, MaxMessageBytes, WindowBytes);
-        var port = new PeerPortContext(this, Log, time) { Limits = limits };
+        var port = new PeerPortContext(this, Log.CreateLogger(LogLevel.Warning), time) { Limits = limits };
         var options = new PeerConnectionOptions { Time = time, Limits = limits };
         var member = new Member("node1", "127.0.0.1:1");
         (ClientsEnd, ServersEnd) = InMemoryConnection.Make(time, TimeSpan.FromMilliseconds(1), bytesPerSecond);
@@ -45,7 +45,7 @@ internal sealed class ConnectedPair : IPeerHandler
 
     public MessageBudgets Budgets { get; }
 
-    public LogRecorder Log { get; } = new();
+    public FakeLogCollector Log { get; } = new();
 
     public OutboundConnection Client { get; }
 

@@ -40,7 +40,7 @@ public sealed class TransferFaultTests
             await pair.PassAsync(5);
 
             sent.IsCompleted.ShouldBeTrue();
-            pair.Log.Lines.ShouldBeEmpty();
+            pair.Log.DetailedLines.ShouldBeEmpty();
             if (!sent.IsFaulted) return;
             PeerException failure = await FailAsync(sent);
             failure.Failure.ShouldBe(PeerFailure.Unreachable);
@@ -147,7 +147,7 @@ public sealed class TransferFaultTests
 
         (await FailAsync(pair.SendAsync(Set))).Message.ShouldNotContain("secret");
 
-        pair.Log.Lines.ShouldHaveSingleItem().ShouldContain("secret");
+        pair.Log.DetailedLines.ShouldHaveSingleItem().ShouldContain("secret");
     });
 
     [Theory]

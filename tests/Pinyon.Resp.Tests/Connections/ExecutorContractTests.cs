@@ -1,3 +1,4 @@
+using Microsoft.Extensions.Logging;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Commands;
 using Pinyon.Resp.Connections;
@@ -65,10 +66,10 @@ public sealed class ExecutorContractTests
         string[] replies = await connect().PipelineAsync("THROW", "PING");
 
         replies.ShouldBe(["-ERR internal error; the node's log has the details", "PONG"]);
-        log.Exceptions.ShouldHaveSingleItem();
+        log.GetExceptions(LogLevel.Error).ShouldHaveSingleItem();
     });
 
-    private static void Run(Func<Func<TestClient>, RecordingLogger, Task> test) => RespCluster.Run(1, async cluster =>
+    private static void Run(Func<Func<TestClient>, FakeLogCollector, Task> test) => RespCluster.Run(1, async cluster =>
     {
         Command[] rows =
         [
@@ -80,10 +81,11 @@ public sealed class ExecutorContractTests
             .. ConnectionCommands.Rows.Cast<SessionCommand>()
                 .Select(row => new SessionCommand(row.Name, row.Arity, row.Flags, row.Summary, row.Handler)),
         ];
-        var log = new RecordingLogger();
+        var log = new FakeLogCollector();
+        ILogger logger = log.CreateLogger(LogLevel.Warning);
         TimeProvider time = cluster.Virtual.Time;
         await using var server = new RespServer(
-            cluster.Servers[0].Node, new RespOptions(), time, log, new CommandTable([("test", rows)]),
+            cluster.Servers[0].Node, new RespOptions(), time, logger, new CommandTable([("test", rows)]),
             session => new SerialExecutor(session));
         await test(() => new TestClient(server, time), log);
     });

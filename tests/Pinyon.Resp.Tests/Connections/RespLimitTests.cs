@@ -158,7 +158,7 @@ public sealed class RespLimitTests
             (await cluster.Connect().CallAsync("PING")).ShouldBe("PONG");
             await client.WaitForCloseAsync();
             cluster.Servers[0].Buffers.UsedBytes.ShouldBe(0);
-            cluster.Log.Messages.ShouldHaveSingleItem().ShouldEndWith("it stopped reading its replies.");
+            cluster.Log.Texts.ShouldHaveSingleItem().ShouldEndWith("it stopped reading its replies.");
         }, options: Small);
 
     [Fact]

@@ -1,3 +1,4 @@
+using Microsoft.Extensions.Logging;
 using Pinyon.Resp.Connections;
 using Pinyon.Testing;
 using Pinyon.TestKit;
@@ -23,7 +24,7 @@ internal sealed class RespCluster
     public IReadOnlyList<RespServer> Servers => [.. _members.Select(member => member.Server)];
 
     /// <summary>The warnings and errors of all servers. A logged exception fails the test.</summary>
-    public RecordingLogger Log { get; } = new();
+    public FakeLogCollector Log { get; } = new();
 
     /// <summary>The options of each server that starts later.</summary>
     public RespOptions Options { get; set; }
@@ -47,7 +48,7 @@ internal sealed class RespCluster
                 // The clock of a killed node stands still, so its server may never finish.
                 var disposed = Task.WhenAll(cluster.Servers.Select(server => server.DisposeAsync().AsTask()));
                 await Task.WhenAny(disposed, virtualCluster.AdvanceAsync(TimeSpan.FromSeconds(2)));
-                cluster.Log.Exceptions.ShouldBeEmpty();
+                cluster.Log.GetExceptions(LogLevel.Error).ShouldBeEmpty();
             }
         });
     }
@@ -88,6 +89,9 @@ internal sealed class RespCluster
             .First(key => _members[1].Node.Node.View.IsFallbackNode(new CacheKey(key).Slot, rank: 1));
     }
 
-    private void StartServer(VirtualNode node) =>
-        _members.Add((node, RespServerFactory.Create(node.Node, Options, WrapTime(node.Get<TimeProvider>()), Log)));
+    private void StartServer(VirtualNode node)
+    {
+        ILogger logger = Log.CreateLogger(LogLevel.Warning);
+        _members.Add((node, RespServerFactory.Create(node.Node, Options, WrapTime(node.Get<TimeProvider>()), logger)));
+    }
 }

@@ -1,3 +1,4 @@
+using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;
 using Pinyon.Messages;
 using Pinyon.Operations;
@@ -81,7 +82,7 @@ public sealed class ProcedureTimeTests
         VirtualTimeContext.Run(connectionTime, TimeSpan.FromHours(1), async () =>
         {
             await using RespServer server =
-                RespServerFactory.Create(node, new RespOptions(), connectionTime, new RecordingLogger());
+                RespServerFactory.Create(node, new RespOptions(), connectionTime, NullLogger.Instance);
             using var client = new TestClient(server, connectionTime);
             await test(node, client);
         });

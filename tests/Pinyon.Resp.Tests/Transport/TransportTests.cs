@@ -3,6 +3,7 @@ using System.Net.Security;
 using System.Net.Sockets;
 using System.Security.Cryptography.X509Certificates;
 using System.Text;
+using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Time.Testing;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Transport;
@@ -14,7 +15,7 @@ namespace Pinyon.Resp.Tests.Transport;
 public sealed class TransportTests : IAsyncDisposable
 {
     private readonly FakeTimeProvider _time = new();
-    private readonly RecordingLogger _log = new();
+    private readonly FakeLogCollector _log = new();
     private readonly TestAuthority _authority = new();
     private readonly CancellationTokenSource _timeout = new(TimeSpan.FromMinutes(1));
     private readonly PinyonNode _node;
@@ -26,7 +27,7 @@ public sealed class TransportTests : IAsyncDisposable
     public TransportTests()
     {
         _node = new PinyonNode(new PinyonNodeOptions { Name = "node1", MemoryBytes = 32 << 20 });
-        _server = RespServerFactory.Create(_node, new RespOptions(), _time, _log);
+        _server = RespServerFactory.Create(_node, new RespOptions(), _time, _log.CreateLogger(LogLevel.Warning));
         _certificate = _authority.IssueForTls("localhost");
     }
 
@@ -137,14 +138,14 @@ public sealed class TransportTests : IAsyncDisposable
         NetworkStream probeStream = probe.GetStream();
         probe.Client.Shutdown(SocketShutdown.Send);
         (await probeStream.ReadAsync(new byte[1], _timeout.Token)).ShouldBe(0);
-        _log.Messages.ShouldBeEmpty();
+        _log.Texts.ShouldBeEmpty();
 
         using var client = new TcpClient();
         await client.ConnectAsync(_listener.LocalEndPoint, _timeout.Token);
         await client.GetStream().WriteAsync("*1\r\n$4\r\nPING\r\n"u8.ToArray(), _timeout.Token);
 
-        await Wait.UntilAsync(() => !_log.Messages.IsEmpty);
-        _log.Messages.ShouldHaveSingleItem().ShouldContain("Check that the client uses TLS");
+        await Wait.UntilAsync(() => _log.Count > 0);
+        _log.Texts.ShouldHaveSingleItem().ShouldContain("Check that the client uses TLS");
     }
 
     public async ValueTask DisposeAsync()
@@ -155,7 +156,7 @@ public sealed class TransportTests : IAsyncDisposable
         _certificate.Dispose();
         _authority.Dispose();
         _timeout.Dispose();
-        _log.Exceptions.ShouldBeEmpty();
+        _log.GetExceptions(LogLevel.Error).ShouldBeEmpty();
     }
 
     private void Listen(string kind)

@@ -30,13 +30,13 @@ public sealed class OpenAccessTests
         int port = Ports.Next();
         string arguments = $"--name me --static me=127.0.0.1:{port} --peer-listen {port} --memory 16MB {flags}";
         await using WebApplication app = ServerHost.Build(machine.OptionsOf(arguments.Split(' ')));
-        using var log = new ErrorLines();
+        using var log = new FakeLoggerProvider();
         app.Services.GetRequiredService<ILoggerFactory>().AddProvider(log);
         await app.Services.GetRequiredService<PinyonNode>().JoinAsync(cancellation);
 
         await app.Services.GetServices<IHostedService>().OfType<LifetimeLog>().Single().StartingAsync(cancellation);
 
-        log.Lines.Any(each => each.Contains(Warning)).ShouldBe(warns);
+        log.Collector.GetTexts(LogLevel.Warning).Any(each => each.Contains(Warning)).ShouldBe(warns);
         (await GetAsync(app, "/ui/api/state", token)).Contains(Warning).ShouldBe(warns);
         (await GetAsync(app, "/v1/members", token)).Contains("\"open_access\"").ShouldBe(warns);
     }

@@ -6,7 +6,7 @@ namespace Pinyon.Server.Tests.Access;
 public sealed class TokenAuthenticatorTests : IDisposable
 {
     private readonly FakeTimeProvider _time = new();
-    private readonly LogLines _log = new();
+    private readonly FakeLogCollector _log = new();
     private readonly string _file = Path.GetTempFileName();
     private readonly (string Token, string Line) _one = TokenList.Generate("one", "read");
     private readonly (string Token, string Line) _other = TokenList.Generate("other", "admin");
@@ -33,7 +33,7 @@ public sealed class TokenAuthenticatorTests : IDisposable
     [Fact]
     public void Without_a_token_file_every_client_has_all_permissions()
     {
-        using var access = new TokenAuthenticator(null, [], _log, _time);
+        using var access = new TokenAuthenticator(null, [], new FakeLogger(_log), _time);
 
         access.Authenticate(default).Permissions().ShouldBe(ClientPermissions.All);
     }
@@ -47,7 +47,7 @@ public sealed class TokenAuthenticatorTests : IDisposable
 
         access.Authenticate($"Bearer {_one.Token}").Permissions().ShouldBeNull();
         access.Authenticate($"Bearer {_other.Token}").Permissions().ShouldBe(ClientPermissions.Admin);
-        _log.Lines.ShouldBe([$"Information: Reloaded the changed credential files {_file}."]);
+        _log.DetailedLines.ShouldBe([$"Information: Reloaded the changed credential files {_file}."]);
     }
 
     [Fact]
@@ -68,10 +68,10 @@ public sealed class TokenAuthenticatorTests : IDisposable
         Write($"{_other.Token} is the token\n");
 
         access.Authenticate($"Bearer {_one.Token}").Permissions().ShouldBe(ClientPermissions.Read);
-        _log.Lines.ShouldHaveSingleItem().ShouldStartWith(
+        _log.DetailedLines.ShouldHaveSingleItem().ShouldStartWith(
             "Warning: A changed credential file cannot be used; the previous credentials stay in effect until it is "
             + $"fixed. {_file}: line 1 is not NAME ");
-        _log.Lines[0].ShouldNotContain(_other.Token);
+        _log.DetailedLines[0].ShouldNotContain(_other.Token);
     }
 
     [Fact]
@@ -84,14 +84,14 @@ public sealed class TokenAuthenticatorTests : IDisposable
         ClientGrant grant = access.Authenticate($"Bearer {_one.Token}");
         grant.Permissions("carts").ShouldBe(ClientPermissions.Read);
         grant.Permissions("default").ShouldBeNull();
-        _log.Lines.Where(line => line.StartsWith("Warning", StringComparison.Ordinal)).ShouldHaveSingleItem()
+        _log.DetailedLines.Where(line => line.StartsWith("Warning", StringComparison.Ordinal)).ShouldHaveSingleItem()
             .ShouldContain("cache groups that this node does not have: 'Users'.");
     }
 
     private TokenAuthenticator Open(string content)
     {
         File.WriteAllText(_file, content);
-        return new TokenAuthenticator(_file, ["default", "carts"], _log, _time);
+        return new TokenAuthenticator(_file, ["default", "carts"], new FakeLogger(_log), _time);
     }
 
     private void Write(string content)

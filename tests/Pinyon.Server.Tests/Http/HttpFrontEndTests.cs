@@ -14,12 +14,12 @@ public sealed class HttpFrontEndTests : IDisposable
 {
     private const string Secret = "node7 (10.9.8.7:7946)";
 
-    private readonly LogLines _log = new();
+    private readonly FakeLogCollector _log = new();
     private readonly TokenAuthenticator _access = new(null, [], NullLogger.Instance, TimeProvider.System);
     private readonly HttpFrontEnd _frontEnd;
 
     public HttpFrontEndTests() => _frontEnd = new(
-        _log,
+        new FakeLogger(_log),
         _access,
         HostFilter.AllowAll,
         new HttpRoute("healthz", Echo("health")) { IsReadOnly = true },
@@ -95,7 +95,7 @@ public sealed class HttpFrontEndTests : IDisposable
 
     private async Task ShouldHideAsync(Exception fault)
     {
-        _log.Lines.Clear();
+        _log.Clear();
         _exception = fault;
         (int status, string text) = await AnswerAsync("POST", "/broken");
 
@@ -103,7 +103,7 @@ public sealed class HttpFrontEndTests : IDisposable
         text.Length.ShouldBeGreaterThan(10);
         text.ShouldNotContain("node7");
         text.ShouldNotContain("7946");
-        _log.Lines.ShouldHaveSingleItem().ShouldContain(Secret);
+        _log.DetailedLines.ShouldHaveSingleItem().ShouldContain(Secret);
     }
 
     private async Task<(int Status, string Text)> AnswerAsync(string method, string target)

@@ -18,8 +18,8 @@ public sealed class FileMembershipTests : MembershipTests, IDisposable
 
     private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("pinyon-members-");
     private readonly FakeTimeProvider _time = new();
-    private readonly LogLines _log = new();
     private readonly List<FileMembership> _started = [];
+    private FakeLogCollector _log = new();
 
     private string File => Path.Combine(_directory.FullName, "members");
 
@@ -56,7 +56,7 @@ public sealed class FileMembershipTests : MembershipTests, IDisposable
         Pass(Reads);
 
         source.Current.ShouldBeSameAs(before);
-        _log.Lines.ShouldBeEmpty();
+        _log.DetailedLines.ShouldBeEmpty();
     }
 
     [Theory]
@@ -72,11 +72,11 @@ public sealed class FileMembershipTests : MembershipTests, IDisposable
         Pass(2 * Reads);
 
         source.Current.Members.ShouldBe([A, B]);
-        _log.Lines.Single().ShouldStartWith("Warning: Cannot use the member file: --members-file ");
+        _log.DetailedLines.Single().ShouldStartWith("Warning: Cannot use the member file: --members-file ");
         Write("a=a.test:7946");
         Pass(Reads);
         source.Current.Members.ShouldBe([A]);
-        _log.Lines[^1].ShouldBe($"Information: Read {File} (members: 1).");
+        _log.DetailedLines[^1].ShouldBe($"Information: Read {File} (members: 1).");
     }
 
     [Fact]
@@ -92,7 +92,7 @@ public sealed class FileMembershipTests : MembershipTests, IDisposable
         }
 
         source.Current.Members.ShouldBe([A, B]);
-        _log.Lines.ShouldBe([.. Enumerable.Repeat(
+        _log.DetailedLines.ShouldBe([.. Enumerable.Repeat(
             $"Warning: Cannot use the member file: --members-file names {File}, which does not exist. "
                 + "The member list is unchanged until the file is fixed.", 2)]);
     }
@@ -100,17 +100,20 @@ public sealed class FileMembershipTests : MembershipTests, IDisposable
     [Fact]
     public void Polling_of_the_file_continues_after_the_logger_throws()
     {
+        var options = new FakeLogCollectorOptions();
+        _log = FakeLogCollector.Create(options);
         FileMembership source = Start(A, B);
-        _log.Fault = new InvalidOperationException("the disk is full");
+        options.OutputSink = _ => throw new InvalidOperationException("the disk is full");
         Write("a=");
         Pass(Reads);
 
-        _log.Fault = null;
+        options.OutputSink = null;
+        _log.Clear();
         Write("a=a.test:7946");
         Pass(Reads);
 
         source.Current.Members.ShouldBe([A]);
-        _log.Lines.ShouldBe([$"Information: Read {File} (members: 1)."]);
+        _log.DetailedLines.ShouldBe([$"Information: Read {File} (members: 1)."]);
     }
 
     [Fact]
@@ -137,7 +140,7 @@ public sealed class FileMembershipTests : MembershipTests, IDisposable
         Pass(2 * Reads);
 
         source.Current.ShouldBeSameAs(before);
-        _log.Lines.ShouldBeEmpty();
+        _log.DetailedLines.ShouldBeEmpty();
     }
 
     [Fact]
@@ -153,7 +156,7 @@ public sealed class FileMembershipTests : MembershipTests, IDisposable
 
         Pass(1);
         source.Current.Members.ShouldBe([A, B]);
-        _log.Lines.ShouldBe([$"Information: Read {File} (members: 2)."]);
+        _log.DetailedLines.ShouldBe([$"Information: Read {File} (members: 2)."]);
     }
 
     [Fact]
@@ -165,7 +168,7 @@ public sealed class FileMembershipTests : MembershipTests, IDisposable
         Pass(2 * Reads);
 
         source.Current.Members.ShouldBe([A, B]);
-        _log.Lines.ShouldBe([
+        _log.DetailedLines.ShouldBe([
             $"Warning: Cannot use the member file: --members-file names {File}, whose last line may be "
                 + "incomplete; end it with a newline. The member list is unchanged until the file is fixed.",
         ]);
@@ -186,7 +189,8 @@ public sealed class FileMembershipTests : MembershipTests, IDisposable
         Pass(Reads);
 
         source.Current.Members.ShouldBe([A]);
-        _log.Lines[0].ShouldBe($"Warning: Cannot use the member file: --members-file names {File}, which cannot be "
+        _log.DetailedLines[0].ShouldBe(
+            $"Warning: Cannot use the member file: --members-file names {File}, which cannot be "
             + "read: it is a pipe or a device, "
             + "not a regular file. The member list is unchanged until the file is fixed.");
     }
@@ -219,7 +223,7 @@ public sealed class FileMembershipTests : MembershipTests, IDisposable
     private FileMembership Start(params Member[] members)
     {
         Write(string.Join('\n', members.Select(member => member.ToString())));
-        var source = new FileMembership(File, MemberFile.Read(File).Value, _time, _log);
+        var source = new FileMembership(File, MemberFile.Read(File).Value, _time, new FakeLogger(_log));
         _started.Add(source);
         return source;
     }

@@ -18,7 +18,7 @@ public sealed class BrokenChangeTests
     {
         ClusterView before = world.Views.Current;
         MemberLink c = before.FindLink("c")!;
-        c.GrantedLease.GrantOrRenew(world.Node.Time.Now, newNumber: 7);
+        c.GrantedReadLease.GrantOrRenew(world.Node.Time.Now, newNumber: 7);
         world.OnChanged = () => throw new InvalidOperationException("It cannot follow.");
 
         await world.SetAsync(PublisherWorld.MembersOf("abd"));
@@ -28,7 +28,7 @@ public sealed class BrokenChangeTests
         world.Views.RetiredLinkCount.ShouldBe(1);
         world.Views.IsChanging.ShouldBeFalse();
         world.Node.Counters.MembershipErrors.Value.ShouldBe(0, "the source has done nothing wrong");
-        c.GrantedLease.GrantOrRenew(world.Node.Time.Now, newNumber: 9).ShouldBe(default, "retired");
+        c.GrantedReadLease.GrantOrRenew(world.Node.Time.Now, newNumber: 9).ShouldBe(default, "retired");
     });
 
     [Fact]

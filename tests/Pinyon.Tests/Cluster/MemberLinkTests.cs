@@ -126,7 +126,7 @@ public sealed class MemberLinkTests : ILinkObserver, IPeerTransport
     private MemberLink Make(NodeContext node)
     {
         Member member = TestCluster.MemberNamed("b");
-        GrantedLease granted = new ReadLeaseGrantor(node.Clock, node.Time).Add(member.Name);
+        GrantedReadLease granted = new ReadLeaseGrantor(node.Clock, node.Time).Add(member.Name);
         return new MemberLink(member, this, granted, new ReadLeaseCounters(), node, new(node), this);
     }
 

@@ -23,11 +23,11 @@ public sealed class ReadLeaseGrantorTests
     public void The_lease_of_a_departed_holder_is_kept_until_it_expires()
     {
         MemberLink left = LinkTo("b");
-        left.GrantedLease.GrantOrRenew(_node.Time.Now, newNumber: 7);
+        left.GrantedReadLease.GrantOrRenew(_node.Time.Now, newNumber: 7);
         left.Retire();
 
         _grants.Add("c");
-        _grants.GetLeases(left.GrantedLease.HolderBit).ShouldBe([left.GrantedLease]);
+        _grants.GetLeases(left.GrantedReadLease.HolderBit).ShouldBe([left.GrantedReadLease]);
         _grants.Count.ShouldBe(2);
 
         _time.Advance(TimeSpan.FromMilliseconds(ReadLeaseTimes.Duration + 1));
@@ -41,9 +41,9 @@ public sealed class ReadLeaseGrantorTests
         MemberLink left = LinkTo("b");
         left.Retire();
 
-        left.GrantedLease.GrantOrRenew(_node.Time.Now, newNumber: 7).ShouldBe(default);
-        left.GrantedLease.GetGrantableNumber(_node.Time.Now).ShouldBe(0ul);
-        left.GrantedLease.TryBeginInvalidation(_node.Time.Now).ShouldBeFalse("a write has nobody to wait for");
+        left.GrantedReadLease.GrantOrRenew(_node.Time.Now, newNumber: 7).ShouldBe(default);
+        left.GrantedReadLease.GetGrantableNumber(_node.Time.Now).ShouldBe(0ul);
+        left.GrantedReadLease.TryBeginInvalidation(_node.Time.Now).ShouldBeFalse("a write has nobody to wait for");
     }
 
     [Fact]
@@ -53,10 +53,10 @@ public sealed class ReadLeaseGrantorTests
         MemberLink c = LinkTo("c");
         b.Retire();
 
-        GrantedLease d = _grants.Add("d");
+        GrantedReadLease d = _grants.Add("d");
 
-        d.HolderBit.ShouldBe(b.GrantedLease.HolderBit);
-        d.HolderBit.ShouldNotBe(c.GrantedLease.HolderBit);
+        d.HolderBit.ShouldBe(b.GrantedReadLease.HolderBit);
+        d.HolderBit.ShouldNotBe(c.GrantedReadLease.HolderBit);
     }
 
     private MemberLink LinkTo(string name)

@@ -272,7 +272,7 @@ public sealed class ViewPublisherTests
     [MethodImpl(MethodImplOptions.NoInlining)]
     private static WeakReference JoinedBy(PublisherWorld world, string joiner, ulong fresh)
     {
-        world.Views.Current.FindLink(joiner)!.GrantedLease.GrantOrRenew(world.Node.Time.Now, fresh);
+        world.Views.Current.FindLink(joiner)!.GrantedReadLease.GrantOrRenew(world.Node.Time.Now, fresh);
         return new WeakReference(world.Views.Current);
     }
 }

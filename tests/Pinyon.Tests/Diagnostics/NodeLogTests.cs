@@ -15,8 +15,8 @@ public sealed class NodeLogTests
     [Fact]
     public async Task A_link_failure_and_its_recovery_are_each_logged_once()
     {
-        var log = new RecordedLog();
-        await using var cluster = new TestCluster { LoggerFactory = log };
+        var log = new FakeLogCollector();
+        await using var cluster = new TestCluster { LoggerFactory = log.CreateFactory() };
         Member[] members = [TestCluster.MemberNamed("a"), TestCluster.MemberNamed("b")];
         PinyonNode node = cluster.Start("a", members);
         CacheKey key = TestCluster.KeysOf(node, "b").First();
@@ -41,7 +41,7 @@ public sealed class NodeLogTests
     [Fact]
     public async Task Members_that_join_or_depart_are_logged()
     {
-        var log = new RecordedLog();
+        var log = new FakeLogCollector();
         Member[] both = [TestCluster.MemberNamed("a"), TestCluster.MemberNamed("b")];
         var membership = new MutableMembership(both);
         var transport = new InProcessTransport(TimeProvider.System);
@@ -51,14 +51,14 @@ public sealed class NodeLogTests
             Membership = membership,
             Transport = transport,
             MemoryBytes = 16 << 20,
-            LoggerFactory = log,
+            LoggerFactory = log.CreateFactory(),
         });
 
         membership.Set([both[0], both[1] with { State = MemberState.Suspect }]);
         await node.Views.RefreshAsync();
         membership.Set([both[0], TestCluster.MemberNamed("c")]);
-        string came = await log.WaitForAsync("1 MembersJoined", Token);
-        string left = await log.WaitForAsync("8 MembersLeft", Token);
+        string came = await log.WaitForEventAsync("1 MembersJoined");
+        string left = await log.WaitForEventAsync("8 MembersLeft");
 
         came.ShouldMatch("Ring [0-9a-f]{16}, members: 2");
         came.ShouldStartWith("Joined: c. ", customMessage: "and not the suspect");
@@ -70,7 +70,7 @@ public sealed class NodeLogTests
     [InlineData(1)]
     public async Task A_restart_or_weight_change_is_not_logged_as_a_departure(int weight)
     {
-        var log = new RecordedLog();
+        var log = new FakeLogCollector();
         Member other = TestCluster.MemberNamed("b") with { RunId = 1 };
         var membership = new MutableMembership([TestCluster.MemberNamed("a"), other, TestCluster.MemberNamed("c")]);
         await using var node = new PinyonNode(new PinyonNodeOptions
@@ -79,20 +79,20 @@ public sealed class NodeLogTests
             Membership = membership,
             Transport = new InProcessTransport(TimeProvider.System),
             MemoryBytes = 16 << 20,
-            LoggerFactory = log,
+            LoggerFactory = log.CreateFactory(),
         });
 
         membership.Set([new Member("a", "a.test:7946", weight), other with { RunId = 2 }]);
 
-        (await log.WaitForAsync("1 MembersJoined", Token)).ShouldStartWith("Joined: b. ");
-        (await log.WaitForAsync("8 MembersLeft", Token)).ShouldStartWith("Departed: c. ");
+        (await log.WaitForEventAsync("1 MembersJoined")).ShouldStartWith("Joined: b. ");
+        (await log.WaitForEventAsync("8 MembersLeft")).ShouldStartWith("Departed: c. ");
     }
 
     [Fact]
     public async Task An_unanswered_request_is_logged_once_within_two_seconds()
     {
-        var log = new RecordedLog();
-        await using var cluster = new TestCluster { LoggerFactory = log };
+        var log = new FakeLogCollector();
+        await using var cluster = new TestCluster { LoggerFactory = log.CreateFactory() };
         PinyonNode node = cluster.Start("a", [TestCluster.MemberNamed("a"), TestCluster.MemberNamed("b")]);
         CacheKey key = TestCluster.KeysOf(node, "b").First();
         await node.GetGroup("default").GetAsync(key, Token);
@@ -105,8 +105,8 @@ public sealed class NodeLogTests
     [Fact]
     public async Task A_recurring_problem_is_logged_once_a_minute_with_a_count()
     {
-        var log = new RecordedLog();
-        await using var cluster = new TestCluster { LoggerFactory = log };
+        var log = new FakeLogCollector();
+        await using var cluster = new TestCluster { LoggerFactory = log.CreateFactory() };
         Member[] members = [TestCluster.MemberNamed("a"), TestCluster.MemberNamed("b")];
         PinyonNode node = cluster.Start("a", members);
         cluster.Start("b", members);
@@ -129,8 +129,8 @@ public sealed class NodeLogTests
     [InlineData("b", "a")] // the callee
     public async Task A_ring_mismatch_that_lasts_over_ten_seconds_is_logged_and_reported(string name, string other)
     {
-        var log = new RecordedLog();
-        await using var cluster = new TestCluster { LoggerFactory = log };
+        var log = new FakeLogCollector();
+        await using var cluster = new TestCluster { LoggerFactory = log.CreateFactory() };
         Member[] members = [TestCluster.MemberNamed("a"), TestCluster.MemberNamed("b"), TestCluster.MemberNamed("c")];
         PinyonNode node = cluster.Start(name, name == "a" ? members[..2] : members);
         cluster.Start(other, other == "a" ? members[..2] : members);

@@ -9,13 +9,16 @@ public sealed class RequestLogTests : IAsyncDisposable
 {
     private static readonly byte[] Value = "secret"u8.ToArray();
 
-    private readonly RecordedLog _log = new() { MinLevel = LogLevel.Debug };
+    private readonly FakeLogCollector _log = new();
     private readonly TestCluster _cluster;
+    private LogLevel _minLevel = LogLevel.Debug;
 
     public RequestLogTests()
     {
         var group = new GroupOptions { Name = "default", Loader = (_, _, _) => new(LoadResult.Found(Value)) };
-        _cluster = new TestCluster { Groups = [group], LoggerFactory = _log };
+        var loggers = LoggerFactory.Create(logging =>
+            logging.AddProvider(new FakeLoggerProvider(_log)).AddFilter(level => level >= _minLevel));
+        _cluster = new TestCluster { Groups = [group], LoggerFactory = loggers };
         Member[] members = [TestCluster.MemberNamed("a"), TestCluster.MemberNamed("b")];
         foreach (Member member in members) _cluster.Start(member.Name, members);
     }
@@ -82,7 +85,7 @@ public sealed class RequestLogTests : IAsyncDisposable
     {
         foreach (LogLevel each in new[] { LogLevel.Warning, level })
         {
-            _log.MinLevel = each;
+            _minLevel = each;
             _cluster.Time.Advance(TimeSpan.FromSeconds(1));
         }
 
@@ -91,9 +94,5 @@ public sealed class RequestLogTests : IAsyncDisposable
         Lines.Count().ShouldBe(lineCount);
     }
 
-    public async ValueTask DisposeAsync()
-    {
-        await _cluster.DisposeAsync();
-        _log.Dispose();
-    }
+    public async ValueTask DisposeAsync() => await _cluster.DisposeAsync();
 }

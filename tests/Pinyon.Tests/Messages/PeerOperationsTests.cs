@@ -26,6 +26,10 @@ public sealed class PeerOperationsTests
         operation.IsValidResult(default, PeerStatus.Moved) == operation.IsForOwner());
 
     [Fact]
+    public void NeedsSequence_is_never_a_valid_reply() =>
+        All.ShouldAllBe(operation => !operation.IsValidResult(default, PeerStatus.NeedsSequence));
+
+    [Fact]
     public void Every_status_that_counts_as_applied_is_a_valid_reply()
     {
         foreach (PeerOperation operation in All)

@@ -5,7 +5,6 @@ using Pinyon.Messages;
 using Pinyon.Placement;
 using Pinyon.Testing.InProcess;
 using Pinyon.TestKit;
-using Pinyon.Tests.Diagnostics;
 using Pinyon.Tests.Operations;
 using Pinyon.Values;
 using Pinyon.Views;
@@ -43,7 +42,7 @@ internal sealed class ChangingCluster : IAsyncDisposable
     public InProcessTransport Transport { get; }
 
     /// <summary>The log of all nodes.</summary>
-    public RecordedLog Log { get; } = new();
+    public FakeLogCollector Log { get; } = new();
 
     /// <summary>The migration rate limit of the nodes that start from now on.</summary>
     public long MigrationBytesPerSecond { get; set; }
@@ -149,7 +148,7 @@ internal sealed class ChangingCluster : IAsyncDisposable
             MemoryBytes = MemoryBytes,
             MemoryPlan = MemoryPlan,
             TimeProvider = time,
-            LoggerFactory = Log,
+            LoggerFactory = Log.CreateFactory(),
             Groups = Groups,
             WaitForJoin = joins,
             MigrationBytesPerSecond = MigrationBytesPerSecond,

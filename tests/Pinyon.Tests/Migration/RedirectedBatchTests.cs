@@ -50,6 +50,18 @@ public sealed class RedirectedBatchTests
     });
 
     [Fact]
+    public void A_missing_key_beside_a_redirected_one_gets_TryAgain_from_its_owner() => Run("abc", async cluster =>
+    {
+        PeerItem[] items = [.. "ab".Select(owner => new PeerItem(ChangingCluster.KeyOf(("abc", owner))))];
+        var request = new PeerRequest(PeerOperation.Load, cluster.On('b').Name, default, items);
+
+        PeerResult[] results = await cluster['b'].GetLocalGroup(request.Group).Executor.ExecuteAsync(request, default);
+
+        results.Select(result => (result.Status, result.Owner!.Name))
+            .ShouldBe([(PeerStatus.Moved, "a"), (PeerStatus.TryAgain, "b")]);
+    });
+
+    [Fact]
     public void Redirects_from_several_owners_share_one_connection_to_an_unknown_member() => Run("ab", async cluster =>
     {
         HashSet<IPeer> connections = [];

@@ -175,7 +175,7 @@ public sealed class NearCacheLeaseTests : IAsyncDisposable
         var request = new PeerRequest(
             PeerOperation.Get, PinyonNodeOptions.DefaultGroup, header, [new PeerItem(_cluster.Key)]);
 
-        GrantedLease? lease = _cluster['a'].View.FindReadLease(request.Header);
+        GrantedReadLease? lease = _cluster['a'].View.FindReadLease(request.Header);
         ulong number = granted.BeginRequest(lease, request);
         _cluster.Advance(600);
         ReadLeaseGrant answered = granted.EndRequest(lease, request, number);

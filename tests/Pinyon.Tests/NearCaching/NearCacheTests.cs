@@ -21,14 +21,14 @@ public sealed class NearCacheTests : IDisposable
         SlotInvalidations = new(),
     };
 
-    private readonly HeldLeaseTracker _leases = new(new ReadLeaseCounters());
+    private readonly HeldReadLeaseTracker _leases = new(new ReadLeaseCounters());
 
     public void Dispose() => _nearCache.Dispose();
 
     [Fact]
     public void An_entry_is_readable_under_its_lease()
     {
-        HeldLease lease = Lease(7);
+        HeldReadLease lease = Lease(7);
         Store("k", "v", lease, expiresAt: 9000);
 
         var buffer = new EntryBuffer(int.MaxValue);
@@ -52,7 +52,7 @@ public sealed class NearCacheTests : IDisposable
     [Fact]
     public void An_expired_entry_is_not_readable()
     {
-        HeldLease lease = Lease(7);
+        HeldReadLease lease = Lease(7);
         Store("k", "v", lease, endsAt: 5500);
 
         Reads("k", lease, now: 5499).ShouldBeTrue();
@@ -62,10 +62,10 @@ public sealed class NearCacheTests : IDisposable
     [Fact]
     public void An_entry_stored_under_a_lost_lease_is_not_readable()
     {
-        HeldLease first = Lease(7);
+        HeldReadLease first = Lease(7);
         Store("k", "v", first);
 
-        HeldLease second = Lease(8);
+        HeldReadLease second = Lease(8);
 
         Reads("k", second).ShouldBeFalse();
         _nearCache.Statistics.Hits.ShouldBe(0);
@@ -74,7 +74,7 @@ public sealed class NearCacheTests : IDisposable
     [Fact]
     public void Invalidating_a_key_removes_only_its_entry()
     {
-        HeldLease lease = Lease(7);
+        HeldReadLease lease = Lease(7);
         Store("k", "v", lease);
         Store("other", "v", lease);
 
@@ -87,7 +87,7 @@ public sealed class NearCacheTests : IDisposable
     [Fact]
     public void A_value_requested_before_its_key_was_invalidated_is_not_stored()
     {
-        HeldLease lease = Lease(7);
+        HeldReadLease lease = Lease(7);
         long asked = _nearCache.LastInvalidation;
 
         _nearCache.Invalidate(KeyOf("k"), now: 5100);
@@ -101,7 +101,7 @@ public sealed class NearCacheTests : IDisposable
     [Fact]
     public void InvalidateAll_invalidates_every_entry_and_every_read_in_flight()
     {
-        HeldLease lease = Lease(7);
+        HeldReadLease lease = Lease(7);
         long asked = _nearCache.LastInvalidation;
         Store("k", "v", lease);
 
@@ -117,7 +117,7 @@ public sealed class NearCacheTests : IDisposable
     [Fact]
     public void The_near_cache_evicts_entries_to_stay_within_its_memory_limit()
     {
-        HeldLease lease = Lease(7);
+        HeldReadLease lease = Lease(7);
         for (int i = 0; i < 2000; i++)
         {
             Store($"key-{i}", new string('x', 500), lease);
@@ -133,7 +133,7 @@ public sealed class NearCacheTests : IDisposable
     [Fact]
     public void A_read_allocates_only_the_value()
     {
-        HeldLease lease = Lease(7);
+        HeldReadLease lease = Lease(7);
         Store("k", new string('x', 1000), lease);
         Reads("k", lease);
         byte[] key = "k"u8.ToArray();
@@ -152,7 +152,7 @@ public sealed class NearCacheTests : IDisposable
     [Fact]
     public void A_store_that_races_with_an_invalidation_leaves_no_stale_entry()
     {
-        HeldLease lease = Lease(7);
+        HeldReadLease lease = Lease(7);
         for (int round = 0; round < 300; round++)
         {
             long asked = _nearCache.LastInvalidation;
@@ -167,7 +167,7 @@ public sealed class NearCacheTests : IDisposable
     [Fact]
     public void InvalidateAll_calls_that_finish_out_of_order_resurrect_no_entry()
     {
-        HeldLease lease = Lease(7);
+        HeldReadLease lease = Lease(7);
         _nearCache.InvalidateAll();
         long first = _nearCache.LastInvalidation;
         Store("k", "v", lease, asked: first); // requested after the first invalidation was counted
@@ -180,11 +180,11 @@ public sealed class NearCacheTests : IDisposable
 
     private static EntryKey KeyOf(string key) => new(Encoding.ASCII.GetBytes(key));
 
-    private HeldLease Lease(ulong number) =>
+    private HeldReadLease Lease(ulong number) =>
         _leases.ApplyGrant(new ReadLeaseGrant(number, 1000), sentAt: 5000, now: 5000)!;
 
     private void Store(
-        string key, string value, HeldLease lease, long? asked = null, long endsAt = 15_000, long expiresAt = 0) =>
+        string key, string value, HeldReadLease lease, long? asked = null, long endsAt = 15_000, long expiresAt = 0) =>
         _nearCache.Add(
             KeyOf(key),
             new PeerResult(PeerStatus.Found, Encoding.ASCII.GetBytes(value), 3, 11),
@@ -192,7 +192,7 @@ public sealed class NearCacheTests : IDisposable
             endsAt,
             now: 5000);
 
-    private bool Reads(string key, HeldLease lease, long now = 5200)
+    private bool Reads(string key, HeldReadLease lease, long now = 5200)
     {
         var buffer = new EntryBuffer(int.MaxValue);
         return _nearCache.TryRead(new(KeyOf(key), slot: 0), lease, now, entryTime: now, ref buffer, out _);

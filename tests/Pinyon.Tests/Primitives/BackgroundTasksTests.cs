@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using Pinyon.Tests.Diagnostics;
 
 namespace Pinyon.Tests.Primitives;
 
@@ -7,16 +6,12 @@ public sealed class BackgroundTasksTests : IDisposable
 {
     private const string Failed = "64 BackgroundTaskFailed";
 
-    private readonly RecordedLog _log = new();
+    private readonly FakeLogCollector _log = new();
     private readonly BackgroundTasks _tasks;
 
-    public BackgroundTasksTests() => _tasks = new BackgroundTasks(_log);
+    public BackgroundTasksTests() => _tasks = new BackgroundTasks(new FakeLogger(_log));
 
-    public void Dispose()
-    {
-        _tasks.Dispose();
-        _log.Dispose();
-    }
+    public void Dispose() => _tasks.Dispose();
 
     [Fact]
     public async Task Background_work_inherits_neither_the_lock_nor_the_trace_of_its_caller()
@@ -39,7 +34,7 @@ public sealed class BackgroundTasksTests : IDisposable
     {
         _tasks.Run(() => throw new InvalidOperationException());
 
-        await _log.WaitForAsync(Failed, TestContext.Current.CancellationToken);
+        await _log.WaitForEventAsync(Failed);
     }
 
     [Fact]

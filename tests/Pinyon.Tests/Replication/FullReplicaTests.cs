@@ -1,7 +1,6 @@
 using Pinyon.Reports;
 using Pinyon.Testing;
 using Pinyon.TestKit;
-using Pinyon.Tests.Diagnostics;
 using Pinyon.Tests.Operations;
 using Pinyon.Tests.Procedures;
 
@@ -38,9 +37,10 @@ public sealed class FullReplicaTests
     [InlineData(EvictionScope.None)]
     public async Task Collections_too_large_for_the_replica_are_all_counted_but_logged_once(EvictionScope scope)
     {
-        var log = new RecordedLog();
+        var log = new FakeLogCollector();
         var group = new GroupOptions { Name = PinyonNodeOptions.DefaultGroup, ReplicaCount = 1, EvictionScope = scope };
-        await using var cluster = new TestCluster { Groups = [group], LoggerFactory = log, MemoryBytes = 64 << 20 };
+        await using var cluster =
+            new TestCluster { Groups = [group], LoggerFactory = log.CreateFactory(), MemoryBytes = 64 << 20 };
         Member[] members = [TestCluster.MemberNamed("a"), TestCluster.MemberNamed("b")];
         PinyonNode owner = cluster.Start("a", members);
         cluster.MemoryBytes = 2 << 20;

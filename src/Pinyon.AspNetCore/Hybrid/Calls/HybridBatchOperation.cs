@@ -6,14 +6,14 @@ namespace Pinyon.AspNetCore.Hybrid.Calls;
 
 /// <summary>
 /// Reads the keys of a batch call that missed the in-process (L1) cache. Each key is read like a single key, and a
-/// <see cref="BatchScheduler"/> combines their requests and their factory calls.
+/// <see cref="LoadBatchScheduler"/> combines their requests and their factory calls.
 /// </summary>
 internal sealed class HybridBatchOperation<T>(
     HybridCacheComponents components,
     HybridCacheReader reader,
     PinyonBatchFactory<T> factory)
 {
-    private readonly BatchScheduler _scheduler = new(components.Time);
+    private readonly LoadBatchScheduler _scheduler = new(components.Time);
     private readonly List<(string Key, Func<CancellationToken, Task<(bool Found, T? Value)>> Read)> _reads = [];
 
     /// <summary>Adds a key that is read from the cache, and loaded if it is missing.</summary>
@@ -46,15 +46,15 @@ internal sealed class HybridBatchOperation<T>(
             Task.WhenAll(_reads.Select(each => each.Read(cancellationToken)));
     }
 
-    private void Add(string key, Func<BatchMember, CancellationToken, Task<(bool Found, T? Value)>> read)
+    private void Add(string key, Func<LoadBatchMember, CancellationToken, Task<(bool Found, T? Value)>> read)
     {
-        var member = new BatchMember(_scheduler);
+        var member = new LoadBatchMember(_scheduler);
         member.Resume();
         _reads.Add((key, token => read(member, token)));
     }
 
     private async Task<(bool Found, T? Value)> ReadAsync(
-        HybridCall call, BatchMember member, CancellationToken cancellationToken)
+        HybridCall call, LoadBatchMember member, CancellationToken cancellationToken)
     {
         if (call.Options.HasFlag(HybridCacheEntryFlags.DisableUnderlyingData))
         {
@@ -73,7 +73,7 @@ internal sealed class HybridBatchOperation<T>(
     }
 
     private static async Task<(bool Found, T? Value)> PauseAfterAsync(
-        BatchMember member, Task<(bool Found, T? Value)> read)
+        LoadBatchMember member, Task<(bool Found, T? Value)> read)
     {
         try
         {
@@ -86,8 +86,8 @@ internal sealed class HybridBatchOperation<T>(
     }
 
     private Task<(bool Found, T? Value)> SubmitToFactoryAsync(
-        BatchMember member, string key, PinyonEntryContext context, CancellationToken cancellationToken) =>
-        member.SubmitAsync(BatchStepKind.Factory, CallFactoryAsync, (key, context), cancellationToken);
+        LoadBatchMember member, string key, PinyonEntryContext context, CancellationToken cancellationToken) =>
+        member.SubmitAsync(LoadBatchStepKind.Factory, CallFactoryAsync, (key, context), cancellationToken);
 
     private async ValueTask<(bool Found, T? Value)[]> CallFactoryAsync(
         (string Key, PinyonEntryContext Context)[] loads, CancellationToken cancellationToken)

@@ -13,7 +13,7 @@ namespace Pinyon.AspNetCore.Hybrid.Tiers;
 internal sealed record HybridCall(string KeyText, CacheKey Key, PinyonEntryOptions Options, string[]? Tags)
 {
     /// <summary>The key's membership in a batch call, which sends the key's requests. Null for a single call.</summary>
-    public BatchMember? Batch { get; init; }
+    public LoadBatchMember? Batch { get; init; }
 
     /// <inheritdoc cref="PinyonHybridCacheOptions.TrackDependencies"/>
     public bool TracksDependencies { get; init; }

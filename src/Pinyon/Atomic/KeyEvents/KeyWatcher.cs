@@ -43,7 +43,7 @@ internal sealed class KeyWatcher(GroupRegistry groups, long maxQueueBytes, ViewP
     public static readonly TimeSpan RequestTimeout = TimeSpan.FromMilliseconds(ReadLeaseTimes.Duration);
 
     private readonly Lock _lock = new();
-    private readonly Dictionary<MemberLink, Lease> _leases = [];
+    private readonly Dictionary<MemberLink, HeldWatchLease> _leases = [];
 
     private NameList _prefixes = NameList.Empty;
     private long _missReportedAt;
@@ -63,7 +63,7 @@ internal sealed class KeyWatcher(GroupRegistry groups, long maxQueueBytes, ViewP
         bool isOwnerChosen = view.ChooseTarget(slot, out MemberLink? link) == 0;
         if (!isOwnerChosen || link is null || link.State is LinkState.Down) return false;
 
-        Lease lease;
+        HeldWatchLease lease;
         LinkQueue.Ticket ticket;
         lock (_lock)
         {
@@ -92,9 +92,9 @@ internal sealed class KeyWatcher(GroupRegistry groups, long maxQueueBytes, ViewP
     {
         lock (_lock)
         {
-            Lease[] leases = [.. views.Current.Links.Select(GetLeaseLocked)];
+            HeldWatchLease[] leases = [.. views.Current.Links.Select(GetLeaseLocked)];
             _prefixes = NameList.Of(prefixes);
-            foreach (Lease lease in leases) RenewLocked(lease);
+            foreach (HeldWatchLease lease in leases) RenewLocked(lease);
             return Task.WhenAll(leases.Select(static lease => lease.Renewal));
         }
     }
@@ -147,7 +147,7 @@ internal sealed class KeyWatcher(GroupRegistry groups, long maxQueueBytes, ViewP
             }
 
             long now = node.Time.Now;
-            foreach ((MemberLink link, Lease lease) in _leases)
+            foreach ((MemberLink link, HeldWatchLease lease) in _leases)
             {
                 if (!isActive)
                 {
@@ -177,19 +177,19 @@ internal sealed class KeyWatcher(GroupRegistry groups, long maxQueueBytes, ViewP
         else if (hasMissedChanges) listener.OnPrefixChangesMissed();
     }
 
-    private Lease GetLeaseLocked(MemberLink link)
+    private HeldWatchLease GetLeaseLocked(MemberLink link)
     {
-        if (_leases.TryGetValue(link, out Lease? existing)) return existing;
+        if (_leases.TryGetValue(link, out HeldWatchLease? existing)) return existing;
         var requests = new LinkQueue(link, PeerOperation.WatchKeys, RequestTimeout, maxQueueBytes, views, node)
         {
             OnCompleted = results => OnReply(link, results),
         };
-        var lease = new Lease(requests) { HasGap = _prefixes.Bytes > 0 };
+        var lease = new HeldWatchLease(requests) { HasGap = _prefixes.Bytes > 0 };
         _leases.Add(link, lease);
         return lease;
     }
 
-    private void RenewLocked(Lease lease)
+    private void RenewLocked(HeldWatchLease lease)
     {
         var renewal = new PeerItem { Detail = new WatchLeaseRenewal(_prefixes) };
         lease.RenewedAt = node.Time.Now;
@@ -206,7 +206,7 @@ internal sealed class KeyWatcher(GroupRegistry groups, long maxQueueBytes, ViewP
         bool hasClosedGap;
         lock (_lock)
         {
-            if (!_leases.TryGetValue(link, out Lease? lease)) return;
+            if (!_leases.TryGetValue(link, out HeldWatchLease? lease)) return;
             hasLostWatches = lease.Number != 0 && lease.Number != number;
             hasClosedGap = lease.HasGap && number != 0;
             lease.Number = number;
@@ -218,7 +218,7 @@ internal sealed class KeyWatcher(GroupRegistry groups, long maxQueueBytes, ViewP
     }
 
     /// <summary>The watch lease that this node holds from one owner, or is trying to get.</summary>
-    private sealed class Lease(LinkQueue requests)
+    private sealed class HeldWatchLease(LinkQueue requests)
     {
         public LinkQueue Requests => requests;
 

@@ -26,7 +26,7 @@ internal sealed class WatchGrantor(
     private static readonly TimeSpan MaxWriteDelay = TimeSpan.FromMilliseconds(KeyWatcher.RenewalInterval);
 
     private readonly Lock _lock = new();
-    private volatile Lease[] _leases = [];
+    private volatile GrantedWatchLease[] _leases = [];
 
     /// <summary>Whether any member watches this node's keys.</summary>
     public bool IsActive => _leases.Length > 0;
@@ -47,7 +47,7 @@ internal sealed class WatchGrantor(
         ChangeReport? change = null;
         lock (_lock)
         {
-            foreach (Lease lease in _leases)
+            foreach (GrantedWatchLease lease in _leases)
             {
                 List<PeerItem>? changes = null;
                 foreach (CacheKey key in keys)
@@ -69,7 +69,7 @@ internal sealed class WatchGrantor(
     {
         lock (_lock)
         {
-            foreach (Lease lease in _leases)
+            foreach (GrantedWatchLease lease in _leases)
             {
                 lease.Keys.Clear(group);
                 SendLocked(lease, group, [new PeerItem { Detail = new ChangeReport(IsWholeGroup: true) }]);
@@ -85,7 +85,7 @@ internal sealed class WatchGrantor(
     {
         const ConfigureAwaitOptions Quietly =
             ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext;
-        Lease[] behind = Array.FindAll(_leases, static lease => !lease.Changes.Completion.IsCompleted);
+        GrantedWatchLease[] behind = Array.FindAll(_leases, static lease => !lease.Changes.Completion.IsCompleted);
         if (behind.Length == 0) return;
 
         var delivered = Task.WhenAll(behind.Select(static lease => lease.Changes.Completion));
@@ -106,7 +106,7 @@ internal sealed class WatchGrantor(
         ClusterView view = views.Current;
         if (view.FindLink(request.Header.Sender) is not { } link) return new PeerResult(PeerStatus.NotFound);
 
-        Lease? lease = Array.Find(_leases, each => each.Link == link);
+        GrantedWatchLease? lease = Array.Find(_leases, each => each.Link == link);
         if (item.Detail is WatchLeaseRenewal { Bytes: <= KeyWatcher.MaxPrefixListBytes } renewal)
         {
             lease ??= AddLeaseLocked(link);
@@ -126,7 +126,7 @@ internal sealed class WatchGrantor(
         return new PeerResult(PeerStatus.Ok) { Detail = lease.Grant };
     }
 
-    private Lease AddLeaseLocked(MemberLink link)
+    private GrantedWatchLease AddLeaseLocked(MemberLink link)
     {
         ulong number = node.Clock.Next();
         var changes = new LinkQueue(
@@ -137,13 +137,13 @@ internal sealed class WatchGrantor(
                 if (results is null) Revoke(each => each.Grant.Number == number);
             },
         };
-        var lease = new Lease(link, number, changes);
+        var lease = new GrantedWatchLease(link, number, changes);
         _leases = [.. _leases, lease];
         return lease;
     }
 
     // Reports evicted keys as changed, so that the holder does not rely on them any longer.
-    private void EvictLocked(Lease lease)
+    private void EvictLocked(GrantedWatchLease lease)
     {
         foreach ((string group, CacheKey key) in lease.Keys.ChooseVictims(minCount: 1))
         {
@@ -152,19 +152,19 @@ internal sealed class WatchGrantor(
         }
     }
 
-    private void SendLocked(Lease lease, string group, ReadOnlySpan<PeerItem> changes)
+    private void SendLocked(GrantedWatchLease lease, string group, ReadOnlySpan<PeerItem> changes)
     {
         if (lease.Changes.IsFull) Revoke(each => each == lease);
         else lease.Changes.Enqueue(group, changes);
     }
 
-    private void Revoke(Predicate<Lease> condition)
+    private void Revoke(Predicate<GrantedWatchLease> condition)
     {
         lock (_lock) _leases = Array.FindAll(_leases, lease => !condition(lease));
     }
 
     /// <summary>The keys and prefixes that one member watches, and the changes that it has not confirmed yet.</summary>
-    private sealed class Lease(MemberLink link, ulong number, LinkQueue changes)
+    private sealed class GrantedWatchLease(MemberLink link, ulong number, LinkQueue changes)
     {
         public MemberLink Link => link;
 

@@ -75,7 +75,7 @@ internal sealed class ProcedureRunner(
     /// <param name="request">The request.</param>
     /// <param name="item">The procedure.</param>
     /// <param name="sequence">
-    /// The sequence that has admitted the keys. If the procedure needs one and has none, it is reported as locked.
+    /// The sequence that has admitted the keys. Without one, the result can be <see cref="PeerStatus.NeedsSequence"/>.
     /// </param>
     /// <inheritdoc cref="Read" path="/returns"/>
     public PeerResult Write(PeerRequest request, in PeerItem item, WriteSequence? sequence)
@@ -300,8 +300,9 @@ internal sealed class ProcedureRunner(
         LockKeys(context);
         try
         {
-            bool mustWait = IsBlocked(context) || !TryAdmitLocked(context);
-            return mustWait ? new PeerResult(PeerStatus.Locked) : InvokeAlone(item, context, notAfter);
+            if (IsBlocked(context)) return new PeerResult(PeerStatus.Locked);
+            if (!TryAdmitLocked(context)) return new PeerResult(PeerStatus.NeedsSequence);
+            return InvokeAlone(item, context, notAfter);
         }
         catch (WorkInterruptedException)
         {
@@ -338,7 +339,7 @@ internal sealed class ProcedureRunner(
         context.NotAfter = notAfter;
         if (context.Version > notAfter) return WriteRules.DeadlineExceeded(context.Version);
         ClusterView view = views.Current;
-        if (!context.IsReadOnly && view.IsOutdatedByPause()) return new(PeerStatus.Moved, Owner: view.Self);
+        if (!context.IsReadOnly && view.IsOutdatedByPause()) return new(PeerStatus.TryAgain, Owner: view.Self);
         try
         {
             return Invoke(item, context, context);
@@ -346,7 +347,7 @@ internal sealed class ProcedureRunner(
         catch (WriteBufferFullException)
         {
             // Nothing is written. The caller continues with a distributed transaction, which can wait for memory.
-            return new PeerResult(PeerStatus.SeveralOwners);
+            return new PeerResult(PeerStatus.NeedsTransaction);
         }
     }
 

@@ -9,7 +9,7 @@ namespace Pinyon.Procedures;
 /// </summary>
 /// <remarks>
 /// The argument of every procedure is a list of snapshots in <see cref="SnapshotCodec"/> format. The result of a read
-/// is that list, filled in. The result is empty if the values exceed <see cref="IProcedureView.MaxResultLength"/>.
+/// is that list, filled in, or <see cref="TooLarge"/>.
 /// The result of a write is one byte with a <see cref="WriteStatus"/>.
 /// </remarks>
 internal static class SnapshotProcedures
@@ -22,6 +22,11 @@ internal static class SnapshotProcedures
 
     /// <summary>Writes the changes.</summary>
     public const string WriteChanges = "write";
+
+    /// <summary>The result of a read whose values exceed <see cref="IProcedureView.MaxResultLength"/>.</summary>
+    private static ReadOnlyMemory<byte> TooLarge => ReadOnlyMemory<byte>.Empty;
+
+    public static bool IsTooLarge(ReadOnlyMemory<byte> result) => result.IsEmpty;
 
     public static void Register(ProcedureTable procedures, UnixClock clock)
     {
@@ -41,7 +46,7 @@ internal static class SnapshotProcedures
             bytes += entry.Attributes.Tags.Length + (readsValues ? entry.Length : 0);
         }
 
-        if (bytes > view.MaxResultLength || !view.MayCopy(bytes)) return default;
+        if (bytes > view.MaxResultLength || !view.MayCopy(bytes)) return TooLarge;
         foreach (KeySnapshot snapshot in snapshots) Fill(view, snapshot, readsValues);
         return SnapshotCodec.Encode(snapshots, clock, valuesOfChangesOnly: false);
     }

@@ -13,7 +13,7 @@ internal sealed class OptimisticWorkspace(
     : TransactionWorkspace(ticket, runner, views, node)
 {
     public override ValueTask<PeerResult[]?> PrepareAsync(ParticipantCall call, CancellationToken abort) =>
-        new(TryAdmit(call) ? null : ParticipantCall.AnswerAll(call.Request, PeerStatus.Locked));
+        new(TryAdmit(call) ? null : ParticipantCall.AnswerAll(call.Request, PeerStatus.SlotMigrating));
 
     public override async ValueTask<PeerStatus> CommitAsync()
     {

@@ -106,10 +106,10 @@ internal sealed class TransactionAttempt : IAsyncDisposable
     {
         // The member has not accepted the call, so it holds nothing for it.
         if (outcome.CannotRunAtOwner || outcome.NeedsFailover) return;
-        if (outcome.Result.Status is PeerStatus.Moved or PeerStatus.UpdateRefused or PeerStatus.UpdatePostponed) return;
+        if (outcome.Result is { Owner: not null } or { Status: PeerStatus.UpdateRefused }) return;
         lock (_lock)
         {
-            HoldsLocks |= !outcome.IsLocked;
+            HoldsLocks |= outcome.Result.Status is not (PeerStatus.Locked or PeerStatus.SlotMigrating);
             Participant known = _participants.GetValueOrDefault(called.Key, called);
             int callCount = known.CallCount + (outcome.IsExecuted ? 1 : 0);
             _participants[called.Key] = known with { Target = called.Target, CallCount = callCount };

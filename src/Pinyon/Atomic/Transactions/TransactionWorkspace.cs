@@ -67,7 +67,7 @@ internal abstract class TransactionWorkspace(
         {
             // A slot has migrated during the wait. The coordinator repeats the call, and is then redirected.
             Unlock(call.NewKeys);
-            return ParticipantCall.AnswerAll(call.Request, PeerStatus.Locked);
+            return ParticipantCall.AnswerAll(call.Request, PeerStatus.SlotMigrating);
         }
 
         if (!Holder.IsShared) await call.Sequence.InvalidateAsync(call.Request);
@@ -80,7 +80,7 @@ internal abstract class TransactionWorkspace(
         Holder.EntryTime = Math.Min(Holder.EntryTime, node.EntryTime.Now);
         var results = new PeerResult[call.Request.Items.Length];
         long replyBytes = 0;
-        var turn = new BatchYield(call.Request, node.TimeProvider);
+        var slice = new RequestTimeSlice(call.Request, node.TimeProvider);
         try
         {
             AddKeys(call.NewKeys);
@@ -93,7 +93,7 @@ internal abstract class TransactionWorkspace(
                 replyBytes += results[i].Value.Length;
                 PeerStatus status = results[i].Status;
                 if (ParticipantCall.EndsTransaction(status)) return ParticipantCall.AnswerAll(call.Request, status);
-                if (turn.IsDueAfter(i)) await BatchYield.YieldAsync(abort);
+                if (slice.IsDueAfter(i)) await RequestTimeSlice.YieldAsync(abort);
             }
 
             return results;

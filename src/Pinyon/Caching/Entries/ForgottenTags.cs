@@ -10,7 +10,7 @@ internal sealed class ForgottenTags
 {
     private const int MaxBatches = 256;
 
-    private volatile Batch[] _batches = [];
+    private volatile ForgottenBatch[] _batches = [];
 
     /// <summary>The version up to which any tag may have been removed.</summary>
     private ulong _unknownVersion;
@@ -21,7 +21,7 @@ internal sealed class ForgottenTags
     public bool MayCover(ulong version, ReadOnlySpan<byte> tags)
     {
         if (tags.IsEmpty) return false;
-        foreach (Batch batch in _batches)
+        foreach (ForgottenBatch batch in _batches)
         {
             if (version <= batch.Version && batch.ContainsAny(tags)) return true;
         }
@@ -36,8 +36,8 @@ internal sealed class ForgottenTags
     public void Add(KeyValuePair<ulong, ulong>[] tags, long maxBytes)
     {
         if (tags.Length == 0) return;
-        Queue<Batch> batches = new(_batches);
-        batches.Enqueue(new Batch(tags.Max(tag => tag.Value), [.. tags.Select(tag => (uint)tag.Key).Order()]));
+        Queue<ForgottenBatch> batches = new(_batches);
+        batches.Enqueue(new ForgottenBatch(tags.Max(tag => tag.Value), [.. tags.Select(tag => (uint)tag.Key).Order()]));
         while (batches.Count > MaxBatches || batches.Sum(batch => sizeof(uint) * batch.Hashes.LongLength) > maxBytes)
         {
             AddUnknown(batches.Dequeue().Version);
@@ -47,7 +47,7 @@ internal sealed class ForgottenTags
     }
 
     /// <summary>The highest watermark and the sorted, shortened hashes of tags that were forgotten together.</summary>
-    private sealed record Batch(ulong Version, uint[] Hashes)
+    private sealed record ForgottenBatch(ulong Version, uint[] Hashes)
     {
         public bool ContainsAny(ReadOnlySpan<byte> tags)
         {

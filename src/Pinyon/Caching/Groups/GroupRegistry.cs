@@ -231,7 +231,7 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
             if (now - _repeatedAt >= RepeatInterval)
             {
                 _repeatedAt = now;
-                _announcement = _announcement with { };
+                _announcement = _announcement.Repeat();
             }
 
             mustNotifyMembers = _mustNotifyMembers;
@@ -247,8 +247,8 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
     /// <summary>Fetches the current announcements of the members that are not down. Does not throw.</summary>
     public Task RefreshAsync()
     {
-        // A member sends its announcement in response to this node's, which a connection sends once per instance.
-        lock (_lock) _announcement = _announcement with { };
+        // A member sends its announcement in response to this node's.
+        lock (_lock) _announcement = _announcement.Repeat();
         return PingAsync(_views.Current.Links.Where(link => link.State is not LinkState.Down));
     }
 

@@ -18,7 +18,7 @@ internal sealed class TagRemovalBatcher(TimeProvider time)
 
     private readonly Lock _lock = new();
     private readonly MemoryBudget _nextBatchPermits = new(MaxBatchTags, time);
-    private Batch? _nextBatch;
+    private TagBatch? _nextBatch;
     private Task _latestBroadcast = Task.CompletedTask;
 
     /// <summary>Adds a tag to the next batch, and completes or fails with that batch's broadcast.</summary>
@@ -34,12 +34,12 @@ internal sealed class TagRemovalBatcher(TimeProvider time)
     {
         if (!await _nextBatchPermits.WaitAsync(1, timeout, cancellationToken)) return false;
 
-        Batch batch;
+        TagBatch batch;
         bool isFirst;
         lock (_lock)
         {
             isFirst = _nextBatch is null;
-            batch = _nextBatch ??= new Batch(_latestBroadcast);
+            batch = _nextBatch ??= new TagBatch(_latestBroadcast);
             batch.TagHashes.Add(tagHash);
             _latestBroadcast = batch.Task;
         }
@@ -78,7 +78,7 @@ internal sealed class TagRemovalBatcher(TimeProvider time)
         }
     }
 
-    private async Task RunAsync(Batch batch, Func<ulong[], Task> broadcast)
+    private async Task RunAsync(TagBatch batch, Func<ulong[], Task> broadcast)
     {
         await batch.PreviousBroadcast.CompletesWithinAsync(Timeout.InfiniteTimeSpan, time, CancellationToken.None);
         lock (_lock) _nextBatch = null;
@@ -94,7 +94,7 @@ internal sealed class TagRemovalBatcher(TimeProvider time)
         }
     }
 
-    private sealed class Batch(Task previousBroadcast)
+    private sealed class TagBatch(Task previousBroadcast)
         : TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously)
     {
         public Task PreviousBroadcast => previousBroadcast;

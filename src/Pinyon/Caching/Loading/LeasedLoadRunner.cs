@@ -144,9 +144,9 @@ internal sealed class LeasedLoadRunner(
         return entry.ToOutcome(lease.Token);
     }
 
-    private async Task<LoadResult> InvokeAsync(LoaderRequest request, BatchMember? batch) => batch is null
+    private async Task<LoadResult> InvokeAsync(LoaderRequest request, LoadBatchMember? batch) => batch is null
         ? (await InvokeManyAsync([request], CancellationToken.None))[0]
-        : await batch.SubmitAsync(BatchStepKind.Factory, InvokeManyAsync, request, CancellationToken.None);
+        : await batch.SubmitAsync(LoadBatchStepKind.Factory, InvokeManyAsync, request, CancellationToken.None);
 
     private async ValueTask<LoadResult[]> InvokeManyAsync(LoaderRequest[] requests, CancellationToken cancellationToken)
     {

@@ -166,10 +166,10 @@ internal sealed class LeasedLoader(
     // because the first lease request of a batch does not wait for another caller's lease.
     private LoadLeaseHandle[] CreateLeases(RoutedRequest call, int[] indexes, bool isRefresh)
     {
-        BatchScheduler? scheduler = isRefresh || indexes.Length > 1 ? new(node.TimeProvider) : null;
+        LoadBatchScheduler? scheduler = isRefresh || indexes.Length > 1 ? new(node.TimeProvider) : null;
         return Array.ConvertAll(indexes, index =>
         {
-            BatchMember? member = scheduler is null ? null : new(scheduler);
+            LoadBatchMember? member = scheduler is null ? null : new(scheduler);
             member?.Resume();
 
             // Copy the key, because the load can outlive the request's buffer.

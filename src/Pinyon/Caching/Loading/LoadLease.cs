@@ -31,7 +31,7 @@ internal sealed class LoadLease(CacheKey key, long loadTimeout)
 
     private const int MaxTokens = 2;
 
-    private readonly List<LeaseToken> _tokens = new(MaxTokens);
+    private readonly List<IssuedToken> _tokens = new(MaxTokens);
 
     public CacheKey Key => key;
 
@@ -63,8 +63,8 @@ internal sealed class LoadLease(CacheKey key, long loadTimeout)
     /// <param name="fixedDuration">The token's duration in milliseconds, or 0 if its holder renews it.</param>
     /// <param name="now">The current time in milliseconds.</param>
     public void Grant(ulong version, long fixedDuration, long now) => _tokens.Add(fixedDuration == 0
-        ? new LeaseToken(version, now + RenewalTimeout, now + loadTimeout)
-        : new LeaseToken(version, now + Math.Min(fixedDuration, MaxFixedDuration), TimesOutAt: long.MaxValue));
+        ? new IssuedToken(version, now + RenewalTimeout, now + loadTimeout)
+        : new IssuedToken(version, now + Math.Min(fixedDuration, MaxFixedDuration), TimesOutAt: long.MaxValue));
 
     public bool HasToken(ulong version) => _tokens.Exists(token => token.Version == version);
 
@@ -80,5 +80,5 @@ internal sealed class LoadLease(CacheKey key, long loadTimeout)
     public void Release(ulong version) => _tokens.RemoveAll(token => token.Version == version);
 
     [StructLayout(LayoutKind.Auto)]
-    private readonly record struct LeaseToken(ulong Version, long ExpiresAt, long TimesOutAt);
+    private readonly record struct IssuedToken(ulong Version, long ExpiresAt, long TimesOutAt);
 }

@@ -30,7 +30,7 @@ internal sealed class LoadLeaseHandle(CacheKey key)
     public RoutedRequest? ReadThrough { get; init; }
 
     /// <summary>Combines the requests about this lease with those of other keys. Null for a single key.</summary>
-    public BatchMember? Batch { get; init; }
+    public LoadBatchMember? Batch { get; init; }
 
     /// <summary>The token to activate if the owner lets the holder keep the stored value in L1, or null.</summary>
     public EntryChangeToken? ChangeToken { get; set; }

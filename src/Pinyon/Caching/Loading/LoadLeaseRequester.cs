@@ -12,7 +12,7 @@ namespace Pinyon.Loading;
 /// <param name="router">Routes requests to the owners of the group's keys.</param>
 /// <param name="waiters">The node's limit on callers that wait for another caller's lease.</param>
 /// <param name="node">The node's clocks.</param>
-internal sealed class LoadLeaseRequester(RequestRouter router, LeaseWaiterLimiter waiters, NodeContext node)
+internal sealed class LoadLeaseRequester(RequestRouter router, LoadLeaseWaiterLimiter waiters, NodeContext node)
 {
     // A loader or factory in this process renews its lease. Its request to acquire the lease waits at the owner,
     // because a lease that is granted but never used expires within two seconds.
@@ -368,16 +368,16 @@ internal sealed class LoadLeaseRequester(RequestRouter router, LeaseWaiterLimite
         return result;
     }
 
-    private async ValueTask<PeerResult> SendInBatchAsync(BatchMember batch, PeerItem item, CancellationToken token)
+    private async ValueTask<PeerResult> SendInBatchAsync(LoadBatchMember batch, PeerItem item, CancellationToken token)
     {
         ItemOutcome outcome = await (item.Detail switch
         {
             LoadLeaseRequest { DoesNotWait: true } =>
-                batch.SubmitAsync(BatchStepKind.Preparation, AcquireManyAsync, item, token),
-            LoadLeaseRequest => batch.SubmitAsync(BatchStepKind.Independent, WaitAndAcquireManyAsync, item, token),
-            LoadLeaseRenewal => batch.SubmitAsync(BatchStepKind.Background, RenewManyAsync, item, token),
-            LoadLeaseWrite => batch.SubmitAsync(BatchStepKind.Independent, SetManyAsync, item, token),
-            _ => batch.SubmitAsync(BatchStepKind.Independent, ReleaseManyAsync, item, token),
+                batch.SubmitAsync(LoadBatchStepKind.Preparation, AcquireManyAsync, item, token),
+            LoadLeaseRequest => batch.SubmitAsync(LoadBatchStepKind.Independent, WaitAndAcquireManyAsync, item, token),
+            LoadLeaseRenewal => batch.SubmitAsync(LoadBatchStepKind.Background, RenewManyAsync, item, token),
+            LoadLeaseWrite => batch.SubmitAsync(LoadBatchStepKind.Independent, SetManyAsync, item, token),
+            _ => batch.SubmitAsync(LoadBatchStepKind.Independent, ReleaseManyAsync, item, token),
         });
         return outcome.Error is { } error ? throw error : outcome.Result;
     }

@@ -24,7 +24,7 @@ internal sealed class EntryChangeToken(
     private readonly long _changeCount = changeCounters.GetCount(key.Hash);
     private long _checkedOwnerChanges = views.OwnerChanges.Sequence;
     private long _checkedSlotInvalidations = changeCounters.Slots.Sequence;
-    private HeldLease? _lease;
+    private HeldReadLease? _lease;
     private long _expiresAt;
     private long _expiresAtEntryTime;
     private int _reportedPeriod;
@@ -57,7 +57,7 @@ internal sealed class EntryChangeToken(
     /// <param name="sentAtEntryTime">
     /// The same moment on the clock by which entries expire. The token expires by whichever clock is faster.
     /// </param>
-    public void Grant(in PeerResult entry, HeldLease? lease, long sentAt, long sentAtEntryTime)
+    public void Grant(in PeerResult entry, HeldReadLease? lease, long sentAt, long sentAtEntryTime)
     {
         long lifetime = Math.Min(entry.NearCacheMilliseconds, ExpirationPolicy.MaxL1Lifetime);
         _version = entry.Version;

@@ -112,7 +112,12 @@ internal sealed class NearCache : IDisposable
     /// <param name="entry">Describes the entry, if a valid one was found.</param>
     /// <returns>False if there is no valid entry that fits the buffer.</returns>
     public bool TryRead(
-        scoped KeySpan key, HeldLease lease, long now, long entryTime, ref EntryBuffer buffer, out EntryHeader entry)
+        scoped KeySpan key,
+        HeldReadLease lease,
+        long now,
+        long entryTime,
+        ref EntryBuffer buffer,
+        out EntryHeader entry)
     {
         entry = default;
         buffer.PrefixOffset = NearCacheHeader.Length;
@@ -198,7 +203,7 @@ internal sealed class NearCache : IDisposable
 
     public void Dispose() => _store.Dispose();
 
-    private bool IsValid(in NearCacheHeader header, HeldLease lease, long entryTime) =>
+    private bool IsValid(in NearCacheHeader header, HeldReadLease lease, long entryTime) =>
         header.LastInvalidation >= Volatile.Read(ref _lastFullInvalidation)
         && header.LeaseId == lease.Id
         && entryTime < header.ValidUntil;

@@ -107,7 +107,7 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
         // this line, the returned value was valid at this moment, which is within the caller's request.
         long now = _node.Time.Now;
         entry = default;
-        bool isFound = owner.HeldLeases.GetValidLease(now) is { } lease
+        bool isFound = owner.HeldReadLeases.GetValidLease(now) is { } lease
             && Cache.TryRead(key, lease, now, _node.GetEntryTime(now), ref buffer, out entry);
         if (isFound) _analyzer.RecordCopyHit(key.Bytes);
         return isFound;
@@ -136,7 +136,7 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
         {
             Sender = _node.IsClient ? "" : view.Self.Name, // The connection identifies a client.
             UsesNearCache = true,
-            RequestsLease = owner.HeldLeases.ShouldRequestLease(now),
+            RequestsLease = owner.HeldReadLeases.ShouldRequestLease(now),
         };
         return new NearCacheRequest(now, _node.GetEntryTime(now), Cache.LastInvalidation)
         {
@@ -166,13 +166,13 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
     /// The read lease if the request came from an in-process object cache (L1), which may then keep the entry itself;
     /// otherwise null.
     /// </returns>
-    public HeldLease? ProcessReply(in NearCacheRequest sent, MemberLink owner, PeerRequest request, PeerReply reply)
+    public HeldReadLease? ProcessReply(in NearCacheRequest sent, MemberLink owner, PeerRequest request, PeerReply reply)
     {
         if (sent.SentAt == 0 || reply.LeaseId == 0) return null;
 
         long now = _node.Time.Now;
         var grant = new ReadLeaseGrant(reply.LeaseId, reply.LeaseMilliseconds);
-        if (owner.HeldLeases.ApplyGrant(grant, sent.SentAt, now) is not { } lease) return null;
+        if (owner.HeldReadLeases.ApplyGrant(grant, sent.SentAt, now) is not { } lease) return null;
         if (request.Items is [{ IsForL1: true }, ..])
         {
             lease.MarkUsed(now);
@@ -236,7 +236,7 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
     /// read for an in-process object cache (<paramref name="isForL1"/>) counts twice, so that after a write each member
     /// can cache the entry again with its first read.
     /// </remarks>
-    public bool TryGrant(GrantedLease lease, in CacheKey key, bool isForL1)
+    public bool TryGrant(GrantedReadLease lease, in CacheKey key, bool isForL1)
     {
         long now = _node.Time.Now;
         bool isHot = isForL1 || _hotKeys.Contains(key.Hash);
@@ -247,11 +247,11 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
     }
 
     /// <summary>Returns false if <see cref="TryGrant"/> would refuse a near-cache copy. Records nothing.</summary>
-    public bool MayGrant(GrantedLease lease, ulong keyHash) => _hotKeys.Contains(keyHash)
+    public bool MayGrant(GrantedReadLease lease, ulong keyHash) => _hotKeys.Contains(keyHash)
         || (_table.Count > 0 && (_table.GetHolders(keyHash, _node.Time.Now) & lease.HolderBit) != 0);
 
     /// <inheritdoc cref="TrackingTable.ExtendGrant"/>
-    public long ExtendGrant(GrantedLease lease, in CacheKey key, long lifetime) =>
+    public long ExtendGrant(GrantedReadLease lease, in CacheKey key, long lifetime) =>
         _table.ExtendGrant(key.Hash, lease.HolderBit, lifetime, _node.Time.Now);
 
     /// <summary>
@@ -288,7 +288,8 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
         _changeCounters.Slots.EnsureAllocated();
     }
 
-    private void AddToCache(in CacheKey key, in PeerResult result, in NearCacheRequest sent, HeldLease lease, long now)
+    private void AddToCache(
+        in CacheKey key, in PeerResult result, in NearCacheRequest sent, HeldReadLease lease, long now)
     {
         long lifetime = Math.Min(result.NearCacheMilliseconds, ExpirationPolicy.MaxNearCacheLifetime);
         if (result.TimeToLive != 0) lifetime = Math.Min(lifetime, result.TimeToLive);

@@ -101,7 +101,7 @@ internal sealed class NearCacheInvalidator(
     /// Invalidates all copies that this node has granted to the lease holders that do not know of a removal by tag or
     /// prefix. Members cannot cache further entries until the returned scope is disposed.
     /// </summary>
-    public ValueTask<NearCacheWriteScope> BeginRemovalAsync(GrantedLease[] uninformedHolders)
+    public ValueTask<NearCacheWriteScope> BeginRemovalAsync(GrantedReadLease[] uninformedHolders)
     {
         if (uninformedHolders.Length == 0) return default;
         var write = NearCacheWriteScope.Begin(table, SlotSet.All, uninformedHolders, node.Time.Now);
@@ -166,9 +166,9 @@ internal sealed class NearCacheInvalidator(
         try
         {
             long now = node.Time.Now;
-            IEnumerable<GrantedLease> leases = views.ReadLeases.GetLeases(write.Holders);
+            IEnumerable<GrantedReadLease> leases = views.ReadLeases.GetLeases(write.Holders);
             if (write.Only is { } only) leases = leases.Intersect(only);
-            GrantedLease[] holders = [.. leases.Where(lease => lease.TryBeginInvalidation(now))];
+            GrantedReadLease[] holders = [.. leases.Where(lease => lease.TryBeginInvalidation(now))];
             Invalidations.Add(holders.Length);
             await Task.WhenAll(holders.Select(holder => InvalidateAsync(holder, write.Items, now, cancellationToken)));
             return write;
@@ -181,7 +181,7 @@ internal sealed class NearCacheInvalidator(
     }
 
     private async Task InvalidateAsync(
-        GrantedLease holder, PeerItem[] items, long begunAt, CancellationToken cancellationToken)
+        GrantedReadLease holder, PeerItem[] items, long begunAt, CancellationToken cancellationToken)
     {
         // Nobody waits for an expired lease. Its holder is only told so that its other copies can be used again.
         bool isActive = holder.IsActive(begunAt);
@@ -192,14 +192,14 @@ internal sealed class NearCacheInvalidator(
         await node.Time.DelayUntilAsync(holder.StopRenewing(), cancellationToken);
     }
 
-    private async Task<bool> NotifyAsync(GrantedLease holder, PeerItem[] items)
+    private async Task<bool> NotifyAsync(GrantedReadLease holder, PeerItem[] items)
     {
         bool isConfirmed = await TrySendInvalidationAsync(holder, items);
         holder.EndInvalidation(isConfirmed);
         return isConfirmed;
     }
 
-    private async Task<bool> TrySendInvalidationAsync(GrantedLease holder, PeerItem[] items)
+    private async Task<bool> TrySendInvalidationAsync(GrantedReadLease holder, PeerItem[] items)
     {
         if (holder.Link is not { IsClosed: false } link) return false;
 

@@ -30,7 +30,7 @@ internal readonly struct NearCacheWriteScope : IDisposable
     public PeerItem[] Items { get; }
 
     /// <summary>The only lease holders to invalidate, or null for all. Others may share their bits.</summary>
-    public GrantedLease[]? Only { get; private init; }
+    public GrantedReadLease[]? Only { get; private init; }
 
     /// <summary>
     /// Prevents members from caching the keys of <paramref name="items"/> until the returned scope ends, and collects
@@ -47,7 +47,7 @@ internal readonly struct NearCacheWriteScope : IDisposable
     /// Prevents members from caching any key of the group until the returned scope ends, and collects the members
     /// that have already cached keys of the given slots.
     /// </summary>
-    public static NearCacheWriteScope Begin(TrackingTable table, SlotSet slots, GrantedLease[]? only, long now)
+    public static NearCacheWriteScope Begin(TrackingTable table, SlotSet slots, GrantedReadLease[]? only, long now)
     {
         ulong holders = table.BeginSlotWrite(slots, now, out SlotSet copiedSlots);
         return new(table, [new PeerItem { Detail = new SlotInvalidation(copiedSlots) }], holders) { Only = only };

@@ -30,7 +30,7 @@ internal sealed class ReadLeaseRenewer(ViewPublisher views, NodeContext node) : 
 
         foreach (MemberLink link in view.Links)
         {
-            if (link.HeldLeases.Tick(node.Time.Now) && !_pendingRenewals.ContainsKey(link))
+            if (link.HeldReadLeases.Tick(node.Time.Now) && !_pendingRenewals.ContainsKey(link))
             {
                 _pendingRenewals[link] = RenewAsync(view, link);
             }
@@ -60,7 +60,7 @@ internal sealed class ReadLeaseRenewer(ViewPublisher views, NodeContext node) : 
                 RenewalTimeout,
                 _disposed.Token);
             var grant = new ReadLeaseGrant(reply.LeaseId, reply.LeaseMilliseconds);
-            if (grant.Number != 0) link.HeldLeases.ApplyGrant(grant, sentAt, node.Time.Now);
+            if (grant.Number != 0) link.HeldReadLeases.ApplyGrant(grant, sentAt, node.Time.Now);
         }
         catch (Exception exception) when (exception is PeerException or OperationCanceledException)
         {

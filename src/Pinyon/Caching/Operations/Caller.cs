@@ -6,7 +6,7 @@ namespace Pinyon.Operations;
 /// <param name="Budget">The budget for a reply to another member, or null for a caller on this node.</param>
 /// <param name="StreamsLargeValue">Whether a value above 64 KB is returned as a stream.</param>
 /// <param name="ReadLease">The caller's read lease, or null if it must not put the results in a near cache.</param>
-internal readonly record struct Caller(MemoryBudget? Budget, bool StreamsLargeValue, GrantedLease? ReadLease = null)
+internal readonly record struct Caller(MemoryBudget? Budget, bool StreamsLargeValue, GrantedReadLease? ReadLease = null)
 {
     /// <summary>The number of value bytes after which a reply to another member takes no further values.</summary>
     public const int MaxPeerReplyBytes = 4 << 20;

@@ -79,7 +79,7 @@ internal static class FallbackWritePolicy
     /// <summary>Returns the refusal or redirect for a write that this node does not apply.</summary>
     public static PeerResult CreateRefusal(ClusterView view, PeerRequest request, int slot)
     {
-        // A redirect to this node itself makes the caller retry shortly.
+        // This node has gained the slot since the write was turned away, so the caller gets TryAgain.
         if (view.IsServing(slot)) return view.CreateRedirect(slot, header: default);
 
         int rank = request.Header.FallbackRank;

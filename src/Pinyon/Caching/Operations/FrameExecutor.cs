@@ -168,7 +168,8 @@ internal sealed class FrameExecutor(
         group.KeyWriter.Apply(ref write);
         result.Status = write.Status;
         result.Version = write.Version;
-        return write.Status is not (PeerStatus.Locked or PeerStatus.Moved or PeerStatus.DeadlineExceeded);
+        return write.Status is not (PeerStatus.NeedsSequence or PeerStatus.Locked or PeerStatus.Moved
+            or PeerStatus.TryAgain or PeerStatus.DeadlineExceeded);
     }
 
     private bool TryRunProcedure(in SharedFrame frame, in KeySpan key, ref FrameResult result)

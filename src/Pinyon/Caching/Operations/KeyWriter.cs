@@ -49,7 +49,10 @@ internal sealed class KeyWriter(
 
     private bool HasReplicas => replicas.Sender.Counts.Lowest > 0;
 
-    /// <summary>Applies one write, or changes nothing and reports it as locked if it has to wait.</summary>
+    /// <summary>
+    /// Applies one write. A write that has to wait changes nothing, and gets <see cref="PeerStatus.NeedsSequence"/> or,
+    /// if it has a sequence, <see cref="PeerStatus.Locked"/>.
+    /// </summary>
     public void Apply(ref KeyWrite write)
     {
         ref readonly KeySpan key = ref write.Key;
@@ -99,7 +102,7 @@ internal sealed class KeyWriter(
 
             if (TryBeginLocked(write)) mutator.Apply(ref write);
             else Refuse(ref write);
-            if (write.Status is PeerStatus.Locked && write.Sequence is null) return;
+            if (write.Status is PeerStatus.NeedsSequence) return;
             if (write.Status is PeerStatus.Stored)
             {
                 LoadLeases.RevokeLocked(lease);
@@ -172,11 +175,17 @@ internal sealed class KeyWriter(
     }
 
     // A request gets a redirect if its slot has moved since its admission, and a refusal if it is a blocked update.
-    private void Refuse(ref KeyWrite write) =>
-        write.Result = write is { Sequence: not null, Request: { } request }
-            && FindRefusal(views.Current, request, write.Item) is { } refusal
-                ? refusal
-                : new PeerResult(PeerStatus.Locked);
+    private void Refuse(ref KeyWrite write)
+    {
+        if (write.Sequence is null)
+        {
+            write.Result = new PeerResult(PeerStatus.NeedsSequence);
+            return;
+        }
+
+        PeerResult? refusal = write.Request is null ? null : FindRefusal(views.Current, write.Request, write.Item);
+        write.Result = refusal ?? new PeerResult(PeerStatus.Locked);
+    }
 
     [MethodImpl(MethodImplOptions.NoInlining)]
     private void Receive(ref KeyWrite write) =>

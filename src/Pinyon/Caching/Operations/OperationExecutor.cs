@@ -68,7 +68,7 @@ internal sealed class OperationExecutor(
         var results = new PeerResult[request.Items.Length];
         bool[]? isRefused = null;
         bool isAdmitted = false;
-        var turn = new BatchYield(request, node.TimeProvider);
+        var slice = new RequestTimeSlice(request, node.TimeProvider);
         Deadline? deadline = null;
         long replyBytes = 0;
         bool areExecuted = true;
@@ -86,7 +86,7 @@ internal sealed class OperationExecutor(
                 isAdmitted = true;
                 isRefused = Admit(request, first: i, sequence, results);
                 await sequence.InvalidateAsync(request);
-                if (results[i].Status is PeerStatus.Locked) results[i] = RunItem(i);
+                if (results[i].Status is PeerStatus.NeedsSequence or PeerStatus.Locked) results[i] = RunItem(i);
             }
 
             // 4. Wait for the transaction that has locked a key, or for a worker.
@@ -99,7 +99,7 @@ internal sealed class OperationExecutor(
 
             areExecuted &= results[i].Status is PeerStatus.Executed;
             replyBytes += results[i].Value.Length;
-            if (turn.IsDueAfter(i)) isCancelled = await BatchYield.YieldAsync(cancellationToken);
+            if (slice.IsDueAfter(i)) isCancelled = await RequestTimeSlice.YieldAsync(cancellationToken);
         }
 
         // 5. Replicate. First release the store memory that was reserved for receiving a large value. Otherwise two
@@ -117,7 +117,8 @@ internal sealed class OperationExecutor(
     private static long CountBytes(in PeerResult result) =>
         result.Value.Length + (result.Detail?.Bytes ?? 0) + (result.ContentType?.Length ?? 0);
 
-    private static bool MustWait(in PeerResult result) => result.Status is PeerStatus.Locked or PeerStatus.TookTooLong;
+    private static bool MustWait(in PeerResult result) =>
+        result.Status is PeerStatus.NeedsSequence or PeerStatus.Locked or PeerStatus.TookTooLong;
 
     private static bool IsReadOnly(in PeerItem item) => item.Procedure is { Kind: ProcedureKind.ReadOnly };
 
@@ -223,7 +224,7 @@ internal sealed class OperationExecutor(
     {
         var results = new PeerResult[request.Items.Length];
         long replyBytes = 0;
-        var turn = new BatchYield(request, node.TimeProvider);
+        var slice = new RequestTimeSlice(request, node.TimeProvider);
         Deadline? deadline = null;
         bool areExecuted = true;
         for (int i = 0; i < results.Length; i++)
@@ -240,7 +241,7 @@ internal sealed class OperationExecutor(
             Count(results[i].Status);
             areExecuted &= results[i].Status is PeerStatus.Executed;
             replyBytes += CountBytes(results[i]);
-            if (turn.IsDueAfter(i) && await BatchYield.YieldAsync(token)) token.ThrowIfCancellationRequested();
+            if (slice.IsDueAfter(i) && await RequestTimeSlice.YieldAsync(token)) token.ThrowIfCancellationRequested();
         }
 
         return results;
@@ -249,6 +250,7 @@ internal sealed class OperationExecutor(
     // Repeats an item whose first attempt has found a key locked, or was too long for a shared thread.
     private async ValueTask<PeerResult> RetryAsync(Retry retry, PeerResult result, CancellationToken token)
     {
+        Invariant.Assert(result.Status is not PeerStatus.NeedsSequence, "A waiting write already has its sequence.");
         (PeerRequest request, int index, Deadline deadline, WriteSequence? sequence, ReceivedValue? received) = retry;
         PeerItem item = request.Items[index];
         WriteSequence? writes = IsReadOnly(item) ? null : sequence;
@@ -263,9 +265,9 @@ internal sealed class OperationExecutor(
         }
 
         // A waiting item delays the migration of all keys that its request writes, for which the lock's holder may be
-        // waiting too. The item is then redirected to this node, so that it comes back in a new request.
+        // waiting too. The item must then come back in a new request.
         bool mustReturn = result.Status is PeerStatus.Locked && DelaysMigration();
-        return mustReturn ? new(PeerStatus.Moved, Owner: views.Current.Self) : result;
+        return mustReturn ? new(PeerStatus.TryAgain, Owner: views.Current.Self) : result;
 
         bool DelaysMigration() => sequence?.HasLostSlot is true;
 
@@ -342,7 +344,7 @@ internal sealed class OperationExecutor(
 
     // A clear, or a removal by tag or prefix, always needs a sequence to invalidate the group's copies.
     private PeerResult ApplyBroadcast(in KeyWrite write) => write.Sequence is null
-        ? new PeerResult(PeerStatus.Locked)
+        ? new PeerResult(PeerStatus.NeedsSequence)
         : group.Invalidator.Apply(write.Operation, write.Item, write.NotAfter);
 
     private void ApplyLoad(ref KeyWrite write)
@@ -356,7 +358,7 @@ internal sealed class OperationExecutor(
     private void Count(PeerStatus status)
     {
         if (status is PeerStatus.DeadlineExceeded) node.Counters.WritesPastDeadline.Add(1);
-        if (status is PeerStatus.Moved) node.Counters.Redirects.Add(1);
+        if (status is PeerStatus.Moved or PeerStatus.TryAgain) node.Counters.Redirects.Add(1);
     }
 
     /// <summary>An item that must run again. Only a write has a sequence.</summary>

@@ -43,7 +43,7 @@ internal sealed class ReadHandler(LocalGroup group, ViewPublisher views, NodeCon
             int maxValueBytes = caller.StreamsLargeValue ? PeerResult.MaxInlineValueLength : int.MaxValue;
             bool mayReserveBudget = request.Items.Length > 1;
             bool postponesLoads = ShouldPostponeLoads(view, request);
-            var turn = new BatchYield(request, node.TimeProvider);
+            var slice = new RequestTimeSlice(request, node.TimeProvider);
             while (reply.NextIndex < reply.Results.Length)
             {
                 group.KeyReader.Prefetch(request.Items, reply.NextIndex);
@@ -72,7 +72,7 @@ internal sealed class ReadHandler(LocalGroup group, ViewPublisher views, NodeCon
                 }
 
                 reply.Add(result);
-                if (turn.IsDueAfter(reply.NextIndex) && await BatchYield.YieldAsync(cancellationToken))
+                if (slice.IsDueAfter(reply.NextIndex) && await RequestTimeSlice.YieldAsync(cancellationToken))
                 {
                     throw new OperationCanceledException(cancellationToken);
                 }
@@ -131,23 +131,23 @@ internal sealed class ReadHandler(LocalGroup group, ViewPublisher views, NodeCon
         PeerItem[] blocked = Array.FindAll(request.Items, item => group.Gate.BlocksRead(item.Key.Hash));
         foreach (PeerItem item in blocked)
         {
-            PeerResult turn = await group.Gate.RunInTurnAsync(item, deadline, static () => default);
-            if (turn.Status is PeerStatus.Locked) (locked ??= []).Add(item.Key);
+            PeerResult waited = await group.Gate.RunInTurnAsync(item, deadline, static () => default);
+            if (waited.Status is PeerStatus.Locked) (locked ??= []).Add(item.Key);
         }
 
         return locked;
     }
 
     // A reply waits for its loads. If it also redirects a key to another member, that key's load could start only after
-    // them. The missing keys are then redirected to this node instead, and come back in a request of their own. That
-    // excludes a request to a fallback node, because such a redirect would lose the request's rank.
+    // them. The missing keys then get TryAgain instead, and come back in a request of their own. That excludes a
+    // request to a fallback node, because the new request would lack the rank.
     private bool ShouldPostponeLoads(ClusterView view, PeerRequest request)
     {
         if (!group.HasLoader || request is not { Operation: PeerOperation.Load, Header.FallbackRank: 0 }) return false;
         foreach (ref readonly PeerItem item in request.Items.AsSpan())
         {
             bool isMoved = view.ShouldRedirect(item.Key.Slot, request.Header, out PeerResult moved);
-            if (isMoved && moved.Owner != view.Self) return true;
+            if (isMoved && moved.Status is PeerStatus.Moved) return true;
         }
 
         return false;
@@ -199,7 +199,7 @@ internal sealed class ReadHandler(LocalGroup group, ViewPublisher views, NodeCon
         LookupOptions options = postponesLoads ? LookupOptions.NeedsEntry : LookupOptions.None;
         PeerResult result = group.KeyReader.Read(item, maxValueBytes, options, out EntryHeader entry);
         if (result.Status is PeerStatus.NotSent) return result;
-        if (postponesLoads && entry.IsMissing) return new PeerResult(PeerStatus.Moved, Owner: view.Self);
+        if (postponesLoads && entry.IsMissing) return new PeerResult(PeerStatus.TryAgain, Owner: view.Self);
         return ToResult(caller, request, item, entry, result, isGranted);
     }
 

@@ -126,8 +126,7 @@ internal sealed class ReplicationSender(
             // 1. Send batches of small values and patches, and leave out the large values.
             for (int next = 0; next < writes.Count && link.State is not LinkState.Down;)
             {
-                PeerItem[] items = ReadBatch(link.Member.Name, CollectionsMarshal.AsSpan(writes)[next..]);
-                if (items.Length > 0)
+                if (TryReadBatch(link.Member.Name, CollectionsMarshal.AsSpan(writes)[next..], out PeerItem[] items))
                 {
                     PeerReply reply = await SendItemsAsync(link, items, writerDeadline, cancellationToken);
                     for (int i = 0; i < items.Length; i++) results[next + i] = ReplicaResult.From(reply, i);
@@ -369,11 +368,11 @@ internal sealed class ReplicationSender(
 
     /// <summary>
     /// Reads the entries for one call, stopping at the size limit or before the first large value without patches.
-    /// Returns an empty array if that is the first value.
+    /// Returns false if that is the first value.
     /// </summary>
-    private PeerItem[] ReadBatch(string member, ReadOnlySpan<ReplicaWrite> writes)
+    private bool TryReadBatch(string member, ReadOnlySpan<ReplicaWrite> writes, out PeerItem[] items)
     {
-        var items = new PeerItem[Math.Min(writes.Length, InitialBatchCapacity)];
+        items = new PeerItem[Math.Min(writes.Length, InitialBatchCapacity)];
         int count = 0;
         for (long bytes = 0; count < writes.Length && bytes < MaxBytesPerCall; count++)
         {
@@ -383,6 +382,7 @@ internal sealed class ReplicationSender(
             bytes += items[count].KeyBytes + items[count].Value.Length;
         }
 
-        return count == items.Length ? items : items[..count];
+        Array.Resize(ref items, count);
+        return count > 0;
     }
 }

@@ -26,7 +26,7 @@ internal sealed class SendWindow(ReplicationSender sender, SlotScan scan, Replic
     private const int MaxBatchBytes = 60 << 10;
 
     /// <summary>The most entries that the receiver applies without switching threads.</summary>
-    private const int MaxBatchEntries = BatchYield.ItemsPerYield - 1;
+    private const int MaxBatchEntries = RequestTimeSlice.ItemsPerYield - 1;
 
     /// <summary>The message overhead of one entry in bytes, in addition to its key and stored value.</summary>
     private const int ItemOverheadBytes = 64;

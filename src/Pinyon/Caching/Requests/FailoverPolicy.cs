@@ -74,7 +74,7 @@ internal sealed class FailoverPolicy(ViewPublisher views, NodeContext node)
     /// Waits until it is safe to retry the items whose member was unreachable, and selects their new targets.
     /// </summary>
     /// <returns>The batches to resend, or an empty list if nothing can be retried before the deadline.</returns>
-    public async ValueTask<List<Batch>> PlanRetriesAsync(
+    public async ValueTask<List<TargetBatch>> PlanRetriesAsync(
         RoutedRequest call, bool isFirstRetry, bool waitsForCluster, CancellationToken cancellationToken)
     {
         HashSet<MemberLink> possiblyRecovered = [];
@@ -121,8 +121,8 @@ internal sealed class FailoverPolicy(ViewPublisher views, NodeContext node)
 
         if (waitsForCluster) await StartGate.WaitUntilOpenAsync(call.Deadline.Remaining, cancellationToken);
         call.View = views.Current;
-        List<Batch> next = call.CreateBatches(index => SelectRetryTarget(call, index, broken));
-        IEnumerable<Batch> refused = next.Where(batch => call.Outcomes[batch.Indexes[0]].IsRefused);
+        List<TargetBatch> next = call.CreateBatches(index => SelectRetryTarget(call, index, broken));
+        IEnumerable<TargetBatch> refused = next.Where(batch => call.Outcomes[batch.Indexes[0]].IsRefused);
         bool mustPause = refused.Any(batch => batch.Target.Rank > 0 || !isFirstRetry);
         if (mustPause) await Task.Delay(RefusalRetryDelay, node.TimeProvider, cancellationToken);
         return call.Deadline.Remaining > TimeSpan.Zero ? next : [];

@@ -69,7 +69,7 @@ internal static class FailureMapper
     public static ItemOutcome ResolveStatus(ItemOutcome outcome) =>
         outcome.Error is not null ? outcome : outcome.Result.Status switch
         {
-            PeerStatus.Moved => Fail(
+            PeerStatus.Moved or PeerStatus.TryAgain => Fail(
                 CacheFailure.OwnershipConflict, "The members do not agree on who owns the key. Nothing was changed."),
             PeerStatus.UpdateRefused => Fail(
                 CacheFailure.UpdateRefused,
@@ -98,6 +98,8 @@ internal static class FailureMapper
             {
                 Error = new(CacheFailure.Busy, "A long command or transaction holds the key. Nothing was changed."),
             },
+            PeerStatus.SlotMigrating =>
+                outcome with { Error = new(CacheFailure.Busy, "The key's slot is migrating. Nothing was changed.") },
             PeerStatus.TookTooLong => outcome with { Error = ItemOutcome.CreateTookTooLongError() },
             PeerStatus.TimedOut or PeerStatus.NotShared => Fail(
                 CacheFailure.TimedOut, "The key was not loaded within the request timeout or the load timeout."),

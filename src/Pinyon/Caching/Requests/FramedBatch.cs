@@ -98,7 +98,7 @@ internal sealed class FramedBatch(FramedCall call, MemberLink? owner, long repli
     }
 
     /// <summary>Returns the items that the frame has not answered, for the router.</summary>
-    public Batch GetRest()
+    public TargetBatch GetRest()
     {
         List<int> positions = [];
         for (int i = 0, position = _first; i < Count; i++, position = call[position].Next)
@@ -106,7 +106,7 @@ internal sealed class FramedBatch(FramedCall call, MemberLink? owner, long repli
             if (i >= FramedCount) positions.Add(position);
         }
 
-        return new Batch(new RequestTarget(owner), positions) { Started = _rest };
+        return new TargetBatch(new RequestTarget(owner), positions) { Started = _rest };
     }
 
     private static async ValueTask<PeerReply> FailAfterAsync(StartedRequest? detached, Exception error)

@@ -40,18 +40,20 @@ internal readonly record struct ItemOutcome(PeerResult Result, CacheException? E
     /// <summary>Whether a procedure did not run, because it would copy <see cref="OmittedLength"/> bytes.</summary>
     public bool NeedsMemory => Result.Status is PeerStatus.NeedsMemory;
 
-    /// <summary>Whether the operation did not run, because a distributed transaction kept a key locked.</summary>
+    /// <summary>Whether the operation did not run, because a transaction or a clear held a key.</summary>
     public bool IsLocked => Result.Status is PeerStatus.Locked;
 
     /// <summary>Whether the operation did not run, because its key is locked or its slot is migrating.</summary>
     public bool IsPostponed =>
-        IsLocked || Result.Status is PeerStatus.UpdatePostponed || Error?.Failure is CacheFailure.OwnershipConflict;
+        Result.Status is PeerStatus.Locked or PeerStatus.SlotMigrating or PeerStatus.UpdatePostponed
+        || Error?.Failure is CacheFailure.OwnershipConflict;
 
     /// <summary>Whether a procedure has run, but its result was dropped because of its size.</summary>
     public bool IsResultTooLarge => Result.Status is PeerStatus.ResultTooLarge;
 
-    /// <summary>Whether a procedure did not run, because its keys have several owners, or the owner lacks it.</summary>
-    public bool CannotRunAtOwner => Result.Status is PeerStatus.SeveralOwners or PeerStatus.NoSuchProcedure;
+    /// <summary>Whether a procedure did not run, because no owner has it or can run it in one call.</summary>
+    public bool CannotRunAtOwner =>
+        Result.Status is PeerStatus.SeveralOwners or PeerStatus.NeedsTransaction or PeerStatus.NoSuchProcedure;
 
     /// <summary>Whether a procedure did not run, because its keys have several owners.</summary>
     public bool HasSeveralOwners => Result.Status is PeerStatus.SeveralOwners;
@@ -111,6 +113,10 @@ internal readonly record struct ItemOutcome(PeerResult Result, CacheException? E
     /// <summary>Returns the error for a read that was cancelled because its client had disconnected.</summary>
     public static CacheException CreateGoneError() => new(
         CacheFailure.TimedOut, "The client closed its side of the connection. Keep it open until the reply arrives.");
+
+    /// <summary>Returns <see cref="CreateGoneError"/> as the outcome of each of a request's items.</summary>
+    public static ItemOutcome[] CreateGoneOutcomes(int count) =>
+        [.. Enumerable.Repeat(FromError(CreateGoneError()), count)];
 
     /// <summary>Returns the result of a procedure.</summary>
     /// <exception cref="CacheException">The procedure did not run, or its result was lost.</exception>

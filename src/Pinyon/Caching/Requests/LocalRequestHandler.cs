@@ -7,7 +7,7 @@ namespace Pinyon.Requests;
 internal sealed class LocalRequestHandler(LocalGroup localGroup, NodeContext node)
 {
     public async ValueTask HandleAsync(
-        RoutedRequest call, Batch batch, CancellationToken cancellationToken)
+        RoutedRequest call, TargetBatch batch, CancellationToken cancellationToken)
     {
         var request = new PeerRequest(
             call.Operation, localGroup.Name, CreateHeader(call, batch.Target), call.GetItems(batch.Indexes));

@@ -120,7 +120,7 @@ internal sealed class OpenFrame : IFrameSender
     private int Complete(in PeerResult reply)
     {
         // A member that lacks the group has executed nothing, and answers ordinary requests key by key.
-        bool lacksGroup = reply.Status is PeerStatus.NoSuchGroup or PeerStatus.Moved;
+        bool lacksGroup = reply.Status is PeerStatus.NoSuchGroup or PeerStatus.Moved or PeerStatus.TryAgain;
         if (lacksGroup && !_batches.Exists(static batch => batch.FramedCount > 0 && batch.FramedCount < batch.Count))
         {
             foreach (FramedBatch batch in _batches) OnDetached(batch.Start, awaitReply: null);

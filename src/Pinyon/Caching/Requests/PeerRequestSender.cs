@@ -44,7 +44,7 @@ internal sealed class PeerRequestSender(
     /// <param name="attempts">The number of requests that have already been sent to this member for the batch.</param>
     /// <param name="cancellationToken">Cancels waiting for replies.</param>
     public async ValueTask SendBatchAsync(
-        RoutedRequest call, Batch batch, int attempts, CancellationToken cancellationToken)
+        RoutedRequest call, TargetBatch batch, int attempts, CancellationToken cancellationToken)
     {
         List<int> pending = batch.Indexes;
         try

@@ -210,14 +210,13 @@ internal sealed class RequestRouter(
             : RouteBatchAsync(call, cancellationToken);
 
     /// <summary>Executes one operation on the items with the given indexes, in shared frames if possible.</summary>
-    /// <returns>The outcomes in the order of the indexes, or none if the items themselves have them.</returns>
-    public ValueTask<ItemOutcome[]> ExecuteBatchAsync(
+    public ValueTask<ForwardResult> ExecuteBatchAsync(
         PeerOperation operation, BatchItem[] items, List<int> indexes, Deadline deadline, CancellationToken token)
     {
         bool isRead = operation.IsNearCacheable();
         if (isRead) LocalGroup.Counters.Gets.Add(indexes.Count);
         return node.Meter.StartRequest(isRead ? PeerOperation.Get : operation, LocalGroup.Name, "_many") is { } watch
-            ? watch.CompleteAsync(ForwardAsync(operation, items, indexes, deadline, token), ResultTags.ForBatch)
+            ? watch.CompleteAsync(ForwardAsync(operation, items, indexes, deadline, token), ResultTags.ForForward)
             : ForwardAsync(operation, items, indexes, deadline, token);
     }
 
@@ -227,22 +226,8 @@ internal sealed class RequestRouter(
     /// </summary>
     public ValueTask<ItemOutcome[]> ExecuteWhileConnectedAsync(RoutedRequest call, CancellationToken disconnected) =>
         call.Operation.Has(OperationTraits.EndsWithClient)
-            ? FailIfDisconnectedAsync(ExecuteBatchAsync(call, disconnected), call.Items.Length, disconnected)
+            ? ExecuteUntilDisconnectedAsync(call, disconnected)
             : ExecuteBatchAsync(call, CancellationToken.None);
-
-    /// <summary>Turns the cancellation of a batch by its client's disconnection into an error for each item.</summary>
-    public static async ValueTask<ItemOutcome[]> FailIfDisconnectedAsync(
-        ValueTask<ItemOutcome[]> outcomes, int count, CancellationToken disconnected)
-    {
-        try
-        {
-            return await outcomes;
-        }
-        catch (OperationCanceledException) when (disconnected.IsCancellationRequested)
-        {
-            return [.. Enumerable.Repeat(ItemOutcome.FromError(ItemOutcome.CreateGoneError()), count)];
-        }
-    }
 
     /// <summary>Sends an item to a given member, without redirects or failover.</summary>
     public async Task<ItemOutcome> SendToAsync(RequestTarget target, PeerOperation operation, PeerItem item)
@@ -266,8 +251,21 @@ internal sealed class RequestRouter(
         return outcome.Error is { } error ? ValueTask.FromException<PeerResult>(error) : new(outcome.Result);
     }
 
+    private async ValueTask<ItemOutcome[]> ExecuteUntilDisconnectedAsync(
+        RoutedRequest call, CancellationToken disconnected)
+    {
+        try
+        {
+            return await ExecuteBatchAsync(call, disconnected);
+        }
+        catch (OperationCanceledException) when (disconnected.IsCancellationRequested)
+        {
+            return ItemOutcome.CreateGoneOutcomes(call.Items.Length);
+        }
+    }
+
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
-    private async ValueTask<ItemOutcome[]> ForwardAsync(
+    private async ValueTask<ForwardResult> ForwardAsync(
         PeerOperation operation, BatchItem[] items, List<int> indexes, Deadline deadline, CancellationToken token)
     {
         var framed = new FramedCall(this, operation, items, indexes) { Deadline = deadline, Token = token };
@@ -278,7 +276,7 @@ internal sealed class RequestRouter(
             bool waits = !framed.IsCompleted;
             await framed;
             if (framed.IsAnswered && waits) Observe(operation, deadline, framed[0].Key, indexes.Count);
-            if (framed.IsAnswered) return [];
+            if (framed.IsAnswered) return ForwardResult.AnsweredByFrames;
         }
 
         var routed = new PeerItem[indexes.Count];
@@ -286,7 +284,7 @@ internal sealed class RequestRouter(
         RoutedRequest call = CreateRequest(operation, routed);
         call.Deadline = deadline;
         if (isFramed) framed.HandOver(call);
-        return await RouteBatchAsync(call, token);
+        return new ForwardResult(await RouteBatchAsync(call, token));
     }
 
     // Executes one item, in a shared frame if possible. Applications receive the task, so it must not be pooled: they
@@ -348,7 +346,7 @@ internal sealed class RequestRouter(
         }
 
         // 1. Serve the keys that are in the near cache, and deliver all other items to their owners in parallel.
-        List<Batch> batches = call.FirstBatches ?? PlanFirstAttempt(call);
+        List<TargetBatch> batches = call.FirstBatches ?? PlanFirstAttempt(call);
         ValueTask sending = DeliverAsync(call, batches, redirects: 0, cancellationToken);
         bool hasWaited = !sending.IsCompleted || call.FirstBatches is not null;
         await sending;
@@ -483,7 +481,7 @@ internal sealed class RequestRouter(
             i < FailoverPolicy.MaxRetries && Array.Exists(call.Outcomes, static outcome => outcome.NeedsFailover);
             i++)
         {
-            List<Batch> next =
+            List<TargetBatch> next =
                 await _failover.PlanRetriesAsync(call, isFirstRetry: i == 0, WaitsForCluster(call), cancellationToken);
             if (next.Count == 0) break;
             await DeliverAsync(call, next, redirects: 0, cancellationToken);
@@ -532,7 +530,7 @@ internal sealed class RequestRouter(
     }
 
     /// <summary>Serves the items that are in the near cache, and groups the other items by target member.</summary>
-    private List<Batch> PlanFirstAttempt(RoutedRequest call) => call.CreateBatches(index =>
+    private List<TargetBatch> PlanFirstAttempt(RoutedRequest call) => call.CreateBatches(index =>
     {
         CacheKey key = call.Items[index].Key;
         RequestTarget target = call.GetTarget(index);
@@ -549,7 +547,7 @@ internal sealed class RequestRouter(
     });
 
     /// <summary>Marks the items that need a load of their own, each only once, and groups them by member.</summary>
-    private static List<Batch> PlanPrivateLoads(RoutedRequest call) => call.CreateBatches(index =>
+    private static List<TargetBatch> PlanPrivateLoads(RoutedRequest call) => call.CreateBatches(index =>
     {
         if (call.Outcomes[index].Result.Status is not PeerStatus.NotShared) return null;
         PeerReadOptions options = call.Items[index].ReadOptions ?? new();
@@ -561,7 +559,8 @@ internal sealed class RequestRouter(
     });
 
     // Sends batches in parallel, and follows their redirects. "redirects" counts the redirects followed so far.
-    private ValueTask DeliverAsync(RoutedRequest call, List<Batch> batches, int redirects, CancellationToken token)
+    private ValueTask DeliverAsync(
+        RoutedRequest call, List<TargetBatch> batches, int redirects, CancellationToken token)
     {
         if (batches.Count == 0) return default;
         if (batches.Count == 1) return DeliverAsync(call, batches[0], redirects, token);
@@ -571,7 +570,7 @@ internal sealed class RequestRouter(
         return new(Task.WhenAll(sends));
     }
 
-    private async ValueTask DeliverAsync(RoutedRequest call, Batch batch, int redirects, CancellationToken token)
+    private async ValueTask DeliverAsync(RoutedRequest call, TargetBatch batch, int redirects, CancellationToken token)
     {
         await SendBatchAsync(call, batch, token);
         await FollowRedirectsAsync(call, batch.Indexes, redirects, token);
@@ -597,7 +596,7 @@ internal sealed class RequestRouter(
         await DeliverAsync(call, moved, redirects + 1, token);
     }
 
-    private ValueTask SendBatchAsync(RoutedRequest call, Batch batch, CancellationToken cancellationToken)
+    private ValueTask SendBatchAsync(RoutedRequest call, TargetBatch batch, CancellationToken cancellationToken)
     {
         if (node.RequestLog.IsEnabled) LogTarget(call, batch);
         ValueTask sending = batch is { Target.IsLocal: true, Started: null }
@@ -606,7 +605,7 @@ internal sealed class RequestRouter(
         return call.TrackBatchAsync is { } trackAsync ? trackAsync(batch, sending) : sending;
     }
 
-    private void LogTarget(RoutedRequest call, Batch batch)
+    private void LogTarget(RoutedRequest call, TargetBatch batch)
     {
         if (call.Operation.Has(OperationTraits.NotLogged)) return;
         Member member = batch.Target.Link?.Member ?? batch.Target.UnknownMember ?? call.View.Self;
@@ -637,4 +636,8 @@ internal static class ResultTags
         Array.Find(outcomes, outcome => outcome.Error is not null).Error is { } error
             ? SnakeCase<CacheFailure>.Of(error.Failure)
             : RequestMeasurement.Done;
+
+    /// <summary>Maps forwarded items like <see cref="ForBatch"/>. Shared frames answer only successes.</summary>
+    public static Func<ForwardResult, string> ForForward { get; } =
+        static result => result.IsAnsweredByFrames ? RequestMeasurement.Done : ForBatch(result.Outcomes);
 }

@@ -71,18 +71,18 @@ internal sealed record RoutedRequest(
     /// For a single-key read by an in-process (L1) cache: the read lease, which is the owner's time-limited permission
     /// to keep the result in that cache. Null if the result must not be cached.
     /// </summary>
-    public HeldLease? ReadLease { get; set; }
+    public HeldReadLease? ReadLease { get; set; }
 
     /// <summary>
     /// For a batch read by an in-process (L1) cache: the <see cref="ReadLease"/> of each item. Null for other requests.
     /// </summary>
-    public HeldLease?[]? ReadLeases { get; set; }
+    public HeldReadLease?[]? ReadLeases { get; set; }
 
     /// <summary>Awaits each batch in the router's place, to learn when a member is called and has answered.</summary>
-    public Func<Batch, ValueTask, ValueTask>? TrackBatchAsync { get; set; }
+    public Func<TargetBatch, ValueTask, ValueTask>? TrackBatchAsync { get; set; }
 
     /// <summary>The batches that a <see cref="FramedCall"/> has left unanswered, or null without one.</summary>
-    public List<Batch>? FirstBatches { get; set; }
+    public List<TargetBatch>? FirstBatches { get; set; }
 
     /// <summary>The number of redirects after which an item fails with an ownership conflict.</summary>
     public int MaxRedirects { get; set; } = int.MaxValue;
@@ -158,15 +158,15 @@ internal sealed record RoutedRequest(
     }
 
     /// <summary>Creates the batch for a single-item request.</summary>
-    public static Batch CreateSingleBatch(in RequestTarget target) => new(target, SingleIndex);
+    public static TargetBatch CreateSingleBatch(in RequestTarget target) => new(target, SingleIndex);
 
     /// <summary>Groups the request's items into batches by target member.</summary>
     /// <param name="getTarget">Returns the target for the item at an index, or null to skip that item.</param>
-    public List<Batch> CreateBatches(Func<int, RequestTarget?> getTarget)
+    public List<TargetBatch> CreateBatches(Func<int, RequestTarget?> getTarget)
     {
         if (Items.Length == 1) return getTarget(0) is { } target ? [CreateSingleBatch(target)] : [];
 
-        var batches = new BatchBuilder(Items);
+        var batches = new TargetBatchBuilder(Items);
         for (int index = 0; index < Items.Length; index++)
         {
             if (getTarget(index) is { } target) batches.Add(target, index);
@@ -176,7 +176,7 @@ internal sealed record RoutedRequest(
     }
 
     /// <summary>Records the read lease of a reply for each item that the owner allows an L1 cache to keep.</summary>
-    public void RecordReadLease(List<int> indexes, PeerReply reply, HeldLease? lease)
+    public void RecordReadLease(List<int> indexes, PeerReply reply, HeldReadLease? lease)
     {
         if (ReadLeases is null)
         {
@@ -255,9 +255,9 @@ internal sealed record RoutedRequest(
     /// <param name="indexes">The indexes of the batch's items.</param>
     /// <param name="currentView">The current cluster view, which may have changed since the request started.</param>
     /// <returns>The batches, or null if no item is resent.</returns>
-    public List<Batch>? CreateRedirectBatches(List<int> indexes, ClusterView currentView)
+    public List<TargetBatch>? CreateRedirectBatches(List<int> indexes, ClusterView currentView)
     {
-        BatchBuilder? batches = null;
+        TargetBatchBuilder? batches = null;
         foreach (int index in indexes)
         {
             ref readonly ItemOutcome outcome = ref Outcomes[index];

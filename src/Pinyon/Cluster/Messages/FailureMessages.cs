@@ -23,7 +23,8 @@ internal sealed record PeerError(string Message) : PeerDetail
 internal sealed record ClockRejection(ulong Clock) : PeerDetail;
 
 /// <summary>
-/// Accompanies a <see cref="PeerStatus.Moved"/> result that names a fallback node instead of the key's owner.
+/// Accompanies a <see cref="PeerStatus.Moved"/> or <see cref="PeerStatus.TryAgain"/> result that names a fallback node
+/// instead of the key's owner.
 /// </summary>
 /// <param name="Rank">The <see cref="PeerHeader.FallbackRank"/> for the repeated request.</param>
 internal sealed record FallbackRedirect(int Rank) : PeerDetail;

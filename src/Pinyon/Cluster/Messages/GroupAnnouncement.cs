@@ -29,6 +29,18 @@ internal sealed record GroupAnnouncement(
     public bool IsClient { get; init; }
 
     /// <summary>
+    /// A number that the sender increments to make its connections send an unchanged announcement again. It is not a
+    /// part of the wire format.
+    /// </summary>
+    public int Repetition { get; private init; }
+
+    /// <summary>Returns the same announcement with the next <see cref="Repetition"/>.</summary>
+    public GroupAnnouncement Repeat() => this with { Repetition = Repetition + 1 };
+
+    /// <summary>Returns whether a connection that has last sent <paramref name="sent"/> must send this one.</summary>
+    public bool IsDueAfter(GroupAnnouncement? sent) => sent?.Sequence != Sequence || sent.Repetition != Repetition;
+
+    /// <summary>
     /// Returns whether the sender joined the cluster before the sender of <paramref name="other"/>. A member that is
     /// still starting counts as the last to join, and the members' names break a tie. Clients follow all members.
     /// </summary>

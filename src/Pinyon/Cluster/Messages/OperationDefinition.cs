@@ -5,8 +5,8 @@ namespace Pinyon.Messages;
 /// <param name="traits">How the operation is routed and sent.</param>
 /// <param name="statuses">
 /// The statuses that the receiver may return for an item. Every operation may also return
-/// <see cref="PeerStatus.NoSuchGroup"/>, and one for the key's owner may return <see cref="PeerStatus.Moved"/> and
-/// <see cref="PeerStatus.Locked"/>.
+/// <see cref="PeerStatus.NoSuchGroup"/>, and one for the key's owner may return <see cref="PeerStatus.Moved"/>,
+/// <see cref="PeerStatus.TryAgain"/> and <see cref="PeerStatus.Locked"/>.
 /// </param>
 internal sealed class OperationDefinition(PeerOperation operation, OperationTraits traits, PeerStatus[] statuses)
 {
@@ -50,7 +50,7 @@ internal sealed class OperationDefinition(PeerOperation operation, OperationTrai
 
     public bool CanReturn(PeerStatus status) =>
         (_statusMask & (1UL << (int)status)) != 0
-        || (status is PeerStatus.Moved or PeerStatus.Locked && Has(OperationTraits.ForOwner));
+        || (status is PeerStatus.Moved or PeerStatus.TryAgain or PeerStatus.Locked && Has(OperationTraits.ForOwner));
 
     private static ulong MaskOf(PeerStatus[] statuses) =>
         statuses.Aggregate(0UL, static (mask, status) => mask | (1UL << (int)status));

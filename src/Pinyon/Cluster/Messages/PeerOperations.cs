@@ -20,7 +20,7 @@ internal static class PeerOperations
     private static readonly PeerStatus[] ProcedureStatuses =
     [
         Executed, SeveralOwners, NoSuchProcedure, ResultTooLarge, ProcedureFailed, NeedsMemory, NotSent, Busy,
-        TookTooLong, Skipped,
+        TookTooLong, Skipped, NeedsTransaction,
     ];
 
     /// <summary>One row for each operation, in the order of their numbers.</summary>
@@ -138,7 +138,7 @@ internal static class PeerOperations
         DefineProcedure(
             PeerOperation.UpdateProcedure,
             Writes | ChangesLargeValues | NotRepeatable,
-            [Conflict, .. NoSpace, .. Refusals]),
+            [Conflict, SlotMigrating, .. NoSpace, .. Refusals]),
         new(PeerOperation.CountSubscribers, Broadcast, [Ok]) { Detail = typeof(ChannelScope) },
         new(PeerOperation.ListSubscriptions, Broadcast | LargeReplies, [Ok, TooLarge, Busy])
         {

@@ -13,7 +13,8 @@ namespace Pinyon.Messages;
 /// The entry's remaining time to live in milliseconds, or zero if the entry does not expire.
 /// </param>
 /// <param name="Owner">
-/// For <see cref="PeerStatus.Moved"/>, the key's owner according to the replying member's slot table.
+/// The member to which the caller sends the item next. Only <see cref="PeerStatus.Moved"/>,
+/// <see cref="PeerStatus.TryAgain"/> and <see cref="PeerStatus.UpdatePostponed"/> have one.
 /// </param>
 internal readonly record struct PeerResult(
     PeerStatus Status,

@@ -17,8 +17,8 @@ internal enum PeerStatus : byte
     Stored,
 
     /// <summary>
-    /// The receiver does not own the key and changed nothing. <see cref="PeerResult.Owner"/> names the member to
-    /// redirect to.
+    /// The receiver does not own the key and changed nothing. <see cref="PeerResult.Owner"/> names the other
+    /// member to redirect to.
     /// </summary>
     Moved,
 
@@ -93,10 +93,7 @@ internal enum PeerStatus : byte
     /// <summary>The procedure ran, and <see cref="PeerResult.Value"/> holds its result.</summary>
     Executed,
 
-    /// <summary>
-    /// The procedure has changed nothing, and needs a distributed transaction: the receiver does not own all its
-    /// slots, or cannot buffer and reserve its writes in one call.
-    /// </summary>
+    /// <summary>The procedure did not run, because the receiver does not own all its slots.</summary>
     SeveralOwners,
 
     /// <summary>The procedure did not run, because the receiver has no procedure of that name.</summary>
@@ -132,10 +129,7 @@ internal enum PeerStatus : byte
     /// </summary>
     NotShared,
 
-    /// <summary>
-    /// The operation did not run, because a distributed transaction kept one of its keys locked. Within a node, a write
-    /// also gets this status if its key's lock is not enough, so that it must be repeated in a <c>WriteSequence</c>.
-    /// </summary>
+    /// <summary>The operation did not run, because a transaction or a clear held one of its keys.</summary>
     Locked,
 
     /// <summary>
@@ -173,4 +167,28 @@ internal enum PeerStatus : byte
     /// the owner, and the caller retries shortly.
     /// </summary>
     UpdatePostponed,
+
+    /// <summary>
+    /// The receiver has changed nothing, and expects to serve the item if it arrives again in a new request, for
+    /// example once its slot has migrated. <see cref="PeerResult.Owner"/> names the receiver.
+    /// </summary>
+    TryAgain,
+
+    /// <summary>
+    /// The procedure has changed nothing, and needs a distributed transaction. It cannot buffer and reserve its writes
+    /// in one call.
+    /// </summary>
+    NeedsTransaction,
+
+    /// <summary>
+    /// A distributed transaction's call did not run, because the slot of a key is migrating. The coordinator repeats
+    /// the call.
+    /// </summary>
+    SlotMigrating,
+
+    /// <summary>
+    /// The write did not run, because it must wait for something, and so cannot rely on its key's lock. The executing
+    /// node repeats it in a <c>WriteSequence</c>, and never returns this status to a caller.
+    /// </summary>
+    NeedsSequence,
 }

@@ -14,7 +14,7 @@ internal sealed class ReadLeaseGrantor(HybridClock clock, MonotonicTime time)
     // keys, the new member receives unnecessary invalidations, which is harmless.
 
     private readonly Lock _lock = new();
-    private GrantedLease[] _leases = [];
+    private GrantedReadLease[] _leases = [];
 
     /// <summary>
     /// The number of tracked read leases, including those of departed members that have not been removed yet.
@@ -25,17 +25,17 @@ internal sealed class ReadLeaseGrantor(HybridClock clock, MonotonicTime time)
     /// Creates the read lease record for a newly linked member, with the lowest free index. Also removes the expired
     /// leases of members whose links are closed.
     /// </summary>
-    public GrantedLease Add(string holderName, bool isClient = false)
+    public GrantedReadLease Add(string holderName, bool isClient = false)
     {
         lock (_lock)
         {
             long now = time.Now;
-            GrantedLease[] retained = Array.FindAll(_leases, lease => lease.Link is not { IsClosed: true }
+            GrantedReadLease[] retained = Array.FindAll(_leases, lease => lease.Link is not { IsClosed: true }
                 || lease.IsActive(now)
                 || (lease.IsInCooldown(now) && lease.HolderName != holderName));
             int index = Enumerable.Range(0, retained.Length + 1).Except(retained.Select(each => each.Index)).First();
-            var lease = new GrantedLease(holderName, index);
-            GrantedLease? previous = Array.FindLast(_leases, each => each.HolderName == holderName);
+            var lease = new GrantedReadLease(holderName, index);
+            GrantedReadLease? previous = Array.FindLast(_leases, each => each.HolderName == holderName);
             if (isClient && previous is not null) lease.ShareCooldownWith(previous);
             Volatile.Write(ref _leases, [.. retained, lease]);
             return lease;
@@ -43,11 +43,11 @@ internal sealed class ReadLeaseGrantor(HybridClock clock, MonotonicTime time)
     }
 
     /// <summary>Returns the read leases, expired or not, whose bits are set in <paramref name="holderMask"/>.</summary>
-    public GrantedLease[] GetLeases(ulong holderMask) =>
+    public GrantedReadLease[] GetLeases(ulong holderMask) =>
         Array.FindAll(Volatile.Read(ref _leases), lease => (lease.HolderBit & holderMask) != 0);
 
     /// <summary>Returns the leases whose holders may serve copies without knowing of an announced removal.</summary>
-    public GrantedLease[] GetUninformedHolders(RemovalAnnouncement announcement) =>
+    public GrantedReadLease[] GetUninformedHolders(RemovalAnnouncement announcement) =>
         Array.FindAll(Volatile.Read(ref _leases), lease => lease.Link?.MayMiss(announcement) is true);
 
     /// <summary>
@@ -56,7 +56,7 @@ internal sealed class ReadLeaseGrantor(HybridClock clock, MonotonicTime time)
     /// <param name="lease">The sender's read lease, or null if the sender may not cache the results.</param>
     /// <param name="request">A request from another member.</param>
     /// <returns>The number of the lease under which the request begins, or 0 if there is none.</returns>
-    public ulong BeginRequest(GrantedLease? lease, PeerRequest request)
+    public ulong BeginRequest(GrantedReadLease? lease, PeerRequest request)
     {
         if (request.Header.RequestsLease) lease?.GrantOrRenew(time.Now, clock.Next());
         return lease?.GetGrantableNumber(time.Now) ?? 0;
@@ -66,7 +66,7 @@ internal sealed class ReadLeaseGrantor(HybridClock clock, MonotonicTime time)
     /// Returns the read lease grant to include in the reply to <paramref name="request"/>. If the request asked for a
     /// lease, the lease is renewed again so that it runs from the time of the reply.
     /// </summary>
-    public ReadLeaseGrant EndRequest(GrantedLease? lease, PeerRequest request, ulong initialNumber)
+    public ReadLeaseGrant EndRequest(GrantedReadLease? lease, PeerRequest request, ulong initialNumber)
     {
         if (lease is null) return default;
         long now = time.Now;

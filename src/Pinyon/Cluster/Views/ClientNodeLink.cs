@@ -11,7 +11,7 @@ namespace Pinyon.Views;
 /// <param name="peer">Sends requests to the client.</param>
 /// <param name="lease">The read lease that this node grants to the client.</param>
 /// <param name="node">The shared services of this node.</param>
-internal sealed class ClientNodeLink(IPeer peer, GrantedLease lease, NodeContext node) : ILeaseHolderLink
+internal sealed class ClientNodeLink(IPeer peer, GrantedReadLease lease, NodeContext node) : IReadLeaseHolderLink
 {
     private long _heartbeatAt = node.Time.Now;
     private ulong _informedSince;
@@ -19,7 +19,7 @@ internal sealed class ClientNodeLink(IPeer peer, GrantedLease lease, NodeContext
     private volatile bool _hasLocalCache = true;
     private volatile bool _isClosed;
 
-    public GrantedLease Lease => lease;
+    public GrantedReadLease Lease => lease;
 
     public bool IsClosed => _isClosed;
 

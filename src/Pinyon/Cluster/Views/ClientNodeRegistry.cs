@@ -21,7 +21,7 @@ internal sealed class ClientNodeRegistry(ViewPublisher views, NodeContext node)
 
     public ClientNodeLink Add(string name, IPeer client)
     {
-        GrantedLease lease = views.ReadLeases.Add(name, isClient: true);
+        GrantedReadLease lease = views.ReadLeases.Add(name, isClient: true);
         var link = new ClientNodeLink(client, lease, node);
         lease.Link = link;
         ImmutableInterlocked.Update(ref _links, links => links.Add(link));

@@ -123,7 +123,7 @@ internal sealed class ClusterView
     /// <param name="slot">The slot of the requested key.</param>
     /// <param name="header">The request header, which states whether it addresses this node as a fallback node.</param>
     /// <param name="moved">
-    /// The <c>moved</c> reply, which names the member to contact. Set only if the method returns true.
+    /// The reply, which names the member to contact. Set only if the method returns true.
     /// </param>
     public bool ShouldRedirect(int slot, in PeerHeader header, out PeerResult moved)
     {
@@ -132,7 +132,10 @@ internal sealed class ClusterView
         return shouldRedirect;
     }
 
-    /// <summary>Returns the <c>moved</c> reply to a request for a slot that this node does not serve.</summary>
+    /// <summary>
+    /// Returns the reply to a request that this node does not serve: <see cref="PeerStatus.Moved"/>, or
+    /// <see cref="PeerStatus.TryAgain"/> if this node is itself the member to ask.
+    /// </summary>
     public PeerResult CreateRedirect(int slot, in PeerHeader header)
     {
         int rank = ChooseTarget(slot, out MemberLink? link);
@@ -149,7 +152,7 @@ internal sealed class ClusterView
             rank = GetFallbackRank(slot, FindLink(heir.Name));
         }
 
-        return new PeerResult(PeerStatus.Moved, Owner: next)
+        return new PeerResult(next.Name == Self.Name ? PeerStatus.TryAgain : PeerStatus.Moved, Owner: next)
         {
             Detail = rank > 0 ? new FallbackRedirect(rank) : null,
         };
@@ -286,12 +289,12 @@ internal sealed class ClusterView
     /// The lease, or null if the sender must not cache the results: this node cannot send it invalidations, the request
     /// was redirected or addresses this node as a fallback node, or this node may have lost its slots during a pause.
     /// </returns>
-    public GrantedLease? FindReadLease(PeerHeader header, ClientNodeLink? client = null)
+    public GrantedReadLease? FindReadLease(PeerHeader header, ClientNodeLink? client = null)
     {
         bool isRerouted = header.IsRedirected || header.FallbackRank > 0;
         if (!header.UsesNearCache || isRerouted || IsOutdatedByPause()) return null;
         if (client is not null) return client.Lease;
-        return FindLink(header.Sender) is { State: not LinkState.Down } link ? link.GrantedLease : null;
+        return FindLink(header.Sender) is { State: not LinkState.Down } link ? link.GrantedReadLease : null;
     }
 
     /// <summary>

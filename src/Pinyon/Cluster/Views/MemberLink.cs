@@ -9,7 +9,7 @@ namespace Pinyon.Views;
 /// A link owns the peer connection, the read leases in both directions and the member's reachability. It is
 /// closed when the member leaves the cluster. A member that restarts with a new run ID gets a new link.
 /// </remarks>
-internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
+internal sealed class MemberLink : IReadLeaseHolderLink, IPeerObserver
 {
     /// <summary>
     /// The maximum number of attempts of a ping or another idempotent request whose connection breaks. If every attempt
@@ -49,7 +49,7 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
     public MemberLink(
         Member member,
         IPeerTransport transport,
-        GrantedLease granted,
+        GrantedReadLease granted,
         ReadLeaseCounters leaseCounters,
         NodeContext node,
         LocalNodeState localState,
@@ -59,8 +59,11 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
         _localState = localState;
         _observer = observer;
         Member = member;
-        GrantedLease = granted;
-        HeldLeases = new HeldLeaseTracker(leaseCounters) { IsEndExpected = () => IsLeaving || localState.IsLeaving };
+        GrantedReadLease = granted;
+        HeldReadLeases = new HeldReadLeaseTracker(leaseCounters)
+        {
+            IsEndExpected = () => IsLeaving || localState.IsLeaving,
+        };
         _prober = new LinkProber(this, node.TimeProvider);
         granted.Link = this;
         try
@@ -81,13 +84,13 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
     /// The read lease that this node grants to the member, which allows the member to serve this node's entries from
     /// its near cache.
     /// </summary>
-    public GrantedLease GrantedLease { get; }
+    public GrantedReadLease GrantedReadLease { get; }
 
     /// <summary>
     /// The read lease that the member grants to this node, which allows this node to serve the member's entries from
     /// its near cache.
     /// </summary>
-    public HeldLeaseTracker HeldLeases { get; }
+    public HeldReadLeaseTracker HeldReadLeases { get; }
 
     /// <summary>The run ID in the member's latest slot status, or 0 if the member has sent none.</summary>
     public ulong RunId => _status?.RunId ?? 0;
@@ -242,7 +245,7 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
 
     // The holder behind a closed link may be an earlier process with the name of a member that has confirmed.
     public bool MayMiss(RemovalAnnouncement announcement) => IsClosed
-        ? GrantedLease.IsActive(_node.Time.Now)
+        ? GrantedReadLease.IsActive(_node.Time.Now)
         : !announcement.Includes(StableHash.OfName(Member.Name));
 
     PeerHello IPeerObserver.Hello => _localState.Hello;
@@ -393,7 +396,7 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
     /// </summary>
     public void Retire()
     {
-        GrantedLease.Retire();
+        GrantedReadLease.Retire();
         _isClosed = true;
     }
 
@@ -450,7 +453,8 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
     // turns to the fallback nodes instead of following the redirect.
     private void OnNotJoinedReply(PeerReply reply)
     {
-        bool needsFallback = _node.IsClient && reply.Results is [{ Status: PeerStatus.Moved }, ..];
+        bool needsFallback =
+            _node.IsClient && reply.Results is [{ Status: PeerStatus.Moved or PeerStatus.TryAgain }, ..];
         if (State is LinkState.Open || needsFallback) MarkDown(CreateNotJoinedException());
     }
 

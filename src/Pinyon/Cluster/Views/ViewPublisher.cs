@@ -443,7 +443,7 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
     {
         MemberLink? known = before?.FindLink(member.Name);
         if (known?.Matches(member) == true) return known;
-        GrantedLease granted = ReadLeases.Add(member.Name);
+        GrantedReadLease granted = ReadLeases.Add(member.Name);
         var link = new MemberLink(member, _transport, granted, _leaseCounters, _node, LocalState, this);
         createdLinks.Add(link);
         if (known is not null) link.InheritState(known);

@@ -232,7 +232,7 @@ internal sealed class ClusterConnector(
     private PeerRequest CreateHeartbeat(MemberLink? link)
     {
         bool hasLocalCache = views.LocalState.HasLocalCache && !views.LocalState.IsLeaving;
-        if (!hasLocalCache) link?.HeldLeases.Release();
+        if (!hasLocalCache) link?.HeldReadLeases.Release();
         var ping = PeerRequest.CreatePing(node.Clock.Now);
         return ping with
         {

@@ -87,7 +87,7 @@ internal sealed class PeerRequestHandler(
             return new PeerReply(view.RingChecksum, node.Clock.Now, refusals);
         }
 
-        GrantedLease? readLease = view.FindReadLease(request.Header, client);
+        GrantedReadLease? readLease = view.FindReadLease(request.Header, client);
         ulong leaseNumber = views.ReadLeases.BeginRequest(readLease, request);
         (PeerResult[] results, BudgetReservation share) = group is not null && IsForExecutor(request.Operation)
             ? await ExecuteAsync(group, request, readLease, cancellationToken)
@@ -117,7 +117,7 @@ internal sealed class PeerRequestHandler(
         (operation.IsWrite() && !operation.IsUrgent()) || operation is PeerOperation.ControlTransaction;
 
     private ValueTask<OperationResults> ExecuteAsync(
-        LocalGroup group, PeerRequest request, GrantedLease? readLease, CancellationToken cancellationToken)
+        LocalGroup group, PeerRequest request, GrantedReadLease? readLease, CancellationToken cancellationToken)
     {
         if (!request.Header.IsSharedFrame) group.Counters.RecordPeerItems(request.Operation, request.Items.Length);
         return group.Executor.ExecuteAsync(request, new(budget, StreamsLargeValue: true, readLease), cancellationToken);

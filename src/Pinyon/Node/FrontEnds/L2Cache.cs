@@ -147,10 +147,10 @@ internal sealed class L2Cache(RequestRouter router, LoadLeaseRequester leases, V
         return ToResult(result, changeToken);
     }
 
-    private async ValueTask<L2Result> ReadInBatchAsync(BatchMember batch, PeerItem item, CancellationToken token)
+    private async ValueTask<L2Result> ReadInBatchAsync(LoadBatchMember batch, PeerItem item, CancellationToken token)
     {
         (L2Result result, CacheException? error) =
-            await batch.SubmitAsync(BatchStepKind.Preparation, ReadManyAsync, item, token);
+            await batch.SubmitAsync(LoadBatchStepKind.Preparation, ReadManyAsync, item, token);
         return error is null ? result : throw error;
     }
 
@@ -163,7 +163,7 @@ internal sealed class L2Cache(RequestRouter router, LoadLeaseRequester leases, V
         NearCacheCoordinator? nearCache = router.LocalGroup.NearCache;
         EntryChangeToken?[] changeTokens =
             Array.ConvertAll(items, item => item.IsForL1 ? nearCache?.CreateChangeToken(item.Key) : null);
-        var readLeases = new HeldLease?[items.Length];
+        var readLeases = new HeldReadLease?[items.Length];
         RoutedRequest call = router.CreateRequest(PeerOperation.Get, items);
         call.ReadLeases = readLeases;
         bool[] isStableLocalKey = Array.ConvertAll(
@@ -234,7 +234,7 @@ internal readonly record struct L2Request(CacheKey Key, bool IsForL1)
     public bool WantsLoadLease { get; init; }
 
     /// <summary>Combines the read with those of other keys. Null for a single key.</summary>
-    public BatchMember? Batch { get; init; }
+    public LoadBatchMember? Batch { get; init; }
 }
 
 /// <summary>The result of <see cref="L2Cache.ReadAsync"/>.</summary>

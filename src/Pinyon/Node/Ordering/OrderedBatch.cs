@@ -15,14 +15,14 @@ namespace Pinyon.Ordering;
 internal sealed class OrderedBatch(
     RequestRouter router, int capacity, long maxValueBytes = long.MaxValue, int maxValueLength = int.MaxValue)
 {
-    // A batch runs in rounds. RoundPlanner selects the operations of a round, this class sends them, and each
-    // BatchOperation derives its next state from its outcome.
+    // A batch runs in rounds. OrderedBatchPlanner selects the operations of a round, this class sends them, and each
+    // OrderedOperation derives its next state from its outcome.
     //
     // A round sends one request for each owner and kind of operation, because the kinds differ in their deadlines and
     // retry rules. The requests for one owner share a socket write. A round ends when all its operations have been
     // redirected, retried or failed over to their final outcomes.
 
-    private readonly List<BatchOperation> _operations = new(capacity);
+    private readonly List<OrderedOperation> _operations = new(capacity);
     private BatchItem[] _items = new BatchItem[Math.Max(capacity, 1)];
     private ValueBudget _budget = new(maxValueBytes, maxValueLength);
     private int _firstUnfinished;
@@ -44,7 +44,7 @@ internal sealed class OrderedBatch(
     /// <summary>Ends the read-only procedures with an error, when the caller's client has disconnected.</summary>
     public CancellationToken Disconnected { get; set; }
 
-    private Span<BatchOperation> Operations => CollectionsMarshal.AsSpan(_operations);
+    private Span<OrderedOperation> Operations => CollectionsMarshal.AsSpan(_operations);
 
     /// <summary>Returns the outcome of an operation that has run.</summary>
     public ItemOutcome this[int index] => _items[Operations[index].SentAs].Outcome;
@@ -121,7 +121,7 @@ internal sealed class OrderedBatch(
     /// <summary>Discards an operation's value, and lets the later operations on its keys run.</summary>
     public void Release(int index)
     {
-        ref BatchOperation operation = ref Operations[index];
+        ref OrderedOperation operation = ref Operations[index];
         operation.State = OperationState.Finished;
         if (!operation.ReturnsValues) return;
 
@@ -155,7 +155,7 @@ internal sealed class OrderedBatch(
         CollectionsMarshal.SetCount(_operations, index + 1);
         if (index == _items.Length) Array.Resize(ref _items, 2 * index);
         _items[index].Key = key.WithSlot(router.LocalGroup.SlotMapping);
-        ref BatchOperation operation = ref Operations[index];
+        ref OrderedOperation operation = ref Operations[index];
         operation.Kind = kind;
         operation.SentAs = index;
         operation.Series = IsSequential ? null : Series;
@@ -182,14 +182,14 @@ internal sealed class OrderedBatch(
 
     private List<Lane> PlanRound()
     {
-        Span<BatchOperation> operations = Operations;
+        Span<OrderedOperation> operations = Operations;
         while (_firstUnfinished < operations.Length && operations[_firstUnfinished].IsFinished) _firstUnfinished++;
-        return new RoundPlanner(operations, _items, _budget, IsSequential).Plan(_firstUnfinished, _hasOrder);
+        return new OrderedBatchPlanner(operations, _items, _budget, IsSequential).Plan(_firstUnfinished, _hasOrder);
     }
 
     private async ValueTask RunRoundAsync(List<Lane> round, Deadline deadline, CancellationToken cancellationToken)
     {
-        Task<ItemOutcome[]>[] requests = StartTogether(round, deadline, cancellationToken);
+        Task<ForwardResult>[] requests = StartTogether(round, deadline, cancellationToken);
         try
         {
             await Task.WhenAll(requests);
@@ -204,7 +204,7 @@ internal sealed class OrderedBatch(
         }
     }
 
-    private Task<ItemOutcome[]>[] StartTogether(
+    private Task<ForwardResult>[] StartTogether(
         List<Lane> round, Deadline deadline, CancellationToken cancellationToken)
     {
         var coalescer = WriteCoalescer.BeginUnlessCoalescing();
@@ -218,26 +218,37 @@ internal sealed class OrderedBatch(
         }
     }
 
-    private ValueTask<ItemOutcome[]> SendAsync(Lane lane, Deadline deadline, CancellationToken cancellationToken)
+    private ValueTask<ForwardResult> SendAsync(Lane lane, Deadline deadline, CancellationToken cancellationToken) =>
+        lane.Operation.Has(OperationTraits.EndsWithClient) && Disconnected.CanBeCanceled
+            ? SendWhileConnectedAsync(lane, deadline)
+            : router.ExecuteBatchAsync(lane.Operation, _items, lane.Indexes, deadline, cancellationToken);
+
+    private async ValueTask<ForwardResult> SendWhileConnectedAsync(Lane lane, Deadline deadline)
     {
-        bool endsWithClient = lane.Operation.Has(OperationTraits.EndsWithClient) && Disconnected.CanBeCanceled;
-        CancellationToken token = endsWithClient ? Disconnected : cancellationToken;
-        ValueTask<ItemOutcome[]> sending =
-            router.ExecuteBatchAsync(lane.Operation, _items, lane.Indexes, deadline, token);
-        return endsWithClient ? RequestRouter.FailIfDisconnectedAsync(sending, lane.Indexes.Count, token) : sending;
+        try
+        {
+            return await router.ExecuteBatchAsync(lane.Operation, _items, lane.Indexes, deadline, Disconnected);
+        }
+        catch (OperationCanceledException) when (Disconnected.IsCancellationRequested)
+        {
+            return new ForwardResult(ItemOutcome.CreateGoneOutcomes(lane.Indexes.Count));
+        }
     }
 
-    // There are no outcomes if shared frames have written their results into the items.
-    private void Record(Lane lane, ItemOutcome[] outcomes)
+    private void Record(Lane lane, ForwardResult result)
     {
         for (int i = 0; i < lane.Indexes.Count; i++)
         {
-            ref BatchOperation operation = ref Operations[lane.Indexes[i]];
+            ref OrderedOperation operation = ref Operations[lane.Indexes[i]];
             ref BatchItem item = ref _items[lane.Indexes[i]];
             bool isUnanswered = operation.State is OperationState.Waiting or OperationState.Omitted;
             Invariant.Assert(isUnanswered, "A batch never repeats an answered write.");
-            if (outcomes.Length > 0 && outcomes[i].Result.Status is PeerStatus.Skipped) continue;
-            if (outcomes.Length > 0) item.SetOutcome(outcomes, i);
+            if (!result.IsAnsweredByFrames)
+            {
+                if (result.Outcomes[i].Result.Status is PeerStatus.Skipped) continue;
+                item.SetOutcome(result.Outcomes, i);
+            }
+
             if (operation.ReturnsValues)
             {
                 if (operation.State is OperationState.Waiting) _budget.PendingReads--;

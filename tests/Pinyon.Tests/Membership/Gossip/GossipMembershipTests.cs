@@ -1,10 +1,10 @@
 using System.Net.Sockets;
 using System.Security.Authentication;
+using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 using Pinyon.Membership.Gossip;
 using Pinyon.Membership.Gossip.Messages;
 using Pinyon.Testing.InProcess;
-using Pinyon.Tests.Diagnostics;
 
 namespace Pinyon.Tests.Membership.Gossip;
 
@@ -97,10 +97,10 @@ public sealed class GossipMembershipTests : MembershipTests, IGossipTransport
     [MemberData(nameof(Silences), DisableDiscoveryEnumeration = true)]
     public async Task A_join_that_gets_no_reply_logs_the_reason(Exception? fault, string reason)
     {
-        var log = new RecordedLog();
+        var log = new FakeLogCollector();
         var options = new GossipOptions { Self = A with { RunId = 1 }, Seeds = [B.Address] };
         _fault = fault;
-        await using var source = new GossipMembership(options, this, _time, log);
+        await using var source = new GossipMembership(options, this, _time, log.CreateLogger(LogLevel.Information));
 
         Task join = source.JoinAsync(Cancellation);
         Pass(TimeSpan.FromSeconds(5));
@@ -112,10 +112,10 @@ public sealed class GossipMembershipTests : MembershipTests, IGossipTransport
     [Fact]
     public async Task A_name_conflict_found_after_the_join_isolates_the_node_and_is_reported()
     {
-        var log = new RecordedLog();
+        var log = new FakeLogCollector();
         var other = new GossipPeer(B.Address, B.Name, 99);
         var options = new GossipOptions { Self = A with { RunId = 1 }, Seeds = [other.Address] };
-        await using var source = new GossipMembership(options, this, _time, log);
+        await using var source = new GossipMembership(options, this, _time, log.CreateLogger(LogLevel.Information));
         Task join = source.JoinAsync(Cancellation);
         Pass(TimeSpan.FromSeconds(5));
         await join;

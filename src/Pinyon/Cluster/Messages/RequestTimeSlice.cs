@@ -8,7 +8,7 @@ namespace Pinyon.Messages;
 /// One request can have 100,000 items, and the loop may run on an <see cref="IoThread"/>. Yielding lets that thread
 /// serve other connections, and notice that the caller has cancelled or disconnected. The loop can then stop early.
 /// </remarks>
-internal struct BatchYield
+internal struct RequestTimeSlice
 {
     public const int ItemsPerYield = 256;
 
@@ -16,7 +16,7 @@ internal struct BatchYield
     private readonly TimeProvider? _time;
     private long _sliceStartedAt;
 
-    public BatchYield(PeerRequest request, TimeProvider time)
+    public RequestTimeSlice(PeerRequest request, TimeProvider time)
     {
         if (request.Items is not [{ Procedure: not null }, _, ..]) return;
         _time = time;

@@ -3,12 +3,12 @@ using Pinyon.ReadLeases;
 namespace Pinyon.Tests.Cluster;
 
 /// <summary>Tests the lease holder's side of a read lease, with explicit times.</summary>
-public sealed class HeldLeaseTrackerTests
+public sealed class HeldReadLeaseTrackerTests
 {
     private readonly ReadLeaseCounters _counts = new();
-    private readonly HeldLeaseTracker _leases;
+    private readonly HeldReadLeaseTracker _leases;
 
-    public HeldLeaseTrackerTests() => _leases = new HeldLeaseTracker(_counts);
+    public HeldReadLeaseTrackerTests() => _leases = new HeldReadLeaseTracker(_counts);
 
     [Theory]
     [InlineData(5000, true)]
@@ -24,7 +24,7 @@ public sealed class HeldLeaseTrackerTests
     [Fact]
     public void A_lease_granted_for_an_hour_is_capped_at_one_second()
     {
-        HeldLease lease = Take(7, sentAt: 5000, milliseconds: 3_600_000).ShouldNotBeNull();
+        HeldReadLease lease = Take(7, sentAt: 5000, milliseconds: 3_600_000).ShouldNotBeNull();
 
         lease.IsValid(6000).ShouldBeFalse();
     }
@@ -42,7 +42,7 @@ public sealed class HeldLeaseTrackerTests
     [Fact]
     public void A_grant_with_the_same_number_extends_the_existing_lease()
     {
-        HeldLease? first = Take(7, sentAt: 5000);
+        HeldReadLease? first = Take(7, sentAt: 5000);
 
         Take(7, sentAt: 5900).ShouldBeSameAs(first);
 
@@ -52,9 +52,9 @@ public sealed class HeldLeaseTrackerTests
     [Fact]
     public void A_grant_with_a_new_number_starts_a_new_lease()
     {
-        HeldLease first = Take(7, sentAt: 5000).ShouldNotBeNull();
+        HeldReadLease first = Take(7, sentAt: 5000).ShouldNotBeNull();
 
-        HeldLease second = Take(8, sentAt: 5100).ShouldNotBeNull();
+        HeldReadLease second = Take(8, sentAt: 5100).ShouldNotBeNull();
 
         second.Id.ShouldNotBe(first.Id);
         _leases.GetValidLease(5200).ShouldBeSameAs(second);
@@ -63,7 +63,7 @@ public sealed class HeldLeaseTrackerTests
     [Fact]
     public void An_outdated_grant_does_not_replace_a_newer_lease()
     {
-        HeldLease? second = Take(8, sentAt: 5100);
+        HeldReadLease? second = Take(8, sentAt: 5100);
 
         Take(7, sentAt: 5000).ShouldBeNull();
 
@@ -81,7 +81,7 @@ public sealed class HeldLeaseTrackerTests
     [Fact]
     public void Reordered_replies_do_not_shorten_a_lease()
     {
-        HeldLease lease = Take(7, sentAt: 5400).ShouldNotBeNull();
+        HeldReadLease lease = Take(7, sentAt: 5400).ShouldNotBeNull();
 
         Take(7, sentAt: 5000);
 
@@ -92,7 +92,7 @@ public sealed class HeldLeaseTrackerTests
     [Fact]
     public void An_expired_lease_resumes_with_a_grant_of_the_same_number()
     {
-        HeldLease first = Take(7, sentAt: 5000).ShouldNotBeNull();
+        HeldReadLease first = Take(7, sentAt: 5000).ShouldNotBeNull();
         _leases.Tick(7000);
 
         Take(7, sentAt: 8000).ShouldBeSameAs(first);
@@ -101,7 +101,7 @@ public sealed class HeldLeaseTrackerTests
     [Fact]
     public void Only_leases_in_use_are_renewed_by_a_tick_or_counted_as_lost()
     {
-        var unused = new HeldLeaseTracker(_counts);
+        var unused = new HeldReadLeaseTracker(_counts);
         unused.ApplyGrant(new ReadLeaseGrant(7, 1000), sentAt: 5000, now: 5000).ShouldNotBeNull();
         Take(7, sentAt: 5000).ShouldNotBeNull().MarkUsed(5001);
 
@@ -117,7 +117,7 @@ public sealed class HeldLeaseTrackerTests
     [Fact]
     public void A_lease_that_is_unused_for_six_seconds_is_no_longer_renewed()
     {
-        HeldLease lease = Take(7, sentAt: 5000).ShouldNotBeNull();
+        HeldReadLease lease = Take(7, sentAt: 5000).ShouldNotBeNull();
         lease.MarkUsed(5000);
         Take(7, sentAt: 10_400);
 
@@ -125,6 +125,6 @@ public sealed class HeldLeaseTrackerTests
         _leases.Tick(11_000).ShouldBeFalse();
     }
 
-    private HeldLease? Take(ulong number, long sentAt, long milliseconds = 1000) =>
+    private HeldReadLease? Take(ulong number, long sentAt, long milliseconds = 1000) =>
         _leases.ApplyGrant(new ReadLeaseGrant(number, milliseconds), sentAt, now: sentAt);
 }

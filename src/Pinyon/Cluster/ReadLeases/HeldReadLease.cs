@@ -8,7 +8,7 @@ namespace Pinyon.ReadLeases;
 /// <param name="id">
 /// An ID that is unique among all leases on this node, by which a near-cache entry refers to its lease.
 /// </param>
-internal sealed class HeldLease(ulong number, long id)
+internal sealed class HeldReadLease(ulong number, long id)
 {
     // The lease must expire on this node before it expires on the owner. This node therefore counts from when it sent
     // the request, while the owner counts from its later reply. This node also subtracts 1% to allow for clock drift.

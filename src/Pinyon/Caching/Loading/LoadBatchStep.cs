@@ -1,27 +1,29 @@
 namespace Pinyon.Loading;
 
-/// <inheritdoc cref="IBatchStep"/>
+/// <inheritdoc cref="ILoadBatchStep"/>
 /// <param name="scheduler">Decides when the queue is executed.</param>
 /// <param name="kind">How the step is ordered relative to the factory.</param>
 /// <param name="execute">
 /// Returns one result per request. Its token is cancelled when all of the requests have been cancelled.
 /// </param>
-internal sealed class BatchStep<TRequest, TResult>(
-    BatchScheduler scheduler, BatchStepKind kind, Func<TRequest[], CancellationToken, ValueTask<TResult[]>> execute)
-    : IBatchStep
+internal sealed class LoadBatchStep<TRequest, TResult>(
+    LoadBatchScheduler scheduler,
+    LoadBatchStepKind kind,
+    Func<TRequest[], CancellationToken, ValueTask<TResult[]>> execute)
+    : ILoadBatchStep
 {
     private List<Submission> _queue = [];
 
-    public BatchStepKind Kind => kind;
+    public LoadBatchStepKind Kind => kind;
 
     /// <summary>Queues a key's request, and pauses the key unless this is a background step.</summary>
-    public Task<TResult> SubmitAsync(BatchMember member, TRequest request, CancellationToken cancellationToken)
+    public Task<TResult> SubmitAsync(LoadBatchMember member, TRequest request, CancellationToken cancellationToken)
     {
         var submission = new Submission(member, request, cancellationToken);
         lock (scheduler.Lock)
         {
             _queue.Add(submission);
-            if (kind is not BatchStepKind.Background) scheduler.Pause(member);
+            if (kind is not LoadBatchStepKind.Background) scheduler.Pause(member);
             else if (_queue.Count == 1) _ = scheduler.StartSoonAsync(this);
         }
 
@@ -83,7 +85,7 @@ internal sealed class BatchStep<TRequest, TResult>(
         }
     }
 
-    private sealed record Submission(BatchMember Member, TRequest Request, CancellationToken Token)
+    private sealed record Submission(LoadBatchMember Member, TRequest Request, CancellationToken Token)
     {
         public TaskCompletionSource<TResult> Completion { get; } = new();
     }
@@ -93,17 +95,17 @@ internal sealed class BatchStep<TRequest, TResult>(
 /// One stage of a batch <c>GetOrCreateAsync</c> call, such as reading from the cluster or calling the factory. The step
 /// collects a request from each key that reaches the stage, and executes the collected requests as one operation.
 /// </summary>
-internal interface IBatchStep
+internal interface ILoadBatchStep
 {
-    BatchStepKind Kind { get; }
+    LoadBatchStepKind Kind { get; }
 
-    /// <summary>Starts executing the queued requests. The caller holds <see cref="BatchScheduler.Lock"/>.</summary>
+    /// <summary>Starts executing the queued requests. The caller holds <see cref="LoadBatchScheduler.Lock"/>.</summary>
     /// <returns>False if the queue is empty.</returns>
     bool TryStartLocked();
 }
 
 /// <summary>Specifies how a step of a batch call is ordered relative to the batch's factory.</summary>
-internal enum BatchStepKind
+internal enum LoadBatchStepKind
 {
     /// <summary>
     /// The step can find more keys to load, and waits for no other caller. The factory starts after it has finished.

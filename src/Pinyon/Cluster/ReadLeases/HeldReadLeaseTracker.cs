@@ -4,9 +4,9 @@ namespace Pinyon.ReadLeases;
 /// Tracks the current read lease that this node holds from one owner, and replaces it when the owner grants a new one.
 /// </summary>
 /// <param name="counters">The node-wide counters that issue lease IDs and count lost leases.</param>
-internal sealed class HeldLeaseTracker(ReadLeaseCounters counters)
+internal sealed class HeldReadLeaseTracker(ReadLeaseCounters counters)
 {
-    private HeldLease? _current;
+    private HeldReadLease? _current;
     private bool _isReleased;
 
     /// <summary>The latest expiration of a lease that <see cref="Tick"/> has seen, in monotonic milliseconds.</summary>
@@ -16,7 +16,7 @@ internal sealed class HeldLeaseTracker(ReadLeaseCounters counters)
     public Func<bool> IsEndExpected { get; init; } = static () => false;
 
     /// <summary>Returns the current read lease, or null if there is none or it has expired.</summary>
-    public HeldLease? GetValidLease(long now) =>
+    public HeldReadLease? GetValidLease(long now) =>
         Volatile.Read(ref _current) is { } lease && lease.IsValid(now) ? lease : null;
 
     /// <summary>Returns true if the next get from the owner should ask for a new or renewed read lease.</summary>
@@ -31,11 +31,11 @@ internal sealed class HeldLeaseTracker(ReadLeaseCounters counters)
     /// <returns>
     /// The lease that covers the entries in the same reply, or null if the reply belongs to an older lease.
     /// </returns>
-    public HeldLease? ApplyGrant(ReadLeaseGrant grant, long sentAt, long now)
+    public HeldReadLease? ApplyGrant(ReadLeaseGrant grant, long sentAt, long now)
     {
         while (true)
         {
-            HeldLease? current = Volatile.Read(ref _current);
+            HeldReadLease? current = Volatile.Read(ref _current);
             if (current is not null)
             {
                 if (current.Number == grant.Number) return Extend(current, grant, sentAt);
@@ -48,7 +48,7 @@ internal sealed class HeldLeaseTracker(ReadLeaseCounters counters)
 
             // Replace the current lease with one that has a new ID. Each near-cache entry stores the ID of its lease,
             // so all entries that were cached under earlier leases become invalid.
-            var replacement = new HeldLease(grant.Number, counters.NextId());
+            var replacement = new HeldReadLease(grant.Number, counters.NextId());
             if (Interlocked.CompareExchange(ref _current, replacement, current) == current)
             {
                 current?.MarkReplaced();
@@ -78,7 +78,7 @@ internal sealed class HeldLeaseTracker(ReadLeaseCounters counters)
         Volatile.Read(ref _current)?.MarkReplaced();
     }
 
-    private HeldLease Extend(HeldLease lease, ReadLeaseGrant grant, long sentAt)
+    private HeldReadLease Extend(HeldReadLease lease, ReadLeaseGrant grant, long sentAt)
     {
         if (grant.Milliseconds > 0 && !Volatile.Read(ref _isReleased)) lease.Extend(sentAt, grant.Milliseconds);
         return lease;

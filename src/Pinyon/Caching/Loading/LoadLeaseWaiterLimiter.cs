@@ -5,7 +5,7 @@ namespace Pinyon.Loading;
 /// on a peer connection, and possibly a client connection, so the limit leaves capacity for other requests.
 /// </summary>
 /// <param name="maxPermits">The number of callers with short keys that may wait at once.</param>
-internal sealed class LeaseWaiterLimiter(int maxPermits)
+internal sealed class LoadLeaseWaiterLimiter(int maxPermits)
 {
     /// <summary>The number of key bytes for which a caller needs one more permit.</summary>
     private const int KeyBytesPerPermit = 4096;

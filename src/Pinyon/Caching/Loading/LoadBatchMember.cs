@@ -1,15 +1,15 @@
 namespace Pinyon.Loading;
 
 /// <summary>One key of a batch call. It combines the key's requests with those of the other keys.</summary>
-internal sealed class BatchMember(BatchScheduler scheduler)
+internal sealed class LoadBatchMember(LoadBatchScheduler scheduler)
 {
     /// <summary>Whether the key is left out of the batch's result, because a factory omitted it.</summary>
     public bool IsOmitted { get; set; }
 
-    /// <inheritdoc cref="BatchScheduler.Resume"/>
+    /// <inheritdoc cref="LoadBatchScheduler.Resume"/>
     public void Resume() => scheduler.Resume(this);
 
-    /// <inheritdoc cref="BatchScheduler.Pause"/>
+    /// <inheritdoc cref="LoadBatchScheduler.Pause"/>
     public void Pause() => scheduler.Pause(this);
 
     /// <summary>Queues a request, and returns its result.</summary>
@@ -20,7 +20,7 @@ internal sealed class BatchMember(BatchScheduler scheduler)
     /// <param name="request">This key's request.</param>
     /// <param name="cancellationToken">Cancels waiting for the result.</param>
     public Task<TResult> SubmitAsync<TRequest, TResult>(
-        BatchStepKind kind,
+        LoadBatchStepKind kind,
         Func<TRequest[], CancellationToken, ValueTask<TResult[]>> execute,
         TRequest request,
         CancellationToken cancellationToken) =>

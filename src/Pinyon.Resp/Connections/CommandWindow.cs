@@ -11,11 +11,11 @@ namespace Pinyon.Resp.Connections;
 /// </summary>
 /// <param name="input">The received bytes, from the start of the first command.</param>
 /// <param name="ranges">The memory for the positions of the commands' arguments.</param>
-internal ref struct CommandRound(ReadOnlySpan<byte> input, Span<ArgumentRange> ranges)
+internal ref struct CommandWindow(ReadOnlySpan<byte> input, Span<ArgumentRange> ranges)
 {
     public const int MaxCommands = 16;
 
-    /// <summary>The number of arguments for which a round should have memory. Its last command may have more.</summary>
+    /// <summary>The number of arguments for which a window has memory. Its last command may have more.</summary>
     public const int MaxArguments = 256;
 
     private readonly ReadOnlySpan<byte> _input = input;
@@ -24,7 +24,7 @@ internal ref struct CommandRound(ReadOnlySpan<byte> input, Span<ArgumentRange> r
     private InlineArray16<ulong> _keyHashes;
     private int _keyCount;
 
-    /// <summary>The arguments of a command that has ended the round. They still belong to the parser.</summary>
+    /// <summary>The arguments of a command that has ended the window. They still belong to the parser.</summary>
     private CommandArguments _last;
 
     public int Count { get; private set; }
@@ -33,7 +33,7 @@ internal ref struct CommandRound(ReadOnlySpan<byte> input, Span<ArgumentRange> r
     [UnscopedRef]
     public readonly ReadOnlySpan<ulong> KeyHashes => _keyHashes[.._keyCount];
 
-    /// <summary>Parses the round's commands, and returns the status of the last attempt to parse one.</summary>
+    /// <summary>Parses the window's commands, and returns the status of the last attempt to parse one.</summary>
     public ParseStatus Parse(CommandParser parser, CommandTable table)
     {
         int start = 0;

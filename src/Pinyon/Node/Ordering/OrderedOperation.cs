@@ -9,7 +9,7 @@ namespace Pinyon.Ordering;
 /// <see cref="BatchItem"/> with the same index.
 /// </summary>
 [StructLayout(LayoutKind.Auto)]
-internal struct BatchOperation
+internal struct OrderedOperation
 {
     public PeerOperation Kind;
 
@@ -63,13 +63,14 @@ internal struct BatchOperation
 
     private readonly OperationState GetNextState(PeerStatus status, bool holdsMisses) => status switch
     {
-        PeerStatus.SeveralOwners or PeerStatus.NoSuchProcedure or PeerStatus.NeedsMemory => OperationState.Held,
+        PeerStatus.SeveralOwners or PeerStatus.NeedsTransaction or PeerStatus.NoSuchProcedure or PeerStatus.NeedsMemory
+            => OperationState.Held,
         PeerStatus.NotFound => holdsMisses && !IsWrite ? OperationState.Held : OperationState.Finished,
         _ => IsAlwaysHeld ? OperationState.Held : OperationState.Finished,
     };
 }
 
-/// <summary>The state of a <see cref="BatchOperation"/>. Until it is finished, it blocks conflicting ones.</summary>
+/// <summary>The state of an <see cref="OrderedOperation"/>. Until it ends, it blocks conflicting ones.</summary>
 internal enum OperationState : byte
 {
     /// <summary>The operation has not been sent.</summary>

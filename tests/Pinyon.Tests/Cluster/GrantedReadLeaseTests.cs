@@ -5,9 +5,9 @@ using Pinyon.Testing.InProcess;
 namespace Pinyon.Tests.Cluster;
 
 /// <summary>Tests the owner's side of a read lease, with explicit times.</summary>
-public sealed class GrantedLeaseTests
+public sealed class GrantedReadLeaseTests
 {
-    private readonly GrantedLease _lease = new("b", index: 0);
+    private readonly GrantedReadLease _lease = new("b", index: 0);
 
     [Theory]
     [InlineData(true, 7UL)]
@@ -53,9 +53,9 @@ public sealed class GrantedLeaseTests
     {
         var time = new ManualTimeProvider();
         var grantor = new ReadLeaseGrantor(new HybridClock(time), new MonotonicTime(time));
-        GrantedLease first = grantor.Add("X", isClient: true);
+        GrantedReadLease first = grantor.Add("X", isClient: true);
         first.GrantOrRenew(now: 5000, newNumber: 7);
-        GrantedLease second = grantor.Add("X", isClient: true);
+        GrantedReadLease second = grantor.Add("X", isClient: true);
 
         first.StopRenewing();
 
@@ -116,7 +116,7 @@ public sealed class GrantedLeaseTests
     {
         var time = new ManualTimeProvider();
         var grants = new ReadLeaseGrantor(new HybridClock(time), new MonotonicTime(time));
-        GrantedLease[] leases = [.. Enumerable.Range(0, 65).Select(i => grants.Add($"holder-{i}"))];
+        GrantedReadLease[] leases = [.. Enumerable.Range(0, 65).Select(i => grants.Add($"holder-{i}"))];
 
         leases[..64].Select(lease => lease.HolderBit).Distinct().Count().ShouldBe(64);
         grants.GetLeases(leases[64].HolderBit).Select(lease => lease.HolderName)

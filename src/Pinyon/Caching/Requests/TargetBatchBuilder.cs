@@ -7,7 +7,7 @@ namespace Pinyon.Requests;
 /// Groups the items of a request into batches by target. A target gets several batches if a single call would have too
 /// many items or bytes.
 /// </summary>
-internal sealed class BatchBuilder(PeerItem[] items)
+internal sealed class TargetBatchBuilder(PeerItem[] items)
 {
     /// <summary>The number of keys at which a batch is full. One more procedure still fits in a request.</summary>
     private const int MaxKeys = OperationDefinition.MaxRequestKeys - PeerProcedure.MaxKeys;
@@ -20,7 +20,7 @@ internal sealed class BatchBuilder(PeerItem[] items)
 
     private const int MaxInitialCapacity = 16;
 
-    private readonly List<Batch> _batches = [];
+    private readonly List<TargetBatch> _batches = [];
     private readonly List<(int Keys, long Bytes)> _sizes = [];
 
     public void Add(in RequestTarget target, int index)
@@ -31,7 +31,7 @@ internal sealed class BatchBuilder(PeerItem[] items)
         if (last < 0 || _sizes[last] is { Keys: >= MaxKeys } or { Bytes: >= MaxBytes })
         {
             last = _batches.Count;
-            _batches.Add(new Batch(target, new List<int>(Math.Min(items.Length, MaxInitialCapacity))));
+            _batches.Add(new TargetBatch(target, new List<int>(Math.Min(items.Length, MaxInitialCapacity))));
             _sizes.Add(default);
         }
 
@@ -42,5 +42,5 @@ internal sealed class BatchBuilder(PeerItem[] items)
     }
 
     /// <summary>Returns the batches, ordered by when their first item was added.</summary>
-    public List<Batch> Build() => _batches;
+    public List<TargetBatch> Build() => _batches;
 }

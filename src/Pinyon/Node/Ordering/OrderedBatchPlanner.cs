@@ -12,8 +12,8 @@ namespace Pinyon.Ordering;
 /// <param name="items">The item of each operation, into which the planner writes the limits.</param>
 /// <param name="budget">A copy of the batch's budget, from which the planner deducts the repeated reads.</param>
 /// <param name="isSequential">See <see cref="OrderedBatch.IsSequential"/>.</param>
-internal ref struct RoundPlanner(
-    Span<BatchOperation> operations, BatchItem[] items, ValueBudget budget, bool isSequential)
+internal ref struct OrderedBatchPlanner(
+    Span<OrderedOperation> operations, BatchItem[] items, ValueBudget budget, bool isSequential)
 {
     // A round has every operation that conflicts with no earlier unfinished operation, where two operations conflict
     // if they share a key and one of them writes:
@@ -38,7 +38,7 @@ internal ref struct RoundPlanner(
     /// </summary>
     private const int MaxLookahead = 1024;
 
-    private readonly Span<BatchOperation> _operations = operations;
+    private readonly Span<OrderedOperation> _operations = operations;
 
     /// <summary>How an operation depends on the earlier unfinished operations.</summary>
     private enum Conflict : byte
@@ -65,7 +65,7 @@ internal ref struct RoundPlanner(
         for (int i = first; i < _operations.Length && blocked < MaxLookahead; i++)
         {
             // 1. Skip the operations that need no request of their own.
-            ref BatchOperation operation = ref _operations[i];
+            ref OrderedOperation operation = ref _operations[i];
             if (operation.IsFinished || (uses is not null && TryMergeSet(i, uses))) continue;
 
             // 2. Decide whether to send the operation. Even if it is not sent, it blocks later operations on its keys.
@@ -113,7 +113,7 @@ internal ref struct RoundPlanner(
     // one outcome.
     private readonly bool TryMergeSet(int index, Dictionary<ulong, KeyUse> uses)
     {
-        ref BatchOperation operation = ref _operations[index];
+        ref OrderedOperation operation = ref _operations[index];
         ref BatchItem item = ref items[index];
         if (!IsPlainSet(index) || !uses.TryGetValue(GetConflictHash(item.Key), out KeyUse use)) return false;
         if (!IsPlainSet(use.LastIndex) || items[use.LastIndex].Key != item.Key) return false;
@@ -129,7 +129,7 @@ internal ref struct RoundPlanner(
 
     private readonly ulong GetConflictHash(in CacheKey key) => isSequential ? 0 : key.Hash;
 
-    private readonly bool IsExclusive(in BatchOperation operation) =>
+    private readonly bool IsExclusive(in OrderedOperation operation) =>
         operation.IsWrite || (isSequential && operation.Procedure is not null);
 
     private readonly ReadOnlySpan<CacheKey> GetKeys(int index) =>
@@ -138,12 +138,12 @@ internal ref struct RoundPlanner(
             : new ReadOnlySpan<CacheKey>(in items[index].Key);
 
     // Only procedures on one key each are certain to travel in the same request, unless the group has one owner.
-    private readonly bool CanShareRequest(in BatchOperation operation) =>
+    private readonly bool CanShareRequest(in OrderedOperation operation) =>
         operation.Procedure is { } procedure && (isSequential || procedure.Keys.Length == 1) && !operation.IsAlwaysHeld;
 
     private readonly Conflict FindConflict(int index, Dictionary<ulong, KeyUse> uses)
     {
-        ref BatchOperation operation = ref _operations[index];
+        ref OrderedOperation operation = ref _operations[index];
         foreach (ref readonly CacheKey key in GetKeys(index))
         {
             if (!uses.TryGetValue(GetConflictHash(key), out KeyUse use)) continue;
@@ -156,7 +156,7 @@ internal ref struct RoundPlanner(
 
     private readonly void RegisterKeys(int index, bool isSent, Dictionary<ulong, KeyUse> uses)
     {
-        ref BatchOperation operation = ref _operations[index];
+        ref OrderedOperation operation = ref _operations[index];
         bool canBeFollowed = isSent && CanShareRequest(operation);
         foreach (ref readonly CacheKey key in GetKeys(index))
         {
@@ -176,7 +176,7 @@ internal ref struct RoundPlanner(
         round.Add(new Lane(PeerOperation.UpdateProcedure, [.. lanes.SelectMany(static lane => lane.Indexes).Order()]));
     }
 
-    private static Lane FindLane(List<Lane> round, in BatchOperation operation, int capacity)
+    private static Lane FindLane(List<Lane> round, in OrderedOperation operation, int capacity)
     {
         foreach (Lane lane in round)
         {
@@ -194,7 +194,7 @@ internal ref struct RoundPlanner(
         bool hasReads = false;
         foreach (int index in lane.Indexes)
         {
-            ref BatchOperation operation = ref _operations[index];
+            ref OrderedOperation operation = ref _operations[index];
             ref BatchItem item = ref items[index];
             hasReads |= !operation.IsWrite;
             bool isLimited = operation.ReturnsValues && budget.IsLimited;

@@ -7,7 +7,7 @@ namespace Pinyon.ReadLeases;
 /// The owner's record of the read lease that it grants to one other member, the lease holder. While the lease is valid,
 /// the lease holder may serve the owner's entries from its near cache. This class is thread-safe.
 /// </summary>
-internal sealed class GrantedLease
+internal sealed class GrantedReadLease
 {
     // As long as the lease number is unchanged, the holder has confirmed every invalidation of its copies. A lease that
     // has expired can therefore resume under the same number, and its copies become usable again. If the holder misses
@@ -32,7 +32,7 @@ internal sealed class GrantedLease
     /// The lowest index that no other lease holder uses. Modulo 64, it selects the holder's bit in
     /// <see cref="HolderBit"/>.
     /// </param>
-    public GrantedLease(string holderName, int index)
+    public GrantedReadLease(string holderName, int index)
     {
         HolderName = holderName;
         Index = index;
@@ -53,7 +53,7 @@ internal sealed class GrantedLease
     /// The link over which invalidations are sent to the lease holder. It is null until the link is created, and may be
     /// closed.
     /// </summary>
-    public ILeaseHolderLink? Link { get; set; }
+    public IReadLeaseHolderLink? Link { get; set; }
 
     /// <summary>
     /// Starts or renews the read lease, so that it expires one lease duration after <paramref name="now"/>.
@@ -106,7 +106,7 @@ internal sealed class GrantedLease
     public bool IsInCooldown(long now) => now < Volatile.Read(ref _refusedUntil.Value);
 
     /// <summary>Keeps a holder from escaping its cooldown by reconnecting. Call this before the first grant.</summary>
-    public void ShareCooldownWith(GrantedLease previous) => _refusedUntil = previous._refusedUntil;
+    public void ShareCooldownWith(GrantedReadLease previous) => _refusedUntil = previous._refusedUntil;
 
     /// <summary>
     /// Returns true if the holder may have usable copies, now or when its lease resumes. In that case, send it the
@@ -168,7 +168,7 @@ internal sealed class GrantedLease
 }
 
 /// <summary>The connection over which an owner sends near-cache invalidations to the holder of a read lease.</summary>
-internal interface ILeaseHolderLink
+internal interface IReadLeaseHolderLink
 {
     /// <summary>
     /// Whether the link to the lease holder is closed. If so, invalidations cannot be sent, and a write must wait for
