@@ -74,6 +74,8 @@
       href: operate/sizing.md
     - name: Run a cluster
       href: operate/cluster.md
+    - name: Upgrade or import without persistence
+      href: operate/without-persistence.md
     - name: Monitor a cluster
       href: operate/monitoring.md
     - name: Analyze misses, memory and stale values

@@ -773,6 +773,7 @@ def render_introduction(page, texts, setups, rounds):
     page.prose("Fresh pages have further costs. The last three rows are from one run.")
     page.table(["Cost", "Others", "Pinyon, embedded"], [
         describe(*item) for item in summary.select(texts, summary.COSTS).items()], text_columns=2)
+    page.prose("These are a selection of single operations and of server costs.")
     page.table(["Measurement", "Others", PINYON, "Result"], [
         [*describe(description, row), row.result]
         for description, row in summary.select(texts, summary.OPERATIONS).items()], text_columns=2)

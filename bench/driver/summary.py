@@ -24,7 +24,10 @@ OVERVIEW = {
     "CPU per request in a deployment": ("shop", DEPLOYMENT, "CPU per request"),
 }
 SHOP = OVERVIEW | {
+    "Memory in a deployment": ("shop", DEPLOYMENT, "Memory"),
     "Queries after a kill (Redis has no replica)": ("shop", KILL, "Queries"),
+    "Lost carts after a kill": ("shop", KILL, "Lost carts"),
+    "Failed requests after a kill": ("shop", KILL, "Failed requests"),
 }
 OPERATIONS = {
     "Gets from another node, 32 callers": ("peers", "Case", "get, 32 callers: throughput"),

@@ -1,6 +1,7 @@
 using System.Net;
 using Microsoft.CodeAnalysis;
 using Microsoft.CodeAnalysis.CSharp;
+using Microsoft.Data.Sqlite;
 using Pinyon.TestKit.Processes;
 
 namespace Pinyon.AspNetCore.Tests.Distributed;
@@ -53,11 +54,26 @@ public sealed class StoreSamplesTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task The_HybridCache_in_the_README_loads_a_key_once_for_both_instances()
+    public async Task The_EF_Core_application_in_the_README_shares_one_cache_and_serves_no_old_price()
     {
-        await StartAsync(Compile("README.md", 1));
+        // Discovery through the database is off if the application's name is not that of the running program.
+        string name = typeof(StoreSamplesTests).Assembly.GetName().Name!;
+        await StartAsync(
+            [.. Compile("README.md", 1), $"--applicationName={name}"],
+            instance => [$"--Pinyon:PeerEndpoint=127.0.0.1:{_ports[instance]}"]);
+        await PutAsync(0, "/products/1/cents/100");
+        (await GetAsync(0, "/products/1")).ShouldBe("""{"id":1,"cents":100}""");
 
-        (await GetAsync(0, "/pine")).ShouldBe(await GetAsync(1, "/pine"));
+        // The second instance gets the first one's entry, and so misses a change that bypasses EF Core.
+        await using var database = new SqliteConnection($"Data Source={_folder}/shop.db;Pooling=false");
+        await database.OpenAsync(Token);
+        await using var change = new SqliteCommand("UPDATE Products SET Cents = 1", database);
+        (await change.ExecuteNonQueryAsync(Token)).ShouldBe(1);
+        (await GetAsync(1, "/products/1")).ShouldBe("""{"id":1,"cents":100}""");
+
+        await PutAsync(1, "/products/1/cents/200");
+
+        for (int i = 0; i < 2; i++) (await GetAsync(i, "/products/1")).ShouldBe("""{"id":1,"cents":200}""");
     }
 
     [Fact]
@@ -124,14 +140,20 @@ public sealed class StoreSamplesTests : IAsyncDisposable
         return [typeof(StoreSamplesTests).Assembly.Location, Command, path];
     }
 
-    private async Task StartAsync(string[] command)
+    private Task StartAsync(string[] command) => StartAsync(command, instance =>
+    [
+        $"--Pinyon:Name=n{instance}",
+        $"--Pinyon:Members:n0=127.0.0.1:{_ports[0]}",
+        $"--Pinyon:Members:n1=127.0.0.1:{_ports[1]}",
+    ]);
+
+    private async Task StartAsync(string[] command, Func<int, string[]> getClusterOptions)
     {
         for (int i = 0; i < 2; i++)
         {
-            _processes.Add(RunningProcess.Start("dotnet", [
-                .. command, $"--urls={UrlOf(i)}", $"--contentRoot={_folder}", $"--SharedKeys={_folder}",
-                "--Pinyon:RequestTimeout=00:00:30", $"--Pinyon:Name=n{i}",
-                $"--Pinyon:Members:n0=127.0.0.1:{_ports[0]}", $"--Pinyon:Members:n1=127.0.0.1:{_ports[1]}",
+            _processes.Add(RunningProcess.Start("env", [
+                $"--chdir={_folder}", "dotnet", .. command, $"--urls={UrlOf(i)}", $"--contentRoot={_folder}",
+                $"--SharedKeys={_folder}", "--Pinyon:RequestTimeout=00:00:30", .. getClusterOptions(i),
             ]));
             await _processes[i].LineAsync("Application started", Token);
         }
@@ -142,6 +164,9 @@ public sealed class StoreSamplesTests : IAsyncDisposable
     private string UrlOf(int instance) => $"http://127.0.0.1:{_ports[2 + (instance % 2)]}";
 
     private Task<string> GetAsync(int instance, string path) => _client.GetStringAsync(UrlOf(instance) + path, Token);
+
+    private async Task PutAsync(int instance, string path) =>
+        (await _client.PutAsync(UrlOf(instance) + path, content: null, Token)).EnsureSuccessStatusCode().Dispose();
 
     private async Task PostAsync(int instance, string path) =>
         (await _client.PostAsync(UrlOf(instance) + path, content: null, Token)).EnsureSuccessStatusCode().Dispose();
