@@ -13,7 +13,7 @@ text { font: 13px system-ui, sans-serif; fill: #1f2328 } .title { font-size: 15p
 }
 """
 TABLE_STYLE = """
-.note { font-size: 12px; fill: #59636e } .pinyon, .other { opacity: 0.35 }
+.note { font-size: 12px; fill: #59636e } .other { opacity: 0.3 }
 @media (prefers-color-scheme: dark) { .note { fill: #9198a1 } }
 """
 LINE_STYLES = (("#3b8eea", "none"), ("#2f9e6e", "7 3"), ("#e0762f", "2 3"))
@@ -40,22 +40,23 @@ def bar_chart(title, groups, format_value):
 
 
 def table_chart(title, columns, rows, notes):
-    """Draws a table with a bar behind each figure. Each row has its own scale, and the first column is Pinyon's.
+    """Draws a table with a bar behind each figure. Each row has its own scale.
 
-    `columns` is [(heading, subheading)], and `rows` is {label: [(value, formatted value) per column]}.
+    `columns` is {heading: [line below it]}, and `rows` is {label: [(value, formatted value) per column]}.
     """
-    left, gap = 240, 10
+    left, gap = 246, 10
     width = (WIDTH - 16 - left + gap) / len(columns) - gap
     column_lefts = [left + index * (width + gap) for index in range(len(columns))]
-    shapes, y = [], 82
-    for x, (heading, subheading) in zip(column_lefts, columns):
-        shapes += [text(x, 56, heading, 'class="group"'), text(x, 72, subheading, 'class="note"')]
+    shapes, y = [], 104
+    for x, (heading, lines) in zip(column_lefts, columns.items()):
+        shapes.append(text(x, 58, heading, 'class="group"'))
+        shapes += [text(x, 76 + 17 * index, line) for index, line in enumerate(lines)]
     for label, figures in rows.items():
         shapes.append(text(16, y + 16, label))
         highest = max(value for value, _ in figures) or 1
         for x, (value, formatted) in zip(column_lefts, figures):
-            kind, length = "pinyon" if x == left else "other", max(width * value / highest, 1)
-            shapes.append(f'<rect class="{kind}" x="{x:.1f}" y="{y}" width="{length:.1f}" height="22" rx="2"/>')
+            length = max(width * value / highest, 1)
+            shapes.append(f'<rect class="other" x="{x:.1f}" y="{y}" width="{length:.1f}" height="22" rx="2"/>')
             shapes.append(text(x + 6, y + 16, formatted))
         y += 27
     for note in notes:

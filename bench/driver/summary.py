@@ -91,9 +91,11 @@ def draw_overview(texts):
     """Returns the README's chart."""
     rows = {description: [(read_number(median), median) for median in (row.ours, *row.others.values())]
             for description, row in select(texts, OVERVIEW).items()}
-    columns = [("Pinyon", "embedded, automatic tags"), ("Microsoft's HybridCache", "Redis, hand-written tags"),
-               ("FusionCache", "Redis, hand-written tags")]
-    notes = [f"Lower is better. Medians of {shop.PHASE_SECONDS['steady']} seconds at "
-             f"{shop_traffic.REQUESTS_PER_SECOND} requests per second, on two shared cores.",
-             "Memory includes Redis. Pinyon's queries include one read after each commit."]
-    return charts.table_chart("A shop with three instances on PostgreSQL", columns, rows, notes)
+    rival = ["needs Redis", "and invalidation code"]
+    columns = {"Pinyon, embedded": ["no cache server,", "no invalidation code"],
+               "MS HybridCache": rival, "FusionCache": rival}
+    seconds = shop.PHASE_SECONDS["steady"]
+    notes = [f"{seconds * shop_traffic.REQUESTS_PER_SECOND:,} requests in {seconds} seconds, on two shared cores; "
+             "medians of the rounds. Memory includes Redis.",
+             "Pinyon has automatic tags. Its queries include one read after each commit."]
+    return charts.table_chart("A shop with three instances on PostgreSQL (lower is better)", columns, rows, notes)
