@@ -135,7 +135,7 @@ def render_shop(page, data):
     page.chart("shop", charts.bar_chart, "A shop from its cold start to the end of a deployment (lower is better)",
                {title: medians(totals, field) for field, title in titles.items()}, whole)
     render_shop_phases(page.details, data)
-    render_automatic_tags(page.details, data, totals)
+    render_automatic_tags(page.details, totals)
 
 
 def render_shop_phases(page, data):
@@ -191,17 +191,14 @@ def render_shop_table(page, title, subjects, measures, with_results=True):
     page.table([title, *subjects, *(["Result"] if with_results else [])], rows)
 
 
-def render_automatic_tags(page, data, totals):
+def render_automatic_tags(page, totals):
     page.prose("""
         **Automatic and hand-written tags**, both embedded. With automatic tags, a product page depends on its row, and
         a list on its category. The listener invalidates every page when it first starts, and can do so again after a
         kill. This table counts only the queries for pages.""")
-    periods = {"cold start to end of deployment": totals, "steady state": select_phase(data, "steady"),
-               "kill": select_phase(data, "kill")}
-    page.table(["Queries", "Automatic", "Hand-written", "Ratio"], [
-        ratio_row(f"{pages}, {period}", subjects[shop.AUTOMATIC], subjects[shop.EMBEDDED], field, whole)
-        for pages, field in (("Product pages", "product_queries"), ("Lists", "list_queries"))
-        for period, subjects in periods.items()])
+    page.table(["Queries until the kill", "Automatic", "Hand-written", "Ratio"], [
+        ratio_row(pages, totals[shop.AUTOMATIC], totals[shop.EMBEDDED], field, whole)
+        for pages, field in (("Product pages", "product_queries"), ("Lists", "list_queries"))])
 
 
 def add_up_healthy_phases(phases):
@@ -253,8 +250,6 @@ def render_http(page, data):
                medians_by_case(data, "cpu"), duration)
     page.table(["Server", "Keys", "p99 latency"],
                [[name, figure(samples, "rate", rate), figure(samples, "p99")] for name, samples in subjects.items()])
-    page.comparisons("Server CPU time", [
-        compare(name, subjects, "cpu", pinyon=name) for name in (speed.ONE_NODE, speed.THREE_NODES)])
 
 
 def render_dump(page, data):
@@ -765,7 +760,7 @@ def render_introduction(page, texts, setups, rounds):
     page.blocks += ["# Benchmarks", f"## {page_update.SUMMARY}"]
     page.prose(f"""
         [Performance](../concepts/performance.md) explains these results. First, {link("a shop", "shop")} embeds Pinyon
-        with automatic tags, and each alternative needs Redis and hand-written tags. The two results compare Pinyon with
+        with automatic tags, and each alternative has Redis and hand-written tags. The two results compare Pinyon with
         each of them. The [details]({DETAILS_FILE}) have all phases and variants.""")
     page.table(["Shop", PINYON, "Microsoft's HybridCache", "FusionCache", "Result"], [
         [description, row.ours, *row.others.values(), row.result]

@@ -91,7 +91,7 @@ def draw_overview(texts):
     """Returns the README's chart."""
     rows = {description: [(read_number(median), median) for median in (row.ours, *row.others.values())]
             for description, row in select(texts, OVERVIEW).items()}
-    rival = ["needs Redis", "and invalidation code"]
+    rival = ["with Redis", "and invalidation code"]
     columns = {"Pinyon, embedded": ["no cache server,", "no invalidation code"],
                "MS HybridCache": rival, "FusionCache": rival}
     seconds = shop.PHASE_SECONDS["steady"]
