@@ -45,6 +45,10 @@ internal static class Failures
         // by the server or the network has an inner exception, or is an HttpIOException.
         RpcException { Status.DebugException: IOException { InnerException: null } and not HttpIOException }
             when call.Token.IsCancellationRequested => Failure.Cancelled,
+
+        // Cancelling also makes that client dispose the response, which it may be about to read.
+        RpcException { Status.DebugException: ObjectDisposedException }
+            when call.Token.IsCancellationRequested => Failure.Cancelled,
         InjectedException or CacheException { Failure: CacheFailure.LoadFailed }
             when call.Keys.Any(key => error.Message.Contains(InjectedException.Describe(key.Name))) => Failure.Injected,
         CacheException { Failure: CacheFailure.InvalidReply, InnerException: PeerException peer } => Classify(peer),
