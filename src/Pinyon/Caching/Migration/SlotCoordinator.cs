@@ -37,7 +37,10 @@ internal sealed class SlotCoordinator(
     /// <summary>The maximum number of processes outside the member list whose slots this node tracks.</summary>
     public const int MaxUnlistedPeers = 256;
 
-    /// <summary>How long a node that was full this recently stays full again, so that it sends few statuses.</summary>
+    /// <summary>
+    /// A node that fills up again within this time reports itself as full for at least as long. Otherwise, a node at
+    /// its budget would send a new status for almost every write and removal.
+    /// </summary>
     private const long MinFullMilliseconds = 1_000;
 
     /// <summary>The run ID in the status of all members that start a cluster together, without joining.</summary>

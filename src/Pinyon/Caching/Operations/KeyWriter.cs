@@ -51,7 +51,8 @@ internal sealed class KeyWriter(
 
     /// <summary>
     /// Applies one write. A write that has to wait changes nothing, and gets <see cref="PeerStatus.NeedsSequence"/> or,
-    /// if it has a sequence, <see cref="PeerStatus.Locked"/>.
+    /// if it has a sequence, <see cref="PeerStatus.Locked"/>. A local write with a sequence gets
+    /// <see cref="PeerStatus.TryAgain"/> instead, because only a request can wait or be redirected.
     /// </summary>
     public void Apply(ref KeyWrite write)
     {
@@ -177,14 +178,9 @@ internal sealed class KeyWriter(
     // A request gets a redirect if its slot has moved since its admission, and a refusal if it is a blocked update.
     private void Refuse(ref KeyWrite write)
     {
-        if (write.Sequence is null)
-        {
-            write.Result = new PeerResult(PeerStatus.NeedsSequence);
-            return;
-        }
-
-        PeerResult? refusal = write.Request is null ? null : FindRefusal(views.Current, write.Request, write.Item);
-        write.Result = refusal ?? new PeerResult(PeerStatus.Locked);
+        if (write.Sequence is null) write.Result = new PeerResult(PeerStatus.NeedsSequence);
+        else if (write.Request is null) write.Result = new PeerResult(PeerStatus.TryAgain, Owner: views.Current.Self);
+        else write.Result = FindRefusal(views.Current, write.Request, write.Item) ?? new PeerResult(PeerStatus.Locked);
     }
 
     [MethodImpl(MethodImplOptions.NoInlining)]

@@ -152,7 +152,11 @@ internal sealed class LocalAccessor(LocalGroup group, ViewPublisher views, NodeC
         if (!IsOpen || !views.Current.ServedSlots.Contains(write.Key.Slot)) return false;
 
         group.KeyWriter.Apply(ref write);
-        if (write.Status is PeerStatus.NeedsSequence or PeerStatus.Locked or PeerStatus.DeadlineExceeded) return false;
+        if (write.Status is PeerStatus.NeedsSequence or PeerStatus.TryAgain or PeerStatus.DeadlineExceeded)
+        {
+            return false;
+        }
+
         if (node.RequestLog.IsEnabled) Log(write.Operation, write.Key);
         return true;
     }
