@@ -118,7 +118,8 @@ internal sealed class PeerSession(Member member, SlotCoordinator coordinator, Vi
     public bool TakeWaitingCallers() => Interlocked.Exchange(ref _areCallersWaiting, false);
 
     /// <summary>Completes when the member has recorded the current status, and so ignores all earlier ones.</summary>
-    public async Task DeliverAsync(CancellationToken cancellationToken)
+    /// <returns>The member's reply, or a later status of the member.</returns>
+    public async Task<SlotStatus?> DeliverAsync(CancellationToken cancellationToken)
     {
         ulong sequence;
         lock (_lock) sequence = _awaitedSequence = _outgoing?.Sequence ?? 0;
@@ -127,7 +128,7 @@ internal sealed class PeerSession(Member member, SlotCoordinator coordinator, Vi
             Task delivered;
             lock (_lock)
             {
-                if (_deliveredSequence >= sequence) return;
+                if (_deliveredSequence >= sequence) return _received?.Status;
                 delivered = _delivered.Task;
             }
 

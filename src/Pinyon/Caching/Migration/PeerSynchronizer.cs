@@ -88,7 +88,6 @@ internal sealed class PeerSynchronizer(
             // A merge runs at full speed, because entries are stale or missing until it completes.
             IsThrottled = () => request.IsMigration && !isMerge && coordinator.Pacer.MayThrottle(startedAt),
             OutdatedAtMember = _peer.Covered - status.Owned,
-            OutdatedHere = status.Covered,
             MigrationCounters = request.IsMigration ? node.Counters : null,
         };
         if (request.IsMigration)
@@ -103,7 +102,10 @@ internal sealed class PeerSynchronizer(
     private async Task ScanAsync(SyncRequest request, SlotScan scan)
     {
         // An earlier status that is still in transit may omit the slots, and would make the member drop their entries.
-        await coordinator.DeliverStatusAsync(name, scan.CancellationToken);
+        SlotStatus? reply = await coordinator.DeliverStatusAsync(name, scan.CancellationToken);
+
+        // The status that started the scan may have been held up by an outage, which the member had not noticed yet.
+        if (reply is not null) scan.OutdatedHere = reply.Covered;
 
         using ITimer progress = node.TimeProvider.CreateTimer(
             _ => NodeLog.MigrationProgress(node.Logger, name, scan.Entries, Quantity.FormatSize(scan.Bytes)),

@@ -404,8 +404,8 @@ internal sealed class SlotCoordinator(
         node.Tasks.Run(PublishSoonAsync);
     }
 
-    internal Task DeliverStatusAsync(string name, CancellationToken cancellationToken) =>
-        _sessions.GetValueOrDefault(name)?.DeliverAsync(cancellationToken) ?? Task.CompletedTask;
+    internal Task<SlotStatus?> DeliverStatusAsync(string name, CancellationToken cancellationToken) =>
+        _sessions.GetValueOrDefault(name)?.DeliverAsync(cancellationToken) ?? Task.FromResult<SlotStatus?>(null);
 
     internal ulong GetOutageStart(string member) => replication.Outages.GetOwnStart(member);
 

@@ -31,7 +31,7 @@ internal sealed class SlotScan(string member, SlotSet slots, TimeProvider time, 
     /// The slots in which this node has an outdated copy of the groups with replicas, and so sends only the changes
     /// that it has made during the outage.
     /// </summary>
-    public SlotSet OutdatedHere { get; init; } = SlotSet.Empty;
+    public SlotSet OutdatedHere { get; set; } = SlotSet.Empty;
 
     /// <summary>Returns whether the scan must currently keep to the rate for a joining member.</summary>
     public Func<bool> IsThrottled { get; init; } = static () => false;
