@@ -33,10 +33,13 @@ public sealed class WorldsTests(ITestOutputHelper output)
     [InlineData(1355, "freeze-replicas")] // A resumed member answers on a new connection first.
     [InlineData(1474, "members-counters", Traits = ["Tier", "full"])] // An heir is unlisted before the owner returns.
     [InlineData(2540, "pipelines-kill-during-join")] // The owner redirects a write to a fallback node that refuses it.
+    [InlineData(8067, "waking-owner")] // The heir has not noticed the return of the owner that sends it an update.
+    [InlineData(1_000_329)] // A status from before its sender noticed a cut arrives when the cut ends.
     [InlineData(1_000_413)] // A returned node deletes keys in one slot while it still drains another.
     [InlineData(1_000_887)] // An owner that was cut off resends an entry whose successor the heir has evicted.
     [InlineData(1_001_103)] // A delayed entry reaches a node that has taken the slot over in isolation.
     [InlineData(1_001_210)] // A second replica drains an entry whose successor the heir has evicted.
+    [InlineData(1_001_291)] // As 1,000,329, but the links return one by one.
     public void Seeds_that_have_found_a_bug_satisfy_the_guarantees(int seed, string? kind = null) =>
         Simulation.Execute(Worlds.Of(seed, kind), seed);
 

@@ -22,20 +22,9 @@ public sealed class ReturnTests
 
     [Fact]
     [Trait("Tier", "integration")]
-    public void A_write_that_was_in_flight_at_a_freeze_does_not_return_after_its_successor_was_evicted() =>
-        CheckSeed(1_001_394);
-
-    [Theory]
-    [Trait("Tier", "integration")]
-    [InlineData(1_000_329)]
-    [InlineData(1_001_291)]
-    [InlineData(1_001_493)]
-    public void A_status_that_an_outage_held_up_does_not_make_the_returning_node_drop_current_entries(int seed) =>
-        CheckSeed(seed);
-
-    private static void CheckSeed(int seed)
+    public void A_write_that_was_in_flight_at_a_freeze_does_not_return_after_its_successor_was_evicted()
     {
-        var run = new SeedRun([seed], 1);
+        var run = new SeedRun([1_001_394], 1);
 
         run.Start(1);
         run.Wait();

@@ -584,7 +584,8 @@ internal sealed class RequestRouter(
         if (call.CreateRedirectBatches(indexes, views.Current) is not { } moved) return;
 
         // A postponed update has not been applied. A last attempt that ran out of time would make that uncertain.
-        bool isPostponed = indexes.Exists(index => call.Outcomes[index].Result.Status is PeerStatus.UpdatePostponed);
+        bool isPostponed = indexes.Exists(index =>
+            call.Outcomes[index].Result.Status is PeerStatus.UpdatePostponed or PeerStatus.UpdateRefused);
         TimeSpan minRemaining = isPostponed ? call.Deadline.Elapsed / 10 : TimeSpan.Zero;
         if (call.Deadline.Remaining <= minRemaining || redirects >= call.MaxRedirects) return;
         if (redirects >= 2)

@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using Pinyon.Messages;
 using Pinyon.ReadLeases;
 using Pinyon.Views;
+using Pinyon.Views.Slots;
 
 namespace Pinyon.Requests;
 
@@ -263,7 +264,7 @@ internal sealed record RoutedRequest(
             ref readonly ItemOutcome outcome = ref Outcomes[index];
             bool isUnreachable = outcome.IsRedirectTargetUnreachable(isRead: !Operation.IsWrite());
             bool isMoved = outcome is { Error: null, Result.Owner: not null };
-            if (!isMoved && !isUnreachable) continue;
+            if (!isMoved && !isUnreachable && !IsRefusedUntilReturn(index, currentView.States)) continue;
             lock (LazyInitializer.EnsureInitialized(ref _redirectLock))
             {
                 View = currentView;
@@ -289,6 +290,11 @@ internal sealed record RoutedRequest(
         foreach (int index in indexes) highest = Math.Max(highest, Outcomes[index].Result.RejectionClock);
         return highest;
     }
+
+    // An heir refuses the updates of this node's keys until it notices that this node is back, which is imminent.
+    private bool IsRefusedUntilReturn(int index, SlotStates states) =>
+        Outcomes[index].Result.Status is PeerStatus.UpdateRefused
+        && (states.Suspended.Contains(Items[index].Key.Slot) || states.Yielded.Contains(Items[index].Key.Slot));
 
     private RequestTarget? GetTarget(Member owner)
     {
