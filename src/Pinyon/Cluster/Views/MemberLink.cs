@@ -285,7 +285,7 @@ internal sealed class MemberLink : IReadLeaseHolderLink, IPeerObserver
     void IPeerObserver.OnFailure(PeerException exception)
     {
         CountFailedCalls(1);
-        if (exception.IsBrokenConnection) StartProbe();
+        if (IsInconclusive(exception)) StartProbe();
         else if (exception.Failure is PeerFailure.Unreachable) MarkDown(exception);
     }
 
@@ -331,7 +331,7 @@ internal sealed class MemberLink : IReadLeaseHolderLink, IPeerObserver
                 // and the member may have replied in time.
                 bool wasPaused = !wasRunning || time.GetElapsedTime(sentAt) > wait + timeout / 2;
                 bool hasTimedOut = exception.Failure is PeerFailure.TimedOut;
-                if ((hasTimedOut ? wasPaused : exception.IsBrokenConnection) && ++attempts < MaxAttempts) continue;
+                if ((hasTimedOut ? wasPaused : IsInconclusive(exception)) && ++attempts < MaxAttempts) continue;
 
                 // Keep trying during a grace period, and until the connection's keep-alive decides about its silence.
                 // A new member that has sent a status meanwhile is running, and may be slow because it is starting.
@@ -431,6 +431,13 @@ internal sealed class MemberLink : IReadLeaseHolderLink, IPeerObserver
             throw;
         }
     }
+
+    // A member that has sent a status over its own connection is running. The first attempt to connect to it may have
+    // begun before an outage ended.
+    private bool IsInconclusive(PeerException exception) =>
+        exception.IsBrokenConnection
+        || (exception is { Failure: PeerFailure.Unreachable, IsConnectionRefused: false }
+            && State is LinkState.New && _status is not null);
 
     // Counts failed calls, except while the member or this node is leaving, when failures are expected.
     private void CountFailedCalls(int calls)
