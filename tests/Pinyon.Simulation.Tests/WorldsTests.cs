@@ -40,6 +40,7 @@ public sealed class WorldsTests(ITestOutputHelper output)
     [InlineData(1_001_103)] // A delayed entry reaches a node that has taken the slot over in isolation.
     [InlineData(1_001_210)] // A second replica drains an entry whose successor the heir has evicted.
     [InlineData(1_001_291)] // As 1,000,329, but the links return one by one.
+    [InlineData(1_001_493)] // As 1,000,329, but with four nodes.
     [InlineData(1_003_175)] // A connection attempt from before a return times out after the member's status.
     public void Seeds_that_have_found_a_bug_satisfy_the_guarantees(int seed, string? kind = null) =>
         Simulation.Execute(Worlds.Of(seed, kind), seed);

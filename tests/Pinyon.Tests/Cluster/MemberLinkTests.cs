@@ -101,6 +101,22 @@ public sealed class MemberLinkTests : ILinkObserver, IPeerTransport
         (await link.PingAsync(second)).ShouldBe(answers);
     }
 
+    [Theory]
+    [InlineData(0.1, false)]
+    [InlineData(1.0, true)]
+    public void A_failure_to_connect_marks_a_new_member_as_down_unless_its_status_has_just_arrived(
+        double secondsSinceStatus, bool isDown)
+    {
+        _connect = () => new LatePeer(_time, TimeSpan.Zero, timeouts: 0);
+        MemberLink link = Make(Links.NodeAt(_time));
+        link.RecordStatus(new SlotStatus(RunId: 1));
+        _time.Advance(TimeSpan.FromSeconds(secondsSinceStatus));
+
+        _connection.OnFailure(new PeerException(PeerFailure.Unreachable, "b is away", new TimeoutException()));
+
+        (link.State is LinkState.Down).ShouldBe(isDown);
+    }
+
     [Fact]
     public void The_hello_carries_the_name_and_run_ID_and_clock_of_the_local_node()
     {

@@ -65,6 +65,9 @@ internal sealed class ChangingCluster : IAsyncDisposable
     /// <summary>The minimum of members of the nodes that start from now on.</summary>
     public int MinMembers { get; set; } = 1;
 
+    /// <summary>The request timeout of the nodes that start from now on.</summary>
+    public TimeSpan RequestTimeout { get; set; } = TimeSpan.FromSeconds(3);
+
     /// <summary>Decorates the transports of the nodes that start from now on.</summary>
     public Func<IPeerTransport, IPeerTransport> WrapTransport { get; set; } = transport => transport;
 
@@ -145,6 +148,7 @@ internal sealed class ChangingCluster : IAsyncDisposable
             HasLocalCache = HasLocalCache,
             Transport = WrapTransport(Transport.CreateSender(member, time)),
             MinMembers = MinMembers,
+            RequestTimeout = RequestTimeout,
             MemoryBytes = MemoryBytes,
             MemoryPlan = MemoryPlan,
             TimeProvider = time,

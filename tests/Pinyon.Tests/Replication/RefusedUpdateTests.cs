@@ -175,6 +175,19 @@ public sealed class RefusedUpdateTests
             (await IncrementAsync(cluster, "ab")).ShouldBe("42 43");
         }, minMembers: 3);
 
+    [Fact]
+    public void An_update_that_is_postponed_until_a_short_timeout_is_known_to_be_unapplied() =>
+        ChangingCluster.Run("", ChangingCluster.Group(), async cluster =>
+        {
+            cluster.RequestTimeout = TimeSpan.FromMilliseconds(160); // Ends during a back-off.
+            foreach (char name in "abc") cluster.Start($"{name}", "abc");
+            await cluster.PassAsync(3_000);
+            cluster.Transport.Listen(TestCluster.MemberNamed("a"), new Postponing(cluster['a'].Handler));
+            cluster.Transport.Latency = () => TimeSpan.FromMilliseconds(1);
+
+            (await IncrementAsync(cluster, "c")).ShouldBe("UpdateRefused");
+        });
+
     private static void Run(int replicas, Func<ChangingCluster, Task> test, int minMembers = 1) =>
         ChangingCluster.Run("", ChangingCluster.Group(replicas), async cluster =>
         {
@@ -212,4 +225,18 @@ public sealed class RefusedUpdateTests
 
     private static string? DescribeHealth(ChangingCluster cluster, char node) => cluster[node].Api.Health.FindProblems()
         .SingleOrDefault(problem => problem.Code is HealthProblem.RefusedUpdates)?.Message;
+
+    /// <summary>The handler of a, which postpones every update.</summary>
+    private sealed class Postponing(IPeerHandler inner) : IPeerHandler
+    {
+        public PeerHello Hello => inner.Hello;
+
+        public ValueTask<PeerReply> HandleAsync(PeerRequest request, CancellationToken cancellationToken)
+        {
+            if (request.Operation is not PeerOperation.Update) return inner.HandleAsync(request, cancellationToken);
+
+            var postponed = new PeerResult(PeerStatus.UpdatePostponed, Owner: TestCluster.MemberNamed("a"));
+            return new(new PeerReply(request.Header.RingChecksum, request.Header.Clock, [postponed]));
+        }
+    }
 }

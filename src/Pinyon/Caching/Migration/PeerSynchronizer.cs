@@ -104,7 +104,7 @@ internal sealed class PeerSynchronizer(
         // An earlier status that is still in transit may omit the slots, and would make the member drop their entries.
         SlotStatus? reply = await coordinator.DeliverStatusAsync(name, scan.CancellationToken);
 
-        // The status that started the scan may have been held up by an outage, which the member had not noticed yet.
+        // Use the reply, because the status that started the scan may be from before the member noticed an outage.
         if (reply is not null) scan.OutdatedHere = reply.Covered;
 
         using ITimer progress = node.TimeProvider.CreateTimer(

@@ -583,15 +583,16 @@ internal sealed class RequestRouter(
     {
         if (call.CreateRedirectBatches(indexes, views.Current) is not { } moved) return;
 
-        // A postponed update has not been applied. A last attempt that ran out of time would make that uncertain.
-        bool isPostponed = indexes.Exists(index =>
+        // A postponed or refused update is unapplied. A last attempt that ran out of time would make that uncertain.
+        bool isUnapplied = indexes.Exists(index =>
             call.Outcomes[index].Result.Status is PeerStatus.UpdatePostponed or PeerStatus.UpdateRefused);
-        TimeSpan minRemaining = isPostponed ? call.Deadline.Elapsed / 10 : TimeSpan.Zero;
+        TimeSpan minRemaining = isUnapplied ? call.Deadline.Elapsed / 10 : TimeSpan.Zero;
         if (call.Deadline.Remaining <= minRemaining || redirects >= call.MaxRedirects) return;
         if (redirects >= 2)
         {
             TimeSpan delay = MinRedirectDelay * (1 << Math.Min(redirects - 2, 16));
             await Task.Delay(delay < MaxRedirectDelay ? delay : MaxRedirectDelay, node.TimeProvider, token);
+            if (call.Deadline.Remaining <= minRemaining) return;
         }
 
         await DeliverAsync(call, moved, redirects + 1, token);

@@ -250,8 +250,9 @@ internal sealed record RoutedRequest(
 
     /// <summary>
     /// Groups the redirected items of a batch into new batches, one for each member that a redirect names. If such a
-    /// member has turned out to be unreachable, its items go to the member that this node would choose itself. The
-    /// batches of one request can call this method concurrently.
+    /// member has turned out to be unreachable, its items go to the member that this node would choose itself. So
+    /// do updates that were refused while this node is returning. The batches of one request can call this method
+    /// concurrently.
     /// </summary>
     /// <param name="indexes">The indexes of the batch's items.</param>
     /// <param name="currentView">The current cluster view, which may have changed since the request started.</param>
@@ -291,7 +292,8 @@ internal sealed record RoutedRequest(
         return highest;
     }
 
-    // An heir refuses the updates of this node's keys until it notices that this node is back, which is imminent.
+    // An heir refuses the updates of this node's keys until it notices that this node is back, which usually takes
+    // milliseconds. If the heir lacks its minimum of members, the update is retried until the request timeout.
     private bool IsRefusedUntilReturn(int index, SlotStates states) =>
         Outcomes[index].Result.Status is PeerStatus.UpdateRefused
         && (states.Suspended.Contains(Items[index].Key.Slot) || states.Yielded.Contains(Items[index].Key.Slot));

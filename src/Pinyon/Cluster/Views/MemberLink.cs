@@ -12,8 +12,8 @@ namespace Pinyon.Views;
 internal sealed class MemberLink : IReadLeaseHolderLink, IPeerObserver
 {
     /// <summary>
-    /// The maximum number of attempts of a ping or another idempotent request whose connection breaks. If every attempt
-    /// of a ping fails, the member is marked as down.
+    /// The maximum number of attempts of a ping or another idempotent request whose failure is inconclusive, as when
+    /// its connection breaks. If every attempt of a ping fails, the member is marked as down.
     /// </summary>
     private const int MaxAttempts = 3;
 
@@ -31,6 +31,7 @@ internal sealed class MemberLink : IReadLeaseHolderLink, IPeerObserver
     private PeerException? _lastFailure;
     private long _cutOffUntil;
     private long _downSince;
+    private long _statusAt;
     private int _state;
     private PeerHello _hello = PeerHello.Unknown;
     private ulong _lastRingChecksum;
@@ -373,7 +374,11 @@ internal sealed class MemberLink : IReadLeaseHolderLink, IPeerObserver
     }
 
     /// <summary>Records the member's latest slot status.</summary>
-    public void RecordStatus(SlotStatus status) => _status = status;
+    public void RecordStatus(SlotStatus status)
+    {
+        Volatile.Write(ref _statusAt, _node.Time.Now);
+        _status = status;
+    }
 
     /// <summary>
     /// Copies the reachability from the link to the member's previous process, after the member has
@@ -432,12 +437,17 @@ internal sealed class MemberLink : IReadLeaseHolderLink, IPeerObserver
         }
     }
 
-    // A member that has sent a status over its own connection is running. The first attempt to connect to it may have
-    // begun before an outage ended.
+    // Returns whether only another ping can tell if a member that a call did not reach is down.
     private bool IsInconclusive(PeerException exception) =>
-        exception.IsBrokenConnection
-        || (exception is { Failure: PeerFailure.Unreachable, IsConnectionRefused: false }
-            && State is LinkState.New && _status is not null);
+        exception.IsBrokenConnection || (exception.IsUnresponsive && HasJustAppeared());
+
+    // A member that has just sent a status over its own connection is running. The first attempt to connect to it may
+    // have begun before an outage ended.
+    private bool HasJustAppeared()
+    {
+        var statusAge = TimeSpan.FromMilliseconds(_node.Time.Now - Volatile.Read(ref _statusAt));
+        return State is LinkState.New && _status is not null && statusAge < LinkProber.PingTimeout;
+    }
 
     // Counts failed calls, except while the member or this node is leaving, when failures are expected.
     private void CountFailedCalls(int calls)
