@@ -12,12 +12,24 @@ public sealed class PostgresServer : IAsyncDisposable
         PostgresOptions = "--wal_level=logical --synchronous_standby_names=absent --synchronous_commit=local",
     };
 
+    private string? _previous;
+
     /// <summary>Returns the connection string of a database that does not exist yet.</summary>
-    public async Task<string> NewDatabaseAsync()
+    /// <param name="settings">Further settings of the connection string.</param>
+    /// <remarks>
+    /// Closes the idle connections to the previous database, because the server allows only 100. The other pools of
+    /// this process belong to tests that run in parallel.
+    /// </remarks>
+    public async Task<string> NewDatabaseAsync(string settings = "")
     {
         await _server.StartAsync();
-        NpgsqlConnection.ClearAllPools();
-        return $"{_server.Connection};Database=shop{Guid.NewGuid():N}";
+        if (_previous is not null)
+        {
+            await using var connection = new NpgsqlConnection(_previous);
+            NpgsqlConnection.ClearPool(connection);
+        }
+
+        return _previous = $"{_server.Connection};Database=shop{Guid.NewGuid():N};{settings}".TrimEnd(';');
     }
 
     public ValueTask DisposeAsync() => _server.DisposeAsync();

@@ -288,8 +288,8 @@ public sealed class SideQueryTests(PostgresServer postgres) : IClassFixture<Post
     // Shadows a function of the proof query. A timeout breaks the connection, as it does if the whole server stalls.
     private async Task<Shop> StartAsync(string beforeProof = "1")
     {
-        string database = await postgres.NewDatabaseAsync();
-        Shop shop = await Shop.StartAsync($"{database};Search Path=public,pg_catalog;Cancellation Timeout=-1");
+        string database = await postgres.NewDatabaseAsync("Search Path=public,pg_catalog;Cancellation Timeout=-1");
+        Shop shop = await Shop.StartAsync(database);
         await using ShopContext db = shop.OpenUnobserved();
         await db.Database.GetDbConnection().ExecuteAsync($"""
             CREATE FUNCTION pg_current_xact_id_if_assigned() RETURNS xid8 LANGUAGE sql
