@@ -37,7 +37,7 @@ internal sealed class StartGate(Func<Task>? start, TimeProvider time)
     private long _refusingSince;
     private int _waiters;
     private bool _hasLoggedWait;
-    private bool _hasLoggedDeferral;
+    private bool _hasDeferred;
     private long _firstDeferrableAt = long.MinValue;
     private long _openCount;
 
@@ -139,14 +139,16 @@ internal sealed class StartGate(Func<Task>? start, TimeProvider time)
 
         Interlocked.CompareExchange(ref _firstDeferrableAt, time.GetTimestamp(), comparand: long.MinValue);
         TimeSpan remaining = timeout - time.GetElapsedTime(Volatile.Read(ref _firstDeferrableAt));
-        if (remaining > TimeSpan.Zero)
+
+        // A timer can fire early, so some time can remain after the wait has ended.
+        if (remaining > TimeSpan.Zero && !Volatile.Read(ref _hasDeferred))
         {
             Task joining = StartAndJoinAsync();
             if (await joining.CompletesWithinAsync(remaining, time, cancellationToken)) await joining;
         }
 
         if (IsOpen) return false;
-        if (!Interlocked.Exchange(ref _hasLoggedDeferral, true)) NodeLog.WritesDeferred(Logger);
+        if (!Interlocked.Exchange(ref _hasDeferred, true)) NodeLog.WritesDeferred(Logger);
         return true;
 
         async Task StartAndJoinAsync()
