@@ -12,7 +12,7 @@ public sealed class PostgresServer : IAsyncDisposable
         PostgresOptions = "--wal_level=logical --synchronous_standby_names=absent --synchronous_commit=local",
     };
 
-    private string? _previous;
+    private string? _latestConnectionString;
 
     /// <summary>Returns the connection string of a database that does not exist yet.</summary>
     /// <param name="settings">Further settings of the connection string.</param>
@@ -23,13 +23,14 @@ public sealed class PostgresServer : IAsyncDisposable
     public async Task<string> NewDatabaseAsync(string settings = "")
     {
         await _server.StartAsync();
-        if (_previous is not null)
+        if (_latestConnectionString is not null)
         {
-            await using var connection = new NpgsqlConnection(_previous);
+            await using var connection = new NpgsqlConnection(_latestConnectionString);
             NpgsqlConnection.ClearPool(connection);
         }
 
-        return _previous = $"{_server.Connection};Database=shop{Guid.NewGuid():N};{settings}".TrimEnd(';');
+        _latestConnectionString = $"{_server.Connection};Database=shop{Guid.NewGuid():N};{settings}".TrimEnd(';');
+        return _latestConnectionString;
     }
 
     public ValueTask DisposeAsync() => _server.DisposeAsync();

@@ -7,6 +7,7 @@ public sealed class PostgresServerTests(PostgresServer postgres) : IClassFixture
     public async Task A_new_database_closes_the_idle_connections_to_its_own_server_only()
     {
         await using var other = new PostgresServer();
+        await other.NewDatabaseAsync();
         await using Shop shop = await Shop.StartAsync(await postgres.NewDatabaseAsync());
         await using ShopContext db = shop.OpenUnobserved();
         int session = await GetSessionAsync();

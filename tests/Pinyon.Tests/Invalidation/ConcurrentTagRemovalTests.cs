@@ -140,6 +140,26 @@ public sealed class ConcurrentTagRemovalTests
         (await cluster.GetAsync('c', key)).ShouldBe("later");
     });
 
+    [Fact]
+    public void A_removal_returns_only_after_its_request_to_a_frozen_member_has_expired() =>
+        ChangingCluster.Run("ab", ChangingCluster.Group(), async cluster =>
+        {
+            await cluster.PassAsync(3_000);
+            ulong? notAfter = null;
+            cluster.Transport.BeforeDelivery = async (_, request) =>
+            {
+                if (request.Operation is not PeerOperation.RemoveTag || notAfter is not null) return;
+                notAfter = request.Header.NotAfter;
+                cluster.Freeze('b');
+                await cluster['a'].PingAsync("b");
+                await cluster.PassAsync(60_000);
+            };
+
+            await cluster.On('a').RemoveByTagAsync("tag");
+
+            new HybridClock(cluster.Time).Now.ShouldBeGreaterThan(notAfter!.Value);
+        });
+
     [Theory]
     [InlineData('b')]
     [InlineData('X')]

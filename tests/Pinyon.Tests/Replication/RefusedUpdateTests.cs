@@ -175,17 +175,22 @@ public sealed class RefusedUpdateTests
             (await IncrementAsync(cluster, "ab")).ShouldBe("42 43");
         }, minMembers: 3);
 
-    [Fact]
-    public void An_update_that_is_postponed_until_a_short_timeout_is_known_to_be_unapplied() =>
+    [Theory]
+    [InlineData(160)] // Ends during a back-off.
+    [InlineData(184)] // Ends during the attempt that would follow that back-off.
+    public void An_update_that_is_postponed_until_a_short_timeout_ends_in_time_and_as_unapplied(int milliseconds) =>
         ChangingCluster.Run("", ChangingCluster.Group(), async cluster =>
         {
-            cluster.RequestTimeout = TimeSpan.FromMilliseconds(160); // Ends during a back-off.
+            cluster.RequestTimeout = TimeSpan.FromMilliseconds(milliseconds);
             foreach (char name in "abc") cluster.Start($"{name}", "abc");
             await cluster.PassAsync(3_000);
             cluster.Transport.Listen(TestCluster.MemberNamed("a"), new Postponing(cluster['a'].Handler));
             cluster.Transport.Latency = () => TimeSpan.FromMilliseconds(1);
+            TimeSpan start = cluster.Time.Elapsed;
 
             (await IncrementAsync(cluster, "c")).ShouldBe("UpdateRefused");
+
+            (cluster.Time.Elapsed - start).ShouldBeLessThanOrEqualTo(cluster.RequestTimeout);
         });
 
     private static void Run(int replicas, Func<ChangingCluster, Task> test, int minMembers = 1) =>

@@ -333,9 +333,9 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
             // after the broadcast has returned, or it would invalidate later writes. So an attempt is valid only
             // briefly, and is waited out if the member turns out to be unresponsive.
             TimeSpan validity = GetValidity(link, attempt, deadline);
-            var expiration = Deadline.After(validity, node.TimeProvider);
             ulong now = node.Clock.Now;
             ulong notAfter = HybridClock.Add(Math.Max(now, memberClock), validity);
+            long expiredAt = node.Time.Now + (long)validity.TotalMilliseconds + 2; // Both clocks round down.
             request = request with { Header = request.Header with { Clock = now, NotAfter = notAfter } };
             bool mayResend = attempt == 1 && CanResend(request, deadline);
             TimeSpan wait = mayResend ? views.OldViewTimeout : deadline.Remaining;
@@ -346,7 +346,7 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
                 if (await link.SendUnlessDownAsync(request, replyDeadline, cancellationToken) is not { } reply)
                 {
                     bool mayRaiseLater = !IsSecondRound(request) && link is { HasExited: false, IsClosed: false };
-                    if (mayRaiseLater) await Task.Delay(expiration.Remaining, node.TimeProvider, cancellationToken);
+                    if (mayRaiseLater) await node.Time.DelayUntilAsync(expiredAt, cancellationToken);
                     return null;
                 }
 

@@ -118,7 +118,7 @@ internal sealed class PeerSession(Member member, SlotCoordinator coordinator, Vi
     public bool TakeWaitingCallers() => Interlocked.Exchange(ref _areCallersWaiting, false);
 
     /// <summary>Completes when the member has recorded the current status, and so ignores all earlier ones.</summary>
-    /// <returns>The member's reply, or a later status of the member. Null if it has sent none.</returns>
+    /// <returns>The member's reply or a later status, or null if the member has sent no status.</returns>
     public async Task<SlotStatus?> DeliverAsync(CancellationToken cancellationToken)
     {
         ulong sequence;

@@ -591,8 +591,11 @@ internal sealed class RequestRouter(
         if (redirects >= 2)
         {
             TimeSpan delay = MinRedirectDelay * (1 << Math.Min(redirects - 2, 16));
-            await Task.Delay(delay < MaxRedirectDelay ? delay : MaxRedirectDelay, node.TimeProvider, token);
-            if (call.Deadline.Remaining <= minRemaining) return;
+            if (delay > MaxRedirectDelay) delay = MaxRedirectDelay;
+            if (call.Deadline.Remaining - delay <= minRemaining) return;
+
+            await Task.Delay(delay, node.TimeProvider, token);
+            if (call.Deadline.Remaining <= minRemaining) return; // The timer was late.
         }
 
         await DeliverAsync(call, moved, redirects + 1, token);

@@ -250,9 +250,9 @@ internal sealed record RoutedRequest(
 
     /// <summary>
     /// Groups the redirected items of a batch into new batches, one for each member that a redirect names. If such a
-    /// member has turned out to be unreachable, its items go to the member that this node would choose itself. So
-    /// do updates that were refused while this node is returning. The batches of one request can call this method
-    /// concurrently.
+    /// member has turned out to be unreachable, its items go to the member that this node would choose itself. An
+    /// update that an heir has refused goes there too, if this node is taking its slot back after an outage. The
+    /// batches of one request can call this method concurrently.
     /// </summary>
     /// <param name="indexes">The indexes of the batch's items.</param>
     /// <param name="currentView">The current cluster view, which may have changed since the request started.</param>
