@@ -1,6 +1,9 @@
+using Pinyon.Messages;
+using Pinyon.Requests;
 using Pinyon.Resp.Scripting;
 using Pinyon.Resp.Tests.Execution;
 using Pinyon.Testing;
+using Pinyon.Transactions;
 
 namespace Pinyon.Resp.Tests.Keyspaces;
 
@@ -135,6 +138,25 @@ public sealed class SingleOwnerTests
         (await running.ReadAsync()).ShouldContain("killed");
         (await blocked.ReadAsync()).ShouldBe(":1");
         await blocked.ExpectAsync("GET k => (nil)");
+    });
+
+    [Fact]
+    public void A_script_from_another_node_runs_after_waiting_seconds_for_the_database() => Run(async cluster =>
+    {
+        TestClient client = ConnectElsewhere(cluster);
+        CacheGroup group = cluster.GetSingleOwner().GetGroup();
+        TransactionCoordinator blocker = group.Api.CreateTransaction(TransactionMode.Locking);
+
+        await blocker.RunAsync(async () =>
+        {
+            await group.Api.LockAsync(blocker, ["held"]);
+            client.Send("EVAL", "redis.call('incr', 'n') return redis.call('dbsize')", 0);
+            (await client.IsSilentAsync(2 * FailoverPolicy.WriteAttemptTimeout)).ShouldBeTrue();
+            return false;
+        });
+
+        (await client.ReadAsync()).ShouldBe(":1");
+        await client.ExpectAsync("GET n => 1");
     });
 
     [Fact]

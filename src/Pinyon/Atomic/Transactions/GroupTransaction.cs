@@ -85,7 +85,7 @@ internal sealed class GroupTransaction : IUncommittedKeys, IDisposable
         _clearedUpTo = _watermarks.Group;
         _version = _node.Clock.Next();
         stripes.Exit(KeyLockTable.AllStripes);
-        if (_version > request.Header.NotAfter) return new PeerResult(PeerStatus.Locked);
+        if (_version > request.Header.NotAfter) return WriteRules.DeadlineExceeded(_version);
 
         // 2. Run the procedure, whose writes are buffered.
         ReadOnlyMemory<byte> result = await procedure(this, item.Value);
