@@ -324,6 +324,28 @@ public sealed class MigrationFaultTests
         });
 
     [Fact]
+    public void A_removal_returns_only_after_its_request_to_a_silent_unlisted_owner_has_expired() =>
+        Run("abc", async cluster =>
+        {
+            CacheKey key = ChangingCluster.KeyOf(("abc", 'b'), ("abcd", 'd'));
+            cluster.Start("d", "abcd");
+            foreach (char name in "bcd") cluster.SetAt(name, "abcd");
+            while (!cluster['d'].View.IsServing(key.Slot)) await cluster.PassAsync(10);
+            ulong? notAfter = null;
+            cluster.Transport.BeforeDelivery = async (member, request) =>
+            {
+                bool isToOwner = member.Name is "d" && request.Operation is PeerOperation.RemoveTag;
+                if (!isToOwner || notAfter is not null) return;
+                notAfter = request.Header.NotAfter;
+                await cluster.PassAsync(60_000);
+            };
+
+            await cluster.On('a').RemoveByTagAsync("tag");
+
+            new HybridClock(cluster.Time).Now.ShouldBeGreaterThan(notAfter!.Value);
+        });
+
+    [Fact]
     public void A_leaving_node_delivers_its_last_removal_to_a_briefly_unresponsive_target() =>
         Run("ab", async cluster =>
         {

@@ -265,6 +265,7 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
         TimeSpan timeout = FailoverPolicy.WriteAttemptTimeout;
         ulong now = node.Clock.Now;
         ulong notAfter = IsSecondRound(request) ? ulong.MaxValue : HybridClock.Add(now, timeout);
+        long expiredAt = GetExpirationTime(timeout);
         PeerHeader header = request.Header with { Clock = now, NotAfter = notAfter };
         request = WithRelay(request, RelayMode.Never) with { Header = header };
 
@@ -281,9 +282,12 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
                 PeerResult result = (await connection.SendAsync(request, timeout, cancellationToken)).Results[0];
                 if (result.Status is PeerStatus.Stored) round.AddWatermark(result.Version);
             }
-            catch (PeerException)
+            catch (PeerException exception)
             {
                 // An unreachable owner does not fail the broadcast, like a member that is down.
+                bool mayBeFrozen = exception.Failure is PeerFailure.TimedOut || exception.IsUnresponsive;
+                bool mayRaiseLater = mayBeFrozen && !IsSecondRound(request);
+                if (mayRaiseLater) await node.Time.DelayUntilAsync(expiredAt, cancellationToken);
             }
         }
     }
@@ -335,7 +339,7 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
             TimeSpan validity = GetValidity(link, attempt, deadline);
             ulong now = node.Clock.Now;
             ulong notAfter = HybridClock.Add(Math.Max(now, memberClock), validity);
-            long expiredAt = node.Time.Now + (long)validity.TotalMilliseconds + 2; // Both clocks round down.
+            long expiredAt = GetExpirationTime(validity);
             request = request with { Header = request.Header with { Clock = now, NotAfter = notAfter } };
             bool mayResend = attempt == 1 && CanResend(request, deadline);
             TimeSpan wait = mayResend ? views.OldViewTimeout : deadline.Remaining;
@@ -380,6 +384,10 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
     private bool CanResend(PeerRequest request, Deadline deadline) =>
         InvalidationRound.Of(request.Items[0]).Relay is not RelayMode.Always
         && deadline.Remaining > views.OldViewTimeout + MinReplyTimeout;
+
+    // Returns the monotonic time from which members reject a request that is sent now. The monotonic clock and the
+    // hybrid logical clock both round down, so each adds a millisecond.
+    private long GetExpirationTime(TimeSpan validity) => node.Time.Now + (long)validity.TotalMilliseconds + 2;
 
     // The first attempt expires by the time that a frozen member is marked as down. A slow member then gets more time.
     private static TimeSpan GetValidity(MemberLink link, int attempt, Deadline deadline)
