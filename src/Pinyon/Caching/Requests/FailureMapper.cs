@@ -83,7 +83,8 @@ internal static class FailureMapper
             },
             PeerStatus.DeadlineExceeded => Fail(
                 CacheFailure.NotAppliedInTime,
-                "The write reached the key's owner after its deadline. Check the members' clocks."),
+                "The write kept missing its deadline at the key's owner, and was not applied. Try again. If this "
+                    + "lasts, check for long scripts, overload or clock differences between nodes."),
             PeerStatus.TooLarge =>
                 Fail(CacheFailure.TooLarge, "The value is too large for the store of the key's owner."),
             PeerStatus.NotSent => Fail(CacheFailure.InvalidReply, "The key's owner sent a reply without a result."),
