@@ -55,6 +55,9 @@ public sealed class VirtualCluster
     /// </summary>
     public IReadOnlyList<VirtualNode> Nodes => [.. _nodes.Where(node => !node.IsStopped)];
 
+    /// <summary>The simulated network, on which Pinyon's own tests observe the messages.</summary>
+    internal InProcessTransport Network => _network;
+
     /// <summary>
     /// The cluster's virtual clock. Each node's services include a <see cref="TimeProvider"/> that follows this clock.
     /// </summary>
