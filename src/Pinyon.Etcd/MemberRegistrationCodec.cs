@@ -85,7 +85,7 @@ internal sealed class MemberRegistration
 
     public string Zone { get; set; } = "";
 
-    public int Protocol { get; set; } = Member.CurrentProtocolVersion;
+    public int Protocol { get; set; } = ProtocolVersions.Current;
 }
 
 /// <summary>

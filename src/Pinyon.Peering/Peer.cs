@@ -36,6 +36,8 @@ internal sealed class Peer(
     private long _usedAt;
     private bool _isDisposed;
 
+    public int Version => UsableConnection?.Version ?? 0;
+
     public TimeSpan? TimeUntilUnresponsive => Volatile.Read(ref _connection)?.TimeUntilUnresponsive;
 
     public bool IsSilenceInconclusive =>

@@ -42,6 +42,13 @@ internal static class PeerExceptionFactory
         };
     }
 
+    /// <summary>Creates the exception for a request or reply that its receiver could not decode.</summary>
+    public static PeerException CreateUndecodable(Member member, string reason) =>
+        new(PeerFailure.InvalidMessage, Create(PeerFailure.InvalidMessage, member, reason).Message)
+        {
+            IsUndecodable = true,
+        };
+
     /// <summary>Describes a connection error as a lowercase phrase that can be appended to an error message.</summary>
     public static string Describe(Exception exception)
     {

@@ -78,10 +78,13 @@ internal static class ServerHost
     /// shutdown timeout.
     /// </summary>
     /// <returns>The exit code of the process.</returns>
+    /// <exception cref="StartupException">The node cannot understand the running members of its cluster.</exception>
     public static async Task<int> RunAsync(WebApplication app)
     {
         var membership = app.Services.GetRequiredService<NodeHostedService>();
         using var signals = new StopSignalHandler(app.Lifetime, membership);
+        Task<string> incompatibility = app.Services.GetRequiredService<PinyonNode>().Api.Health.IncompatibleCluster;
+        _ = StopAfterAsync(incompatibility, app.Lifetime);
         try
         {
             await app.StartAsync();
@@ -98,7 +101,13 @@ internal static class ServerHost
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         await membership.LeaveAsync();
         await app.StopAsync();
-        return ExitCodes.Ok;
+        return incompatibility.IsCompleted ? throw new StartupException(await incompatibility) : ExitCodes.Ok;
+    }
+
+    private static async Task StopAfterAsync(Task cause, IHostApplicationLifetime lifetime)
+    {
+        await cause;
+        lifetime.StopApplication();
     }
 
     private static ClientConnectionLimiter CreateConnectionLimiter(IServiceProvider services, ServerOptions options)

@@ -12,7 +12,7 @@ internal sealed class SimulatedProcess(IPeerTransport network) : IPeerTransport,
     /// <summary>
     /// The newest protocol version that the process advertises. It also supports the previous version.
     /// </summary>
-    public int Protocol { get; init; } = Member.CurrentProtocolVersion;
+    public int Protocol { get; init; } = ProtocolVersions.Current;
 
     /// <summary>
     /// A description of how the node forwarded a request or sent one without a deadline, or null if it did neither.
@@ -64,7 +64,7 @@ internal sealed class SimulatedProcess(IPeerTransport network) : IPeerTransport,
     private static PeerException Ended() => new(PeerFailure.Unreachable, "The process has ended.");
 
     private PeerHello WithVersions(PeerHello hello) =>
-        hello with { MinVersion = Math.Max(Member.CurrentProtocolVersion, Protocol - 1), MaxVersion = Protocol };
+        hello with { MinVersion = Protocol - 1, MaxVersion = Protocol };
 
     private void Check(PeerOperation operation, TimeSpan timeout)
     {

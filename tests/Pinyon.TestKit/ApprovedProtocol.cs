@@ -3,7 +3,8 @@ namespace Pinyon.TestKit;
 /// <summary>Compares facts about the peer protocol with the approved lines in <c>tests/Protocol/VERSION</c>.</summary>
 /// <remarks>
 /// The lines of the previous version are those of the previous release. They are never written again, and must all
-/// still hold. <c>PINYON_APPROVE=1</c> writes the lines of the current version, which may change until its release.
+/// still hold. The current version has only the lines that it adds. <c>PINYON_APPROVE=1</c> writes those, because they
+/// may change until its release.
 /// </remarks>
 internal static class ApprovedProtocol
 {
@@ -13,28 +14,31 @@ internal static class ApprovedProtocol
     public static IEnumerable<string> Read(string part) =>
         Read(ProtocolVersions.Previous, part).Union(Read(ProtocolVersions.Current, part));
 
-    /// <summary>Checks that the facts include all released lines, and are exactly the current ones.</summary>
+    /// <summary>Checks that the facts include all released lines, and otherwise exactly the added ones.</summary>
     /// <param name="part">The name of the approved files, without their extension.</param>
     /// <param name="facts">One line for each fact, as the code under test produces it.</param>
     public static void Verify(string part, IEnumerable<string> facts)
     {
-        string[] actual = [.. facts.Distinct()];
+        string[] actual = [.. facts];
+        string[] released = Read(ProtocolVersions.Previous, part);
         FailIfAny(
-            Read(ProtocolVersions.Previous, part).Except(actual),
+            released.Except(actual),
             $"The released protocol {ProtocolVersions.Previous} has changed, so an upgrade would split the cluster. "
             + $"Restore these lines. Add a field or operation to version {ProtocolVersions.Current} instead, or raise "
             + "the version if that has been released too");
 
+        string[] added = [.. actual.Except(released)];
         if (Environment.GetEnvironmentVariable("PINYON_APPROVE") is "1")
         {
             string path = GetPath(ProtocolVersions.Current, part);
             Directory.CreateDirectory(Path.GetDirectoryName(path)!);
-            File.WriteAllText(path, string.Concat(actual.Select(line => $"{line}\n")));
+            File.Delete(path);
+            if (added.Length > 0) File.WriteAllText(path, string.Concat(added.Select(line => $"{line}\n")));
         }
 
         string[] approved = Read(ProtocolVersions.Current, part);
         FailIfAny(
-            actual.Except(approved).Concat(approved.Except(actual)),
+            added.Except(approved).Concat(approved.Except(added)),
             $"These lines are new or have changed in protocol {ProtocolVersions.Current}. If that version has been "
             + "released, raise the version in ProtocolVersions. Then approve the lines with PINYON_APPROVE=1");
     }

@@ -94,7 +94,7 @@ internal sealed class NodeHealthCheck(PinyonNode node, IHostApplicationLifetime?
 
     private static bool IsAboutMembers(HealthProblem problem) =>
         problem.Code is HealthProblem.ForeignNode or HealthProblem.Membership or HealthProblem.RingMismatch
-            or HealthProblem.UnreachableMembers;
+            or HealthProblem.UnreachableMembers or HealthProblem.IncompatibleMember;
 
     private static Task WriteStatusAsync(HttpContext context, string status, bool isHealthy)
     {

@@ -67,7 +67,7 @@ internal sealed class ClusterVerifier(string clusterName, ForeignNodeLog foreign
 
     /// <summary>
     /// Returns this node's answer to a client's hello message. The answer has a rejection reason if the client meant to
-    /// reach another node.
+    /// reach another node, or shares no protocol version with this one.
     /// </summary>
     public HelloMessage AnswerClient(PeerHello self, HelloMessage client)
     {
@@ -89,6 +89,12 @@ internal sealed class ClusterVerifier(string clusterName, ForeignNodeLog foreign
                 + $"which belongs to cluster '{clusterName}'.",
                 isMemberExpected: false);
         }
+        else if (mismatch is HelloMismatch.Protocol)
+        {
+            foreignNodes.RecordIncompatible(
+                $"A node that connected to the peer port speaks {client.Peer.Versions}, and this node {self.Versions}.",
+                isMemberExpected: false);
+        }
 
         return answer with { RejectionReason = $"This node {Describe(mismatch, client, answer)}." };
     }
@@ -100,9 +106,15 @@ internal sealed class ClusterVerifier(string clusterName, ForeignNodeLog foreign
         HelloMismatch mismatch = FindMismatch(client, server);
         if (mismatch is HelloMismatch.None) return null;
 
+        string description = Describe(mismatch, client, server);
+        if (mismatch is HelloMismatch.Protocol)
+        {
+            foreignNodes.RecordIncompatible($"The node at {recipient.Address} {description}.", !recipient.MayBeGone);
+            return new ForeignNodeException($"the node at that address {description}") { IsIncompatible = true };
+        }
+
         // Do not record what every cluster sees in normal operation: a member that has restarted, or a new member at
         // the address of a dead one.
-        string description = Describe(mismatch, client, server);
         bool isRoutine = mismatch is HelloMismatch.RunId || (mismatch is HelloMismatch.NodeName && recipient.MayBeGone);
         if (!isRoutine) foreignNodes.Record($"The node at {recipient.Address} {description}.", !recipient.MayBeGone);
         return new ForeignNodeException($"the node at that address {description}");
@@ -127,7 +139,9 @@ internal sealed class ClusterVerifier(string clusterName, ForeignNodeLog foreign
         if (client.ClusterName != server.ClusterName) return HelloMismatch.ClusterName;
         if (AreDifferent(client.RecipientName, server.Peer.Name, unknown: "")) return HelloMismatch.NodeName;
         if (AreDifferent(client.RecipientRunId, server.Peer.RunId, unknown: 0UL)) return HelloMismatch.RunId;
-        return server.ListsOtherMembers ? HelloMismatch.MemberList : HelloMismatch.None;
+        if (server.ListsOtherMembers) return HelloMismatch.MemberList;
+        bool hasCommonVersion = HelloMessage.NegotiateVersion(client.Peer, server.Peer) is not null;
+        return hasCommonVersion ? HelloMismatch.None : HelloMismatch.Protocol;
     }
 
     private static bool AreDifferent<T>(T expected, T actual, T unknown)
@@ -140,6 +154,7 @@ internal sealed class ClusterVerifier(string clusterName, ForeignNodeLog foreign
             $"belongs to cluster '{Quote(server.ClusterName)}', not '{Quote(client.ClusterName)}'",
         HelloMismatch.NodeName => $"is named '{Quote(server.Peer.Name)}', not '{Quote(client.RecipientName)}'",
         HelloMismatch.RunId => "is a new process with the same name",
+        HelloMismatch.Protocol => $"speaks {server.Peer.Versions}, not {client.Peer.Versions}",
         _ => "lists other members, so it belongs to another cluster with the same name",
     };
 
@@ -184,4 +199,7 @@ internal enum HelloMismatch
 
     /// <summary>The member lists of client and server have no address in common except the server's.</summary>
     MemberList,
+
+    /// <summary>The server belongs to the client's cluster, but the two have no protocol version in common.</summary>
+    Protocol,
 }

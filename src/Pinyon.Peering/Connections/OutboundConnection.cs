@@ -257,17 +257,11 @@ internal sealed class OutboundConnection
             PeerFailure failure = _localHello!.HasClientRole ? PeerFailure.Unreachable : PeerFailure.InvalidMessage;
             Close(failure, $"it refused the connection: {hello.RejectionReason}");
         }
-        else if (HelloMessage.NegotiateVersion(_localHello!.Peer, peer) is not { } version)
-        {
-            Close(
-                PeerFailure.InvalidMessage,
-                $"it supports only versions {peer.MinVersion} to {peer.MaxVersion} of the protocol");
-        }
         else
         {
             _observer?.OnConnected(peer);
             _connectedAt = _options.Time.GetTimestamp();
-            _version = version;
+            _version = HelloMessage.NegotiateVersion(_localHello!.Peer, peer)!.Value;
             Writer.Open(_stream!, hello: default, _observer?.Watermarks ?? []);
         }
 

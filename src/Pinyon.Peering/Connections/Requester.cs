@@ -263,7 +263,7 @@ internal sealed class Requester
         string reason = reply is null
             ? $"its reply cannot be read: {ProtocolErrorMessages.Describe(error)}"
             : $"it sent {reply.Results.Length} results for {request.Items.Length} items";
-        return CreateException(PeerFailure.InvalidMessage, reason);
+        return PeerExceptionFactory.CreateUndecodable(_member, reason);
     }
 
     private ValueTask<PeerReply> FailImmediately(PeerException error)
@@ -285,6 +285,8 @@ internal sealed class Requester
             RejectionCode.Busy => CreateException(PeerFailure.Busy, reason),
             RejectionCode.ReplyLost => CreateException(PeerFailure.Busy, reason, isReplyFailure: true),
             RejectionCode.TooLarge => CreateException(PeerFailure.TooLarge, reason),
+            RejectionCode.Invalid or RejectionCode.Unsupported =>
+                PeerExceptionFactory.CreateUndecodable(_member, reason),
             _ => CreateException(PeerFailure.InvalidMessage, reason),
         };
     }

@@ -1,3 +1,4 @@
+using System.Reflection;
 using System.Text;
 using Pinyon.AspNetCore.Configuration;
 
@@ -36,7 +37,7 @@ internal static class HelpText
         Commands
           --help, -h, -?   Lists the common flags.
           --help-all       Prints this text.
-          --version        Prints the version.
+          --version        Prints the version, the revision and the peer protocol.
           --health         Exits with code 0 if the node that runs with the same
                            settings is serving, and with 1 otherwise.
           --local-cluster COUNT
@@ -73,8 +74,13 @@ internal static class HelpText
 
         """;
 
-    public static string GetVersion() =>
-        $"pinyon-server {typeof(HelpText).Assembly.GetName().Version?.ToString(fieldCount: 3)}\n";
+    /// <summary>Returns the version, followed by "+" and the Git revision if the build knew it.</summary>
+    public static string GetVersion()
+    {
+        var version = typeof(HelpText).Assembly.GetCustomAttribute<AssemblyInformationalVersionAttribute>();
+        return $"pinyon-server {version?.InformationalVersion}, peer protocol {ProtocolVersions.Previous} to "
+            + $"{ProtocolVersions.Current}\n";
+    }
 
     /// <summary>Returns the common flags and some examples, which fit on one screen.</summary>
     public static string GetShortHelp()

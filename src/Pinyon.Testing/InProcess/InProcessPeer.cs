@@ -272,8 +272,7 @@ internal sealed class InProcessPeer(
     {
         if (error is not ProtocolError.None)
         {
-            throw PeerExceptionFactory.Create(
-                PeerFailure.InvalidMessage, member, ProtocolErrorMessages.Describe(error));
+            throw PeerExceptionFactory.CreateUndecodable(member, ProtocolErrorMessages.Describe(error));
         }
     }
 }

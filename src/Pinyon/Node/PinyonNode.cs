@@ -201,6 +201,7 @@ public sealed class PinyonNode : IAsyncDisposable, IDisposable
                 {
                     Resync = new InitialResync(_slots, Replication.Scans, options.MigrationTimeout, Context.Time),
                     UpdateFailoverTimeout = options.UpdateFailoverTimeout,
+                    IncompatibleCluster = _joinCondition.Incompatibility,
                 },
                 Channels = channels,
                 KeyEvents = _keyEvents,

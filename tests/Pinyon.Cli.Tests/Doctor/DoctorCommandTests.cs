@@ -25,7 +25,9 @@ public sealed class DoctorCommandTests
             Healthy().WithReport(0, node => node with { Problems = [new() { Code = "future", Message = "New." }] }),
         ["error member lists: The member lists differ"] =
             Healthy().WithReport(2, node => node with { RingChecksum = "bb" }),
-        ["warning versions: The version is 1.0.0 on node2 and node3; 1.1.0 on node1"] =
+        ["warning versions: The version is 1.0.0 with protocol 2 on node2 and node3; 1.0.0 with protocol 3 on node1"] =
+            Healthy().WithReport(1, node => node with { Protocol = 3 }),
+        ["warning versions: The version is 1.0.0 with protocol 2 on node2 and node3; 1.1.0 with protocol 2 on node1"] =
             Healthy().WithReport(1, node => node with { Version = "1.1.0" }),
         ["warning node settings: RequestTimeout is 3s on node1 and node2; 9s on node3"] =
             Healthy().WithReport(3, node => node with { Settings = Setting("RequestTimeout", "9s") }),

@@ -63,10 +63,9 @@ public sealed class InboundConnectionTests : IAsyncLifetime
         await _client.SendAsync(new HelloMessage(PeerHello.Unknown with { MinVersion = 0, MaxVersion = 0 }).ToBytes());
 
         HelloMessage answer = await _client.ReadHelloAsync();
-        answer.RejectionReason.ShouldBe("The client speaks versions 0 to 0 of the protocol, the server 2 to 2.");
-        answer.Peer.MaxVersion.ShouldBe(2);
+        answer.RejectionReason.ShouldBe("This node speaks protocol 2 to 3, not protocol 0.");
+        answer.Peer.MaxVersion.ShouldBe(ProtocolVersions.Current);
         await _client.WaitForCloseAsync();
-        await Wait.UntilAsync(() => _host.Warnings.Any(line => line.Contains("versions 0 to 0")));
     }
 
     [Fact]

@@ -106,6 +106,24 @@ public sealed class OutboundConnectionFaultTests : IDisposable
         await next.WaitAsync(LongTimeout, Token);
     }
 
+    [Theory]
+    [InlineData(ProtocolVersions.Previous, false)]
+    [InlineData(ProtocolVersions.Current + 1, true)]
+    public async Task A_sender_learns_from_the_hello_whether_its_peer_understands_the_current_version(
+        int newest, bool understands)
+    {
+        ((IPeer)_connection).Understands(ProtocolVersions.Previous).ShouldBeTrue();
+        ((IPeer)_connection).Understands(ProtocolVersions.Current).ShouldBeFalse();
+        Task<PeerReply> asked = SendAsync();
+        var hello = new HelloMessage(PeerHello.Unknown with { MinVersion = newest - 1, MaxVersion = newest });
+        using RawPeerConnection owner = await RawPeerConnection.AcceptAsync(_owner, hello);
+        await owner.ReplyAsync(await owner.ReadCallAsync(), Reply);
+        await asked.WaitAsync(LongTimeout, Token);
+
+        ((IPeer)_connection).Understands(ProtocolVersions.Current).ShouldBe(understands);
+        ((IPeer)_connection).Understands(ProtocolVersions.Current + 1).ShouldBeFalse();
+    }
+
     [Fact]
     public async Task A_protocol_version_mismatch_fails_the_request_unsent_and_names_the_versions()
     {
@@ -115,8 +133,8 @@ public sealed class OutboundConnectionFaultTests : IDisposable
 
         PeerException told = await Should.ThrowAsync<PeerException>(asked.WaitAsync(LongTimeout, Token));
 
-        told.Failure.ShouldBe(PeerFailure.InvalidMessage);
-        told.Message.ShouldEndWith("it supports only versions 0 to 0 of the protocol");
+        told.Failure.ShouldBe(PeerFailure.Unreachable);
+        told.Message.ShouldEndWith("speaks protocol 0, not protocol 2 to 3");
         told.WasNeverSent.ShouldBeTrue();
         await owner.WaitForCloseAsync();
     }

@@ -314,6 +314,7 @@ public sealed class ServerOptionsReaderTests
     {
         using var scene = new TestMachine();
 
-        scene.Read("--version").Text.ShouldBe("pinyon-server 0.1.0\n");
+        scene.Read("--version").Text.ShouldNotBeNull()
+            .ShouldMatch(@"^pinyon-server 0\.1\.0(\+[0-9a-f]{40})?, peer protocol 2 to 3\n$");
     }
 }

@@ -161,19 +161,12 @@ internal sealed class InboundConnection : IPeer
             return false;
         }
 
-        if (HelloMessage.NegotiateVersion(self, hello!.Peer) is { } version)
-        {
-            if (hello.HasClientRole && !TryStartSession(hello.Peer.Name)) return false;
-            _handshakeTimer.Dispose();
-            Version = version;
-            IsAddressedByName = hello.RecipientName.Length > 0;
-            _writer.Open(_stream, answer.ToBytes(), _context.Handler.Watermarks);
-            return true;
-        }
-
-        Reject($"The client speaks versions {hello.Peer.MinVersion} to {hello.Peer.MaxVersion} of the protocol, "
-            + $"the server {self.MinVersion} to {self.MaxVersion}.");
-        return false;
+        if (hello!.HasClientRole && !TryStartSession(hello.Peer.Name)) return false;
+        _handshakeTimer.Dispose();
+        Version = HelloMessage.NegotiateVersion(self, hello.Peer)!.Value;
+        IsAddressedByName = hello.RecipientName.Length > 0;
+        _writer.Open(_stream, answer.ToBytes(), _context.Handler.Watermarks);
+        return true;
     }
 
     private bool TryStartSession(string name)

@@ -75,6 +75,10 @@ internal sealed class AddressProbe(PeerConnectionOptions options) : IAddressProb
         {
             return new(endpoint, AddressState.RefusesCredentials) { RefusalReason = Describe(exception) };
         }
+        catch (ForeignNodeException exception) when (exception.IsIncompatible)
+        {
+            return new(endpoint, AddressState.Incompatible) { RefusalReason = exception.Message };
+        }
         catch (Exception exception) when (exception is SocketException or IOException or OperationCanceledException)
         {
             return new(endpoint, Classify(exception));

@@ -13,6 +13,7 @@ internal static class ReportMapper
     {
         Name = report.Name,
         Version = report.Version,
+        Protocol = report.Protocol,
         Status = report.Status,
         NotReadyReason = report.NotReadyReason,
         Problems = [.. report.Problems.Select(each => new NodeProblem { Code = each.Code, Message = each.Message })],

@@ -11,6 +11,9 @@ internal sealed record NodeInfo
     [Description("The version of Pinyon that the node runs.")]
     public required string Version { get; init; }
 
+    [Description("The newest version of the peer protocol that the node speaks. Absent for version 2.")]
+    public int? Protocol { get; init; }
+
     [Description("One of waiting, joining, ready, draining and separated, as in the readiness probe.")]
     public required string Status { get; init; }
 

@@ -3,8 +3,8 @@ using Microsoft.Extensions.Logging;
 namespace Pinyon.Diagnostics;
 
 /// <summary>
-/// Records this node's contacts with foreign nodes, which belong to another cluster or are not the member that was
-/// expected at their address. Counts every contact, and logs each foreign node once.
+/// Records this node's contacts with foreign nodes, which belong to another cluster, are not the member that was
+/// expected at their address, or speak another protocol. Counts every contact, and logs each foreign node once.
 /// </summary>
 /// <param name="logger">Receives the warnings.</param>
 /// <param name="time">The clock that determines how long a foreign node affects health.</param>
@@ -26,8 +26,8 @@ internal sealed class ForeignNodeLog(ILogger logger, TimeProvider time)
     private readonly Lock _lock = new();
     private long _clearedAt = time.GetTimestamp();
     private long _count;
-    private string? _problem;
-    private long _problemAt;
+    private Contact? _foreign;
+    private Contact? _incompatible;
 
     /// <summary>The number of contacts with foreign nodes.</summary>
     public long Count => Volatile.Read(ref _count);
@@ -35,16 +35,10 @@ internal sealed class ForeignNodeLog(ILogger logger, TimeProvider time)
     /// <summary>
     /// A sentence about a foreign node that has recently answered where this node expects a member, or null.
     /// </summary>
-    public string? Problem
-    {
-        get
-        {
-            lock (_lock)
-            {
-                return _problem is not null && time.GetElapsedTime(_problemAt) < ProblemDuration ? _problem : null;
-            }
-        }
-    }
+    public string? Problem => DescribeIfRecent(Volatile.Read(ref _foreign));
+
+    /// <summary>Like <see cref="Problem"/>, for a node that shares no protocol version with this node.</summary>
+    public string? Incompatibility => DescribeIfRecent(Volatile.Read(ref _incompatible));
 
     /// <summary>Records one contact with a foreign node.</summary>
     /// <param name="description">A sentence that identifies the foreign node and says how it differs.</param>
@@ -53,20 +47,26 @@ internal sealed class ForeignNodeLog(ILogger logger, TimeProvider time)
     /// </param>
     public void Record(string description, bool isMemberExpected)
     {
-        Interlocked.Increment(ref _count);
-        lock (_lock)
-        {
-            if (isMemberExpected)
-            {
-                _problem = description;
-                _problemAt = time.GetTimestamp();
-            }
-
-            if (!TryMarkLoggedLocked(description)) return;
-        }
-
-        NodeLog.ForeignNode(_logger, description);
+        if (Record(ref _foreign, description, isMemberExpected)) NodeLog.ForeignNode(_logger, description);
     }
+
+    /// <summary>Records one contact with a node of this cluster that shares no protocol version with it.</summary>
+    /// <inheritdoc cref="Record(string, bool)" path="/param"/>
+    public void RecordIncompatible(string description, bool isMemberExpected)
+    {
+        if (Record(ref _incompatible, description, isMemberExpected)) NodeLog.IncompatibleNode(_logger, description);
+    }
+
+    // Returns whether the contact must be logged.
+    private bool Record(ref Contact? latest, string description, bool isMemberExpected)
+    {
+        Interlocked.Increment(ref _count);
+        if (isMemberExpected) Volatile.Write(ref latest, new Contact(description, time.GetTimestamp()));
+        lock (_lock) return TryMarkLoggedLocked(description);
+    }
+
+    private string? DescribeIfRecent(Contact? contact) =>
+        contact is not null && time.GetElapsedTime(contact.Time) < ProblemDuration ? contact.Description : null;
 
     private bool TryMarkLoggedLocked(string description)
     {
@@ -79,4 +79,6 @@ internal sealed class ForeignNodeLog(ILogger logger, TimeProvider time)
 
         return _logged.Add(description);
     }
+
+    private sealed record Contact(string Description, long Time);
 }

@@ -51,6 +51,9 @@ internal static partial class NodeLog
     [LoggerMessage(68, LogLevel.Information, "Not founding a cluster yet: {Address} {State}.")]
     public static partial void FoundingDelayed(ILogger logger, HostPort address, string state);
 
+    [LoggerMessage(98, LogLevel.Warning, "{Node} No data is exchanged with it. " + ProtocolVersions.Remedy)]
+    public static partial void IncompatibleNode(ILogger logger, string node);
+
     [LoggerMessage(93, LogLevel.Information, "Not joining a cluster yet. {Obstacle}")]
     public static partial void JoinDelayed(ILogger logger, string obstacle);
 

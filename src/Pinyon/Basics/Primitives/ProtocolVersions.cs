@@ -3,11 +3,11 @@ namespace Pinyon.Primitives;
 /// <summary>The versions of the peer protocol that a node speaks: its own, and that of the previous release.</summary>
 /// <remarks>
 /// The version rises by one after each release. A version only adds fields and operations to the previous one, and a
-/// sender asks <c>MemberLink.Understands</c> before it uses them. The folder tests/Protocol pins the bytes of both.
+/// sender asks <c>IPeer.Understands</c> before it uses them. The folder tests/Protocol pins the bytes of both.
 /// </remarks>
 internal static class ProtocolVersions
 {
-    public const int Current = 2;
+    public const int Current = 3;
 
     public const int Previous = Current - 1;
 

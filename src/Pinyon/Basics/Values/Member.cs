@@ -17,9 +17,6 @@ public sealed record Member
     /// <summary>The maximum value of <see cref="Weight"/>.</summary>
     public const int MaxWeight = 100;
 
-    /// <summary>The version of the peer protocol that this library implements.</summary>
-    internal const int CurrentProtocolVersion = 2;
-
     /// <summary>The maximum length of a member name, in characters.</summary>
     internal const int MaxNameLength = 255;
 
@@ -95,7 +92,7 @@ public sealed record Member
     public string Zone { get; init; } = "";
 
     /// <summary>The highest version of the peer protocol that the member supports.</summary>
-    internal int ProtocolVersion { get; init; } = CurrentProtocolVersion;
+    internal int ProtocolVersion { get; init; } = ProtocolVersions.Current;
 
     /// <summary>Whether this record stands for any member that answers at the address, whatever its name.</summary>
     internal bool IsAnonymous { get; init; }

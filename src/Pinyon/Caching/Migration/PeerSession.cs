@@ -242,6 +242,7 @@ internal sealed class PeerSession(Member member, SlotCoordinator coordinator, Vi
             }
             catch (Exception exception) when (exception is PeerException or ObjectDisposedException)
             {
+                link?.OnStatusFailed(exception);
                 if (link is { State: not LinkState.Down }) await link.ProbeAsync();
                 bool isLastAttempt = failures + 1 >= MaxAttempts;
 
@@ -279,7 +280,7 @@ internal sealed class PeerSession(Member member, SlotCoordinator coordinator, Vi
     private static bool IsUnreachable(Exception exception, bool isLastAttempt) => exception switch
     {
         PeerException { IsBrokenConnection: true } or PeerException { Failure: PeerFailure.TimedOut } => isLastAttempt,
-        PeerException { Failure: PeerFailure.Unreachable } => true,
+        PeerException { Failure: PeerFailure.Unreachable } or PeerException { IsUndecodable: true } => true,
         _ => false,
     };
 

@@ -5,4 +5,8 @@ namespace Pinyon.Membership;
 /// has been exchanged with that node.
 /// </summary>
 /// <param name="reason">How the node differs, as a phrase that is appended to another message.</param>
-internal sealed class ForeignNodeException(string reason) : IOException(reason);
+internal sealed class ForeignNodeException(string reason) : IOException(reason)
+{
+    /// <summary>Whether the node belongs to this cluster, but shares no protocol version with this node.</summary>
+    public bool IsIncompatible { get; init; }
+}

@@ -22,7 +22,7 @@ internal sealed record ProbedAddress(HostPort Address, AddressState State)
     /// <summary>The name of the node that has answered, or empty.</summary>
     public string NodeName { get; init; } = "";
 
-    /// <summary>A phrase that says why authentication has failed, or empty.</summary>
+    /// <summary>A phrase that says why the handshake has failed, or empty.</summary>
     public string RefusalReason { get; init; } = "";
 }
 
@@ -40,6 +40,9 @@ internal enum AddressState
 
     /// <summary>A node has answered, but does not share this node's peer secret or CA, or its lack of both.</summary>
     RefusesCredentials,
+
+    /// <summary>A node of this cluster has answered, but shares no protocol version with this node.</summary>
+    Incompatible,
 
     /// <summary>The address was not probed, because there were too many.</summary>
     Untested,

@@ -5,6 +5,9 @@ namespace Pinyon.Messages;
 /// </summary>
 internal interface IPeer : IDisposable
 {
+    /// <summary>The protocol version of the open connection, or zero while none is open.</summary>
+    int Version => ProtocolVersions.Current;
+
     /// <summary>
     /// How long the member may stay silent from now on before a request fails as unresponsive, or null if that is
     /// not known. It is shorter for a member that is silent already, and excludes any grace period.
@@ -16,6 +19,13 @@ internal interface IPeer : IDisposable
     /// read the reply is late.
     /// </summary>
     bool IsSilenceInconclusive => false;
+
+    /// <summary>
+    /// Returns whether a request may use a field or operation that a protocol version has added. Until a connection
+    /// is open, the member counts as a node of the previous release.
+    /// </summary>
+    /// <remarks>If the member is rolled back meanwhile, it rejects the request without executing it.</remarks>
+    sealed bool Understands(int version) => version <= Math.Max(Version, ProtocolVersions.Previous);
 
     /// <summary>
     /// Starts testing whether the member answers on a new connection, because a firewall may have forgotten the current

@@ -48,6 +48,9 @@ internal sealed class PeerException(PeerFailure failure, string message, Excepti
     /// request.
     /// </summary>
     public bool IsReplyFailure { get; init; }
+
+    /// <summary>Whether the peer could not decode the request, or this node the reply.</summary>
+    public bool IsUndecodable { get; init; }
 }
 
 /// <summary>The reason why a request to another member produced no valid reply.</summary>

@@ -1,3 +1,5 @@
+using Pinyon.Placement;
+
 namespace Pinyon.Messages;
 
 /// <summary>The request and the reply of <see cref="PeerOperation.ExchangeSlotStatus"/>.</summary>
@@ -15,4 +17,19 @@ internal sealed record SlotStatusMessage(SlotStatus Status, ulong Sequence, Memb
 
     /// <summary>Other members that own slots, and that may be missing from the receiver's member list.</summary>
     public Member[] Introductions { get; init; } = [];
+
+    /// <summary>
+    /// Returns a status that a member decodes and then ignores, because it names that member as its sender. Its lists
+    /// are not empty, so that their encoding is tested too.
+    /// </summary>
+    public static SlotStatusMessage CreateTest(Member receiver)
+    {
+        var status = new SlotStatus(RunId: 1)
+        {
+            Wanted = SlotSet.All,
+            Owned = SlotSet.All - SlotSet.Of([1, 1_000]),
+            Unreachable = new MemberSet([receiver.Name]),
+        };
+        return new SlotStatusMessage(status, Sequence: 1, receiver, OutageStart: 0) { Introductions = [receiver] };
+    }
 }

@@ -12,6 +12,12 @@ internal sealed class ClusterEventLogger(LocalNodeState localState, NodeContext 
 
     public void OnLinkDown(MemberLink link, PeerException reason)
     {
+        if (reason.IsUndecodable)
+        {
+            NodeLog.IncompatibleNode(node.Logger, $"{reason.Message}.");
+            return;
+        }
+
         bool isFirstStart = reason.IsStarting && link.RunId == 0 && !node.IsClient;
         if (isFirstStart || IsPartOfALeave(link, reason)) return;
         string name = link.Member.Name;

@@ -1,5 +1,4 @@
 using Pinyon.Diagnostics;
-using Pinyon.Messages;
 
 namespace Pinyon.Views;
 
@@ -19,9 +18,10 @@ internal sealed class JoinCondition(ViewPublisher views, int minMembers, IAddres
     // this node joins too. Otherwise it would found a cluster, so it first probes the other addresses from discovery
     // for signs of a running one:
     //
+    // * If a node of this cluster is incompatible with this one, founding waits until that node is gone.
     // * If an address refuses the credentials, founding needs a majority of all addresses.
     // * If an address is silent, or has a node that does not answer as a member yet, founding waits for a bounded time.
-    //   A minimum of 1 permits serving alone, and so skips this wait, unless the credentials were refused before.
+    //   A minimum of 1 permits serving alone, and so skips this wait, unless a node has refused this one before.
     //
     // An address that refuses the connection has no running node, so a cold start does not wait.
     //
@@ -40,11 +40,18 @@ internal sealed class JoinCondition(ViewPublisher views, int minMembers, IAddres
     /// <summary>How long founding waits for addresses at which a cluster may be running.</summary>
     private static readonly TimeSpan FoundingTimeout = TimeSpan.FromSeconds(60);
 
+    private readonly TaskCompletionSource<string> _incompatibility =
+        new(TaskCreationOptions.RunContinuationsAsynchronously);
+
     private ProbedAddress[] _probed = [];
     private long _probedAt = int.MinValue;
     private long? _foundingDeadline;
+    private long? _overdueAt;
     private bool _wasRefused;
     private bool _hasTimedOut;
+
+    /// <summary>Completes with the obstacle when incompatible members first keep this node from joining.</summary>
+    public Task<string> Incompatibility => _incompatibility.Task;
 
     private IMemberRegistry? Registry => views.Membership as IMemberRegistry;
 
@@ -79,6 +86,8 @@ internal sealed class JoinCondition(ViewPublisher views, int minMembers, IAddres
     private static ProbedAddress? FindBlockingAddress(string[] founders, ProbedAddress[] probed, bool mayWait)
     {
         ILookup<AddressState, ProbedAddress> byState = probed.ToLookup(address => address.State);
+        if (byState[AddressState.Incompatible].FirstOrDefault() is { } incompatible) return incompatible;
+
         ProbedAddress[] nonMembers = [.. byState[AddressState.Answers].ExceptBy(founders, address => address.NodeName)];
         int accepting = founders.Length + nonMembers.Length;
         bool hasMajority = accepting > probed.Count(address => address.State is not AddressState.Answers);
@@ -110,7 +119,9 @@ internal sealed class JoinCondition(ViewPublisher views, int minMembers, IAddres
         int reached = view.Members.Length - view.Links.Length + answered.Count;
         string? shortage = minMembers > 1 && reached < minMembers ? DescribeShortage(reached) : null;
 
-        // 2. Join an established cluster.
+        // 2. Join an established cluster, unless this node understands none of its members.
+        string? incompatibility = view.Links.Select(link => link.Incompatibility).FirstOrDefault(each => each != null);
+        if (incompatibility is not null && !answered.Exists(HasJoined)) return ReportIncompatibility(incompatibility);
         if (Registry is not null) return await CheckRegistryAsync(Registry, answered, cancellationToken) ?? shortage;
         if (probe is null || answered.Exists(HasJoined)) return shortage;
 
@@ -129,6 +140,8 @@ internal sealed class JoinCondition(ViewPublisher views, int minMembers, IAddres
         return FindBlockingAddress(founders, _probed, mayWait) switch
         {
             null => shortage,
+            { State: AddressState.Incompatible } other =>
+                ReportIncompatibility($"{other.Address} answers, but {other.RefusalReason}."),
             { State: AddressState.RefusesCredentials } refusing => ReportRefusal(refusing),
             var awaited => ReportWait(awaited),
         };
@@ -142,12 +155,16 @@ internal sealed class JoinCondition(ViewPublisher views, int minMembers, IAddres
             : registry.FindFoundingObstacle([.. answered.Select(link => link.Member.Address)]);
         if (obstacle is null) return null;
 
-        if (_foundingDeadline is null) NodeLog.JoinDelayed(node.Logger, obstacle);
-
-        // The application works without its cache, so an obstacle must not keep it out of service.
-        _foundingDeadline ??= node.Time.Now + (long)FoundingTimeout.TotalMilliseconds;
-        if (node.Time.Now >= _foundingDeadline) views.LocalState.StartGate.IsOverdue = true;
+        if (_overdueAt is null) NodeLog.JoinDelayed(node.Logger, obstacle);
+        CheckOverdue();
         return obstacle;
+    }
+
+    // An application works without its cache, so an obstacle without a time limit must not keep it out of service.
+    private void CheckOverdue()
+    {
+        _overdueAt ??= node.Time.Now + (long)FoundingTimeout.TotalMilliseconds;
+        if (node.Time.Now >= _overdueAt) views.LocalState.StartGate.IsOverdue = true;
     }
 
     // A running member that does not trust this node yet would count as down, and both would serve its slots.
@@ -193,7 +210,7 @@ internal sealed class JoinCondition(ViewPublisher views, int minMembers, IAddres
     private async Task<MemberLink?> PingAsync(MemberLink link)
     {
         TimeSpan timeout = LinkProber.PingTimeout + link.GracePeriod;
-        return await link.TrySendAsync(PeerRequest.CreatePing(node.Clock.Now), timeout) ? link : null;
+        return await link.TestStatusAsync(timeout) ? link : null;
     }
 
     // Only the nodes that this node contacts are heard. Otherwise anyone could keep it unready by connecting to it.
@@ -201,6 +218,17 @@ internal sealed class JoinCondition(ViewPublisher views, int minMembers, IAddres
         .OrderBy(link => link.HasExited)
         .Select(link => link.Member.Address)
         .Concat((views.Membership as IDiscoveryHealth)?.ContactAddresses ?? []);
+
+    private string ReportIncompatibility(string cause)
+    {
+        string obstacle = $"This node cannot understand the running members of its cluster. {cause} "
+            + ProtocolVersions.Remedy;
+        if (_incompatibility.TrySetResult(obstacle)) NodeLog.NotJoined(node.Logger, obstacle);
+        _wasRefused = true;
+        _foundingDeadline = null;
+        CheckOverdue();
+        return obstacle;
+    }
 
     private string ReportRefusal(ProbedAddress refusing)
     {

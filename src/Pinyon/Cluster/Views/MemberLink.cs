@@ -37,6 +37,7 @@ internal sealed class MemberLink : IReadLeaseHolderLink, IPeerObserver
     private ulong _lastRingChecksum;
     private ulong _implausibleClock;
     private volatile bool _isClosed;
+    private volatile bool _hasUndecodableStatus;
     private volatile SlotStatus? _status;
 
     /// <summary>Creates the link to a member.</summary>
@@ -134,6 +135,12 @@ internal sealed class MemberLink : IReadLeaseHolderLink, IPeerObserver
     public bool HasExited =>
         State is LinkState.Down && Volatile.Read(ref _lastFailure) is { IsConnectionRefused: true };
 
+    /// <summary>A sentence that says why the member and this node cannot understand each other, or null.</summary>
+    public string? Incompatibility => Volatile.Read(ref _lastFailure) is { } failure && State is LinkState.Down
+        && (failure.IsUndecodable || failure.InnerException is ForeignNodeException { IsIncompatible: true })
+            ? $"{failure.Message}."
+            : null;
+
     /// <summary>Whether this client has recently failed to reach the member although other members reach it.</summary>
     public bool IsCutOff => State is LinkState.Down && _node.Time.Now < Volatile.Read(ref _cutOffUntil);
 
@@ -157,6 +164,9 @@ internal sealed class MemberLink : IReadLeaseHolderLink, IPeerObserver
     public bool Matches(Member member) =>
         Member.Name == member.Name && Member.Address == member.Address && Member.RunId == member.RunId
         && Member.ForwardedAddress == member.ForwardedAddress;
+
+    /// <inheritdoc cref="IPeer.Understands"/>
+    public bool Understands(int version) => _peer.Understands(version);
 
     /// <summary>
     /// Returns the ring checksum (the hash of the member list) from the member's latest reply, and resets it. Returns 0
@@ -264,7 +274,7 @@ internal sealed class MemberLink : IReadLeaseHolderLink, IPeerObserver
     void IPeerObserver.OnConnected(PeerHello hello)
     {
         _node.Clock.Observe(hello.Clock);
-        Volatile.Write(ref _hello, hello);
+        if (Interlocked.Exchange(ref _hello, hello).RunId != hello.RunId) _hasUndecodableStatus = false;
     }
 
     void IPeerObserver.OnDisconnected() => _localState.Connector?.OnDisconnected(this);
@@ -280,7 +290,7 @@ internal sealed class MemberLink : IReadLeaseHolderLink, IPeerObserver
         }
 
         if (!reply.HasJoined) OnNotJoinedReply(reply);
-        else if (State is not LinkState.Open) MarkOpen();
+        else if (State is not LinkState.Open && !_hasUndecodableStatus) MarkOpen();
     }
 
     void IPeerObserver.OnFailure(PeerException exception)
@@ -315,6 +325,7 @@ internal sealed class MemberLink : IReadLeaseHolderLink, IPeerObserver
                 PeerReply reply = await _peer.SendAsync(ping, wait, CancellationToken.None);
 
                 // The member may have joined and sent its status since it replied.
+                if (_hasUndecodableStatus) return false;
                 if (reply.HasJoined || _status?.RunId != status?.RunId) return true;
                 MarkDown(CreateNotJoinedException());
                 return false;
@@ -373,6 +384,43 @@ internal sealed class MemberLink : IReadLeaseHolderLink, IPeerObserver
         }
     }
 
+    /// <summary>
+    /// Pings the member with a <see cref="SlotStatusMessage.CreateTest"/>, which shows whether the two nodes can read
+    /// each other's status before either depends on it.
+    /// </summary>
+    /// <returns>True if the member has read the status, even if it has not joined the cluster yet.</returns>
+    public async Task<bool> TestStatusAsync(TimeSpan timeout)
+    {
+        PeerRequest request = PeerRequest.CreatePing(_node.Clock.Now) with
+        {
+            Operation = PeerOperation.ExchangeSlotStatus,
+            Items = [new PeerItem { Detail = SlotStatusMessage.CreateTest(Member) }],
+        };
+        try
+        {
+            await _peer.SendAsync(request, timeout, CancellationToken.None);
+            return true;
+        }
+        catch (Exception exception) when (exception is PeerException or ObjectDisposedException)
+        {
+            OnStatusFailed(exception);
+            return false;
+        }
+    }
+
+    /// <summary>
+    /// Marks the member as down until its process ends if a slot status was undecodable. Although that process answers
+    /// pings, this node can agree with it on no slot's owner.
+    /// </summary>
+    public void OnStatusFailed(Exception exception)
+    {
+        if (exception is not PeerException { IsUndecodable: true }) return;
+        _hasUndecodableStatus = true;
+        string message = $"{Member.Name} ({Member.ConnectAddress}) encodes the slot status differently, although it "
+            + $"speaks {Volatile.Read(ref _hello).Versions} and this node {PeerHello.Unknown.Versions}";
+        MarkDown(new PeerException(PeerFailure.Unreachable, message) { IsUndecodable = true });
+    }
+
     /// <summary>Records the member's latest slot status.</summary>
     public void RecordStatus(SlotStatus status)
     {
@@ -388,7 +436,7 @@ internal sealed class MemberLink : IReadLeaseHolderLink, IPeerObserver
     /// <param name="previous">The link to the member's previous process.</param>
     public void InheritState(MemberLink previous)
     {
-        _lastFailure = previous._lastFailure;
+        _lastFailure = previous.Incompatibility is null ? previous._lastFailure : CreateNotJoinedException();
         Volatile.Write(ref _state, (int)previous.State);
         if (State is not LinkState.Down) return;
         StartProbe();
@@ -484,6 +532,7 @@ internal sealed class MemberLink : IReadLeaseHolderLink, IPeerObserver
 
     private void MarkDown(PeerException reason)
     {
+        if (reason.IsConnectionRefused) _hasUndecodableStatus = false;
         if (State is not LinkState.Down) Volatile.Write(ref _downSince, _node.Time.Now);
         Volatile.Write(ref _lastFailure, reason);
         if (Interlocked.Exchange(ref _state, (int)LinkState.Down) != (int)LinkState.Down && !_isClosed)

@@ -55,6 +55,8 @@ internal sealed class ServerDiscovery(
 
     private static string Explain(HostPort server, PeerException failure) => failure.InnerException switch
     {
+        ForeignNodeException { IsIncompatible: true } incompatible =>
+            $"{server} answers, but {incompatible.Message}. {ProtocolVersions.Remedy}",
         ForeignNodeException foreign =>
             $"{server} answers, but {foreign.Message}; set ClusterName to the servers' --cluster.",
         PeerCertificateException refusal => $"{server} has other credentials ({refusal.Message}); give this "

@@ -10,6 +10,9 @@ internal sealed record HealthProblem(string Code, string Message)
     /// <summary>A node of another cluster has answered at a member's address.</summary>
     public const string ForeignNode = "foreign_node";
 
+    /// <summary>A node of the cluster speaks a version of the peer protocol that the member does not.</summary>
+    public const string IncompatibleMember = "incompatible_member";
+
     /// <summary>The member reaches fewer members than its configured minimum, or cannot discover them.</summary>
     public const string Membership = "membership";
 
@@ -65,6 +68,7 @@ internal sealed record HealthProblem(string Code, string Message)
     public static string GetFix(string code) => code switch
     {
         ForeignNode => "Correct the address in the member list, or give all members the same --cluster.",
+        IncompatibleMember => "Stop that node, and start it with this release, the previous one or the next one.",
         Membership =>
             "Check whether the missing members have exited or are frozen, or correct --min-members and the settings "
             + "that find members.",

@@ -31,6 +31,9 @@ internal sealed record MemberReport
     /// <summary>The version of Pinyon that the member runs, such as <c>1.2.0</c>.</summary>
     public required string Version { get; init; }
 
+    /// <summary>The newest version of the peer protocol that the member speaks. Version 2 does not report it.</summary>
+    public int? Protocol { get; init; }
+
     /// <summary>The member's readiness: <see cref="Ready"/>, or one of the other constants of this type.</summary>
     public required string Status { get; init; }
 

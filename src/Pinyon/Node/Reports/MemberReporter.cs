@@ -66,6 +66,7 @@ internal sealed class MemberReporter(
         {
             Name = view.Self.Name,
             Version = Version,
+            Protocol = ProtocolVersions.Current,
             Status = views.LocalState.IsLeaving ? MemberReport.Draining : MemberReport.Ready,
             Problems = diagnose ? DescribeLostMembers(view) : [],
             RunId = node.RunId,

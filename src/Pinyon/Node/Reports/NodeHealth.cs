@@ -32,6 +32,9 @@ internal sealed class NodeHealth(
 
     public required TimeSpan UpdateFailoverTimeout { private get; init; }
 
+    /// <inheritdoc cref="JoinCondition.Incompatibility"/>
+    public required Task<string> IncompatibleCluster { get; init; }
+
     /// <summary>The number of slots whose replicas this node has yet to receive.</summary>
     public int MissingReplicaSlots => slots.GetMissingCopies().Count;
 
@@ -86,6 +89,11 @@ internal sealed class NodeHealth(
     public IEnumerable<HealthProblem> FindProblems()
     {
         if (Threads.Problem is { } stuck) yield return new(HealthProblem.StuckThread, stuck);
+        if (FindIncompatibility() is { } incompatibility)
+        {
+            yield return new(HealthProblem.IncompatibleMember, $"{incompatibility} No data is exchanged with it.");
+        }
+
         if (ForeignNodes?.Problem is { } foreignNode)
         {
             yield return new(
@@ -150,6 +158,11 @@ internal sealed class NodeHealth(
         if (views.LocalState.StartGate.IsOpen) HasFinishedJoining(); // Records the import even if no probe asks.
         if (slots.HasStarted && !IsLeaving) _log.LogImportProgress(now.Migration.SlotsImporting);
     }
+
+    private string? FindIncompatibility() => views.Current.Links
+        .Select(link => link.Incompatibility)
+        .Append(ForeignNodes?.Incompatibility)
+        .FirstOrDefault(incompatibility => incompatibility is not null);
 
     private string? DescribeRefusedUpdates()
     {
