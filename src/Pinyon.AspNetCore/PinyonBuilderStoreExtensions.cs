@@ -7,6 +7,7 @@ using Pinyon.AspNetCore.Distributed;
 using Pinyon.AspNetCore.Hosting;
 using Pinyon.AspNetCore.Hybrid;
 using Pinyon.AspNetCore.Hybrid.Calls;
+using Pinyon.Configuration;
 using Pinyon.Requests;
 
 namespace Pinyon;
@@ -63,6 +64,10 @@ public static class PinyonBuilderStoreExtensions
         ArgumentNullException.ThrowIfNull(builder);
         var groupReference = new GroupReference(builder.Key, group);
         groupReference.AddTo(builder.Services, static _ => { });
+        builder.Options.Configure<IOptions<PageTrackingOptions>>((node, tracking) =>
+        {
+            if (tracking.Value.TracksQueries) node.GetOrAddGroup(group).Tracking |= DependencyTracking.Pages;
+        });
         builder.Services.AddMetrics().TryAddSingleton<DependencyReporter>();
         builder.Services
             .AddSingleton(services =>

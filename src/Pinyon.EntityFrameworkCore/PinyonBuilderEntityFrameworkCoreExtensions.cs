@@ -7,6 +7,7 @@ using Microsoft.Extensions.Options;
 using Pinyon.AspNetCore.Distributed;
 using Pinyon.AspNetCore.Hybrid;
 using Pinyon.AspNetCore.Hybrid.Calls;
+using Pinyon.Configuration;
 using Pinyon.EntityFrameworkCore;
 using Pinyon.EntityFrameworkCore.Commits;
 using Pinyon.EntityFrameworkCore.Drivers;
@@ -23,7 +24,8 @@ public static class PinyonBuilderEntityFrameworkCoreExtensions
 
     /// <summary>
     /// Tags each <c>HybridCache</c> entry and each page of the output cache with the rows and tables that it queries
-    /// through <typeparamref name="TContext"/>, and removes the tags of a change before its commit returns.
+    /// through <typeparamref name="TContext"/>, and removes the tags of a change before its commit returns. The removal
+    /// also reaches the caches of other applications in the cluster that call this method.
     /// </summary>
     /// <typeparam name="TContext">
     /// A context that receives its options from <c>AddDbContext</c> or one of its pool and factory variants. Call this
@@ -49,6 +51,7 @@ public static class PinyonBuilderEntityFrameworkCoreExtensions
         IServiceCollection services = builder.Services;
         services.AddMetrics().TryAddSingleton<DependencyReporter>();
         services.TryAddSingleton<ChangeInvalidator>();
+        services.TryAddSingleton<DependentCaches>();
         services.TryAddSingleton<TransactionTracker>();
         services.AddSingleton(new ObservedContext(typeof(TContext))).TryAddEnumerable(
             ServiceDescriptor.Singleton(typeof(IDbContextOptionsConfiguration<>), typeof(ContextInstaller<>)));
@@ -58,6 +61,9 @@ public static class PinyonBuilderEntityFrameworkCoreExtensions
         // Apply the default first, so that the application can turn tracking off for one cache.
         services.Insert(0, ServiceDescriptor.Singleton<IConfigureOptions<PinyonHybridCacheOptions>>(
             new ConfigureNamedOptions<PinyonHybridCacheOptions>(name: null, cache => cache.TrackDependencies = true)));
+
+        services.PostConfigureAll<PinyonOptions>(AnnounceTrackingCaches);
+        services.AddSingleton(new InvalidatedCluster(builder.Key));
 
         string name = typeof(TContext).Name;
         builder.Options.Validate(
@@ -72,6 +78,14 @@ public static class PinyonBuilderEntityFrameworkCoreExtensions
             $"The services that observe {name} were removed. To replace the provider in a test, remove only "
             + $"IDbContextOptionsConfiguration<{name}>.");
         return builder;
+    }
+
+    private static void AnnounceTrackingCaches(PinyonOptions node)
+    {
+        foreach ((string group, PinyonHybridCacheOptions cache) in node.HybridCaches)
+        {
+            if (cache.TrackDependencies) node.GetOrAddGroup(group).Tracking |= DependencyTracking.Entries;
+        }
     }
 
     private static bool ReceivesOptions<[DynamicallyAccessedMembers(ContextMembers)] TContext>(

@@ -1,14 +1,10 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Pinyon.AspNetCore.Hybrid;
-using Pinyon.AspNetCore.Hybrid.Calls;
 
 namespace Pinyon.EntityFrameworkCore.Tags;
 
-/// <summary>
-/// Removes the tags of committed changes from every <c>HybridCache</c> that tracks dependencies, and from the output
-/// cache.
-/// </summary>
+/// <summary>Removes the tags of committed changes from the <see cref="DependentCaches"/>.</summary>
 /// <remarks>The methods never throw and cannot be cancelled, because the data has already changed.</remarks>
 internal sealed partial class ChangeInvalidator(
     IServiceProvider services, DependencyReporter notices, ILoggerFactory loggers)
@@ -16,17 +12,12 @@ internal sealed partial class ChangeInvalidator(
     private readonly NonThrowingLogger _logger = new(loggers.CreateLogger("Pinyon.EntityFrameworkCore"));
     private bool _isFailing;
 
-    /// <summary>The names of the cache groups from which tags are removed, in order.</summary>
+    /// <summary>The names of this application's own groups from which tags are removed, in order.</summary>
     public IEnumerable<string> GroupNames =>
-        Groups.Select(group => group.Api.Options.Name).Order(StringComparer.Ordinal);
+        Caches.OwnGroups.Select(group => group.Api.Options.Name).Order(StringComparer.Ordinal);
 
     // Resolved on first use, so that a tool that only inspects a database context does not create a node.
-    private ClusterHybridCache[] Caches => field ??= ClusterHybridCache.FindTracking(services);
-
-    private DependentPages? Pages => field ??= services.GetService<DependentPages>();
-
-    private CacheGroup[] Groups =>
-        field ??= [.. Caches.Select(cache => cache.Group).Append(Pages?.Group).OfType<CacheGroup>()];
+    private DependentCaches Caches => field ??= services.GetRequiredService<DependentCaches>();
 
     /// <summary>Removes the tags of the changes, if there are any, and blocks until that has ended.</summary>
     public void Invalidate(ChangeSet? changes)
@@ -43,9 +34,7 @@ internal sealed partial class ChangeInvalidator(
         CallerContext.LeaveInAsyncMethod();
         try
         {
-            string[] tags = changes.GetTags();
-            var entries = Task.WhenAll(Caches.Select(cache => cache.RemoveEntriesAsync(tags)));
-            await (Pages?.RemoveAfterAsync(entries, tags) ?? entries);
+            await Caches.RemoveAsync(changes);
             _isFailing = false;
             return true;
         }
@@ -61,7 +50,7 @@ internal sealed partial class ChangeInvalidator(
     }
 
     /// <summary>Lets the next removal start without waiting for one that is running on this node.</summary>
-    public void AllowOverlap() => Array.ForEach(Groups, group => group.Api.Removals.AllowOverlap());
+    public void AllowOverlap() => Caches.AllowOverlap();
 
     [LoggerMessage(800, LogLevel.Warning,
         "A database change was committed, but the cache could not remove its entries. Other instances can serve them "

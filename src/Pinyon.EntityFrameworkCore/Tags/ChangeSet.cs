@@ -18,6 +18,9 @@ internal sealed class ChangeSet(string database)
 
     public bool IsEmpty => _tables.Count == 0 && _unknownTables is null;
 
+    /// <summary>The tag of every query of the changed database.</summary>
+    public string DatabaseTag => new DatabaseTags(database).WholeDatabase;
+
     /// <summary>The keys of the inserted or updated rows whose new values are still missing, by table.</summary>
     public IEnumerable<IGrouping<ITable, string>> UnreadRows => _tables.Values
         .Where(table => _unknownTables is null && table.UnknownRows is null)

@@ -26,7 +26,7 @@ internal enum FrameType : byte
 
     /// <summary>
     /// An encoded <see cref="Messages.GroupAnnouncement"/>, with a request ID of zero. The server responds to the
-    /// client's announcement with its own.
+    /// client's announcement with its own, and sends its own again before a reply if it has changed.
     /// </summary>
     Groups = 6,
 

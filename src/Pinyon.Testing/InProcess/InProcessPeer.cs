@@ -25,7 +25,7 @@ internal sealed class InProcessPeer(
 
     private long _lastReplyTimestamp = time.GetTimestamp();
     private bool _isOpen;
-    private (IPeerHandler? Receiver, GroupAnnouncement? Announcement) _announced;
+    private (IPeerHandler? Receiver, GroupAnnouncement? Announcement, ulong ReceivedSequence) _announced;
     private (IPeerHandler Receiver, IClientNodeSession Session)? _client;
 
     private delegate Task<PeerReply> Exchange(CancellationToken cancellationToken);
@@ -223,17 +223,17 @@ internal sealed class InProcessPeer(
         observer!.OnDisconnected();
     }
 
-    // Exchanges group definitions, as a peer connection does when it opens and when the sender's definitions change.
+    // Exchanges group definitions, as a peer connection does when it opens and when either side's change.
     private void ExchangeGroups(IPeerHandler handler)
     {
         if (observer?.Groups is not { } local || handler.Groups is not { } remote) return;
         GroupAnnouncement announcement = local.Announcement;
         bool isKnown = _announced.Receiver == handler && !announcement.IsDueAfter(_announced.Announcement);
-        if (_isOpen && isKnown) return;
+        if (!_isOpen || !isKnown) remote.Receive(PassThroughCodec(announcement));
+        else if (remote.Announcement.Sequence == _announced.ReceivedSequence) return;
 
-        remote.Receive(PassThroughCodec(announcement));
+        _announced = (handler, announcement, remote.Announcement.Sequence);
         local.Receive(PassThroughCodec(remote.Announcement));
-        _announced = (handler, announcement);
     }
 
     private GroupAnnouncement PassThroughCodec(GroupAnnouncement announcement)

@@ -2,6 +2,7 @@ using System.Reflection;
 using System.Runtime.InteropServices;
 using System.Text.Json.Serialization.Metadata;
 using Pinyon.Analysis;
+using Pinyon.Configuration;
 using Pinyon.Groups;
 using Pinyon.Membership.Gossip.Messages;
 using Pinyon.Messages;
@@ -77,7 +78,7 @@ public sealed class ApprovedProtocolTests
         Type[] others =
         [
             typeof(FrameType), typeof(RejectionCode), typeof(PeerOperation), typeof(MemberState), typeof(Tally),
-            typeof(EvictionPolicyKind), typeof(EvictionScope), typeof(GroupPlacement),
+            typeof(EvictionPolicyKind), typeof(EvictionScope), typeof(GroupPlacement), typeof(DependencyTracking),
         ];
         HashSet<Type> reached = [];
         Array.ForEach(MessageTypes, Visit);

@@ -213,7 +213,7 @@ public sealed class UndeclaredGroupTests
     public void Exchanged_settings_cover_every_shared_option_and_tolerate_invalid_values()
     {
         string[] local = [nameof(GroupOptions.Name), nameof(GroupOptions.BatchLoader)];
-        GroupSettings.All.Select(setting => setting.Name).Concat(local)
+        GroupSettings.Compared.Select(setting => setting.Name).Concat(local)
             .ShouldBe(typeof(GroupOptions).GetProperties().Select(property => property.Name), ignoreOrder: true);
 
         foreach (long value in new[] { long.MinValue, -1, 0, 1, long.MaxValue })

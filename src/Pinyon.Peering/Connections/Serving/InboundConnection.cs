@@ -24,6 +24,7 @@ internal sealed class InboundConnection : IPeer
     private readonly CancellationTokenSource _closing = new();
     private IClientNodeSession? _session;
     private IDisposable? _loadTracking;
+    private ulong _announcedSequence;
     private long _bytesReceived;
     private long _reportedBytes;
     private int _isClosed;
@@ -235,6 +236,7 @@ internal sealed class InboundConnection : IPeer
                 _context.Gossip?.Invoke(message);
                 break;
             default:
+                if (_announcedSequence != 0) AnnounceChangedGroups();
                 if (!Multiplexer.Dispatch(frame, message)) Close("The client has violated flow control.");
                 break;
         }
@@ -244,7 +246,19 @@ internal sealed class InboundConnection : IPeer
     {
         if (_context.Handler.Groups is not { } groups) return;
         groups.Receive(announcement);
-        _writer.TryAdd(0, FrameType.Groups, groups.Announcement, AnnouncementCodec.Write);
+        Announce(groups.Announcement);
+    }
+
+    private void AnnounceChangedGroups()
+    {
+        GroupAnnouncement announcement = _context.Handler.Groups!.Announcement;
+        if (announcement.Sequence != _announcedSequence) Announce(announcement);
+    }
+
+    private void Announce(GroupAnnouncement announcement)
+    {
+        _announcedSequence = announcement.Sequence;
+        _writer.TryAdd(0, FrameType.Groups, announcement, AnnouncementCodec.Write);
         ReportMemoryUsage();
     }
 

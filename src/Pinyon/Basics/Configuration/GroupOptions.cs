@@ -242,6 +242,9 @@ public sealed class GroupOptions
     /// <summary>The options that the application has not set, so that a server's defaults apply.</summary>
     internal InheritableOptions Unset { get; set; } = InheritableOptions.All;
 
+    /// <summary>The values in the group that commits invalidate, whichever application has declared that.</summary>
+    internal DependencyTracking Tracking { get; set; }
+
     internal bool HasLoader => Loader is not null || BatchLoader is not null;
 
     internal SlotSource SlotSource => GetSlotSource(Placement, UseHashTags);

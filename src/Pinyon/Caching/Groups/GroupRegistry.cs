@@ -56,6 +56,7 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
     private readonly Lock _lock = new();
     private readonly GroupDirectory _directory = new();
     private readonly SharedGroupDetector _sharing;
+    private readonly TrackingGroupTable _tracking;
 
     /// <summary>For each undeclared group, the latest time at which some member declared it.</summary>
     private readonly Dictionary<LocalGroup, long> _lastDeclaredAt = [];
@@ -95,6 +96,8 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
         _views = views;
         _node = node;
         _sharing = new SharedGroupDetector(node);
+        _tracking = new TrackingGroupTable(All);
+        _tracking.Update(All, others: []);
         _joinedAt = hasJoined ? node.Clock.Now : 0;
         _repeatedAt = node.Time.Now;
         _announcement = CreateAnnouncement(sequence: 1, All);
@@ -131,6 +134,9 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
             foreach (LocalGroup group in _groups.Values) yield return group.SlotScanner;
         }
     }
+
+    /// <inheritdoc cref="TrackingGroupTable.Groups"/>
+    public IReadOnlyDictionary<string, DependencyTracking> TrackingGroups => _tracking.Groups;
 
     /// <summary>Describes a difference between the members' groups that needs attention, or is null.</summary>
     public string? Problem => _problems.FirstOrDefault();
@@ -223,6 +229,7 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
             long now = _node.Time.Now;
             if (_directory.RemoveExpired(_views, now)) ApplyDefinitionsLocked();
             DropUnusedGroupsLocked(now);
+            if (TrackingGroups.Count > 0) UpdateTrackingLocked();
             foreach (LocalGroup database in _lastDeclaredAt.Keys.Where(IsDatabase))
             {
                 database.Maintenance.ReleaseShareIfEmpty();
@@ -312,6 +319,7 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
                 return null;
             }
 
+            options.Tracking = TrackingGroups.GetValueOrDefault(name);
             LocalGroup group = _createGroup(options);
             UpdateReplicaCountsLocked(group);
             _lastDeclaredAt[group] = _node.Time.Now;
@@ -380,6 +388,12 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
         }
 
         if (_sharing.Update(_announcement, _directory.Announcements)) PublishLocked(All);
+        UpdateTrackingLocked();
+    }
+
+    private void UpdateTrackingLocked()
+    {
+        if (_tracking.Update(All, _directory.Announcements)) PublishLocked(All);
     }
 
     // Returns true if this node has just learned that clients use the group.
@@ -423,6 +437,7 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
         foreach ((LocalGroup group, long declaredAt) in _lastDeclaredAt.ToArray())
         {
             bool isRetained = IsDatabase(group) || (_clientGroups.Contains(group.Name) && group.Statistics.Entries > 0);
+            isRetained |= group.Invalidator.PendingRemovals.Count > 0;
             if (isRetained || _directory.FindDeclaration(group.Name, group.Options.SlotSource) is not null)
             {
                 _lastDeclaredAt[group] = now;

@@ -65,6 +65,10 @@ internal static class GroupSettings
     public static GroupSetting Loader { get; } =
         Switch.Bind(nameof(GroupOptions.Loader), group => group.HasLoader, (_, _) => { }, help: "");
 
+    /// <summary>Is combined among the members by <see cref="TrackingGroupTable"/>, and so never compared.</summary>
+    public static GroupSetting Tracking { get; } = Fixed(Integer.Bind(nameof(GroupOptions.Tracking),
+        group => (int)group.Tracking, (group, value) => group.Tracking = (DependencyTracking)value, help: ""));
+
     /// <summary>All settings. Their order is part of the wire format, so append new settings at the end.</summary>
     public static ImmutableArray<GroupSetting> All { get; } =
     [
@@ -137,10 +141,14 @@ internal static class GroupSettings
             "The share of hits that are compared with the origin to find stale values: 0 to 1. Each node audits "
             + "at most two hits per second."),
         Placement,
+        Tracking,
     ];
 
+    /// <summary>The settings whose differences between members are reported.</summary>
+    public static IEnumerable<GroupSetting> Compared => All.Where(setting => setting != Tracking);
+
     /// <summary>The settings that have a configuration key.</summary>
-    public static IEnumerable<GroupSetting> Configurable => All.Where(setting => setting != Loader);
+    public static IEnumerable<GroupSetting> Configurable => Compared.Where(setting => setting != Loader);
 
     /// <summary>Returns the definition that announces <paramref name="options"/> to other members.</summary>
     public static GroupDefinition ToDefinition(GroupOptions options, bool isDeclared) =>

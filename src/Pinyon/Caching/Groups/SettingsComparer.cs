@@ -18,7 +18,7 @@ internal static class SettingsComparer
 
         // A client's options take effect only if no member declares the group.
         IEnumerable<GroupSetting> settings =
-            GroupSettings.All.Where(setting => !isClient || IsConfigured(setting, options));
+            GroupSettings.Compared.Where(setting => !isClient || IsConfigured(setting, options));
         foreach (AnnouncedGroup other in declarations)
         {
             if (Describe(options, other.Definition, settings) is not { } differences) continue;
@@ -36,7 +36,7 @@ internal static class SettingsComparer
     public static string? CompareUndeclared(GroupOptions options, GroupDirectory directory, GroupOptions? defaults)
     {
         if (directory.FindDeclaration(options.Name, options.SlotSource) is not { } latest) return null;
-        IEnumerable<GroupSetting> settings = GroupSettings.All.Where(setting => setting.IsFixed);
+        IEnumerable<GroupSetting> settings = GroupSettings.Compared.Where(setting => setting.IsFixed);
         GroupDefinition wanted = latest.Definition.WithDefaults(defaults);
         if (Describe(options, wanted, settings) is not { } differences) return null;
         return $"The group '{options.Name}' has different settings on {latest.Sender.Member}: {differences}. "

@@ -3,7 +3,8 @@ namespace Pinyon.Messages;
 /// <summary>
 /// Supplies this node's group definitions to a transport, and receives those of other members. The transport sends
 /// <see cref="Announcement"/> ahead of a request whenever the connection has not carried that instance yet, and the
-/// receiver responds with its own announcement ahead of its reply.
+/// receiver responds with its own announcement ahead of its reply. The receiver sends a changed announcement ahead of
+/// its next reply too, so a reply never arrives before the news of a group that existed when its request did.
 /// </summary>
 internal interface IGroupExchange
 {

@@ -47,6 +47,18 @@ internal sealed class CacheGroupTable(
         ? _undeclaredGroups.GetOrAdd(group, create)
         : null;
 
+    /// <summary>Returns the groups of all applications of the cluster that track dependencies.</summary>
+    public Dictionary<CacheGroup, DependencyTracking> OpenTracking()
+    {
+        Dictionary<CacheGroup, DependencyTracking> groups = [];
+        foreach ((string name, DependencyTracking tracking) in localGroups.TrackingGroups)
+        {
+            if ((Find(name) ?? OpenUndeclared(name)) is { } group) groups[group] = tracking;
+        }
+
+        return groups;
+    }
+
     /// <inheritdoc cref="GroupRegistry.IsForClients"/>
     public bool IsForClients(string name) => localGroups.IsForClients(name);
 

@@ -23,7 +23,7 @@ internal sealed record GroupReport(
 
     /// <summary>Returns the formatted values of the options that members exchange, by configuration key.</summary>
     public static IReadOnlyDictionary<string, string> DescribeSettings(GroupOptions options) =>
-        GroupSettings.All.ToDictionary(
+        GroupSettings.Compared.ToDictionary(
             setting => setting.Name, setting => setting.Format(setting.Get(options)), StringComparer.Ordinal);
 }
 

@@ -1,0 +1,131 @@
+using System.Runtime.CompilerServices;
+using Microsoft.Extensions.DependencyInjection;
+using Pinyon.AspNetCore.Hosting;
+using Pinyon.AspNetCore.Hybrid.Calls;
+using Pinyon.Configuration;
+
+namespace Pinyon.EntityFrameworkCore.Tags;
+
+/// <summary>
+/// Removes the tags of database changes from every cache that tracks them: this application's own, and those that
+/// other applications have in the same cluster. This class is thread-safe.
+/// </summary>
+/// <remarks>
+/// Each member tells this node of its new groups before it confirms a removal. A group that is still unknown after the
+/// removal therefore began its first load after the commit. If the removal fails, its replay has that effect instead.
+/// </remarks>
+internal sealed class DependentCaches(IServiceProvider services)
+{
+    private readonly ClusterHybridCache[] _ownCaches = ClusterHybridCache.FindTracking(services);
+    private readonly DependentPages? _ownPages = services.GetService<DependentPages>();
+    private readonly PinyonNode[] _nodes =
+        [.. services.GetServices<InvalidatedCluster>().Distinct().Select(each => services.GetPinyonNode(each.NodeKey))];
+
+    private readonly ConditionalWeakTable<CacheGroup, object?> _observed = [];
+    private readonly Lock _lock = new();
+
+    /// <summary>For the tag of each database whose removals have failed, the groups that were known each time.</summary>
+    private readonly Dictionary<string, CacheGroup[]> _knownAtFailure = [];
+
+    /// <summary>The groups of this application's own caches.</summary>
+    public IEnumerable<CacheGroup> OwnGroups =>
+        _ownCaches.Select(cache => cache.Group).Append(_ownPages?.Group).OfType<CacheGroup>();
+
+    /// <summary>Invalidates all entries, and then all pages, which may have been built from entries.</summary>
+    /// <exception cref="CacheException">The removal has failed, and will be replayed.</exception>
+    public async Task RemoveAsync(ChangeSet changes)
+    {
+        string[] tags = changes.GetTags();
+        Dictionary<CacheGroup, DependencyTracking> groups = FindGroups();
+        bool isDelivered = false;
+        try
+        {
+            for (Dictionary<CacheGroup, DependencyTracking> reached = []; groups.Except(reached).Any();)
+            {
+                reached = groups;
+                var entries = Task.WhenAll(Select(groups, DependencyTracking.Entries).Select(RemoveEntriesAsync));
+                IEnumerable<Task> pages = Select(groups, DependencyTracking.Pages)
+                    .Select(group => new DependentPages(group).RemoveAfterAsync(entries, tags));
+                await Task.WhenAll([entries, .. pages]);
+                groups = FindGroups();
+            }
+
+            // A starting application defers its removals without an error.
+            isDelivered = !groups.Keys.Any(group => group.Api.Removals.HasPending);
+        }
+        finally
+        {
+            if (!isDelivered) RecordFailure(changes.DatabaseTag, tags[0], [.. groups.Keys]);
+        }
+
+        Task RemoveEntriesAsync(CacheGroup group) =>
+            Array.Find(_ownCaches, cache => cache.Group == group)?.RemoveEntriesAsync(tags)
+            ?? BatchRemover.RemoveAsync(
+                group, tags, (tag, token) => new(group.Api.Removals.RemoveByTagAsync(tag, token)));
+    }
+
+    /// <summary>Lets the next removal start without waiting for one that is running on this node.</summary>
+    public void AllowOverlap()
+    {
+        foreach (CacheGroup group in FindGroups().Keys) group.Api.Removals.AllowOverlap();
+    }
+
+    private static IEnumerable<CacheGroup> Select(
+        Dictionary<CacheGroup, DependencyTracking> groups, DependencyTracking kind) =>
+        groups.Where(group => group.Value.HasFlag(kind)).Select(group => group.Key);
+
+    private Dictionary<CacheGroup, DependencyTracking> FindGroups()
+    {
+        Dictionary<CacheGroup, DependencyTracking> groups = [];
+        foreach (CacheGroup own in OwnGroups) groups[own] = own.Api.Options.Tracking;
+        foreach ((CacheGroup group, var kind) in _nodes.SelectMany(node => node.Api.Groups.OpenTracking()))
+        {
+            groups[group] = kind;
+        }
+
+        foreach (CacheGroup group in groups.Keys.Where(group => _observed.TryAdd(group, null)))
+        {
+            lock (_lock) group.Api.Removals.OnTagsReplayed += () => OnReplayed(group);
+        }
+
+        return groups;
+    }
+
+    private void RecordFailure(string databaseTag, string failedTag, CacheGroup[] known)
+    {
+        lock (_lock)
+        {
+            _knownAtFailure[databaseTag] = [.. known.Intersect(_knownAtFailure.GetValueOrDefault(databaseTag, known))];
+        }
+
+        // Ensure a further replay, because the pending ones may have ended before this failure was recorded.
+        known.FirstOrDefault()?.Api.Removals.RemoveTagLater(failedTag);
+    }
+
+    // Runs while the replayed removal still counts as pending, so a stopping node also waits for the new ones.
+    private void OnReplayed(CacheGroup replayed)
+    {
+        Dictionary<CacheGroup, DependencyTracking> groups;
+        lock (_lock)
+        {
+            groups = FindGroups();
+            foreach ((string databaseTag, CacheGroup[] known) in _knownAtFailure)
+            {
+                foreach (CacheGroup group in groups.Keys.Except(known)) group.Api.Removals.RemoveTagLater(databaseTag);
+            }
+
+            _knownAtFailure.Clear();
+        }
+
+        // Until this replay, other instances could render pages from the entries that it concerns.
+        if (!groups.GetValueOrDefault(replayed).HasFlag(DependencyTracking.Entries)) return;
+        foreach (CacheGroup pages in Select(groups, DependencyTracking.Pages).Where(pages => pages != replayed))
+        {
+            new DependentPages(pages).RemoveLater(DependentPages.GetCacheTag(replayed));
+        }
+    }
+}
+
+/// <summary>Registers the node through which an application's commits reach other applications' caches.</summary>
+/// <param name="NodeKey">The node's service key, or null for the default node.</param>
+internal sealed record InvalidatedCluster(string? NodeKey);
