@@ -32,6 +32,9 @@ internal sealed partial class ConfiguredGroup
     /// <summary>The memory of an SQL load as a multiple of its value: the driver's row, UTF-16 and UTF-8.</summary>
     private const int SqlValueCopies = 4;
 
+    /// <summary>How long a value from an origin is cached if neither the origin nor the group gives a time.</summary>
+    public static readonly TimeSpan DefaultLifetime = TimeSpan.FromMinutes(1);
+
     private string _query = "";
     private string _connection = "";
 
@@ -48,14 +51,18 @@ internal sealed partial class ConfiguredGroup
         reader.Bind("Connection", ParseConnection, text => _connection = text);
         reader.Bind("ConnectionFile", ReadConnectionFile, text => _connection = text);
         reader.Bind("ConnectionEnv", ReadConnectionVariable, text => _connection = text);
-        reader.Bind("CheckKey", AnyText, key => CheckKey = key);
+        reader.Bind("CheckKey", ParseCheckKey, key => CheckKey = key);
         reader.Bind("MaxValueSize", ParseMaxValueSize, bytes => MaxValueBytes = bytes);
         if (Database is not null) options.MaxConcurrentLoads = DefaultSqlLoads;
         if (isOriginValid) ValidateDatabase();
+        bool isUnlimited = TakeUnlimitedTimeToLive();
+        if (reader.Find("From") is null) return;
 
-        // If the group has an origin, set a placeholder loader, so that validation accepts the options that require a
-        // loader. ServerGroups later replaces the placeholder with the real loader.
-        if (reader.Find("From") is not null) options.Loader = (_, _, _) => new(LoadResult.NotFound);
+        // Set a placeholder loader, so that validation accepts the options that require a loader. ServerGroups later
+        // replaces the placeholder with the real loader.
+        options.Loader = (_, _, _) => new(LoadResult.NotFound);
+        bool isRefreshed = reader.Find(nameof(GroupOptions.RefreshAfter)) is not null;
+        if (!isUnlimited && !isRefreshed) options.DefaultLoadedTimeToLive = DefaultLifetime;
     }
 
     public GroupOptions Options { get; }
@@ -109,6 +116,28 @@ internal sealed partial class ConfiguredGroup
         SqlTokens().Matches(text).Any(token => token.Value is "@key")
             ? Parsed<string>.Valid(text.TrimEnd().TrimEnd(';'))
             : Invalid("needs @key without quotes, as in SELECT v FROM t WHERE k = @key");
+
+    /// <summary>
+    /// Returns whether the time to live is <c>none</c>. If so, unsets it in all configuration sources, so that
+    /// <see cref="PinyonOptionsBinder"/> neither parses that word nor uses a source of lower priority.
+    /// </summary>
+    private bool TakeUnlimitedTimeToLive()
+    {
+        List<SettingNode> settings = Reader.FindAll(nameof(GroupOptions.TimeToLive));
+        if (!"none".Equals(settings.FirstOrDefault()?.Value?.Trim(), StringComparison.OrdinalIgnoreCase)) return false;
+
+        foreach (SettingNode setting in settings) setting.Value = null;
+        return true;
+    }
+
+    // A key without a URL is "not found" without a request, which would pass the test of an unreachable origin.
+    private Parsed<string> ParseCheckKey(string text)
+    {
+        Parsed<string> key = AnyText(text);
+        return key.IsValid && Origin is { } origin && origin.GetUrl(key.Value) is null
+            ? Invalid("would add '.' or '..' to the path of the URL; choose another key")
+            : key;
+    }
 
     private Parsed<string> ReadOrigin(string text)
     {

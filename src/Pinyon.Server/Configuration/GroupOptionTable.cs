@@ -30,6 +30,12 @@ internal static class GroupOptionTable
             help += $" The default for a database is {ConfiguredGroup.DefaultSqlLoads}.";
         }
 
+        if (setting.Name is nameof(GroupOptions.TimeToLive))
+        {
+            help += " If this and `refresh-after` are not set, a value from an origin lives for "
+                + $"{Quantity.FormatDuration(ConfiguredGroup.DefaultLifetime)}; `none` removes that limit.";
+        }
+
         string flag = $"--{GroupListParser.GetOptionName(setting.Name)}";
         if (Settings.All.Any(each => each.Flag == flag)) help += $" Overrides `{flag}`.";
         return (setting.Name, value is GroupSettings.NotSet ? null : value, help);

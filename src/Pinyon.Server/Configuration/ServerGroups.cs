@@ -17,7 +17,8 @@ internal sealed class ServerGroups : IDisposable
             if (configured.Directory is { } directory)
             {
                 group.OriginName = $"file:{directory}";
-                group.Loader = new FileLoader(directory, configured.MaxValueBytes).LoadAsync;
+                var loader = new FileLoader(directory, configured.MaxValueBytes, group.LoadedTimeToLive, time);
+                group.Loader = loader.LoadAsync;
             }
             else if (configured.GetSqlOptions() is { } source)
             {
@@ -29,7 +30,7 @@ internal sealed class ServerGroups : IDisposable
             else if (configured.Origin is { } origin)
             {
                 group.OriginName = origin.Server;
-                var loader = new HttpLoader(origin, configured.MaxValueBytes, group.MaxConcurrentLoads, time);
+                var loader = new HttpLoader(origin, configured.MaxValueBytes, group, time);
                 _loaders.Add(loader);
                 group.Loader = loader.LoadAsync;
             }

@@ -1,5 +1,3 @@
-using System.Text;
-using System.Text.Unicode;
 using Microsoft.Win32.SafeHandles;
 
 namespace Pinyon.Server.Loaders;
@@ -10,9 +8,28 @@ namespace Pinyon.Server.Loaders;
 /// </summary>
 /// <param name="directory">The root directory. Files outside of it are never read.</param>
 /// <param name="maxBytes">The maximum size of a file in bytes. Loading a larger file fails.</param>
-internal sealed class FileLoader(string directory, long maxBytes)
+/// <param name="groupLifetime">How long the group caches a loaded value, or null for no limit.</param>
+/// <param name="time">The clock with which the age of a file is computed.</param>
+internal sealed class FileLoader(string directory, long maxBytes, TimeSpan? groupLifetime, TimeProvider time)
 {
+    // Nothing in a file shows that its writer has finished, so the time since the last write decides:
+    //
+    //   it changed during the read, or less than MinAge   not cached
+    //   less than SettledAge                              cached for at most a tenth of that time
+    //   more                                              cached for the group's lifetime
+    //
+    // The second rule is the heuristic of RFC 9111, section 4.2.2. If a writer pauses, its partial file is replaced
+    // soon after it continues, however long the group's lifetime is. An unchanged file is not read again.
+    private const int AgePerLifetime = 10;
     private const int ReadChunkSize = 1 << 20;
+
+    /// <summary>
+    /// The age below which a file is not cached. It exceeds the coarsest resolution of file times, two seconds, so any
+    /// later write changes the file's <see cref="FileStamp"/>.
+    /// </summary>
+    private static readonly TimeSpan MinAge = TimeSpan.FromSeconds(5);
+
+    private static readonly TimeSpan SettledAge = TimeSpan.FromMinutes(10);
 
     private readonly string _directory = Path.GetFullPath(directory);
 
@@ -20,22 +37,26 @@ internal sealed class FileLoader(string directory, long maxBytes)
     // blocks only that thread, and the read keeps counting towards the group's limit on concurrent loads. On Linux, an
     // asynchronous file read would block a thread pool thread instead.
     public ValueTask<LoadResult> LoadAsync(CacheKey key, LoadContext context, CancellationToken cancellationToken) =>
-        ValueTask.FromResult(
-            TryResolvePath(key, out string path) ? Load(path, cancellationToken) : LoadResult.NotFound);
+        ValueTask.FromResult(Load(key, context.Validator, cancellationToken));
 
-    private LoadResult Load(string path, CancellationToken cancellationToken)
+    private LoadResult Load(CacheKey key, string? validator, CancellationToken cancellationToken)
     {
         try
         {
-            using SafeFileHandle file = Open(path);
-            long length = RandomAccess.GetLength(file);
-            return length > maxBytes
-                ? LoadResult.Failed($"The file has {length} bytes, more than the {maxBytes} allowed.")
-                : LoadResult.Found(Read(file, (int)length, cancellationToken));
-        }
-        catch (Exception exception) when (exception is FileNotFoundException or DirectoryNotFoundException)
-        {
-            return LoadResult.NotFound;
+            // If the file is missing, resolve the key again. Kubernetes updates a ConfigMap by redirecting a link and
+            // deleting its old target, which can happen between the two steps of a load.
+            string? missing = null;
+            while (FilePathResolver.Resolve(_directory, key) is { } path && path != missing)
+            {
+                cancellationToken.ThrowIfCancellationRequested();
+                using SafeFileHandle? file = TryOpen(path);
+                if (file is not null) return Load(file, validator, cancellationToken);
+                missing = path;
+            }
+
+            return Directory.Exists(_directory)
+                ? LoadResult.NotFound
+                : LoadResult.Failed("The origin's directory is missing or not accessible.");
         }
         catch (Exception exception) when (exception is IOException or UnauthorizedAccessException)
         {
@@ -45,11 +66,38 @@ internal sealed class FileLoader(string directory, long maxBytes)
         }
     }
 
-    private static SafeFileHandle Open(string path)
+    private LoadResult Load(SafeFileHandle file, string? validator, CancellationToken cancellationToken)
     {
-        if (OperatingSystem.IsLinux()) return LinuxFile.OpenRegular(path);
-        if (!File.Exists(path)) throw new FileNotFoundException();
-        return File.OpenHandle(path, share: FileShare.Read | FileShare.Delete);
+        var stamp = FileStamp.Read(file);
+        if (stamp.Length > maxBytes)
+        {
+            return LoadResult.Failed($"The file has {stamp.Length} bytes, more than the {maxBytes} allowed.");
+        }
+
+        // A time far in the future was set on purpose, and is no sign of a recent write.
+        TimeSpan age = (time.GetUtcNow().UtcDateTime - stamp.ModifiedAt).Duration();
+        LoadResult result = stamp.Validator == validator
+            ? LoadResult.NotModified
+            : LoadResult.Found(Read(file, (int)stamp.Length, cancellationToken));
+        if (age < MinAge || FileStamp.Read(file) != stamp) return result with { IsCacheable = false };
+
+        TimeSpan limit = age / AgePerLifetime;
+        bool isLimited = age < SettledAge && limit < (groupLifetime ?? TimeSpan.MaxValue);
+        return result with { Validator = stamp.Validator, TimeToLive = isLimited ? limit : null };
+    }
+
+    // Returns null if the path does not name a regular file.
+    private static SafeFileHandle? TryOpen(string path)
+    {
+        try
+        {
+            if (OperatingSystem.IsLinux()) return LinuxFile.OpenRegular(path);
+            return File.Exists(path) ? File.OpenHandle(path, share: FileShare.Read | FileShare.Delete) : null;
+        }
+        catch (Exception exception) when (exception is FileNotFoundException or DirectoryNotFoundException)
+        {
+            return null;
+        }
     }
 
     private static byte[] Read(SafeFileHandle file, int length, CancellationToken cancellationToken)
@@ -64,35 +112,4 @@ internal sealed class FileLoader(string directory, long maxBytes)
 
         return bytes;
     }
-
-    /// <summary>
-    /// Maps a key to a file path under the root directory. Returns false if the key is not a valid relative path, or
-    /// could lead outside the directory through <c>..</c> or a symbolic link.
-    /// </summary>
-    private bool TryResolvePath(CacheKey key, out string path)
-    {
-        path = _directory;
-        if (!Utf8.IsValid(key.Bytes.Span))
-        {
-            return false;
-        }
-
-        string[] parts = Encoding.UTF8.GetString(key.Bytes.Span).Split('/');
-        foreach (string part in parts)
-        {
-            path = Path.Join(path, part);
-            if (!IsValidFileName(part) || IsSymbolicLink(path))
-            {
-                return false;
-            }
-        }
-
-        return true;
-    }
-
-    private static bool IsValidFileName(string part) =>
-        part is not ("" or "." or "..") && part.IndexOfAny(Path.GetInvalidFileNameChars()) < 0;
-
-    // Returns true for a symbolic link. The loader refuses links, because they could point outside its root directory.
-    private static bool IsSymbolicLink(string path) => new FileInfo(path).LinkTarget is not null;
 }

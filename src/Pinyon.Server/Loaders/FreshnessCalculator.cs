@@ -33,33 +33,18 @@ internal static class FreshnessCalculator
     private static readonly string[] DateFormats =
         ["r", "dddd, dd-MMM-yy HH:mm:ss 'GMT'", "ddd MMM d HH:mm:ss yyyy"];
 
-    /// <summary>Returns a load result with the caching options that the response's headers specify.</summary>
-    /// <param name="result">The value and its validator, or "not found".</param>
+    /// <summary>Returns the freshness that the headers of a response specify.</summary>
     /// <param name="response">The origin's response.</param>
     /// <param name="received">The time at which the response arrived.</param>
     /// <param name="delay">The time between sending the request and receiving the response.</param>
-    public static LoadResult Apply(
-        LoadResult result, HttpResponseMessage response, DateTimeOffset received, TimeSpan delay)
+    public static Freshness Calculate(HttpResponseMessage response, DateTimeOffset received, TimeSpan delay)
     {
         var control = CacheControlDirectives.Parse(GetRawValues(response.Headers, "Cache-Control"));
         bool varies =
             GetRawValues(response.Headers, "Vary").Any(text => text.Split(',').Any(name => name.Trim() == "*"));
-        if (varies || PrivateDirectives.Any(control.Contains))
-        {
-            return result with { IsCacheable = false, IsPrivate = true };
-        }
-
-        TimeSpan? remaining = GetRemainingLifetime(response, control, received, delay);
-        TimeSpan? staleIfError = GetStaleIfError(control);
-        bool isFresh = remaining is null || remaining > TimeSpan.Zero;
-        if (isFresh) return result with { TimeToLive = remaining, StaleIfError = staleIfError };
-
-        // The response is stale on arrival, and has already used a part of its stale-if-error period.
-        staleIfError += remaining;
-        result = result with { StaleIfError = staleIfError < TimeSpan.Zero ? TimeSpan.Zero : staleIfError };
-        return result.IsUsefulWhenExpired
-            ? result with { TimeToLive = TimeSpan.Zero }
-            : result with { IsCacheable = false };
+        bool isPrivate = varies || PrivateDirectives.Any(control.Contains);
+        TimeSpan? lifetime = GetRemainingLifetime(response, control, received, delay);
+        return new Freshness(isPrivate, lifetime, GetStaleIfError(control));
     }
 
     // Returns null if the group's setting applies. s-maxage implies proxy-revalidate (section 5.2.2.10), but an origin

@@ -16,7 +16,11 @@ internal sealed class HttpLoader : IDisposable
     //   304             the cached value, whose validator the request carried, gets a new freshness lifetime
     //   404, 410        not found, cached for the response's freshness lifetime
     //   a redirect      followed only if it stays at the scheme, host and port of the URL template
+    //   other 4xx       the load fails, and the cached value is removed, except after 408 and 429
     //   anything else   the load fails, and the error message contains the status
+    //
+    // After redirects, the strictest response decides how the value is cached. A response without caching headers
+    // stands for the group's options, unless it is a permanent redirect, which restricts nothing.
     //
     // Every request has the same headers, so a response that varies by request header can still be cached.
     private const int MaxRedirects = 5;
@@ -34,15 +38,17 @@ internal sealed class HttpLoader : IDisposable
     private readonly HttpClient _client;
     private readonly OriginUrlTemplate _origin;
     private readonly long _maxBytes;
+    private readonly GroupOptions _group;
     private readonly TimeProvider _time;
 
     /// <summary>Creates a loader with its own pool of HTTP connections.</summary>
     /// <param name="origin">The URL template that maps a key to the URL of its value.</param>
     /// <param name="maxBytes">The maximum size of a response body in bytes, after decompression.</param>
-    /// <param name="maxConnections">The maximum number of concurrent connections to one host.</param>
+    /// <param name="group">The group, whose options limit the connections and apply where headers are missing.</param>
     /// <param name="time">The clock that is used to compute the age of responses.</param>
-    public HttpLoader(OriginUrlTemplate origin, long maxBytes, int maxConnections, TimeProvider time)
+    public HttpLoader(OriginUrlTemplate origin, long maxBytes, GroupOptions group, TimeProvider time)
     {
+        _group = group;
         _time = time;
         _origin = origin;
         _maxBytes = maxBytes;
@@ -50,7 +56,7 @@ internal sealed class HttpLoader : IDisposable
         {
             AllowAutoRedirect = false,
             ConnectTimeout = ConnectTimeout,
-            MaxConnectionsPerServer = maxConnections,
+            MaxConnectionsPerServer = group.MaxConcurrentLoads,
             MaxResponseHeadersLength = MaxHeaderKilobytes,
             // Reconnect periodically, so that DNS changes of the origin take effect.
             PooledConnectionLifetime = ConnectionLifetime,
@@ -110,21 +116,23 @@ internal sealed class HttpLoader : IDisposable
     private async Task<LoadResult> FetchAsync(Uri address, string? validator, CancellationToken cancellationToken)
     {
         long requestTimestamp = _time.GetTimestamp();
+        List<Freshness> hops = [];
         for (int redirects = 0; redirects <= MaxRedirects; redirects++)
         {
             using var request = new HttpRequestMessage(HttpMethod.Get, address);
             HttpValidator.AddConditions(request, validator);
             using HttpResponseMessage response = await _client.SendAsync(
                 request, HttpCompletionOption.ResponseHeadersRead, cancellationToken);
+            DateTimeOffset received = _time.GetUtcNow();
+            TimeSpan delay = _time.GetElapsedTime(requestTimestamp);
             if (GetRedirectTarget(address, response) is not { } target)
             {
-                DateTimeOffset received = _time.GetUtcNow();
-                TimeSpan delay = _time.GetElapsedTime(requestTimestamp);
                 LoadResult result = await ReadResultAsync(response, validator, cancellationToken);
 
                 // A validator belongs to one URL, and the next load may be redirected to another one.
                 if (redirects == 0) result = result with { Validator = HttpValidator.Create(response, received) };
-                return FreshnessCalculator.Apply(result, response, received, delay);
+                hops.Add(FreshnessCalculator.Calculate(response, received, delay));
+                return ApplyStrictest(hops, result);
             }
 
             if (!_origin.IsSameOrigin(target))
@@ -135,11 +143,20 @@ internal sealed class HttpLoader : IDisposable
                     + "or port are not followed; configure the final URL as the group's origin.");
             }
 
+            Freshness hop = FreshnessCalculator.Calculate(response, received, delay);
+            bool isPermanent = response.StatusCode is HttpStatusCode.Moved or HttpStatusCode.PermanentRedirect;
+            if (!isPermanent || hop != Freshness.Unspecified) hops.Add(hop);
             address = target;
             validator = null;
         }
 
         return LoadResult.Failed($"The origin redirected more than {MaxRedirects} times.");
+    }
+
+    private LoadResult ApplyStrictest(List<Freshness> hops, LoadResult result)
+    {
+        TimeSpan? lifetime = result.Status is LoadStatus.NotFound ? _group.NotFoundTimeToLive : _group.LoadedTimeToLive;
+        return hops.Aggregate((first, second) => first.Restrict(second, lifetime, _group.StaleIfError)).ApplyTo(result);
     }
 
     /// <summary>Returns the absolute URL to which a response redirects, or null if it is no valid redirect.</summary>
@@ -162,15 +179,18 @@ internal sealed class HttpLoader : IDisposable
         }
 
         int status = (int)response.StatusCode;
-        return response.StatusCode switch
+        return status switch
         {
-            HttpStatusCode.OK => await ReadBodyAsync(response, cancellationToken),
-            HttpStatusCode.NotFound or HttpStatusCode.Gone => LoadResult.NotFound,
-
-            // Use the standard reason phrase, because the origin's own phrase can quote credentials from the URL.
-            _ => LoadResult.Failed($"The origin responded with {status} {ReasonPhrases.GetReasonPhrase(status)}."),
+            200 => await ReadBodyAsync(response, cancellationToken),
+            404 or 410 => LoadResult.NotFound,
+            >= 400 and < 500 and not (408 or 429) => LoadResult.Refused(Describe(status)),
+            _ => LoadResult.Failed(Describe(status)),
         };
     }
+
+    // Uses the standard reason phrase, because the origin's own phrase can quote credentials from the URL.
+    private static string Describe(int status) =>
+        $"The origin responded with {status} {ReasonPhrases.GetReasonPhrase(status)}.";
 
     private async Task<LoadResult> ReadBodyAsync(HttpResponseMessage response, CancellationToken cancellationToken)
     {

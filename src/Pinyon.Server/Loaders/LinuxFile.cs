@@ -58,21 +58,28 @@ internal static partial class LinuxFile
         throw new FileNotFoundException();
     }
 
+    /// <summary>
+    /// Returns a text with the device, the inode and the status change time of an open file. Unlike the modification
+    /// time, that time cannot be set back.
+    /// </summary>
+    public static string GetIdentity(SafeFileHandle file)
+    {
+        FileStatus status = GetStatus((int)file.DangerousGetHandle(), "", AtEmptyPath);
+        return $"{status.Device:x}-{status.Inode:x}-{status.ChangeSeconds:x}.{status.ChangeNanoseconds:x}";
+    }
+
     /// <summary>Returns the inode and device number of a file, or null if it is not a regular file.</summary>
     private static FileId? GetRegularFileId(int directory, string path, int flags)
     {
-        // The buffer receives a struct statx, which has the mode at offset 28, the inode at 32, and the device numbers
-        // at 136 and 140.
-        Span<byte> fields = stackalloc byte[256];
-        if (StatNative(directory, path, flags, StatxBasicStats, fields) != 0)
-        {
-            int error = Marshal.GetLastPInvokeError();
-            throw error == NameTooLong ? new FileNotFoundException() : CreateException(error);
-        }
+        FileStatus status = GetStatus(directory, path, flags);
+        return (status.Mode & FileTypeMask) == RegularFileType ? new FileId(status.Inode, status.Device) : null;
+    }
 
-        return (MemoryMarshal.Read<ushort>(fields[28..]) & FileTypeMask) == RegularFileType
-            ? new FileId(MemoryMarshal.Read<ulong>(fields[32..]), MemoryMarshal.Read<ulong>(fields[136..]))
-            : null;
+    private static FileStatus GetStatus(int directory, string path, int flags)
+    {
+        if (StatNative(directory, path, flags, StatxBasicStats, out FileStatus status) == 0) return status;
+        int error = Marshal.GetLastPInvokeError();
+        throw error == NameTooLong ? new FileNotFoundException() : CreateException(error);
     }
 
     private static IOException CreateException(int error) => error switch
@@ -88,7 +95,18 @@ internal static partial class LinuxFile
 
     [LibraryImport("libc", EntryPoint = "statx", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
     [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
-    private static partial int StatNative(int directory, string path, int flags, uint mask, Span<byte> fields);
+    private static partial int StatNative(int directory, string path, int flags, uint mask, out FileStatus status);
+
+    /// <summary>The fields of <c>struct statx</c> that this class uses.</summary>
+    [StructLayout(LayoutKind.Explicit, Size = 256)]
+    private readonly struct FileStatus
+    {
+        [FieldOffset(28)] public readonly ushort Mode;
+        [FieldOffset(32)] public readonly ulong Inode;
+        [FieldOffset(96)] public readonly long ChangeSeconds;
+        [FieldOffset(104)] public readonly uint ChangeNanoseconds;
+        [FieldOffset(136)] public readonly ulong Device;
+    }
 
     /// <summary>Identifies a file independently of its path.</summary>
     [StructLayout(LayoutKind.Auto)]

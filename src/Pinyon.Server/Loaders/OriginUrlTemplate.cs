@@ -5,7 +5,7 @@ namespace Pinyon.Server.Loaders;
 
 /// <summary>
 /// A URL template that maps a cache key to the URL of its value at an HTTP origin. The template contains <c>{key}</c>
-/// once, in its path or query.
+/// once, in its path or query. Characters that a URL cannot contain are percent-encoded, and a fragment is dropped.
 /// </summary>
 internal sealed partial class OriginUrlTemplate
 {
@@ -29,7 +29,7 @@ internal sealed partial class OriginUrlTemplate
         _prefix = prefix;
         _suffix = suffix;
         bool isInPath = !prefix.Contains('?', StringComparison.Ordinal);
-        int end = suffix.AsSpan().IndexOfAny('/', '?', '#');
+        int end = suffix.AsSpan().IndexOfAny('/', '?');
         _segmentPrefix = isInPath ? prefix[(prefix.LastIndexOf('/') + 1)..] : null;
         _segmentSuffix = end < 0 ? suffix : suffix[..end];
     }
@@ -40,13 +40,16 @@ internal sealed partial class OriginUrlTemplate
     public static OriginUrlTemplate? TryParse(string text)
     {
         if (text.Trim().Split(KeyPlaceholder) is not [var prefix, var suffix]) return null;
-        return ValidPrefix().IsMatch(prefix) && Uri.TryCreate(prefix, UriKind.Absolute, out Uri? server)
-            ? new OriginUrlTemplate(server, prefix, suffix)
-            : null;
+        Match parts = ValidPrefix().Match(prefix);
+        if (!parts.Success || ParseServer(parts.Groups["server"].Value) is not { } server) return null;
+
+        string start = server.GetLeftPart(UriPartial.Authority) + Escape(parts.Groups["path"].Value);
+        return new OriginUrlTemplate(server, start, Escape(suffix.Split('#')[0]));
     }
 
     /// <summary>Returns true if an absolute URL has the scheme, host and port of this template.</summary>
-    public bool IsSameOrigin(Uri url) => url.Scheme == _server.Scheme && url.Authority == _server.Authority;
+    public bool IsSameOrigin(Uri url) =>
+        url.Scheme == _server.Scheme && ParseServer($"{url.Scheme}://{url.Authority}") == _server;
 
     /// <summary>
     /// Returns the origin URL for a key. Every byte of the key except ASCII letters, digits and <c>-._~</c> is
@@ -64,6 +67,23 @@ internal sealed partial class OriginUrlTemplate
         var noCanonicalization = new UriCreationOptions { DangerousDisablePathAndQueryCanonicalization = true };
         return new Uri(_prefix + encodedKey + _suffix, noCanonicalization);
     }
+
+    // Returns the URL of a server with its host name in ASCII, or null if the text is not valid.
+    private static Uri? ParseServer(string text)
+    {
+        try
+        {
+            var url = new Uri(text);
+            return url.HostNameType is UriHostNameType.IPv6 ? url : new UriBuilder(url) { Host = url.IdnHost }.Uri;
+        }
+        catch (UriFormatException)
+        {
+            return null;
+        }
+    }
+
+    private static string Escape(string text) =>
+        InvalidCharacters().Replace(text, invalid => Uri.EscapeDataString(invalid.Value));
 
     private static string Encode(ReadOnlySpan<byte> key)
     {
@@ -96,6 +116,13 @@ internal sealed partial class OriginUrlTemplate
     /// Matches the text before <c>{key}</c>: the scheme, a host without user information, and a path without a
     /// fragment. The slash after the host ensures that a key cannot change the host or the port.
     /// </summary>
-    [GeneratedRegex(@"^https?://[^/\\?#@]+/[^#]*$", RegexOptions.IgnoreCase, 1000)]
+    [GeneratedRegex(@"^(?<server>https?://[^/\\?#@]+)(?<path>/[^#]*)$", RegexOptions.IgnoreCase, 1000)]
     private static partial Regex ValidPrefix();
+
+    /// <summary>
+    /// Matches the characters that RFC 3986 does not allow in a path or query, and a <c>%</c> that starts no escape.
+    /// Square brackets are left alone, as in browsers.
+    /// </summary>
+    [GeneratedRegex(@"[^A-Za-z0-9\-._~!$&'()*+,;=:@/?%\[\]]+|%(?![0-9A-Fa-f]{2})", RegexOptions.None, 1000)]
+    private static partial Regex InvalidCharacters();
 }

@@ -48,7 +48,7 @@ public sealed class FileLoaderTests : IDisposable
     [Theory]
     [InlineData("link")]
     [InlineData("up/outside.txt")]
-    public async Task A_file_behind_a_symbolic_link_is_not_found(string key)
+    public async Task A_file_outside_the_directory_is_not_found_through_a_symbolic_link(string key)
     {
         SpecialFiles.MakeLink(Path.Combine(_root, "docs", "link"), Path.Combine(_root, "outside.txt"));
         SpecialFiles.MakeLink(Path.Combine(_root, "docs", "up"), _root);
@@ -71,7 +71,7 @@ public sealed class FileLoaderTests : IDisposable
             result.Status.ShouldBe(LoadStatus.NotFound, key);
         }
 
-        (await new FileLoader("/dev", 100).LoadAsync(
+        (await new FileLoader("/dev", 100, groupLifetime: null, TimeProvider.System).LoadAsync(
             "null", new LoadContext("docs", isRefresh: false), TestContext.Current.CancellationToken))
             .Status.ShouldBe(LoadStatus.NotFound);
     }
@@ -100,6 +100,6 @@ public sealed class FileLoaderTests : IDisposable
     }
 
     private ValueTask<LoadResult> LoadAsync(CacheKey key) =>
-        new FileLoader(Path.Combine(_root, "docs"), 100).LoadAsync(
+        new FileLoader(Path.Combine(_root, "docs"), 100, groupLifetime: null, TimeProvider.System).LoadAsync(
             key, new LoadContext("docs", isRefresh: false), TestContext.Current.CancellationToken);
 }

@@ -333,8 +333,8 @@ public sealed class HttpLoaderTests : IAsyncLifetime
     private async Task<LoadResult> LoadAsync(CacheKey key, string? host = null, CancellationToken? token = null)
     {
         using var loader = new HttpLoader(
-            OriginUrlTemplate.TryParse((host ?? _origin.Urls.Single()) + "/x/{key}")!, MaxBytes, maxConnections: 4,
-            _time);
+            OriginUrlTemplate.TryParse((host ?? _origin.Urls.Single()) + "/x/{key}")!, MaxBytes,
+            new GroupOptions { Name = "x", MaxConcurrentLoads = 4 }, _time);
         var context = new LoadContext("x", isRefresh: false);
         return await loader.LoadAsync(key, context, token ?? TestContext.Current.CancellationToken);
     }

@@ -14,6 +14,18 @@ public sealed class OriginUrlTemplateTests
         OriginUrlTemplate.TryParse("http://h:1/x/{key}.json")!.GetUrl(key)!.OriginalString.ShouldBe(address);
 
     [Theory]
+    [InlineData("http://zürich.example:81/ü/{key}", "http://xn--zrich-kva.example:81/%C3%BC/7")]
+    [InlineData("https://[::1]/{key}", "https://[::1]/7")]
+    public void The_URL_of_any_host_is_ASCII_and_belongs_to_the_origin(string text, string address)
+    {
+        OriginUrlTemplate template = OriginUrlTemplate.TryParse(text)!;
+
+        template.GetUrl("7")!.OriginalString.ShouldBe(address);
+        template.IsSameOrigin(new Uri(address)).ShouldBeTrue();
+        template.IsSameOrigin(new Uri(text)).ShouldBeTrue();
+    }
+
+    [Theory]
     [InlineData("{key}", ".")]
     [InlineData("{key}", "..")]
     [InlineData("{key}/y", "..")]

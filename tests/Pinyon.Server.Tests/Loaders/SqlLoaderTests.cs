@@ -3,6 +3,7 @@ using System.Net;
 using System.Net.Sockets;
 using System.Text;
 using Microsoft.Data.Sqlite;
+using Microsoft.Extensions.Time.Testing;
 using MySqlConnector;
 using Pinyon.Server.Configuration;
 using Pinyon.Server.Loaders.Sql;
@@ -49,6 +50,77 @@ public sealed class SqlLoaderTests(SqlLoaderTests.Databases databases) : IClassF
         (await TextAsync(loader, "3")).ShouldBe("-4.5");
         (await TextAsync(loader, "three")).ShouldBe("NotFound: ");
         (await TextAsync(loader, new string('9', 30))).ShouldBe("NotFound: ");
+    }
+
+    [Theory]
+    [MemberData(nameof(Kinds))]
+    public async Task A_key_that_is_no_number_matches_no_row_of_a_numeric_column(string kind)
+    {
+        // Row 0 exists once in the first query, and twice in the second.
+        using SqlLoader one = await LoaderAsync(
+            kind, "SELECT 'row' FROM (SELECT CAST(id - 1 AS INTEGER) AS n FROM t) AS q WHERE n = @key");
+        using SqlLoader two = await LoaderAsync(
+            kind, "SELECT 'row' FROM (SELECT CAST(id % 3 AS INTEGER) AS n FROM t) AS q WHERE n = @key");
+        string[] keys =
+        [
+            "Tom", "3abc", "3.4", "3,0", "3 4", "3'", " ", "松", "3松", "🌲", "\u00013", "3?", "\\",
+            "3" + new string('x', 900),
+        ];
+
+        foreach (string key in keys)
+        {
+            (await TextAsync(one, key)).ShouldBe("NotFound: ", key);
+            (await TextAsync(two, key)).ShouldBe("NotFound: ", key);
+            (await TextAsync(one, "0")).ShouldBe("row");
+            (await TextAsync(one, "3")).ShouldBe("row");
+        }
+    }
+
+    [Theory]
+    [InlineData("DATE '2020-02-29' = @key", "2020-02-29x", "2020-02-29")]
+    [InlineData("id * 1e0 = @key", "1st", "1")]
+    [InlineData("id = LOWER(@key)", "1ST", "1")]
+    public async Task MariaDB_finds_no_row_for_a_key_that_it_converts_with_a_loss(string condition, string invalid, string valid)
+    {
+        using SqlLoader loader = await LoaderAsync("mariadb", $"SELECT v FROM t WHERE id = 1 AND {condition}");
+
+        (await TextAsync(loader, invalid)).ShouldBe("NotFound: ");
+        (await TextAsync(loader, valid)).ShouldBe("630");
+    }
+
+    [Theory]
+    [InlineData("empty")]
+    [InlineData("松 's")]
+    public async Task MariaDB_may_convert_text_that_is_not_the_key(string key)
+    {
+        using SqlLoader loader = await LoaderAsync("mariadb", "SELECT v + 1 FROM t WHERE k = @key");
+
+        (await TextAsync(loader, key)).ShouldBe("1");
+    }
+
+    [Fact]
+    public async Task A_MariaDB_row_that_may_or_may_not_belong_to_the_key_fails_with_the_remedy()
+    {
+        using SqlLoader mixed = await LoaderAsync("mariadb", "SELECT v FROM t WHERE id = @key OR k = @key");
+        using SqlLoader text = await LoaderAsync(
+            "mariadb", "SELECT v FROM t WHERE CONCAT(id) = @key OR k = @key");
+        using SqlLoader part = await LoaderAsync("mariadb", "SELECT v FROM t WHERE id = SUBSTRING(@key, 6)");
+
+        (await TextAsync(part, "user:1")).ShouldBe("630");
+        (await TextAsync(part, "user:1st")).ShouldContain("CONCAT(id) = @key");
+        (await TextAsync(mixed, "1")).ShouldBe("630");
+        (await TextAsync(mixed, "Ann")).ShouldBe("NotFound: ");
+        (await TextAsync(mixed, "Tom")).ShouldContain("CONCAT(id) = @key");
+        (await TextAsync(text, "Tom")).ShouldBe("630");
+    }
+
+    [Fact]
+    public async Task A_row_is_cached_for_a_minute_by_default()
+    {
+        string file = (await databases.GetAsync("sqlite")).Connection;
+        await using var node = new OriginNode($"sqlite:{file};jitter=0;query={ByKey}", new FakeTimeProvider());
+
+        (await node.GetLifetimeAsync("Tom")).ShouldBe(60);
     }
 
     [Theory]

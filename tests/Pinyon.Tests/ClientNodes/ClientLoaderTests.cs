@@ -232,6 +232,21 @@ public sealed class ClientLoaderTests
         await Assert.ThrowsAsync<CacheException>(() => GetAsync(cluster, 'X'));
     });
 
+    [Theory]
+    [InlineData(RefreshAfter)]
+    [InlineData(TimeToLive)]
+    public void A_refused_refresh_or_reload_removes_the_old_value(int age) => Run(async cluster =>
+    {
+        await LoadAndAgeAsync(cluster, age, LoadResult.Refused("forbidden"));
+        if (age < TimeToLive) await ShouldReadAsync(cluster, "X", "old");
+        else await Assert.ThrowsAsync<CacheException>(() => GetAsync(cluster, 'X'));
+        await cluster.PassAsync(1_000);
+
+        _result = Failure;
+
+        await Assert.ThrowsAsync<CacheException>(() => GetAsync(cluster, 'Y'));
+    });
+
     [Fact]
     public void Only_the_first_readers_of_stale_values_wait_for_a_hanging_origin() => Run(async cluster =>
     {

@@ -55,6 +55,22 @@ public sealed class LoadDirectiveTests
         });
 
     [Fact]
+    public void After_a_refusal_no_member_serves_the_old_value_even_after_a_failover() => Run(async origin =>
+    {
+        await origin.GetAsync("pine");
+        await origin.PassAsync(2500);
+        origin.Respond = (_, _) => LoadResult.Refused("forbidden");
+        Reply[] waiting = await Task.WhenAll(Enumerable.Range(0, 3).Select(node => origin.GetAsync("pine", node)));
+        waiting.ShouldAllBe(reply => reply.Text == "LoadFailed");
+
+        origin.Respond = (_, _) => LoadResult.Failed("down");
+        await origin.PassAsync(500);
+        origin.Cluster.Kill(origin.Cluster.GetOwner("pine"));
+
+        for (int node = 0; node < 2; node++) (await origin.GetAsync("pine", node)).Text.ShouldBe("LoadFailed");
+    });
+
+    [Fact]
     public void NotModified_renews_the_value_and_its_tags_even_after_a_failover() => Run(async origin =>
     {
         origin.Respond = (_, _) => Nut;

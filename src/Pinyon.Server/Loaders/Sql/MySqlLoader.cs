@@ -1,5 +1,6 @@
 using System.Data.Common;
 using MySqlConnector;
+using Pinyon.Values;
 
 namespace Pinyon.Server.Loaders.Sql;
 
@@ -9,6 +10,10 @@ internal sealed class MySqlLoader(SqlLoaderOptions source) : SqlLoader(source)
     // The error codes that MySQL and MariaDB return when a WITH clause names fewer columns than its query returns.
     private const int MySqlColumnCountError = 1353;
     private const int MariaDbColumnCountError = 4002;
+
+    private static readonly LoadResult AmbiguousMatch = LoadResult.Failed(
+        "The database converted text to a number or a date with a loss, so the row may belong to another key. "
+        + "Make the query compare text with text, as in CONCAT(id) = @key.");
 
     private readonly MySqlDataSource _pool = new(new MySqlConnectionStringBuilder(source.Connection)
     {
@@ -43,6 +48,24 @@ internal sealed class MySqlLoader(SqlLoaderOptions source) : SqlLoader(source)
     protected override Task PrepareAsync(DbCommand command, CancellationToken cancellationToken) =>
         command.PrepareAsync(cancellationToken);
 
+    // To compare the key with a number or a date, the database converts as much of it as it can, so that "7abc" finds
+    // row 7 and "Tom" finds row 0. No setting turns that into an error for a SELECT, but it leaves a warning.
+    protected override async Task<LoadResult> QueryAsync(
+        DbConnection connection, string key, CancellationToken cancellationToken)
+    {
+        LoadResult result = await base.QueryAsync(connection, key, cancellationToken);
+        if (result.Status is LoadStatus.NotFound) return result;
+
+        // If the query uses the key several times, another comparison may have found the row rightly.
+        List<MySqlConversionWarning> warnings = await ReadConversionWarningsAsync(connection, cancellationToken);
+        if (warnings.Exists(warning => warning.Quotes(key)))
+        {
+            return Source.Subquery.AsSpan().Count("@key") == 1 ? LoadResult.NotFound : AmbiguousMatch;
+        }
+
+        return warnings.Exists(warning => warning.QuotesPartOf(key)) ? AmbiguousMatch : result;
+    }
+
     protected override string? DescribeRefusal(Exception exception) => (exception as MySqlException)?.ErrorCode switch
     {
         null or MySqlErrorCode.None => null,
@@ -57,4 +80,20 @@ internal sealed class MySqlLoader(SqlLoaderOptions source) : SqlLoader(source)
         exception is MySqlException { Number: MySqlColumnCountError or MariaDbColumnCountError }
             ? TooManyColumns
             : null;
+
+    private static async Task<List<MySqlConversionWarning>> ReadConversionWarningsAsync(
+        DbConnection connection, CancellationToken cancellationToken)
+    {
+        await using DbCommand command = connection.CreateCommand();
+        command.CommandText = "SHOW WARNINGS";
+        await using DbDataReader rows = await command.ExecuteReaderAsync(cancellationToken);
+        List<MySqlConversionWarning> warnings = [];
+        while (await rows.ReadAsync(cancellationToken))
+        {
+            // The columns are the level, the code and the message.
+            if (rows.GetInt32(1) == MySqlConversionWarning.Code) warnings.Add(new(rows.GetString(2)));
+        }
+
+        return warnings;
+    }
 }

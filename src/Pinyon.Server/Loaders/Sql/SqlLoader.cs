@@ -118,7 +118,9 @@ internal abstract class SqlLoader(SqlLoaderOptions source) : IDisposable
         }
     }
 
-    private async Task<LoadResult> QueryAsync(DbConnection connection, string key, CancellationToken cancellationToken)
+    /// <summary>Runs the query on an open connection, and maps its rows to a result.</summary>
+    protected virtual async Task<LoadResult> QueryAsync(
+        DbConnection connection, string key, CancellationToken cancellationToken)
     {
         await using DbCommand command = CreateCommand(key);
         command.Connection = connection;

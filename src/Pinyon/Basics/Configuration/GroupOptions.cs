@@ -232,6 +232,15 @@ public sealed class GroupOptions
     /// <summary>The name of the loader's origin in health messages, or null. It must contain no credentials.</summary>
     internal string? OriginName { get; set; }
 
+    /// <summary>
+    /// The time to live of loaded values if <see cref="TimeToLive"/> is null. It belongs to this node's loader, so it
+    /// does not apply to written values, and members neither exchange nor compare it.
+    /// </summary>
+    internal TimeSpan? DefaultLoadedTimeToLive { get; set; }
+
+    /// <summary>The time to live of a loaded value whose loader specifies none, or null for no limit.</summary>
+    internal TimeSpan? LoadedTimeToLive => TimeToLive ?? DefaultLoadedTimeToLive;
+
     /// <summary>The name that the application uses: <see cref="Name"/> without the node's group prefix.</summary>
     internal string ShortName
     {

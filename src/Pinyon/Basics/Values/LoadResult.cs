@@ -81,7 +81,13 @@ public sealed record LoadResult
 
     internal bool IsFailure => Status is LoadStatus.Failed or LoadStatus.TimedOut or LoadStatus.Busy;
 
-    internal bool IsStorable => IsCacheable && !IsPrivate;
+    /// <summary>Whether this is a failure that <see cref="Refused"/> has created.</summary>
+    internal bool IsRefusal { get; private init; }
+
+    /// <summary>Whether the result ends the life of the key's old entry, even if nothing is stored instead.</summary>
+    internal bool SupersedesEntry => !IsFailure || IsRefusal;
+
+    internal bool IsStorable => IsCacheable && !IsPrivate && !IsFailure;
 
     /// <summary>Whether a value is worth storing even if it has already expired.</summary>
     internal bool IsUsefulWhenExpired => Status is LoadStatus.NotModified
@@ -107,6 +113,12 @@ public sealed record LoadResult
         ArgumentNullException.ThrowIfNull(message);
         return new LoadResult(LoadStatus.Failed) { Message = message };
     }
+
+    /// <summary>
+    /// Creates a failed result for an origin that works, but refuses to provide the value. The key's old entry is
+    /// removed, so that stale-if-error cannot serve it.
+    /// </summary>
+    internal static LoadResult Refused(string message) => Failed(message) with { IsRefusal = true };
 
     /// <summary>Returns a successful result with the options of this result.</summary>
     internal LoadResult WithValue(ReadOnlyMemory<byte> bytes) => this with { Status = LoadStatus.Found, Bytes = bytes };

@@ -27,6 +27,7 @@ internal sealed class ExpirationPolicy(GroupOptions options, ulong seed)
     private readonly Jitter _jitter = new(options.JitterRatio, seed);
     private readonly long _refreshAfter = TimeMath.ToMilliseconds(options.RefreshAfter);
     private readonly long _notFoundTimeToLive = TimeMath.ToMilliseconds(options.NotFoundTimeToLive);
+    private readonly long _defaultLoadedTimeToLive = TimeMath.ToMilliseconds(options.DefaultLoadedTimeToLive);
     private long _timeToLive = TimeMath.ToMilliseconds(options.TimeToLive);
     private long _timeToIdle = TimeMath.ToMilliseconds(options.TimeToIdle);
 
@@ -40,6 +41,9 @@ internal sealed class ExpirationPolicy(GroupOptions options, ulong seed)
     }
 
     public long GetTimeToLive(long requested) => requested != 0 ? requested : _jitter.Shorten(_timeToLive);
+
+    public long GetLoadedTimeToLive(long requested) =>
+        GetTimeToLive(requested) is not 0 and var timeToLive ? timeToLive : _jitter.Shorten(_defaultLoadedTimeToLive);
 
     public long GetTimeToIdle(long requested) => requested != 0 ? requested : _timeToIdle;
 

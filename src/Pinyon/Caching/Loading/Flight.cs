@@ -47,7 +47,7 @@ internal sealed class Flight(CacheKey key, ulong version)
     public bool IsDetached { get; set; }
 
     /// <summary>
-    /// Whether the load succeeded and its result replaced the key's previous entry. Set before the flight completes.
+    /// Whether the load's result replaced or removed the key's previous entry. Set before the flight completes.
     /// </summary>
     public bool IsStored { get; set; }
 

@@ -132,7 +132,7 @@ internal sealed class LeasedLoadRunner(
         Task<LoadResult> load = InvokeAsync(new LoaderRequest(lease.Key, timeout, purpose), lease.Batch);
         LoadResult result = await leases.RenewUntilCompletedAsync(
             lease, load, onSuperseded: null, CancellationToken.None);
-        if (result.IsFailure)
+        if (!result.SupersedesEntry)
         {
             await leases.FailAsync(lease);
             return LoadOutcome.FromFailure(result);
@@ -141,7 +141,7 @@ internal sealed class LeasedLoadRunner(
         // Only an owner's loader can revalidate an entry.
         var entry = new LoadedEntry(result with { Validator = null }, router.LocalGroup.Expiration);
         await leases.DeliverAsync(lease, entry);
-        return entry.ToOutcome(lease.Token);
+        return result.IsFailure ? LoadOutcome.FromFailure(result) : entry.ToOutcome(lease.Token);
     }
 
     private async Task<LoadResult> InvokeAsync(LoaderRequest request, LoadBatchMember? batch) => batch is null

@@ -98,7 +98,7 @@ internal sealed class LoadResultStore(
 
     /// <summary>
     /// Stores the result of a load. If the load failed, falls back to the old entry where the group allows
-    /// stale-if-error.
+    /// stale-if-error. A refusal removes the old entry instead.
     /// </summary>
     /// <param name="key">The key that was loaded.</param>
     /// <param name="version">The version that was issued when the load started.</param>
@@ -109,14 +109,15 @@ internal sealed class LoadResultStore(
     /// <returns>The outcome for the waiting callers.</returns>
     public LoadOutcome StoreResult(in CacheKey key, ulong version, LoadResult result, bool shouldStore)
     {
-        if (result.IsFailure) return LookupStale(key) ?? LoadOutcome.FromFailure(result);
+        if (!result.SupersedesEntry) return LookupStale(key) ?? LoadOutcome.FromFailure(result);
 
         var entry = new LoadedEntry(result, times);
-        if (!shouldStore) return entry.ToOutcome(version);
+        LoadOutcome outcome = result.IsFailure ? LoadOutcome.FromFailure(result) : entry.ToOutcome(version);
+        if (!shouldStore) return outcome;
 
         if (entry.IsStorable) WriteIfNewer(key, version, entry, result.Validator);
         else RemoveSuperseded(key, version);
-        return entry.ToOutcome(version);
+        return outcome;
     }
 
     /// <summary>

@@ -4,8 +4,8 @@ using Pinyon.Values;
 namespace Pinyon.Loading;
 
 /// <summary>
-/// The entry for the result of a successful load, with the group's defaults applied: a value, or a negative cache entry
-/// if the origin has no value.
+/// The entry for the result of a load, with the group's defaults applied: a value, or a negative cache entry if the
+/// origin has no value. The entry of a failed load is not storable.
 /// </summary>
 internal sealed class LoadedEntry
 {
@@ -30,7 +30,7 @@ internal sealed class LoadedEntry
         Value = new CacheValue(result.Bytes, result.Flags) { ContentType = result.ContentType, Tags = result.Tags };
 
         // Callers are told that an expired value has one millisecond left, because zero would mean "never expires".
-        TimeToLive = isExpired ? 1 : times.GetTimeToLive(timeToLive);
+        TimeToLive = isExpired ? 1 : times.GetLoadedTimeToLive(timeToLive);
         TimeToIdle = times.GetTimeToIdle(TimeMath.ToMilliseconds(result.TimeToIdle));
         Reload = new ReloadPolicy(times.GetRefreshAfter(), retention, isExpired);
         IsStorable = result.IsStorable && (!isExpired || retention != 0);

@@ -366,7 +366,7 @@ internal sealed class ReadThroughLoader(
                 flight.IsInvalidated = entries.IsInvalidated(flight.Key, flight.Version, result);
                 bool shouldStore = !flight.IsDetached && !flight.IsInvalidated;
                 LoadOutcome outcome = entries.StoreResult(flight.Key, flight.Version, result, shouldStore);
-                flight.IsStored = shouldStore && !result.IsFailure;
+                flight.IsStored = shouldStore && result.SupersedesEntry;
                 return outcome;
             }
             finally

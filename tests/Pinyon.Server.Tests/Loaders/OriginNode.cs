@@ -1,0 +1,57 @@
+using System.Text;
+using Microsoft.Extensions.Time.Testing;
+using Pinyon.Server.Configuration;
+using Pinyon.Server.Tests.Configuration;
+
+namespace Pinyon.Server.Tests.Loaders;
+
+/// <summary>A node in virtual time with one group, whose origin and options are given as in <c>--groups</c>.</summary>
+internal sealed class OriginNode : IAsyncDisposable
+{
+    private readonly ServerGroups _groups;
+    private readonly PinyonNode _node;
+
+    public OriginNode(string origin, FakeTimeProvider time)
+    {
+        using var machine = new TestMachine();
+        _groups = new ServerGroups(machine.OptionsOf("--groups", $"g={origin}"), time);
+        _node = new PinyonNode(new PinyonNodeOptions
+        {
+            Name = "node1",
+            MemoryBytes = 16 << 20,
+            Groups = [.. _groups.All],
+            TimeProvider = time,
+        });
+    }
+
+    public CacheGroup Group => _node.GetGroup("g");
+
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
+
+    /// <summary>Returns a key's value, "NotFound", or the name of the failure.</summary>
+    public async Task<string> GetAsync(string key)
+    {
+        try
+        {
+            CacheEntry? entry = await Group.GetAsync(key, Cancellation);
+            return entry is { } found ? Encoding.UTF8.GetString(found.Bytes.Span) : "NotFound";
+        }
+        catch (CacheException exception)
+        {
+            return exception.Failure.ToString();
+        }
+    }
+
+    /// <summary>Reads a key, and returns for how many seconds it is cached then, or null for no limit.</summary>
+    public async Task<double?> GetLifetimeAsync(string key)
+    {
+        (await Group.GetAsync(key, Cancellation)).ShouldNotBeNull();
+        return await Group.GetIfPresentAsync(key, Cancellation) is { } entry ? entry.TimeToLive?.TotalSeconds : 0;
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        await _node.DisposeAsync();
+        _groups.Dispose();
+    }
+}
