@@ -45,6 +45,8 @@ public sealed class GrpcServer : IAsyncLifetime
 
     public async ValueTask InitializeAsync()
     {
+        // The origin's file must be old, because the server does not cache a file that has just been written.
+        File.SetLastWriteTimeUtc(Path.Combine(Machine.Directory, "a.txt"), DateTime.UnixEpoch);
         string[] flags =
         [
             "--http", $"{HttpPort}", "--peer-listen", $"{Ports.Next()}", "--grpc", $"{Port}", "--memory", "128MB",

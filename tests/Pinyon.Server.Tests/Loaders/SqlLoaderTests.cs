@@ -80,7 +80,8 @@ public sealed class SqlLoaderTests(SqlLoaderTests.Databases databases) : IClassF
     [InlineData("DATE '2020-02-29' = @key", "2020-02-29x", "2020-02-29")]
     [InlineData("id * 1e0 = @key", "1st", "1")]
     [InlineData("id = LOWER(@key)", "1ST", "1")]
-    public async Task MariaDB_finds_no_row_for_a_key_that_it_converts_with_a_loss(string condition, string invalid, string valid)
+    public async Task MariaDB_finds_no_row_for_a_key_that_it_converts_with_a_loss(
+        string condition, string invalid, string valid)
     {
         using SqlLoader loader = await LoaderAsync("mariadb", $"SELECT v FROM t WHERE id = 1 AND {condition}");
 

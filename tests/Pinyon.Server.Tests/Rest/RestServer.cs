@@ -36,6 +36,12 @@ public sealed class RestServer : IAsyncLifetime
 
     public async ValueTask InitializeAsync()
     {
+        // The origin's files must be old, because the server does not cache a file that has just been written.
+        foreach (string file in Directory.GetFiles(_machine.Directory))
+        {
+            File.SetLastWriteTimeUtc(file, DateTime.UnixEpoch);
+        }
+
         ServerOptions options = _machine.OptionsOf(
         [
             "--http", $"{_port}", "--peer-listen", $"{Ports.Next()}", "--memory", "128MB", "--log-level", "error",

@@ -55,6 +55,18 @@ public sealed class LoadDirectiveTests
         });
 
     [Fact]
+    public void No_caller_is_told_that_it_may_keep_an_uncacheable_value() => Run(async origin =>
+    {
+        origin.Respond = (_, _) => Nut with { IsCacheable = false };
+
+        for (int node = 0; node < 3; node++)
+        {
+            CacheEntry entry = (await origin[node].GetAsync("pine")).ShouldNotBeNull();
+            entry.TimeToLive.ShouldBe(TimeSpan.FromMilliseconds(1));
+        }
+    });
+
+    [Fact]
     public void After_a_refusal_no_member_serves_the_old_value_even_after_a_failover() => Run(async origin =>
     {
         await origin.GetAsync("pine");

@@ -29,8 +29,9 @@ internal sealed class LoadedEntry
         long retention = staleIfError + (result.Validator is null ? 0 : ExpirationPolicy.RevalidationPeriod);
         Value = new CacheValue(result.Bytes, result.Flags) { ContentType = result.ContentType, Tags = result.Tags };
 
-        // Callers are told that an expired value has one millisecond left, because zero would mean "never expires".
-        TimeToLive = isExpired ? 1 : times.GetLoadedTimeToLive(timeToLive);
+        // Callers are told that an expired or uncacheable value has one millisecond left, because zero would mean
+        // "never expires".
+        TimeToLive = isExpired || !result.IsCacheable ? 1 : times.GetLoadedTimeToLive(timeToLive);
         TimeToIdle = times.GetTimeToIdle(TimeMath.ToMilliseconds(result.TimeToIdle));
         Reload = new ReloadPolicy(times.GetRefreshAfter(), retention, isExpired);
         IsStorable = result.IsStorable && (!isExpired || retention != 0);
