@@ -55,6 +55,34 @@ public sealed class LoadDirectiveTests
         });
 
     [Fact]
+    public void No_caller_is_told_that_it_may_keep_an_uncacheable_value() => Run(async origin =>
+    {
+        origin.Respond = (_, _) => Nut with { IsCacheable = false };
+
+        for (int node = 0; node < 3; node++)
+        {
+            CacheEntry entry = (await origin[node].GetAsync("pine")).ShouldNotBeNull();
+            entry.TimeToLive.ShouldBe(TimeSpan.FromMilliseconds(1));
+        }
+    });
+
+    [Fact]
+    public void After_a_refusal_no_member_serves_the_old_value_even_after_a_failover() => Run(async origin =>
+    {
+        await origin.GetAsync("pine");
+        await origin.PassAsync(2500);
+        origin.Respond = (_, _) => LoadResult.Refused("forbidden");
+        Reply[] waiting = await Task.WhenAll(Enumerable.Range(0, 3).Select(node => origin.GetAsync("pine", node)));
+        waiting.ShouldAllBe(reply => reply.Text == "LoadFailed");
+
+        origin.Respond = (_, _) => LoadResult.Failed("down");
+        await origin.PassAsync(500);
+        origin.Cluster.Kill(origin.Cluster.GetOwner("pine"));
+
+        for (int node = 0; node < 2; node++) (await origin.GetAsync("pine", node)).Text.ShouldBe("LoadFailed");
+    });
+
+    [Fact]
     public void NotModified_renews_the_value_and_its_tags_even_after_a_failover() => Run(async origin =>
     {
         origin.Respond = (_, _) => Nut;
