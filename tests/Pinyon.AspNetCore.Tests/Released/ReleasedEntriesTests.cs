@@ -1,0 +1,130 @@
+using System.Text.Json;
+using Microsoft.Extensions.Caching.Distributed;
+using Pinyon.Testing;
+
+namespace Pinyon.AspNetCore.Tests.Released;
+
+/// <summary>Reads the entries in tests/released, which applications with a released version have stored.</summary>
+/// <remarks>The entries contain a hash of the full name of <see cref="Tree"/>, so that name must not change.</remarks>
+public sealed class ReleasedEntriesTests
+{
+    private static readonly Tree Pine = new("pinyon", 12, ["nut", "松"]);
+
+    private static readonly PinyonEntryOptions FailSafe = new() { IsFailSafeEnabled = true };
+
+    private static CancellationToken Token => TestContext.Current.CancellationToken;
+
+    [Fact]
+    public void HybridCache_reads_every_kind_of_value() => Run(async (node, _) =>
+    {
+        await ShouldHitAsync(node, "string", "松 nut");
+        await ShouldHitAsync<byte[]>(node, "bytes", [0, 0xff, 7]);
+        await ShouldHitAsync(node, "number", 42);
+        await ShouldHitAsync(node, "object", Pine);
+        await ShouldHitAsync<Tree[]>(node, "array", [Pine]);
+        await ShouldHitAsync<Tree?>(node, "null", null);
+        await ShouldHitAsync(node, "compressed", new string('x', 5000));
+        await ShouldHitAsync(node, "loaded", Pine);
+        await ShouldHitAsync(node, "schema", Pine, new PinyonEntryOptions { SchemaVersion = 3 });
+    });
+
+    [Fact]
+    public void An_entry_with_tracked_dependencies_is_a_hit_until_one_of_them_is_removed() => Run(
+        async (node, _) =>
+        {
+            await ShouldHitAsync(node, "tracked", Pine);
+
+            await node.Get<PinyonHybridCache>().RemoveByTagAsync("inner", Token);
+
+            (await node.Get<PinyonHybridCache>().TryGetAsync<Tree>("tracked", null, Token)).Found.ShouldBeFalse();
+        },
+        tracksDependencies: true);
+
+    [Fact]
+    public void An_expired_entry_gives_its_reload_info_to_the_factory() => Run(async (node, cluster) =>
+    {
+        await ShouldHitAsync(node, "reloadable", Pine, FailSafe);
+        await cluster.AdvanceAsync(TimeSpan.FromSeconds(11));
+        (string? ETag, DateTimeOffset? LastModified) seen = default;
+
+        Tree tree = await node.Get<PinyonHybridCache>().GetOrCreateAsync("reloadable", Reload, FailSafe, null, Token);
+
+        tree.ShouldBeEquivalentTo(Pine);
+        seen.ShouldBe(("v1", DateTimeOffset.UnixEpoch.AddDays(1)));
+
+        ValueTask<Tree> Reload(PinyonEntryContext context, CancellationToken token)
+        {
+            seen = (context.ETag, context.LastModified);
+            return new(context.NotModified<Tree>());
+        }
+    });
+
+    [Fact]
+    public void A_value_that_fail_safe_has_stored_again_is_served() =>
+        Run((node, _) => ShouldHitAsync(node, "stale", Pine, FailSafe));
+
+    [Fact]
+    public void The_marker_of_a_local_only_object_is_used_and_not_replaced() => Run(async (node, _) =>
+    {
+        ulong version = (await node.GetGroup("hybrid").GetAsync("marker", Token))!.Value.Version;
+        var options = new PinyonEntryOptions { IsLocalOnly = true };
+
+        await node.Get<PinyonHybridCache>().GetOrCreateAsync("marker", Load, options, null, Token);
+
+        await ShouldHitAsync(node, "marker", Pine, options);
+        (await node.GetGroup("hybrid").GetAsync("marker", Token))!.Value.Version.ShouldBe(version);
+
+        static ValueTask<Tree> Load(CancellationToken token) => new(Pine);
+    });
+
+    [Fact]
+    public void A_typed_group_and_IDistributedCache_read_their_entries() => Run(async (node, _) =>
+    {
+        (await node.Get<ITypedGroup<Tree>>().GetAsync("pine", Token)).ShouldBeEquivalentTo(Pine);
+        (await node.Get<IDistributedCache>().GetStringAsync("pine", Token)).ShouldBe("nut");
+        (await node.Get<IDistributedCache>().GetStringAsync("", Token)).ShouldBe("hashed key");
+    });
+
+    private static async Task ShouldHitAsync<T>(
+        VirtualNode node, string key, T expected, PinyonEntryOptions? options = null)
+    {
+        bool isLoaded = false;
+        T value = await node.Get<PinyonHybridCache>().GetOrCreateAsync(key, Load, options, null, Token);
+        isLoaded.ShouldBeFalse(key);
+        value.ShouldBeEquivalentTo(expected, key);
+
+        ValueTask<T> Load(CancellationToken token)
+        {
+            isLoaded = true;
+            return new(expected);
+        }
+    }
+
+    private static void Run(Func<VirtualNode, VirtualCluster, Task> test, bool tracksDependencies = false)
+    {
+        string json = File.ReadAllText(Path.Combine(AppContext.BaseDirectory, "released", "entries-payload-2.json"));
+        VirtualCluster.Run(1, Configure, async cluster =>
+        {
+            VirtualNode node = cluster.Nodes[0];
+            foreach (StoredEntry entry in JsonSerializer.Deserialize<StoredEntry[]>(json)!)
+            {
+                var value = new CacheValue(Convert.FromHexString(entry.Bytes), entry.Flags, entry.TimeToLive);
+                var key = new CacheKey(Convert.FromHexString(entry.Key));
+                await node.GetGroup(entry.Group).SetAsync(key, value with { Tags = entry.Tags }, Token);
+            }
+
+            await test(node, cluster);
+        });
+
+        void Configure(PinyonBuilder pinyon) => pinyon
+            .AddHybridCache(options => options.TrackDependencies = tracksDependencies)
+            .AddTypedGroup<Tree>("trees")
+            .AddDistributedCache();
+    }
+
+    /// <summary>An entry of a group, with its key and its value in hexadecimal.</summary>
+    private sealed record StoredEntry(
+        string Group, string Key, string Bytes, uint Flags, TimeSpan? TimeToLive, string[] Tags);
+}
+
+public sealed record Tree(string Name, int Height, string[] Parts);
