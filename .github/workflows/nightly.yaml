@@ -23,6 +23,8 @@ jobs:
     timeout-minutes: 150
     steps:
       - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0 # the upgrade tests build the previous release
       - uses: actions/setup-dotnet@v4
         with:
           global-json-file: global.json

@@ -10,7 +10,8 @@ internal sealed class RestClient(Uri node) : IDisposable
 
     private static readonly UriCreationOptions Verbatim = new() { DangerousDisablePathAndQueryCanonicalization = true };
 
-    private readonly HttpClient _client = new(new SocketsHttpHandler { UseProxy = false }) { Timeout = Timeout };
+    private readonly HttpClient _client =
+        new(new SocketsHttpHandler { UseProxy = false, UseCookies = false }) { Timeout = Timeout };
 
     public Uri Node => node;
 

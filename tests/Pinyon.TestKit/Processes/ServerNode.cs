@@ -23,6 +23,9 @@ internal sealed class ServerNode(string name, int httpPort, int peerPort, string
     /// <summary>The platform on which <see cref="Emulator"/> runs the node, or null for this machine's own.</summary>
     public string? Platform { get; set; }
 
+    /// <summary>The words that start the node on this machine's platform.</summary>
+    public IReadOnlyList<string> Program { get; set; } = Command;
+
     /// <summary>Whether a start waits until the node is ready, or only until it accepts requests.</summary>
     public bool WaitsUntilReady { get; set; } = true;
 
@@ -65,7 +68,7 @@ internal sealed class ServerNode(string name, int httpPort, int peerPort, string
         string[] variables = Variables.Length > 0 ? ["env", .. Variables] : [];
         string[] own = ["--name", name, "--http", $"{httpPort}", "--peer-listen", Peer];
         string[] before = [.. Host?.Prefix ?? [], .. ControlGroup?.Prefix ?? [], .. limit, .. variables];
-        IReadOnlyList<string> program = Platform is null ? Command : Emulator.GetCommand(Platform, "pinyon-server.dll");
+        IReadOnlyList<string> program = Platform is null ? Program : Emulator.GetCommand(Platform, "pinyon-server.dll");
         _process = Run([.. before, .. program], [.. own, .. flags]);
         if (Platform is not null) _process.WaitTimeout = Emulator.WaitTimeout;
         await _process.LineAsync(WaitsUntilReady ? "is ready" : "Members: ", TestContext.Current.CancellationToken);
