@@ -17,7 +17,8 @@ Usage: ./build.sh native [-p:PinyonSql=false] | native-cli | restore-native | pa
   native-cli      only pinyon, the command-line client
   restore-native  downloads the packages for "native", for a later offline build.
                   Takes the same options.
-  pack            the NuGet packages, by default in artifacts/packages
+  pack            the NuGet packages of the libraries and of both .NET tools, by
+                  default in artifacts/packages
   precompile      a step of "pack": the libraries as ReadyToRun code for one
                   platform, by default this machine's, in artifacts/precompiled
   docs            the guides and the API reference, in artifacts/docs/site
@@ -78,9 +79,10 @@ pack() {
         echo "Precompiling the libraries for $platform"
         precompile $platform
     done
-    echo "Packing the libraries and the pinyon tool"
+    echo "Packing the libraries and the tools pinyon and pinyon-server"
     dotnet pack src/Libraries.slnf -v quiet -o "$packages" -p:PrecompiledFolder="$PWD/artifacts/precompiled"
     dotnet pack src/Pinyon.Cli -v quiet -o "$packages"
+    dotnet pack src/Pinyon.Server -v quiet -o "$packages"
     ls "$packages"/*.nupkg
 }
 

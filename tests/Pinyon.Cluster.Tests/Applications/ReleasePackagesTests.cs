@@ -59,6 +59,36 @@ public sealed class ReleasePackagesTests(ReleasePackagesTests.ReleaseApplication
         await PublishAndRunAsync($"--use-current-runtime -p:{mode}=true");
     }
 
+    [Fact]
+    public async Task The_server_tool_installs_as_documented_and_serves_a_key_a_script_and_the_dashboard()
+    {
+        CancellationToken token = TestContext.Current.CancellationToken;
+        Tier.RequireProgram("redis-cli");
+        string installation = NewApplication.BlocksOf("start/server.md", "sh")
+            .Single(block => block.Contains("dotnet tool install", StringComparison.Ordinal))
+            .Replace("./build.sh pack", "") // The fixture has run it.
+            .Replace("--global", "--tool-path ../tools")
+            .Replace("artifacts/packages", application.Feed);
+        await application.RunAsync(installation);
+        (int http, int redis, int peer) = (Ports.Next(3), Ports.Next(3), Ports.Next(3));
+
+        RunningProcess cluster = application.Start($"""
+            export DOTNET_ROOT=$(dirname "$(realpath "$(command -v dotnet)")")
+            exec ../tools/pinyon-server --local-cluster 3 --http {http} --resp {redis} --peer-listen {peer}
+            """);
+        await cluster.LineAsync("3 nodes are ready", token);
+
+        using RestClient first = new(new($"http://127.0.0.1:{http}")), last = new(new($"http://127.0.0.1:{http + 2}"));
+        (await first.SendAsync("PUT /v1/groups/default/keys/pine", "nut")).ShouldHaveStatus(204);
+        (await last.SendAsync("GET /v1/groups/default/keys/pine")).Text.ShouldBe("nut");
+        string script = "return redis.call('GET', KEYS[1]):upper()";
+        (await application.RunAsync($"redis-cli -p {redis + 1} EVAL \"{script}\" 1 pine")).ShouldBe("NUT");
+        (await last.SendAsync("GET /ui/")).ShouldHaveStatus(200).Text.ShouldContain("main.js");
+        (await last.SendAsync("GET /ui/main.js")).ShouldHaveStatus(200);
+        Signals.SendTerminate(cluster.Id);
+        await cluster.ExitAsync(token);
+    }
+
     private async Task<string> PublishAndRunAsync(string options, string fileToPrint = "")
     {
         await File.WriteAllTextAsync(
