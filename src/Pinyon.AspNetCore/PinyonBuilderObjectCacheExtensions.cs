@@ -182,15 +182,14 @@ public static class PinyonBuilderObjectCacheExtensions
         services.TryAddSingleton<ValueCodecProvider>();
         services.TryAddSingleton<DependencyReporter>();
         if (configure is not null) services.Configure(name, configure);
-        var registration = ServiceDescriptor.KeyedSingleton<HybridCache>(key, (all, _) =>
+        services.RemoveAllKeyed<HybridCache>(key).AddKeyedSingleton<HybridCache>(key, (all, _) =>
             all.GetRequiredKeyedService<PinyonHybridCache>(key));
-        services.RemoveAllKeyed<HybridCache>(key).Add(registration);
         builder.Options.Configure<IServiceProvider>((node, all) =>
         {
             PinyonHybridCacheOptions options =
                 all.GetRequiredService<IOptionsFactory<PinyonHybridCacheOptions>>().Create(name);
             MicrosoftOptionsImporter.Import(all, name, options);
-            MicrosoftOptionsImporter.WarnIfReplaced(all, services, registration);
+            MicrosoftOptionsImporter.ThrowIfReplaced(services, key);
             node.HybridCaches[group] = options;
         });
         services.RemoveAllKeyed<PinyonHybridCache>(key).AddKeyedSingleton<PinyonHybridCache>(key, (all, _) =>
@@ -221,8 +220,12 @@ public static class PinyonBuilderObjectCacheExtensions
             string text = key.ToString();
             if (await loader.LoadAsync(text, cancellationToken) is not { } value) return LoadResult.NotFound;
             ReadOnlyMemory<byte> bytes = codec.ToBytes(value);
-            uint typeId = codec.FindLoss(value, bytes) is null ? codec.TypeId : TypeIdentifier.Unreadable;
-            return LoadResult.Found(bytes) with { Flags = typeId, Tags = loader.GetTags(text, value) };
+            return LoadResult.Found(bytes) with
+            {
+                Flags = codec.Copy(value, bytes).Loss is null ? codec.TypeId : TypeIdentifier.Unreadable,
+                ContentType = codec.Shape.MediaType,
+                Tags = loader.GetTags(text, value),
+            };
         }
     }
 }

@@ -47,21 +47,24 @@ public enum HybridCacheEventKind
     FailSafe,
 
     /// <summary>
-    /// A cached entry could not be deserialized: it was written with another serializer or schema version, or the
-    /// serializer threw. The read is treated as a miss.
+    /// A cached entry could not be deserialized: it was written with another serializer or schema version, its type
+    /// had other members, or the serializer threw. The read is treated as a miss.
     /// </summary>
     DeserializationFailed,
 
     /// <summary>A key was cached as one type and requested as another. The read is treated as a miss.</summary>
     TypeMismatch,
 
-    /// <summary>The serializer threw an exception while serializing a value. The value is not cached.</summary>
+    /// <summary>The serializer threw, or its copy differs from the value. The value is not cached.</summary>
     SerializationFailed,
 
     /// <summary>A serialized value exceeds the size limit, and is not cached.</summary>
     TooLarge,
 
-    /// <summary>A key is null, empty, too long or not valid Unicode. Nothing is cached under the key.</summary>
+    /// <summary>
+    /// A key is null, empty or longer than <see cref="PinyonHybridCacheOptions.MaxKeyLength"/>. Nothing is cached under
+    /// the key.
+    /// </summary>
     InvalidKey,
 
     /// <summary>A request to the key's owner failed. The factory runs without coordination with the cluster.</summary>

@@ -88,7 +88,7 @@ internal static partial class HybridCacheLog
 
     [LoggerMessage(EventId = Id, Message =
         "HybridCache cached nothing for the key '{Key}', because the key is invalid. Use keys of 1 to MaxKeyLength "
-        + "characters of valid Unicode." + Total)]
+        + "characters." + Total)]
     private static partial void InvalidKey(
         ILogger logger, LogLevel level, HybridCacheEventKind kind, string key, long count, Exception? exception);
 

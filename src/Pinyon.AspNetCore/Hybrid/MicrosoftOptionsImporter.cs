@@ -3,6 +3,7 @@ using Microsoft.Extensions.Caching.Hybrid;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
+using Pinyon.AspNetCore.Hosting;
 
 namespace Pinyon.AspNetCore.Hybrid;
 
@@ -25,6 +26,9 @@ internal static partial class MicrosoftOptionsImporter
     /// </summary>
     private const long MicrosoftPayloadBytes = 1 << 20;
 
+    /// <summary>Microsoft's default limit on the length of a key, which the application has not chosen.</summary>
+    private const int MicrosoftKeyLength = 1024;
+
     /// <summary>
     /// Copies Microsoft's options named <paramref name="name"/> to each property of <paramref name="target"/> that
     /// still has its default value, and logs a warning for each option that Pinyon cannot apply.
@@ -42,10 +46,9 @@ internal static partial class MicrosoftOptionsImporter
         }
 
         if (target.MaxKeyLength == defaults.MaxKeyLength
-            && Read(type, source, "MaximumKeyLength") is int length)
+            && Read(type, source, "MaximumKeyLength") is int length and not MicrosoftKeyLength)
         {
-            target.MaxKeyLength =
-                (int)Limit(logger, "MaximumKeyLength", length, PinyonHybridCacheOptions.KeyLengthLimit);
+            target.MaxKeyLength = length;
         }
 
         if (target.MaxPayloadBytes == defaults.MaxPayloadBytes
@@ -59,33 +62,37 @@ internal static partial class MicrosoftOptionsImporter
         if (Read(type, source, "DistributedCacheServiceKey") is not null) LogDistributedCacheIgnored(logger);
     }
 
-    /// <summary>
-    /// Logs a warning if a later registration hides <paramref name="registration"/>, as a call of Microsoft's
-    /// <c>AddKeyedHybridCache</c> does.
-    /// </summary>
-    public static void WarnIfReplaced(
-        IServiceProvider services, IServiceCollection registrations, ServiceDescriptor registration)
+    /// <summary>Checks that Microsoft's implementation has not replaced a cache that Pinyon has registered.</summary>
+    /// <exception cref="StartupException">The application would use Microsoft's cache for the service key.</exception>
+    public static void ThrowIfReplaced(IServiceCollection registrations, object? key)
     {
-        bool isReplaced = registrations.SkipWhile(each => each != registration).Skip(1).Any(each =>
-            each.ServiceType == registration.ServiceType && Equals(each.ServiceKey, registration.ServiceKey));
-        if (!isReplaced || Type.GetType(OptionsTypeName) is null) return;
+        if (!IsMicrosoftRegistered(registrations, key)) return;
 
-        ILogger logger = CreateLogger(services);
-        LogReplaced(logger, registration.ServiceKey);
+        string method = key is null ? "AddHybridCache()" : $"AddKeyedHybridCache(\"{key}\")";
+        throw new StartupException(
+            "Microsoft's HybridCache has replaced Pinyon's, so Pinyon would invalidate none of its entries. Remove the "
+            + $"call of Services.{method}, or move it before Pinyon's.");
     }
 
     /// <summary>Logs a warning if the application registers Microsoft's HybridCache instead of Pinyon's.</summary>
     public static void WarnIfOnlyMicrosoftIsRegistered(IServiceProvider services, IServiceCollection registrations)
     {
         if (registrations.Any(each => each.ServiceType == typeof(PinyonHybridCache))) return;
-
-        ServiceDescriptor? cache =
-            registrations.LastOrDefault(each => each.ServiceType == typeof(HybridCache) && !each.IsKeyedService);
-        if (cache?.ImplementationType?.Assembly.GetName().Name is not AssemblyName) return;
+        if (!IsMicrosoftRegistered(registrations, key: null)) return;
 
         ILogger logger = CreateLogger(services);
         LogOnlyMicrosoft(logger);
     }
+
+    // The last registration wins.
+    private static bool IsMicrosoftRegistered(IServiceCollection registrations, object? key) => registrations
+        .LastOrDefault(each => each.ServiceType == typeof(HybridCache) && Equals(each.ServiceKey, key)) is { } cache
+        && GetSource(cache)?.Assembly.GetName().Name is AssemblyName;
+
+    // Returns a type of the assembly that implements a service. The target of a lambda is a class beside the lambda.
+    private static Type? GetSource(ServiceDescriptor service) => service.IsKeyedService
+        ? service.KeyedImplementationType ?? service.KeyedImplementationFactory?.Target?.GetType()
+        : service.ImplementationType ?? service.ImplementationFactory?.Target?.GetType();
 
     private static ILogger CreateLogger(IServiceProvider services) =>
         services.GetRequiredService<ILoggerFactory>().CreateLogger("Pinyon.HybridCache");
@@ -110,11 +117,6 @@ internal static partial class MicrosoftOptionsImporter
         "Pinyon ignores DistributedCacheServiceKey in Microsoft's HybridCache options, because the cluster is the "
         + "distributed cache. Remove the option.")]
     private static partial void LogDistributedCacheIgnored(ILogger logger);
-
-    [LoggerMessage(EventId = 604, Level = LogLevel.Warning, Message =
-        "A later registration replaces Pinyon's HybridCache with the service key '{Key}'. If that registration is "
-        + "Microsoft's AddKeyedHybridCache, remove the call or move it before Pinyon's.")]
-    private static partial void LogReplaced(ILogger logger, object? key);
 
     [LoggerMessage(EventId = 606, Level = LogLevel.Warning, Message =
         "This application uses Microsoft's HybridCache, so its instances share no loads or invalidations. To use "

@@ -6,11 +6,6 @@ namespace Pinyon;
 /// <summary>Options for one <c>HybridCache</c>: size limits, default entry options and event reporting.</summary>
 public sealed class PinyonHybridCacheOptions
 {
-    /// <summary>
-    /// The upper limit for <see cref="MaxKeyLength"/>, in characters. A character takes up to three bytes in UTF-8.
-    /// </summary>
-    internal const int KeyLengthLimit = CacheKey.MaxLength / 3;
-
     internal const long PayloadBytesLimit = 64 << 20;
 
     /// <summary>
@@ -32,10 +27,10 @@ public sealed class PinyonHybridCacheOptions
         new Dictionary<string, PinyonEntryOptions>(StringComparer.Ordinal);
 
     /// <summary>
-    /// The maximum length of a key in characters, from 1 to 21,845. The default is 1,024. Values with longer keys are
-    /// not cached.
+    /// The length of a key, in characters, above which the application wants nothing to be cached. By default, keys of
+    /// any length are cached.
     /// </summary>
-    public int MaxKeyLength { get; set; } = 1024;
+    public int MaxKeyLength { get; set; } = int.MaxValue;
 
     /// <summary>
     /// The maximum size of a serialized value in bytes, up to 64 MB. The default is 4 MB. A larger value is returned to
@@ -108,11 +103,7 @@ public sealed class PinyonHybridCacheOptions
     internal IEnumerable<string> Validate()
     {
         if (CompressAboveBytes < 0) yield return "CompressAboveBytes must not be negative.";
-        if (MaxKeyLength is < 1 or > KeyLengthLimit)
-        {
-            yield return $"MaxKeyLength must be 1 to {KeyLengthLimit}.";
-        }
-
+        if (MaxKeyLength < 1) yield return "MaxKeyLength must be at least 1.";
         if (MaxOutageStaleness < TimeSpan.Zero) yield return "MaxOutageStaleness must not be negative.";
         if (MaxLocalEntries < 0) yield return "MaxLocalEntries must not be negative.";
         if (MaxLocalBytes < 0) yield return "MaxLocalBytes must not be negative.";

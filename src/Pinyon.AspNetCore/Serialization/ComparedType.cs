@@ -1,5 +1,6 @@
 using System.Collections;
 using System.Collections.Immutable;
+using System.Diagnostics.CodeAnalysis;
 using System.Reflection;
 using System.Runtime.CompilerServices;
 using System.Text.Json;
@@ -8,135 +9,200 @@ using System.Text.Json.Serialization.Metadata;
 
 namespace Pinyon.AspNetCore.Serialization;
 
-/// <summary>Selects the members of a type that <see cref="JsonLossDetector"/> compares.</summary>
-internal sealed class ComparedType(Type type, JsonSerializerOptions options)
+/// <summary>The plan by which a <see cref="GraphComparison"/> compares the values of one type.</summary>
+/// <remarks>
+/// The properties that JSON writes are compared through their getters. All other state is compared through its fields,
+/// because an unknown getter can load data or return new objects without end.
+/// </remarks>
+internal sealed class ComparedType
 {
-    /// <summary>The type's JSON contract, or null if the serializer does not know or support the type.</summary>
-    public JsonTypeInfo? Contract { get; } = FindContract(type, options);
+    private readonly MethodInfo? _toArray;
+
+    /// <summary>Whether the type repeats its field, of which reflection shows only the first.</summary>
+    private readonly bool _isInlineArray;
+
+    /// <summary>The plan that <see cref="ForTypeOf"/> last looked up. Most variables hold only one type.</summary>
+    private ComparedType? _lastActual;
+
+    [DynamicDependency("ToArray", typeof(Memory<>))]
+    [DynamicDependency("ToArray", typeof(ReadOnlyMemory<>))]
+    [UnconditionalSuppressMessage("Trimming", "IL2070", Justification = "The attributes preserve the method.")]
+    public ComparedType(Type type, CopyMethod method, LossDetector detector)
+    {
+        Type = type;
+        Detector = detector;
+        IsScalar = Scalars.Contains(type);
+        Contract = method is CopyMethod.JsonContract ? FindContract(type, detector.Options!) : null;
+        if (Contract is { Kind: JsonTypeInfoKind.None }) Contract = null;
+        Method = method is CopyMethod.JsonContract && Contract is null ? CopyMethod.Serializer : method;
+        IsCollection = type.GetItemTypes() is not [] && Contract is not { Kind: JsonTypeInfoKind.Object };
+        MayHaveCycles = !type.IsValueType && (Contract is null || detector.Options!.ReferenceHandler is not null);
+        MayBeLazy = type == typeof(IEnumerable) || type.IsGeneric(typeof(IEnumerable<>));
+        IsOrderedByHash = type.IsGeneric(typeof(ImmutableHashSet<>));
+        HasCount = type.IsAssignableTo(typeof(ICollection))
+            || (IsCollection && !type.IsInNamespace("System.Linq") && type.GetAllProperties().Any(IsCount));
+        _isInlineArray = type.IsValueType && type.IsDefined(typeof(InlineArrayAttribute), inherit: false);
+        _toArray = type.IsMemory() ? type.GetMethod("ToArray") : null;
+    }
+
+    public Type Type { get; }
+
+    public CopyMethod Method { get; }
+
+    public LossDetector Detector { get; }
+
+    /// <summary>The contract of an object or collection that JSON writes part by part, and otherwise null.</summary>
+    public JsonTypeInfo? Contract { get; }
+
+    public bool IsScalar { get; }
+
+    public bool IsCollection { get; }
+
+    /// <summary>Whether a comparison can reach a value again. Otherwise its serialization would have failed.</summary>
+    public bool MayHaveCycles { get; }
 
     /// <summary>Whether a variable of the type can hold a query that runs on every enumeration.</summary>
-    public bool MayBeLazy { get; } = type == typeof(IEnumerable) || IsGeneric(type, typeof(IEnumerable<>));
+    public bool MayBeLazy { get; }
 
     /// <summary>Whether the order of the items depends on their hash codes, which can differ in a copy.</summary>
-    public bool IsOrderedByHash { get; } = IsGeneric(type, typeof(ImmutableHashSet<>));
+    public bool IsOrderedByHash { get; }
 
-    /// <summary>The members that JSON writes for an object, and the fields with data that it omits.</summary>
-    public ComparedMember[] ObjectMembers => field ??=
+    /// <summary>Whether the type is a collection that holds its items, instead of computing them.</summary>
+    public bool HasCount { get; }
+
+    /// <summary>The members of an object, or those that an application's collection has besides its items.</summary>
+    public ComparedMember[] Members => field ??=
     [
-        .. Contract!.Properties.Where(IsCompared).Select(property => new ComparedMember(Contract.Type, property)),
-        .. Contract.Type.GetAllFields().Where(HoldsOmittedData).Select(each => new ComparedMember(each)),
+        .. WrittenProperties.Select(property => new ComparedMember(this, property)),
+        .. GetStoredMembers().Select(DescribeStored).OfType<ComparedMember>(),
     ];
 
-    /// <summary>The public members that an application's collection class has besides its items.</summary>
-    public ComparedMember[] CollectionMembers => field ??=
-    [
-        .. type.GetAllProperties()
-            .Where(each => each.GetMethod is { IsPublic: true } && each.GetIndexParameters().Length == 0)
-            .Where(IsAddedToCollection)
-            .Select(each => new ComparedMember(each)),
-        .. type.GetAllFields()
-            .Where(each => each.IsPublic && IsAddedToCollection(each))
-            .Select(each => new ComparedMember(each)),
-    ];
+    /// <summary>Whether reflection does not show the type's state, so that only <c>Equals</c> can compare it.</summary>
+    public bool HasHiddenState => Members.Length == 0 ? MayLackMetadata : _isInlineArray;
 
-    private static JsonTypeInfo? FindContract(Type type, JsonSerializerOptions options)
+    /// <summary>Whether the type's own <c>Equals</c> decides which of its private fields matter.</summary>
+    public bool DefinesEquality =>
+        Contract is null && !ReferenceClassifier.IsEntity(Type) && !Array.Exists(Properties, IsRecordMarker);
+
+    public ComparerReader Comparers => field ??= ComparerReader.For(Type);
+
+    /// <summary>The plan for the items of a collection, or for the values of a dictionary.</summary>
+    public ComparedType ItemPlan =>
+        field ??= Detector.Describe(Contract?.ElementType ?? Type.GetItemTypes()[^1], Method);
+
+    /// <summary>The plan for an object of any type that is not serialized.</summary>
+    public ComparedType Unknown => Detector.Describe(typeof(object), CopyMethod.Omitted);
+
+    private PropertyInfo[] Properties =>
+        field ??= [.. Type.GetAllProperties().Where(each => each.CanRead && each.GetIndexParameters().Length == 0)];
+
+    private IEnumerable<JsonPropertyInfo> WrittenProperties => Contract?.Properties.Where(IsWritten) ?? [];
+
+    // Under native AOT, a type can have fields that reflection does not list.
+    private bool MayLackMetadata => !RuntimeFeature.IsDynamicCodeSupported && Method switch
     {
-        try
-        {
-            if (!options.TryGetTypeInfo(type, out JsonTypeInfo? contract)) return null;
-            return contract.Kind is not JsonTypeInfoKind.None && Nullable.GetUnderlyingType(type) is { } underlying
-                ? FindContract(underlying, options)
-                : contract;
-        }
-        catch (Exception)
-        {
-            return null; // A member that JSON omits can have any type.
-        }
-    }
-
-    private static bool IsGeneric(Type type, Type definition) =>
-        type.IsGenericType && type.GetGenericTypeDefinition() == definition;
-
-    private static bool IsCompared(JsonPropertyInfo property) => property switch
-    {
-        { Get: null } or { IsExtensionData: true } => false,
-        { CustomConverter: not null } and ({ Set: not null } or { AssociatedParameter: not null }) => false,
-        _ => property.AttributeProvider is not MemberInfo member || !IsIgnored(member),
+        CopyMethod.JsonContract => Type.IsValueType && Contract!.Properties.Count == 0,
+        CopyMethod.Omitted => Type != typeof(object),
+        _ => false,
     };
 
-    private static bool IsIgnored(MemberInfo member) => member.GetCustomAttribute<JsonIgnoreAttribute>()?.Condition
-        is JsonIgnoreCondition.Always or JsonIgnoreCondition.WhenReading or JsonIgnoreCondition.WhenWriting;
-
-    private static bool IsAddedToCollection(MemberInfo member) =>
-        member.DeclaringType!.Namespace?.Split('.') is not ["System", ..]
-        && member.Name is not ("Count" or "Capacity" or "Comparer" or "IsReadOnly" or "SyncRoot")
-        && !IsIgnored(member);
-
-    // Matches _name, m_name, and the compiler's names that start with <Name>.
-    private static bool IsBackingField(FieldInfo field, PropertyInfo property) =>
-        field.Name.StartsWith($"<{property.Name}>", StringComparison.OrdinalIgnoreCase)
-        || $"_{field.Name}".EndsWith($"_{property.Name}", StringComparison.OrdinalIgnoreCase);
-
-    private bool HoldsOmittedData(FieldInfo field)
-    {
-        IList<JsonPropertyInfo> written = Contract!.Properties;
-        if (IsIgnored(field) || written.Any(each => (each.AttributeProvider as FieldInfo)?.Name == field.Name))
-        {
-            return false;
-        }
-
-        if (field.IsPublic) return true;
-        bool isCoveredByProperty = Contract.Type.GetAllProperties()
-            .Where(property => IsBackingField(field, property))
-            .Any(property => property.GetMethod is { IsPublic: true } || IsIgnored(property));
-        if (isCoveredByProperty) return false;
-
-        // Private objects are often services, locks or caches, and writable fields often hold lazily computed results.
-        // A type without properties, however, has nowhere else to keep its data.
-        bool isPlainValue = ImmutabilityChecker.IsAlwaysImmutable(field.FieldType);
-        return written.Count == 0
-            ? isPlainValue || field.FieldType.IsAssignableTo(typeof(IEnumerable))
-            : isPlainValue && (field.IsInitOnly || field.Name.StartsWith('<'));
-    }
-}
-
-/// <summary>A property or field that <see cref="JsonLossDetector"/> compares.</summary>
-/// <param name="Name">The names of the member's owner and of the member, for messages.</param>
-/// <param name="Type">The member's declared type.</param>
-/// <param name="Get">Reads the member of an object.</param>
-internal sealed record ComparedMember(string Name, Type Type, Func<object, object?> Get)
-{
-    public ComparedMember(Type owner, JsonPropertyInfo property)
-        : this($"{owner.Name}.{property.Name}", property.PropertyType, property.Get!)
-    {
-    }
-
-    public ComparedMember(PropertyInfo property)
-        : this(GetName(property), property.PropertyType, property.GetValue) =>
-        IsStored = property.GetMethod!.IsDefined(typeof(CompilerGeneratedAttribute));
-
-    public ComparedMember(FieldInfo field)
-        : this(GetName(field), field.FieldType, field.GetValue) => IsStored = true;
-
-    /// <summary>Whether the member is known to hold data, instead of computing it from other members.</summary>
-    public bool IsStored { get; }
-
-    /// <summary>Reads the member, and returns false if its getter throws.</summary>
-    public bool TryGet(object owner, out object? value)
+    /// <summary>Returns the JSON contract of a type, or null if the serializer does not support the type.</summary>
+    public static JsonTypeInfo? FindContract(Type type, JsonSerializerOptions options)
     {
         try
         {
-            value = Get(owner);
-            return true;
+            return options.TryGetTypeInfo(type, out JsonTypeInfo? contract) ? contract : null;
         }
         catch (Exception)
         {
-            value = null;
-            return false;
+            return null; // A value's runtime type need not be serializable itself.
         }
     }
 
-    // The compiler names the field of an automatic property "<Name>k__BackingField".
-    private static string GetName(MemberInfo member) =>
-        $"{member.DeclaringType!.Name}.{member.Name.TrimStart('<').Split('>')[0]}";
+    /// <summary>Returns true if JSON writes a property of a contract.</summary>
+    public static bool IsWritten(JsonPropertyInfo property) =>
+        property.Get is not null && !IsIgnored(property.AttributeProvider as MemberInfo);
+
+    /// <summary>Returns the plan for the runtime type of a value that has this plan's declared type.</summary>
+    public ComparedType ForTypeOf(object value)
+    {
+        Type type = value.GetType();
+        if (type == Type) return this;
+        return _lastActual is { } last && last.Type == type ? last : _lastActual = Detector.Describe(type, Method);
+    }
+
+    /// <summary>Returns the items of a collection, or null if they cannot be read.</summary>
+    public IEnumerable? GetItems(object collection) =>
+        (_toArray?.Invoke(collection, parameters: null) ?? collection) as IEnumerable;
+
+    /// <summary>Calls all getters of a copy, so that it computes whatever it computes on demand.</summary>
+    public void ReadProperties(object copy)
+    {
+        foreach (PropertyInfo property in Properties) property.TryRead(copy);
+    }
+
+    /// <summary>Returns the text for a lost part that has this declared type.</summary>
+    public string DescribeLoss(string name) => Type == typeof(object) ? $"{name}, whose declared type is object" : name;
+
+    private static bool IsCount(PropertyInfo property) => property.Name is "Count";
+
+    private static bool IsRecordMarker(PropertyInfo property) => property.Name is "EqualityContract";
+
+    private static bool IsIgnored(MemberInfo? member) => member?.GetCustomAttribute<JsonIgnoreAttribute>()?.Condition
+        is JsonIgnoreCondition.Always or JsonIgnoreCondition.WhenReading or JsonIgnoreCondition.WhenWriting;
+
+    // Other serializers have attributes such as IgnoreDataMember, IgnoreMember and ProtoIgnore.
+    private static bool HasIgnoreAttribute(MemberInfo? member) => IsIgnored(member)
+        || member?.CustomAttributes.Any(attribute => attribute.AttributeType != typeof(JsonIgnoreAttribute)
+            && attribute.AttributeType.Name.Contains("Ignore", StringComparison.Ordinal)) is true;
+
+    // Under native AOT, a generated context preserves the metadata of all properties, but not that of their fields.
+    private IEnumerable<MemberInfo> GetStoredMembers()
+    {
+        FieldInfo[] fields = [.. Type.GetAllFields()];
+        if (RuntimeFeature.IsDynamicCodeSupported) return fields;
+        return Properties
+            .Where(each => each.CanWrite || each.GetMethod!.IsDefined(typeof(CompilerGeneratedAttribute)))
+            .Where(each => !Array.Exists(fields, field => field.IsBackingFieldOf(each.Name)))
+            .Concat<MemberInfo>(fields);
+    }
+
+    // Returns null for a member that is compared through its JSON property, or that holds no data.
+    private ComparedMember? DescribeStored(MemberInfo stored)
+    {
+        PropertyInfo? property = stored is FieldInfo field ? FindProperty(field) : (PropertyInfo)stored;
+        MemberInfo member = property ?? stored;
+        if (IsCollection && !IsAddedToCollection(stored, property)) return null;
+        if (WrittenProperties.Any(each => IsContractOf(each, member) || IsContractOf(each, stored))) return null;
+
+        bool isRemovedFromContract =
+            Contract is { Kind: JsonTypeInfoKind.Object } && property is { GetMethod.IsPublic: true };
+        bool isIgnored = isRemovedFromContract || HasIgnoreAttribute(stored) || HasIgnoreAttribute(property);
+        var classifier = new ReferenceClassifier(Type, member, isIgnored || Method is CopyMethod.Omitted);
+        if (classifier.IsReference(stored.GetValueType())) return null;
+
+        bool isSerialized = Method is CopyMethod.Serializer && !isIgnored;
+        return new(this, stored, property, isSerialized ? CopyMethod.Serializer : CopyMethod.Omitted, classifier);
+    }
+
+    private static bool IsContractOf(JsonPropertyInfo contract, MemberInfo member) =>
+        ((contract.AttributeProvider as MemberInfo)?.Name ?? contract.Name) == member.Name;
+
+    private PropertyInfo? FindProperty(FieldInfo field) =>
+        Array.Find(Properties, each => field.Name.StartsWith($"<{each.Name}>", StringComparison.Ordinal))
+        ?? Array.Find(Properties, each => field.IsBackingFieldOf(each.Name));
+
+    // The other fields of a collection hold its items, or depend on how the items were added.
+    private static bool IsAddedToCollection(MemberInfo stored, PropertyInfo? property)
+    {
+        Type owner = stored.DeclaringType!;
+        if (owner.IsFramework() || owner.Name.StartsWith('<')) return false;
+        if (property is { GetMethod.IsPublic: true })
+        {
+            return property.Name is not ("Count" or "Length" or "Capacity" or "Comparer" or "IsReadOnly" or "SyncRoot");
+        }
+
+        return stored is FieldInfo field
+            && (field.IsPublic || (field.IsInitOnly && ImmutabilityChecker.IsAlwaysImmutable(field.FieldType)));
+    }
 }

@@ -17,10 +17,18 @@ internal static class KeyNormalizer
     /// </summary>
     private const byte HashedKeyPrefix = 0xFF;
 
-    public static CacheKey ToKey(string key) =>
-        IsValid(key, CacheKey.MaxLength)
-            ? new(Encoding.UTF8.GetBytes(key))
-            : new((byte[])[HashedKeyPrefix, .. ComputeHash(key)]);
+    /// <summary>Converts a string to a key that ends with <paramref name="suffix"/>.</summary>
+    public static CacheKey ToKey(string key, ReadOnlySpan<byte> suffix = default)
+    {
+        if (!IsValid(key, CacheKey.MaxLength - suffix.Length))
+        {
+            return new((byte[])[HashedKeyPrefix, .. ComputeHash(key), .. suffix]);
+        }
+
+        byte[] bytes = new byte[Encoding.UTF8.GetByteCount(key) + suffix.Length];
+        suffix.CopyTo(bytes.AsSpan(Encoding.UTF8.GetBytes(key, bytes)));
+        return new(bytes);
+    }
 
     public static string ToTag(string tag)
     {

@@ -40,6 +40,9 @@ internal static class TypeIdentifier
 
     public static bool HaveSameSimpleName(uint first, uint second) => first >> HashBits == second >> HashBits;
 
+    /// <summary>Returns the name of a type and its arguments, which is the same for equivalent collections.</summary>
+    public static string GetSimpleName(Type type) => GetName(type, isQualified: false);
+
     private static uint Hash(string name) => 1 + (uint)(StableHash.Of(Encoding.UTF8.GetBytes(name)) % ushort.MaxValue);
 
     private static string GetName(Type type, bool isQualified)

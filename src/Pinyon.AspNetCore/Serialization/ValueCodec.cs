@@ -27,7 +27,7 @@ internal sealed class ValueCodec<T>(
     public bool IsLossless { get; init; }
 
     /// <summary>Whether the values are serialized by Pinyon's JSON serializer.</summary>
-    public bool IsJson => LossDetector is not null;
+    public bool IsJson => LossDetector?.Options is not null;
 
     /// <summary>
     /// How a cached value of this type is returned to multiple callers: as the same instance, as a shallow copy, or
@@ -35,22 +35,34 @@ internal sealed class ValueCodec<T>(
     /// </summary>
     public CloneStrategy CloneStrategy { get; } = CloneStrategySelector.Select<T>();
 
-    /// <summary>The detector of lost data, if the format is JSON.</summary>
-    public JsonLossDetector? LossDetector { get; init; }
+    /// <summary>The detector of lost data, or null for strings and byte arrays that are stored as they are.</summary>
+    public LossDetector? LossDetector { get; init; }
+
+    /// <summary>The serialized members of <typeparamref name="T"/>, which a loaded entry records.</summary>
+    public TypeShape Shape => field ??= TypeShape.Of(typeof(T), LossDetector?.Options);
+
+    private ComparedType Plan => field ??= LossDetector!.Describe(typeof(T));
 
     /// <summary>Returns true if no part of a value can be changed, so that callers can share the value.</summary>
     public bool IsImmutable(T value) =>
         CloneStrategy is CloneStrategy.SameInstance || ImmutabilityChecker.IsImmutable(value);
 
-    /// <summary>Returns the cause and the fix if reading a value's bytes loses data, and otherwise null.</summary>
-    public string? FindLoss(T value, ReadOnlyMemory<byte> bytes) => IsJson ? FindJsonLoss(value, bytes, out _) : null;
-
-    /// <summary>Deserializes a value's bytes into <paramref name="copy"/>, and checks that nothing is lost.</summary>
-    /// <exception cref="LossyValueException">JSON cannot restore the value.</exception>
-    public void ThrowIfLossy(T value, ReadOnlyMemory<byte> bytes, out T copy)
+    /// <summary>Deserializes the bytes of a value, and compares the copy with the value.</summary>
+    public CheckedCopy<T> Copy(T value, ReadOnlyMemory<byte> bytes)
     {
-        if (!IsJson) copy = read(bytes);
-        else if (FindJsonLoss(value, bytes, out copy) is { } loss) throw new LossyValueException(typeof(T), loss);
+        if (LossDetector is null) return new(read(bytes));
+        try
+        {
+            T copy = read(bytes);
+            var comparison = new GraphComparison(Plan, bytes);
+            return comparison.FindLostPart(value, copy) is { } part
+                ? Lost($"A value of {typeof(T)} would lose data in the cache, because its copy lacks {part}.")
+                : new(copy) { IsOriginalConsumed = comparison.HasConsumedSequence };
+        }
+        catch (Exception exception)
+        {
+            return Lost($"The serializer cannot restore a value of {typeof(T)}: {exception.Message}");
+        }
     }
 
     public void Write(T value, IBufferWriter<byte> target) => write(value, target);
@@ -64,33 +76,31 @@ internal sealed class ValueCodec<T>(
 
     public T Read(ReadOnlyMemory<byte> bytes) => read(bytes);
 
-    /// <summary>Returns true if a stored value was written as a version of <typeparamref name="T"/>.</summary>
+    /// <summary>Returns true if a stored value can be read as <typeparamref name="T"/>.</summary>
     /// <param name="typeId">The type ID that was stored with the value.</param>
+    /// <param name="contentType">The content type, which has a <see cref="TypeShape"/> if the value was loaded.</param>
     /// <param name="bytes">The serialized value.</param>
-    public bool IsSameType(uint typeId, ReadOnlyMemory<byte> bytes) =>
-        typeId == TypeId || (TypeIdentifier.HaveSameSimpleName(typeId, TypeId) && HasCompatibleContent(bytes));
-
-    private string? FindJsonLoss(T value, ReadOnlyMemory<byte> bytes, out T copy)
+    public bool CanRead(uint typeId, string? contentType, ReadOnlyMemory<byte> bytes)
     {
-        const string Fix = "Register a JsonConverter or another serializer, or keep the data in properties that JSON "
-            + "can set: public, with [JsonInclude] or in a [JsonConstructor], and not in a collection class. Use "
-            + "[JsonIgnore] for a member that need not be cached.";
-        try
-        {
-            copy = read(bytes);
-            return LossDetector!.FindLostPart(value, copy, bytes) is { } part
-                ? $"A value of {typeof(T)} would lose data in the cache, because JSON does not restore {part}. {Fix}"
-                : null;
-        }
-        catch (Exception exception)
-        {
-            copy = default!;
-            return $"JSON cannot restore a value of {typeof(T)}: {exception.Message} {Fix}";
-        }
+        if (!TypeIdentifier.HaveSameSimpleName(typeId, TypeId)) return false;
+        if (TypeShape.IsAnyIn(contentType)) return Shape.IsIn(contentType);
+        return typeId == TypeId || HasCompatibleContent(bytes);
     }
 
-    // Tells a type that has moved to another namespace from an unrelated type with the same name, by reading the value
-    // and writing it again. JSON may either gain or lose properties, and any other format must be unchanged.
+    private CheckedCopy<T> Lost(string cause)
+    {
+        const string JsonFix = "Cache a type without that part, register a JsonConverter or another serializer, or "
+            + "keep the data in properties of a specific type that JSON writes and sets: public, with [JsonInclude] or "
+            + "in a [JsonConstructor], and not in a collection class. A comparer must be set by the constructor of a "
+            + "collection class. [JsonIgnore] can leave out only a reference to a parent or another entity.";
+        const string OtherFix = "Cache a type without that part, or make the serializer write it exactly. An "
+            + "attribute that ignores a member can leave out only a reference to a parent or another entity.";
+        return new(default!) { Loss = $"{cause} {(IsJson ? JsonFix : OtherFix)}" };
+    }
+
+    // Tells a type that has moved to another namespace from an unrelated type with the same name, for an entry without
+    // a shape. Reads the value and writes it again. JSON may either gain or lose properties, and any other format must
+    // be unchanged.
     private bool HasCompatibleContent(ReadOnlyMemory<byte> bytes)
     {
         try
@@ -103,6 +113,17 @@ internal sealed class ValueCodec<T>(
             return false; // The serializer rejects the value, so it has another type.
         }
     }
+}
+
+/// <summary>The deserialized copy of a value that was just serialized.</summary>
+/// <param name="Value">The copy, which is valid only if there is no <see cref="Loss"/>.</param>
+internal readonly record struct CheckedCopy<T>(T Value)
+{
+    /// <summary>The cause and the fix if the copy differs from the original, and otherwise null.</summary>
+    public string? Loss { get; init; }
+
+    /// <inheritdoc cref="GraphComparison.HasConsumedSequence"/>
+    public bool IsOriginalConsumed { get; init; }
 }
 
 /// <summary>Compares the property names of JSON documents.</summary>

@@ -62,7 +62,10 @@ internal sealed class ValueCodecProvider(IServiceProvider services)
     // Wraps a custom serializer in a codec. The format name is the serializer's simple type name, because the
     // assembly-qualified name contains a version, and every release would then make the cached values unreadable.
     private static ValueCodec<T> CreateCustomCodec<T>(IHybridCacheSerializer<T> serializer) =>
-        new(serializer.GetType().Name, serializer.Serialize, bytes => serializer.Deserialize(new(bytes)));
+        new(serializer.GetType().Name, serializer.Serialize, bytes => serializer.Deserialize(new(bytes)))
+        {
+            LossDetector = new LossDetector(options: null),
+        };
 
     private static bool IsCustom(object serializer) => serializer.GetType().Namespace != MicrosoftSerializerNamespace;
 
@@ -114,6 +117,6 @@ internal sealed class ValueCodecProvider(IServiceProvider services)
         },
         bytes => JsonSerializer.Deserialize(bytes.Span, (JsonTypeInfo<T>)options.GetTypeInfo(typeof(T)))!)
     {
-        LossDetector = new JsonLossDetector(options),
+        LossDetector = new LossDetector(options),
     };
 }

@@ -4,9 +4,9 @@ namespace Pinyon;
 /// <typeparam name="T">The type of the cached objects.</typeparam>
 /// <remarks>
 /// Values are stored exactly as the serializer writes them (JSON by default), so clients in other languages can read
-/// them. An entry's flags identify its type, and an entry of another type is a miss. An entry with flags below 65,536
-/// is read as <typeparamref name="T"/>. Serializer exceptions propagate to the caller. When a type changes
-/// incompatibly, use a new group or new keys for it.
+/// them. An entry's flags identify its type, and an entry of another type is a miss. So is a loaded entry whose type
+/// had other members. An entry with flags below 65,536 is read as <typeparamref name="T"/>. Serializer exceptions
+/// propagate to the caller. When a type changes incompatibly, use a new group or new keys for the values that you set.
 /// </remarks>
 public interface ITypedGroup<T>
     where T : class

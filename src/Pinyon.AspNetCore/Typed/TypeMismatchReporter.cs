@@ -31,7 +31,8 @@ internal sealed partial class TypeMismatchReporter(string group, IMeterFactory m
     private static partial void LogLoss(ILogger logger, string group, string reason);
 
     [LoggerMessage(EventId = 601, Level = LogLevel.Warning, Message =
-        "The group '{Group}' has a value of another type than {Type}, so the read was treated as a miss. Use a "
-        + "different group for each type. The metric pinyon.typed.mismatches counts further such reads.")]
+        "The group '{Group}' has a value of another type than {Type}, so the read was treated as a miss. That is "
+        + "expected after a deployment has changed the type's members. Otherwise, use a different group for each type. "
+        + "The metric pinyon.typed.mismatches counts further such reads.")]
     private static partial void LogMismatch(ILogger logger, string group, Type type);
 }

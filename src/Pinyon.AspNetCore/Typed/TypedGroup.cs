@@ -69,7 +69,8 @@ internal sealed class TypedGroup<T>(
     {
         ArgumentNullException.ThrowIfNull(value);
         var serialized = new CacheValue(codec.ToBytes(value), codec.TypeId, options.TimeToLive) { Tags = options.Tags };
-        return codec.FindLoss(value, serialized.Bytes) is { } loss ? throw new NotSupportedException(loss) : serialized;
+        if (codec.Copy(value, serialized.Bytes).Loss is { } loss) throw new NotSupportedException(loss);
+        return serialized;
     }
 
     /// <summary>Deserializes an entry. An unreadable entry is a miss if <paramref name="load"/> is null.</summary>
@@ -85,7 +86,8 @@ internal sealed class TypedGroup<T>(
     private bool CheckType(in CacheEntry entry)
     {
         if (entry.Flags is TypeIdentifier.Unreadable) return false;
-        if (entry.Flags < TypeIdentifier.MinId || codec.IsSameType(entry.Flags, entry.Bytes)) return true;
+        if (entry.Flags < TypeIdentifier.MinId) return true;
+        if (codec.CanRead(entry.Flags, entry.ContentType, entry.Bytes)) return true;
         mismatches.Report(typeof(T));
         return false;
     }
@@ -103,10 +105,11 @@ internal sealed class TypedGroup<T>(
             entry = reloaded;
         }
 
-        // 2. The owner loads another type, or objects that JSON cannot restore, so load the object on this node.
+        // 2. The owner loads another type, or objects without an equal copy, so load the object on this node.
         if (await load(key, cancellationToken) is not var (loaded, tags)) return null;
-        var value = new CacheValue(codec.ToBytes(loaded), codec.TypeId);
-        if (codec.FindLoss(loaded, value.Bytes) is { } loss)
+        var value = new CacheValue(codec.ToBytes(loaded), codec.TypeId) { ContentType = codec.Shape.MediaType };
+        CheckedCopy<T> copy = codec.Copy(loaded, value.Bytes);
+        if (copy.Loss is { } loss)
         {
             mismatches.ReportLoss(loss);
             return loaded;
@@ -115,7 +118,7 @@ internal sealed class TypedGroup<T>(
         // A tagged object is not stored, because this write would not notice the removal of a tag during the load.
         var isUnchanged = WriteCondition.IfVersion(entry.Version);
         if (tags.Count == 0) await TryUpdateAsync(group.TrySetAsync(key, value, isUnchanged, cancellationToken));
-        return codec.Read(value.Bytes);
+        return copy.IsOriginalConsumed ? copy.Value : loaded;
     }
 
     // Returns false if an outage has blocked the conditional write, which must not fail a read.

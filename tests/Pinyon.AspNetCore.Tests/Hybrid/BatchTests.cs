@@ -11,7 +11,7 @@ public sealed class BatchTests
     public void A_batch_calls_the_factory_once_for_all_missing_and_invalid_keys() => Trio.Run(async trio =>
     {
         await trio.B.SetAsync("k0", "cached");
-        string[] missing = [.. Keys(1, 50), new string('k', 2000), "none"];
+        string[] missing = [.. Keys(1, 50), "", "none"];
 
         IReadOnlyDictionary<string, string> values = await GetAsync(trio, trio.A, ["k0", "k1", .. missing]);
 

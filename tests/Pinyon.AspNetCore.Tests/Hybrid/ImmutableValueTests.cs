@@ -56,7 +56,10 @@ public sealed class ImmutableValueTests
         (await IsSharedAsync(trio, new[] { 1 })).ShouldBeFalse();
         (await IsSharedAsync<IReadOnlyList<int>>(trio, ImmutableList.Create(1))).ShouldBeFalse();
         (await IsSharedAsync(trio, ImmutableDictionary<int, int[]>.Empty.Add(1, [1]))).ShouldBeFalse();
-        (await IsSharedAsync<object>(trio, (1, 2), OnlyInL1)).ShouldBeFalse();
+
+        // A boxed struct is mutable, and JSON cannot copy it.
+        await trio.A.SetAsync("boxed", new Holder<object>((1, 2)), OnlyInL1);
+        (await trio.A.TryGetAsync<Holder<object>>("boxed")).Found.ShouldBeFalse();
 
         var pair = default(Pair);
         pair[1] = new Stocked();

@@ -377,7 +377,8 @@ public sealed class L1CacheTests
         services.Where(service => service.ServiceType == typeof(HybridCache)).Select(service => service.ServiceKey)
             .ShouldBe(["a", "b"]);
         using ServiceProvider all = services.BuildServiceProvider();
-        all.GetRequiredService<IOptionsMonitor<PinyonHybridCacheOptions>>().Get("b").MaxKeyLength.ShouldBe(1024);
+        all.GetRequiredService<IOptionsMonitor<PinyonHybridCacheOptions>>().Get("b").MaxKeyLength
+            .ShouldBe(int.MaxValue);
     }
 
     [Theory]

@@ -42,10 +42,9 @@ public sealed class LossDetectionTests
     {
         ["entity"] = Case(Blog.Create()),
         ["list subclass"] = Case(new Page { Capacity = 100 }),
-        ["framework values"] = Case((1.50m, Guid.Empty, new Uri("https://pine.test"), new byte[] { 1 }, "\ud800")),
+        ["framework values"] = Case((1.50m, Guid.Empty, new Uri("https://pine.test"), new byte[] { 1 })),
         ["memory"] = Case(new ReadOnlyMemory<float>([1.5f])),
         ["JSON"] = Case((JsonNode.Parse("[1]"), JsonElement.Parse("[2]"))),
-        ["objects"] = Case(new Dictionary<string, object?> { ["a"] = 1, ["b"] = new Post(), ["c"] = null }),
         ["anonymous type"] = Case(new { Id = 1, Names = new[] { "a" } }),
         ["collection expression"] = Case<IReadOnlyList<int>>([1, 2]),
         ["observable collection"] = Case(new ObservableCollection<int> { 1 }),
@@ -225,9 +224,8 @@ public sealed class LossDetectionTests
 
         public static Blog Create()
         {
-            var blog = new Blog { Secret = "secret", Rest = [], LazyLoader = (_, _) => { } };
+            var blog = new Blog { Rest = [], LazyLoader = (_, _) => { } };
             blog.Posts.Add(new Post { Id = 1, Blog = blog });
-            blog._events.Add("created");
             return blog;
         }
     }

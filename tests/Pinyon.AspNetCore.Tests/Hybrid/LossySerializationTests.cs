@@ -32,7 +32,7 @@ public sealed partial class LossySerializationTests
     public void A_value_that_survives_a_JSON_round_trip_is_cached(bool isGenerated) => Trio.Run(
         async trio =>
         {
-            var value = new Restorable(1) { Initialized = 1, Included = 1, Populated = { 1 }, Ignored = { 9 } };
+            var value = new Restorable(1) { Initialized = 1, Included = 1, Populated = { 1 } };
             await ShouldReturnFiveAsync(trio, value, copy => copy.Sum, isCached: true);
         },
         more: pinyon => _ = isGenerated ? pinyon.AddJsonContext(Generated.Default) : pinyon);

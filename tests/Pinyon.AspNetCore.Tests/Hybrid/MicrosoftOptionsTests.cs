@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Caching.Hybrid;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Logging;
 using Pinyon.Testing;
 
@@ -49,18 +50,50 @@ public sealed class MicrosoftOptionsTests
         using var log = new FakeLoggerProvider();
         VirtualCluster.Run(
             1,
-            pinyon => pinyon.AddKeyedHybridCache("pages").Services.AddSingleton<ILoggerProvider>(log)
-                .AddKeyedHybridCache("pages", options =>
+            pinyon =>
+            {
+                pinyon.Services.AddSingleton<ILoggerProvider>(log).AddKeyedHybridCache("pages", options =>
                 {
                     options.MaximumPayloadBytes = 1 << 30;
                     options.DistributedCacheServiceKey = "redis";
-                }),
+                });
+                pinyon.AddKeyedHybridCache("pages");
+            },
             _ => Task.CompletedTask);
 
         log.Collector.Lines.ShouldContain(line => line.Contains("MaximumPayloadBytes"));
         log.Collector.Lines.ShouldContain(line => line.Contains("DistributedCacheServiceKey"));
-        log.Collector.Lines.ShouldContain(line => line.Contains("A later registration"));
     }
+
+    [Theory]
+    [InlineData("pages")]
+    [InlineData(null)]
+    public void The_start_fails_if_the_cache_of_Microsoft_replaces_that_of_Pinyon(string? key) =>
+        Assert.ThrowsAny<InvalidOperationException>(() => VirtualCluster.Run(
+                1,
+                pinyon =>
+                {
+                    IServiceCollection services = pinyon.AddKeyedHybridCache(key).Services;
+                    if (key is null) services.RemoveAll<HybridCache>().AddHybridCache();
+                    else services.AddKeyedHybridCache(key);
+                },
+                _ => Task.CompletedTask))
+            .Message.ShouldContain(key is null ? "AddHybridCache" : "AddKeyedHybridCache");
+
+    [Fact]
+    public void The_application_can_replace_the_cache_with_its_own_registration() => VirtualCluster.Run(
+        1,
+        pinyon =>
+        {
+            pinyon.AddHybridCache().AddKeyedHybridCache("inner").Services.AddHybridCache();
+            pinyon.Services.AddSingleton(services => services.GetRequiredKeyedService<HybridCache>("inner"));
+        },
+        cluster =>
+        {
+            IServiceProvider services = cluster.Nodes[0].Services;
+            services.GetService<HybridCache>().ShouldBeSameAs(services.GetKeyedService<HybridCache>("inner"));
+            return Task.CompletedTask;
+        });
 
     [Theory]
     [InlineData("Microsoft", true)]

@@ -170,9 +170,12 @@ public sealed class TypeMismatchTests
 
     private sealed class CustomSerializer<T> : IHybridCacheSerializer<T>
     {
-        public T Deserialize(ReadOnlySequence<byte> source) => JsonSerializer.Deserialize<T>(source.ToArray())!;
+        private readonly JsonSerializerOptions _options = new() { IncludeFields = true };
+
+        public T Deserialize(ReadOnlySequence<byte> source) =>
+            JsonSerializer.Deserialize<T>(source.ToArray(), _options)!;
 
         public void Serialize(T value, IBufferWriter<byte> target) =>
-            target.Write(JsonSerializer.SerializeToUtf8Bytes(value));
+            target.Write(JsonSerializer.SerializeToUtf8Bytes(value, _options));
     }
 }

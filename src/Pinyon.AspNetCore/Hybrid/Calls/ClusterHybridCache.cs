@@ -242,7 +242,7 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
     {
         CallerContext.LeaveInAsyncMethod();
         HybridCall call = TryCreateCall(key, options: null, tags, cancellationToken)
-            ?? throw new ArgumentException("A key must have 1 to MaxKeyLength valid characters.", nameof(key));
+            ?? throw new ArgumentException("A key must have 1 to MaxKeyLength characters.", nameof(key));
         return await _watcher.WatchAsync(call.Key, call.Tags ?? [], cancellationToken);
     }
 

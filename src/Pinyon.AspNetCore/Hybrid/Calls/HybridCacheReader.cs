@@ -91,7 +91,7 @@ internal sealed class HybridCacheReader(HybridCacheComponents components, Factor
 
             // 4. Use the result, or start over if it is not valid for this caller.
             if (waiter.TakeResult() is not { } result) continue;
-            outer?.Add(result.Dependency);
+            outer?.Add(PrivateValue.ForOuterFactory(result.Dependency));
             return GetValue(call, lookup, result, waiter.IsInitiator);
         }
     }

@@ -29,7 +29,8 @@ internal sealed class HybridCacheWriter(HybridCacheComponents components)
     {
         CallerContext.LeaveInAsyncMethod();
         var lifetime = EntryLifetime.Create(call, context: null, _tiers.Now);
-        (TypedL1Entry<T>? entry, CacheValue? item, _) = _tiers.Serializer.Serialize(call, value, lifetime, _tiers.Now);
+        (TypedL1Entry<T>? entry, CacheValue? item, _) =
+            _tiers.Serializer.Serialize(call, value, lifetime, _tiers.Now, isLoaded: false);
         if (item is not null && !call.WritesCluster)
         {
             components.Flights.DetachAndWrite(

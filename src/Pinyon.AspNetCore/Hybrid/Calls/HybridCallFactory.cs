@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Caching.Hybrid;
 using Pinyon.AspNetCore.Hybrid.Tiers;
+using Pinyon.AspNetCore.Serialization;
 
 namespace Pinyon.AspNetCore.Hybrid.Calls;
 
@@ -52,10 +53,10 @@ internal sealed class HybridCallFactory
     public HybridCall? TryCreateCall(string? key, PinyonEntryOptions? callOptions, IEnumerable<string>? tags)
     {
         key ??= "";
-        if (key.Length > 0 && key.Length <= _maxKeyLength && StrictUtf8.GetValidationError(key) is null)
+        if (key.Length > 0 && key.Length <= _maxKeyLength)
         {
             string[]? validTags = EntryTagValidator.CopyAndValidate(tags);
-            return new HybridCall(key, new CacheKey(key), ResolveOptions(key, callOptions), validTags)
+            return new HybridCall(key, KeyNormalizer.ToKey(key), ResolveOptions(key, callOptions), validTags)
             {
                 TracksDependencies = _tracksDependencies,
             };

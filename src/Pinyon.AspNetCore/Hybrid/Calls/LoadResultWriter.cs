@@ -33,8 +33,9 @@ internal sealed class LoadResultWriter<T>(
         HybridCall call, T value, EntryLifetime lifetime, bool isOmitted = false)
     {
         // 1. Serialize the value. Without an item, the value is not cached. Without an entry, it cannot be copied.
-        (TypedL1Entry<T>? entry, CacheValue? item, T cachedValue) =
-            isOmitted ? (null, null, value) : Serialize(call, value, lifetime, _tiers.Now);
+        SerializedValue<T> serialized =
+            isOmitted ? new(null, null, value) : Serialize(call, value, lifetime, _tiers.Now);
+        (TypedL1Entry<T>? entry, CacheValue? item, _) = serialized;
         long lastSequence = components.Flights.LastSequence;
         ulong version = lease.Token == 0 ? startVersion : lease.Token;
 
@@ -64,10 +65,10 @@ internal sealed class LoadResultWriter<T>(
         // 4. If the value is current, let all callers that arrived before step 2 use it.
         if (isCurrent && !_tiers.IsInvalidated(call.Key, lifetime, version)) flight.ValidThroughSequence = lastSequence;
         bool isCacheable = (item is not null || isOmitted) && (call.WritesCluster || call.WritesL1);
-        return new LocalFlightResult<T>(cachedValue, entry)
+        return new LocalFlightResult<T>(serialized.Value, entry)
         {
             IsOmitted = isOmitted,
-            Dependency = GetDependency(call, entry, lifetime, isCacheable),
+            Dependency = GetDependency(call, serialized, lifetime, isCacheable),
         };
     }
 
@@ -82,9 +83,10 @@ internal sealed class LoadResultWriter<T>(
             TimeToLive = Math.Clamp(remaining, 0, lifetime.TimeToLive),
             Tags = TagList.Fit([.. marker.Tags, .. lifetime.Tags]),
         };
-        (TypedL1Entry<T>? entry, CacheValue? item, value) = Serialize(call, value, lifetime, now);
-        Dependency dependency = GetDependency(call, entry, lifetime, isCacheable: item is not null);
-        var result = new LocalFlightResult<T>(value, entry) { Dependency = dependency };
+        SerializedValue<T> serialized = Serialize(call, value, lifetime, now);
+        (TypedL1Entry<T>? entry, CacheValue? item, _) = serialized;
+        Dependency dependency = GetDependency(call, serialized, lifetime, isCacheable: item is not null);
+        var result = new LocalFlightResult<T>(serialized.Value, entry) { Dependency = dependency };
         if (item is null) return result;
 
         if (lifetime.Tags.SequenceEqual(marker.Tags, StringComparer.Ordinal))
@@ -112,12 +114,11 @@ internal sealed class LoadResultWriter<T>(
     }
 
     // A lazy navigation or a deferred query reads data during serialization, when the entry's tags are already fixed.
-    private (TypedL1Entry<T>? Entry, CacheValue? Item, T Value) Serialize(
-        HybridCall call, T value, in EntryLifetime lifetime, long now)
+    private SerializedValue<T> Serialize(HybridCall call, T value, in EntryLifetime lifetime, long now)
     {
         EntryDependencies? lateReads = components.CreateDependencies();
         using FactoryScope? scope = lateReads is null ? null : FactoryScope.Enter(components, [], lateReads);
-        var serialized = _tiers.Serializer.Serialize(call, value, lifetime, now);
+        SerializedValue<T> serialized = _tiers.Serializer.Serialize(call, value, lifetime, now, isLoaded: true);
         if (lateReads?.Combine() is null or { Tags: [], IsUnshareable: false }) return serialized;
 
         dependencies!.Add(Dependency.Unshareable(
@@ -126,12 +127,14 @@ internal sealed class LoadResultWriter<T>(
         return serialized with { Item = null };
     }
 
-    private Dependency GetDependency(HybridCall call, L1Entry? entry, in EntryLifetime lifetime, bool isCacheable)
+    private Dependency GetDependency(
+        HybridCall call, in SerializedValue<T> serialized, in EntryLifetime lifetime, bool isCacheable)
     {
+        if (serialized.IsPrivate) return PrivateValue.Dependency with { Tags = lifetime.Tags };
         if (!isCacheable) return Dependency.Uncacheable with { Tags = lifetime.Tags };
-        return entry is null
-            ? new Dependency(lifetime.Tags, _tiers.Now + lifetime.FreshPeriod)
-            : _tiers.GetDependency(call, entry);
+        return serialized.Entry is { } entry
+            ? _tiers.GetDependency(call, entry)
+            : new Dependency(lifetime.Tags, _tiers.Now + lifetime.FreshPeriod);
     }
 
     // Returns whether the key's owner has stored the value. In an outage, the value is still stored in L1.
@@ -167,4 +170,16 @@ internal sealed class LoadResultWriter<T>(
             lease.OnError?.Invoke(exception);
         }
     }
+}
+
+/// <summary>Marks a result as a mutable object without an equal copy, which no other caller may receive.</summary>
+internal static class PrivateValue
+{
+    /// <summary>The dependency of such a result, which makes each waiting caller run its own factory.</summary>
+    public static Dependency Dependency { get; } =
+        Dependency.Unshareable("unequal_copy", "The value is mutable, and has no equal copy.");
+
+    /// <summary>Returns the dependency of a factory that has read a result. Its own value may well be copied.</summary>
+    public static Dependency ForOuterFactory(in Dependency result) =>
+        result.Notice == Dependency.Notice ? result with { Notice = null } : result;
 }

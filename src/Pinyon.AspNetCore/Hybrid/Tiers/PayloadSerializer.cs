@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.Numerics;
+using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
 using System.Text;
 using Microsoft.Extensions.Caching.Hybrid;
@@ -41,13 +42,15 @@ internal sealed class PayloadSerializer(
                 bytes = PayloadCompressor.Decompress(bytes.Span, header.DecompressedLength);
             }
 
-            if (isReadable && !IsSameType(header, codec, bytes))
+            // Other members of the same type are expected during a deployment, like another schema version.
+            bool isSameType = isReadable && IsSameType(header, codec, found.ContentType, bytes);
+            if (isReadable && !isSameType && header.TypeId != codec.TypeId)
             {
                 events.Report(HybridCacheEventKind.TypeMismatch, call.KeyText, call.Tags);
                 return null;
             }
 
-            if (isReadable && IsSameFormat(header, codec))
+            if (isSameType && IsSameFormat(header, codec))
             {
                 long timeToLive = TimeMath.ToMilliseconds(found.TimeToLive);
                 var entry = new TypedL1Entry<T>(call, header.ReloadInfo, size, sentAt, timeToLive)
@@ -72,12 +75,12 @@ internal sealed class PayloadSerializer(
     /// Serializes a value and creates an L1 entry for it. The entry holds its own copy of a mutable value, so the
     /// caller may modify the value afterwards.
     /// </summary>
-    /// <returns>
-    /// The L1 entry, which is null if serialization failed; the item to store in the cluster, which is null if the
-    /// value must not be cached; and the value as readers of the entry receive it, or else the original.
-    /// </returns>
-    public (TypedL1Entry<T>? Entry, CacheValue? Item, T Value) Serialize<T>(
-        HybridCall call, T value, in EntryLifetime lifetime, long now)
+    /// <param name="call">The call that stores the value.</param>
+    /// <param name="value">The value.</param>
+    /// <param name="lifetime">The time to live and the tags of the new entry.</param>
+    /// <param name="now">The current time, on the clock by which entries expire.</param>
+    /// <param name="isLoaded">Whether a factory can load the value again, for a reader with other members.</param>
+    public SerializedValue<T> Serialize<T>(HybridCall call, T value, in EntryLifetime lifetime, long now, bool isLoaded)
     {
         if (call.IsLocalOnly) return CreateLocalOnly(call, value, EntryMarker.AnyType, size: 0, lifetime, now);
         try
@@ -96,8 +99,8 @@ internal sealed class PayloadSerializer(
             header.Write(buffer);
             int start = buffer.WrittenCount;
             if (needsSerialization) codec.Write(value, buffer);
-            T copy = value;
-            if (!isShared) codec.ThrowIfLossy(value, buffer.WrittenMemory[start..], out copy);
+            CheckedCopy<T> copy = isShared ? new(value) : codec.Copy(value, buffer.WrittenMemory[start..]);
+            if (copy.Loss is { } loss) throw new LossyValueException(typeof(T), loss);
 
             long size = buffer.WrittenCount;
             foreach (string tag in lifetime.Tags) size += Encoding.UTF8.GetByteCount(tag);
@@ -106,11 +109,12 @@ internal sealed class PayloadSerializer(
                 Checksum = ComputeChecksum(buffer.WrittenSpan),
             };
             if (isShared) entry.SetSharedValue(value);
-            else value = entry.SetSerializedValue(codec, buffer.WrittenSpan[start..].ToArray(), copy);
+            else entry.SetSerializedValue(codec, buffer.WrittenSpan[start..].ToArray(), copy.Value);
+            if (copy.IsOriginalConsumed && entry.TryRead(out T unconsumed)) value = unconsumed;
 
             bool fits = buffer.WrittenCount - start <= maxPayloadBytes;
             if (!fits) events.Report(HybridCacheEventKind.TooLarge, call.KeyText, call.Tags);
-            if (!fits || lifetime.TimeToLive <= 0) return (entry, null, value);
+            if (!fits || lifetime.TimeToLive <= 0) return new(entry, null, value);
 
             ReadOnlyMemory<byte> payload = buffer.WrittenMemory;
             if (ShouldCompress(call, payload.Length - start)
@@ -120,19 +124,23 @@ internal sealed class PayloadSerializer(
             }
 
             var timeToLive = TimeSpan.FromMilliseconds(lifetime.TimeToLive);
-            var item = new CacheValue(payload, entry.Checksum, timeToLive);
-            return (entry, item with { Tags = lifetime.Tags }, value);
+            var item = new CacheValue(payload, entry.Checksum, timeToLive)
+            {
+                Tags = lifetime.Tags,
+                ContentType = isLoaded && value is not null ? codec.Shape.Text : null,
+            };
+            return new(entry, item, value);
         }
         catch (Exception error)
         {
             events.Report(HybridCacheEventKind.SerializationFailed, call.KeyText, call.Tags, error);
-            bool canShare = error is LossyValueException && codecs.GetCodec<T>().IsImmutable(value);
-            if (!canShare) return (null, null, value);
+            if (!IsImmutable(value)) return new(null, null, value) { IsPrivate = true };
+            if (error is not LossyValueException) return new(null, null, value);
 
             long size = call.Options.LocalSize ?? ObjectSizeEstimator.Estimate(value, maxPayloadBytes);
             return size <= maxPayloadBytes
                 ? CreateLocalOnly(call, value, codecs.GetCodec<T>().TypeId, size, lifetime, now)
-                : (null, null, value);
+                : new(null, null, value);
         }
     }
 
@@ -140,21 +148,26 @@ internal sealed class PayloadSerializer(
     public bool Accepts<T>(HybridCall call, EntryMarker marker) =>
         call.IsLocalOnly || marker.Header.TypeId == codecs.GetCodec<T>().TypeId;
 
-    private static (TypedL1Entry<T>? Entry, CacheValue? Item, T Value) CreateLocalOnly<T>(
+    private static SerializedValue<T> CreateLocalOnly<T>(
         HybridCall call, T value, uint typeId, long size, in EntryLifetime lifetime, long now)
     {
         size += lifetime.Tags.Sum(Encoding.UTF8.GetByteCount);
         var entry = new TypedL1Entry<T>(call, lifetime.ReloadInfo, size, now, lifetime.TimeToLive);
         entry.SetSharedValue(value);
-        return (entry, lifetime.TimeToLive > 0 ? EntryMarker.CreateValue(typeId, lifetime) : null, value);
+        return new(entry, lifetime.TimeToLive > 0 ? EntryMarker.CreateValue(typeId, lifetime) : null, value);
     }
+
+    // Does not use the codec, whose creation may be what has failed.
+    private static bool IsImmutable<T>(T value) =>
+        !RuntimeHelpers.IsReferenceOrContainsReferences<T>() || ImmutabilityChecker.IsImmutable(value);
 
     private bool ShouldCompress(HybridCall call, int length) => length > compressionThreshold
         && call.WritesCluster
         && !call.Options.HasFlag(HybridCacheEntryFlags.DisableCompression);
 
-    private static bool IsSameType<T>(in PayloadHeader header, ValueCodec<T> codec, ReadOnlyMemory<byte> bytes) =>
-        header.IsNull ? header.TypeId == codec.TypeId : codec.IsSameType(header.TypeId, bytes);
+    private static bool IsSameType<T>(
+        in PayloadHeader header, ValueCodec<T> codec, string? contentType, ReadOnlyMemory<byte> bytes) =>
+        header.IsNull ? header.TypeId == codec.TypeId : codec.CanRead(header.TypeId, contentType, bytes);
 
     private static bool IsSameFormat<T>(in PayloadHeader header, ValueCodec<T> codec) =>
         header.FormatId == codec.FormatId && (!header.IsNull || default(T) is null);
@@ -166,4 +179,14 @@ internal sealed class PayloadSerializer(
         foreach (byte rest in bytes[^(bytes.Length % sizeof(ulong))..]) sum = BitOperations.Crc32C(sum, rest);
         return sum;
     }
+}
+
+/// <summary>The forms in which the tiers store a value.</summary>
+/// <param name="Entry">The L1 entry, or null if the value has no equal copy.</param>
+/// <param name="Item">The item to store in the cluster, or null if the value must not be cached.</param>
+/// <param name="Value">The original, or a copy if serialization has consumed a lazy sequence of the original.</param>
+internal readonly record struct SerializedValue<T>(TypedL1Entry<T>? Entry, CacheValue? Item, T Value)
+{
+    /// <summary>Whether the value is mutable and has no equal copy, so that only one caller may receive it.</summary>
+    public bool IsPrivate { get; init; }
 }

@@ -209,6 +209,7 @@ internal sealed class L2Cache(RequestRouter router, LoadLeaseRequester leases, V
             {
                 Bytes = result.Value,
                 Flags = result.Flags,
+                ContentType = result.ContentType,
                 Version = result.Version,
                 TimeToLive = ItemMapper.ToTimeSpan(result.TimeToLive),
             };
