@@ -2,6 +2,7 @@ using Microsoft.EntityFrameworkCore;
 using Microsoft.EntityFrameworkCore.Infrastructure;
 using Microsoft.Extensions.DependencyInjection;
 using Pinyon.EntityFrameworkCore.Commits;
+using Pinyon.EntityFrameworkCore.Entities;
 
 namespace Pinyon.EntityFrameworkCore;
 
@@ -19,9 +20,10 @@ internal sealed class ContextInstaller<TContext>(IEnumerable<ObservedContext> ob
         if (!observed.Contains(new ObservedContext(typeof(TContext)))) return;
 
         var transactions = serviceProvider.GetRequiredService<TransactionTracker>();
+        var entities = serviceProvider.GetRequiredService<EntityInspector>();
         optionsBuilder.AddInterceptors(transactions);
         ((IDbContextOptionsBuilderInfrastructure)optionsBuilder)
-            .AddOrUpdateExtension(new DependencyOptionsExtension(transactions));
+            .AddOrUpdateExtension(new DependencyOptionsExtension(transactions, entities));
     }
 }
 

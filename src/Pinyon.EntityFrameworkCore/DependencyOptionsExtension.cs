@@ -1,17 +1,23 @@
+using Microsoft.EntityFrameworkCore;
 using Microsoft.EntityFrameworkCore.Infrastructure;
+using Microsoft.EntityFrameworkCore.Internal;
 using Microsoft.EntityFrameworkCore.Query;
 using Microsoft.EntityFrameworkCore.Storage;
 using Microsoft.EntityFrameworkCore.Update;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 using Pinyon.EntityFrameworkCore.Commits;
+using Pinyon.EntityFrameworkCore.Contexts;
+using Pinyon.EntityFrameworkCore.Entities;
 using Pinyon.EntityFrameworkCore.Queries;
 
 namespace Pinyon.EntityFrameworkCore;
 
 /// <summary>Installs the services that observe queries and saves in EF Core's internal service provider.</summary>
 /// <param name="transactions">The application's transaction tracker.</param>
-internal sealed class DependencyOptionsExtension(TransactionTracker transactions) : IDbContextOptionsExtension
+/// <param name="entities">The application's entity inspector.</param>
+internal sealed class DependencyOptionsExtension(TransactionTracker transactions, EntityInspector entities)
+    : IDbContextOptionsExtension
 {
     /// <summary>The database provider. EF Core always validates the options before it applies their services.</summary>
     private IDbContextOptionsExtension? _provider;
@@ -19,6 +25,8 @@ internal sealed class DependencyOptionsExtension(TransactionTracker transactions
     public DbContextOptionsExtensionInfo Info => field ??= new ExtensionInfo(this);
 
     private TransactionTracker Transactions => transactions;
+
+    private EntityInspector Entities => entities;
 
     public void Validate(IDbContextOptions options)
     {
@@ -37,17 +45,27 @@ internal sealed class DependencyOptionsExtension(TransactionTracker transactions
 
     public void ApplyServices(IServiceCollection services)
     {
-        if (_provider is null) return; // EF Core reports that itself.
+        // Services must exist before they can be decorated. Adding them twice has no effect. A context's constructor
+        // sees no provider if OnConfiguring chooses it.
+        if (_provider is null) new EntityFrameworkServicesBuilder(services).TryAddCoreServices();
+        else _provider.ApplyServices(services);
+#pragma warning disable EF1001 // No public API reports that a context has been constructed.
+        Decorate<IDbSetInitializer>(services, static (inner, _) => new ConstructionObserver(inner));
+#pragma warning restore EF1001
+        if (_provider is null) return;
 
-        // The provider's services must exist before they can be decorated. Adding them twice has no effect.
-        _provider.ApplyServices(services);
         TrackedEntityDetector.AddTo(services);
+        services.AddScoped<ContextLease.DisposalObserver>();
+        Decorate<IQueryContextFactory>(services, static (inner, provider) =>
+            new GuardedQueryContextFactory(inner, GetContext(provider)));
         if (_provider is not RelationalOptionsExtension)
         {
             Decorate<IQueryContextFactory>(services, static (inner, _) => new UnobservedQueryDetector(inner));
             return;
         }
 
+        Decorate<IRelationalDatabaseFacadeDependencies>(services, static (inner, provider) =>
+            new GuardedDatabaseFacade(inner, GetContext(provider)));
         Decorate<IQuerySqlGeneratorFactory>(services, static (inner, provider) =>
             new FootprintRecorder(inner, provider.GetRequiredService<QuerySqlGeneratorDependencies>()));
         Decorate<IBatchExecutor>(services, static (inner, provider) =>
@@ -57,10 +75,16 @@ internal sealed class DependencyOptionsExtension(TransactionTracker transactions
                 ? ActivatorUtilities.CreateInstance<ObservedCommand.BuilderFactory>(provider)
                 : throw CreateConflict("its provider has its own command builder"));
 
-        // All applications of a process share these services, so the tracker must come from each context's options.
-        services.AddScoped(static provider =>
-            provider.GetRequiredService<IDbContextOptions>().FindExtension<DependencyOptionsExtension>()!.Transactions);
+        // All applications of a process share these services, so their own must come from each context's options.
+        services.AddScoped(static provider => Find(provider).Transactions);
+        services.AddScoped(static provider => Find(provider).Entities);
     }
+
+    private static DependencyOptionsExtension Find(IServiceProvider provider) =>
+        provider.GetRequiredService<IDbContextOptions>().FindExtension<DependencyOptionsExtension>()!;
+
+    private static DbContext GetContext(IServiceProvider provider) =>
+        provider.GetRequiredService<ICurrentDbContext>().Context;
 
     private static InvalidOperationException CreateConflict(string reason) => new(
         $"AddEntityFrameworkCore cannot observe this context, because {reason}. Change that, or use your own tags.");

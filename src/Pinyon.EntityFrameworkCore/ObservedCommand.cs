@@ -6,7 +6,9 @@ using Microsoft.EntityFrameworkCore.Metadata;
 using Microsoft.EntityFrameworkCore.Storage;
 using Pinyon.AspNetCore.Hybrid.Calls;
 using Pinyon.EntityFrameworkCore.Commits;
+using Pinyon.EntityFrameworkCore.Contexts;
 using Pinyon.EntityFrameworkCore.Drivers;
+using Pinyon.EntityFrameworkCore.Entities;
 using Pinyon.EntityFrameworkCore.Queries;
 using Pinyon.EntityFrameworkCore.Tags;
 
@@ -25,6 +27,9 @@ internal sealed class ObservedCommand(RelationalCommandBuilderDependencies depen
     /// <summary>The changes that the current execution may make, or null if it is known to only read.</summary>
     private ChangeSet? _changes;
 
+    /// <summary>The factory's use of the context, until the current execution has created its command.</summary>
+    private ResourceUse? _use;
+
     public override DbCommand CreateDbCommand(
         RelationalCommandParameterObject parameterObject, Guid commandId, DbCommandMethod commandMethod)
     {
@@ -32,14 +37,20 @@ internal sealed class ObservedCommand(RelationalCommandBuilderDependencies depen
         DbCommand command = base.CreateDbCommand(parameterObject, commandId, commandMethod);
 
         // A query's CreateDbCommand method passes no logger, and leaves the execution to the application.
-        if (parameterObject.Logger is null) BeginRead(parameterObject)?.Abandon();
+        DbContext context = parameterObject.Connection.Context;
+        if (parameterObject.Logger is null) BeginRead(parameterObject, use: null)?.Abandon();
+        else context.GetService<EntityInspector>().AddDatabase(context.Model, command.Connection!.Database);
+
+        // This also interrupts a synchronous command, and one to which the factory has not passed its token.
+        _use?.CancelWith(command.Cancel);
+        _use = null;
 
         // A raw query can write, as UPDATE ... RETURNING does.
         CommandSource source = parameterObject.CommandSource;
         if (commandMethod is DbCommandMethod.ExecuteNonQuery || source is CommandSource.FromSqlQuery)
         {
             bool isRaw = source is CommandSource.ExecuteSqlRaw or CommandSource.FromSqlQuery;
-            ITable[]? declared = isRaw ? ChangeDeclarations.Find(parameterObject.Connection.Context) : null;
+            ITable[]? declared = isRaw ? ChangeDeclarations.Find(context) : null;
             _changes = FootprintRecorder.Find(CommandText).GetChanges(command, declared);
         }
 
@@ -48,16 +59,26 @@ internal sealed class ObservedCommand(RelationalCommandBuilderDependencies depen
 
     public override RelationalDataReader ExecuteReader(RelationalCommandParameterObject parameterObject)
     {
-        FactoryRead? read = BeginRead(parameterObject);
-        using ForeignCommandDetector.Suppression suppression = ForeignCommandDetector.Suppress();
-        return Observe(base.ExecuteReader(parameterObject), read, parameterObject);
+        ResourceUse? use = BeginUse(parameterObject);
+        try
+        {
+            FactoryRead? read = BeginRead(parameterObject, use);
+            using ForeignCommandDetector.Suppression suppression = ForeignCommandDetector.Suppress();
+            return Observe(base.ExecuteReader(parameterObject), read, use, parameterObject);
+        }
+        catch (Exception) when (use is not null)
+        {
+            use.Dispose();
+            throw;
+        }
     }
 
     public override Task<RelationalDataReader> ExecuteReaderAsync(
         RelationalCommandParameterObject parameterObject, CancellationToken cancellationToken = default)
     {
         bool mayWrite = parameterObject.CommandSource is CommandSource.FromSqlQuery;
-        return mayWrite || FactoryScope.Dependencies is not null
+        bool isInFactory = FactoryScope.CurrentRun is not null || FactoryScope.Dependencies is not null;
+        return mayWrite || isInFactory
             ? ExecuteObservedReaderAsync(parameterObject, cancellationToken)
             : base.ExecuteReaderAsync(parameterObject, cancellationToken);
     }
@@ -66,12 +87,13 @@ internal sealed class ObservedCommand(RelationalCommandBuilderDependencies depen
     public override int ExecuteNonQuery(RelationalCommandParameterObject parameterObject)
     {
         IRelationalConnection connection = parameterObject.Connection;
+        using ResourceUse? use = BeginUse(parameterObject);
         using ForeignCommandDetector.Suppression suppression = ForeignCommandDetector.Suppress();
         int? rowCount = null;
         bool wasClosed = connection.Open();
         try
         {
-            BeginRead(parameterObject)?.Abandon(); // A raw command can return data in output parameters.
+            BeginRead(parameterObject, use)?.Abandon(); // A raw command can return data in output parameters.
             rowCount = base.ExecuteNonQuery(parameterObject);
             return rowCount.Value;
         }
@@ -85,12 +107,13 @@ internal sealed class ObservedCommand(RelationalCommandBuilderDependencies depen
         RelationalCommandParameterObject parameterObject, CancellationToken cancellationToken = default)
     {
         CallerContext.LeaveInAsyncMethod();
+        using ResourceUse? use = BeginUse(parameterObject);
         using ForeignCommandDetector.Suppression suppression = ForeignCommandDetector.Suppress();
         int? rowCount = null;
         bool wasClosed = await parameterObject.Connection.OpenAsync(cancellationToken);
         try
         {
-            BeginRead(parameterObject)?.Abandon();
+            BeginRead(parameterObject, use)?.Abandon();
             rowCount = await base.ExecuteNonQueryAsync(parameterObject, cancellationToken);
             return rowCount.Value;
         }
@@ -106,21 +129,35 @@ internal sealed class ObservedCommand(RelationalCommandBuilderDependencies depen
         RelationalCommandParameterObject parameterObject, CancellationToken cancellationToken)
     {
         CallerContext.LeaveInAsyncMethod();
-        FactoryRead? read = BeginRead(parameterObject);
-        using ForeignCommandDetector.Suppression suppression = ForeignCommandDetector.Suppress();
-        return Observe(await base.ExecuteReaderAsync(parameterObject, cancellationToken), read, parameterObject);
+        ResourceUse? use = BeginUse(parameterObject);
+        try
+        {
+            FactoryRead? read = BeginRead(parameterObject, use);
+            using ForeignCommandDetector.Suppression suppression = ForeignCommandDetector.Suppress();
+            RelationalDataReader reader = await base.ExecuteReaderAsync(parameterObject, cancellationToken);
+            return Observe(reader, read, use, parameterObject);
+        }
+        catch (Exception) when (use is not null)
+        {
+            use.Dispose();
+            throw;
+        }
     }
 
-    private FactoryRead? BeginRead(in RelationalCommandParameterObject execution) =>
+    private ResourceUse? BeginUse(in RelationalCommandParameterObject execution) =>
+        _use = ContextLease.BeginCommand(execution.Connection.Context);
+
+    private FactoryRead? BeginRead(in RelationalCommandParameterObject execution, ResourceUse? use) =>
         FactoryScope.Dependencies is { } factory && execution.CommandSource is not CommandSource.SaveChanges
-            ? new FactoryRead(factory, execution.Connection.Context, CommandText)
+            ? new FactoryRead(factory, execution.Connection.Context, CommandText, execution.ParameterValues, use)
             : null;
 
     private ObservedReader Observe(
-        RelationalDataReader reader, FactoryRead? read, in RelationalCommandParameterObject execution)
+        RelationalDataReader reader, FactoryRead? read, ResourceUse? use, in RelationalCommandParameterObject execution)
     {
         var observed = (ObservedReader)reader;
         observed.Changes = _changes;
+        observed.Use = use;
         observed.FactoryRead = read?.TryRecord(reader.DbCommand, execution.ReaderColumns) is true ? read : null;
         return observed;
     }

@@ -1,6 +1,7 @@
 using Microsoft.EntityFrameworkCore;
 using Microsoft.EntityFrameworkCore.Infrastructure;
 using Microsoft.EntityFrameworkCore.Storage;
+using Pinyon.AspNetCore.Hybrid.Calls;
 using Pinyon.EntityFrameworkCore.Commits;
 using Pinyon.EntityFrameworkCore.Drivers;
 using Pinyon.EntityFrameworkCore.Queries;
@@ -19,6 +20,9 @@ internal sealed class ObservedReader : RelationalDataReader
 
     /// <summary>The changes that the current execution may make, or null if it is known to only read.</summary>
     public ChangeSet? Changes { get; set; }
+
+    /// <summary>The factory's use of the context, which ends with this reader, or null outside factories.</summary>
+    public ResourceUse? Use { get; set; }
 
     public override bool Read()
     {
@@ -39,6 +43,7 @@ internal sealed class ObservedReader : RelationalDataReader
 
     public override void Dispose()
     {
+        using ResourceUse? use = TakeUse();
         try
         {
             if (FactoryRead is not null || Changes is not null) FinishAsync(isAsync: false).ThrowIfFailed();
@@ -50,7 +55,14 @@ internal sealed class ObservedReader : RelationalDataReader
     }
 
     public override ValueTask DisposeAsync() =>
-        FactoryRead is null && Changes is null ? base.DisposeAsync() : FinishAndDisposeAsync();
+        FactoryRead is null && Changes is null && Use is null ? base.DisposeAsync() : FinishAndDisposeAsync();
+
+    private ResourceUse? TakeUse()
+    {
+        ResourceUse? use = Use;
+        Use = null;
+        return use;
+    }
 
     private async Task<bool> RecordAsync(FactoryRead read, Task<bool> reading)
     {
@@ -64,9 +76,10 @@ internal sealed class ObservedReader : RelationalDataReader
     private async ValueTask FinishAndDisposeAsync()
     {
         CallerContext.LeaveInAsyncMethod();
+        using ResourceUse? use = TakeUse();
         try
         {
-            await FinishAsync(isAsync: true);
+            if (FactoryRead is not null || Changes is not null) await FinishAsync(isAsync: true);
         }
         finally
         {

@@ -1,6 +1,7 @@
 using System.Diagnostics.CodeAnalysis;
 using Microsoft.EntityFrameworkCore;
 using Microsoft.EntityFrameworkCore.Infrastructure;
+using Microsoft.EntityFrameworkCore.Internal;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Options;
@@ -9,7 +10,9 @@ using Pinyon.AspNetCore.Hybrid;
 using Pinyon.AspNetCore.Hybrid.Calls;
 using Pinyon.EntityFrameworkCore;
 using Pinyon.EntityFrameworkCore.Commits;
+using Pinyon.EntityFrameworkCore.Contexts;
 using Pinyon.EntityFrameworkCore.Drivers;
+using Pinyon.EntityFrameworkCore.Entities;
 using Pinyon.EntityFrameworkCore.Tags;
 
 namespace Pinyon;
@@ -50,6 +53,9 @@ public static class PinyonBuilderEntityFrameworkCoreExtensions
         services.AddMetrics().TryAddSingleton<DependencyReporter>();
         services.TryAddSingleton<ChangeInvalidator>();
         services.TryAddSingleton<TransactionTracker>();
+        services.TryAddSingleton<EntityInspector>();
+        services.TryAddSingleton<IValueInspector>(static provider => provider.GetRequiredService<EntityInspector>());
+        ObservePool<TContext>(services);
         services.AddSingleton(new ObservedContext(typeof(TContext))).TryAddEnumerable(
             ServiceDescriptor.Singleton(typeof(IDbContextOptionsConfiguration<>), typeof(ContextInstaller<>)));
         services.Configure<PageTrackingOptions>(static pages => pages.TracksQueries = true);
@@ -73,6 +79,14 @@ public static class PinyonBuilderEntityFrameworkCoreExtensions
             + $"IDbContextOptionsConfiguration<{name}>.");
         return builder;
     }
+
+    // EF Core keeps this pool if the context is registered later, and never resolves it for a context without pooling.
+#pragma warning disable EF1001 // No public API reports that a pooled context has been leased.
+    private static void ObservePool<[DynamicallyAccessedMembers(ContextMembers)] TContext>(IServiceCollection services)
+        where TContext : DbContext =>
+        services.Replace(ServiceDescriptor.Singleton<IDbContextPool<TContext>>(static provider =>
+            new ObservedPool<TContext>(provider.GetRequiredService<DbContextOptions<TContext>>(), provider)));
+#pragma warning restore EF1001
 
     private static bool ReceivesOptions<[DynamicallyAccessedMembers(ContextMembers)] TContext>(
         IServiceCollection services)

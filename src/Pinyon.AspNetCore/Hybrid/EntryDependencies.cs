@@ -19,6 +19,7 @@ internal sealed class EntryDependencies(object? cache, MonotonicTime entryTime)
     private readonly SortedSet<string> _tags = new(StringComparer.Ordinal);
     private readonly HashSet<PendingRead> _pendingReads = [];
     private ConditionalWeakTable<object, object?>? _usedResources;
+    private List<object?>? _nestedValues;
 
     /// <summary>The combination of all added dependencies, apart from their tags.</summary>
     private Dependency _combined = Dependency.None;
@@ -37,6 +38,24 @@ internal sealed class EntryDependencies(object? cache, MonotonicTime entryTime)
         {
             lock (_lock) return _tags.Count;
         }
+    }
+
+    /// <summary>The values that the factory has read from other entries, whose dependencies it has too.</summary>
+    public object?[] NestedValues
+    {
+        get
+        {
+            lock (_lock) return [.. _nestedValues ?? []];
+        }
+    }
+
+    /// <summary>Adds a value to <see cref="NestedValues"/>, unless this is a page, and returns it.</summary>
+    public T AddNestedValue<T>(T value)
+    {
+        if (cache is null) return value;
+
+        lock (_lock) (_nestedValues ??= []).Add(value);
+        return value;
     }
 
     /// <summary>Adds one dependency.</summary>

@@ -1,4 +1,3 @@
-using System.Data;
 using System.Data.Common;
 using Microsoft.EntityFrameworkCore;
 using Microsoft.EntityFrameworkCore.Infrastructure;
@@ -17,16 +16,6 @@ namespace Pinyon.EntityFrameworkCore.Queries;
 /// </summary>
 internal sealed class FactoryRead
 {
-    // Only the database knows whether a function, a trigger or another library has written in the transaction.
-    private const string ProofQuery =
-        "SELECT pg_current_xact_id_if_assigned() IS NULL, current_setting('transaction_isolation')";
-
-    /// <summary>The first version of PostgreSQL with that function. A failure would abort the transaction.</summary>
-    private const int MinProofVersion = 13;
-
-    /// <summary>PostgreSQL's error code for a command in an aborted transaction.</summary>
-    private const string InFailedTransaction = "25P02";
-
     private static readonly DependencyNotice ReplacedGenerator = new(
         NoticeEffect.DependsOnAllTables,
         "sql_generator",
@@ -36,6 +25,8 @@ internal sealed class FactoryRead
     private readonly EntryDependencies _factory;
     private readonly DbContext _context;
     private readonly string _generatedSql;
+    private readonly ResourceUse? _use;
+    private bool _hasTimeParameter;
     private bool _isInTransaction;
     private IDbContextTransaction? _transaction;
     private EntryDependencies.PendingRead _pending;
@@ -49,8 +40,17 @@ internal sealed class FactoryRead
     /// <param name="factory">The factory.</param>
     /// <param name="context">The context that sends the command.</param>
     /// <param name="sql">The command's text before any interceptor has changed it.</param>
-    public FactoryRead(EntryDependencies factory, DbContext context, string sql)
+    /// <param name="parameters">The command's parameter values before any conversion.</param>
+    /// <param name="use">The factory's use of the context, or null for a page.</param>
+    public FactoryRead(
+        EntryDependencies factory,
+        DbContext context,
+        string sql,
+        IReadOnlyDictionary<string, object?>? parameters,
+        ResourceUse? use)
     {
+        _use = use;
+        _hasTimeParameter = parameters?.Values.Any(TimeParameterDetector.HasFraction) is true;
         _factory = factory;
         _context = context;
         _generatedSql = sql;
@@ -78,6 +78,7 @@ internal sealed class FactoryRead
     public bool TryRecord(DbCommand command, IReadOnlyList<ReaderColumn?>? bufferedColumns)
     {
         _footprint = FootprintRecorder.Find(_generatedSql, command.CommandText);
+        _hasTimeParameter |= TimeParameterDetector.HasFraction(command.Parameters);
         EntryDependencies.PendingRead expected = _pending;
         _pending = _factory.BeginRead(Assess(command.Connection!));
         bool isRedirected = command.Connection != _context.Database.GetDbConnection();
@@ -148,7 +149,7 @@ internal sealed class FactoryRead
     {
         _isInTransaction = OpenTransactions.Contains(_context);
         _transaction = _context.Database.CurrentTransaction;
-        _expiresAt = DatabaseClock.GetExpiration(_footprint.ReadsClock, _factory);
+        _expiresAt = DatabaseClock.GetExpiration(_footprint.ReadsClock || _hasTimeParameter, _factory);
         string[] tags = _footprint.GetTableTags(new DatabaseTags(connection.Database));
         if (!_isInTransaction) return new Dependency(tags, _expiresAt);
 
@@ -162,48 +163,11 @@ internal sealed class FactoryRead
     // Returns whether the command has seen only committed data, in a snapshot from after the start of the factory.
     private async Task<bool> IsTransactionCleanAsync(DbConnection connection, bool isAsync)
     {
-        if (_context.Database.ProviderName is not ProviderNames.PostgreSql || !SupportsProof(connection)) return false;
+        if (!TransactionProof.IsSupported(_context, connection)) return false;
 
         // A buffered result can outlive its transaction.
         if (_context.Database.CurrentTransaction != _transaction || !OpenTransactions.Contains(_context)) return false;
         if (_context.GetService<TransactionTracker>().HasWritten(_context)) return false;
-        if (OpenTransactions.FindAbort(_context) is not { } abort) return false;
-
-        // A caller that left now would dispose the connection under the query, and Npgsql would hang.
-        var ended = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-        FactoryScope.HoldInitiators(ended.Task);
-        bool isClean = false;
-        try
-        {
-            await SideQuery.RunAsync(_context, ProofQuery, ReadProof, isAsync);
-            return isClean;
-        }
-        catch (DbException exception) when (WasRefused(exception))
-        {
-            return false;
-        }
-        catch (Exception exception)
-        {
-            // Throwing is not enough, because fail-safe can hide the exception from the transaction's owner.
-            abort(exception);
-            throw;
-        }
-        finally
-        {
-            ended.SetResult();
-        }
-
-        void ReadProof(DbDataReader row, int _) => isClean = row.GetBoolean(0)
-            && (row.GetString(1) is "read committed" || OpenTransactions.HasBegunAfter(_context, _factory.StartedAt));
+        return await TransactionProof.IsCleanAsync(_context, _factory.StartedAt, _use, isAsync);
     }
-
-    // Returns whether a query has not run, because the application's own command had already aborted the transaction,
-    // or still uses the connection.
-    private static bool WasRefused(DbException exception) =>
-        exception.SqlState is InFailedTransaction || exception.GetType().Name is "NpgsqlOperationInProgressException";
-
-    private static bool SupportsProof(DbConnection connection) =>
-        connection.State is ConnectionState.Open
-        && int.TryParse([.. connection.ServerVersion.TakeWhile(char.IsAsciiDigit)], provider: null, out int major)
-        && major >= MinProofVersion;
 }

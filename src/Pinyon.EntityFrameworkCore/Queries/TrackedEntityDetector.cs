@@ -4,6 +4,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 using Pinyon.AspNetCore.Hybrid;
 using Pinyon.AspNetCore.Hybrid.Calls;
+using Pinyon.EntityFrameworkCore.Contexts;
 
 #pragma warning disable EF1001 // No public API reports that Find has returned a tracked entity without a query.
 
@@ -12,6 +13,7 @@ namespace Pinyon.EntityFrameworkCore.Queries;
 /// <summary>
 /// Extends a context's change tracker to detect a factory that looks up entities there while it tracks some from
 /// before the factory. EF Core returns such entities as they are, although they may be old or have unsaved changes.
+/// It also keeps a factory from the change tracker of a context that is no longer lent to it.
 /// </summary>
 internal sealed class TrackedEntityDetector(StateManagerDependencies dependencies) : StateManager(dependencies)
 {
@@ -25,34 +27,68 @@ internal sealed class TrackedEntityDetector(StateManagerDependencies dependencie
     public override InternalEntityEntry? TryGetEntry(
         IKey key, object?[] keyValues, bool throwOnNullKey, out bool hasNullKey)
     {
-        OnRead();
+        using ResourceUse? use = BeginRead();
         return base.TryGetEntry(key, keyValues, throwOnNullKey, out hasNullKey);
     }
 
     // Called by DbSet.Find.
     public override InternalEntityEntry? TryGetEntry(IKey key, IReadOnlyList<object?> keyValues)
     {
-        OnRead();
+        using ResourceUse? use = BeginRead();
         return base.TryGetEntry(key, keyValues);
     }
 
     // Called by DbSet.Local.FindEntry.
     public override InternalEntityEntry? TryGetEntryTyped<TKey>(IKey key, TKey keyValue)
     {
-        OnRead();
+        using ResourceUse? use = BeginRead();
         return base.TryGetEntryTyped(key, keyValue);
     }
 
     // Called by an enumeration of DbSet.Local.
     public override IEnumerable<TEntity> GetNonDeletedEntities<TEntity>()
     {
-        OnRead();
+        using ResourceUse? use = BeginRead();
         return base.GetNonDeletedEntities<TEntity>();
     }
 
-    private void OnRead()
+    // Called by Add, Attach, Update, Remove and Entry.
+    public override InternalEntityEntry GetOrCreateEntry(object entity)
     {
-        if (FactoryScope.Dependencies is not { } reader || !reader.IsFirstUse(this) || Count == 0) return;
+        using (ContextLease.BeginAccess(Context)) return base.GetOrCreateEntry(entity);
+    }
+
+    public override InternalEntityEntry GetOrCreateEntry(object entity, IEntityType? entityType)
+    {
+        using (ContextLease.BeginAccess(Context)) return base.GetOrCreateEntry(entity, entityType);
+    }
+
+    public override int SaveChanges(bool acceptAllChangesOnSuccess)
+    {
+        ContextLease.Reclaim(Context);
+        using (ContextLease.BeginAccess(Context)) return base.SaveChanges(acceptAllChangesOnSuccess);
+    }
+
+    public override Task<int> SaveChangesAsync(
+        bool acceptAllChangesOnSuccess, CancellationToken cancellationToken = default)
+    {
+        ContextLease.Reclaim(Context);
+        return FactoryScope.CurrentRun is null
+            ? base.SaveChangesAsync(acceptAllChangesOnSuccess, cancellationToken)
+            : SaveInFactoryAsync(acceptAllChangesOnSuccess, cancellationToken);
+    }
+
+    private async Task<int> SaveInFactoryAsync(bool acceptAllChangesOnSuccess, CancellationToken cancellationToken)
+    {
+        CallerContext.LeaveInAsyncMethod();
+        using ResourceUse? use = ContextLease.BeginAccess(Context);
+        return await base.SaveChangesAsync(acceptAllChangesOnSuccess, cancellationToken);
+    }
+
+    private ResourceUse? BeginRead()
+    {
+        ResourceUse? use = ContextLease.BeginAccess(Context);
+        if (FactoryScope.Dependencies is not { } reader || !reader.IsFirstUse(this) || Count == 0) return use;
 
         string example = Entries.First().EntityType.ShortName();
         reader.Add(Dependency.Unshareable(
@@ -60,5 +96,6 @@ internal sealed class TrackedEntityDetector(StateManagerDependencies dependencie
             $"The factory used Find, Local or a tracking query on a {Context.GetType().Name} that already tracked "
             + $"entities, such as {example}, which may be old or have unsaved changes. Use AsNoTracking in the "
             + "factory, or give it its own context from IDbContextFactory."));
+        return use;
     }
 }

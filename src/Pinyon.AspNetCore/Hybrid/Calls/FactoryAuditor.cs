@@ -9,7 +9,8 @@ namespace Pinyon.AspNetCore.Hybrid.Calls;
 /// <remarks>
 /// A factory often uses a service of its caller's scope, such as a database context. It therefore runs inside the call,
 /// and is awaited even after a timeout has cancelled it. Only a call with fail-safe stops waiting at its soft timeout,
-/// because the factory of such a call can outlive the call after a miss too.
+/// because the factory of such a call can outlive the call after a miss too. A factory is not audited in its caller's
+/// transaction, which a hidden failure could abort.
 /// </remarks>
 internal sealed class FactoryAuditor(
     StalenessAuditor auditor, ValueCodecProvider codecs, HybridCacheComponents components)
@@ -33,7 +34,9 @@ internal sealed class FactoryAuditor(
             ? soft
             : Timeout.InfiniteTimeSpan;
         TimeSpan maxWait = call.Options.IsFailSafeEnabled is true ? softTimeout : Timeout.InfiniteTimeSpan;
+        var caller = new FactoryCaller(TimeProvider.System.GetTimestamp()) { MayLendTransaction = false };
         await RunAsync().CompletesWithinAsync(maxWait, components.Time, CancellationToken.None);
+        await caller.LeaveAsync();
 
         // The soft timeout applies to all loads of the audit together.
         async Task RunAsync()
@@ -47,11 +50,13 @@ internal sealed class FactoryAuditor(
         {
             await IoThread.LeaveAsync(); // The factory may block.
             using var timeout = new CancellationTokenSource(TimeSpan.FromMilliseconds(time), components.Time);
-            using var linked =
-                CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, overdue, cancellationToken);
+            using var linked = CancellationTokenSource.CreateLinkedTokenSource(
+                timeout.Token, overdue, caller.Revoked, cancellationToken);
             linked.Token.ThrowIfCancellationRequested();
-            using var running = FactoryScope.Enter(components, call.KeyText, dependencies: null);
-            return Serialize(await factory(new PinyonEntryContext(call.Options), linked.Token));
+            using var running = FactoryScope.Enter(components, call.KeyText, dependencies: null, caller);
+            T value = await factory(new PinyonEntryContext(call.Options), linked.Token);
+            caller.Revoked.ThrowIfCancellationRequested();
+            return Serialize(value);
         }
     }
 

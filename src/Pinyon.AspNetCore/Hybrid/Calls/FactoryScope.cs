@@ -10,7 +10,9 @@ namespace Pinyon.AspNetCore.Hybrid.Calls;
 /// <param name="cache">The cache that called the factory.</param>
 /// <param name="keys">The keys that the factory loads.</param>
 /// <param name="dependencies">Receives the factory's dependencies, or null if they are not tracked.</param>
-internal sealed class FactoryScope(object cache, ICollection<string> keys, EntryDependencies? dependencies)
+/// <param name="caller">The call whose factory runs, or null for a part of the enclosing factory or for a page.</param>
+internal sealed class FactoryScope(
+    object cache, ICollection<string> keys, EntryDependencies? dependencies, FactoryCaller? caller)
     : IDisposable
 {
     /// <summary>
@@ -36,8 +38,15 @@ internal sealed class FactoryScope(object cache, ICollection<string> keys, Entry
     /// <summary>Returns whether reads are recorded at the moment, or is null if they always are.</summary>
     public Func<bool>? IsTracking { get; set; }
 
-    /// <summary>The load that runs the factory, or null.</summary>
-    public LocalFlight? Flight { get; set; }
+    /// <summary>The innermost running factory, if it has a <see cref="Caller"/>.</summary>
+    public static FactoryScope? CurrentRun =>
+        IsThreadInFactory && Current.Value is { _isDisposed: false, Caller: not null } scope ? scope : null;
+
+    /// <summary>The caller of the innermost running factory, or null.</summary>
+    public static FactoryCaller? CurrentCaller => CurrentRun?.Caller;
+
+    /// <summary>The call whose factory runs, or null for a page.</summary>
+    public FactoryCaller? Caller { get; } = caller ?? CurrentCaller;
 
     private EntryDependencies? TrackedDependencies => IsTracking?.Invoke() is false ? null : _dependencies;
 
@@ -50,13 +59,15 @@ internal sealed class FactoryScope(object cache, ICollection<string> keys, Entry
     /// <paramref name="key"/> until the returned scope is disposed.
     /// </summary>
     /// <exception cref="InvalidOperationException">Factories for the key are nested too deeply.</exception>
-    public static FactoryScope Enter(object cache, string key, EntryDependencies? dependencies) =>
+    public static FactoryScope Enter(
+        object cache, string key, EntryDependencies? dependencies, FactoryCaller? caller = null) =>
         GetDepth(cache, key) < MaxDepth
-            ? Enter(cache, [key], dependencies)
+            ? Enter(cache, [key], dependencies, caller)
             : throw new InvalidOperationException($"The factory for '{key}' recursively requests the same key.");
 
     /// <summary>Marks the calling async method as running inside a batch factory for all of the keys.</summary>
-    public static FactoryScope Enter(object cache, ICollection<string> keys, EntryDependencies? dependencies)
+    public static FactoryScope Enter(
+        object cache, ICollection<string> keys, EntryDependencies? dependencies, FactoryCaller? caller = null)
     {
         if (dependencies is not null)
         {
@@ -64,7 +75,7 @@ internal sealed class FactoryScope(object cache, ICollection<string> keys, Entry
             Interlocked.Increment(ref TrackingCount.Value);
         }
 
-        return Current.Value = new FactoryScope(cache, keys, dependencies);
+        return Current.Value = new FactoryScope(cache, keys, dependencies, caller);
     }
 
     /// <summary>
@@ -81,19 +92,11 @@ internal sealed class FactoryScope(object cache, ICollection<string> keys, Entry
         return depth;
     }
 
-    /// <summary>Keeps the initiators of all enclosing factories from leaving until a task has completed.</summary>
-    public static void HoldInitiators(Task work)
-    {
-        for (FactoryScope? scope = Current.Value; scope is not null; scope = scope._parent)
-        {
-            scope.Flight?.HoldInitiator(work);
-        }
-    }
-
     public void Dispose()
     {
         _isDisposed = true;
         _parent = null;
+        Caller?.EndUses(this);
         if (Interlocked.Exchange(ref _dependencies, null) is not null) Interlocked.Decrement(ref TrackingCount.Value);
     }
 

@@ -14,6 +14,7 @@ internal sealed class HybridBatchOperation<T>(
     PinyonBatchFactory<T> factory)
 {
     private readonly LoadBatchScheduler _scheduler = new(components.Time);
+    private readonly FactoryCaller _caller = new(TimeProvider.System.GetTimestamp());
     private readonly List<(string Key, Func<CancellationToken, Task<(bool Found, T? Value)>> Read)> _reads = [];
 
     /// <summary>Adds a key that is read from the cache, and loaded if it is missing.</summary>
@@ -32,9 +33,20 @@ internal sealed class HybridBatchOperation<T>(
     public async ValueTask<IReadOnlyDictionary<string, T>> RunAsync(
         Dictionary<string, T> values, CancellationToken cancellationToken)
     {
-        (bool Found, T? Value)[] results = await (components.Time == TimeProvider.System
-            ? Task.Run(ReadAllAsync, cancellationToken)
-            : ReadAllAsync());
+        FactoryCaller.OfBatch.Value = _caller;
+        (bool Found, T? Value)[] results;
+        try
+        {
+            results = await (components.Time == TimeProvider.System
+                ? Task.Run(ReadAllAsync, cancellationToken)
+                : ReadAllAsync());
+        }
+        finally
+        {
+            await _caller.LeaveAsync();
+        }
+
+        _caller.ThrowIfTransactionInterrupted();
         for (int i = 0; i < results.Length; i++)
         {
             if (results[i].Found) values[_reads[i].Key] = results[i].Value!;
@@ -96,11 +108,16 @@ internal sealed class HybridBatchOperation<T>(
         // The keys are distinct, because a caller starts at most one load of its key.
         Dictionary<string, PinyonEntryContext> contexts = loads.ToDictionary(StringComparer.Ordinal);
         EntryDependencies? dependencies = components.CreateDependencies();
-        using var running = FactoryScope.Enter(components, contexts.Keys, dependencies);
+        using var running = FactoryScope.Enter(components, contexts.Keys, dependencies, _caller);
         try
         {
             IReadOnlyDictionary<string, T> loaded = await factory([.. contexts.Keys], contexts, cancellationToken)
                 ?? throw new InvalidOperationException("The batch factory returned null instead of a dictionary.");
+            foreach ((string key, PinyonEntryContext context) in loads)
+            {
+                components.Inspect(loaded.GetValueOrDefault(key), context, dependencies);
+            }
+
             return Array.ConvertAll(loads, load => (loaded.TryGetValue(load.Key, out T? value), value));
         }
         finally

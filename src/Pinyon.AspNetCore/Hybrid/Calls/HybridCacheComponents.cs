@@ -24,6 +24,26 @@ internal sealed record HybridCacheComponents(
 
     public required DependencyReporter Notices { get; init; }
 
+    /// <summary>Finds dependencies in values, or is null if the application has no such integration.</summary>
+    public IValueInspector? Inspector { get; init; }
+
+    /// <summary>Adds to a factory's context the dependencies in its value that its reads do not cover.</summary>
+    public void Inspect<T>(T value, PinyonEntryContext context, EntryDependencies? reads)
+    {
+        if (Inspector is null || reads is null || context.IgnoreDependencies || context.UsesStaleValue) return;
+        context.Dependencies?.Add(Inspector.Inspect(value, reads));
+    }
+
+    /// <summary>Returns a context with the dependencies in a value that has no factory, or null.</summary>
+    public PinyonEntryContext? InspectWithoutFactory<T>(T value, HybridCall call)
+    {
+        if (Inspector is null) return null;
+
+        var context = new PinyonEntryContext(call.Options) { Dependencies = CreateDependencies() };
+        Inspect(value, context, context.Dependencies);
+        return context;
+    }
+
     /// <summary>Returns empty dependencies for one run of a factory, or null if this cache tracks none.</summary>
     public EntryDependencies? CreateDependencies() => TracksDependencies ? new(this, Tiers.L2.EntryTime) : null;
 

@@ -23,7 +23,14 @@ internal sealed class HybridLoadOperation<T>(
     TieredLookupResult<T> initialLookup,
     HybridCacheComponents components)
 {
+    private static readonly DependencyNotice BorrowedContext = new(
+        NoticeEffect.NotCached,
+        "borrowed_context",
+        "The factory needed a service of its caller, such as a database context, after a timeout or in an eager "
+        + "refresh. To load in the background, give the factory its own service scope or IDbContextFactory.");
+
     private readonly HybridCall _call = flight.Call;
+    private readonly CancellationToken _revoked = flight.Caller.Revoked;
     private readonly TieredReader _tiers = components.Tiers;
     private readonly LoadLeaseRequester _leases = components.Group.Api.Leases;
     private readonly CancellationToken _cancellation = flight.Cancellation.Token;
@@ -47,6 +54,7 @@ internal sealed class HybridLoadOperation<T>(
         using ITimer timeoutTimer =
             components.Time.CreateTimer(OnTimeout, null, components.MaxFactoryTime, Timeout.InfiniteTimeSpan);
         using CancellationTokenRegistration disposal = components.Disposed.Register(flight.Cancel);
+        using CancellationTokenRegistration revocation = _revoked.Register(flight.Cancel);
         LocalFlightResult<T> outcome;
         try
         {
@@ -57,7 +65,7 @@ internal sealed class HybridLoadOperation<T>(
             bool isOrphan = flight.IsOrphan;
             Exception reason = ReportFailure(exception);
             // A cancellation does not count as a failure of the load.
-            if (_cancellation.IsCancellationRequested) await _leases.AbandonAsync(Lease);
+            if (IsCancelled) await _leases.AbandonAsync(Lease);
             else await _leases.FailAsync(Lease);
             flight.ValidThroughSequence = long.MaxValue;
             outcome = new LocalFlightResult<T>(default!, null, ExceptionDispatchInfo.Capture(reason))
@@ -72,8 +80,10 @@ internal sealed class HybridLoadOperation<T>(
             outcome = outcome with { Dependency = Dependency.Uncacheable with { Notice = notice } };
         }
 
+        bool needsForegroundLoad = outcome.Error is not null && IsRevokedInBackground;
+        if (needsForegroundLoad) components.Notices.Report(_call.KeyText, BorrowedContext);
         _call.Batch?.Pause();
-        components.Flights.Complete(flight, outcome);
+        components.Flights.Complete(flight, outcome, needsForegroundLoad);
     }
 
     private async ValueTask<LocalFlightResult<T>> LoadAsync()
@@ -96,8 +106,11 @@ internal sealed class HybridLoadOperation<T>(
             Task<T> running = CallFactoryAsync(context);
             _ = running.CompletesWithinAsync(Timeout.InfiniteTimeSpan, components.Time, default).AsTask();
             value = await _leases.RenewUntilCompletedAsync(Lease, running, OnSuperseded, _cancellation);
+
+            // The factory may have handled the loss of its caller's resources, and returned an incomplete value.
+            _revoked.ThrowIfCancellationRequested();
         }
-        catch (Exception exception) when (HasFailSafeValue && !IsAbandoned && !HasOtherFactory)
+        catch (Exception exception) when (UsesFailSafe && !flight.Caller.MustSee(exception))
         {
             ReportFailure(exception);
             return await FailSafeAsync(_lastLookup.Entry!);
@@ -105,7 +118,10 @@ internal sealed class HybridLoadOperation<T>(
 
         // 3. Store the value, using the entry options of the call and any changes that the factory made to them.
         //    The value's version dates from before the factory ran, so the watermark of a tag that was removed in the
-        //    meantime rejects the value, although the factory's tags were not known then.
+        //    meantime rejects the value, although the factory's tags were not known then. Serializing the
+        //    value can run a deferred query, which needs the caller's resources as the factory does.
+        using var storing = FactoryScope.Enter(components, [], dependencies: null, flight.Caller);
+        if (_call.Batch is null) components.Inspect(value, context, _dependencies);
         HybridCall call = _call with
         {
             Options = context.EffectiveOptions,
@@ -122,8 +138,15 @@ internal sealed class HybridLoadOperation<T>(
             : await CreateWriter().StoreAsync(call, value, lifetime, context.IsOmitted);
     }
 
-    // Whether the load was cancelled by its last caller or by the disposal of the cache, and not by its timeout.
-    private bool IsAbandoned => !_hasTimedOut && _cancellation.IsCancellationRequested;
+    private bool IsCancelled => _cancellation.IsCancellationRequested || _revoked.IsCancellationRequested;
+
+    // Whether the load was cancelled by a caller or by the disposal of the cache, and not by its timeout.
+    private bool IsAbandoned => !_hasTimedOut && IsCancelled;
+
+    private bool IsRevokedInBackground =>
+        _revoked.IsCancellationRequested && !flight.InitiatorCancellation.IsCancellationRequested;
+
+    private bool UsesFailSafe => HasFailSafeValue && !IsAbandoned && !HasOtherFactory;
 
     // Whether a waiting caller runs its own factory if this one fails. A second failure blames the origin, which the
     // fail-safe value must then protect.
@@ -224,12 +247,22 @@ internal sealed class HybridLoadOperation<T>(
         // that must be able to time out.
         await IoThread.LeaveAsync();
         _cancellation.ThrowIfCancellationRequested();
-        using var running = FactoryScope.Enter(components, _call.KeyText, _dependencies);
-        running.Flight = flight;
+        using var running = FactoryScope.Enter(components, _call.KeyText, _dependencies, flight.Caller);
         components.Events.Report(HybridCacheEventKind.Load, _call.KeyText, _call.Tags);
         _tiers.L2.LogLoad(_call.Key);
         long startedAt = components.Time.GetTimestamp();
-        T value = await factory(context, _cancellation);
+        T value;
+        try
+        {
+            value = await factory(context, _cancellation);
+        }
+        catch (ObjectDisposedException)
+        {
+            // A resource that its request has released refuses the factory before any use of it can begin.
+            flight.Caller.RevokeIfLeft();
+            throw;
+        }
+
         _tiers.L2.Counters.LocalLoads.Add(1);
 
         // The key's owner counts the loads that have a lease.

@@ -31,8 +31,8 @@ internal sealed class LocalFlight(HybridCall call, Type valueType)
     /// <summary>Set under the table's lock. A reader without that lock may see the change late.</summary>
     public bool HasInitiatorLeft { get; set; }
 
-    /// <summary>The work on the initiator's objects that it must await even if it stops waiting for the load.</summary>
-    public Task HoldsInitiator { get; private set; } = Task.CompletedTask;
+    /// <summary>Lends the initiator's resources to the factory. It is set before the load starts.</summary>
+    public FactoryCaller Caller { get; set; } = null!;
 
     /// <summary>Whether the initiator has already waited for a load that failed as an orphan.</summary>
     public bool IsRetry { get; set; }
@@ -40,7 +40,8 @@ internal sealed class LocalFlight(HybridCall call, Type valueType)
     /// <summary>
     /// Whether the initiator has stopped waiting. Its request may then have disposed the objects that its factory uses.
     /// </summary>
-    public bool IsOrphan => HasInitiatorLeft || InitiatorCancellation.IsCancellationRequested;
+    public bool IsOrphan =>
+        HasInitiatorLeft || InitiatorCancellation.IsCancellationRequested || Caller.Revoked.IsCancellationRequested;
 
     /// <summary>
     /// Completes when the load finishes or when a write invalidates it. In both cases, callers that joined the load
@@ -105,11 +106,5 @@ internal sealed class LocalFlight(HybridCall call, Type valueType)
             // Ignore an exception from a cancellation callback that the factory registered. The cancellation has still
             // taken effect, and the load ends without waiting for the factory.
         }
-    }
-
-    /// <summary>Adds to <see cref="HoldsInitiator"/> a task that does not fail.</summary>
-    public void HoldInitiator(Task work)
-    {
-        lock (Completed) HoldsInitiator = Task.WhenAll(HoldsInitiator, work);
     }
 }

@@ -19,6 +19,9 @@ internal sealed class LocalFlightTable
     // date for all callers up to that number. A caller with a higher number looks up the key again. Any new load starts
     // after that caller arrived, so a caller waits for at most two loads.
 
+    private const int MaxForegroundKeys = 10_000;
+
+    private readonly HashSet<string> _foregroundKeys = new(StringComparer.Ordinal);
     private readonly Dictionary<string, List<LocalFlight>> _flights = new(StringComparer.Ordinal);
     private readonly Lock _lock = new();
     private long _lastSequence;
@@ -76,10 +79,29 @@ internal sealed class LocalFlightTable
         flight.Cancel();
     }
 
-    /// <summary>Removes a finished load from the table, and wakes its waiters with the result.</summary>
-    public void Complete(LocalFlight flight, object result)
+    /// <summary>
+    /// Returns whether the key's latest load was revoked because it needed its initiator in the background. The next
+    /// initiator must then wait for its load, or the entry might never be renewed.
+    /// </summary>
+    public bool NeedsForegroundLoad(string key)
     {
-        lock (_lock) RemoveLocked(flight);
+        lock (_lock) return _foregroundKeys.Contains(key);
+    }
+
+    /// <summary>Removes a finished load from the table, and wakes its waiters with the result.</summary>
+    /// <param name="flight">The load.</param>
+    /// <param name="result">The result.</param>
+    /// <param name="needsForegroundLoad">The key's new result of <see cref="NeedsForegroundLoad"/>.</param>
+    public void Complete(LocalFlight flight, object result, bool needsForegroundLoad)
+    {
+        lock (_lock)
+        {
+            RemoveLocked(flight);
+            if (_foregroundKeys.Count >= MaxForegroundKeys) _foregroundKeys.Clear();
+            if (needsForegroundLoad) _foregroundKeys.Add(flight.Call.KeyText);
+            else _foregroundKeys.Remove(flight.Call.KeyText);
+        }
+
         flight.Result = result;
         flight.Completed.SetResult();
         flight.CompletedOrOverdue.TrySetResult();

@@ -19,6 +19,7 @@ internal sealed class LocalFlightWaiter<T>(
 {
     private readonly long _callerSequence = components.Flights.NextSequence();
     private readonly long _startTime = components.Tiers.NodeTime;
+    private readonly long _calledAt = TimeProvider.System.GetTimestamp();
     private HybridCall _call = call;
     private LocalFlight? _flight;
 
@@ -36,6 +37,8 @@ internal sealed class LocalFlightWaiter<T>(
 
     private LocalFlightTable Flights => components.Flights;
 
+    private bool MustStayWithLoad => IsInitiator && Flights.NeedsForegroundLoad(_call.KeyText);
+
     /// <summary>Looks up the key. A first miss can take the load lease too, which saves a round trip.</summary>
     public ValueTask<TieredLookupResult<T>> LookupAsync(bool mayLoad)
     {
@@ -48,6 +51,8 @@ internal sealed class LocalFlightWaiter<T>(
     /// <summary>Reloads an entry in the background, unless its key is being loaded already.</summary>
     public void StartRefresh(in TieredLookupResult<T> lookup)
     {
+        if (Flights.NeedsForegroundLoad(_call.KeyText)) return;
+
         _lookupSequence = Flights.LastSequence;
         Flights.Leave(JoinOrStart(lookup), IsInitiator, continueInBackground: true);
     }
@@ -66,11 +71,20 @@ internal sealed class LocalFlightWaiter<T>(
         try
         {
             isSignaled = await signal.CompletesWithinAsync(timeout, components.Time, cancellationToken);
+
+            // Leaving would cancel the factory's command, and so abort this caller's transaction.
+            if (!isSignaled && IsInitiator && _flight!.Caller.LendsTransaction)
+            {
+                isSignaled =
+                    await signal.CompletesWithinAsync(Timeout.InfiniteTimeSpan, components.Time, cancellationToken);
+            }
         }
         finally
         {
-            if (IsInitiator && !signal.IsCompleted) await _flight!.HoldsInitiator;
+            if (IsInitiator && _call.Batch is null) await _flight!.Caller.LeaveAsync();
         }
+
+        if (!isSignaled && IsInitiator) _flight!.Caller.ThrowIfTransactionInterrupted();
 
         // Yield the thread that completed the load, because it resumes all waiting callers one after another.
         // Otherwise a caller that blocks would delay the other callers.
@@ -85,7 +99,11 @@ internal sealed class LocalFlightWaiter<T>(
         // The load may have read its value before a write that this caller must see (see LocalFlightTable).
         if (_flight!.Result is not LocalFlightResult<T> result) return null;
         if (_callerSequence > _flight.ValidThroughSequence) return null;
-        if (IsInitiator) return result;
+        if (IsInitiator)
+        {
+            if (result.Error is { } error && _flight.Caller.MustSee(error.SourceException)) error.Throw();
+            return result;
+        }
 
         // A result that depends on its initiator, such as on its open transaction, makes each caller load for itself.
         if (result.Dependency.IsUnshareable)
@@ -129,6 +147,9 @@ internal sealed class LocalFlightWaiter<T>(
             return flight;
         }
 
+        // The caller of a refresh leaves at once, so its factory has nothing to cancel yet.
+        flight.Caller = _call.Batch is null ? new FactoryCaller(_calledAt) : FactoryCaller.OfBatch.Value!;
+        if (lookup.IsHit && _call.Batch is null) _ = flight.Caller.LeaveAsync();
         flight.InitiatorCancellation = cancellationToken;
         flight.IsRetry = _hasWaitedForOrphan;
         if (lookup.LoadLease != 0) flight.ValidThroughSequence = _lookupSequence;
@@ -144,7 +165,7 @@ internal sealed class LocalFlightWaiter<T>(
         long maxWait = 2 * EntryLifetime.ToMilliseconds(components.MaxFactoryTime, 0);
         long hardTimeout = Math.Min(maxWait, EntryLifetime.ToMilliseconds(_call.Options.FactoryHardTimeout, maxWait));
         long deadline = _startTime + hardTimeout;
-        if (hasFailSafeValue && _call.Options.FactorySoftTimeout is { } softTimeout)
+        if (hasFailSafeValue && _call.Options.FactorySoftTimeout is { } softTimeout && !MustStayWithLoad)
         {
             long softStart = Math.Min(_startTime, _flight!.StartTime);
             deadline = Math.Min(deadline, softStart + EntryLifetime.ToMilliseconds(softTimeout, hardTimeout));
