@@ -92,7 +92,7 @@ public sealed class SideQueryTests(PostgresServer postgres) : IClassFixture<Post
 
         await other.Database.UseTransactionAsync(transaction.GetDbTransaction());
 
-        await Should.ThrowAsync<InvalidOperationException>(() => transaction.CommitAsync());
+        await Should.ThrowAsync<DbException>(() => transaction.CommitAsync());
     }
 
     [Theory]

@@ -62,6 +62,7 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
         {
             TracksDependencies = options.TrackDependencies,
             Notices = services.GetRequiredService<DependencyReporter>(),
+            Inspector = services.GetService<IValueInspector>(),
         };
 
         // Until a failed removal is replayed, other instances can render pages from the entries that it concerns.

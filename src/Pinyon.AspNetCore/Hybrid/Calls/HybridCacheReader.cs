@@ -21,7 +21,12 @@ internal sealed class HybridCacheReader(HybridCacheComponents components, Factor
         ReportLookup(call, lookup);
         bool canReturnValue =
             lookup.IsHit || (call.Options.AllowStaleOnReadOnly is true && lookup.HasFailSafeValue(_tiers.Now));
-        if (canReturnValue) components.BeginNestedRead()?.Add(_tiers.GetDependency(call, lookup.Entry!));
+        if (canReturnValue && components.BeginNestedRead() is { } outer)
+        {
+            outer.Add(_tiers.GetDependency(call, lookup.Entry!));
+            outer.AddNestedValue(lookup.Value);
+        }
+
         return (canReturnValue, canReturnValue ? lookup.Value : default);
     }
 
@@ -47,7 +52,7 @@ internal sealed class HybridCacheReader(HybridCacheComponents components, Factor
     {
         try
         {
-            return await read;
+            return outer.AddNestedValue(await read);
         }
         catch (Exception)
         {

@@ -28,7 +28,7 @@ internal sealed class HybridCacheWriter(HybridCacheComponents components)
     public async ValueTask SetAsync<T>(HybridCall call, T value, CancellationToken cancellationToken)
     {
         CallerContext.LeaveInAsyncMethod();
-        var lifetime = EntryLifetime.Create(call, context: null, _tiers.Now);
+        var lifetime = EntryLifetime.Create(call, components.InspectWithoutFactory(value, call), _tiers.Now);
         (TypedL1Entry<T>? entry, CacheValue? item, _) =
             _tiers.Serializer.Serialize(call, value, lifetime, _tiers.Now, isLoaded: false);
         if (item is not null && !call.WritesCluster)
