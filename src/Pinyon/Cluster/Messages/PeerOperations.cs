@@ -280,7 +280,7 @@ internal static class PeerOperations
     // Returns whether the write is conditional. Replicate always is, because it applies only if its version is higher
     // than the replica's.
     private static bool HasCondition(PeerOperation operation, in PeerItem item) =>
-        operation is PeerOperation.Replicate || item.When is not Condition.Always;
+        operation is PeerOperation.Replicate || item.When is not Condition.Always || item.Detail is ComputationStart;
 
     private static OperationDefinition DefineProcedure(
         PeerOperation operation, OperationTraits traits, PeerStatus[] refusals) =>
