@@ -56,6 +56,8 @@ internal sealed class GlobalOptions
 
         string? Read(Option<string?> option, string variable) => arguments.GetValue(option) ?? GetVariable(variable);
 
-        string? GetVariable(string name) => environment.GetVariable(name) is { Length: > 0 } value ? value : null;
+        // A variable from a file with Windows line ends has a CR at its end.
+        string? GetVariable(string name) =>
+            environment.GetVariable(name)?.Trim() is { Length: > 0 } value ? value : null;
     }
 }

@@ -43,7 +43,7 @@ internal sealed class HttpRouteTable
         var python = new PythonCacheApi(groups, streaming);
         var documents = new DocumentsApi(defaultGroup, bodies, streaming);
         var spring = new SpringcacheApi(apiGroup, members, bodies, streaming);
-        HttpRoute sdcsRoot = new("", (context, path, _) => sdcs.HandleAsync(context, path))
+        HttpRoute sdcsPaths = new("sdcs/", (context, path, _) => sdcs.HandleAsync(context, path, otherRoutes: []))
         {
             Group = PinyonNodeOptions.DefaultGroup,
         };
@@ -52,12 +52,12 @@ internal sealed class HttpRouteTable
         HttpRoute geePaths = new("_geecache/", gee.GetByPathAsync) { IsReadOnly = true, IsPerGroup = true };
         HttpRoute pythonPaths = new("cache/", python.GetAsync) { IsReadOnly = true, IsPerGroup = true };
         HttpRoute homePage = new("", RedirectToDashboardAsync) { Access = RouteAccess.Anonymous };
-        HttpRoute[] routes =
+        HttpRoute[] endpoints =
         [
             new(ProblemResponse.PathPrefix, rest.HandleAsync) { Access = RouteAccess.PerOperation },
             .. adminRoutes.All,
-            sdcsRoot with { Path = "sdcs" },
-            sdcsRoot with { Path = "sdcs/" },
+            sdcsPaths with { Path = "sdcs" },
+            sdcsPaths,
             .. WithPrefixedAliases("gee/", geeApi, geePaths),
             pythonPaths,
             documentsRoot with { Path = "documents" },
@@ -69,9 +69,14 @@ internal sealed class HttpRouteTable
                 new("setpeer", spring.SetPeerAsync) { Access = RouteAccess.Write }),
             geePaths with { Path = options.GeecachePath },
             pythonPaths with { Path = options.PythonPath },
-            (options.Root is RootApi.Sdcs ? sdcsRoot : documentsRoot) with { HomePage = homePage },
         ];
-        Routes = [.. routes.DistinctBy(route => route.Path)];
+        HttpRoute sdcsRoot = sdcsPaths with
+        {
+            Path = "",
+            Handler = (context, path, _) => sdcs.HandleAsync(context, path, otherRoutes: endpoints),
+        };
+        HttpRoute root = (options.Root is RootApi.Sdcs ? sdcsRoot : documentsRoot) with { HomePage = homePage };
+        Routes = [.. endpoints.Append(root).DistinctBy(route => route.Path)];
         ApiPortRoutes =
         [
             geeApi,

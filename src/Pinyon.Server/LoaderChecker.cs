@@ -21,14 +21,14 @@ internal sealed partial class LoaderChecker(
     public static async Task<int> RunCheckCommandAsync(ServerOptions options, TextWriter output, TimeProvider time)
     {
         await output.WriteLineAsync("ok      the configuration");
-        foreach (string warning in options.Warnings) await output.WriteLineAsync($"note    {warning}");
+        foreach (string warning in options.Warnings) await output.WriteLineAsync($"note    {SafeText.Escape(warning)}");
         using var groups = new ServerGroups(options, time);
         CheckResult[] checkResults = await Task.WhenAll(
             options.Groups.Select(group => CheckGroupAsync(group, groups, time, CancellationToken.None)));
         foreach (CheckResult checkResult in checkResults)
         {
-            await output.WriteLineAsync(
-                $"{(checkResult.Succeeded ? "ok" : "FAILED"),-8}{checkResult.Group}: {checkResult.Message}");
+            string line = $"{(checkResult.Succeeded ? "ok" : "FAILED"),-8}{checkResult.Group}: {checkResult.Message}";
+            await output.WriteLineAsync(SafeText.EscapeLines(line));
         }
 
         return Array.TrueForAll(checkResults, checkResult => checkResult.Succeeded)

@@ -1,4 +1,5 @@
 using Pinyon.AspNetCore.Hosting;
+using Pinyon.Reports;
 using Pinyon.Server.Configuration;
 
 namespace Pinyon.Server;
@@ -29,13 +30,48 @@ internal sealed class NodeLeaver(
     /// </summary>
     public async Task<LeaveOutcome> MigrateAsync()
     {
+        ClusterReport cluster = await node.Api.Reports.CollectAsync(diagnose: false, CancellationToken.None);
         MigrationStatistics before = node.Statistics.Migration;
         await membership.LeaveAsync();
         MigrationStatistics after = node.Statistics.Migration;
+
+        // Without a migrated entry, evictions are due only to the clients' writes.
+        long entries = after.Entries - before.Entries;
+        MemberStatus[] receivers = [.. cluster.Members.Where(row => entries > 0 && row.Member.Name != NodeName)];
         return new LeaveOutcome(
             after.SlotsMigrated - before.SlotsMigrated,
-            after.Entries - before.Entries,
-            RemainingSlots: Math.Max(node.Api.Reports.CreateLocalReport().ServedSlots, after.SlotsMigrating));
+            entries,
+            RemainingSlots: Math.Max(node.Api.Reports.CreateLocalReport().ServedSlots, after.SlotsMigrating),
+            await FindLossesAsync(receivers));
+    }
+
+    private static long CountEvictions(MemberReport report) => report.Groups.Sum(group => group.Totals.Evictions);
+
+    // The problem's message has the number of refused entries, so every further refusal changes the problem.
+    private static bool HasRefusedEntries(MemberReport before, MemberReport after) =>
+        after.Problems.Except(before.Problems).Any(problem => problem.Code is HealthProblem.UnstoredCopies);
+
+    /// <summary>Compares the members' reports from before the migration with new ones.</summary>
+    private async Task<ReceiverLosses> FindLossesAsync(MemberStatus[] receivers)
+    {
+        MemberReport?[] reports =
+            await Task.WhenAll(receivers.Select(row => node.Api.Reports.RequestAsync(row.Member)));
+        long evicted = 0;
+        List<string> refusing = [];
+        List<string> missing = [];
+        foreach ((MemberStatus receiver, MemberReport? after) in receivers.Zip(reports))
+        {
+            if (receiver.Report is not { } before || after?.RunId != before.RunId)
+            {
+                missing.Add(receiver.Member.Name);
+                continue;
+            }
+
+            evicted += CountEvictions(after) - CountEvictions(before);
+            if (HasRefusedEntries(before, after)) refusing.Add(after.Name);
+        }
+
+        return new ReceiverLosses(evicted, refusing, missing);
     }
 }
 
@@ -45,4 +81,13 @@ internal sealed class NodeLeaver(
 /// <param name="RemainingSlots">
 /// The number of slots that this node still has, because the migration timed out or no member accepted them.
 /// </param>
-internal sealed record LeaveOutcome(long MigratedSlots, long MigratedEntries, long RemainingSlots);
+/// <param name="Losses">What the other members have dropped for lack of memory.</param>
+internal sealed record LeaveOutcome(
+    long MigratedSlots, long MigratedEntries, long RemainingSlots, ReceiverLosses Losses);
+
+/// <summary>What the other members have dropped while a leaving node migrated its entries to them.</summary>
+/// <param name="EvictedEntries">The number of entries that they have evicted, including replicas.</param>
+/// <param name="RefusingMembers">The members that refused entries which were too large or unevictable.</param>
+/// <param name="MissingMembers">The members whose losses are unknown, because they did not send both reports.</param>
+internal sealed record ReceiverLosses(
+    long EvictedEntries, IReadOnlyList<string> RefusingMembers, IReadOnlyList<string> MissingMembers);

@@ -168,9 +168,24 @@ internal sealed class ServedGroup(CacheGroup group, CancellationToken shutdown =
     public ValueTask<ScanPage> ScanAsync(ScanRequest scan, CancellationToken cancellationToken) =>
         AwaitPageAsync(group.Api.Scanner.ListAsync(scan.Cursor, scan.Count, scan.Pattern, cancellationToken));
 
-    /// <summary>Returns one page of entries, including Redis collections if <paramref name="allTypes"/>.</summary>
-    public ValueTask<EntryScanPage> ScanEntriesAsync(ScanRequest scan, bool allTypes, CancellationToken token) =>
-        AwaitPageAsync(group.Api.Scanner.ExportAsync(scan.Cursor, scan.Count, scan.Pattern, allTypes, token));
+    /// <summary>Returns one page of entries.</summary>
+    /// <param name="scan">The position, size and pattern of the page.</param>
+    /// <param name="allTypes">Whether to include what only Redis has: collections and the empty key.</param>
+    /// <param name="token">Cancelled when the client has disconnected.</param>
+    public ValueTask<EntryScanPage> ScanEntriesAsync(ScanRequest scan, bool allTypes, CancellationToken token)
+    {
+        return AwaitPageAsync(ExportAsync());
+
+        async ValueTask<EntryScanPage> ExportAsync()
+        {
+            EntryScanPage page =
+                await group.Api.Scanner.ExportAsync(scan.Cursor, scan.Count, scan.Pattern, allTypes, token);
+            bool coversEmptyKey = allTypes && scan.Cursor == default && scan.Pattern.Matches([]);
+            return coversEmptyKey && await ExportEmptyKeyAsync(token) is { } entry
+                ? page with { Entries = [entry, .. page.Entries] }
+                : page;
+        }
+    }
 
     /// <summary>Opens a string or the encoded value of a Redis collection, without loading a missing key.</summary>
     /// <returns>A stream that the caller must dispose, or null if the key is not found.</returns>
@@ -198,6 +213,29 @@ internal sealed class ServedGroup(CacheGroup group, CancellationToken shutdown =
 
     public ValueTask<KeyExplanation> ExplainAsync(CacheKey key, CancellationToken cancellationToken) =>
         group.ExplainAsync(key, cancellationToken);
+
+    /// <summary>Reads the entry of the empty key, which the members' pages of entries cannot contain.</summary>
+    private async ValueTask<ExportedEntry?> ExportEmptyKeyAsync(CancellationToken cancellationToken)
+    {
+        // Unlike a read, an explanation has the tags, and does not count the usual absence of the key as a miss.
+        KeyExplanation explanation = await ExplainAsync(CacheKey.Empty, cancellationToken);
+        if (!explanation.IsFound) return null;
+        if (await group.Api.OpenAnyTypeAsync(CacheKey.Empty, cancellationToken) is not { } entry) return null;
+
+        await using Stream? largeValue = entry.Stream;
+        return new ExportedEntry
+        {
+            Key = CacheKey.Empty,
+            Value = entry.Bytes,
+            Length = entry.Length,
+            Version = entry.Version,
+            Flags = entry.Flags,
+            ContentType = entry.ContentType,
+            Tags = explanation.Tags,
+            TimeToLive = entry.TimeToLive,
+            Type = entry.Type,
+        };
+    }
 
     /// <summary>Returns the indexes of as many omitted values as fit into <paramref name="maxBytes"/>.</summary>
     private static List<int> SelectOmitted(IReadOnlyList<BatchGetResult> results, long maxBytes, out long bytes)

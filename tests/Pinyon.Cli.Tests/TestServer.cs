@@ -21,11 +21,9 @@ internal sealed class TestServer(WebApplication app, int port) : IAsyncDisposabl
     public static async Task<TestServer> StartAsync(params string[] flags)
     {
         int port = Ports.Next();
+        string[] memory = flags.Contains("--memory") ? [] : ["--memory", "64MB"];
         string[] arguments =
-        [
-            "--http", $"{port}", "--peer-listen", $"{Ports.Next()}", "--memory", "64MB", "--log-level", "error",
-            .. flags,
-        ];
+            ["--http", $"{port}", "--peer-listen", $"{Ports.Next()}", "--log-level", "error", .. memory, .. flags];
         ConfigurationResult configuration = ServerOptionsReader.Read(ConfigurationInput.FromProcess(arguments));
         configuration.Errors.ShouldBeEmpty();
         WebApplication app = ServerHost.Build(configuration.Options!);

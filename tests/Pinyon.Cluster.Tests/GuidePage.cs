@@ -36,7 +36,8 @@ internal sealed partial class GuidePage
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     /// <summary>Returns a page with one console block: commands after "$ ", each followed by its output.</summary>
-    public static GuidePage FromConsole(string block) => new([$"```console\n{block}\n```"]);
+    public static GuidePage FromConsole(string block, string preparation = "") =>
+        new([$"```console\n{block}\n```"]) { Preparation = preparation };
 
     /// <summary>Runs the first section, followed by the sections with the given titles.</summary>
     public async Task TypeAsync(params IEnumerable<string> titles)

@@ -24,7 +24,7 @@ public sealed class TextLogFormatterTests
 
     [Fact]
     public void Control_characters_in_a_message_are_escaped() =>
-        Write("Pinyon", LogLevel.Warning, "\e]0;x\a\u009b松").ShouldContain(@"warn: \x1b]0;x\x07\x9b松");
+        Write("Pinyon", LogLevel.Warning, "\e]0;x\a\u009b松").ShouldContain(@"warn: \x1b]0;x\x07\xc2\x9b松");
 
     private static string Write(string category, LogLevel level, string message, Exception? fault = null)
     {

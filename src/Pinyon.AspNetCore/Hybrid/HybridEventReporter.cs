@@ -88,9 +88,8 @@ internal sealed class HybridEventReporter
         if (hasListeners) Publish(new() { Kind = kind, Key = key, Exception = exception }, tags ?? []);
     }
 
-    /// <summary>Truncates a key for the log, and replaces control characters to prevent log injection.</summary>
-    public static string Sanitize(string key) =>
-        string.Concat(key.Take(MaxLoggedKeyLength).Select(c => char.IsControl(c) ? '?' : c));
+    /// <summary>Truncates a key for the log, and escapes control characters to prevent log injection.</summary>
+    public static string Sanitize(string key) => SafeText.Escape(key[..Math.Min(key.Length, MaxLoggedKeyLength)]);
 
     private static KeyValuePair<string, object?> GetEventTag(HybridCacheEventKind kind) =>
         new("pinyon.event", SnakeCase<HybridCacheEventKind>.Of(kind));

@@ -25,11 +25,12 @@ internal sealed class DumpCommand : CliCommand
         var dumper = new ClusterDumper(context.Client, context.Time, groups, destination);
         DumpSummary summary = await ProgressDisplay.RunAsync(
             terminal, context.Time, dumper.GetProgress, () => dumper.DumpAsync(cancellationToken));
-        destination.Commit();
+        string? otherPath = destination.Commit(summary.Complete);
 
         // Unless the dump went to a file, it may occupy standard output.
         PrintSummary(context, summary, usesOutput: destination.IsFile);
         if (summary.Complete) return ExitCode.Success;
+        if (otherPath is not null) terminal.Warn($"Kept the earlier file, and saved this dump as {otherPath}.");
         if (summary.TooLarge > 0)
         {
             terminal.Warn(

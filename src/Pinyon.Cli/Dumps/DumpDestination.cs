@@ -5,8 +5,8 @@ namespace Pinyon.Cli.Dumps;
 
 /// <summary>The file or pipe to which a dump is written.</summary>
 /// <remarks>
-/// A regular file is written under a temporary name and renamed when it is complete, so a failed dump never replaces an
-/// earlier one. Only the file's owner can read it. Pipes and devices are written directly.
+/// A regular file is written under a temporary name and renamed at the end, so a failed or incomplete dump never
+/// replaces an earlier one. Only the file's owner can read it. Pipes and devices are written directly.
 /// </remarks>
 internal sealed class DumpDestination : IDisposable
 {
@@ -64,14 +64,19 @@ internal sealed class DumpDestination : IDisposable
     public Stream Begin() => new BufferedStream(_stream, DumpFormat.BufferBytes);
 
     /// <summary>Writes a regular file to disk, and gives it its final name.</summary>
-    public void Commit()
+    /// <param name="isComplete">Whether the dump has all entries, so that it may replace an earlier file.</param>
+    /// <returns>The path at which an incomplete dump was saved to keep an earlier file, or null.</returns>
+    public string? Commit(bool isComplete)
     {
-        if (_finalPath is null) return;
+        if (_finalPath is null) return null;
 
         var file = (FileStream)_stream;
         file.Flush(flushToDisk: true);
         file.Dispose();
-        File.Move(file.Name, _finalPath, overwrite: true);
+        bool keepsEarlierFile = !isComplete && new FileInfo(_finalPath) is { Exists: true, Length: > 0 };
+        string? otherPath = keepsEarlierFile ? $"{_finalPath}.incomplete" : null;
+        File.Move(file.Name, otherPath ?? _finalPath, overwrite: true);
+        return otherPath;
     }
 
     /// <summary>Closes the destination, and deletes the temporary file unless it was committed.</summary>

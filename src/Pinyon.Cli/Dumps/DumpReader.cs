@@ -18,6 +18,9 @@ internal sealed class DumpReader(string name, Stream input, SafeFileHandle? file
 {
     private const int MaxSmallValueBytes = 64 << 10;
 
+    private const string BinaryHint =
+        "A dump is binary, so saving it as text damages it, as an editor or the > of Windows PowerShell does.";
+
     private readonly Crc32 _checksum = new();
 
     // The metadata and the value of the current record. The buffers grow as needed.
@@ -39,7 +42,7 @@ internal sealed class DumpReader(string name, Stream input, SafeFileHandle? file
         Position = input.ReadAtLeast(magic, magic.Length, throwOnEndOfStream: false);
         if (!DumpFormat.Magic.StartsWith(magic[..(int)Position]))
         {
-            throw new CommandException(ExitCode.Failed, $"{name} is not a file that 'pinyon dump' wrote.");
+            throw new CommandException(ExitCode.Failed, $"{name} is not a file that 'pinyon dump' wrote.", BinaryHint);
         }
 
         _checksum.Append(magic);
@@ -190,5 +193,5 @@ internal sealed class DumpReader(string name, Stream input, SafeFileHandle? file
     private CommandException Damaged() => new(
         ExitCode.Failed,
         $"{name} is damaged in the record at byte {_recordOffset:N0}.",
-        "Copy the file again, or create a new dump.");
+        $"Copy the file again, or create a new dump. {BinaryHint}");
 }

@@ -1,7 +1,7 @@
 using System.Runtime.CompilerServices;
 using System.Text.Json;
 using Pinyon.Cli.Client;
-using Pinyon.Cli.Output;
+using Pinyon.Primitives;
 using Pinyon.Server.Rest.Contracts;
 
 namespace Pinyon.Cli.Dumps;
@@ -11,7 +11,7 @@ namespace Pinyon.Cli.Dumps;
 /// Small entries are sent in several concurrent batches, and large values one at a time. Every write has the condition
 /// that the key is absent, so repeating a write is harmless.
 /// </remarks>
-internal sealed class EntryImporter(NodeClient client, TimeProvider time, DumpHeader header)
+internal sealed class EntryImporter(NodeClient client, TimeProvider time, DumpHeader header, LoadVerifier verifier)
 {
     private const int MaxConcurrentBatches = 4;
 
@@ -194,11 +194,8 @@ internal sealed class EntryImporter(NodeClient client, TimeProvider time, DumpHe
         {
             switch (outcome.Error)
             {
-                case null when outcome.Stored:
-                    Interlocked.Increment(ref _loaded);
-                    break;
                 case null:
-                    Interlocked.Increment(ref _existing);
+                    CountAccepted(entry, hasExisted: !outcome.Stored);
                     break;
                 case { Retryable: true } or { Code: OutcomeUnknown }:
                     transientError = outcome.Error;
@@ -241,11 +238,11 @@ internal sealed class EntryImporter(NodeClient client, TimeProvider time, DumpHe
         try
         {
             using NodeResponse response = await client.SendAsync(CreateRequest, cancellationToken);
-            Interlocked.Increment(ref _loaded);
+            CountAccepted(entry, hasExisted: false);
         }
         catch (NodeException exception) when (exception.ExitCode == ExitCode.ConditionFailed)
         {
-            Interlocked.Increment(ref _existing);
+            CountAccepted(entry, hasExisted: true);
         }
         catch (NodeException exception) when (IsContentRefused(exception))
         {
@@ -262,16 +259,24 @@ internal sealed class EntryImporter(NodeClient client, TimeProvider time, DumpHe
         static string? ToDuration(long? milliseconds) => milliseconds is null ? null : $"{milliseconds}ms";
     }
 
+    private void CountAccepted(DumpEntry entry, bool hasExisted)
+    {
+        Interlocked.Increment(ref hasExisted ? ref _existing : ref _loaded);
+        long lifetime = Math.Min(GetTimeToLive(entry, GetNow()) ?? long.MaxValue, entry.IdleMs ?? long.MaxValue);
+        verifier.Record(entry, lifetime, hasExisted);
+    }
+
     private void CountFailure(DumpEntry entry, string reason)
     {
         Interlocked.Increment(ref _failed);
-        Interlocked.CompareExchange(ref _firstFailure, $"'{SafeText.Escape(entry.Key)}': {reason}", null);
+        Interlocked.CompareExchange(ref _firstFailure, $"'{SafeText.EscapeKey(entry.Key)}': {reason}", null);
     }
 }
 
 /// <summary>The result of <c>pinyon load</c>.</summary>
-/// <param name="Loaded">The number of entries that were stored.</param>
+/// <param name="Loaded">The number of entries that were stored, and were not dropped.</param>
 /// <param name="Expired">The number of entries that were skipped because they had expired.</param>
 /// <param name="Existing">The number of entries that were skipped because their keys had an entry.</param>
 /// <param name="Failed">The number of entries that the cluster refused.</param>
-internal sealed record LoadSummary(long Loaded, long Expired, long Existing, long Failed);
+/// <param name="Dropped">The number of entries that the cluster accepted, but no longer has at the end.</param>
+internal sealed record LoadSummary(long Loaded, long Expired, long Existing, long Failed, long Dropped = 0);

@@ -38,15 +38,23 @@ internal sealed class LoadCommand : CliCommand
             header = reader.ReadHeader();
         }
 
-        // 3. Store the entries.
-        var importer = new EntryImporter(context.Client, context.Time, header);
+        // 3. Store the entries, and find out how many of them the cluster has kept.
+        var verifier = new LoadVerifier(context.Client, context.Time, header.Groups);
+        var importer = new EntryImporter(context.Client, context.Time, header, verifier);
+        DroppedEntries dropped;
         try
         {
+            await verifier.BeginAsync(cancellationToken);
             await ProgressDisplay.RunAsync(
                 context.Terminal,
                 context.Time,
                 () => new($"Loading: {FormatEntries(importer.Summary.Loaded)}", (double)reader.Position / length),
                 () => importer.ImportAsync(reader, context.SelectedGroup, cancellationToken));
+            dropped = await ProgressDisplay.RunAsync(
+                context.Terminal,
+                context.Time,
+                () => new("Checking which entries remain"),
+                () => verifier.VerifyAsync(cancellationToken));
         }
         catch (CommandException) when (importer.Summary.Loaded > 0)
         {
@@ -56,7 +64,7 @@ internal sealed class LoadCommand : CliCommand
             throw;
         }
 
-        return Report(context, importer);
+        return Report(context, importer, dropped);
     }
 
     private static string FormatEntries(long count) => Format.Count(count, "entry", "entries");
@@ -133,9 +141,14 @@ internal sealed class LoadCommand : CliCommand
         }
     }
 
-    private static ExitCode Report(CommandContext context, EntryImporter importer)
+    private static ExitCode Report(CommandContext context, EntryImporter importer, DroppedEntries dropped)
     {
-        LoadSummary summary = importer.Summary;
+        LoadSummary summary = importer.Summary with
+        {
+            Loaded = importer.Summary.Loaded - dropped.Loaded,
+            Existing = importer.Summary.Existing - dropped.Existing,
+            Dropped = dropped.Loaded + dropped.Existing,
+        };
         if (context.IsJson)
         {
             context.Terminal.WriteJson(summary, DumpJsonContext.Default.LoadSummary);
@@ -147,9 +160,26 @@ internal sealed class LoadCommand : CliCommand
                 + $"Skipped {summary.Expired:N0} expired and {summary.Existing:N0} existing.");
         }
 
-        if (summary.Failed == 0) return ExitCode.Success;
-        context.Terminal.Warn(
-            $"The cluster refused {FormatEntries(summary.Failed)}.", $"The first is {importer.FirstFailure}");
-        return ExitCode.ProblemsFound;
+        if (dropped.UncheckedGroups.Count > 0)
+        {
+            context.Terminal.Warn(
+                $"Could not check whether all entries of {Format.Names(dropped.UncheckedGroups)} fit.",
+                "The check needs a token that also has the read permission.");
+        }
+
+        if (summary.Dropped > 0)
+        {
+            context.Terminal.Warn(
+                $"{FormatEntries(summary.Dropped)} did not fit, unless clients have deleted them during the load.",
+                "Raise --memory or add nodes, and load again.");
+        }
+
+        if (summary.Failed > 0)
+        {
+            context.Terminal.Warn(
+                $"The cluster refused {FormatEntries(summary.Failed)}.", $"The first is {importer.FirstFailure}");
+        }
+
+        return summary is { Failed: 0, Dropped: 0 } ? ExitCode.Success : ExitCode.ProblemsFound;
     }
 }

@@ -1,6 +1,6 @@
 using System.CommandLine;
 using Pinyon.Cli.Client;
-using Pinyon.Cli.Output;
+using Pinyon.Primitives;
 using Pinyon.Server.Rest.Contracts;
 
 namespace Pinyon.Cli.Keys;
@@ -31,7 +31,8 @@ internal sealed class DeleteCommand : KeyCommand
                 ? NotFound(context, key)
                 : new CommandException(
                     ExitCode.ConditionFailed,
-                    $"Not deleted: the key '{SafeText.Escape(key)}' does not have the version {request.IfVersion}.");
+                    $"Not deleted: the key '{SafeText.EscapeKey(key)}' does not have the version "
+                        + $"{request.IfVersion}.");
         }
 
         if (context.IsJson)

@@ -22,7 +22,7 @@ internal sealed class ExplainCommand()
 
         (string Label, string? Text)[] rows =
         [
-            ("Key", SafeText.Escape(key)),
+            ("Key", SafeText.EscapeKey(key)),
             ("Group", context.Group),
             ("Slot", $"{report.Slot}"),
             ("Owner", report.Owner),

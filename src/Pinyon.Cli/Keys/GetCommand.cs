@@ -1,6 +1,7 @@
 using System.CommandLine;
 using Pinyon.Cli.Client;
 using Pinyon.Cli.Output;
+using Pinyon.Primitives;
 using Pinyon.Server.Rest.Contracts;
 
 namespace Pinyon.Cli.Keys;

@@ -1,6 +1,7 @@
 using System.CommandLine;
 using Pinyon.Cli.Client;
 using Pinyon.Cli.Output;
+using Pinyon.Primitives;
 
 namespace Pinyon.Cli.Keys;
 

@@ -1,7 +1,7 @@
 using System.CommandLine;
 using System.Text;
 using Pinyon.Cli.Client;
-using Pinyon.Cli.Output;
+using Pinyon.Primitives;
 using Pinyon.Server.Rest.Contracts;
 
 namespace Pinyon.Cli.Keys;
@@ -54,7 +54,7 @@ internal abstract class KeyCommand : CliCommand
 
     /// <summary>Returns the error for a key that has no entry.</summary>
     protected static CommandException NotFound(CommandContext context, byte[] key) =>
-        new(ExitCode.NotFound, $"The group '{context.Group}' has no key '{SafeText.Escape(key)}'.");
+        new(ExitCode.NotFound, $"The group '{context.Group}' has no key '{SafeText.EscapeKey(key)}'.");
 
     /// <summary>Returns whether a request failed only because of the state of the key's entry.</summary>
     protected static bool IsRefusal(NodeException exception) =>

@@ -1,6 +1,7 @@
 using System.CommandLine;
 using Pinyon.Cli.Client;
 using Pinyon.Cli.Output;
+using Pinyon.Primitives;
 using Pinyon.Server.Rest.Contracts;
 
 namespace Pinyon.Cli.Keys;
@@ -38,20 +39,15 @@ internal sealed class ScanCommand : CliCommand
     {
         ParseResult arguments = context.Arguments;
         RequireAtMostOne(arguments, _prefix, _match);
-        string path = $"{ApiPath.Group(context.Group)}/keys?count=10000"
-            .With("prefix", arguments.GetValue(_prefix))
-            .With("match", arguments.GetValue(_match));
         long remaining = arguments.GetValue(_limit) ?? long.MaxValue;
-        string? cursor = null;
-        do
+        IAsyncEnumerable<IReadOnlyList<ScannedKey>> pages = KeyScanner.ScanAsync(
+            context.Client, context.Group, arguments.GetValue(_prefix), arguments.GetValue(_match), cancellationToken);
+        await foreach (IReadOnlyList<ScannedKey> page in pages)
         {
-            ScanKeysResponse page = await context.Client.GetAsync(
-                path.With("cursor", cursor), RestJsonContext.Default.ScanKeysResponse, cancellationToken);
-            Print(context, page.Keys.Take((int)Math.Min(remaining, page.Keys.Count)));
-            remaining -= page.Keys.Count;
-            cursor = page.Cursor;
+            Print(context, page.Take((int)Math.Min(remaining, page.Count)));
+            remaining -= page.Count;
+            if (remaining <= 0) break;
         }
-        while (cursor is not null && remaining > 0);
 
         return ExitCode.Success;
     }
@@ -65,6 +61,6 @@ internal sealed class ScanCommand : CliCommand
         }
 
         // Keys are escaped in a pipe too. A script would otherwise take a key with a line break for two other keys.
-        context.Terminal.Out.Write(string.Concat(keys.Select(key => SafeText.Escape(key.GetKeyBytes()) + "\n")));
+        context.Terminal.Out.Write(string.Concat(keys.Select(key => SafeText.EscapeKey(key.GetKeyBytes()) + "\n")));
     }
 }

@@ -1,7 +1,8 @@
 using System.CommandLine;
+using System.CommandLine.Parsing;
 using System.Text;
 using Pinyon.Cli.Client;
-using Pinyon.Cli.Output;
+using Pinyon.Primitives;
 using Pinyon.Server.Rest.Contracts;
 
 namespace Pinyon.Cli.Keys;
@@ -13,7 +14,7 @@ internal sealed class SetCommand : KeyCommand
 
     private readonly Argument<string?> _value = new("value")
     {
-        Description = "The value. If it is omitted or -, it is read from standard input.",
+        Description = "The value. If it is omitted, or is - without a preceding --, it is read from standard input.",
         Arity = ArgumentArity.ZeroOrOne,
     };
 
@@ -59,7 +60,7 @@ internal sealed class SetCommand : KeyCommand
         catch (NodeException exception) when (IsRefusal(exception))
         {
             string reason = request.IfAbsent ? "already exists" : $"does not have the version {request.IfVersion}";
-            if (!context.IsJson) context.Terminal.Warn($"Not stored: the key '{SafeText.Escape(key)}' {reason}.");
+            if (!context.IsJson) context.Terminal.Warn($"Not stored: the key '{SafeText.EscapeKey(key)}' {reason}.");
         }
 
         if (context.IsJson)
@@ -92,6 +93,15 @@ internal sealed class SetCommand : KeyCommand
         return value.GetBuffer().AsMemory(0, (int)value.Length);
     }
 
+    /// <summary>Returns whether the value follows <c>--</c>, after which no argument has a special meaning.</summary>
+    private bool IsValueAfterSeparator(ParseResult arguments)
+    {
+        Token value = arguments.GetResult(_value)!.Tokens[0];
+        return arguments.Tokens
+            .SkipWhile(token => token.Type != TokenType.DoubleDash)
+            .Any(token => ReferenceEquals(token, value));
+    }
+
     private async Task<NodeRequest> CreateRequestAsync(
         CommandContext context, byte[] key, CancellationToken cancellationToken)
     {
@@ -105,7 +115,7 @@ internal sealed class SetCommand : KeyCommand
         }
 
         // A read of standard input cannot be cancelled, so Ctrl+C abandons it.
-        bool isInput = text is null or "-";
+        bool isInput = text is null || (text is "-" && !IsValueAfterSeparator(arguments));
         ReadOnlyMemory<byte> value = isInput
             ? await Task.Run(() => ReadInput(context.Terminal.Input), cancellationToken).WaitAsync(cancellationToken)
             : Encoding.UTF8.GetBytes(text!);

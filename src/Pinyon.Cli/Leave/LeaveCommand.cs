@@ -2,6 +2,7 @@ using System.CommandLine;
 using Pinyon.Cli.Client;
 using Pinyon.Cli.Members;
 using Pinyon.Cli.Output;
+using Pinyon.Primitives;
 using Pinyon.Server.Rest.Contracts;
 
 namespace Pinyon.Cli.Leave;
@@ -35,13 +36,39 @@ internal sealed class LeaveCommand : CliCommand
         LeaveResult result = await LeaveAsync(context, node, cancellationToken);
         if (context.IsJson) context.Terminal.WriteJson(result, ClusterJsonContext.Default.LeaveResult);
         else await context.Terminal.Out.WriteLineAsync(SafeText.Escape(Describe(result)));
-        if (result.Completed) return ExitCode.Success;
+        WarnAboutLosses(context.Terminal, result);
+        bool hasLosses = result is { Completed: false } or { EvictedEntries: > 0 } or { RefusingMembers.Count: > 0 };
+        return hasLosses ? ExitCode.ProblemsFound : ExitCode.Success;
+    }
 
-        context.Terminal.Warn(
-            $"The migration did not complete, so entries of {Format.Count(result.RemainingSlots, "slot", "slots")} "
-                + "may be lost.",
-            "The migration stalled for the node's --migration-timeout, or no other member accepted the slots.");
-        return ExitCode.ProblemsFound;
+    private static void WarnAboutLosses(Terminal terminal, LeaveResult result)
+    {
+        if (!result.Completed)
+        {
+            string slots = Format.Count(result.RemainingSlots, "slot", "slots");
+            terminal.Warn(
+                $"The migration did not complete, so entries of {slots} may be lost.",
+                "The migration stalled for the node's --migration-timeout, or no other member accepted the slots.");
+        }
+
+        if (result.EvictedEntries is > 0 and long evicted)
+        {
+            terminal.Warn(
+                $"The other members are full, and evicted {Format.Count(evicted, "entry", "entries")} meanwhile.",
+                "To keep all entries, raise --memory or add a node before a node leaves.");
+        }
+
+        if (result.RefusingMembers is { Count: > 0 } refusing)
+        {
+            terminal.Warn(
+                $"{Format.Names(refusing)} refused entries that did not fit, which are lost or have fewer replicas.",
+                "'pinyon doctor' on a remaining node shows their group and number.");
+        }
+
+        if (result.MissingMembers is { Count: > 0 } missing)
+        {
+            terminal.Warn($"{Format.Names(missing)} did not report whether all entries fit.");
+        }
     }
 
     private void ThrowIfUnintended(CommandContext context, ClusterInfo cluster, NodeInfo node)

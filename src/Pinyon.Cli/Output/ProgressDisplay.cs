@@ -1,3 +1,4 @@
+using Pinyon.Primitives;
 using Spectre.Console;
 
 namespace Pinyon.Cli.Output;

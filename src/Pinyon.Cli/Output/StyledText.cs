@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Text;
+using Pinyon.Primitives;
 using Spectre.Console;
 
 namespace Pinyon.Cli.Output;

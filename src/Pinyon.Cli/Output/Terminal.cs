@@ -4,6 +4,7 @@ using System.Text.Encodings.Web;
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
 using Microsoft.Win32.SafeHandles;
+using Pinyon.Primitives;
 using Spectre.Console;
 using SystemConsole = System.Console;
 
@@ -87,7 +88,7 @@ internal sealed class Terminal(Stream input, Stream output, Stream error)
     /// <summary>Writes each value to a stream as one line of JSON.</summary>
     public static void WriteJsonLines<T>(Stream destination, IEnumerable<T> values, JsonTypeInfo<T> type)
     {
-        // The relaxed encoder keeps non-ASCII text readable, and still escapes control characters.
+        // The relaxed encoder keeps non-ASCII text readable, but also passes direction overrides through.
         var lines = new ArrayBufferWriter<byte>();
         using var writer = new Utf8JsonWriter(lines, new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping });
         foreach (T value in values)
@@ -97,7 +98,8 @@ internal sealed class Terminal(Stream input, Stream output, Stream error)
             lines.Write("\n"u8);
         }
 
-        destination.Write(lines.WrittenSpan);
+        string json = SafeText.EscapeJsonLines(Encoding.UTF8.GetString(lines.WrittenSpan));
+        destination.Write(Encoding.UTF8.GetBytes(json));
     }
 
     private static StreamWriter CreateWriter(Stream stream) =>

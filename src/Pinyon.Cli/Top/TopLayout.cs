@@ -1,5 +1,6 @@
 using Pinyon.Cli.Members;
 using Pinyon.Cli.Output;
+using Pinyon.Primitives;
 
 namespace Pinyon.Cli.Top;
 
@@ -47,7 +48,7 @@ internal static class TopLayout
         [
             new("READS/S", key => FormatRate(key.ReadsPerSecond)) { IsNumeric = true },
             new("GROUP", key => key.Group),
-            new("HOT KEY", key => SafeText.Escape(key.GetKeyBytes()) + (key.Truncated ? "…" : "")),
+            new("HOT KEY", key => SafeText.EscapeKey(key.GetKeyBytes()) + (key.Truncated ? "…" : "")),
         ];
         return TextTable.Render(columns, keys, width);
     }

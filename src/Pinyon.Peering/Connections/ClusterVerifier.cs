@@ -143,8 +143,7 @@ internal sealed class ClusterVerifier(string clusterName, ForeignNodeLog foreign
         _ => "lists other members, so it belongs to another cluster with the same name",
     };
 
-    private static string Quote(string text) =>
-        string.Concat(text.Take(MaxQuotedLength).Select(character => char.IsControl(character) ? '?' : character));
+    private static string Quote(string text) => SafeText.Escape(text[..Math.Min(text.Length, MaxQuotedLength)]);
 
     private static ulong HashOf(HostPort address) =>
         StableHash.Of(Encoding.UTF8.GetBytes(address.ToString().ToUpperInvariant()));

@@ -24,13 +24,14 @@ internal sealed class DocumentsApi(ServedGroup group, RequestBodyReader bodies, 
     private async Task PostAsync(HttpContext context)
     {
         using RequestBody body = await bodies.ReadAsync(context);
-        if (JsonBodyParser.Read(body.Bytes, ReadKey, out CacheKey key) is { } error)
+        ReadOnlyMemory<byte> json = JsonBody.GetText(body.Bytes);
+        if (JsonBodyParser.Read(json, ReadKey, out CacheKey key) is { } error)
         {
             await HttpResponses.WriteErrorAsync(context, error);
             return;
         }
 
-        ReadOnlyMemory<byte> document = body.Bytes[Ascii.Trim(body.Bytes.Span)];
+        ReadOnlyMemory<byte> document = json[Ascii.Trim(json.Span)];
         await group.SetAsync(key, new CacheValue(document, ServedGroup.JsonFlag), context.RequestAborted);
         await _document.SendAsync(context, new CacheEntry { Bytes = document });
     }

@@ -25,7 +25,7 @@ internal static class JsonBodyParser
     public static RequestError? Read<T>(ReadOnlyMemory<byte> json, FieldReader<T> readFields, out T result)
     {
         result = default!;
-        if (!Utf8.IsValid(json.Span)) return RequestError.BadRequest("The body is not UTF-8.");
+        if (!Utf8.IsValid(json.Span)) return RequestError.BadRequest(JsonBody.NotUtf8Message);
         var reader = new Utf8JsonReader(json.Span, new JsonReaderOptions { MaxDepth = MaxDepth });
         try
         {

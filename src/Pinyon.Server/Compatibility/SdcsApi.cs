@@ -1,3 +1,5 @@
+using System.Text.Unicode;
+using Pinyon.Server.Http;
 using Pinyon.Server.Http.Limits;
 using Pinyon.Server.Http.Requests;
 using Pinyon.Server.Http.Responses;
@@ -24,12 +26,16 @@ internal sealed class SdcsApi(
         "/?key= belongs to LRUcache's API, but this path serves SDCS's, whose POST stores each field as a key. Start "
         + "the nodes with --root-api documents, or send both the POST and the GET to /documents.");
 
-    public Task HandleAsync(HttpContext context, ReadOnlySpan<char> path)
+    /// <summary>Handles a request under the API's base path.</summary>
+    /// <param name="context">The HTTP request and response.</param>
+    /// <param name="path">The part of the request path that follows the base path.</param>
+    /// <param name="otherRoutes">The routes that take paths under the base path away from this API.</param>
+    public Task HandleAsync(HttpContext context, ReadOnlySpan<char> path, HttpRoute[] otherRoutes)
     {
         string method = context.Request.Method;
         if (path.IsEmpty && HttpMethods.IsPost(method))
         {
-            return PostAsync(context);
+            return PostAsync(context, otherRoutes);
         }
 
         bool isGet = HttpMethods.IsGet(method) || HttpMethods.IsHead(method);
@@ -52,13 +58,35 @@ internal sealed class SdcsApi(
         return isGet ? GetAsync(context, key) : DeleteAsync(context, key);
     }
 
-    private async Task PostAsync(HttpContext context)
+    /// <summary>Returns the error for the first key whose GET and DELETE would go to another route, or null.</summary>
+    private static RequestError? FindUnreachableKey(IReadOnlyList<BatchWrite> pairs, HttpRoute[] otherRoutes)
+    {
+        // The start of a key decides its route, because the paths of routes are much shorter than this buffer.
+        Span<char> start = stackalloc char[512];
+        for (int i = 0; i < pairs.Count; i++)
+        {
+            Utf8.ToUtf16(pairs[i].Key.Bytes.Span, start, out _, out int length);
+            foreach (HttpRoute route in otherRoutes)
+            {
+                if (!route.Matches(start[..length])) continue;
+                return RequestError.BadRequest(
+                    $"Key {i + 1} could not be read here, because /{route.Path} is an endpoint of the node. "
+                    + "Nothing was stored. POST to /sdcs/ instead, and read and delete the key at /sdcs/{key}.");
+            }
+        }
+
+        return null;
+    }
+
+    private async Task PostAsync(HttpContext context, HttpRoute[] otherRoutes)
     {
         using RequestBody body = await bodies.ReadAsync(context);
 
         // Each field has a colon, so counting them bounds the number of keys before any key is allocated.
         using IDisposable keys = await batches.ReserveAsync(body.Bytes.Span.Count((byte)':'), context.RequestAborted);
-        if (SdcsBodyParser.Parse(body.Bytes, batches.MaxKeys, out var pairs) is { } error)
+        RequestError? refusal = SdcsBodyParser.Parse(JsonBody.GetText(body.Bytes), batches.MaxKeys, out var pairs)
+            ?? FindUnreachableKey(pairs, otherRoutes);
+        if (refusal is { } error)
         {
             await HttpResponses.WriteErrorAsync(context, error);
             return;

@@ -22,7 +22,7 @@ internal sealed class TextLogFormatter(TimeProvider time) : ConsoleFormatter(For
         string exceptionText = logEntry.Exception is { } exception ? $" {exception}" : "";
         string line =
             $"{time.GetUtcNow():HH:mm:ss.fff} {GetLevelPrefix(logEntry.LogLevel)}{category}{message}{exceptionText}";
-        textWriter.Write(ControlCharacters.Escape(line.ReplaceLineEndings(" ")));
+        textWriter.Write(SafeText.Escape(line.ReplaceLineEndings(" ")));
         textWriter.Write('\n');
     }
 

@@ -17,13 +17,21 @@ internal static class RestKey
     public static CacheKey Decode(ReadOnlySpan<char> text, RestQuery query)
     {
         ReadOnlyMemory<byte> bytes = PercentDecoder.GetBytes(text, "The key");
-        return ApiArguments.Key(query.GetString(Encoding) switch
+        return query.GetString(Encoding) switch
         {
-            null => bytes,
-            "base64url" => DecodeBase64Url(bytes.Span),
+            null => ApiArguments.Key(bytes),
+            "base64url" => FromBase64(DecodeBase64Url(bytes.Span)),
             var other => throw ApiException.Invalid($"{Encoding.Name} is '{other}', but can only be base64url."),
-        });
+        };
     }
+
+    /// <summary>
+    /// Creates the key for bytes that the client has sent in base64. Only that form can name the empty key of a Redis
+    /// client, because an empty text is usually an unset variable.
+    /// </summary>
+    /// <exception cref="ApiException">The key is too long.</exception>
+    public static CacheKey FromBase64(ReadOnlyMemory<byte> bytes) =>
+        bytes.IsEmpty ? CacheKey.Empty : ApiArguments.Key(bytes);
 
     private static ReadOnlyMemory<byte> DecodeBase64Url(ReadOnlySpan<byte> text)
     {

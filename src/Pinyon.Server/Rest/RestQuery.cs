@@ -24,29 +24,21 @@ internal readonly struct RestQuery
     {
         if (!queryString.HasValue) return default;
 
-        ReadOnlySpan<char> text = queryString.Value.AsSpan(1);
-        if (text.Count('&') >= FormParser.MaxFields)
-        {
-            throw new ApiException(ApiError.TooLarge, $"A query has at most {FormParser.MaxFields} parameters.");
-        }
+        Memory<byte> form = FormParser.GetQueryBytes(queryString);
+        if (FormParser.CheckFieldCount(form.Span) is { } error) throw new ApiException(ApiError.TooLarge, error.Reason);
 
         List<KeyValuePair<string, string>> values = [];
         var query = new RestQuery(values);
-        foreach (Range range in text.Split('&'))
+        while (FormParser.TryReadField(ref form, out ReadOnlyMemory<byte>? nameBytes, out ReadOnlyMemory<byte>? value))
         {
-            ReadOnlySpan<char> field = text[range];
-            if (field.IsEmpty) continue;
-
-            int equals = field.IndexOf('=');
-            string name = PercentDecoder.GetString(equals < 0 ? field : field[..equals], Subject, plusIsSpace: true);
+            string name = PercentDecoder.ToText(nameBytes, Subject);
             RestParameter parameter = Find(accepted, name);
             if (!parameter.IsRepeatable && query.GetString(parameter) is not null)
             {
                 throw ApiException.Invalid($"The query parameter '{name}' may occur only once.");
             }
 
-            ReadOnlySpan<char> value = equals < 0 ? [] : field[(equals + 1)..];
-            values.Add(new(name, PercentDecoder.GetString(value, Subject, plusIsSpace: true)));
+            values.Add(new(name, PercentDecoder.ToText(value, Subject)));
         }
 
         return query;

@@ -58,9 +58,9 @@ public sealed class HybridEventTests
 
         log.Collector.Lines.Where(line => line.Contains("for the key")).Select(line => line.Split('.')[0]).ShouldBe(
         [
-            "Error: HybridCache cached nothing for the key 'a?long key', because the key is invalid",
+            "Error: HybridCache cached nothing for the key 'a\\x0along key', because the key is invalid",
             "Warning: HybridCache's OnEvent callback threw an exception while it handled an event for the key "
-                + "'a?long key'",
+                + "'a\\x0along key'",
         ]);
     }
 

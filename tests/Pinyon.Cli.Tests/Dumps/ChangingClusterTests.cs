@@ -55,6 +55,73 @@ public sealed class ChangingClusterTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task An_incomplete_dump_is_saved_beside_the_earlier_file()
+    {
+        CancellationToken token = TestContext.Current.CancellationToken;
+        (await _direct.RunAsync("dump", DumpFile)).ShouldSucceed();
+        byte[] complete = await File.ReadAllBytesAsync(DumpFile, token);
+        await _direct.RunAsync("delete", "b");
+        TestCli cli = CreateProxy((_, json) =>
+        {
+            if (json["entries"] is JsonArray) json["fromFallback"] = true;
+        });
+
+        CliResult result = await cli.RunAsync("dump", DumpFile);
+
+        result.ExitCode.ShouldBe(ExitCode.ProblemsFound);
+        (await File.ReadAllBytesAsync(DumpFile, token)).ShouldBe(complete);
+        result.Error.ShouldContain("cache.dump.incomplete");
+        (await _direct.RunAsync("load", $"{DumpFile}.incomplete")).ShouldSucceed().ShouldContain("1 existing");
+    }
+
+    [Theory]
+    [InlineData(true, 0, ExitCode.Success)]
+    [InlineData(false, 2, ExitCode.Success)]
+    [InlineData(false, 0, ExitCode.ProblemsFound)]
+    internal async Task A_missing_key_counts_as_dropped_unless_it_has_expired_or_nothing_was_evicted(
+        bool hasStatistics, int elapsedHours, ExitCode exitCode)
+    {
+        await _direct.RunAsync("set", "a", "1", "--ttl", "1h");
+        await _direct.RunAsync("dump", DumpFile);
+        var cli = new TestCli(async (request, token) =>
+        {
+            bool isWrite = request.Method == HttpMethod.Post;
+            bool isScan = request.RequestUri!.AbsolutePath == "/v1/groups/default/keys";
+            if (!hasStatistics && request.RequestUri.AbsolutePath == "/v1/groups")
+            {
+                request.RequestUri = new Uri(request.RequestUri, "/v1/groups?statistics=false");
+            }
+
+            HttpResponseMessage response = await ForwardAsync(request, token);
+            if (isWrite) await _direct.RunAsync("delete", "a");
+            if (isScan) _time.Advance(TimeSpan.FromHours(elapsedHours));
+            return response;
+        })
+        { Time = _time };
+
+        (await cli.RunAsync("load", DumpFile, "--timeout", "3h")).ExitCode.ShouldBe(exitCode);
+    }
+
+    [Fact]
+    public async Task Load_with_a_token_that_can_only_write_says_that_it_could_not_check_the_result()
+    {
+        await _direct.RunAsync("dump", DumpFile);
+        var cli = new TestCli((request, token) =>
+        {
+            string path = request.RequestUri!.AbsolutePath;
+            if (path == "/v1/groups") request.RequestUri = new Uri(request.RequestUri, "/v1/groups?statistics=false");
+            return path == "/v1/groups/default/keys"
+                ? Task.FromResult(TestCli.Problem(403, "permission_denied"))
+                : ForwardAsync(request, token);
+        });
+
+        CliResult result = await cli.RunAsync("load", DumpFile);
+
+        result.ShouldSucceed();
+        result.Error.ShouldContain("read permission");
+    }
+
+    [Fact]
     public async Task A_dump_is_complete_even_if_the_token_cannot_list_members()
     {
         var cli = new TestCli((request, token) => request.RequestUri!.AbsolutePath == "/v1/members"

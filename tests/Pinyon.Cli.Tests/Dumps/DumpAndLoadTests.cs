@@ -114,7 +114,7 @@ public sealed class DumpAndLoadTests : IAsyncLifetime
         time.Advance(TimeSpan.FromHours(2));
         CliResult load = await _cli.RunAsync("load", DumpFile, "--json");
 
-        load.ShouldSucceed().ShouldBe("{\"loaded\":1,\"expired\":1,\"existing\":1,\"failed\":0}\n");
+        load.ShouldSucceed().ShouldBe("{\"loaded\":1,\"expired\":1,\"existing\":1,\"failed\":0,\"dropped\":0}\n");
         (await _cli.RunAsync("get", "existing")).Output.ShouldBe("newer");
         (await ScanAsync(_source, "default")).Single(entry => entry.Key == "alive").TtlMs!.Value
             .ShouldBeInRange(3_300_000, 3_600_000);
@@ -185,7 +185,7 @@ public sealed class DumpAndLoadTests : IAsyncLifetime
 
         CliResult load = await _cli.RunAsync("load", DumpFile, "--node", target.Address, "--json");
 
-        load.Output.ShouldBe("{\"loaded\":200,\"expired\":0,\"existing\":0,\"failed\":2}\n");
+        load.Output.ShouldBe("{\"loaded\":200,\"expired\":0,\"existing\":0,\"failed\":2,\"dropped\":0}\n");
         load.ExitCode.ShouldBe(ExitCode.ProblemsFound);
         load.Error.ShouldContain("refused 2 entries");
     }
@@ -208,8 +208,80 @@ public sealed class DumpAndLoadTests : IAsyncLifetime
 
         CliResult load = await _cli.RunAsync("load", DumpFile, "--json");
 
-        load.Output.ShouldBe("{\"loaded\":1,\"expired\":0,\"existing\":0,\"failed\":3}\n", load.Error);
+        load.Output.ShouldBe("{\"loaded\":1,\"expired\":0,\"existing\":0,\"failed\":3,\"dropped\":0}\n", load.Error);
         (await ScanAsync(_source, "default")).ShouldHaveSingleItem().ContentType.ShouldBe("a/b;  c=d");
+    }
+
+    [Theory]
+    [InlineData("SET \"\" v EX 3600", "TTL \"\"", "^:3[0-9]{3}\r")]
+    [InlineData("HSET \"\" a b", "HGET \"\" a", "^.1\r\nb\r")]
+    [InlineData("SETRANGE \"\" 99999 v", "STRLEN \"\"", "^:100000\r")]
+    public async Task Load_restores_the_empty_key_of_a_Redis_client(string write, string read, string reply)
+    {
+        int sourcePort = Ports.Next();
+        int targetPort = Ports.Next();
+        await using TestServer source = await TestServer.StartAsync("--resp", $"{sourcePort}");
+        await using TestServer target = await TestServer.StartAsync("--resp", $"{targetPort}");
+        await SendToRedisPortAsync(sourcePort, write);
+
+        (await _cli.RunAsync("dump", DumpFile, "--node", source.Address)).Output.ShouldStartWith("Dumped 1 entry");
+        (await _cli.RunAsync("load", DumpFile, "--node", target.Address)).ShouldSucceed();
+
+        (await SendToRedisPortAsync(targetPort, read)).ShouldMatch(reply);
+    }
+
+    [Theory]
+    [InlineData(600, 50_000)]
+    [InlineData(150, 200_000)]
+    [Trait("Tier", "integration")]
+    public async Task Load_counts_the_entries_that_did_not_fit_and_fails(int count, int length)
+    {
+        await using (FileStream file = File.Create(DumpFile))
+        {
+            using var dump = new DumpWriter(file, new DumpHeader(0, ["default"]));
+            for (int i = 0; i < count; i++)
+            {
+                dump.WriteEntry(new() { GroupIndex = 0, Key = BitConverter.GetBytes(i), Value = new byte[length] });
+            }
+
+            dump.Complete();
+        }
+
+        await using TestServer target = await TestServer.StartAsync("--memory", "16MB");
+
+        // The second run finds some of the keys, and can evict them.
+        for (int run = 0; run < 2; run++)
+        {
+            CliResult load = await _cli.RunAsync("load", DumpFile, "--node", target.Address, "--json");
+
+            load.ExitCode.ShouldBe(ExitCode.ProblemsFound, load.Output);
+            int remaining = (await ScanAsync(target, "default")).Count;
+            JsonElement summary = JsonSerializer.Deserialize<JsonElement>(load.OutputBytes);
+            (summary.GetProperty("loaded").GetInt32() + summary.GetProperty("existing").GetInt32()).ShouldBe(remaining);
+            summary.GetProperty("dropped").GetInt32().ShouldBe(count - remaining);
+            load.Error.ShouldContain($"{count - remaining} entries did not fit");
+        }
+    }
+
+    [Fact]
+    public async Task The_error_for_a_dump_that_was_saved_as_text_names_that_cause()
+    {
+        await _cli.RunAsync("set", "a", "one\ntwo");
+        byte[] dump = (await _cli.RunAsync("dump", "-")).OutputBytes;
+        string text = Encoding.Latin1.GetString(dump);
+        byte[][] copies =
+        [
+            [.. Encoding.UTF8.Preamble, .. dump],
+            [.. Encoding.Unicode.Preamble, .. Encoding.Unicode.GetBytes(text)],
+            Encoding.Latin1.GetBytes(text.Replace("\n", "\r\n", StringComparison.Ordinal)),
+            [.. dump, .. "\r\n"u8],
+        ];
+        foreach (byte[] copy in copies)
+        {
+            await File.WriteAllBytesAsync(DumpFile, copy, Token);
+
+            (await _cli.RunAsync("load", DumpFile)).ShouldFail(ExitCode.Failed, "as text");
+        }
     }
 
     [Fact]

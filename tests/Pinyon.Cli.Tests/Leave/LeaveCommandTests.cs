@@ -27,6 +27,21 @@ public sealed class LeaveCommandTests
     }
 
     [Theory]
+    [InlineData("\"evictedEntries\":1200", "1,200 entries")]
+    [InlineData("\"refusingMembers\":[\"node2\"]", "node2 refused")]
+    public async Task A_leave_whose_entries_did_not_fit_says_so_and_fails(string field, string error)
+    {
+        HttpResponseMessage outcome = TestCli.Json($$"""
+            {"name":"node1","completed":true,"migratedSlots":1,"migratedEntries":2000,"remainingSlots":0,{{field}}}
+            """);
+
+        CliResult result = await CreateCli(Healthy(), _ => Task.FromResult(outcome)).RunAsync("leave");
+
+        result.ExitCode.ShouldBe(ExitCode.ProblemsFound);
+        result.Error.ShouldContain(error);
+    }
+
+    [Theory]
     [InlineData(true)]
     [InlineData(false)]
     public async Task Leave_does_not_claim_success_if_the_node_crashes_or_hangs(bool hangs)

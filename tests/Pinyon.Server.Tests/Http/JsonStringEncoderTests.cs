@@ -1,5 +1,6 @@
 using System.Text;
 using System.Text.Json;
+using Pinyon.Server.Api;
 using Pinyon.Server.Http.Responses;
 
 namespace Pinyon.Server.Tests.Http;
@@ -21,6 +22,6 @@ public sealed class JsonStringEncoderTests
     }
 
     [Fact]
-    public void Quote_replaces_invalid_UTF8_and_still_produces_valid_JSON() =>
-        JsonSerializer.Deserialize<string>(JsonStringEncoder.Quote([(byte)'a', 0xFF, (byte)'b'])).ShouldBe("a\uFFFDb");
+    public void Quote_refuses_invalid_UTF8() =>
+        Should.Throw<ApiException>(() => JsonStringEncoder.Quote([(byte)'a', 0xFF, (byte)'b']));
 }

@@ -5,6 +5,7 @@ using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.Extensions.Hosting.Internal;
 using Microsoft.Extensions.Logging.Abstractions;
+using Pinyon.Server.Api;
 using Pinyon.Server.Http.Limits;
 using Pinyon.Server.Http.Responses;
 using Pinyon.Server.Rest;
@@ -36,13 +37,11 @@ public sealed class StreamingResponseTests
     }
 
     [Fact]
-    public async Task Invalid_UTF8_in_text_arrives_as_replacement_characters()
+    public async Task Invalid_UTF8_across_a_chunk_boundary_fails_the_response()
     {
-        byte[] value = [.. Enumerable.Repeat((byte)'x', (64 << 10) - 1), 0xE2, (byte)'y', 0xFF, .. new byte[70_000]];
+        byte[] value = [.. Enumerable.Repeat((byte)'x', (64 << 10) - 1), 0xE2, (byte)'y', .. new byte[70_000]];
 
-        string text = JsonSerializer.Deserialize<string>(await SendAsync(value, isText: true))!;
-
-        text.ShouldBe(Encoding.UTF8.GetString(value));
+        await Should.ThrowAsync<ApiException>(SendAsync(value, isText: true, inMemory: true));
     }
 
     [Theory]

@@ -8,8 +8,8 @@ namespace Pinyon.Server.Http.Requests;
 /// </summary>
 /// <remarks>
 /// ASP.NET Core's form reader converts all fields to strings and replaces invalid UTF-8, which would make different
-/// keys equal. This parser decodes only the requested fields, to bytes and in place. As in Go's net/http, the first
-/// occurrence of a field is used, and the body takes precedence over the query string.
+/// keys equal. This parser decodes fields to bytes, in place. Where it reads fields by name, it follows Go's net/http:
+/// the first occurrence of a field is used, and the body takes precedence over the query string.
 /// </remarks>
 internal static class FormParser
 {
@@ -27,7 +27,7 @@ internal static class FormParser
     {
         key = default;
         Span<Field> fields = [null];
-        return ReadFields(GetQueryBytes(request), ["key"], fields)
+        return ReadFields(GetQueryBytes(request.QueryString), ["key"], fields)
             ?? KeyPathParser.CreateKey(fields[0].GetValueOrDefault(), out key);
     }
 
@@ -44,47 +44,73 @@ internal static class FormParser
     {
         var fields = new Field[names.Length];
         RequestError? error = body.IsEmpty || IsForm(request.ContentType)
-            ? ReadFields(body, names, fields) ?? ReadFields(GetQueryBytes(request), names, fields)
+            ? ReadFields(body, names, fields) ?? ReadFields(GetQueryBytes(request.QueryString), names, fields)
             : new RequestError(StatusCodes.Status415UnsupportedMediaType, $"The body must be {MediaType}.");
         values = Array.ConvertAll(fields, field => field.GetValueOrDefault());
         return error;
     }
 
+    /// <summary>Returns a copy of a query string's bytes without the question mark.</summary>
+    public static byte[] GetQueryBytes(QueryString queryString) =>
+        queryString.Value is { Length: > 1 } query ? Encoding.UTF8.GetBytes(query, 1, query.Length - 1) : [];
+
+    /// <summary>Returns the error for a form or query string that has too many fields, or null.</summary>
+    public static RequestError? CheckFieldCount(ReadOnlySpan<byte> form) => form.Count((byte)'&') < MaxFields
+        ? null
+        : RequestError.TooLarge($"A form or query has at most {MaxFields} fields.");
+
+    /// <summary>Removes the next field from a form or query string, and decodes it in place.</summary>
+    /// <param name="form">The fields that have not been read yet.</param>
+    /// <param name="name">The field's name, or null if it has a malformed escape sequence.</param>
+    /// <param name="value">The field's value, or null if it has a malformed escape sequence.</param>
+    /// <returns>False if no field remains.</returns>
+    public static bool TryReadField(ref Memory<byte> form, out Field name, out Field value)
+    {
+        form = form.TrimStart((byte)'&');
+        bool hasField = !form.IsEmpty;
+        Memory<byte> field = TakeUntil(ref form, (byte)'&');
+        name = Decode(TakeUntil(ref field, (byte)'='));
+        value = Decode(field);
+        return hasField;
+    }
+
     private static bool IsForm(string? contentType) =>
         contentType is null || contentType.Split(';')[0].Trim().Equals(MediaType, StringComparison.OrdinalIgnoreCase);
 
-    private static byte[] GetQueryBytes(HttpRequest request) =>
-        request.QueryString.Value is { Length: > 1 } query ? Encoding.UTF8.GetBytes(query, 1, query.Length - 1) : [];
+    /// <summary>Returns the bytes before the first separator, and leaves those after it.</summary>
+    private static Memory<byte> TakeUntil(ref Memory<byte> text, byte separator)
+    {
+        int index = text.Span.IndexOf(separator);
+        Memory<byte> start = index < 0 ? text : text[..index];
+        text = index < 0 ? default : text[(index + 1)..];
+        return start;
+    }
+
+    private static Field Decode(Memory<byte> text)
+    {
+        if (!KeyPathParser.TryUnescape(text.Span, plusIsSpace: true, out int length)) return null;
+        return text[..length];
+    }
 
     private static RequestError? ReadFields(Memory<byte> form, ReadOnlySpan<string> names, Span<Field> fields)
     {
-        int count = 0;
-        foreach (Range range in form.Span.Split((byte)'&'))
+        if (CheckFieldCount(form.Span) is { } error) return error;
+        while (TryReadField(ref form, out Field name, out Field value))
         {
-            if (++count > MaxFields) return RequestError.TooLarge($"A form or query has at most {MaxFields} fields.");
-            Memory<byte> field = form[range];
-            int equals = field.Span.IndexOf((byte)'=');
-            int i = IndexOf(names, equals < 0 ? field.Span : field.Span[..equals]);
+            int i = IndexOf(names, name.GetValueOrDefault().Span);
             if (i < 0 || fields[i] is not null) continue;
-
-            Memory<byte> value = equals < 0 ? default : field[(equals + 1)..];
-            if (!KeyPathParser.TryUnescape(value.Span, plusIsSpace: true, out int length))
-            {
-                return KeyPathParser.InvalidEscapeError($"The field {names[i]}");
-            }
-
-            fields[i] = value[..length];
+            if (value is null) return KeyPathParser.InvalidEscapeError($"The field {names[i]}");
+            fields[i] = value;
         }
 
         return null;
     }
 
-    private static int IndexOf(ReadOnlySpan<string> names, Span<byte> name)
+    private static int IndexOf(ReadOnlySpan<string> names, ReadOnlySpan<byte> name)
     {
-        if (!KeyPathParser.TryUnescape(name, plusIsSpace: true, out int length)) return -1;
         for (int i = 0; i < names.Length; i++)
         {
-            if (Ascii.Equals(name[..length], names[i])) return i;
+            if (Ascii.Equals(name, names[i])) return i;
         }
 
         return -1;

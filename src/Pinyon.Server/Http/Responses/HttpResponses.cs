@@ -34,7 +34,7 @@ internal static class HttpResponses
         string reason = error.Reason.Length > MaxReasonLength
             ? $"{error.Reason[..(MaxReasonLength / 2)]}…{error.Reason[^(MaxReasonLength / 2)..]}"
             : error.Reason;
-        reason = ControlCharacters.Escape(reason);
+        reason = SafeText.Escape(reason);
         return ProblemResponse.AppliesTo(context)
             ? new ProblemResponse(error.Kind ?? ApiError.FromStatus(error.Status), reason).WriteAsync(context)
             : WriteLineAsync(context, reason);

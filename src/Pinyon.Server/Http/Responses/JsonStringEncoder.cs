@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.Text;
 using System.Text.Unicode;
+using Pinyon.Server.Api;
 
 namespace Pinyon.Server.Http.Responses;
 
@@ -14,11 +15,13 @@ internal static class JsonStringEncoder
         [(byte)'"', (byte)'\\', .. Enumerable.Range(0, 0x20).Select(code => (byte)code)]);
 
     /// <summary>Encodes text as a JSON string literal.</summary>
-    /// <param name="text">UTF-8 text. Invalid bytes are replaced with U+FFFD.</param>
+    /// <param name="text">UTF-8 text.</param>
     /// <returns>The UTF-8 bytes of the escaped string, including the enclosing quotes.</returns>
+    /// <exception cref="ApiException">The text is not UTF-8.</exception>
     public static byte[] Quote(ReadOnlySpan<byte> text)
     {
-        if (Utf8.IsValid(text) && !text.ContainsAny(BytesToEscape)) return [(byte)'"', .. text, (byte)'"'];
+        ThrowIfBinary(text);
+        if (!text.ContainsAny(BytesToEscape)) return [(byte)'"', .. text, (byte)'"'];
 
         var quoted = new ArrayBufferWriter<byte>(text.Length + 16);
         quoted.Write("\""u8);
@@ -27,12 +30,21 @@ internal static class JsonStringEncoder
         return quoted.WrittenSpan.ToArray();
     }
 
+    /// <summary>Refuses a value that is not UTF-8, because no JSON string has the same bytes.</summary>
+    /// <exception cref="ApiException">The value is not UTF-8.</exception>
+    public static void ThrowIfBinary(ReadOnlySpan<byte> value)
+    {
+        if (Utf8.IsValid(value)) return;
+        throw new ApiException(
+            ApiError.WrongType,
+            "The value is not UTF-8 text, so JSON cannot contain it. GET /v1/groups/default/keys/{key} returns it.");
+    }
+
     /// <summary>Writes text with JSON string escaping, without the enclosing quotes.</summary>
-    /// <param name="text">UTF-8 text. Invalid bytes are replaced with U+FFFD.</param>
+    /// <param name="text">Text that <see cref="ThrowIfBinary"/> has accepted.</param>
     /// <param name="writer">The destination for the escaped bytes.</param>
     public static void Escape(ReadOnlySpan<byte> text, IBufferWriter<byte> writer)
     {
-        if (!Utf8.IsValid(text)) text = Encoding.UTF8.GetBytes(Encoding.UTF8.GetString(text));
         for (int next = text.IndexOfAny(BytesToEscape); next >= 0; next = text.IndexOfAny(BytesToEscape))
         {
             writer.Write(text[..next]);

@@ -43,6 +43,7 @@ internal sealed class StreamingResponse(TimeProvider time)
     /// <param name="suffix">The bytes to write after the value.</param>
     /// <param name="escapeAsJson">True to escape the value as the contents of a JSON string.</param>
     /// <exception cref="IOException">The rest of the value could not be read from its owner.</exception>
+    /// <exception cref="Api.ApiException">A value to escape is not UTF-8. The response may have started.</exception>
     public Task SendAsync(
         HttpContext context,
         CacheEntry entry,
@@ -143,9 +144,16 @@ internal sealed class StreamingResponse(TimeProvider time)
             if (usesLargeBuffers) ConnectionLimitSetup.SetSendBuffer(context, LargeSendBuffer);
             int chunkSize = usesLargeBuffers ? ChunkSize : SmallChunkSize;
             PipeWriter writer = context.Response.BodyWriter;
-            writer.Write(prefix.Span);
-            if (escapeAsJson) await WriteEscapedAsync(writer, entry, chunkSize, linked.Token);
-            else await WriteBytesAsync(writer, entry, length, chunkSize, linked.Token);
+            if (escapeAsJson)
+            {
+                await WriteEscapedAsync(writer, prefix, entry, chunkSize, linked.Token);
+            }
+            else
+            {
+                writer.Write(prefix.Span);
+                await WriteBytesAsync(writer, entry, length, chunkSize, linked.Token);
+            }
+
             writer.Write(suffix.Span);
             await writer.FlushAsync(linked.Token);
         }
@@ -189,7 +197,11 @@ internal sealed class StreamingResponse(TimeProvider time)
     }
 
     private static async Task WriteEscapedAsync(
-        PipeWriter writer, CacheEntry entry, int chunkSize, CancellationToken cancellationToken)
+        PipeWriter writer,
+        ReadOnlyMemory<byte> prefix,
+        CacheEntry entry,
+        int chunkSize,
+        CancellationToken cancellationToken)
     {
         byte[] buffer = BytePool.Shared.Rent(chunkSize);
         try
@@ -204,6 +216,10 @@ internal sealed class StreamingResponse(TimeProvider time)
                 offset += count;
                 Span<byte> text = buffer.AsSpan(0, carriedBytes + count);
                 carriedBytes = offset < entry.Length ? JsonStringEncoder.GetIncompleteCharacterLength(text) : 0;
+
+                // Nothing is written before the first chunk has been checked, so that its error gets a response.
+                JsonStringEncoder.ThrowIfBinary(text[..^carriedBytes]);
+                if (offset == count) writer.Write(prefix.Span);
                 JsonStringEncoder.Escape(text[..^carriedBytes], writer);
                 text[^carriedBytes..].CopyTo(buffer);
                 await writer.FlushAsync(cancellationToken);

@@ -175,6 +175,9 @@ internal sealed class ClusterEndpoints(
             MigratedSlots = outcome.MigratedSlots,
             MigratedEntries = outcome.MigratedEntries,
             RemainingSlots = outcome.RemainingSlots,
+            EvictedEntries = outcome.Losses.EvictedEntries,
+            RefusingMembers = outcome.Losses.RefusingMembers,
+            MissingMembers = outcome.Losses.MissingMembers,
         };
         return request.WriteJsonAsync(result, ClusterJsonContext.Default.LeaveResult);
     }

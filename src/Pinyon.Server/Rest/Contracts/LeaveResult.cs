@@ -19,4 +19,13 @@ internal sealed record LeaveResult
 
     [Description("The number of slots that were not migrated completely. Some of their entries can be lost.")]
     public required long RemainingSlots { get; init; }
+
+    [Description("The number of entries, including replicas, that other members have evicted during the migration.")]
+    public long? EvictedEntries { get; init; }
+
+    [Description("The members that have refused entries which were too large for them, or may not be evicted.")]
+    public IReadOnlyList<string>? RefusingMembers { get; init; }
+
+    [Description("The members that did not reply, so that evictedEntries and refusingMembers omit them.")]
+    public IReadOnlyList<string>? MissingMembers { get; init; }
 }

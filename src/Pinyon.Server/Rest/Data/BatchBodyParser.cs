@@ -1,6 +1,8 @@
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
+using System.Text.Unicode;
 using Pinyon.Server.Api;
+using Pinyon.Server.Http.Requests;
 
 namespace Pinyon.Server.Rest.Data;
 
@@ -18,8 +20,11 @@ internal static class BatchBodyParser
     /// take many times the memory of its body.
     /// </summary>
     /// <exception cref="ApiException">The body is not JSON, or the batch is too large.</exception>
-    public static int CountItems(ReadOnlySpan<byte> json)
+    public static int CountItems(ReadOnlyMemory<byte> body)
     {
+        ReadOnlySpan<byte> json = JsonBody.GetText(body).Span;
+        if (!Utf8.IsValid(json)) throw ApiException.Invalid(JsonBody.NotUtf8Message);
+
         int items = 0;
         int tokens = 0;
         var reader = new Utf8JsonReader(json);
@@ -44,15 +49,15 @@ internal static class BatchBodyParser
     }
 
     /// <summary>Deserializes a body that <see cref="CountItems"/> has accepted.</summary>
-    /// <param name="json">The request body.</param>
+    /// <param name="body">The request body.</param>
     /// <param name="type">The type of the request.</param>
     /// <param name="example">A valid body, for the error message.</param>
     /// <exception cref="ApiException">The body does not have the form of the request.</exception>
-    public static T Parse<T>(ReadOnlySpan<byte> json, JsonTypeInfo<T> type, string example)
+    public static T Parse<T>(ReadOnlyMemory<byte> body, JsonTypeInfo<T> type, string example)
     {
         try
         {
-            return JsonSerializer.Deserialize(json, type) ?? throw new JsonException();
+            return JsonSerializer.Deserialize(JsonBody.GetText(body).Span, type) ?? throw new JsonException();
         }
         catch (JsonException exception)
         {

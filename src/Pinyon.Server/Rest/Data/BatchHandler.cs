@@ -31,8 +31,8 @@ internal sealed partial class BatchHandler(
         using RequestBody body = await bodies.ReadAsync(request.Context, ApiArguments.MaxBatchBytes);
         long bytes = body.Bytes.Length;
         using BatchReservation memory = await batches.ReserveReadAsync(
-            BatchBodyParser.CountItems(body.Bytes.Span), ParsedBytesPerByte * bytes, request.Aborted);
-        BatchGetRequest batch = BatchBodyParser.Parse(body.TakeBytes().Span, Json.BatchGetRequest, KeysExample);
+            BatchBodyParser.CountItems(body.Bytes), ParsedBytesPerByte * bytes, request.Aborted);
+        BatchGetRequest batch = BatchBodyParser.Parse(body.TakeBytes(), Json.BatchGetRequest, KeysExample);
 
         IReadOnlyList<BatchGetResult> results =
             await request.ServedGroup.GetManyAsync(ToKeys(batch.Keys, batch.KeysBase64), memory, request.Aborted);
@@ -67,7 +67,7 @@ internal sealed partial class BatchHandler(
         using BatchReservation memory =
             await ReserveAsync(body, CollectionConverter.StoredBytesPerByte, request.Aborted);
         IReadOnlyList<BatchSetEntry> entries =
-            BatchBodyParser.Parse(body.TakeBytes().Span, Json.BatchSetRequest, EntriesExample).Entries;
+            BatchBodyParser.Parse(body.TakeBytes(), Json.BatchSetRequest, EntriesExample).Entries;
 
         IReadOnlyList<BatchSetResult> results =
             await request.ServedGroup.SetManyAsync(ApiArguments.Items("entries", entries, ToItem), request.Aborted);
@@ -92,7 +92,7 @@ internal sealed partial class BatchHandler(
         using RequestBody body = await bodies.ReadAsync(request.Context, ApiArguments.MaxBatchBytes);
         long bytes = body.Bytes.Length;
         using BatchReservation memory = await ReserveAsync(body, ParsedBytesPerByte, request.Aborted);
-        BatchDeleteRequest batch = BatchBodyParser.Parse(body.TakeBytes().Span, Json.BatchDeleteRequest, KeysExample);
+        BatchDeleteRequest batch = BatchBodyParser.Parse(body.TakeBytes(), Json.BatchDeleteRequest, KeysExample);
 
         IReadOnlyList<BatchRemoveResult> results =
             await request.ServedGroup.DeleteManyAsync(ToKeys(batch.Keys, batch.KeysBase64), request.Aborted);
@@ -112,13 +112,13 @@ internal sealed partial class BatchHandler(
     }
 
     private ValueTask<BatchReservation> ReserveAsync(RequestBody body, long bytesPerByte, CancellationToken token) =>
-        batches.ReserveAsync(BatchBodyParser.CountItems(body.Bytes.Span), bytesPerByte * body.Bytes.Length, token);
+        batches.ReserveAsync(BatchBodyParser.CountItems(body.Bytes), bytesPerByte * body.Bytes.Length, token);
 
     private static CacheKey[] ToKeys(IReadOnlyList<string>? keys, IReadOnlyList<byte[]>? keysBase64) =>
         (keys, keysBase64) switch
         {
             (not null, null) => ApiArguments.Items("keys", keys, key => ApiArguments.Key(Encoding.UTF8.GetBytes(key))),
-            (null, not null) => ApiArguments.Items("keysBase64", keysBase64, key => ApiArguments.Key(key)),
+            (null, not null) => ApiArguments.Items("keysBase64", keysBase64, key => RestKey.FromBase64(key)),
             _ => throw ApiException.Invalid($"The body needs either keys or keysBase64, as in {KeysExample}."),
         };
 
@@ -140,7 +140,8 @@ internal sealed partial class BatchHandler(
             ApiArguments.Flags(entry.Flags));
         ulong? version = entry.IfVersion is { } text ? ApiArguments.Version("ifVersion", text) : null;
         WriteCondition condition = ApiArguments.Condition(entry.IfAbsent is true, version);
-        return new BatchWrite(ApiArguments.Key(entry.GetKeyBytes()), value with { Type = type }, condition);
+        CacheKey key = entry.KeyBase64 is { } raw ? RestKey.FromBase64(raw) : ApiArguments.Key(entry.GetKeyBytes());
+        return new BatchWrite(key, value with { Type = type }, condition);
     }
 
     private ItemError? ToItemError(CacheException? exception, Func<CacheFailure, ApiError> describe)

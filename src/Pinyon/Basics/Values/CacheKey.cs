@@ -15,6 +15,12 @@ public readonly struct CacheKey : IEquatable<CacheKey>
     /// <summary>The maximum length of a key, in bytes.</summary>
     public const int MaxLength = EntryKey.MaxLength;
 
+    /// <summary>
+    /// The empty key of a Redis client, for a front end whose client has asked for exactly that key. It equals
+    /// <c>default</c>, but <see cref="CacheGroup"/> accepts it, because its <see cref="IsUnset"/> is false.
+    /// </summary>
+    internal static readonly CacheKey Empty = new(new ReadOnlyMemory<byte>(new byte[1], 0, 0));
+
     private readonly ushort _slot;
     private readonly SlotSource _slotSource;
 
@@ -76,6 +82,9 @@ public readonly struct CacheKey : IEquatable<CacheKey>
     /// it in place of a key. In other requests it is the empty key of a Redis client.
     /// </summary>
     internal bool IsEmpty => Bytes.IsEmpty;
+
+    /// <summary>Whether the key has no bytes and does not come from <see cref="Empty"/>, which is a mistake.</summary>
+    internal bool IsUnset => IsEmpty && !Bytes.Equals(Empty.Bytes); // Compares the array's identity.
 
     /// <summary>The key in the form that the store accepts, reusing the precomputed hash.</summary>
     internal EntryKey StoreKey => new(Bytes.Span, Hash);

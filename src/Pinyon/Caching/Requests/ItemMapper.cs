@@ -16,7 +16,7 @@ internal static class ItemMapper
 
     public static void ThrowIfEmpty(in CacheKey key)
     {
-        if (key.IsEmpty) throw new ArgumentException("A key must not be empty.", nameof(key));
+        if (key.IsUnset) throw new ArgumentException("A key must not be empty.", nameof(key));
     }
 
     public static PeerItem ToItem(CacheKey key)

@@ -61,7 +61,7 @@ internal sealed class LocalKeyScanner(EntryStore store, EntryReader reader, Entr
         long bytes = 0;
         for (int i = 0; i < keys.Length; i++)
         {
-            // Skip the empty key of a Redis client, because no API that imports entries could write it.
+            // Skip the empty key of a Redis client, because the peer protocol allows none in a page of entries.
             if (keys[i].IsEmpty || ReadEntry(keys[i]) is not { } entry) continue;
             bytes += entry.Bytes;
             if (bytes > EntryScanPage.MaxBytes && keys[i].Hash != keys[0].Hash)
