@@ -52,6 +52,9 @@ internal sealed class AnalysisPrinter(IAnsiConsole console)
         _ => $"{count:N0}",
     };
 
+    // A space at either end of a key would look like the padding of its column.
+    private static string FormatKey(string key) => key.Trim().Length == key.Length ? key : $"\"{key}\"";
+
     private static string FormatShare(long count, TrafficSummary traffic) =>
         traffic.Reads == 0 ? "-" : $"{Mark(traffic.Estimated)}{(double)count / traffic.Reads:0.0%}";
 
@@ -140,17 +143,18 @@ internal sealed class AnalysisPrinter(IAnsiConsole console)
             new("MISSES", key => FormatCount(key.Misses, isEstimated: true)) { IsNumeric = true },
             new("CAUSE", key => key.Cause.Replace('_', ' ')),
             new("ABSENT", key => key.AbsentSeconds > 0 ? FormatSeconds(key.AbsentSeconds) : "-") { IsNumeric = true },
-            new("MOST MISSED KEY", key => key.Key));
+            new("MOST MISSED KEY", key => FormatKey(key.Key)));
         PrintTable(
             [.. group.LargestKeys.Take(MaxKeys)],
             new("SIZE", key => Quantity.FormatSize(key.Bytes)) { IsNumeric = true },
-            new("LARGEST KEY", key => key.Key));
+            new("LARGEST KEY", key => FormatKey(key.Key)));
     }
 
     // Two tables, without the columns that would be empty, leave space for the patterns in 80 characters.
     private void PrintPatterns(GroupAnalysis group)
     {
-        TextColumn<PatternAnalysis> pattern = new("PATTERN", row => row.Pattern is "*" ? "(other keys)" : row.Pattern);
+        TextColumn<PatternAnalysis> pattern =
+            new("PATTERN", row => row.Pattern is "*" ? "(other keys)" : FormatKey(row.Pattern));
         TextColumn<PatternAnalysis>[] reads =
         [
             pattern,

@@ -106,6 +106,18 @@ public sealed class AnalyzeCommandTests
         (await cli.RunAsync("analyze", "--group", "absent")).ShouldFail(ExitCode.Usage, "'absent'");
     }
 
+    [Fact]
+    public async Task Analyze_quotes_keys_and_patterns_that_begin_or_end_with_a_space()
+    {
+        string report = Report.Replace(":price", ":price ").Replace("product:7", " product:7");
+
+        string output = (await RunInTerminalAsync(report)).Output;
+
+        output.ShouldContain("\"product:*:price \"");
+        output.ShouldContain("\"product:0:price \"");
+        output.ShouldContain("\" product:7:price \"");
+    }
+
     private static Task<CliResult> RunInTerminalAsync(string report) =>
         new TestCli(_ => TestCli.Json(report)) { IsTerminal = true, Variables = { ["TERM"] = "dumb" } }
             .RunAsync("analyze");

@@ -11,6 +11,9 @@ internal sealed record ClusterReport(string Self, IReadOnlyList<MemberStatus> Me
     /// <summary>The number of clients that an analysis names.</summary>
     public const int MaxClients = 10;
 
+    /// <summary>The members that have failed recently, and are no longer listed. Set only for an analysis.</summary>
+    public IReadOnlyList<string> LostMembers { get; init; } = [];
+
     /// <summary>Builds the analysis from the members' observations.</summary>
     public AnalysisReport Analyze(Func<string, bool> seesGroup, bool seesNodes)
     {
@@ -19,12 +22,14 @@ internal sealed record ClusterReport(string Self, IReadOnlyList<MemberStatus> Me
         {
             MissingMembers = [.. Members.Where(member => member.Report is null).Select(member => member.Member.Name)],
         };
+
+        // Every reader sees the names of members, but the members' problems can name any group.
+        IEnumerable<AnalysisFinding> problems = seesNodes ? FindCrashLoops().Concat(FindMemberProblems()) : [];
+        report = report with { Findings = ReportBuilder.Rank([.. FindLostMembers(), .. problems, .. report.Findings]) };
         if (!seesNodes) return report with { DotnetClients = 0, MissingDotnetClients = 0 };
 
-        AnalysisFinding[] findings = [.. FindCrashLoops(), .. FindMemberProblems(), .. report.Findings];
         return report with
         {
-            Findings = ReportBuilder.Rank(findings),
             Clients = ClientLoadTable.Merge(Members.SelectMany(member => member.Report?.ClientLoads ?? []), MaxClients),
         };
     }
@@ -53,6 +58,13 @@ internal sealed record ClusterReport(string Self, IReadOnlyList<MemberStatus> Me
 
     private static AnalysisFinding CreateFinding(string code, string? member, string message) =>
         new() { Code = code, Subject = member, Message = message, NextStep = HealthProblem.GetFix(code) };
+
+    private IEnumerable<AnalysisFinding> FindLostMembers()
+    {
+        if (LostMembers.Count == 0) yield break;
+        (string code, string message) = LostMemberList.ToProblem(LostMembers);
+        yield return CreateFinding(code, LostMembers is [var only] ? only : null, message);
+    }
 
     // Uses the highest count for each crashing member, because a member that started later has seen fewer crashes.
     private IEnumerable<AnalysisFinding> FindCrashLoops() => Members
