@@ -19,7 +19,10 @@ internal static class DashboardFiles
     /// The paths of the static files, relative to the dashboard's base path. The empty path serves <c>index.html</c>.
     /// </summary>
     public static readonly string[] Names =
-        ["", "style.css", "icon.svg", "main.js", "api.js", "view.js", "analysis.js", "ring.js", "charts.js", "keys.js"];
+    [
+        "", "style.css", "icon.svg", "main.js", "api.js", "feed.js", "session.js", "view.js", "analysis.js", "ring.js",
+        "charts.js", "keys.js", "lookup.js",
+    ];
 
     public static async Task SendAsync(HttpContext context, string name)
     {

@@ -31,16 +31,20 @@ internal static class DashboardReports
             ["members"] = ToJsonArray(node.Api.Membership.Current.Members
                 .Where(member => member.State is not MemberState.Left && IsMember(member, node))
                 .Select(member => ToJson(member, node, user))),
-            ["groups"] = ToJsonArray(groups.Select(group => ToJson(group.Name, group.Totals, user))),
+            ["groups"] = ToJsonArray(groups.Select(group => ToJson(group.Name, group.Totals))),
+            ["lookupGroups"] = ListLookupGroups(node.Api.Groups.Names, user),
             ["migration"] = ToJson(report.Migration, user),
         };
     }
 
-    /// <summary>Returns the analysis, with the hottest keys of the groups that it contains.</summary>
+    /// <summary>Returns the analysis, with the lost members, the members' groups and the hottest keys.</summary>
     public static JsonNode ToJson(AnalysisReport analysis, ClusterReport cluster, DashboardPermissions user)
     {
         JsonNode json = JsonSerializer.SerializeToNode(analysis, AnalysisJsonContext.Default.AnalysisReport)!;
         json["seesNodes"] = user.SeesNode;
+        json["lostMembers"] = ToJsonArray(cluster.LostMembers.Select(name => (JsonNode)name));
+        json["lookupGroups"] = ListLookupGroups(
+            cluster.Members.SelectMany(member => member.Report?.Groups ?? []).Select(group => group.Name), user);
         json["hotKeys"] = ToJsonArray(analysis.Groups
             .SelectMany(group => cluster.Summarize(group.Name).HotKeys, (group, hot) => (group.Name, hot))
             .OrderByDescending(each => each.hot.ReadsPerSecond).Take(MaxHotKeys)
@@ -79,6 +83,12 @@ internal static class DashboardReports
             ["count"] = each.Value,
         }));
 
+    /// <summary>Returns those of the given groups in which the user may look up keys.</summary>
+    private static JsonArray ListLookupGroups(IEnumerable<string> names, DashboardPermissions user) => ToJsonArray(names
+        .Distinct(StringComparer.Ordinal)
+        .Where(user.SeesGroup)
+        .Select(name => new JsonObject { ["name"] = name, ["mayRemove"] = user.MayRemove(name) }));
+
     // A client lists itself in its own view of the cluster, although it is not a member.
     private static bool IsMember(Member member, PinyonNode node) => !node.Api.IsClient || member.Name != node.Self.Name;
 
@@ -102,10 +112,9 @@ internal static class DashboardReports
         ["state"] = node.Api.Reports.DescribeState(member),
     };
 
-    private static JsonObject ToJson(string name, GroupTotals group, DashboardPermissions user) => new()
+    private static JsonObject ToJson(string name, GroupTotals group) => new()
     {
         ["name"] = name,
-        ["mayRemove"] = user.MayRemove(name),
         ["reads"] = group.Gets,
         ["writes"] = group.Writes,
         ["loads"] = group.Loads,

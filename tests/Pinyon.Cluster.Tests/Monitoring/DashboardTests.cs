@@ -65,12 +65,10 @@ public sealed class DashboardTests(Chromium chromium)
     [Trait("Tier", "full")]
     public async Task The_dashboard_prompts_for_a_token_and_removes_keys_with_write_permission()
     {
-        string file = Path.GetTempFileName();
-        await using var removal = new FileStream(
-            file, FileMode.Open, FileAccess.Read, FileShare.ReadWrite, 0, FileOptions.DeleteOnClose);
-        (string admin, string writer) = (await TokenAsync(file, "a:admin"), await TokenAsync(file, "b:admin,write"));
+        using var tokens = new TokensFile();
+        (string admin, string writer) = (await tokens.AddAsync("a:admin"), await tokens.AddAsync("b:admin,write"));
         await using var node = ServerNode.WithFreePorts("node1");
-        await node.StartAsync("--tokens", file);
+        await node.StartAsync("--tokens", tokens.Path);
         using var client = new HttpClient { BaseAddress = node.Http };
         client.DefaultRequestHeaders.Authorization = new("Bearer", writer);
         await client.PutAsync("v1/groups/default/keys/pine?ttl=2h", new StringContent("nut"), Cancellation);
@@ -79,12 +77,12 @@ public sealed class DashboardTests(Chromium chromium)
             .StatusCode.ShouldBe(HttpStatusCode.Forbidden);
 
         IPage page = await chromium.OpenAsync($"{node.Http}ui");
-        await EnterAsync(page.Locator("#token"), "wrong");
+        await page.Locator("#token").EnterAsync("wrong");
         await Expect(page.GetByRole(AriaRole.Alert)).ToHaveTextAsync("The token is not valid.");
         await Chromium.ShouldBeAccessibleAsync(page);
-        await EnterAsync(page.Locator("#token"), writer);
+        await page.Locator("#token").EnterAsync(writer);
         await Expect(page.Locator("#status")).ToHaveTextAsync("ready");
-        await EnterAsync(page.Locator("#key"), "pine");
+        await page.Locator("#key").EnterAsync("pine");
         await Expect(page.Locator("#facts")).ToContainTextAsync("in 2 h");
         await Expect(page.Locator("#facts dd")).ToContainTextAsync(["string", "3 B"]);
         await page.Locator("#remove").ClickAsync();
@@ -229,7 +227,7 @@ public sealed class DashboardTests(Chromium chromium)
 
         IPage page = await chromium.OpenAsync($"{web.Client.BaseAddress}ui");
         await page.Locator("#group").SelectOptionAsync(Group);
-        await EnterAsync(page.Locator("#key"), "..");
+        await page.Locator("#key").EnterAsync("..");
         await Expect(page.Locator("#facts dd")).ToContainTextAsync(["string", "10 B", "never"]);
         await page.Locator("#remove").ClickAsync();
 
@@ -342,19 +340,5 @@ public sealed class DashboardTests(Chromium chromium)
     {
         await group.SetAsync(key, Nut, Cancellation);
         for (int i = 0; i < reads; i++) await group.GetAsync(key, Cancellation);
-    }
-
-    private static async Task EnterAsync(ILocator field, string text)
-    {
-        await field.FillAsync(text);
-        await field.PressAsync("Enter");
-    }
-
-    private static async Task<string> TokenAsync(string file, string permissions)
-    {
-        string note =
-            await Tool.RunAsync(
-                "sh", ["-c", "\"$@\" >>\"$0\"", file, .. ServerNode.Command, "--new-token", permissions]);
-        return note.Split('\n').Single(line => line.StartsWith(' ')).Trim();
     }
 }

@@ -111,7 +111,7 @@ public sealed class DemoTests(Chromium chromium, ITestOutputHelper output)
 
         await TmuxAsync("send-keys", "k");
         (await ShowsAsync("Press r")).ShouldContain("node3    down");
-        await Expect(page.Locator("#members tr").Last).ToContainTextAsync("gone");
+        await Expect(page.Locator("#members tr").Last).ToContainTextAsync("lost");
         await Expect(page.Locator("#spokes path")).ToHaveCountAsync(2);
 
         await TmuxAsync("send-keys", "r");

@@ -4,6 +4,9 @@ import {
     bar, byId, bytes, counted, duration, element, milliseconds, named, percent, rate, show, showPanel, sum, visible,
 } from "./view.js";
 
+// How many findings the style sheet shows at first. It also hides the next steps of those that concern a group.
+const BRIEF_FINDINGS = 3;
+
 const CAUSES = [
     { field: "expired", label: "expired", tone: "tone-2" },
     { field: "evicted", label: "evicted", tone: "tone-4" },
@@ -32,7 +35,8 @@ function showScope({ members, dotnetClients, missingMembers, missingDotnetClient
 
 /** Shows the findings at the top of the page. Without findings, one line of the analysis says so. */
 function showFindings(report) {
-    const rows = report.findings.map(({ code, group, message, nextStep }) => element("li", "finding",
+    const rows = report.findings.map(({ code, group, message, nextStep }) => element("li",
+        group ? "finding of-group" : "finding",
         element("div", "",
             element("h3", "", code[0].toUpperCase() + code.slice(1).replaceAll("_", " ")),
             " ",
@@ -43,6 +47,7 @@ function showFindings(report) {
     show("findings", ...rows);
     show("findings-title", counted(rows.length, "finding"));
     byId("findings-card").hidden = rows.length === 0;
+    byId("findings-toggle").hidden = rows.length <= BRIEF_FINDINGS && !report.findings.some(finding => finding.group);
 
     const { title, note, isCalm } = describeNoFindings(report);
     show("no-findings-title", title);
@@ -115,8 +120,10 @@ function causeBar(misses, total) {
 function showPatterns({ groups }) {
     const rows = groups.flatMap(group => group.patterns.map(pattern => ({ ...pattern, group })));
     const totalBytes = sum(rows.map(row => row.bytes));
-    show("patterns", ...rows.sort((a, b) => b.bytes - a.bytes).map(row => patternRow(row, totalBytes)));
-    showPanel("patterns", rows.length === 0, rows.length > 0 ? "By memory, including replicas" : "No keys yet");
+    rows.sort((a, b) => totalOf(b.traffic.misses) - totalOf(a.traffic.misses) || b.bytes - a.bytes);
+    show("patterns", ...rows.map(row => patternRow(row, totalBytes)));
+    const note = rows.length > 0 ? "By misses, then by memory, which includes replicas" : "No keys yet";
+    showPanel("patterns", rows.length === 0, note);
 }
 
 function patternRow(row, totalBytes) {
@@ -125,10 +132,11 @@ function patternRow(row, totalBytes) {
     const audits = row.audits > 0 ? `${rate(row.staleAudits)} of ${rate(row.audits)}` : "–";
     return element("tr", "",
         rowHead(row.pattern === "*" ? "other keys" : named(row.pattern, "key"), " ", named(group.name, "note")),
+        element("td", "", element("div", "gauge misses", causeBar(misses, reads),
+            element("span", "number", estimate(rate(totalOf(misses)), estimated)),
+            element("span", "note", totalOf(misses) > 0 ? mainCause.label : ""))),
         number(estimate(percent(hits / reads), estimated)),
         number(estimate(rate(reads), estimated)),
-        element("td", "", element("div", "gauge", causeBar(misses, reads),
-            element("span", "note", totalOf(misses) > 0 ? mainCause.label : "none"))),
         element("td", "", element("div", "gauge", bar(row.bytes / totalBytes),
             estimate(bytes(row.bytes), group.memoryEstimated))),
         number(estimate(rate(row.entries), group.memoryEstimated)),

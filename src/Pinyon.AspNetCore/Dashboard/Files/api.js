@@ -2,10 +2,14 @@
 
 const TOKEN = "pinyon-token";
 
-export const signIn = token => sessionStorage.setItem(TOKEN, token);
+export const storeToken = token => sessionStorage.setItem(TOKEN, token);
+export const forgetToken = () => sessionStorage.removeItem(TOKEN);
 export const hasToken = () => sessionStorage.getItem(TOKEN) !== null;
 
-/** Sends a request and returns the parsed JSON, if any. On failure, throws an error with a message for the user. */
+/**
+ * Sends a request and returns the parsed JSON, if any. On failure, throws an error with a message for the user. Its
+ * property isSignedOut says that the node does not know the user, and isForbidden that the user lacks a permission.
+ */
 export async function request(url, method = "GET") {
     const response = await fetch(url, {
         method,
@@ -15,15 +19,23 @@ export async function request(url, method = "GET") {
         },
         redirect: "manual",
         signal: AbortSignal.timeout(15_000),
-    }).catch(() => { throw new Error("The node is not responding."); });
-    if (response.ok) return response.status === 204 ? null : response.json();
-    if (response.type === "opaqueredirect") throw new Error("Reload the page to sign in again.");
+    }).catch(throwNotResponding);
+    if (response.ok) return response.status === 204 ? null : response.json().catch(throwNotResponding);
+    if (response.type === "opaqueredirect") {
+        throw Object.assign(new Error("Reload the page to sign in again."), { isSignedOut: true });
+    }
 
-    const { detail, code } = await problemOf(response);
-    const error = new Error(detail ?? `The node responded with status ${response.status}.`);
-    error.code = code;
-    error.needsToken = response.headers.get("WWW-Authenticate")?.startsWith("Bearer") ?? false;
-    throw error;
+    const { detail, code } = await problemOf(response).catch(throwNotResponding);
+    throw Object.assign(new Error(detail?.trim() || `The node responded with status ${response.status}.`), {
+        code,
+        isSignedOut: response.status === 401,
+        isForbidden: response.status === 403,
+        needsToken: response.headers.get("WWW-Authenticate")?.startsWith("Bearer") ?? false,
+    });
+}
+
+function throwNotResponding() {
+    throw new Error("The node is not responding.");
 }
 
 async function problemOf(response) {

@@ -1,11 +1,16 @@
-// Polls the cluster's analysis and the node's state while the page is visible, and passes them to each panel.
+// Polls the cluster's analysis and the node's state, and passes them to each panel.
 
 import { showAnalysis } from "./analysis.js";
-import { request, hasToken, signIn } from "./api.js";
+import { request } from "./api.js";
 import { drawChart, showTraffic } from "./charts.js";
-import { showKeyLists, showLookup } from "./keys.js";
+import { Feed, isPaused, togglePause } from "./feed.js";
+import { showKeyLists } from "./keys.js";
+import { offerClusterGroups, offerNodeGroups } from "./lookup.js";
 import { showRing } from "./ring.js";
-import { bar, byId, bytes, counted, element, named, rate, show, showFacts, sum, visible, whole } from "./view.js";
+import { lock, markSignedIn } from "./session.js";
+import {
+    bar, byId, bytes, counted, element, named, rate, show, showFacts, showStatus, sum, visible, whole,
+} from "./view.js";
 
 /**
  * Behind a load balancer, responses can come from different nodes. The page keeps showing the same node until this
@@ -15,54 +20,62 @@ const MAX_OTHER_NODE_RESPONSES = 10;
 
 let shown = null;
 let otherNodeResponses = 0;
-let isPaused = false;
-let isLocked = false;
+let lostMembers = [];
 
-/** Runs a refresh, and repeats it the given time after it has ended. */
-async function poll(refresh, milliseconds, showError) {
-    try {
-        if (!isPaused && !isLocked && !document.hidden) await refresh();
-    } catch (error) {
-        showError(error);
-    }
+const stateFeed = new Feed({
+    load: () => request(`api/state?ring=${shown?.ring ?? ""}`),
+    show: showNode,
+    showState: showNodeFeed,
+    interval: 1000,
+    patience: 3000,
+});
 
-    setTimeout(() => poll(refresh, milliseconds, showError), isLocked ? 200 : milliseconds);
-}
+// The node waits up to 5 seconds for silent members before it responds with an analysis.
+const analysisFeed = new Feed({
+    load: () => request("api/analysis"),
+    show: showCluster,
+    showState: showClusterFeed,
+    interval: 3000,
+    patience: 6000,
+});
 
-async function refreshAnalysis() {
-    const report = await request("api/analysis");
-    if (isPaused) return;
-    markAnalysisOutdated(false);
-    showAnalysis(report);
-    showKeyLists(report);
-}
-
-function showAnalysisError(error) {
-    if (error.needsToken) return;
-    markAnalysisOutdated(true);
-    show("gaps", `These figures are out of date. ${error.message}`);
-}
-
-function markAnalysisOutdated(isOutdated) {
-    for (const id of ["findings-card", "overview"]) byId(id).classList.toggle("outdated", isOutdated);
-}
-
-function showStateError(error) {
-    if (error.needsToken) promptForToken(error);
-    else showStatus("offline", `${error.message} Retrying.`);
-}
-
-async function refreshState() {
-    const state = await request(`api/state?ring=${shown?.ring ?? ""}`);
-    if (isPaused) return;
+function showNode(state) {
     const isOtherNode = shown && state.name !== shown.name;
-    if (isOtherNode && ++otherNodeResponses < MAX_OTHER_NODE_RESPONSES) return;
+    if (isOtherNode && ++otherNodeResponses < MAX_OTHER_NODE_RESPONSES) return false;
+    markSignedIn();
     otherNodeResponses = 0;
     shown = { ...state, owners: state.owners ?? shown.owners };
     document.title = `${visible(shown.name)} · Pinyon`;
     show("name", visible(shown.name));
-    showStatus(shown.status, shown.problem);
-    for (const part of [showRole, showRing, showTraffic, showMemory, showNotices, showLookup]) part(shown);
+    showRing(shown, lostMembers);
+    for (const part of [showRole, showTraffic, showMemory, showNotices, offerNodeGroups]) part(shown);
+    return true;
+}
+
+function showCluster(report) {
+    markSignedIn();
+    lostMembers = report.lostMembers ?? [];
+    if (shown) showRing(shown, lostMembers);
+    for (const part of [showAnalysis, showKeyLists, offerClusterGroups]) part(report);
+}
+
+function showNodeFeed({ error, isStalled, isOutdated, ageNote }) {
+    if (error?.isSignedOut || error?.isForbidden) return lock(error);
+    if (isPaused()) showStatus("paused", error?.message ?? shown?.problem ?? "");
+    else if (error) showStatus("offline", `${error.message} Retrying.`);
+    else if (isStalled) showStatus("no reply", "The node has not replied to the latest request yet.");
+    else showStatus(shown && !isOutdated ? shown.status : "connecting", shown?.problem ?? "");
+    show("node-age", ageNote);
+    byId("node").classList.toggle("outdated", isOutdated);
+}
+
+function showClusterFeed({ error, isOutdated, ageNote }) {
+    if (error) show("gaps", `These figures are out of date. ${visible(error.message)}`);
+    show("analysis-age", ageNote);
+
+    // The analysis comes from the same node as the state, whose more frequent requests reveal an outage sooner.
+    const isDoubtful = isOutdated || stateFeed.isOutdated;
+    for (const id of ["findings-card", "overview"]) byId(id).classList.toggle("outdated", isDoubtful);
 }
 
 function showRole({ isClient }) {
@@ -71,13 +84,6 @@ function showRole({ isClient }) {
     byId("node").classList.toggle("client", isClient);
     show("node-title", `Members and this ${role}`);
     show("traffic-note", `Keys per second at this ${role}`);
-}
-
-function showStatus(status, problem) {
-    show("status", status);
-    show("problem", problem ?? "");
-    byId("status").className = `state ${status}`;
-    byId("node").classList.toggle("outdated", status === "offline");
 }
 
 function showMemory({ groups }) {
@@ -101,29 +107,10 @@ function showNotices({ notices }) {
         element("p", "message", visible(message)))));
 }
 
-function promptForToken(error) {
-    showStatus("locked", hasToken() ? error.message : null);
-    lock(true);
-    byId("token").focus();
-}
-
-function lock(locks) {
-    isLocked = locks;
-    byId("pause").hidden = isLocked;
-    byId("sign-in").hidden = !isLocked;
-    byId("token").value = "";
-}
-
-byId("sign-in").addEventListener("submit", event => {
-    event.preventDefault();
-    signIn(byId("token").value.trim());
-    lock(false);
-});
-
 byId("pause").addEventListener("click", () => {
-    isPaused = !isPaused;
-    show("pause", isPaused ? "Resume" : "Pause");
-    showStatus(isPaused ? "paused" : "connecting", shown?.problem);
+    togglePause();
+    show("pause", isPaused() ? "Resume" : "Pause");
+    byId("main").classList.toggle("paused", isPaused());
 });
 
 // Use the system's color scheme until the user chooses a theme.
@@ -141,7 +128,7 @@ byId("theme").addEventListener("click", () => {
 });
 
 systemIsDark.addEventListener("change", showTheme);
-addEventListener("resize", drawChart);
+addEventListener("resize", () => byId("traffic-chart") && drawChart());
 showTheme();
-poll(refreshState, 1000, showStateError);
-poll(refreshAnalysis, 3000, showAnalysisError);
+stateFeed.start();
+analysisFeed.start();

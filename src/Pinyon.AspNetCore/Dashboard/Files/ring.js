@@ -5,9 +5,7 @@
 import { byId, bytes, element, named, shape, show, showFacts, sum, whole } from "./view.js";
 
 const SLOTS = 16_384, TONES = 8, INNER = 98, OUTER = 168;
-const GONE_MILLISECONDS = 300_000;
 const tones = new Map();
-const lastSeen = new Map();
 
 export const isUp = member => ["alive", "leaving"].includes(member.state);
 
@@ -17,20 +15,15 @@ function toneOf(name) {
     return tones.get(name);
 }
 
-/** Returns the current members plus those that failed or left in the last five minutes, so that the user notices. */
-function withGone(members) {
-    const now = performance.now();
-    for (const member of members) lastSeen.set(member.name, { ...member, at: now });
-    for (const { name, at } of lastSeen.values()) if (now - at > GONE_MILLISECONDS) lastSeen.delete(name);
-    return [...lastSeen.values()].map(member => member.at === now ? member : { ...member, state: "gone" });
-}
-
-export function showRing({ name, members, owners, migration }) {
+/** Shows a node's state. The members that the analysis reports as lost stay in the table and in the count. */
+export function showRing({ name, members, owners, migration }, lostMembers) {
     const up = members.filter(isUp).map(member => member.name);
-    show("members", ...withGone(members).map(member => rowOf(member, member.name === name, owners)));
+    const lost = lostMembers.filter(each => !members.some(member => member.name === each));
+    const all = [...members, ...lost.map(each => ({ name: each, address: "", state: "lost" }))];
+    show("members", ...all.map(member => rowOf(member, member.name === name, owners)));
     show("spokes", ...spokesOf(owners, up));
-    show("members-up", `${up.length} of ${members.length}`);
-    show("members-up-note", members.length === 1 ? "member is up" : "members are up");
+    show("members-up", `${up.length} of ${all.length}`);
+    show("members-up-note", all.length === 1 ? "member is up" : "members are up");
     show("moving", migration.importing + migration.migrating > 0 ? "Slots are migrating" : "No slots are migrating");
     showFacts("migration", {
         Importing: whole(migration.importing),

@@ -35,13 +35,26 @@ export function showPanel(id, isEmpty, note) {
     if (shownNote.textContent !== note) shownNote.textContent = note;
 }
 
-export function showFacts(id, facts) {
-    show(id, ...Object.entries(facts).map(([name, value]) =>
-        element("div", "", element("dt", "", name), element("dd", "", visible(value)))));
+export function showStatus(status, problem = "") {
+    show("status", status);
+    show("problem", visible(problem));
+    byId("status").className = `state ${status.replace(" ", "-")}`;
 }
 
-/** Escapes control and formatting characters, which could hide or reorder the displayed text. */
-export const visible = text => text.replace(/[\p{Cc}\p{Cf}]/gu, c => `\\u{${c.codePointAt(0).toString(16)}}`);
+/** Shows pairs of a name and a text. The caller passes untrusted parts of the texts through visible(). */
+export function showFacts(id, facts) {
+    show(id, ...Object.entries(facts).map(([name, value]) =>
+        element("div", "", element("dt", "", name), element("dd", "", value))));
+}
+
+/**
+ * Escapes the characters that cannot be seen, look like a space, or could reorder the displayed text. Writes the spaces
+ * that a browser would drop or merge as "␣".
+ */
+export const visible = text => text
+    .replace(/(?! )[\p{Cc}\p{Cf}\p{Z}\p{Default_Ignorable_Code_Point}␣]/gu,
+        character => `\\u{${character.codePointAt(0).toString(16)}}`)
+    .replace(/^ +| +$| {2,}/g, spaces => "␣".repeat(spaces.length));
 
 export const named = (text, className = "") => element("bdi", className, visible(text));
 
