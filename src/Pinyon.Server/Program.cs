@@ -48,7 +48,7 @@ try
 }
 catch (MissingMembersException exception)
 {
-    Console.Error.WriteLine($"pinyon-server: {exception.Message}");
+    Console.Error.WriteLine($"pinyon-server: {SafeText.Escape(exception.Message)}");
     return ExitCodes.NotReady;
 }
 catch (Exception exception) when (StartupErrors.GetMessages(exception).Count > 0)
@@ -60,7 +60,7 @@ static int PrintStartupErrors(IEnumerable<string> errors)
 {
     foreach (string error in errors)
     {
-        Console.Error.WriteLine($"pinyon-server: {error}");
+        Console.Error.WriteLine($"pinyon-server: {SafeText.EscapeLines(error)}");
     }
 
     Console.Error.WriteLine("pinyon-server: not started; --help-all lists the settings.");

@@ -43,5 +43,5 @@ internal sealed class NodeShell(
         }
     }
 
-    private void Print(string text) => terminal.WriteLine(ControlCharacters.Escape(text, allowed: "\n\t"));
+    private void Print(string text) => terminal.WriteLine(SafeText.EscapeLines(text));
 }

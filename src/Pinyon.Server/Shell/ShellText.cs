@@ -1,5 +1,3 @@
-using System.Text;
-
 namespace Pinyon.Server.Shell;
 
 /// <summary>
@@ -36,7 +34,7 @@ internal static class ShellText
         await using Stream? stream = entry.Stream;
         if (stream is null) entry.Bytes[..start.Length].CopyTo(start);
         else await stream.ReadExactlyAsync(start, cancellationToken);
-        return Encoding.UTF8.GetString(start)
+        return SafeText.EscapeLines(start)
             + (entry.Length > MaxDisplayedBytes ? $"… ({entry.Length:N0} bytes)" : "");
     }
 }

@@ -400,7 +400,7 @@ public sealed class CacheGroup : ICacheGroup
     /// <summary>
     /// Returns diagnostic information about a key: its slot, owner and replicas, and the state of its entry.
     /// </summary>
-    /// <remarks>The call counts as a read at the key's owner, so it resets the entry's idle timer.</remarks>
+    /// <remarks>The call does not count as a read, and does not reset the entry's idle timer.</remarks>
     /// <exception cref="CacheException">The request to the key's owner failed.</exception>
     public ValueTask<KeyExplanation> ExplainAsync(CacheKey key, CancellationToken cancellationToken = default)
     {

@@ -28,7 +28,7 @@ internal sealed record HealthProblem(string Code, string Message)
     /// <summary>The member refuses updates, because their owner is silent, or it reaches too few members.</summary>
     public const string RefusedUpdates = "refused_updates";
 
-    /// <summary>Members have failed recently, and are no longer listed. Only a diagnosis reports this.</summary>
+    /// <summary>Members have failed recently, and are no longer listed. A diagnosis or analysis reports this.</summary>
     public const string LostMembers = "lost_members";
 
     /// <summary>The member that the message names keeps crashing. Only a diagnosis or analysis reports this.</summary>

@@ -182,9 +182,7 @@ internal sealed class MemberReporter(
     private HealthProblem[] DescribeLostMembers(ClusterView view)
     {
         string[] names = [.. outages.FindLostMembers().Where(name => view.FindLink(name) is null)];
-        if (names.Length == 0) return [];
-        string list = string.Join(", ", names.Order(StringComparer.Ordinal));
-        return [new HealthProblem(HealthProblem.LostMembers, $"Recently lost without a graceful leave: {list}.")];
+        return names.Length == 0 ? [] : [LostMemberList.ToProblem(names)];
     }
 
     private GroupReport[] CreateGroupReports(bool diagnose)
