@@ -1,4 +1,5 @@
 using System.Collections.Frozen;
+using System.Text.Json;
 
 namespace Pinyon.Primitives;
 
@@ -9,13 +10,8 @@ namespace Pinyon.Primitives;
 internal static class SnakeCase<T>
     where T : struct, Enum
 {
-    private static readonly FrozenDictionary<T, string> Names =
-        Enum.GetValues<T>().ToFrozenDictionary(value => value, value => ToSnakeCase(value.ToString()));
+    private static readonly FrozenDictionary<T, string> Names = Enum.GetValues<T>()
+        .ToFrozenDictionary(value => value, value => JsonNamingPolicy.SnakeCaseLower.ConvertName(value.ToString()));
 
     public static string Of(T value) => Names[value];
-
-    private static string ToSnakeCase(string name) => string.Concat(name.Select((letter, i) =>
-        char.IsAsciiLetterUpper(letter) && i > 0
-            ? $"_{char.ToLowerInvariant(letter)}"
-            : $"{char.ToLowerInvariant(letter)}"));
 }
