@@ -31,20 +31,14 @@ internal static class ApiArguments
         _ => new CacheKey(bytes),
     };
 
-    /// <summary>Parses a positive duration: one that the configuration accepts, or a number of days.</summary>
+    /// <summary>Parses a positive duration, in the forms that the configuration accepts.</summary>
     /// <param name="name">The name of the argument, for the error message.</param>
-    /// <param name="text">A whole number with a unit, such as <c>60s</c>.</param>
-    public static TimeSpan Duration(string name, string text)
-    {
-        // The configuration's parser accepts only 32-bit numbers, but a restored entry can live for more milliseconds.
-        bool isDuration = Quantity.TryParseDuration(text, out TimeSpan duration)
-            || TryParseDuration(text, "ms", TimeSpan.TicksPerMillisecond, out duration)
-            || TryParseDuration(text, "d", TimeSpan.TicksPerDay, out duration);
-        return isDuration && duration > TimeSpan.Zero
+    /// <param name="text">A number with a unit, such as <c>60s</c>.</param>
+    public static TimeSpan Duration(string name, string text) =>
+        Quantity.TryParseDuration(text, out TimeSpan duration) && duration > TimeSpan.Zero
             ? duration
             : throw ApiException.Invalid(
-                $"{name} is '{text}', but must be a whole number above 0 with a unit: 500ms, 60s, 5m, 12h or 7d.");
-    }
+                $"{name} is '{text}', but must be a number above 0 with a unit: 500ms, 60s, 5m, 12h or 7d.");
 
     /// <summary>Converts an optional, positive number of milliseconds to a duration.</summary>
     public static TimeSpan? Duration(string name, long? milliseconds) => milliseconds switch
@@ -182,18 +176,5 @@ internal static class ApiArguments
         {
             throw ApiException.Invalid($"The prefix or pattern must have fewer than {KeyPattern.MaxLength} bytes.");
         }
-    }
-
-    private static bool TryParseDuration(string text, string unit, long unitTicks, out TimeSpan duration)
-    {
-        duration = default;
-        if (!text.EndsWith(unit, StringComparison.OrdinalIgnoreCase)) return false;
-
-        ReadOnlySpan<char> digits = text.AsSpan(0, text.Length - unit.Length);
-        bool isNumber = long.TryParse(digits, NumberStyles.None, CultureInfo.InvariantCulture, out long number);
-        if (!isNumber || number > long.MaxValue / unitTicks) return false;
-
-        duration = TimeSpan.FromTicks(number * unitTicks);
-        return true;
     }
 }

@@ -11,34 +11,38 @@ internal static class Quantity
     // Every size unit is a power of 1024, as in Redis, where `maxmemory 256mb` also means 268,435,456 bytes.
     private static readonly string[] SizeUnits = ["B", "KB", "MB", "GB", "TB"];
 
+    // Durations are formatted without days, because members compare the text of their settings.
     private static readonly (string Name, long Ticks)[] TimeUnits =
     [
         ("h", TimeSpan.TicksPerHour), ("m", TimeSpan.TicksPerMinute), ("s", TimeSpan.TicksPerSecond),
         ("ms", TimeSpan.TicksPerMillisecond),
     ];
 
-    /// <summary>Parses a whole number with an optional size unit. A number without a unit means bytes.</summary>
+    /// <summary>
+    /// Parses a number with an optional size unit, such as <c>0.5GB</c> or <c>256 Mi</c>, and rounds down to whole
+    /// bytes. A number without a unit means bytes, and must be whole.
+    /// </summary>
     public static bool TryParseSize(string text, out long bytes)
     {
-        ReadOnlySpan<char> digits = SplitUnit(text, out string unit);
+        ReadOnlySpan<char> rest = text.AsSpan().Trim();
+        bool isNumber = TryReadTerm(ref rest, out decimal number, out string unit);
         int shift = unit switch
         {
-            "" or "b" => 0,
-            "k" or "kb" or "kib" => 10,
-            "m" or "mb" or "mib" => 20,
-            "g" or "gb" or "gib" => 30,
-            "t" or "tb" or "tib" => 40,
+            "" or "b" when number.Scale == 0 => 0,
+            "k" or "kb" or "ki" or "kib" => 10,
+            "m" or "mb" or "mi" or "mib" => 20,
+            "g" or "gb" or "gi" or "gib" => 30,
+            "t" or "tb" or "ti" or "tib" => 40,
             _ => -1,
         };
-        bool isNumber = long.TryParse(digits, NumberStyles.None, null, out long number);
-        bool isValid = isNumber && shift >= 0 && number <= long.MaxValue >> shift;
-        bytes = isValid ? number << shift : 0;
-        return isValid;
+        bool isWellFormed = isNumber && rest.IsEmpty && shift >= 0;
+        bytes = 0;
+        return isWellFormed && TryAdd(ref bytes, number, 1L << shift);
     }
 
     /// <summary>
-    /// Parses a whole number with a time unit, or the <c>[d.]hh:mm:ss</c> format of <see cref="TimeSpan"/>. A bare
-    /// number is rejected because its unit is ambiguous.
+    /// Parses one or more numbers with descending time units, such as <c>1.5s</c> or <c>1h 30m</c>, or the
+    /// <c>[d.]hh:mm:ss</c> format of <see cref="TimeSpan"/>. A bare number is rejected because its unit is ambiguous.
     /// </summary>
     public static bool TryParseDuration(string text, out TimeSpan duration)
     {
@@ -50,11 +54,21 @@ internal static class Quantity
                 && (duration.Days == 0 || hours.Contains('.', StringComparison.Ordinal));
         }
 
-        bool isNumber = int.TryParse(SplitUnit(text, out string name), NumberStyles.None, null, out int number);
-        long ticks = Array.Find(TimeUnits, unit => unit.Name == name).Ticks;
-        bool isValid = isNumber && ticks > 0 && number <= long.MaxValue / ticks;
-        duration = TimeSpan.FromTicks(isValid ? number * ticks : 0);
-        return isValid;
+        duration = default;
+        ReadOnlySpan<char> rest = text.AsSpan().Trim();
+        long ticks = 0;
+        long previousUnit = long.MaxValue;
+        do
+        {
+            if (!TryReadTerm(ref rest, out decimal number, out string name)) return false;
+            long unit = name is "d" ? TimeSpan.TicksPerDay : Array.Find(TimeUnits, each => each.Name == name).Ticks;
+            if (unit == 0 || unit >= previousUnit || !TryAdd(ref ticks, number, unit)) return false;
+            previousUnit = unit;
+        }
+        while (!rest.IsEmpty);
+
+        duration = TimeSpan.FromTicks(ticks);
+        return true;
     }
 
     /// <summary>Formats a size in the largest unit that fits, rounded down to one decimal: <c>1.5GB</c>.</summary>
@@ -89,12 +103,29 @@ internal static class Quantity
         return (SizeUnits[power], 1L << (10 * power));
     }
 
-    /// <summary>Returns the leading digits of <paramref name="text"/>, and the remainder in lower case.</summary>
-    private static ReadOnlySpan<char> SplitUnit(string text, out string unit)
+    /// <summary>Removes a number and the letters of its unit from the start of <paramref name="text"/>.</summary>
+    private static bool TryReadTerm(ref ReadOnlySpan<char> text, out decimal number, out string unit)
     {
-        int end = text.AsSpan().IndexOfAnyExceptInRange('0', '9');
-        if (end < 0) end = text.Length;
-        unit = text[end..].ToLowerInvariant();
-        return text.AsSpan(0, end);
+        ReadOnlySpan<char> digits = ReadWhile(ref text, static each => char.IsAsciiDigit(each) || each is '.');
+        unit = ReadWhile(ref text, char.IsAsciiLetter).ToString().ToLowerInvariant();
+        return decimal.TryParse(digits, NumberStyles.AllowDecimalPoint, CultureInfo.InvariantCulture, out number);
+    }
+
+    /// <summary>Removes the leading characters that match, and the white space after them.</summary>
+    private static ReadOnlySpan<char> ReadWhile(scoped ref ReadOnlySpan<char> text, Func<char, bool> matches)
+    {
+        int length = 0;
+        while (length < text.Length && matches(text[length])) length++;
+        ReadOnlySpan<char> start = text[..length];
+        text = text[length..].TrimStart();
+        return start;
+    }
+
+    /// <summary>Adds a number of units to <paramref name="total"/>, unless the sum would overflow.</summary>
+    private static bool TryAdd(ref long total, decimal number, long unit)
+    {
+        if (number > (decimal)(long.MaxValue - total) / unit) return false;
+        total += (long)(number * unit);
+        return true;
     }
 }
