@@ -37,7 +37,8 @@ internal sealed class EtcdConnectionFactory : IDisposable
     /// Returns whether an exception means that a certificate or key file is missing, unreadable or invalid.
     /// </summary>
     public static bool IsCertificateFileError(Exception exception) =>
-        exception is IOException or UnauthorizedAccessException or CryptographicException or ArgumentException;
+        exception is IOException or UnauthorizedAccessException or CryptographicException or ArgumentException
+            or InvalidDataException;
 
     /// <summary>The number of configured etcd endpoints.</summary>
     public int EndpointCount => _options.Endpoints.Count;
@@ -63,7 +64,7 @@ internal sealed class EtcdConnectionFactory : IDisposable
             endpoint, new GrpcChannelOptions { HttpHandler = handler, DisposeHttpClient = true }));
     }
 
-    public void Dispose() => _credentials.ClientCertificate?.Dispose();
+    public void Dispose() => _credentials.ClientCertificate?.TargetCertificate.Dispose();
 
     private static Credentials LoadCredentials(EtcdOptions options)
     {
@@ -72,12 +73,12 @@ internal sealed class EtcdConnectionFactory : IDisposable
         {
             // Load the trusted CA certificates, and reject a file that contains none. With an empty list, the
             // connection would silently fall back to the system's trusted CAs.
-            caCertificates.ImportFromPemFile(caFile);
+            caCertificates = PemCertificate.ReadAuthorities(File.ReadAllBytes(caFile));
             if (caCertificates.Count == 0) throw new IOException($"{caFile} has no certificate in PEM format.");
         }
 
         return new Credentials(caCertificates, options.CertificateFile is { } certificateFile
-            ? TlsPlatform.PrepareCertificate(X509Certificate2.CreateFromPemFile(certificateFile, options.KeyFile))
+            ? PemCertificate.Read(File.ReadAllBytes(certificateFile), File.ReadAllBytes(options.KeyFile!))
             : null);
     }
 
@@ -101,11 +102,8 @@ internal sealed class EtcdConnectionFactory : IDisposable
 
     private SslClientAuthenticationOptions CreateTlsOptions()
     {
-        (X509Certificate2Collection caCertificates, X509Certificate2? clientCertificate) = ReloadCredentials();
-        var options = new SslClientAuthenticationOptions
-        {
-            ClientCertificates = clientCertificate is null ? null : [clientCertificate],
-        };
+        (X509Certificate2Collection caCertificates, SslStreamCertificateContext? chain) = ReloadCredentials();
+        var options = new SslClientAuthenticationOptions { ClientCertificateContext = chain };
         if (caCertificates.Count == 0) return options;
         options.CertificateChainPolicy = new X509ChainPolicy
         {
@@ -119,5 +117,6 @@ internal sealed class EtcdConnectionFactory : IDisposable
     /// <summary>
     /// The TLS material for etcd connections: the trusted CA certificates and the optional client certificate.
     /// </summary>
-    private sealed record Credentials(X509Certificate2Collection CaCertificates, X509Certificate2? ClientCertificate);
+    private sealed record Credentials(
+        X509Certificate2Collection CaCertificates, SslStreamCertificateContext? ClientCertificate);
 }

@@ -16,6 +16,9 @@ internal sealed class EtcdDiscoveryOptions(string[] endpoints) : IServiceDiscove
 
     public IReadOnlyList<HostPort> Addresses => [.. Uris.Select(uri => new HostPort(uri.IdnHost, uri.Port))];
 
+    /// <inheritdoc cref="EtcdOptions.Peers"/>
+    public IReadOnlyList<string> Peers { get; init; } = [];
+
     private IEnumerable<Uri> Uris => _endpoints.Select(ParseUri).OfType<Uri>();
 
     public void Bind(SettingReader reader)
@@ -53,7 +56,8 @@ internal sealed class EtcdDiscoveryOptions(string[] endpoints) : IServiceDiscove
         Member self, string clusterName, IMemberProbe probe, ILoggerFactory loggers, TimeProvider time) =>
         new EtcdMembership(self, CreateOptions(clusterName), probe, loggers, time);
 
-    private EtcdOptions CreateOptions(string cluster) => _options with { Endpoints = [.. Uris], Cluster = cluster };
+    private EtcdOptions CreateOptions(string cluster) =>
+        _options with { Endpoints = [.. Uris], Cluster = cluster, Peers = Peers };
 
     private static Uri? ParseUri(string text) =>
         Uri.TryCreate(text, UriKind.Absolute, out Uri? uri) && IsServerUrl(uri) ? uri : null;

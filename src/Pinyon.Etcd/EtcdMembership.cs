@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using System.Collections.Immutable;
 using System.Security.Cryptography;
 using Google.Protobuf;
 using Grpc.Core;
@@ -21,7 +22,8 @@ internal sealed class EtcdMembership : IJoinableMembershipProvider, IDiscoveryHe
     // after a failure:
     //
     //   register   Check for a name conflict, create an etcd lease, write this member's key under the lease, and renew
-    //              the lease at a third of its time to live. Start over if the lease or the key is lost.
+    //              the lease at a third of its time to live. Write the key again when the list of peers grows. Start
+    //              over if the lease or the key is lost.
     //   watch      List the members at revision R, and watch from R + 1. When the watch ends, list again, because etcd
     //              may have compacted revisions that contained removals.
 
@@ -40,11 +42,14 @@ internal sealed class EtcdMembership : IJoinableMembershipProvider, IDiscoveryHe
     private readonly MemberRegistrationCodec _codec;
     private readonly Member _self;
     private readonly DiscoveredMemberList _members;
+    private readonly RegistrationTable _registrations;
     private readonly IMemberProbe _probe;
     private readonly TaskCompletionSource _registered = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly TaskCompletionSource _listed = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly CancellationTokenSource _stopping = new();
     private readonly Lazy<Task> _running;
+    private ImmutableList<string> _peers;
+    private volatile TaskCompletionSource _peerAdded = new();
     private long _leaseId;
     private volatile bool _isRegistered;
 
@@ -82,6 +87,8 @@ internal sealed class EtcdMembership : IJoinableMembershipProvider, IDiscoveryHe
         _codec = new MemberRegistrationCodec(options.Cluster);
         _self = self.RunId != 0 ? self : self with { RunId = CreateRunId() };
         _members = new DiscoveredMemberList(_self, probe, _leaseTime, _time, _logger);
+        _peers = [.. options.Peers];
+        _registrations = new RegistrationTable(_self.Name, _peers);
         _running = new Lazy<Task>(() => Task.WhenAll(
             RunWithRetriesAsync("Registering this member", RegisterAsync),
             RunWithRetriesAsync("Watching the members", WatchMembersAsync)));
@@ -126,6 +133,19 @@ internal sealed class EtcdMembership : IJoinableMembershipProvider, IDiscoveryHe
             if (!_registered.TrySetResult()) await _registered.Task;
             EtcdLog.JoinTimedOut(_logger);
         }
+    }
+
+    /// <summary>
+    /// Adds a registered node to this node's <see cref="EtcdOptions.Peers"/>, which merges the clusters of both nodes
+    /// as soon as etcd has stored the list.
+    /// </summary>
+    /// <returns>False if no running node is registered under that name, or if this node has no list.</returns>
+    public bool TryAddPeer(string name)
+    {
+        if (_peers.IsEmpty || _registrations.Find(name) is not { IsLive: true }) return false;
+        bool isNew = ImmutableInterlocked.Update(ref _peers, peers => peers.Contains(name) ? peers : peers.Add(name));
+        if (isNew) _peerAdded.TrySetResult();
+        return true;
     }
 
     /// <inheritdoc/>
@@ -183,8 +203,7 @@ internal sealed class EtcdMembership : IJoinableMembershipProvider, IDiscoveryHe
         // Mark this member as Left in etcd before revoking its etcd lease. Other members then know that it left on
         // purpose. If its registration simply disappeared, they would probe it to check whether it is still alive.
         using var timeout = new CancellationTokenSource(LeaveTimeout, _time);
-        ByteString entry = MemberRegistrationCodec.Serialize(_self, MemberState.Left);
-        await etcd.PutAsync(_codec.GetKey(_self), entry, _leaseId, timeout.Token);
+        await PutRegistrationAsync(etcd, MemberState.Left, timeout.Token);
         await etcd.RevokeLeaseAsync(_leaseId, timeout.Token);
     }
 
@@ -232,8 +251,7 @@ internal sealed class EtcdMembership : IJoinableMembershipProvider, IDiscoveryHe
         }
 
         _leaseId = await etcd.GrantLeaseAsync(_leaseTime, cancellationToken);
-        ByteString entry = MemberRegistrationCodec.Serialize(_self, MemberState.Alive);
-        await etcd.PutAsync(_codec.GetKey(_self), entry, _leaseId, cancellationToken);
+        await PutRegistrationAsync(etcd, MemberState.Alive, cancellationToken);
         backoff.Reset();
         _isRegistered = true;
         _conflictingMember = null;
@@ -242,9 +260,21 @@ internal sealed class EtcdMembership : IJoinableMembershipProvider, IDiscoveryHe
         _registered.TrySetResult();
         do
         {
-            await Task.Delay(_leaseTime / 3, _time, cancellationToken);
+            await _peerAdded.Task.WaitAsync(_leaseTime / 3, _time, cancellationToken)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            cancellationToken.ThrowIfCancellationRequested();
+            if (_isRegistrationLost) return;
+            if (_peerAdded.Task.IsCompleted) await PutRegistrationAsync(etcd, MemberState.Alive, cancellationToken);
         }
-        while (!_isRegistrationLost && await etcd.RenewLeaseAsync(_leaseId, cancellationToken));
+        while (await etcd.RenewLeaseAsync(_leaseId, cancellationToken));
+    }
+
+    private async Task PutRegistrationAsync(EtcdConnection etcd, MemberState state, CancellationToken cancellationToken)
+    {
+        // Reset the signal before reading the list, so that a concurrent addition is either written or signaled.
+        Interlocked.Exchange(ref _peerAdded, new(TaskCreationOptions.RunContinuationsAsynchronously));
+        ByteString entry = MemberRegistrationCodec.Serialize(_self, state, _peers);
+        await etcd.PutAsync(_codec.GetKey(_self), entry, _leaseId, cancellationToken);
     }
 
     /// <summary>
@@ -256,7 +286,7 @@ internal sealed class EtcdMembership : IJoinableMembershipProvider, IDiscoveryHe
         var (entries, _) = await etcd.ListAsync(_codec.KeyPrefix, cancellationToken);
         Wire.KeyValue? sameName = entries.FirstOrDefault(entry => _codec.GetMemberName(entry.Key) == _self.Name);
         if (sameName is null) return null;
-        if (MemberRegistrationCodec.Deserialize(_self.Name, sameName.Value) is not { } registered) return null;
+        if (MemberRegistrationCodec.Deserialize(_self.Name, sameName.Value)?.Member is not { } registered) return null;
         if (await _probe.ProbeAsync(registered.Address, cancellationToken) is not { } responder) return null;
 
         // Ignore a responder that is not the registered process. It has only taken over that process's address.
@@ -292,33 +322,44 @@ internal sealed class EtcdMembership : IJoinableMembershipProvider, IDiscoveryHe
         ByteString prefix = _codec.KeyPrefix;
         bool isRegistered = _registered.Task.IsCompleted;
         var (entries, revision) = await etcd.ListAsync(prefix, cancellationToken);
-        Dictionary<string, Member?> listed = [];
-        foreach (Wire.KeyValue entry in entries) Read(entry, listed);
-        if (isRegistered) CheckOwnRegistration(listed.GetValueOrDefault(_self.Name));
-        _members.Replace(listed.Values.OfType<Member>());
+        _registrations.Clear();
+        foreach (Wire.KeyValue entry in entries) Read(entry);
+        if (isRegistered) CheckOwnRegistration();
+        PublishMembers();
         _listed.TrySetResult();
         await foreach (IReadOnlyList<Wire.Event> changes in etcd.WatchAsync(prefix, revision + 1, cancellationToken))
         {
             backoff.Reset();
-            Dictionary<string, Member?> changed = [];
             foreach (Wire.Event change in changes)
             {
-                if (change.Type is Wire.Event.Types.EventType.Put) Read(change.Kv, changed);
-                else changed[_codec.GetMemberName(change.Kv.Key)] = null;
+                if (change.Type is Wire.Event.Types.EventType.Put) Read(change.Kv);
+                else _registrations.Remove(_codec.GetMemberName(change.Kv.Key));
             }
 
-            if (changed.TryGetValue(_self.Name, out Member? ownRegistration)) CheckOwnRegistration(ownRegistration);
-            _members.ApplyChanges(changed);
+            if (changes.Any(change => _codec.GetMemberName(change.Kv.Key) == _self.Name)) CheckOwnRegistration();
+            PublishMembers();
         }
     }
 
-    private void CheckOwnRegistration(Member? entry) => _isRegistrationLost = entry?.RunId != _self.RunId;
+    private void CheckOwnRegistration() => _isRegistrationLost = _registrations.Find(_self.Name)?.RunId != _self.RunId;
 
-    private void Read(Wire.KeyValue entry, Dictionary<string, Member?> members)
+    private void Read(Wire.KeyValue entry)
     {
         string name = _codec.GetMemberName(entry.Key);
-        if (MemberRegistrationCodec.Deserialize(name, entry.Value) is { } member) members[name] = member;
+        if (MemberRegistrationCodec.Deserialize(name, entry.Value) is { } valid) _registrations.Put(valid);
         else EtcdLog.InvalidRegistration(_logger, name);
+    }
+
+    private void PublishMembers()
+    {
+        // A member that now belongs to another cluster is marked as left. If it merely disappeared from the list, it
+        // would be probed, and stay a member for as long as it replies.
+        MembershipSnapshot current = Current;
+        ILookup<bool, Member> byMembership = _registrations.GroupByMembership(current.Members);
+        IEnumerable<Member> departed = byMembership[false]
+            .Where(member => current.Members.Any(known => known.Name == member.Name && known.IsLive))
+            .Select(member => member with { State = MemberState.Left });
+        _members.Replace([.. byMembership[true], .. departed]);
     }
 
     private async Task DelayAsync(TimeSpan time) =>

@@ -17,6 +17,12 @@ internal sealed record EtcdOptions
     public string Cluster { get; init; } = "pinyon";
 
     /// <summary>
+    /// The names of the nodes with which this node forms a cluster (see <see cref="RegistrationTable"/>). The default,
+    /// an empty list, selects all nodes that have no list either.
+    /// </summary>
+    public IReadOnlyList<string> Peers { get; init; } = [];
+
+    /// <summary>
     /// The time to live of a member's etcd lease, after which etcd removes a member that has stopped renewing it: 2
     /// seconds to 1 hour, default 5 seconds. A shorter time detects failed members sooner but increases the load on
     /// etcd, because each member renews its lease three times per period.

@@ -10,7 +10,7 @@ namespace Pinyon.Etcd;
 /// </summary>
 /// <remarks>
 /// <code>
-///   /pinyon/pinyon/members/node1    {"address":"10.0.0.1:7946","runId":"8f3a…","state":"Alive","protocol":1}
+///   /pinyon/pinyon/members/node1    {"address":"10.0.0.1:7946","runId":"8f3a…","state":"Alive","peers":[],…}
 /// </code>
 /// Unknown JSON properties are ignored, so members that run different versions can read each other's registrations.
 /// </remarks>
@@ -26,7 +26,7 @@ internal sealed class MemberRegistrationCodec(string cluster)
 
     public string GetMemberName(ByteString key) => key.ToStringUtf8()[_prefix.Length..];
 
-    public static ByteString Serialize(Member member, MemberState state) =>
+    public static ByteString Serialize(Member member, MemberState state, IReadOnlyList<string> peers) =>
         ByteString.CopyFrom(JsonSerializer.SerializeToUtf8Bytes(
             new MemberRegistration
             {
@@ -36,25 +36,28 @@ internal sealed class MemberRegistrationCodec(string cluster)
                 State = state,
                 Zone = member.Zone,
                 Protocol = member.ProtocolVersion,
+                Peers = [.. peers],
             },
             MemberRegistrationJsonContext.Default.MemberRegistration));
 
     /// <summary>Parses the JSON value of a member's etcd registration.</summary>
-    /// <returns>The member, or null if the value is not a valid registration.</returns>
-    public static Member? Deserialize(string name, ByteString value)
+    /// <returns>The registration, or null if the value is not a valid one.</returns>
+    public static Registration? Deserialize(string name, ByteString value)
     {
         try
         {
-            return JsonSerializer.Deserialize(value.Span, MemberRegistrationJsonContext.Default.MemberRegistration)
-                is { } entry
-                ? new Member(name, entry.Address, entry.Weight)
-                {
-                    RunId = Convert.ToUInt64(entry.RunId, 16),
-                    State = entry.State is MemberState.Suspect ? MemberState.Alive : entry.State,
-                    Zone = entry.Zone,
-                    ProtocolVersion = entry.Protocol,
-                }
-                : null;
+            MemberRegistration? entry =
+                JsonSerializer.Deserialize(value.Span, MemberRegistrationJsonContext.Default.MemberRegistration);
+            if (entry is null) return null;
+
+            var member = new Member(name, entry.Address, entry.Weight)
+            {
+                RunId = Convert.ToUInt64(entry.RunId, 16),
+                State = entry.State is MemberState.Suspect ? MemberState.Alive : entry.State,
+                Zone = entry.Zone,
+                ProtocolVersion = entry.Protocol,
+            };
+            return new Registration(member, entry.Peers);
         }
         catch (Exception exception) when (exception is JsonException or ArgumentException or FormatException
             or OverflowException)
@@ -86,6 +89,9 @@ internal sealed class MemberRegistration
     public string Zone { get; set; } = "";
 
     public int Protocol { get; set; } = Member.CurrentProtocolVersion;
+
+    /// <inheritdoc cref="Registration.Peers"/>
+    public string[]? Peers { get; set; }
 }
 
 /// <summary>

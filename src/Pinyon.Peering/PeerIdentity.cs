@@ -2,7 +2,6 @@ using System.Net.Security;
 using System.Net.Sockets;
 using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
-using System.Text;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 using Pinyon.Peering.Identity;
@@ -47,6 +46,9 @@ internal sealed class PeerIdentity : IDisposable
     /// <summary>When the current certificate chain expires, or null if the identity is a shared secret.</summary>
     public DateTimeOffset? CertificateExpiry => (_credentials.Current as CaCredentials)?.Expiry;
 
+    /// <inheritdoc cref="FileReloader{T}.Problem"/>
+    public string? Problem => _credentials.Problem;
+
     private static byte[] ReadFile(string path)
     {
         using FileStream file = File.OpenRead(path);
@@ -81,15 +83,18 @@ internal sealed class PeerIdentity : IDisposable
         ArgumentException.ThrowIfNullOrEmpty(name);
         ArgumentException.ThrowIfNullOrEmpty(file);
         TimeProvider clock = time ?? TimeProvider.System;
-        return new([file], read => SecretCredentials.Read(name, read[0], clock.GetUtcNow()), loggers, clock);
+        return new(
+            [file],
+            read => SecretCredentials.Read(name, TextDecoder.Decode(read[0]), clock.GetUtcNow()),
+            loggers,
+            clock);
     }
 
     /// <summary>Creates an identity from the text of a secret file, in which commas may replace line breaks.</summary>
     /// <exception cref="InvalidDataException">The text is invalid. The message does not quote it.</exception>
     public static PeerIdentity FromSecretText(string name, string text, TimeProvider time)
     {
-        var fixedCredentials =
-            SecretCredentials.Read(name, Encoding.ASCII.GetBytes(text.Replace(',', '\n')), time.GetUtcNow());
+        var fixedCredentials = SecretCredentials.Read(name, text.Replace(',', '\n'), time.GetUtcNow());
         return new(files: [], _ => fixedCredentials, loggers: null, time);
     }
 

@@ -43,8 +43,13 @@ internal sealed class AdminRoutes(
 
     private NodeLeaver Leaver => services.GetRequiredService<NodeLeaver>();
 
-    private HealthReport CreateHealthReport() =>
-        new(_health.Status, node.Self.Name, node.Members.Length, $"{node.RingChecksum:x16}", _health.Problem);
+    private HealthReport CreateHealthReport()
+    {
+        IEnumerable<string> files = services.GetRequiredService<ReloadMonitor>().Problems.Select(each => each.Message);
+        string problem = string.Join(' ', files.Prepend(_health.Problem).OfType<string>());
+        string ring = $"{node.RingChecksum:x16}";
+        return new(_health.Status, node.Self.Name, node.Members.Length, ring, problem is "" ? null : problem);
+    }
 
     private StatisticsReport CreateStatisticsReport() => new(
         node.Statistics,

@@ -34,7 +34,9 @@ internal sealed partial class LifetimeLog(
         bool isEncrypted = options.HttpSecurity.Certificate is not null;
         string scheme = isEncrypted ? "https" : "http";
         if (node.Api.Health.JoinObstacle is not null) LogWaiting(_logger, node.Self.Name);
-        node.Api.Health.WhenReady(() => LogReady(_logger, node.Self.Name, scheme, options.Http, options.Peer));
+        string peer = options.Peer?.ToString() ?? "closed";
+        node.Api.Health.WhenReady(() => LogReady(_logger, node.Self.Name, scheme, options.Http, peer));
+        if (options.Peer is null) LogClosedPeerPort(_logger);
         string transport = isEncrypted ? "TLS" : "plaintext";
         if (options.Grpc is { } grpc) LogGrpcPort(_logger, grpc, transport);
         if (options.Resp is { } resp) LogRespPort(_logger, resp, transport);
@@ -64,8 +66,12 @@ internal sealed partial class LifetimeLog(
     }
 
     [LoggerMessage(1, LogLevel.Information, "{Name} is ready: {Scheme} {Http}, peers {Peer}")]
-    private static partial void LogReady(
-        ILogger logger, string name, string scheme, BindAddress http, BindAddress peer);
+    private static partial void LogReady(ILogger logger, string name, string scheme, BindAddress http, string peer);
+
+    [LoggerMessage(24, LogLevel.Information,
+        "The peer port stays closed, because tokens do not protect it. For members and .NET clients, add "
+            + "--peer-secret-file.")]
+    private static partial void LogClosedPeerPort(ILogger logger);
 
     [LoggerMessage(23, LogLevel.Information, "{Name} is waiting to join its cluster.")]
     private static partial void LogWaiting(ILogger logger, string name);

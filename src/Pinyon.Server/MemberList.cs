@@ -1,3 +1,4 @@
+using Pinyon.Etcd;
 using Pinyon.Server.Configuration;
 
 namespace Pinyon.Server;
@@ -13,10 +14,12 @@ internal sealed class MemberList(PinyonNode node, ServerOptions options)
     public IEnumerable<Member> LiveMembers => node.Api.Membership.Current.Members.Where(member => member.IsLive);
 
     /// <summary>
-    /// The names of the live members, followed by the names of the members that the configuration expects. A name can
-    /// occur twice.
+    /// Adds a node that is registered in etcd to this node's <c>--peer</c> list. Returns false if the name belongs
+    /// neither to such a node, nor to a live or expected member.
     /// </summary>
-    public IEnumerable<string> KnownNames => LiveMembers.Select(member => member.Name).Concat(options.ExpectedMembers);
+    public bool TryAddPeer(string name) =>
+        (node.Api.Membership is EtcdMembership etcd && etcd.TryAddPeer(name))
+        || LiveMembers.Select(member => member.Name).Concat(options.ExpectedMembers).Contains(name);
 
     /// <inheritdoc cref="PinyonNode.PingAsync"/>
     public Task<bool> PingAsync(string name, CancellationToken cancellationToken) =>

@@ -64,7 +64,10 @@ internal static class ServerHost
 
         WebApplication app = builder.Build();
         app.Lifetime.ApplicationStarted.Register(startupFilter.OnStarted);
-        var reportSource = new ServerReportSource(options, app.Services.GetService<HttpsCertificateProvider>());
+        var reportSource = new ServerReportSource(
+            options,
+            app.Services.GetService<HttpsCertificateProvider>(),
+            app.Services.GetRequiredService<ReloadMonitor>());
         var node = app.Services.GetRequiredService<PinyonNode>();
         node.Api.AddReportSource(reportSource);
         RequestDelegate http = CreateRequestHandler(app.Services, options);
@@ -221,6 +224,7 @@ internal static class ServerHost
                 certificate, provider.GetRequiredService<ILogger<HttpsCertificateProvider>>(), time));
         }
 
+        services.AddSingleton<ReloadMonitor>();
         AddFrontEnds(services, options, time);
         services.AddHostedService<HeapTrimmer>();
         services.AddHostedService<LoaderChecker>();

@@ -5,18 +5,20 @@ using Pinyon.Server.Configuration;
 namespace Pinyon.Server;
 
 /// <summary>
-/// Adds the HTTPS certificate and the warning about open access to the node's report, and the settings that make a
-/// client get different responses from different servers.
+/// Adds the HTTPS certificate, unusable files and the warning about open access to the node's report, and the settings
+/// that make a client get different responses from different servers.
 /// </summary>
 /// <param name="options">The server's options.</param>
 /// <param name="certificate">The provider of the HTTPS certificate, or null if the server does not use HTTPS.</param>
-internal sealed class ServerReportSource(ServerOptions options, HttpsCertificateProvider? certificate) : IReportSource
+/// <param name="files">Reports the reloaded files that cannot be used.</param>
+internal sealed class ServerReportSource(
+    ServerOptions options, HttpsCertificateProvider? certificate, ReloadMonitor files) : IReportSource
 {
     public MemberReport AddTo(MemberReport report, bool diagnose) => report with
     {
         Problems = options.OpenAccessWarning is { } warning
-            ? [.. report.Problems, new HealthProblem(HealthProblem.OpenAccess, warning)]
-            : report.Problems,
+            ? [.. report.Problems, .. files.Problems, new HealthProblem(HealthProblem.OpenAccess, warning)]
+            : [.. report.Problems, .. files.Problems],
         HttpsCertificateExpiry = certificate?.Expiry,
         Settings = new Dictionary<string, string>(report.Settings, StringComparer.Ordinal)
         {

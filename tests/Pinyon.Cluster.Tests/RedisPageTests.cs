@@ -10,7 +10,7 @@ public sealed class RedisPageTests
         openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=cache \
           -addext subjectAltName=DNS:localhost -keyout http.key -out http.pem 2>/dev/null
         pinyon-server --new-token app:read,write 2>&1 >tokens | grep -oE '[0-9a-f]{64}' >app.token
-        pinyon-server --cluster secured --http 9540 --resp 6381 --peer-listen 7960 --memory 64MB \
+        pinyon-server --cluster secured --http 9540 --resp 6381 --memory 64MB \
           --tokens tokens --http-cert http.pem --http-key http.key >secured.log 2>&1 &
         until grep -qs ' is ready: ' secured.log || ! kill -0 $!; do sleep 0.2; done
         """;

@@ -17,9 +17,9 @@ public sealed class TokenTests : IAsyncLifetime
         ("GET", "cache/default/key", "read"),
         ("GET", "documents?key=key", "read"),
         ("GET", "api/get?key=key", "read"),
-        ("GET", "api/set?key=key&expire=1", "write"),
-        ("HEAD", "spring/api/set?key=key&expire=1", "write"),
-        ("GET", "setpeer?peer=node1", "write"),
+        ("POST", "api/set?key=key&expire=1", "write"),
+        ("POST", "spring/api/set?key=key&expire=1", "write"),
+        ("POST", "setpeer?peer=node1", "write"),
         ("POST", "documents", "write"),
         ("POST", "", "write"),
         ("POST", "sdcs/", "write"),
@@ -59,7 +59,7 @@ public sealed class TokenTests : IAsyncLifetime
             await File.AppendAllLinesAsync(_file, [line], Cancellation);
         }
 
-        await _node.StartAsync("--tokens", _file, "--log-level", "trace");
+        await _node.StartAsync("--tokens", _file, "--insecure-peers", "--log-level", "trace");
     }
 
     public async ValueTask DisposeAsync()

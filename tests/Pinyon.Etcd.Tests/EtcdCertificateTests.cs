@@ -28,6 +28,17 @@ public sealed class EtcdCertificateTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task The_intermediate_certificate_of_a_client_is_sent_to_etcd()
+    {
+        _certificates.WriteClientChain();
+
+        EtcdMembership a = _members.Join("a", OptionsWith(_certificates));
+        _members.Join("b", OptionsWith(_certificates));
+
+        await ShowsAsync(a, "a", "b");
+    }
+
+    [Fact]
     public async Task An_etcd_certificate_from_another_CA_is_rejected_and_logged()
     {
         using var others = new EtcdCertificates();

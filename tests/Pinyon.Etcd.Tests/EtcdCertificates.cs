@@ -42,7 +42,27 @@ internal sealed class EtcdCertificates : IDisposable
     /// <param name="left">
     /// The time until the certificate expires. A negative value creates an expired certificate.
     /// </param>
-    public void Write(string name, TimeSpan left)
+    public void Write(string name, TimeSpan left) => Write(name, left, _authority);
+
+    /// <summary>Replaces the client's certificate with one from an intermediate CA, followed by that CA's.</summary>
+    public void WriteClientChain()
+    {
+        using var key = RSA.Create(2048);
+        var request = new CertificateRequest("CN=issuer", key, HashAlgorithmName.SHA256, RSASignaturePadding.Pkcs1);
+        request.CertificateExtensions.Add(new X509BasicConstraintsExtension(true, false, 0, true));
+        using X509Certificate2 issued = request.Create(_authority, _now.AddDays(-2), _now.AddDays(2), [1]);
+        using X509Certificate2 intermediate = issued.CopyWithPrivateKey(key);
+        Write("client", TimeSpan.FromDays(1), intermediate);
+        File.AppendAllText(ClientCertificate, $"\n{intermediate.ExportCertificatePem()}");
+    }
+
+    public void Dispose()
+    {
+        _authority.Dispose();
+        _directory.Delete(recursive: true);
+    }
+
+    private void Write(string name, TimeSpan left, X509Certificate2 issuer)
     {
         using var key = RSA.Create(2048);
         var request = new CertificateRequest($"CN={name}", key, HashAlgorithmName.SHA256, RSASignaturePadding.Pkcs1);
@@ -50,15 +70,9 @@ internal sealed class EtcdCertificates : IDisposable
         names.AddIpAddress(IPAddress.Loopback);
         request.CertificateExtensions.Add(names.Build());
         using X509Certificate2 certificate =
-            request.Create(_authority, _now.AddDays(-1), _now + left, RandomNumberGenerator.GetBytes(8));
+            request.Create(issuer, _now.AddDays(-1), _now + left, RandomNumberGenerator.GetBytes(8));
         File.WriteAllText(PathOf($"{name}.pem"), certificate.ExportCertificatePem());
         File.WriteAllText(PathOf($"{name}.key"), key.ExportPkcs8PrivateKeyPem());
-    }
-
-    public void Dispose()
-    {
-        _authority.Dispose();
-        _directory.Delete(recursive: true);
     }
 
     private string PathOf(string file) => Path.Combine(_directory.FullName, file);

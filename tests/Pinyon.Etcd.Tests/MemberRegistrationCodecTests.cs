@@ -22,7 +22,7 @@ public sealed class MemberRegistrationCodecTests
     public void A_registration_marked_as_suspect_deserializes_as_alive() =>
         MemberRegistrationCodec.Deserialize(
             "b", ByteString.CopyFromUtf8("""{"address":"b.test:1","state":"Suspect"}"""))
-            .ShouldNotBeNull().State.ShouldBe(MemberState.Alive);
+            .ShouldNotBeNull().Member.State.ShouldBe(MemberState.Alive);
 
     [Fact]
     public void An_invalid_etcd_endpoint_is_rejected_with_an_explanation()

@@ -8,7 +8,8 @@ namespace Pinyon.Hostile.Tests;
 /// </summary>
 public sealed class SmugglingTests
 {
-    private const string Hidden = "GET /api/set?key=smuggled&value=1&expire=1 HTTP/1.1\r\nHost: localhost\r\n\r\n";
+    private const string Hidden =
+        "POST /api/set?key=smuggled&value=1&expire=1 HTTP/1.1\r\nHost: localhost\r\nContent-Length: 0\r\n\r\n";
     private const string Chunked = "Transfer-Encoding: chunked";
 
     private static readonly string[] Writes = ["POST /", "POST /documents", "POST /api/set", "POST /setpeer"];

@@ -24,7 +24,7 @@ public sealed class FrontEndLoadTests
     {
         int port = Ports.Next();
         (string token, string line) = TokenList.Generate("shop", "read,write,admin");
-        string[] tokens = hasTokens ? ["--tokens", "tokens"] : [];
+        string[] tokens = hasTokens ? ["--tokens", "tokens", "--insecure-peers"] : [];
         await using var server = new GrpcServer { Flags = ["--resp", $"{port}", .. tokens] };
         server.Machine.WithFile("tokens", line);
         await server.InitializeAsync();

@@ -73,13 +73,15 @@ internal static partial class GroupListParser
 
         var groups = ListOf<SettingNode>(text, entry =>
         {
-            string[][] pairs = [.. entry.Split(';', StringSplitOptions.TrimEntries).Select(pair => pair.Split('=', 2))];
+            string[][] pairs = [.. entry.Split(';').Select(pair => pair.Split('=', 2, StringSplitOptions.TrimEntries))];
             string name = pairs[0][0];
 
             if (Array.Exists(pairs, pair => pair[0] is ""))
             {
                 return new(null!, [$"takes groups of the form {Form}, not '{SecretRedactor.Redact(entry)}'"]);
             }
+
+            if (name is ['"' or '\'', ..]) return new(null!, ["has quotes around a group's name; remove them"]);
 
             var group = new SettingNode(name, GetSubject(name)) { IsListEntry = true };
             if (pairs[0] is [_, var origin]) group.Children.Add(new("from", GetSubject(name, "from"), origin));

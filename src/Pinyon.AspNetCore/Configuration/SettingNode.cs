@@ -21,7 +21,8 @@ internal sealed class SettingNode(string key, string subject, string? value = nu
     /// </summary>
     public string Subject => subject;
 
-    public string? Value { get; set; } = value;
+    /// <summary>The text of the setting without surrounding white space, or null for a section.</summary>
+    public string? Value { get; set => field = value?.Trim(); } = value?.Trim();
 
     public List<SettingNode> Children { get; init; } = [];
 
@@ -60,7 +61,8 @@ internal sealed class SettingNode(string key, string subject, string? value = nu
         IEnumerable<IConfigurationSection> children = configuration.GetChildren()
             .OrderByDescending(child => child.Key.Contains('_', StringComparison.Ordinal));
         string path = SecretRedactor.RedactKeyPath(section?.Path ?? "");
-        return new SettingNode(section?.Key ?? "", path, section?.Value is "" ? null : section?.Value)
+        string? text = section?.Value;
+        return new SettingNode(section?.Key ?? "", path, string.IsNullOrWhiteSpace(text) ? null : text)
         {
             Children = [.. children.Select(FromConfiguration)],
             IsMerged = true,
@@ -101,7 +103,7 @@ internal sealed class SettingNode(string key, string subject, string? value = nu
             {
                 node.Children.AddRange(element.EnumerateArray().Select((item, i) => Convert([.. path, $"{i}"], item)));
             }
-            else if (element.ToString() is { Length: > 0 } text)
+            else if (element.ToString().Trim() is { Length: > 0 } text)
             {
                 node.Value = text;
             }

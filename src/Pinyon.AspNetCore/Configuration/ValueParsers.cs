@@ -36,8 +36,8 @@ internal static class ValueParsers
 
     public static Parsed<bool> Switch(string text) => text.ToLowerInvariant() switch
     {
-        "on" or "true" => Parsed<bool>.Valid(true),
-        var word => Check(text, word is "off" or "false", false, "on, off, true or false"),
+        "on" or "true" or "yes" or "1" => Parsed<bool>.Valid(true),
+        var word => Check(text, word is "off" or "false" or "no" or "0", false, "on, off, true or false"),
     };
 
     public static Parsed<EvictionPolicyKind> EvictionPolicy(string text)
@@ -81,7 +81,10 @@ internal static class ValueParsers
     }
 
     /// <summary>Parses an endpoint to listen on, <c>[ADDR:]PORT</c>. A bare port means 127.0.0.1.</summary>
-    /// <remarks>Host names are rejected, because a name may resolve differently after a restart.</remarks>
+    /// <remarks>
+    /// <c>:PORT</c> means 0.0.0.0, as it does for Go programs. Host names are rejected, because a name may resolve
+    /// differently after a restart.
+    /// </remarks>
     public static Parsed<IPEndPoint> Endpoint(string text)
     {
         Parsed<IPEndPoint> endpoint = EndpointWithAnyPort(text);
@@ -92,7 +95,12 @@ internal static class ValueParsers
     public static Parsed<IPEndPoint> EndpointWithAnyPort(string text)
     {
         int colon = text.LastIndexOf(':');
-        IPAddress? address = colon < 0 ? IPAddress.Loopback : MemberAddresses.ParseIPAddress(text[..colon]);
+        IPAddress? address = colon switch
+        {
+            < 0 => IPAddress.Loopback,
+            0 => IPAddress.Any,
+            _ => MemberAddresses.ParseIPAddress(text[..colon]),
+        };
 
         // [::] stands for all addresses of both IP versions, so it must work on a kernel without IPv6 too.
         if (IPAddress.IPv6Any.Equals(address) && !Socket.OSSupportsIPv6) address = IPAddress.Any;
@@ -132,7 +140,8 @@ internal static class ValueParsers
 
     private static Parsed<Member> MemberEntry(string entry, Func<string, bool> isName, string nameForm)
     {
-        if (entry.Split('=') is not [var name, var location] || !HostPort.TryParse(location.Split('@')[0], out _))
+        if (entry.Split('=', StringSplitOptions.TrimEntries) is not [var name, var location]
+            || !HostPort.TryParse(location.Split('@')[0], out _))
         {
             return Parsed<Member>.Invalid(
                 $"takes entries of the form NAME=HOST:PORT, not '{SecretRedactor.RedactMember(entry)}'");

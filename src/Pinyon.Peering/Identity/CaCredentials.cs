@@ -1,6 +1,5 @@
 using System.Net.Security;
 using System.Security.Cryptography.X509Certificates;
-using System.Text;
 
 namespace Pinyon.Peering.Identity;
 
@@ -32,8 +31,7 @@ internal sealed class CaCredentials : PeerCredentials
     /// <exception cref="System.Security.Cryptography.CryptographicException">The PEM data cannot be parsed.</exception>
     public static CaCredentials Read(string name, byte[] certificate, byte[] key, byte[] authorities)
     {
-        X509Certificate2Collection roots = [];
-        roots.ImportFromPem(Encoding.ASCII.GetString(authorities));
+        X509Certificate2Collection roots = PemCertificate.ReadAuthorities(authorities);
         var credentials = new CaCredentials(PemCertificate.Read(certificate, key), roots);
         credentials.ValidateLocalCertificate(name);
         return credentials;

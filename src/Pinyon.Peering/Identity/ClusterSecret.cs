@@ -47,7 +47,8 @@ internal sealed class ClusterSecret
     /// </exception>
     public static IReadOnlyList<ClusterSecret> Parse(string text)
     {
-        string[] lines = [.. text.Split('\n').Select(line => line.Split('#')[0].Trim()).Where(line => line.Length > 0)];
+        string[] lines = [.. TextDecoder.GetLinesWithoutComments(text).Where(line => line.Length > 0)];
+        if (!lines.All(line => TextDecoder.IsValid(line))) throw new InvalidDataException(TextDecoder.InvalidText);
         if (lines.Length is 0 or > 2)
         {
             throw new InvalidDataException($"contains {lines.Length} secrets; expected one, or two during a rotation");

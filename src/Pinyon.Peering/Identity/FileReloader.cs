@@ -8,8 +8,8 @@ namespace Pinyon.Peering.Identity;
 /// second.
 /// </summary>
 /// <remarks>
-/// New contents are used only after two consecutive reads agree, so that a partly written file is ignored. Invalid
-/// contents leave the current value unchanged and are logged once.
+/// New contents, or a failure to read them, count only after two consecutive reads agree, so that a file that is being
+/// saved is ignored. Unusable files leave the current value unchanged, unless <see cref="OnUnusable"/> replaces it.
 /// </remarks>
 internal sealed class FileReloader<T> : IDisposable
     where T : class
@@ -23,9 +23,13 @@ internal sealed class FileReloader<T> : IDisposable
     private readonly ITimer _timer;
     private readonly Lock _pollLock = new();
     private volatile T _current;
-    private byte[][] _loadedContents;
-    private byte[][] _lastReadContents;
-    private string _lastError = "";
+    private volatile string? _error;
+
+    /// <summary>The contents from which the current value was parsed, or null if it is a replacement.</summary>
+    private byte[][]? _loadedContents;
+
+    /// <summary>The contents at the previous poll, or null if the files could not be read.</summary>
+    private byte[][]? _lastReadContents;
 
     /// <summary>Loads the files and starts polling them.</summary>
     /// <param name="files">The paths of the files, which are parsed together.</param>
@@ -56,6 +60,17 @@ internal sealed class FileReloader<T> : IDisposable
 
     public T Current => _current;
 
+    /// <summary>Why the changed files cannot be used, for health reports, or null if they are in use.</summary>
+    public string? Problem => _error is { } error
+        ? $"A changed credential file cannot be used, so the previous credentials stay in effect: {error.TrimEnd('.')}."
+        : null;
+
+    /// <summary>
+    /// Receives each new error instead of the log, and returns the value that replaces the current one. It must not
+    /// throw.
+    /// </summary>
+    public Func<string, T>? OnUnusable { get; init; }
+
     /// <summary>Receives the current value after every poll. The calls do not overlap, and must not throw.</summary>
     public Action<T>? OnPolled { get; init; }
 
@@ -65,8 +80,8 @@ internal sealed class FileReloader<T> : IDisposable
     private static bool IsFileError(Exception exception) => exception is IOException or UnauthorizedAccessException
         or CryptographicException or InvalidDataException or ArgumentException;
 
-    private static bool IsSame(byte[][] one, byte[][] other) =>
-        one.Zip(other).All(pair => pair.First.AsSpan().SequenceEqual(pair.Second));
+    private static bool IsSame(byte[][] one, byte[][]? other) =>
+        other is not null && one.Zip(other).All(pair => pair.First.AsSpan().SequenceEqual(pair.Second));
 
     private byte[][] ReadFiles() => [.. _files.Select(_readFile)];
 
@@ -85,12 +100,12 @@ internal sealed class FileReloader<T> : IDisposable
     private void Poll()
     {
         if (!_pollLock.TryEnter()) return; // The previous poll is still running.
+        byte[][]? previous = _lastReadContents;
+        _lastReadContents = null;
         try
         {
-            byte[][] content = ReadFiles();
-            bool isStable = IsSame(content, _lastReadContents);
-            _lastReadContents = content;
-            if (!isStable) return;
+            byte[][] content = _lastReadContents = ReadFiles();
+            if (!IsSame(content, previous)) return;
             if (!IsSame(content, _loadedContents))
             {
                 _current = Parse(content);
@@ -98,18 +113,32 @@ internal sealed class FileReloader<T> : IDisposable
                 IdentityLog.Reloaded(_logger, string.Join(", ", _files));
             }
 
-            _lastError = "";
+            _error = null;
         }
         catch (Exception exception)
         {
             // Catch every exception, because an unhandled exception in a timer callback terminates the process.
-            if (exception.Message != _lastError) IdentityLog.ReloadFailed(_logger, exception.Message);
-            _lastError = exception.Message;
+            bool isFirstFailedRead = previous is not null && _lastReadContents is null;
+            if (!isFirstFailedRead) HandleError(exception.Message);
         }
         finally
         {
             OnPolled?.Invoke(_current);
             _pollLock.Exit();
         }
+    }
+
+    private void HandleError(string error)
+    {
+        if (error == _error) return;
+        _error = error;
+        if (OnUnusable is null)
+        {
+            IdentityLog.ReloadFailed(_logger, error);
+            return;
+        }
+
+        _current = OnUnusable(error);
+        _loadedContents = null;
     }
 }

@@ -1,6 +1,5 @@
 using System.Net.Security;
 using System.Security.Cryptography.X509Certificates;
-using System.Text;
 
 namespace Pinyon.Peering.Identity;
 
@@ -18,15 +17,15 @@ internal sealed class SecretCredentials : PeerCredentials
 
     /// <summary>Parses a secret file and generates this node's certificate.</summary>
     /// <param name="name">This member's name.</param>
-    /// <param name="file">
+    /// <param name="text">
     /// The contents of the secret file. The first secret authenticates this node's certificate, and either secret is
     /// accepted from other members.
     /// </param>
     /// <param name="now">The current time, which determines the certificate's validity period.</param>
     /// <exception cref="InvalidDataException">The file's contents are invalid.</exception>
-    public static SecretCredentials Read(string name, byte[] file, DateTimeOffset now)
+    public static SecretCredentials Read(string name, string text, DateTimeOffset now)
     {
-        IReadOnlyList<ClusterSecret> secrets = ClusterSecret.Parse(Encoding.ASCII.GetString(file));
+        IReadOnlyList<ClusterSecret> secrets = ClusterSecret.Parse(text);
         return new SecretCredentials(secrets, TlsPlatform.PrepareCertificate(secrets[0].IssueCertificate(name, now)));
     }
 

@@ -9,6 +9,11 @@ internal sealed record AccessDenial(int Status, string Challenge, string Message
     public static AccessDenial UnknownToken { get; } =
         new(StatusCodes.Status401Unauthorized, "Bearer error=\"invalid_token\"", "The token is not valid.");
 
+    public static AccessDenial UnusableTokenFile { get; } = new(
+        StatusCodes.Status401Unauthorized,
+        "Bearer",
+        "This node refuses all tokens, because it cannot use its token file. The node's log says why.");
+
     public static AccessDenial MissingToken(ClientPermissions required) => new(
         StatusCodes.Status401Unauthorized,
         "Bearer",

@@ -39,11 +39,14 @@ internal sealed class ClientGrant
     /// <summary>The empty grant of a client whose token is not in the token file.</summary>
     public static ClientGrant UnknownToken { get; } = new([]);
 
+    /// <summary>The empty grant of every HTTP and gRPC client while the token file cannot be used.</summary>
+    public static ClientGrant UnusableTokenFile { get; } = new([]);
+
     /// <summary>The token's name in the token file, or null if the client has no valid token.</summary>
     public string? TokenName { get; init; }
 
     /// <summary>Whether the client has a valid token, or needs none.</summary>
-    public bool IsAuthenticated => this != MissingToken && this != UnknownToken;
+    public bool IsAuthenticated => this != MissingToken && this != UnknownToken && this != UnusableTokenFile;
 
     /// <summary>Returns the name under which an analysis lists the sender of a request.</summary>
     public string? GetClientName(HttpContext request) => TokenName ?? request.Connection.RemoteIpAddress?.ToString();
@@ -105,6 +108,7 @@ internal sealed class ClientGrant
     {
         if (this == MissingToken) return AccessDenial.MissingToken(required);
         if (this == UnknownToken) return AccessDenial.UnknownToken;
+        if (this == UnusableTokenFile) return AccessDenial.UnusableTokenFile;
         return AccessDenial.MissingPermission(required, _groupPermissions.Count > 0 ? suffixIfLimited : "");
     }
 }

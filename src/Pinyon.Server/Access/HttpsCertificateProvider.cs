@@ -34,6 +34,9 @@ internal sealed class HttpsCertificateProvider : IDisposable
     /// <summary>When the most recently loaded certificate, or one of its intermediate certificates, expires.</summary>
     public DateTimeOffset Expiry => PemCertificate.GetExpiry(_certificate.Current);
 
+    /// <inheritdoc cref="FileReloader{T}.Problem"/>
+    public string? Problem => _certificate.Problem;
+
     /// <summary>
     /// Enables HTTPS on a Kestrel endpoint, using the most recently loaded certificate for each new connection.
     /// </summary>

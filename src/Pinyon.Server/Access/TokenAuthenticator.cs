@@ -9,11 +9,16 @@ namespace Pinyon.Server.Access;
 /// Authenticates HTTP requests by their bearer token (RFC 6750), and determines their permissions. If no token file is
 /// configured, every request has all permissions.
 /// </summary>
+/// <remarks>
+/// A token is valid only while the file demonstrably lists it. At startup, any mistake in the file is an error. After a
+/// change, a malformed line grants nothing, and a file that cannot be read grants nothing to anyone.
+/// </remarks>
 internal sealed partial class TokenAuthenticator : IDisposable
 {
     private const string Scheme = "Bearer ";
     private const int MaxListedGroups = 10;
 
+    private readonly string? _file;
     private readonly IReadOnlyCollection<string> _groups;
     private readonly ILogger _logger;
     private readonly FileReloader<TokenList>? _tokens;
@@ -28,9 +33,14 @@ internal sealed partial class TokenAuthenticator : IDisposable
     /// <exception cref="InvalidDataException">The token file cannot be read or is invalid.</exception>
     public TokenAuthenticator(string? file, IReadOnlyCollection<string> groups, ILogger logger, TimeProvider time)
     {
+        _file = file;
         _groups = groups;
-        _logger = logger;
-        if (file is not null) _tokens = new FileReloader<TokenList>([file], SmallFile.Load, Parse, logger, time);
+        _logger = new NonThrowingLogger(logger);
+        if (file is null) return;
+        _tokens = new FileReloader<TokenList>([file], SmallFile.Load, Parse, logger, time)
+        {
+            OnUnusable = error => Replace(TokenList.FromError(error)),
+        };
     }
 
     /// <summary>Whether a token file is configured, so that clients must authenticate.</summary>
@@ -41,6 +51,9 @@ internal sealed partial class TokenAuthenticator : IDisposable
 
     /// <summary>The most recently loaded tokens, or null if no token file is configured.</summary>
     public TokenList? Tokens => _tokens?.Current;
+
+    /// <summary>The mistake in the changed token file, for health reports, or null.</summary>
+    public string? Problem => Tokens is { } tokens ? DescribeError(tokens) : null;
 
     /// <summary>A warning about groups that the token file names but the node does not have, or null.</summary>
     public string? UnknownGroupsWarning => _tokens is null ? null : DescribeUnknownGroups(_tokens.Current);
@@ -60,6 +73,7 @@ internal sealed partial class TokenAuthenticator : IDisposable
     public ClientGrant Authenticate(StringValues authorization)
     {
         if (_tokens is null) return ClientGrant.Unlimited;
+        if (_tokens.Current.IsUnusable) return ClientGrant.UnusableTokenFile;
         if (authorization.Count == 0) return ClientGrant.MissingToken;
         return authorization is [{ } text] && text.StartsWith(Scheme, StringComparison.OrdinalIgnoreCase)
             ? _tokens.Current.GetGrant(text[Scheme.Length..].Trim())
@@ -72,13 +86,26 @@ internal sealed partial class TokenAuthenticator : IDisposable
     private TokenList Parse(byte[][] files)
     {
         var tokens = TokenList.Parse(files[0]);
+        if (_tokens is not null) return Replace(tokens);
 
-        // Log only after a reload. At startup, the warning is reported with those about the other settings.
-        bool isReload = _tokens is not null;
-        if (isReload && DescribeUnknownGroups(tokens) is { } warning) LogUnknownGroups(_logger, warning);
-        Tokens?.ReplaceWith(tokens);
+        // At startup, errors and warnings are reported with those about the other settings.
+        return tokens.Error is { } error ? throw new InvalidDataException(error) : tokens;
+    }
+
+    private TokenList Replace(TokenList tokens)
+    {
+        if (DescribeError(tokens) is { } problem) LogWarning(_logger, problem);
+        if (DescribeUnknownGroups(tokens) is { } warning) LogWarning(_logger, warning);
+        Tokens!.ReplaceWith(tokens);
         return tokens;
     }
+
+    private string? DescribeError(TokenList tokens) => tokens switch
+    {
+        { Error: null } => null,
+        { IsUnusable: true } => $"All tokens are refused, because the token file cannot be used: {tokens.Error}.",
+        _ => $"The malformed lines of the token file {_file} grant nothing: {tokens.Error}.",
+    };
 
     // An unknown group is not an error, because a token file can be deployed before the group that it names.
     private string? DescribeUnknownGroups(TokenList tokens)
@@ -91,5 +118,5 @@ internal sealed partial class TokenAuthenticator : IDisposable
     }
 
     [LoggerMessage(1, LogLevel.Warning, "{Warning}")]
-    private static partial void LogUnknownGroups(ILogger logger, string warning);
+    private static partial void LogWarning(ILogger logger, string warning);
 }

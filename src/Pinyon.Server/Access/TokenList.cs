@@ -19,7 +19,7 @@ internal sealed class TokenList
     //
     // Tokens are 256 random bits, so a fast hash is sufficient. A name may occur twice while its token is being
     // rotated. The permissions of lines with the same hash add up. The groups precede the hash, so that a truncated
-    // line is an error and not a token for all groups.
+    // line is an error and not a token for all groups. Skipping a line can therefore only take permissions away.
 
     private const string ExpectedFormat =
         "NAME PERMISSIONS[:GROUPS] HASH, as 'pinyon-server --new-token' prints it";
@@ -38,8 +38,9 @@ internal sealed class TokenList
 
     private readonly (byte[] Hash, ClientGrant Grant)[] _tokens;
 
-    private TokenList(List<(string Name, string Hash, TokenScope Scope)> lines)
+    private TokenList(List<(string Name, string Hash, TokenScope Scope)> lines, string? error)
     {
+        Error = error;
         _tokens =
         [
             .. lines.GroupBy(line => line.Hash, StringComparer.OrdinalIgnoreCase)
@@ -53,27 +54,37 @@ internal sealed class TokenList
             .Count();
     }
 
+    /// <summary>The first mistake in the file, or null. The list has the tokens of all valid lines.</summary>
+    public string? Error { get; }
+
+    /// <summary>Whether the file has mistakes and no valid token, so that even administrators are refused.</summary>
+    public bool IsUnusable => Error is not null && _tokens.Length == 0;
+
     /// <summary>The number of distinct names among the tokens that may read or write entries.</summary>
     public int DataClientCount { get; }
 
     /// <summary>The names of the cache groups to which any token is limited.</summary>
     public IReadOnlyList<string> Groups { get; }
 
-    /// <summary>Parses the contents of a token file.</summary>
-    /// <exception cref="InvalidDataException">A line is malformed, or the file has too many tokens.</exception>
+    /// <summary>Returns a list without tokens, for a file that cannot be read.</summary>
+    public static TokenList FromError(string error) => new([], error);
+
+    /// <summary>Parses a token file. A malformed line is skipped, and sets <see cref="Error"/>.</summary>
     public static TokenList Parse(byte[] file)
     {
-        string[] lines = Encoding.UTF8.GetString(file).Split('\n');
         List<(string Name, string Hash, TokenScope Scope)> tokens = [];
-        for (int i = 0; i < lines.Length; i++)
+        string? error = null;
+        foreach ((int index, string line) in TextDecoder.GetLinesWithoutComments(TextDecoder.Decode(file)).Index())
         {
-            string[] fields = lines[i].Split('#')[0].Split((char[]?)null, StringSplitOptions.RemoveEmptyEntries);
-            if (fields.Length > 0) tokens.Add(ParseLine(fields, lineNumber: i + 1));
+            if (line.Length == 0) continue;
+            var token = ParseLine(line);
+            if (token.IsValid) tokens.Add(token.Value);
+            else error ??= $"line {index + 1} {token.Errors[0]}";
         }
 
         return tokens.Count <= MaxTokens
-            ? new TokenList(tokens)
-            : throw new InvalidDataException($"it has {tokens.Count} tokens, more than {MaxTokens}");
+            ? new TokenList(tokens, error)
+            : FromError($"it has {tokens.Count} tokens, more than {MaxTokens}");
     }
 
     /// <summary>Generates a random bearer token.</summary>
@@ -114,17 +125,23 @@ internal sealed class TokenList
         }
     }
 
-    private static (string Name, string Hash, TokenScope Scope) ParseLine(string[] fields, int lineNumber)
+    private static Parsed<(string Name, string Hash, TokenScope Scope)> ParseLine(string line)
     {
-        if (fields is not [_, { } scopeText, { } hash]) throw Malformed("a line has three fields, separated by spaces");
+        if (!TextDecoder.IsValid(line)) return new(default, [TextDecoder.InvalidText]);
+        if (line.Split((char[]?)null, StringSplitOptions.RemoveEmptyEntries) is not [var name, var scopeText, var hash])
+        {
+            return Malformed("a line has three fields, separated by spaces");
+        }
+
         if (hash.Length != 2 * SHA256.HashSizeInBytes || !hash.All(char.IsAsciiHexDigit))
         {
-            throw Malformed("the hash has 64 hexadecimal digits");
+            return Malformed("the hash has 64 hexadecimal digits");
         }
 
         Parsed<TokenScope> scope = TokenScope.Parse(scopeText);
-        return scope.IsValid ? (fields[0], hash, scope.Value) : throw Malformed(scope.Errors[0]);
+        return scope.IsValid ? new((name, hash, scope.Value), []) : Malformed(scope.Errors[0]);
 
-        InvalidDataException Malformed(string rule) => new($"line {lineNumber} is not {ExpectedFormat}; {rule}");
+        static Parsed<(string, string, TokenScope)> Malformed(string rule) =>
+            new(default, [$"is not {ExpectedFormat}; {rule}"]);
     }
 }

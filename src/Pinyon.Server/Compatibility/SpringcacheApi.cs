@@ -7,13 +7,14 @@ using Pinyon.Server.Http.Responses;
 namespace Pinyon.Server.Compatibility;
 
 /// <summary>
-/// An HTTP API for clients of springcache, another cache server. Its endpoints accept any HTTP method, and read their
-/// parameters from the form body or the query string.
+/// An HTTP API for clients of springcache, another cache server. Its endpoints read their parameters from the form
+/// body or the query string. Those that change something need POST, because a browser sends GET for any link.
 /// </summary>
 internal sealed class SpringcacheApi(
     ServedGroup group, MemberList members, RequestBodyReader bodies, StreamingResponse streaming)
 {
     private const int MaxExpireMinutes = 3 * 24 * 60;
+    private const string UnknownPeer = "No member of this cluster has that name.";
 
     // These error messages are exactly those of springcache, the cache server that this API imitates, including their
     // language and spelling mistakes. Its clients may compare the text.
@@ -33,7 +34,21 @@ internal sealed class SpringcacheApi(
     /// Handles <c>/api/set</c>, which stores a value. The parameters are <c>key</c>, <c>value</c>, <c>expire</c> (the
     /// time to live in minutes) and <c>hot</c>.
     /// </summary>
-    public async Task SetAsync(HttpContext context)
+    public Task SetAsync(HttpContext context) => IsPost(context) ? StoreAsync(context) : RefuseMethodAsync(context);
+
+    /// <summary>
+    /// Handles <c>/setpeer</c>, which adds the node named by the <c>peer</c> parameter to this node's peers. A member
+    /// is pinged immediately, because this node can otherwise take a second to notice that it is reachable again.
+    /// </summary>
+    public Task SetPeerAsync(HttpContext context) =>
+        IsPost(context) ? AddPeerAsync(context) : RefuseMethodAsync(context);
+
+    private static bool IsPost(HttpContext context) => HttpMethods.IsPost(context.Request.Method);
+
+    private static Task RefuseMethodAsync(HttpContext context) =>
+        HttpResponses.WriteMethodNotAllowedAsync(context, HttpMethods.Post);
+
+    private async Task StoreAsync(HttpContext context)
     {
         using RequestBody body = await bodies.ReadAsync(context);
         if (ParseSetRequest(context.Request, body, out CacheKey key, out CacheValue value) is { } error)
@@ -49,16 +64,18 @@ internal sealed class SpringcacheApi(
         await HttpResponses.WriteLineAsync(context, "done");
     }
 
-    /// <summary>
-    /// Handles <c>/setpeer</c>, which immediately pings the member named by the <c>peer</c> parameter. Without this
-    /// request, the node can take up to a second to notice that the member is reachable.
-    /// </summary>
-    public async Task SetPeerAsync(HttpContext context)
+    private async Task AddPeerAsync(HttpContext context)
     {
         using RequestBody body = await bodies.ReadAsync(context);
         if (ParsePeerName(context.Request, body, out string name) is { } error)
         {
             await HttpResponses.WriteErrorAsync(context, error);
+            return;
+        }
+
+        if (!members.TryAddPeer(name))
+        {
+            await HttpResponses.WriteErrorAsync(context, RequestError.NotFound(UnknownPeer));
             return;
         }
 
@@ -87,7 +104,7 @@ internal sealed class SpringcacheApi(
         return KeyPathParser.CreateKey(fields[0], out key);
     }
 
-    private RequestError? ParsePeerName(HttpRequest request, RequestBody body, out string name)
+    private static RequestError? ParsePeerName(HttpRequest request, RequestBody body, out string name)
     {
         name = "";
         if (FormParser.Read(request, body.Bytes, ["peer"], out ReadOnlyMemory<byte>[] fields) is { } error)
@@ -95,8 +112,7 @@ internal sealed class SpringcacheApi(
             return error;
         }
 
-        if (fields[0].IsEmpty) return RequestError.BadRequest(NoPeer);
-        name = members.KnownNames.FirstOrDefault(known => Ascii.Equals(fields[0].Span, known), "");
-        return name.Length > 0 ? null : RequestError.NotFound("No member of this cluster has that name.");
+        name = Encoding.UTF8.GetString(fields[0].Span);
+        return name.Length > 0 ? null : RequestError.BadRequest(NoPeer);
     }
 }

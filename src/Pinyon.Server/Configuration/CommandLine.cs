@@ -46,7 +46,7 @@ internal static class CommandLine
     public static ILookup<string, string?> Parse(IReadOnlyList<string> arguments, List<string> errors)
     {
         List<(string Flag, string? Value)> given = [];
-        var remaining = new Queue<string>(arguments);
+        var remaining = new Queue<string>(arguments.Select(argument => argument.Trim()));
         bool hasEnded = false;
         bool followsFlagWithoutValue = false;
         while (remaining.TryDequeue(out string? argument))

@@ -107,7 +107,7 @@ internal sealed class CompatibilityFlags(
         // Serve LRUcache's API at / too, because this may be an LRUcache command line that uses a GeeCache port.
         Imply("--root-api", "documents");
         Imply("--demo", "on");
-        bool hasApi = settings.Read("--api", text => Switch(text switch { "1" => "on", "0" => "off", _ => text }));
+        bool hasApi = settings.Read("--api", Switch);
         if (hasApi) Imply("--api-port", $"{ApiPort}", "--api");
         if (HasMembershipProvider) return;
         Imply("--join", string.Join(',', GeecachePorts.Select(each => GetPeerEndpoint(IPAddress.Loopback, each))));
@@ -132,7 +132,7 @@ internal sealed class CompatibilityFlags(
         if (!settings.IsGiven("--name")) errors.Add("--name is required with springcache's flags; name this node.");
         if (settings.Find("--peer") is not { IsInvalid: true }) ValidateExpectedMembers();
 
-        string host = input.Environment.GetValueOrDefault(AddressVariable, "");
+        string host = input.Environment.GetValueOrDefault(AddressVariable, "").Trim();
         if (HostPort.TryParse($"{host}:{port}", out HostPort own) || HostPort.TryParse($"[{host}]:{port}", out own))
         {
             AdvertiseAt(own);

@@ -58,12 +58,13 @@ internal static class HelpText
           3. the --config file: {"MemoryBytes": "1GB"}
           4. appsettings.json in the working directory: {"Pinyon": {"MemoryBytes": ...}}
           Case, - and _ in a key are ignored. An empty variable, string or array counts
-          as not set.
+          as not set, except for --tokens. White space around a value is ignored.
 
         Values
-          SIZE is a whole number with B, KB, MB, GB or TB (powers of 1024).
-          TIME is a whole number with ms, s, m or h, or has the form 00:01:30.
-          An on|off flag without a value means on.
+          SIZE is a number with B, KB, MB, GB or TB (powers of 1024), or Ki, Mi, Gi, Ti.
+          TIME is a number with ms, s, m, h or d, or has the form 1m30s or 00:01:30.
+          An on|off flag also takes yes or no. Without a value, it means on.
+          A PORT alone listens on 127.0.0.1, and :PORT on 0.0.0.0.
 
         Exit codes
           0  normal shutdown

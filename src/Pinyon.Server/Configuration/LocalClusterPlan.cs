@@ -28,6 +28,7 @@ internal sealed class LocalClusterPlan
         Count = ReadNumber(CommandLine.LocalCluster, "the number of nodes", MaxNodes);
         UsesTls = settings.IsGiven("--http-cert");
         _needsSeed = !settings.IsGiven("--join", "--dns", "--etcd", "--static", "--members-file");
+        NeedsSecret = _needsSeed && settings.HasTokensWithoutPeerSecurity;
         errors.AddRange(SingleNodeFlags.Where(flags.Contains)
             .Select(flag => $"{flag} applies to a single node; omit it or {CommandLine.LocalCluster}."));
         foreach (string flag in PortFlags.Where(flags.Contains))
@@ -71,6 +72,9 @@ internal sealed class LocalClusterPlan
 
     /// <summary>Whether the client ports need TLS.</summary>
     public bool UsesTls { get; }
+
+    /// <summary>Whether the nodes need a generated secret, because their peer ports would bypass the tokens.</summary>
+    public bool NeedsSecret { get; }
 
     public int FirstRespPort => _firstPorts["--resp"];
 

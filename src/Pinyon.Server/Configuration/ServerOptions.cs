@@ -50,8 +50,8 @@ internal sealed class ServerOptions
     /// <summary>The keyspace notifications to turn on, or null to adopt the setting of the other members.</summary>
     public KeyspaceEventClasses? KeyspaceEvents { get; init; }
 
-    /// <summary>The endpoint for other members.</summary>
-    public BindAddress Peer => new(Node.PeerEndpoint!.Address, Node.PeerEndpoint.Port);
+    /// <summary>The endpoint for other members, or null if the peer port stays closed.</summary>
+    public BindAddress? Peer => Node.PeerEndpoint is { } peer ? new(peer.Address, peer.Port) : null;
 
     /// <summary>Whether the node uses gRPC with the members that use it too.</summary>
     public bool UsesGrpcWithPeers { get; init; }

@@ -37,12 +37,13 @@ internal sealed class ServerOptionsReader
 
         // Turn off the startup check that the other members have all of this node's cache groups. During a rolling
         // update that adds a group, this node may be the first to have it.
-        _node = new PinyonOptions { Etcd = new EtcdDiscoveryOptions([]) };
+        _node = new PinyonOptions();
         _errors = _node.ConfigurationErrors;
         _errors.AddRange(errors);
         _settings = new SettingSources(flags, input, _errors);
         _compatibility = new CompatibilityFlags(_settings, input, _errors, _warnings);
         _compatibility.Translate();
+        _node.Etcd = new EtcdDiscoveryOptions([]) { Peers = _compatibility.ExpectedMembers };
     }
 
     public static ConfigurationResult Read(ConfigurationInput input)
@@ -105,6 +106,8 @@ internal sealed class ServerOptionsReader
             _groups.Add(new ConfiguredGroup(reader, group));
         });
         AddBuiltInGroups();
+        _settings.RejectMisspelledGroups([.. _node.Groups.Select(group => group.Name), .. DatabaseNames.All]);
+        ProtectPeerPort();
         _node.ClientGroupDefaults = new GroupOptions { Name = PinyonNodeOptions.DefaultGroup };
         ApplyGroupDefaults(_node.ClientGroupDefaults);
         ValidateMidpointSettings();
@@ -136,7 +139,7 @@ internal sealed class ServerOptionsReader
                 _settings.IsGiven("--max-body") ? _settings.Read("--max-body", Size) : _node.MemoryPlan.MaxBodyBytes,
             DrainTimeout = _settings.Read("--drain-timeout", Duration),
             LogsJson = _settings.Read("--log-format", text => OneOf(text, "text", "json")) is "json",
-            LogLevel = _settings.Read("--log-level", EnumName<LogLevel>),
+            LogLevel = _settings.Read("--log-level", ParseLogLevel),
             Otlp = OtlpOptions.Read(_settings, _input.Environment, _errors),
             Warnings = _warnings,
             Translation = _compatibility.Translation,
@@ -286,6 +289,38 @@ internal sealed class ServerOptionsReader
         return Check(text, isValid, count.Value, $"a number from 0 to {GroupOptions.MaxReplicaCount}");
     }
 
+    private static Parsed<LogLevel> ParseLogLevel(string text) => text.ToLowerInvariant() switch
+    {
+        "info" => Parsed<LogLevel>.Valid(LogLevel.Information),
+        "warn" => Parsed<LogLevel>.Valid(LogLevel.Warning),
+        _ => EnumName<LogLevel>(text),
+    };
+
+    /// <summary>
+    /// Keeps the peer port closed if clients need tokens but members need no credentials, because any local process
+    /// could otherwise join and serve the data. Reports an error instead if the node needs that port.
+    /// </summary>
+    private void ProtectPeerPort()
+    {
+        if (!_settings.HasTokensWithoutPeerSecurity) return;
+
+        // PinyonOptionsValidator reports an unprotected peer port on a network address.
+        if (_node.PeerEndpoint is not { } peer || !IPAddress.IsLoopback(peer.Address)) return;
+
+        bool needsPeerPort = _compatibility.Translation is not null || _node.MinMembers > 1 || _settings.IsGiven(
+            "--peer-listen", "--advertise", "--join", "--dns", "--etcd", "--static", "--members-file");
+        if (needsPeerPort)
+        {
+            _errors.Add($"{_settings.Describe("--tokens")} does not protect the peer port, where non-members could "
+                + "read and write all entries; give all members --peer-secret-file, or allow it with "
+                + "--insecure-peers.");
+            return;
+        }
+
+        _node.PeerEndpoint = null;
+        _node.JoinLocal = false;
+    }
+
     /// <summary>Adds the default group and the demo group, unless the configuration already defines them.</summary>
     private void AddBuiltInGroups()
     {
@@ -389,7 +424,7 @@ internal sealed class ServerOptionsReader
 
     private void WarnAboutTokenSettings(bool allowsAnonymousLeave)
     {
-        if (!_node.AuthenticatesPeers)
+        if (_node is { AuthenticatesPeers: false, InsecurePeers: true })
         {
             _warnings.Add("--tokens does not protect the peer port: any process that can reach it can join the cluster "
                 + "and read and write all entries. Give all members --peer-secret-file or --peer-cert.");
@@ -450,6 +485,7 @@ internal sealed class ServerOptionsReader
         foreach (string flag in flags)
         {
             if (ReadEndpoint(flag) is not { } address) continue;
+            if (flag is "--peer-listen" && _node.PeerEndpoint is null) continue;
             string subject = _settings.Describe(flag);
             if (earlier.Find(other => other.Address.CollidesWith(address)).Subject is { } first)
             {

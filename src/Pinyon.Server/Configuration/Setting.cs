@@ -1,4 +1,5 @@
 using System.Text.Json;
+using Pinyon.AspNetCore.Configuration;
 
 namespace Pinyon.Server.Configuration;
 
@@ -46,4 +47,8 @@ internal sealed record Setting(string Usage, string Description, string? TradeOf
 
     /// <summary>Whether the flag may be given without a value, which means "on".</summary>
     public bool IsSwitch => Usage.EndsWith(" on|off", StringComparison.Ordinal);
+
+    /// <summary>Returns whether a name is this setting's key or flag, ignoring case and all separators.</summary>
+    public bool IsNamed(string name) =>
+        SettingNode.KeysEqual(name, Key.Replace(':', '_')) || SettingNode.KeysEqual(name, Flag);
 }

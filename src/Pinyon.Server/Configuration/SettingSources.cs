@@ -15,8 +15,10 @@ namespace Pinyon.Server.Configuration;
 internal sealed class SettingSources
 {
     private const string DefaultFile = "appsettings.json";
+    private const string TokensKey = "Tokens";
 
     private readonly List<SettingNode> _explicit = [];
+    private readonly SettingNode _variables;
     private readonly SettingNode _implied = new("", "");
     private readonly SettingNode _defaults = new("", "");
     private readonly List<string> _errors;
@@ -25,7 +27,7 @@ internal sealed class SettingSources
     {
         _errors = errors;
         _explicit.Add(LoadFlags(flags));
-        _explicit.Add(LoadEnvironment(input.Environment));
+        _explicit.Add(_variables = LoadEnvironment(input.Environment));
         Reader = new SettingReader([.. _explicit], errors);
         if (TryRead("--config", ValueParsers.FileName, out string file))
         {
@@ -34,6 +36,7 @@ internal sealed class SettingSources
 
         string defaultPath = Path.Combine(input.Directory, DefaultFile);
         if (File.Exists(defaultPath)) LoadFile(defaultPath, DefaultFile, $"The file {DefaultFile}", ["Pinyon"]);
+        RejectEmptyTokens();
         foreach (Setting setting in Settings.All) SetDefault(setting.Flag, setting.Default, "default");
         Reader = new SettingReader([.. _explicit, _implied, _defaults], errors) { GetRange = GetRange };
     }
@@ -42,6 +45,13 @@ internal sealed class SettingSources
     /// The reader for looking up settings by configuration key instead of by flag, across all configuration sources.
     /// </summary>
     public SettingReader Reader { get; }
+
+    /// <summary>
+    /// Whether clients need tokens, while members have neither credentials nor permission to connect without them.
+    /// </summary>
+    public bool HasTokensWithoutPeerSecurity => IsGiven("--tokens")
+        && !IsGiven("--peer-secret", "--peer-secret-file", "--generate-secret", "--peer-cert")
+        && !Read("--insecure-peers", ValueParsers.Switch);
 
     /// <summary>Returns true if the user has set any of the flags in any source, even to an invalid value.</summary>
     public bool IsGiven(params string[] flags) => _explicit.Exists(source => HasAny(source, flags));
@@ -86,6 +96,25 @@ internal sealed class SettingSources
         return true;
     }
 
+    /// <summary>
+    /// Reports each variable that would create a second cache group instead of changing one of
+    /// <paramref name="groups"/>, because it differs from that name only in case, hyphens or underscores.
+    /// </summary>
+    public void RejectMisspelledGroups(string[] groups)
+    {
+        SettingNode[] sections = [.. _variables.FindAll("Groups").SelectMany(node => node.Children)];
+        foreach (SettingNode section in sections.Where(each => !each.IsInvalid && groups.Contains(each.Key)))
+        {
+            // If variables spell one name in several ways, the last in ordinal order counts as right. It has the most
+            // letters in lower case.
+            string right = groups.Where(name => SettingNode.KeysEqual(name, section.Key))
+                .OrderBy(name => !sections.Any(each => each.Key == name))
+                .ThenBy(name => name, StringComparer.Ordinal)
+                .Last();
+            if (right != section.Key) Reader.Reject(section, $"must spell the group '{right}', not '{section.Key}'");
+        }
+    }
+
     private SettingNode LoadFlags(ILookup<string, string?> flags)
     {
         var source = new SettingNode("", "");
@@ -105,18 +134,61 @@ internal sealed class SettingSources
     private SettingNode LoadEnvironment(IReadOnlyDictionary<string, string> environment)
     {
         var source = new SettingNode("", "");
-        foreach ((string variable, string text) in environment.OrderBy(pair => pair.Key, StringComparer.Ordinal))
+        foreach ((string variable, string value) in environment.OrderBy(pair => pair.Key, StringComparer.Ordinal))
         {
-            // Skip empty variables, because Docker Compose passes unset variables on as empty ones.
-            if (text is "") continue;
-            if (!variable.StartsWith(Setting.VariablePrefix, StringComparison.OrdinalIgnoreCase)) continue;
+            string text = value.Trim();
+            if (!variable.StartsWith(Setting.VariablePrefix, StringComparison.OrdinalIgnoreCase))
+            {
+                RejectSingleUnderscore(variable, text);
+                continue;
+            }
+
             string key = variable[Setting.VariablePrefix.Length..].Replace("__", ":", StringComparison.Ordinal);
+            if (CountsAsUnset(key, text)) continue;
             string origin = $"environment variable {SecretRedactor.RedactName(variable)}";
-            Add(source, key, FindSetting(key)?.Flag is { } flag ? $"{flag} ({origin})" : $"The {origin}", text);
+            string subject = FindSetting(key)?.Flag is { } flag ? $"{flag} ({origin})" : $"The {origin}";
+            SettingNode node = Add(source, key, subject, text is "" ? null : text);
+
+            // The quotes are refused instead of removed, because they may already be part of a cluster's name.
+            node.IsInvalid = text is ['"', .., '"'] or ['\'', .., '\''];
+            if (node.IsInvalid) _errors.Add($"{subject} has quotes around its value, as an env file can; remove them.");
         }
 
         ValidateKeys(source, setting => setting.Variable);
         return source;
+    }
+
+    /// <summary>
+    /// Returns true for an empty variable, because Docker Compose and the Helm chart pass unset variables on as empty
+    /// ones. An empty name of the token file is left to <see cref="RejectEmptyTokens"/>.
+    /// </summary>
+    private static bool CountsAsUnset(string key, string text) => text is "" && !SettingNode.KeysEqual(key, TokensKey);
+
+    /// <summary>Reports a variable such as <c>PINYON_TOKENS</c>, which names a setting but would be ignored.</summary>
+    private void RejectSingleUnderscore(string variable, string text)
+    {
+        const string Prefix = "PINYON_";
+        if (!variable.StartsWith(Prefix, StringComparison.OrdinalIgnoreCase)) return;
+
+        // For a service named pinyon or pinyon-api, Kubernetes defines PINYON_PORT or PINYON_API_PORT in this form.
+        if (text.Split("://") is ["tcp" or "udp" or "sctp", _]) return;
+
+        string name = variable[Prefix.Length..];
+        string[] spellings = [name, name.Split("__")[0]];
+        Setting? meant = spellings.SelectMany(each => Settings.All.Where(row => row.IsNamed(each))).FirstOrDefault();
+        if (meant is null || CountsAsUnset(name, text)) return;
+        _errors.Add($"The environment variable {SecretRedactor.RedactName(variable)} is not a setting, because it has "
+            + $"one underscore after PINYON; did you mean {meant.Variable} ({meant.Flag})?");
+    }
+
+    /// <summary>Reports an empty name of the token file, with which the server would accept every client.</summary>
+    private void RejectEmptyTokens()
+    {
+        if (IsGiven("--tokens")) return;
+        _errors.AddRange(_explicit.SelectMany(source => source.Children)
+            .Where(node => SettingNode.KeysEqual(node.Key, TokensKey))
+            .Select(node => $"{node.Subject} is empty; name the token file, or remove the setting to accept every "
+                + "client."));
     }
 
     /// <summary>Loads a JSON file, and adds its settings as a source.</summary>

@@ -52,7 +52,8 @@ internal static class Settings
             + "which this node listens for clients and members. Implies --demo.", ImpliesInsecure),
         new("--peer NAME,...", "For compatibility with springcache, a cache server that Pinyon replaces: the names of "
             + "all members. Requires --name, and this node's address in the environment variable IP_ADDRESS. Implies "
-            + "--etcd, --demo and HTTP on port 9999. The node exits unless all members register within 30 s.",
+            + "--etcd, --demo and HTTP on port 9999. The node exits unless all members register within 30 s. Nodes "
+            + "whose lists have no name in common form separate clusters.",
             ImpliesInsecure),
     ];
 
@@ -116,7 +117,8 @@ internal static class Settings
         new("--http-key FILE", "The private key (PEM) of --http-cert. Anyone who can read it can act as this node."),
         new("--tokens FILE", "A file that lists up to 1,000 client access tokens, each as a hash with its permissions "
             + "(read, write or admin) for the whole node or for some cache groups. Clients must then send the header "
-            + "Authorization: Bearer TOKEN. Create a token with --new-token. The file is reloaded every second.")
+            + "Authorization: Bearer TOKEN. Create a token with --new-token. The file is reloaded every second. "
+            + "Without a peer secret, a peer certificate or --insecure-peers, the peer port stays closed.")
             { DefaultText = "none, every client may do everything except stop the node" },
         new("--allowed-hosts NAME,...", "The names that clients may use in the Host header, in addition to IP "
             + "addresses and the machine's local names, such as localhost and host.docker.internal. *.example.com "
@@ -156,8 +158,9 @@ internal static class Settings
             + "change.") { Key = "Etcd:Endpoints" },
         new("--etcd-ca FILE", "The CA certificate (PEM) that verifies etcd over https://.")
             { Key = $"Etcd:{nameof(EtcdOptions.CaCertificateFile)}", DefaultText = "the CAs that the machine trusts" },
-        new("--etcd-cert FILE", "This node's client certificate (PEM) for etcd. It is reloaded for each new "
-            + "connection, so renewal needs no restart.") { Key = "Etcd:CertificateFile" },
+        new("--etcd-cert FILE", "This node's client certificate (PEM) for etcd, followed by any intermediate "
+            + "certificates. It is reloaded for each new connection, so renewal needs no restart.")
+            { Key = "Etcd:CertificateFile" },
         new("--etcd-key FILE", "The private key (PEM) of --etcd-cert. Anyone who can read it can write to etcd.")
             { Key = "Etcd:KeyFile" },
         new("--cluster NAME", "The name of the cluster. Nodes with different cluster names exchange no data, even at a "
@@ -190,9 +193,9 @@ internal static class Settings
             "A static member list needs no discovery service, but every node needs the same list, and a change needs a "
             + "restart. Nodes with different lists disagree about owners, which causes misses and stale reads; "
             + "/healthz and the log report that after 10 s.") { Key = nameof(PinyonOptions.Members) },
-        new("--members-file FILE", "A file that lists all cluster members as NAME=HOST:PORT entries. Every line must "
-            + "end with a newline, and # starts a comment. A running node applies a change once the file has been "
-            + "stable for 2 s, and ignores a missing or invalid file.",
+        new("--members-file FILE", "A file that lists all cluster members as NAME=HOST:PORT entries. A # starts a "
+            + "comment. A running node applies a change once the file has been stable for 2 s, and ignores a missing "
+            + "or invalid file.",
             "Members can be added and removed without a restart, but nodes with different files disagree about who "
             + "owns a key. Update all nodes before the next change. Replace the file by renaming a new one, so that no "
             + "node reads a partly written list."),
@@ -231,7 +234,7 @@ internal static class Settings
             { Key = $"PeerCertificate:{nameof(PeerCertificateFiles.CaCertificate)}" },
         new("--insecure-peers on|off", "Lets this node accept connections from members on other machines without "
             + "authentication or encryption. Otherwise, a non-loopback --peer-listen address requires a secret or a "
-            + "certificate.",
+            + "certificate, as does any peer port of a node with --tokens.",
             "Unencrypted peer traffic costs less CPU time, but anyone who can reach the peer port can read and write "
             + "all entries."),
     ];

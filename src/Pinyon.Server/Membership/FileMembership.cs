@@ -37,7 +37,7 @@ internal sealed partial class FileMembership : IMembershipProvider, IDisposable
     private readonly Lock _pollLock = new();
     private Parsed<byte[]>? _lastContent;
     private long _unchangedSince;
-    private string _lastErrors = "";
+    private volatile string _lastErrors = "";
 
     /// <summary>Creates the provider and starts polling the file.</summary>
     /// <param name="path">The path of the member file.</param>
@@ -57,6 +57,11 @@ internal sealed partial class FileMembership : IMembershipProvider, IDisposable
 
     /// <inheritdoc/>
     public MembershipSnapshot Current => _membership.Current;
+
+    /// <summary>Why the changed file cannot be used, for health reports, or null if it is in use.</summary>
+    public string? Problem => _lastErrors is { Length: > 0 } errors
+        ? $"The member list is unchanged, because --members-file {errors}."
+        : null;
 
     /// <inheritdoc/>
     public IAsyncEnumerable<MembershipSnapshot> WatchAsync(CancellationToken cancellationToken) =>

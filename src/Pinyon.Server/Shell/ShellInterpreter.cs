@@ -41,6 +41,8 @@ internal sealed class ShellInterpreter(ServedGroupDirectory directory, MemberLis
             return $"A line has at most {ShellTerminal.MaxLineLength:N0} characters.";
         }
 
+        if (!TextDecoder.IsValid(line)) return $"This line of the input {TextDecoder.InvalidText}, and was skipped.";
+
         (string command, string arguments) = ShellText.SplitFirstWord(line);
         (string word, string rest) = ShellText.SplitFirstWord(arguments);
         try

@@ -23,6 +23,7 @@ internal sealed class ShellTerminal : TextWriter
     private const string NoWrap = "\e[?7l", Wrap = "\e[?7h";
 
     private readonly StreamWriter _output = new(Console.OpenStandardOutput(), new UTF8Encoding()) { AutoFlush = true };
+    private readonly Lazy<StreamReader> _input = new(() => TextDecoder.CreateReader(Console.OpenStandardInput()));
     private readonly LineEditor _editor = new();
     private string? _prompt; // Null unless the user is typing a line.
 
@@ -104,11 +105,12 @@ internal sealed class ShellTerminal : TextWriter
 
     private string? ReadLine() => IsInteractive ? ReadEditedLine() : ReadRedirectedLine();
 
-    private static string? ReadRedirectedLine()
+    // CR LF ends two lines, of which the second is empty and has no effect.
+    private string? ReadRedirectedLine()
     {
         var line = new StringBuilder();
         int next;
-        while ((next = Console.In.Read()) is not (-1 or '\n'))
+        while ((next = _input.Value.Read()) is not (-1 or '\n' or '\r'))
         {
             if (line.Length <= MaxLineLength) line.Append((char)next);
         }

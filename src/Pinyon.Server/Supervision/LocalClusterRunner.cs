@@ -17,6 +17,9 @@ internal sealed class LocalClusterRunner(LocalClusterPlan plan, TextWriter outpu
 
     private readonly List<NodeProcess> _nodes = [];
 
+    /// <summary>The path of the generated secret, in a directory that only this user can read, or null.</summary>
+    private string? _secretFile;
+
     /// <summary>Runs the nodes until Ctrl+C or SIGTERM, or until all of them have exited.</summary>
     /// <returns>The reason why the cluster did not start, or null.</returns>
     public async Task<string?> RunAsync()
@@ -24,6 +27,8 @@ internal sealed class LocalClusterRunner(LocalClusterPlan plan, TextWriter outpu
         using var stopping = new CancellationTokenSource();
         using var interrupt = PosixSignalRegistration.Create(PosixSignal.SIGINT, Stop);
         using var terminate = PosixSignalRegistration.Create(PosixSignal.SIGTERM, Stop);
+        DirectoryInfo? secrets = plan.NeedsSecret ? Directory.CreateTempSubdirectory("pinyon-cluster-") : null;
+        if (secrets is not null) _secretFile = Path.Combine(secrets.FullName, "secret");
         try
         {
             if (await StartAsync(stopping.Token) is { } failure) return failure;
@@ -38,6 +43,7 @@ internal sealed class LocalClusterRunner(LocalClusterPlan plan, TextWriter outpu
         finally
         {
             await Task.WhenAll(_nodes.Select(node => node.DisposeAsync().AsTask()));
+            if (secrets is { Exists: true }) secrets.Delete(recursive: true);
         }
 
         void Stop(PosixSignalContext signal)
@@ -70,8 +76,12 @@ internal sealed class LocalClusterRunner(LocalClusterPlan plan, TextWriter outpu
     private void StartNode(int node)
     {
         string prefix = GetName(node).PadRight(GetName(plan.Count - 1).Length);
-        _nodes.Add(new NodeProcess(plan.GetArguments(node, seed: 0), line => output.WriteLine($"{prefix}| {line}")));
+        _nodes.Add(new NodeProcess(GetArguments(node, seed: 0), line => output.WriteLine($"{prefix}| {line}")));
     }
+
+    private IReadOnlyList<string> GetArguments(int node, int seed) => _secretFile is null
+        ? plan.GetArguments(node, seed)
+        : [.. plan.GetArguments(node, seed), $"--peer-secret-file={_secretFile}", "--generate-secret"];
 
     /// <summary>Waits until a node's health meets a condition. Returns null, or the reason for giving up.</summary>
     private async Task<string?> WaitForAsync(
@@ -113,7 +123,7 @@ internal sealed class LocalClusterRunner(LocalClusterPlan plan, TextWriter outpu
 
                 {GetName(node)} has exited. To restart it, run this command in another terminal:
 
-                  {NodeProcess.FormatCommand(plan.GetArguments(node, seed))}
+                  {NodeProcess.FormatCommand(GetArguments(node, seed))}
 
                 """);
         }
@@ -125,6 +135,7 @@ internal sealed class LocalClusterRunner(LocalClusterPlan plan, TextWriter outpu
         string ready = plan.Count > 1 ? $"{plan.Count} nodes are ready. Any node serves any key." : "1 node is ready.";
         string command = !OperatingSystem.IsWindows() && File.Exists("pinyon.sh") ? "./pinyon.sh" : "pinyon";
         string first = plan.GetHttpAddress(0);
+        string secret = _secretFile is null ? "" : $" and Pinyon:PeerSecretFile={_secretFile}";
         return $"""
 
             {ready} In another terminal, try:
@@ -136,7 +147,7 @@ internal sealed class LocalClusterRunner(LocalClusterPlan plan, TextWriter outpu
               {command} members --node {first}
 
             Dashboard: {first}/ui/
-            Setting for .NET applications: Pinyon:Servers=127.0.0.1:{plan.FirstPeerPort}
+            Setting for .NET applications: Pinyon:Servers=127.0.0.1:{plan.FirstPeerPort}{secret}
             Press Ctrl-C to stop the cluster.
 
             """;

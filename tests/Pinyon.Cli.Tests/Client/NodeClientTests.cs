@@ -136,7 +136,8 @@ public sealed class NodeClientTests : IDisposable
     {
         string token = new('a', 64);
         string hash = Convert.ToHexStringLower(SHA256.HashData(Encoding.ASCII.GetBytes(token)));
-        await using TestServer server = await TestServer.StartAsync("--tokens", Write("tokens", $"me read {hash}\n"));
+        string tokens = Write("tokens", $"me read {hash}\n");
+        await using TestServer server = await TestServer.StartAsync("--tokens", tokens, "--insecure-peers");
         var cli = new TestCli(server.Address);
 
         (await cli.RunAsync("scan")).ShouldFail(ExitCode.Denied, "PINYON_TOKEN");

@@ -22,7 +22,7 @@ public sealed class SpringcacheTests(CompatibilityCluster nodes)
         (await nodes.RequestAsync("POST /api/set?expire=1&value=lost", $"{key}&value={escaped}")).Text
             .ShouldBe("done\n");
         (await nodes.RequestAllAsync($"GET /api/get?{key}")).ShouldBe(HttpReply.Bytes($"value={text}\n"));
-        (await nodes.RequestAsync($"GET /spring/api/set?{key}&expire=4320&hot=")).Text.ShouldBe("done\n");
+        (await nodes.RequestAsync($"POST /spring/api/set?{key}&expire=4320&hot=")).Text.ShouldBe("done\n");
         (await nodes.RequestAllAsync($"GET /spring/api/get?{key}")).ShouldBe(HttpReply.Bytes("value=\n"));
     }
 
@@ -108,8 +108,9 @@ public sealed class SpringcacheTests(CompatibilityCluster nodes)
         await second.LineAsync("other servers are registered", cancellation);
 
         await using RunningProcess client = Run(
-            one, "curl", "-s", "--noproxy", "*", $"http://{two.Address}:9999/api/set?key=k[1-9]&value=7&expire=1",
-            "http://localhost:9999/api/get?key=k[1-9]");
+            one, "curl", "-s", "--noproxy", "*", "-X", "POST",
+            $"http://{two.Address}:9999/api/set?key=k[1-9]&value=7&expire=1",
+            "--next", "-s", "--noproxy", "*", "http://localhost:9999/api/get?key=k[1-9]");
         await client.ExitAsync(cancellation);
 
         client.Output.Split('\n').Count(line => line == "value=7").ShouldBe(9, client.Output);

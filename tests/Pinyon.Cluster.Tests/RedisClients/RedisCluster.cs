@@ -62,7 +62,8 @@ internal sealed class RedisCluster(int size) : IAsyncDisposable
             "-out", CertificateFile);
         Token = await CreateTokenAsync("shop", "read,write");
         MonitoringToken = await CreateTokenAsync("monitoring", "read,admin");
-        _securityFlags = ["--tokens", TokenFile, "--http-cert", CertificateFile, "--http-key", keyFile];
+        _securityFlags =
+            ["--tokens", TokenFile, "--insecure-peers", "--http-cert", CertificateFile, "--http-key", keyFile];
     }
 
     /// <summary>Starts a node, which joins another one, and waits until its Redis ports are open.</summary>

@@ -81,7 +81,7 @@ public sealed class ClientGroupTests : IAsyncDisposable
     {
         (_token, string line) = TokenList.Generate("operator", scope);
         int port = Ports.Next();
-        string arguments = $"--peer-listen {port} --memory 16MB --log-level none {flags}";
+        string arguments = $"--peer-listen {port} --insecure-peers --memory 16MB --log-level none {flags}";
         _server = ServerHost.Build(_machine.WithFile("tokens", line).OptionsOf(arguments.Split(' ')));
         await _server.Services.GetRequiredService<NodeHostedService>().JoinAsync();
 

@@ -49,7 +49,7 @@ public sealed class GroupTokenTests : IAsyncLifetime
         int peerPort = Ports.Next();
         string flags = $"--name me --static me=127.0.0.1:{peerPort} --peer-listen {peerPort} --http {_port} "
             + $"--api-port {_apiPort} --api-group vault --geecache-path /g --basepath /p --groups vault,carts "
-            + "--tokens tokens --memory 32MB --log-level none";
+            + "--tokens tokens --insecure-peers --memory 32MB --log-level none";
         _app = ServerHost.Build(_machine.OptionsOf(flags.Split(' ')));
         await _app.StartAsync(Cancellation);
         await StoreSecretsAsync();
@@ -143,8 +143,8 @@ public sealed class GroupTokenTests : IAsyncLifetime
     [InlineData("default", "DELETE", "pine", 200)]
     [InlineData("default", "GET", "documents?key=pine", 200)]
     [InlineData("vault", "GET", "api?key=pine", 200)]
-    [InlineData("vault", "GET", "spring/api/set?key=pine&value=1&expire=1", 200)]
-    [InlineData("vault", "GET", "setpeer?peer=me", 403)]
+    [InlineData("vault", "POST", "spring/api/set?key=pine&value=1&expire=1", 200)]
+    [InlineData("vault", "POST", "setpeer?peer=me", 403)]
     [InlineData("reader", "GET", "cache/carts/pine", 200)]
     [InlineData("reader", "GET", "cache/absent/pine", 404)]
     [InlineData("reader", "GET", "v1/analysis", 403)]

@@ -20,7 +20,7 @@ public sealed class OpenAccessTests
     [Theory]
     [InlineData("--http 0.0.0.0:8080", true)]
     [InlineData("--resp 0.0.0.0:6379", true)]
-    [InlineData("--http 0.0.0.0:8080 --tokens tokens", false)]
+    [InlineData("--http 0.0.0.0:8080 --tokens tokens --insecure-peers", false)]
     [InlineData("--http 8080", false)]
     public async Task The_log_the_dashboard_and_the_report_for_doctor_warn_about_open_access(string flags, bool warns)
     {

@@ -12,7 +12,7 @@ namespace Pinyon.Server.Tests.Access;
 /// <summary>Tests which web pages, host names and local clients the server's HTTP port accepts.</summary>
 public sealed class RequestSourceTests
 {
-    private const string Set = "GET /api/set?key=pine&value=nut&expire=1";
+    private const string Set = "POST /api/set?key=pine&value=nut&expire=1";
     private const string Browser = "User-Agent: Mozilla/5.0|Accept-Language: en";
 
     [Theory]
@@ -124,7 +124,8 @@ public sealed class RequestSourceTests
     {
         using TestMachine machine = new TestMachine().WithFile("tokens", "").WithFile("secret", new string('a', 64));
 
-        machine.OptionsOf("--tokens", "tokens").Warnings.ShouldHaveSingleItem().ShouldContain("--peer-secret-file");
+        machine.OptionsOf("--tokens", "tokens", "--insecure-peers").Warnings.ShouldHaveSingleItem()
+            .ShouldContain("--peer-secret-file");
         machine.OptionsOf("--tokens", "tokens", "--peer-secret-file", "secret").Warnings.ShouldBeEmpty();
     }
 
@@ -145,7 +146,7 @@ public sealed class RequestSourceTests
         (string token, string line) = TokenList.Generate("operator", "admin");
         using TestMachine machine = new TestMachine().WithFile("tokens", line);
         int peerPort = Ports.Next();
-        string membership = $"--name me --static me=127.0.0.1:{peerPort} --peer-listen {peerPort}";
+        string membership = $"--name me --static me=127.0.0.1:{peerPort} --peer-listen {peerPort} --insecure-peers";
         string[] arguments = $"{membership} --memory 16MB --log-level none {flags}".TrimEnd().Split(' ');
         await using WebApplication app = ServerHost.Build(machine.OptionsOf(arguments));
         await app.Services.GetRequiredService<PinyonNode>().JoinAsync(TestContext.Current.CancellationToken);

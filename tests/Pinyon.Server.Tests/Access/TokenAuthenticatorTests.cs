@@ -61,17 +61,16 @@ public sealed class TokenAuthenticatorTests : IDisposable
     }
 
     [Fact]
-    public void An_invalid_token_file_is_ignored_and_logged_once_without_its_content()
+    public void An_invalid_token_file_grants_nothing_and_is_logged_once_without_its_content()
     {
         using TokenAuthenticator access = Open(_one.Line);
 
         Write($"{_other.Token} is the token\n");
 
-        access.Authenticate($"Bearer {_one.Token}").Permissions().ShouldBe(ClientPermissions.Read);
-        _log.DetailedLines.ShouldHaveSingleItem().ShouldStartWith(
-            "Warning: A changed credential file cannot be used; the previous credentials stay in effect until it is "
-            + $"fixed. {_file}: line 1 is not NAME ");
-        _log.DetailedLines[0].ShouldNotContain(_other.Token);
+        access.Authenticate($"Bearer {_one.Token}").Permissions().ShouldBeNull();
+        _log.DetailedLines.Where(line => line.StartsWith("Warning", StringComparison.Ordinal)).ShouldHaveSingleItem()
+            .ShouldContain("line 1 is not NAME ");
+        _log.DetailedLines.ShouldAllBe(line => !line.Contains(_other.Token));
     }
 
     [Fact]

@@ -56,7 +56,7 @@ public sealed class TokenListTests
     [InlineData("a read zbb80d537b1da3e38bd30361aa855686bde0eacd7162fef6a25fe97bf527a25b", "64 hexadecimal")]
     public void The_error_for_a_malformed_line_names_the_line_and_the_violated_rule(string line, string rule)
     {
-        string message = Should.Throw<InvalidDataException>(() => Parse($"\n{line}\n")).Message;
+        string message = Parse($"\n{line}\n").Error.ShouldNotBeNull();
 
         message.ShouldStartWith("line 2 is not NAME PERMISSIONS[:GROUPS] HASH, as 'pinyon-server --new-token' prints");
         message.ShouldContain(rule);
@@ -68,7 +68,7 @@ public sealed class TokenListTests
         string[] lines = [.. Enumerable.Repeat($"a read {Hash}", 1_001)];
 
         Parse(string.Join('\n', lines[1..])).GetGrant("secret").Permissions().ShouldBe(ClientPermissions.Read);
-        Should.Throw<InvalidDataException>(() => Parse(string.Join('\n', lines))).Message.ShouldContain("1000");
+        Parse(string.Join('\n', lines)).Error.ShouldNotBeNull().ShouldContain("1000");
     }
 
     [Fact]

@@ -15,7 +15,7 @@ public sealed class WithdrawnTokenTests
     {
         (string withdrawn, string withdrawnLine) = TokenList.Generate("withdrawn", "read,write");
         (string kept, string keptLine) = TokenList.Generate("kept", "read,write");
-        await using var server = new GrpcServer { Flags = ["--tokens", "tokens"] };
+        await using var server = new GrpcServer { Flags = ["--tokens", "tokens", "--insecure-peers"] };
         server.Machine.WithFile("tokens", $"{withdrawnLine}\n{keptLine}");
         await server.InitializeAsync();
         var lease = new GetRequest { Key = Bytes("k"), Lease = Seconds(8) };

@@ -176,5 +176,6 @@ public sealed class CompatibilityFlagsTests : IDisposable
 
     [Fact]
     public void A_numeric_peer_flag_that_equals_the_node_name_is_not_read_as_a_port() =>
-        _scene.WithVariable("IP_ADDRESS", "::1").OptionsOf("--name", "1", "--peer", "1").Peer.Port.ShouldBe(8888);
+        _scene.WithVariable("IP_ADDRESS", "::1").OptionsOf("--name", "1", "--peer", "1").Peer!.Value.Port
+            .ShouldBe(8888);
 }

@@ -24,11 +24,22 @@ internal static partial class ConfigurationPage
         4. a key in the `Pinyon` section of `appsettings.json` in the working directory.
 
         A variable's name is `PINYON__` followed by the key, with `__` in place of `:`. Case, `-` and `_` within a key
-        are ignored, and an empty value counts as not set. After an unknown key or an invalid value, the server prints
-        every error and exits with code 2.
+        are ignored, but the name of a cache group must be spelled exactly. An empty value counts as not set, except
+        that an empty `Tokens` is an error. Other errors are an unknown key, an invalid value, a variable with one
+        underscore after `PINYON`, and quotes around a variable's value. The server prints every error, and exits with
+        code 2.
 
-        Sizes are whole numbers with `B`, `KB`, `MB`, `GB` or `TB`, in powers of 1024. Durations are whole numbers with
-        `ms`, `s`, `m` or `h`. Lists are comma-separated or JSON arrays. An `on|off` flag without a value means `on`.
+        Flags, variables and files share one grammar, which ignores white space around a value:
+
+        | Value | Forms |
+        |---|---|
+        | Size | A number with `B`, `KB`, `MB`, `GB` or `TB`, in powers of 1024: `256MB`, `256 MB`, `256Mi`, `0.5GB` |
+        | Duration | Numbers with `d`, `h`, `m`, `s` or `ms`: `7d`, `1m30s`, `1.5s`; or `00:01:30` |
+        | Switch | `on`, `true`, `yes` or `1`, and `off`, `false`, `no` or `0`. A flag without a value means `on`. |
+        | Endpoint | `ADDR:PORT`. A port alone listens on 127.0.0.1, and `:8080` means `0.0.0.0:8080`. |
+        | List | Items separated by commas, or a JSON array |
+
+        Files may be UTF-8, or UTF-16 with a byte order mark, and their lines may end with LF, CR LF or CR.
 
         Keys marked † also work in .NET applications.
 

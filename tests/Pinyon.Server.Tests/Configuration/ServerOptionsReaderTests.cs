@@ -158,7 +158,6 @@ public sealed class ServerOptionsReaderTests
             "--static and --members-file both list the members; use one.",
             $"--members-file takes entries of the form NAME=HOST:PORT, not 'x', in {file}.",
             $"--members-file names two members 'n1', in {file}.",
-            $"--members-file names {file}, whose last line may be incomplete; end it with a newline.",
             "--memory must be 16MB or more, not 1MB.",
         ]);
         scene.ErrorsOf("--name", "n3", "--members-file", "others").ShouldBe(

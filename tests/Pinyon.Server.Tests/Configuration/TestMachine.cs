@@ -1,4 +1,5 @@
 using System.Net;
+using System.Text;
 using Pinyon.Server.Configuration;
 using Pinyon.Server.Configuration.Values;
 
@@ -24,10 +25,13 @@ internal sealed class TestMachine : IDisposable
     public string Directory => _directory ?? Path.Combine(AppContext.BaseDirectory, "no-such-directory");
 
     /// <summary>Puts a file into the working directory.</summary>
-    public TestMachine WithFile(string name, string content)
+    public TestMachine WithFile(string name, string content) => WithFile(name, Encoding.UTF8.GetBytes(content));
+
+    /// <summary>Puts a file into the working directory.</summary>
+    public TestMachine WithFile(string name, byte[] content)
     {
         _directory ??= System.IO.Directory.CreateTempSubdirectory("pinyon-configuration-").FullName;
-        File.WriteAllText(Path.Combine(_directory, name), content);
+        File.WriteAllBytes(Path.Combine(_directory, name), content);
         return this;
     }
 

@@ -37,7 +37,7 @@ public sealed class GrpcPortTests
     {
         string[] scopes = ["read:other", "write:other", "admin:other", "read,write,admin:default", "admin"];
         var tokens = scopes.ToDictionary(scope => scope, scope => TokenList.Generate("test", scope));
-        await using var server = new GrpcServer { Flags = ["--tokens", "tokens"] };
+        await using var server = new GrpcServer { Flags = ["--tokens", "tokens", "--insecure-peers"] };
         server.Machine.WithFile("tokens", string.Join('\n', tokens.Values.Select(token => token.Line)));
         await server.InitializeAsync();
         string[] reads = ["Get", "Download", "BatchGet", "ListKeys", "ListEntries"];

@@ -73,8 +73,10 @@ public sealed class FileMembershipTests : MembershipTests, IDisposable
 
         source.Current.Members.ShouldBe([A, B]);
         _log.DetailedLines.Single().ShouldStartWith("Warning: Cannot use the member file: --members-file ");
+        source.Problem.ShouldNotBeNull().ShouldContain("--members-file");
         Write("a=a.test:7946");
         Pass(Reads);
+        source.Problem.ShouldBeNull();
         source.Current.Members.ShouldBe([A]);
         _log.DetailedLines[^1].ShouldBe($"Information: Read {File} (members: 1).");
     }
@@ -160,18 +162,18 @@ public sealed class FileMembershipTests : MembershipTests, IDisposable
     }
 
     [Fact]
-    public void A_truncated_last_line_is_logged_and_the_last_member_list_is_kept()
+    public void A_last_line_without_a_newline_is_applied_once_it_has_stopped_changing()
     {
-        FileMembership source = Start(A, B);
+        FileMembership source = Start(A);
 
         System.IO.File.WriteAllText(File, "a=a.test:7946\nb=b.test:79");
-        Pass(2 * Reads);
+        Pass(Reads - 1);
+        System.IO.File.AppendAllText(File, "46");
+        Pass(Reads - 1);
 
+        source.Current.Members.ShouldBe([A]);
+        Pass(1);
         source.Current.Members.ShouldBe([A, B]);
-        _log.DetailedLines.ShouldBe([
-            $"Warning: Cannot use the member file: --members-file names {File}, whose last line may be "
-                + "incomplete; end it with a newline. The member list is unchanged until the file is fixed.",
-        ]);
     }
 
     [Fact]

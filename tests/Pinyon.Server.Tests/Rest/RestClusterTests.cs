@@ -88,7 +88,7 @@ public sealed class RestClusterTests : IAsyncDisposable
     {
         (string token, string line) = TokenList.Generate("mixed", "admin:carts");
         _machine.WithFile("tokens", $"{line}\n{line.Replace("admin:carts", "read:users")}");
-        RestClient a = await StartAsync("a", "--groups", "carts,users,vault", "--tokens", "tokens");
+        RestClient a = await StartAsync("a", "--groups", "carts,users,vault", "--tokens", "tokens", "--insecure-peers");
         string header = $"Authorization: Bearer {token}";
 
         JsonElement list = (await a.SendAsync("GET /v1/groups", null, header)).ShouldHaveStatus(200).Json;

@@ -40,6 +40,9 @@ internal sealed class RunningProcess : IAsyncDisposable
 
         // Run with the settings that users get. test.sh changes this one for the test process only.
         start.Environment.Remove("DOTNET_EnableWriteXorExecute");
+
+        // This variable sets the number of a test's random seeds, but a server refuses it as a misspelled setting.
+        start.Environment.Remove("PINYON_SEEDS");
         var running = new RunningProcess(new Process { StartInfo = start });
         running._process.Start();
         running._process.BeginOutputReadLine();

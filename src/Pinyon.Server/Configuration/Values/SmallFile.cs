@@ -1,5 +1,4 @@
 using System.Security;
-using System.Text;
 using Microsoft.Win32.SafeHandles;
 using Pinyon.AspNetCore.Configuration;
 using Pinyon.Server.Loaders;
@@ -16,8 +15,6 @@ internal static class SmallFile
 {
     private const int MaxBytes = 1 << 20;
     private const int ChunkBytes = 16 << 10;
-
-    private static readonly UTF8Encoding Utf8 = new(encoderShouldEmitUTF8Identifier: true, throwOnInvalidBytes: true);
 
     /// <summary>Returns the content of a file, or an error such as "does not exist".</summary>
     public static Parsed<byte[]> Read(string path)
@@ -49,19 +46,12 @@ internal static class SmallFile
         return content.IsValid ? content.Value : throw new InvalidDataException($"{path} {content.Errors[0]}");
     }
 
-    /// <summary>Converts the result of <see cref="Read"/> to text, without a byte order mark.</summary>
+    /// <summary>Converts the result of <see cref="Read"/> to text, all of which must be decodable.</summary>
     public static Parsed<string> Decode(Parsed<byte[]> content)
     {
         if (!content.IsValid) return new("", content.Errors);
-        try
-        {
-            using var reader = new StreamReader(new MemoryStream(content.Value), Utf8);
-            return Parsed<string>.Valid(reader.ReadToEnd());
-        }
-        catch (DecoderFallbackException)
-        {
-            return Parsed<string>.Invalid("is not UTF-8");
-        }
+        string text = TextDecoder.Decode(content.Value);
+        return TextDecoder.IsValid(text) ? Parsed<string>.Valid(text) : Parsed<string>.Invalid(TextDecoder.InvalidText);
     }
 
     private static Parsed<byte[]> ReadAll(FileStream file)

@@ -61,6 +61,9 @@ internal sealed record HealthProblem(string Code, string Message)
     /// <summary>The member is a server that accepts clients from a network without tokens.</summary>
     public const string OpenAccess = "open_access";
 
+    /// <summary>A file with credentials or members has changed, and the server cannot use all of it.</summary>
+    public const string UnusableFile = "unusable_file";
+
     /// <summary>Returns what an operator should do about a kind of problem.</summary>
     public static string GetFix(string code) => code switch
     {
@@ -94,6 +97,7 @@ internal sealed record HealthProblem(string Code, string Message)
         ConnectionLimit => "Look for clients that leak connections, or raise the limit that the message names.",
         StuckThread => "Take a dump of the process for a bug report, and restart the member.",
         OpenAccess => "Create tokens with 'pinyon-server --new-token', and give all members --tokens.",
+        UnusableFile => "Correct the file. The member reloads it within three seconds.",
         _ => "See the log of the affected members.",
     };
 }

@@ -27,7 +27,7 @@ public sealed class BindAddressTests
     [InlineData("65536")]
     [InlineData("+80")]
     [InlineData("http")]
-    [InlineData(":8080")]
+    [InlineData(":")]
     [InlineData("127.0.0.1")]
     [InlineData("127.0.0.1:")]
     [InlineData("127.1:80")]

@@ -27,7 +27,10 @@ public sealed class ConnectionMemoryTests : IAsyncLifetime
         (string token, string line) = TokenList.Generate("app", "read,write");
         _headers = $"Host: localhost\r\nAuthorization: Bearer {token}\r\n";
         string file = Path.Combine(_files.WithFile("tokens", line).Directory, "tokens");
-        _server = new GrpcServer { Flags = ["--tokens", file, "--max-connections", $"{MaxConnections}"] };
+        _server = new GrpcServer
+        {
+            Flags = ["--tokens", file, "--insecure-peers", "--max-connections", $"{MaxConnections}"],
+        };
     }
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;

@@ -1,0 +1,20 @@
+using Pinyon.Peering;
+using Pinyon.Reports;
+using Pinyon.Server.Access;
+using Pinyon.Server.Membership;
+
+namespace Pinyon.Server;
+
+/// <summary>Reports the files that the server reloads while it runs, but cannot use in their current state.</summary>
+internal sealed class ReloadMonitor(
+    TokenAuthenticator tokens,
+    PeeringOptions peering,
+    HttpsCertificateProvider? certificate = null,
+    IMembershipProvider? membership = null)
+{
+    public IEnumerable<HealthProblem> Problems =>
+        Messages.OfType<string>().Select(message => new HealthProblem(HealthProblem.UnusableFile, message));
+
+    private string?[] Messages =>
+        [tokens.Problem, peering.Identity?.Problem, certificate?.Problem, (membership as FileMembership)?.Problem];
+}
