@@ -65,7 +65,8 @@ public sealed class RespPortTests : IDisposable
             .WithFile("key.pem", certificate.GetECDsaPrivateKey()!.ExportPkcs8PrivateKeyPem())
             .WithFile("tokens", line);
         await using WebApplication app =
-            await StartAsync("--http-cert", "cert.pem", "--http-key", "key.pem", "--tokens", "tokens", "--insecure-peers");
+            await StartAsync(
+                "--http-cert", "cert.pem", "--http-key", "key.pem", "--tokens", "tokens", "--insecure-peers");
         await using var client = new SslStream(
             await ConnectAsync(), leaveInnerStreamOpen: false, (_, shown, _, _) => certificate.Equals(shown));
         await client.AuthenticateAsClientAsync(new() { TargetHost = "localhost" }, _timeout.Token);
