@@ -184,6 +184,7 @@ public sealed class ClosedAccessTests : IAsyncDisposable
         string secretFile = parent.Output.Split("Pinyon:PeerSecretFile=")[1].Split('\n')[0];
 
         await using var outsider = ServerNode.WithFreePorts("outsider");
+        outsider.WaitsUntilReady = false;
         await outsider.StartAsync("--join", $"127.0.0.1:{port + 4}", "--memory", "64MB");
 
         using var client = new RestClient(outsider.Http);

@@ -258,7 +258,8 @@ public sealed class GroupTokenTests : IAsyncLifetime
     {
         using var request = new HttpRequestMessage(new HttpMethod(method), $"http://127.0.0.1:{url}");
         request.Headers.Authorization = new("Bearer", _tokens[token]);
-        if (method is "POST" or "PUT") request.Content = new StringContent("""{"key": "pine"}""");
+        bool takesForm = url.Split('?')[0].Split('/')[^1] is "set" or "setpeer";
+        if (method is "POST" or "PUT" && !takesForm) request.Content = new StringContent("""{"key": "pine"}""");
         using HttpResponseMessage response = await _client.SendAsync(request, Cancellation);
         return ((int)response.StatusCode, await response.Content.ReadAsStringAsync(Cancellation));
     }
