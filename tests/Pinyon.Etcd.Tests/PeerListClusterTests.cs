@@ -25,8 +25,10 @@ public sealed class PeerListClusterTests
 
         await WaitUntilAsync(first, "GET /healthz", "\"members\":2,");
         await WaitUntilAsync(second, "GET /healthz", "\"members\":2,");
+        await a.Process.LineAsync("Finished migrating to b", TestContext.Current.CancellationToken);
+        await b.Process.LineAsync("Finished migrating to a", TestContext.Current.CancellationToken);
         (await first.SendAsync("POST /api/set?key=oak&value=acorn&expire=5")).Status.ShouldBe(200);
-        await WaitUntilAsync(second, "GET /api/get?key=oak", "value=acorn");
+        (await second.SendAsync("GET /api/get?key=oak")).Text.ShouldBe("value=acorn\n");
     }
 
     private static async Task WaitUntilAsync(RestClient client, string request, string text)
