@@ -12,9 +12,9 @@ public sealed class ApprovedRegistrationTests
     {
         var member = new Member("a", "b:1", weight: 2) { RunId = 3, Zone = "c", ProtocolVersion = 4 };
         string key = $"key {new MemberRegistrationCodec("d").GetKey(member).ToStringUtf8()}";
-        string written = MemberRegistrationCodec.Serialize(member, MemberState.Left).ToStringUtf8();
+        string written = MemberRegistrationCodec.Serialize(member, MemberState.Left, peers: ["e"]).ToStringUtf8();
         IEnumerable<string> readable = ApprovedProtocol.Read("etcd").Append(written).Where(value =>
-            MemberRegistrationCodec.Deserialize("a", ByteString.CopyFromUtf8(value))
+            MemberRegistrationCodec.Deserialize("a", ByteString.CopyFromUtf8(value))?.Member
             == member with { State = MemberState.Left });
 
         ApprovedProtocol.Verify("etcd", [key, .. readable]);

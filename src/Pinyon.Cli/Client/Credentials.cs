@@ -1,5 +1,6 @@
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
+using Pinyon.Primitives;
 
 namespace Pinyon.Cli.Client;
 
@@ -46,15 +47,21 @@ internal static class Credentials
 
     private static string ReadFile(string description, string file)
     {
+        string text;
         try
         {
-            using var reader = new StreamReader(file);
-            char[] text = GC.AllocateUninitializedArray<char>(MaxFileCharacters);
-            return new string(text, 0, reader.ReadBlock(text));
+            using StreamReader reader = TextDecoder.CreateReader(File.OpenRead(file));
+            char[] buffer = GC.AllocateUninitializedArray<char>(MaxFileCharacters);
+            text = new string(buffer, 0, reader.ReadBlock(buffer));
         }
         catch (Exception exception) when (exception is IOException or UnauthorizedAccessException or ArgumentException)
         {
             throw new CommandException(ExitCode.Usage, $"Cannot read the {description}: {exception.Message}");
         }
+
+        // The text around PEM data is a comment, which may have any encoding.
+        return TextDecoder.IsValid(text) || PemEncoding.TryFind(text, out _)
+            ? text
+            : throw new CommandException(ExitCode.Usage, $"The {description} {file} {TextDecoder.InvalidText}.");
     }
 }

@@ -63,7 +63,7 @@ internal readonly struct RestQuery
     public bool? GetBoolean(RestParameter parameter)
     {
         if (GetString(parameter) is not { } text) return null;
-        return bool.TryParse(text, out bool value)
+        return ValueParsers.Switch(text.Trim()) is { IsValid: true, Value: var value }
             ? value
             : throw ApiException.Invalid($"{parameter.Name} is '{text}', but must be true or false.");
     }

@@ -131,6 +131,17 @@ public sealed class NodeClientTests : IDisposable
     public async Task A_node_that_is_not_listening_is_reported_as_unavailable() =>
         (await new TestCli($"{Ports.Next()}").RunAsync("get", "a")).ShouldFail(ExitCode.Unavailable, "Cannot connect");
 
+    [Theory]
+    [InlineData("--token-file")]
+    [InlineData("--ca-file")]
+    public async Task The_error_for_a_credential_file_that_cannot_be_decoded_says_so(string option)
+    {
+        string utf16WithoutMark = Write("file", "a\0b\0");
+
+        (await new TestCli($"localhost:{Ports.Next()}").RunAsync("scan", option, utf16WithoutMark))
+            .ShouldFail(ExitCode.Usage, "is not UTF-8");
+    }
+
     [Fact]
     public async Task A_token_from_an_environment_variable_or_a_file_is_sent()
     {
@@ -142,6 +153,9 @@ public sealed class NodeClientTests : IDisposable
 
         (await cli.RunAsync("scan")).ShouldFail(ExitCode.Denied, "PINYON_TOKEN");
         (await cli.RunAsync("scan", "--token-file", Write("token", $"{token}\n"))).ShouldSucceed();
+        string utf16 = Write("utf16", "");
+        await File.WriteAllTextAsync(utf16, $"{token}\r\n", Encoding.Unicode, TestContext.Current.CancellationToken);
+        (await cli.RunAsync("scan", "--token-file", utf16)).ShouldSucceed();
         (await cli.RunAsync("scan", "--token-file", Write("two", "a\nb"))).ShouldFail(ExitCode.Usage, "one token");
         cli.Variables["PINYON_TOKEN"] = token;
         (await cli.RunAsync("scan")).ShouldSucceed();

@@ -127,7 +127,8 @@ public sealed class DashboardSignInTests(Chromium chromium) : IAsyncDisposable
     private async Task<IPage> ShowSecretKeyAsync()
     {
         string token = await _tokens.AddAsync("ops:admin,write");
-        await _server.StartAsync("--memory", "64MB", "--tokens", _tokens.Path, "--groups", "carts,secrets");
+        await _server.StartAsync(
+            "--memory", "64MB", "--tokens", _tokens.Path, "--insecure-peers", "--groups", "carts,secrets");
         using var client = new HttpClient { BaseAddress = _server.Http };
         client.DefaultRequestHeaders.Authorization = new("Bearer", token);
         await client.PutAsync($"v1/groups/secrets/keys/{SecretKey}", new StringContent("nut"), Cancellation);

@@ -68,7 +68,7 @@ public sealed class DashboardTests(Chromium chromium)
         using var tokens = new TokensFile();
         (string admin, string writer) = (await tokens.AddAsync("a:admin"), await tokens.AddAsync("b:admin,write"));
         await using var node = ServerNode.WithFreePorts("node1");
-        await node.StartAsync("--tokens", tokens.Path);
+        await node.StartAsync("--tokens", tokens.Path, "--insecure-peers");
         using var client = new HttpClient { BaseAddress = node.Http };
         client.DefaultRequestHeaders.Authorization = new("Bearer", writer);
         await client.PutAsync("v1/groups/default/keys/pine?ttl=2h", new StringContent("nut"), Cancellation);
@@ -156,7 +156,8 @@ public sealed class DashboardTests(Chromium chromium)
                 """
                 url => Promise.allSettled([
                     fetch(url, { method: "POST", mode: "no-cors", body: '{"pine": 1}' }),
-                    fetch(`${url}api/set?key=pine&value=1&expire=1`, { mode: "no-cors", referrer: "" })])
+                    fetch(`${url}api/set?key=pine&value=1&expire=1`,
+                        { method: "POST", mode: "no-cors", referrer: "" })])
                 """,
                 $"http://{host}:{node.HttpPort}/");
         }
