@@ -1,9 +1,5 @@
 using System.Data.Common;
-using System.Globalization;
 using Microsoft.EntityFrameworkCore;
-using Microsoft.EntityFrameworkCore.Infrastructure;
-using Microsoft.EntityFrameworkCore.Metadata;
-using Microsoft.EntityFrameworkCore.Storage;
 using Pinyon.EntityFrameworkCore.Drivers;
 using Pinyon.EntityFrameworkCore.Tags;
 
@@ -28,74 +24,42 @@ internal static class NewValueReader
     public static async Task ReadAsync(
         DbContext context, ChangeSet changes, ChangeInvalidator invalidator, bool isAsync)
     {
-        IGrouping<ITable, string>[] tables = [.. changes.UnreadRows];
-        if (tables.Length == 0) return;
+        NewValueQuery[] queries = [.. changes.UnreadRows.Select(rows => new NewValueQuery(context, rows, changes))];
+        if (queries.Length == 0) return;
 
-        var sql = context.GetService<ISqlGenerationHelper>();
-        bool isSqlite = context.Database.ProviderName is ProviderNames.Sqlite;
-        string statements = string.Concat(tables.Select(rows => FormatQuery(sql, rows.Key, rows)));
-        var rowCounts = new int[tables.Length];
         ChangeSet unread = changes.Clone();
         using ITimer timer = TimeProvider.System.CreateTimer(
             state => _ = invalidator.InvalidateAsync(unread), null, MaxInvalidationDelay, Timeout.InfiniteTimeSpan);
         try
         {
-            await SideQuery.RunAsync(context, statements, AddRow, isAsync);
+            await SideQuery.RunAsync(context, command => Prepare(context, command, queries), isAsync);
         }
         catch (Exception)
         {
-            return; // The commit has succeeded, and unread rows only invalidate more.
+            // The commit has succeeded, and unread rows only invalidate more.
+            Array.ForEach(queries, query => query.Fail());
+            return;
         }
 
-        // A missing row may only be hidden, for example by row-level security.
-        foreach ((IGrouping<ITable, string> rows, int count) in tables.Zip(rowCounts))
-        {
-            if (count == rows.Count()) changes.MarkRead(rows.Key);
-        }
-
-        void AddRow(DbDataReader row, int index)
-        {
-            rowCounts[index]++;
-            AddValues(changes, tables[index].Key, row, isSqlite);
-        }
+        Array.ForEach(queries, query => query.Complete());
     }
 
-    private static string FormatQuery(ISqlGenerationHelper sql, ITable table, IEnumerable<string> keys)
+    private static List<ResultHandler> Prepare(DbContext context, DbCommand command, NewValueQuery[] queries)
     {
-        IEnumerable<string> rows = keys.Select(key => string.Join(" AND ", RowKey.Split(table, key).Select(Compare)));
-        return $"SELECT * FROM {sql.DelimitIdentifier(table.Name, table.Schema)} WHERE {string.Join(" OR ", rows)}"
-            + sql.StatementTerminator;
-
-        string Compare((IColumn Column, string Value) part)
+        List<ResultHandler> handlers = [];
+        if (context.Database.ProviderName is ProviderNames.PostgreSql)
         {
-            string literal = Guid.TryParse(part.Value, out Guid guid)
-                ? part.Column.StoreTypeMapping.GenerateProviderValueSqlLiteral(guid)
-                : part.Value;
-            return $"{sql.DelimitIdentifier(part.Column.Name)} = {literal}";
+            // The setting ends with the command's implicit transaction, so it is safe behind a pooler.
+            command.CommandText = "SELECT set_config('lock_timeout', '1ms', true);";
+            handlers.Add(new ResultHandler());
         }
-    }
-
-    private static void AddValues(ChangeSet changes, ITable table, DbDataReader row, bool isSqlite)
-    {
-        for (int i = 0; i < row.FieldCount; i++)
+        else if (context.Database.ProviderName is ProviderNames.Sqlite)
         {
-            string name = row.GetName(i);
-            IColumn? column = table.FindColumn(name);
-            if (table.PrimaryKey!.Columns.Contains(column) || row.IsDBNull(i)) continue;
-
-            bool qualifies = TagValue.IsQualifyingStoreType(row.GetDataTypeName(i))
-                || (column is not null && TagValue.Qualifies(column.StoreTypeMapping));
-            string? value = qualifies
-                ? TagValue.TryParse(Convert.ToString(row.GetValue(i), CultureInfo.InvariantCulture))
-                : null;
-
-            // A SQLite column can hold any type, whatever its declaration says.
-            if (isSqlite && row.GetFieldType(i) != typeof(byte[])) value ??= FormatSqliteValue(row.GetValue(i));
-            if (value is not null) changes.AddValue(table.Name, name, value);
-            else if (qualifies) changes.AddUnknownValue(table.Name);
+            // The driver retries a locked database until this timeout has passed. Zero would mean forever.
+            command.CommandTimeout = -1;
         }
-    }
 
-    private static string? FormatSqliteValue(object value) =>
-        TagValue.TryFormat(value is string text && Guid.TryParse(text, out Guid guid) ? guid : value);
+        foreach (NewValueQuery query in queries) handlers.AddRange(query.AppendTo(command));
+        return handlers;
+    }
 }

@@ -1,4 +1,3 @@
-using System.Data.Common;
 using Microsoft.EntityFrameworkCore;
 using Microsoft.EntityFrameworkCore.Metadata;
 using Microsoft.EntityFrameworkCore.Storage;
@@ -11,6 +10,7 @@ namespace Pinyon.EntityFrameworkCore.Commits;
 /// <summary>Decorates the last stage of <c>SaveChanges</c>, and reports the rows that it writes.</summary>
 /// <remarks>
 /// At that stage, all interceptors have run, and entities, owned types and many-to-many links have become table rows.
+/// A failed save is reported too, because no kind of error proves that its commit has not succeeded.
 /// </remarks>
 internal sealed class SaveRecorder(IBatchExecutor inner, TransactionTracker transactions) : IBatchExecutor
 {
@@ -18,19 +18,21 @@ internal sealed class SaveRecorder(IBatchExecutor inner, TransactionTracker tran
     public int Execute(IEnumerable<ModificationCommandBatch> commandBatches, IRelationalConnection connection)
     {
         List<IReadOnlyModificationCommand> commands = [];
+        bool hasFailed = false;
         bool wasClosed = connection.Open();
         try
         {
             return inner.Execute(Record(commandBatches, commands), connection);
         }
-        catch (DbUpdateException exception) when (IsRolledBack(exception, connection.Context))
+        catch
         {
-            commands.Clear();
+            hasFailed = true;
             throw;
         }
         finally
         {
             ChangeSet changes = ToChanges(commands, connection);
+            if (hasFailed) changes.MarkUnconfirmed();
             transactions.CloseAndReportAsync(connection, changes, wasClosed, isAsync: false).ThrowIfFailed();
         }
     }
@@ -42,19 +44,21 @@ internal sealed class SaveRecorder(IBatchExecutor inner, TransactionTracker tran
     {
         CallerContext.LeaveInAsyncMethod();
         List<IReadOnlyModificationCommand> commands = [];
+        bool hasFailed = false;
         bool wasClosed = await connection.OpenAsync(cancellationToken);
         try
         {
             return await inner.ExecuteAsync(Record(commandBatches, commands), connection, cancellationToken);
         }
-        catch (DbUpdateException exception) when (IsRolledBack(exception, connection.Context))
+        catch
         {
-            commands.Clear();
+            hasFailed = true;
             throw;
         }
         finally
         {
             ChangeSet changes = ToChanges(commands, connection);
+            if (hasFailed) changes.MarkUnconfirmed();
             await transactions.CloseAndReportAsync(connection, changes, wasClosed, isAsync: true);
         }
     }
@@ -68,16 +72,6 @@ internal sealed class SaveRecorder(IBatchExecutor inner, TransactionTracker tran
             commands.AddRange(batch.ModificationCommands);
             yield return batch;
         }
-    }
-
-    // Returns whether a failed save has certainly changed nothing. After a timeout or a broken connection, it may have.
-    private static bool IsRolledBack(DbUpdateException exception, DbContext context)
-    {
-        bool isRefused = exception is DbUpdateConcurrencyException
-            || exception.InnerException is DbException { IsTransient: false, InnerException: null };
-        bool isAtomic = context.Database.AutoTransactionBehavior is not AutoTransactionBehavior.Never
-            && !OpenTransactions.Contains(context);
-        return isRefused && isAtomic;
     }
 
     private static ChangeSet ToChanges(List<IReadOnlyModificationCommand> commands, IRelationalConnection connection)

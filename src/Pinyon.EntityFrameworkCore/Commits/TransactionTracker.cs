@@ -15,16 +15,16 @@ namespace Pinyon.EntityFrameworkCore.Commits;
 /// <summary>Retains the changes of open transactions, and invalidates their tags after the commit.</summary>
 /// <remarks>
 /// Before the commit, another instance could still cache the old rows again. A commit that fails may have succeeded in
-/// the database, so it invalidates too.
+/// the database, so it invalidates too. So does a rollback, where <see cref="CanExposeRollback"/> says so.
 /// </remarks>
 internal sealed class TransactionTracker(ChangeInvalidator invalidator) : DbTransactionInterceptor
 {
     // Explicit transactions are identified by their connection, because Npgsql reuses its transaction objects.
     private readonly ConditionalWeakTable<DbConnection, ChangeSet> _explicit = [];
 
-    // The open connections that have had a transaction from ADO.NET. Such a transaction can also be committed there,
-    // which raises no event. Its changes are invalidated at EF Core's next transaction, or when the connection closes.
-    private readonly ConditionalWeakTable<DbConnection, object?> _external = [];
+    // The open connections on which a transaction can need an invalidation, and yet end without an event, as when
+    // ADO.NET commits it. Its changes are invalidated at EF Core's next transaction, or when the connection closes.
+    private readonly ConditionalWeakTable<DbConnection, object?> _watched = [];
 
     /// <summary>The changes of ambient transactions, by database name.</summary>
     private readonly ConditionalWeakTable<Transaction, Dictionary<string, ChangeSet>> _ambient = [];
@@ -72,9 +72,9 @@ internal sealed class TransactionTracker(ChangeInvalidator invalidator) : DbTran
     {
         OpenTransactions.Add(connection, eventData.TransactionId, eventData.StartTime);
 
-        // Other remaining changes belong to a transaction that was disposed without a commit, which raises no event.
+        // Other remaining changes belong to a transaction that was disposed, which no interceptor is told.
         ChangeSet? remaining = TakeChanges(connection);
-        if (_external.TryGetValue(connection, out _)) invalidator.Invalidate(remaining);
+        if (_watched.TryGetValue(connection, out _)) invalidator.Invalidate(AsUnconfirmed(remaining));
         return result;
     }
 
@@ -82,10 +82,10 @@ internal sealed class TransactionTracker(ChangeInvalidator invalidator) : DbTran
         DbConnection connection, TransactionEventData eventData, DbTransaction result)
     {
         OpenTransactions.Join(connection, eventData.TransactionId);
-        if (TryAddExternal(connection)) return result;
+        if (TryWatch(connection)) return result;
 
         // The remaining changes are also retained, because a further context may be joining their transaction.
-        if (_explicit.TryGetValue(connection, out ChangeSet? remaining)) invalidator.Invalidate(remaining);
+        invalidator.Invalidate(AsUnconfirmed(FindChanges(connection)));
         return result;
     }
 
@@ -100,7 +100,12 @@ internal sealed class TransactionTracker(ChangeInvalidator invalidator) : DbTran
         OnCommittedAsync(eventData, isAsync: false).ThrowIfFailed();
 
     public override void TransactionRolledBack(DbTransaction transaction, TransactionEndEventData eventData) =>
-        End(eventData);
+        invalidator.Invalidate(EndWithRollback(eventData));
+
+    public override void RolledBackToSavepoint(DbTransaction transaction, TransactionEventData eventData)
+    {
+        if (CanExposeRollback(eventData.Context!)) FindChanges(GetConnection(eventData))?.MarkUnconfirmed();
+    }
 
     public override void TransactionFailed(DbTransaction transaction, TransactionErrorEventData eventData) =>
         invalidator.Invalidate(FindChangesInDoubt(eventData));
@@ -131,9 +136,13 @@ internal sealed class TransactionTracker(ChangeInvalidator invalidator) : DbTran
         OnCommittedAsync(eventData, isAsync: true);
 
     public override Task TransactionRolledBackAsync(
-        DbTransaction transaction, TransactionEndEventData eventData, CancellationToken cancellationToken = default)
+        DbTransaction transaction, TransactionEndEventData eventData, CancellationToken cancellationToken = default) =>
+        invalidator.InvalidateAsync(EndWithRollback(eventData));
+
+    public override Task RolledBackToSavepointAsync(
+        DbTransaction transaction, TransactionEventData eventData, CancellationToken cancellationToken = default)
     {
-        TransactionRolledBack(transaction, eventData);
+        RolledBackToSavepoint(transaction, eventData);
         return Task.CompletedTask;
     }
 
@@ -145,6 +154,22 @@ internal sealed class TransactionTracker(ChangeInvalidator invalidator) : DbTran
 
     private static DbConnection GetConnection(TransactionEventData eventData) =>
         eventData.Context!.Database.GetDbConnection();
+
+    /// <summary>Returns whether other sessions can have seen changes that were rolled back.</summary>
+    /// <remarks>
+    /// MySQL commits implicitly before statements such as <c>TRUNCATE</c>. It and SQL Server also show uncommitted rows
+    /// to a session at READ UNCOMMITTED, a level that a pooled connection can keep unnoticed.
+    /// </remarks>
+    private static bool CanExposeRollback(DbContext context) =>
+        context.Database.ProviderName is not (ProviderNames.PostgreSql or ProviderNames.Sqlite);
+
+    // Returns a copy for a transaction that is not known to have committed, whose deleted rows may thus be back.
+    private static ChangeSet? AsUnconfirmed(ChangeSet? changes)
+    {
+        ChangeSet? copy = changes?.Clone();
+        copy?.MarkUnconfirmed();
+        return copy;
+    }
 
     private async Task OnCommittedAsync(TransactionEndEventData eventData, bool isAsync)
     {
@@ -168,18 +193,28 @@ internal sealed class TransactionTracker(ChangeInvalidator invalidator) : DbTran
     {
         DbConnection connection = GetConnection(eventData);
         OpenTransactions.Remove(connection);
+        DisposalWatcher.Forget(eventData.Transaction);
         return TakeChanges(connection);
     }
+
+    // Forgets a transaction, and returns the changes that need an invalidation despite its rollback.
+    private ChangeSet? EndWithRollback(TransactionEndEventData eventData)
+    {
+        ChangeSet? changes = End(eventData);
+        return CanExposeRollback(eventData.Context!) ? AsUnconfirmed(changes) : null;
+    }
+
+    private ChangeSet? FindChanges(DbConnection connection) =>
+        _explicit.TryGetValue(connection, out ChangeSet? changes) ? changes : null;
 
     private ChangeSet? TakeChanges(DbConnection connection) =>
         _explicit.Remove(connection, out ChangeSet? changes) ? changes : null;
 
     // The changes are retained, because the application can repeat a failed commit.
-    private ChangeSet? FindChangesInDoubt(TransactionErrorEventData eventData)
-    {
-        _explicit.TryGetValue(GetConnection(eventData), out ChangeSet? changes);
-        return eventData.Action is "Commit" ? changes : null;
-    }
+    private ChangeSet? FindChangesInDoubt(TransactionErrorEventData eventData) =>
+        eventData.Action is "Commit" || CanExposeRollback(eventData.Context!)
+            ? AsUnconfirmed(FindChanges(GetConnection(eventData)))
+            : null;
 
     // Retains the changes of an open transaction. Returns whether their invalidation can wait for its commit.
     private bool TryDefer(DbContext context, ChangeSet changes)
@@ -189,20 +224,21 @@ internal sealed class TransactionTracker(ChangeInvalidator invalidator) : DbTran
         FactoryScope.Dependencies?.Add(Dependency.Unshareable(
             "transaction", "The factory wrote in an open transaction, which may still be rolled back."));
         DbConnection connection = context.Database.GetDbConnection();
-        if (context.Database.CurrentTransaction is not null)
+        if (context.Database.CurrentTransaction is { } current)
         {
             RetainExplicit(connection, changes);
+            if (CanExposeRollback(context)) WatchDisposal(connection, current.GetDbTransaction());
             return true;
         }
 
         if (OpenTransactions.FindAmbient(context) is { } transaction)
         {
-            RetainAmbient(transaction, connection.Database, changes);
+            RetainAmbient(transaction, connection.Database, changes, CanExposeRollback(context));
             return true;
         }
 
         // EF Core will not see this commit, and the connection may stay open for long, so invalidate now and later.
-        TryAddExternal(connection);
+        TryWatch(connection);
         RetainExplicit(connection, changes);
         return false;
     }
@@ -210,7 +246,7 @@ internal sealed class TransactionTracker(ChangeInvalidator invalidator) : DbTran
     private void RetainExplicit(DbConnection connection, ChangeSet changes) =>
         _explicit.GetOrAdd(connection, new ChangeSet(connection.Database)).UnionWith(changes);
 
-    private void RetainAmbient(Transaction transaction, string database, ChangeSet changes)
+    private void RetainAmbient(Transaction transaction, string database, ChangeSet changes, bool exposesRollback)
     {
         Dictionary<string, ChangeSet> databases = _ambient.GetOrCreateValue(transaction);
         lock (databases)
@@ -224,14 +260,22 @@ internal sealed class TransactionTracker(ChangeInvalidator invalidator) : DbTran
 
         transaction.TransactionCompleted += (_, completed) =>
         {
-            bool isRolledBack = completed.Transaction!.TransactionInformation.Status is TransactionStatus.Aborted;
-            if (!isRolledBack) invalidator.Invalidate(changes);
+            TransactionStatus status = completed.Transaction!.TransactionInformation.Status;
+            if (status is TransactionStatus.Aborted && !exposesRollback) return;
+            invalidator.Invalidate(status is TransactionStatus.Committed ? changes : AsUnconfirmed(changes));
         };
     }
 
-    private bool TryAddExternal(DbConnection connection)
+    // A disposal that fails raises no event, so the connection is watched too.
+    private void WatchDisposal(DbConnection connection, DbTransaction transaction)
     {
-        if (!_external.TryAdd(connection, null)) return false;
+        DisposalWatcher.Watch(transaction, () => invalidator.Invalidate(AsUnconfirmed(TakeChanges(connection))));
+        TryWatch(connection);
+    }
+
+    private bool TryWatch(DbConnection connection)
+    {
+        if (!_watched.TryAdd(connection, null)) return false;
 
         connection.StateChange += OnStateChange;
         return true;
@@ -243,7 +287,7 @@ internal sealed class TransactionTracker(ChangeInvalidator invalidator) : DbTran
 
         var connection = (DbConnection)sender;
         connection.StateChange -= OnStateChange;
-        _external.Remove(connection);
-        invalidator.Invalidate(TakeChanges(connection));
+        _watched.Remove(connection);
+        invalidator.Invalidate(AsUnconfirmed(TakeChanges(connection)));
     }
 }

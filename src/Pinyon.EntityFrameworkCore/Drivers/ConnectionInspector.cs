@@ -6,10 +6,15 @@ using System.Reflection;
 namespace Pinyon.EntityFrameworkCore.Drivers;
 
 /// <summary>Reads the state of a connection that ADO.NET has no API for, without a round trip.</summary>
-/// <remarks>Knows only the connections of Npgsql and SQLite, and only if they are not wrapped.</remarks>
+/// <remarks>
+/// Knows only the connections of Npgsql, MySqlConnector and SQLite, and only if they are not wrapped. If a version of
+/// the first two lacks the members that this class reads, every open connection counts as having a transaction, so that
+/// its results are not cached.
+/// </remarks>
 internal static class ConnectionInspector
 {
     private const BindingFlags Internal = BindingFlags.Instance | BindingFlags.NonPublic;
+    private const int UnknownProcess = 0;
 
     private static readonly PropertyInfo? NpgsqlConnector =
         Type.GetType("Npgsql.NpgsqlConnection, Npgsql")?.GetProperty("Connector", Internal);
@@ -19,6 +24,12 @@ internal static class ConnectionInspector
 
     private static readonly PropertyInfo? NpgsqlProcessId =
         Type.GetType("Npgsql.Internal.NpgsqlConnector, Npgsql")?.GetProperty("BackendProcessId", Internal);
+
+    private static readonly PropertyInfo? MySqlTransaction =
+        Type.GetType("MySqlConnector.MySqlConnection, MySqlConnector")?.GetProperty("CurrentTransaction", Internal);
+
+    private static readonly PropertyInfo? MySqlThread =
+        Type.GetType("MySqlConnector.MySqlConnection, MySqlConnector")?.GetProperty("ServerThread");
 
     private static readonly FieldInfo? SqliteCommands =
         Type.GetType("Microsoft.Data.Sqlite.SqliteConnection, Microsoft.Data.Sqlite")?.GetField("_commands", Internal);
@@ -34,19 +45,31 @@ internal static class ConnectionInspector
     public static bool HasTransaction(DbConnection connection)
     {
         if (connection.State is ConnectionState.Closed) return false;
-        if (IsNpgsql(connection)) return FindTransactionProcess(connection) is not null;
+        if (IsNpgsql(connection) || IsMySql(connection)) return FindTransactionProcess(connection) is not null;
 
         // SQLite assigns the transaction to each new command.
         using DbCommand command = connection.CreateCommand();
         return command.Transaction is not null;
     }
 
-    /// <summary>Returns the ID of the PostgreSQL process that has a connection's open transaction, or null.</summary>
+    /// <summary>
+    /// Returns the ID of the PostgreSQL process or MySQL thread that has a connection's open transaction, or null.
+    /// </summary>
     public static int? FindTransactionProcess(DbConnection connection)
     {
-        object? connector = IsNpgsql(connection) ? NpgsqlConnector!.GetValue(connection) : null;
-        if (connector is null || NpgsqlInTransaction?.GetValue(connector) is not true) return null;
-        return NpgsqlProcessId?.GetValue(connector) as int? ?? 0;
+        if (IsNpgsql(connection)) return FindNpgsqlProcess(connection);
+        if (!IsMySql(connection) || connection.State is not ConnectionState.Open) return null;
+        if (MySqlTransaction is null) return UnknownProcess;
+        if (MySqlTransaction.GetValue(connection) is null) return null;
+
+        try
+        {
+            return MySqlThread?.GetValue(connection) as int? ?? UnknownProcess;
+        }
+        catch (TargetInvocationException)
+        {
+            return null; // Another thread has just closed the connection.
+        }
     }
 
     /// <summary>Returns whether a SQLite connection has an open reader, whose snapshot all its queries share.</summary>
@@ -64,5 +87,17 @@ internal static class ConnectionInspector
         return false;
     }
 
-    private static bool IsNpgsql(DbConnection connection) => NpgsqlConnector?.DeclaringType == connection.GetType();
+    private static bool IsNpgsql(DbConnection connection) => connection.GetType().FullName is "Npgsql.NpgsqlConnection";
+
+    private static bool IsMySql(DbConnection connection) =>
+        connection.GetType().FullName is "MySqlConnector.MySqlConnection";
+
+    private static int? FindNpgsqlProcess(DbConnection connection)
+    {
+        if (NpgsqlConnector is null || NpgsqlInTransaction is null) return UnknownProcess;
+
+        object? connector = NpgsqlConnector.GetValue(connection);
+        if (connector is null || NpgsqlInTransaction.GetValue(connector) is false) return null;
+        return NpgsqlProcessId?.GetValue(connector) as int? ?? UnknownProcess;
+    }
 }

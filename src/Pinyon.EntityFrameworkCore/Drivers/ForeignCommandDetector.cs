@@ -1,17 +1,22 @@
+using System.Data.Common;
 using System.Diagnostics;
 using System.Transactions;
 using Pinyon.AspNetCore.Hybrid;
 using Pinyon.AspNetCore.Hybrid.Calls;
+using Pinyon.EntityFrameworkCore.Queries;
 using Pinyon.EntityFrameworkCore.Tags;
 using static Pinyon.AspNetCore.Hybrid.EntryDependencies;
 
 namespace Pinyon.EntityFrameworkCore.Drivers;
 
 /// <summary>
-/// Makes a factory depend on every table if it sends an Npgsql command in another way than through a registered
-/// context, for example through Dapper.
+/// Makes a factory depend on every table if it sends a command in another way than through a registered context, for
+/// example through Dapper.
 /// </summary>
-/// <remarks>Npgsql's tracing reports such commands. Activities are requested for no others.</remarks>
+/// <remarks>
+/// Npgsql and MySqlConnector report such commands as activities, and SqlClient as diagnostic events. Neither is
+/// requested for other commands.
+/// </remarks>
 internal static class ForeignCommandDetector
 {
     private const string ReadProperty = "Pinyon.Read";
@@ -33,6 +38,11 @@ internal static class ForeignCommandDetector
         "The factory sent a command through Dapper or ADO.NET in an open transaction, so it may have seen uncommitted "
         + "or old data. Read through the cache before or after the transaction.");
 
+    private static readonly Dependency UnknownDatabase = Dependency.Unshareable(
+        "foreign_command",
+        "The factory sent a command through Dapper or ADO.NET on a connection that names no database. Name the "
+        + "database in the connection string.");
+
     private static readonly Lazy<ActivityListener> Listener = new(Listen);
 
     /// <summary>The factory that is sending a foreign command, or null.</summary>
@@ -53,11 +63,16 @@ internal static class ForeignCommandDetector
 
     private static ActivityListener Listen()
     {
+        new DiagnosticSubscriber(
+            "SqlClientDiagnosticListener", "Microsoft.Data.SqlClient.WriteCommandBefore", OnSqlClientCommand)
+        {
+            IsNeeded = static () => Factory is not null,
+        }.Subscribe();
         var listener = new ActivityListener
         {
-            ShouldListenTo = static source => source.Name is "Npgsql",
-            Sample = static (ref options) => Sample(options.Name),
-            SampleUsingParentId = static (ref options) => Sample(options.Name),
+            ShouldListenTo = static source => source.Name is "Npgsql" or "MySqlConnector",
+            Sample = static (ref options) => Sample(options.Source, options.Name),
+            SampleUsingParentId = static (ref options) => Sample(options.Source, options.Name),
             ActivityStarted = OnStarted,
             ActivityStopped = OnStopped,
         };
@@ -65,34 +80,50 @@ internal static class ForeignCommandDetector
         return listener;
     }
 
-    private static ActivitySamplingResult Sample(string name) =>
-        Factory is null || name.StartsWith("CONNECT ", StringComparison.Ordinal)
-            ? ActivitySamplingResult.None
-            : ActivitySamplingResult.AllData;
+    private static ActivitySamplingResult Sample(ActivitySource source, string name) =>
+        Factory is not null && IsCommand(source, name) ? ActivitySamplingResult.AllData : ActivitySamplingResult.None;
+
+    private static bool IsCommand(ActivitySource source, string name) =>
+        source.Name is "Npgsql" ? !name.StartsWith("CONNECT ", StringComparison.Ordinal) : name is "Execute";
 
     private static void OnStarted(Activity activity)
     {
-        if (Sample(activity.OperationName) is ActivitySamplingResult.None || Factory is not { } factory) return;
+        if (Factory is not { } factory || !IsCommand(activity.Source, activity.OperationName)) return;
 
         if (HasAmbientTransaction()) factory.Add(InTransaction);
         activity.SetCustomProperty(ReadProperty, (factory, factory.BeginRead(OpenReader)));
     }
 
-    // Npgsql describes a command only after its activity has started.
+    // The drivers describe a command only after its activity has started. MySqlConnector has two sets of tag names.
     private static void OnStopped(Activity activity)
     {
         if (activity.GetCustomProperty(ReadProperty) is not (EntryDependencies factory, PendingRead read)) return;
-        if (activity.GetTagItem("db.namespace") is not string database) return;
 
-        if (activity.GetTagItem("db.npgsql.connection_id") is int process && OpenTransactions.ContainsProcess(process))
-        {
-            factory.Add(InTransaction);
-        }
+        bool hasProcess = int.TryParse(Find("db.npgsql.connection_id", "db.connection_id"), null, out int process);
+        if (hasProcess && OpenTransactions.ContainsProcess(process)) factory.Add(InTransaction);
+        read.Complete(Describe(factory, Find("db.namespace", "db.name"), Find("db.query.text", "db.statement")));
+
+        string? Find(string tag, string alternative) =>
+            (activity.GetTagItem(tag) ?? activity.GetTagItem(alternative))?.ToString();
+    }
+
+    private static void OnSqlClientCommand(object? payload)
+    {
+        if (Factory is not { } factory || payload is not IEnumerable<KeyValuePair<string, object>> fields) return;
+        if (fields.FirstOrDefault(each => each.Key is "Command").Value is not DbCommand command) return;
+
+        if (command.Transaction is not null || HasAmbientTransaction()) factory.Add(InTransaction);
+        factory.Add(Describe(factory, command.Connection?.Database, command.CommandText));
+    }
+
+    // A driver omits the text of some commands, such as batches, which may then read the clock.
+    private static Dependency Describe(EntryDependencies factory, string? database, string? sql)
+    {
+        if (string.IsNullOrEmpty(database)) return UnknownDatabase;
 
         var names = new DatabaseTags(database);
-        bool readsClock = activity.GetTagItem("db.query.text") is string sql && DatabaseClock.IsReadBy(sql);
-        long expiresAt = DatabaseClock.GetExpiration(readsClock, factory);
-        read.Complete(new Dependency([names.WholeDatabase, names.AnyTable], expiresAt) { Notice = Notice });
+        long expiresAt = DatabaseClock.GetExpiration(sql is null || FootprintRecorder.ChangesWithTime(sql), factory);
+        return new Dependency([names.WholeDatabase, names.AnyTable], expiresAt) { Notice = Notice };
     }
 
     private static bool HasAmbientTransaction()

@@ -6,4 +6,9 @@ internal static class ProviderNames
     public const string Sqlite = "Microsoft.EntityFrameworkCore.Sqlite";
 
     public const string PostgreSql = "Npgsql.EntityFrameworkCore.PostgreSQL";
+
+    public const string SqlServer = "Microsoft.EntityFrameworkCore.SqlServer";
+
+    /// <summary>Returns whether a name is that of one of the several providers for MySQL and MariaDB.</summary>
+    public static bool IsMySql(string? name) => name?.Contains("MySql", StringComparison.Ordinal) is true;
 }

@@ -7,23 +7,18 @@ namespace Pinyon.EntityFrameworkCore.Queries;
 internal sealed class ColumnFinder : ExpressionVisitor
 {
     private readonly HashSet<(string Alias, string Name)> _columns = [];
-    private bool _mayHaveWindow;
+    private bool _hasWindow;
 
     /// <summary>Returns the columns to which an expression refers, with the aliases of their sources.</summary>
     public static HashSet<(string Alias, string Name)> Find(Expression? expression) => Search(expression)._columns;
 
-    /// <summary>Returns whether an expression may have a window function, whose value depends on other rows.</summary>
-    public static bool MayHaveWindow(Expression expression) => Search(expression)._mayHaveWindow;
+    /// <summary>Returns whether an expression has a window function, whose value depends on other rows.</summary>
+    public static bool HasWindow(Expression expression) => Search(expression)._hasWindow;
 
     protected override Expression VisitExtension(Expression node)
     {
         if (node is ColumnExpression column) _columns.Add((column.TableAlias, column.Name));
-
-        // EF Core has only one window function, but libraries add others.
-        string origin = node.GetType().Namespace ?? "";
-        bool isKnown = origin.StartsWith("Microsoft.EntityFrameworkCore", StringComparison.Ordinal)
-            || origin.StartsWith("Npgsql.EntityFrameworkCore", StringComparison.Ordinal);
-        _mayHaveWindow |= node is RowNumberExpression || !isKnown;
+        _hasWindow |= node is RowNumberExpression;
         return base.VisitExtension(node);
     }
 

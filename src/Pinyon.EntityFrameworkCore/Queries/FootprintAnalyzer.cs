@@ -10,7 +10,8 @@ namespace Pinyon.EntityFrameworkCore.Queries;
 /// <summary>Finds the tables and rows of a statement in the expression tree from which its SQL is generated.</summary>
 /// <remarks>
 /// In that tree, EF Core has already turned navigations, includes, query filters, owned types and inheritance into
-/// plain tables, so none of them needs a rule here.
+/// plain tables, so none of them needs a rule here. A statement that has any node outside <see cref="IsKnown"/>
+/// depends on all rows of its tables.
 /// </remarks>
 /// <param name="sql">Gives parameters the names that they have in a command.</param>
 internal sealed class FootprintAnalyzer(ISqlGenerationHelper sql) : ExpressionVisitor
@@ -22,11 +23,23 @@ internal sealed class FootprintAnalyzer(ISqlGenerationHelper sql) : ExpressionVi
         "abs", "coalesce", "length", "lower", "now", "nullif", "round", "upper",
     ];
 
+    /// <summary>The joins for which <see cref="SelectAnalysis"/> has rules.</summary>
+    private static readonly Type[] KnownJoins =
+    [
+        typeof(InnerJoinExpression), typeof(LeftJoinExpression), typeof(RightJoinExpression),
+        typeof(CrossJoinExpression), typeof(CrossApplyExpression), typeof(OuterApplyExpression),
+    ];
+
+    /// <summary>The namespaces whose only expression that depends on other rows is <c>ROW_NUMBER</c>.</summary>
+    private static readonly string[] KnownNamespaces =
+        ["Microsoft.EntityFrameworkCore.", "Npgsql.EntityFrameworkCore.PostgreSQL."];
+
     private readonly List<TableAccess> _reads = [];
 
     /// <summary>The names of the seemingly built-in functions in the statement, and its literal fragments.</summary>
     private readonly HashSet<string> _terms = new(StringComparer.OrdinalIgnoreCase);
     private bool _readsUnknownTables;
+    private bool _hasUnknownNode;
 
     /// <summary>The scope of the subqueries in the expression that is being visited.</summary>
     private SelectScope _scope = SelectScope.Statement;
@@ -41,8 +54,12 @@ internal sealed class FootprintAnalyzer(ISqlGenerationHelper sql) : ExpressionVi
 
     protected override Expression VisitExtension(Expression node)
     {
+        _hasUnknownNode |= !IsKnown(node);
         switch (node)
         {
+            case TableExpression source when FindTable(source) is { } table: // In a source that is not known.
+                _reads.Add(AccessAllRows(table));
+                break;
             case SelectExpression select:
                 VisitSelect(select, _scope);
                 return node;
@@ -55,7 +72,7 @@ internal sealed class FootprintAnalyzer(ISqlGenerationHelper sql) : ExpressionVi
             case SqlFragmentExpression fragment:
                 _terms.Add(fragment.Sql);
                 break;
-            case SetOperationBase or ValuesExpression:
+            case SetOperationBase or ValuesExpression or JoinExpressionBase:
                 break;
             case TableExpressionBase or SqlFunctionExpression: // Raw SQL, a view or a user-defined function.
                 _readsUnknownTables = true;
@@ -64,6 +81,16 @@ internal sealed class FootprintAnalyzer(ISqlGenerationHelper sql) : ExpressionVi
 
         return base.VisitExtension(node);
     }
+
+    // An annotation can change the rows of a table, as the one of SQL Server's TemporalAll adds their history.
+    private static bool IsKnown(Expression node) => node switch
+    {
+        TableExpressionBase source when source.GetAnnotations().Any() => false,
+        JoinExpressionBase => KnownJoins.Contains(node.GetType()),
+        _ => KnownNamespaces.Any(known => node.GetType().FullName!.StartsWith(known, StringComparison.Ordinal)),
+    };
+
+    private static TableAccess AccessAllRows(ITable table) => new(table, fixedColumns: [], returnedKey: null);
 
     // Returns null for a view, and for a table without a key, because models often map views that way.
     private static ITable? FindTable(TableExpressionBase source) =>
@@ -77,6 +104,12 @@ internal sealed class FootprintAnalyzer(ISqlGenerationHelper sql) : ExpressionVi
         foreach (TableExpressionBase source in select.Tables)
         {
             TableExpressionBase joined = SelectAnalysis.Unwrap(source);
+            if (!IsKnown(source) || !IsKnown(joined))
+            {
+                Visit(source, hidden);
+                continue;
+            }
+
             if (FindTable(joined) is { } table) _reads.Add(analysis.GetAccess(source, table));
             else Visit(joined, joined is SelectExpression ? analysis.GetScope(source) : hidden);
             Visit((source as PredicateJoinExpressionBase)?.JoinPredicate, hidden);
@@ -106,7 +139,9 @@ internal sealed class FootprintAnalyzer(ISqlGenerationHelper sql) : ExpressionVi
 
         IModel model = _reads[0].Table.Model.Model;
         if (model.GetDbFunctions().Any(MayBeCalled)) return CommandFootprint.Unknown;
-        return new CommandFootprint(_reads) { IsOrdered = select.Orderings.Count > 0 };
+
+        List<TableAccess> reads = _hasUnknownNode ? _reads.ConvertAll(read => AccessAllRows(read.Table)) : _reads;
+        return new CommandFootprint(reads) { IsOrdered = select.Orderings.Count > 0 };
     }
 
     // A custom translation can turn a function of the model into any SQL, which then looks built-in.

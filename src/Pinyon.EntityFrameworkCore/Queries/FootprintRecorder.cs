@@ -29,7 +29,7 @@ internal sealed partial class FootprintRecorder(
     /// <summary>Returns the footprint of a statement, whose tables are unknown unless it stems from LINQ.</summary>
     public static CommandFootprint Find(string sql) => Footprints.TryGetValue(sql, out CommandFootprint? footprint)
         ? footprint
-        : CommandFootprint.Unknown with { ReadsClock = DatabaseClock.IsReadBy(sql) };
+        : CommandFootprint.Unknown with { ReadsClock = ChangesWithTime(sql) };
 
     /// <summary>Returns the footprint of a statement that interceptors may have changed.</summary>
     /// <param name="generated">The SQL that EF Core has generated.</param>
@@ -47,6 +47,9 @@ internal sealed partial class FootprintRecorder(
     public static bool IsBypassed(DbContext context, string sql) =>
         !Footprints.TryGetValue(sql, out _) && context.GetService<IQuerySqlGeneratorFactory>() is not FootprintRecorder;
 
+    /// <summary>Returns whether the result of a statement can change without a commit.</summary>
+    public static bool ChangesWithTime(string sql) => DatabaseClock.IsReadBy(sql) || FullTextSearch.IsUsedBy(sql);
+
     public QuerySqlGenerator Create() => new RecordingGenerator(inner.Create(), dependencies);
 
     private sealed class RecordingGenerator(QuerySqlGenerator inner, QuerySqlGeneratorDependencies dependencies)
@@ -56,7 +59,7 @@ internal sealed partial class FootprintRecorder(
         {
             IRelationalCommand command = inner.GetCommand(queryExpression);
             var analyzer = new FootprintAnalyzer(Dependencies.SqlGenerationHelper);
-            bool readsClock = DatabaseClock.IsReadBy(command.CommandText);
+            bool readsClock = ChangesWithTime(command.CommandText);
             CommandFootprint footprint = analyzer.Analyze(queryExpression) with { ReadsClock = readsClock };
             Footprints.AddOrUpdate(command.CommandText, footprint);
             return command;

@@ -111,7 +111,7 @@ internal sealed class SelectAnalysis
         select is not { IsDistinct: false, GroupBy.Count: 0, Having: null }
         || select.Tables.Any(source => source is RightJoinExpression)
         || select.Projection.Select(each => each.Expression).Concat(select.Orderings.Select(each => each.Expression))
-            .Any(ColumnFinder.MayHaveWindow);
+            .Any(ColumnFinder.HasWindow);
 
     private static IEnumerable<SqlExpression> GetConjuncts(SqlExpression? condition) => condition switch
     {

@@ -9,8 +9,8 @@ internal static class ChangeNotices
     public static DependencyNotice UnknownValues { get; } = new(
         InvalidatesLists,
         "unknown_values",
-        "The new values of the changed rows were too many, or could not be read after the commit. Commit through EF "
-        + "Core instead of a TransactionScope or ADO.NET, and allow the role to read the table.");
+        "The new values of the changed rows were too many, or could not be read, as after a failure or a rollback. "
+        + "Commit through EF Core instead of a TransactionScope or ADO.NET, and allow the role to read the table.");
 
     public static DependencyNotice ManyRows { get; } =
         new(InvalidatesTable, "many_rows", $"More than {DatabaseTags.MaxRows} rows changed at once.");

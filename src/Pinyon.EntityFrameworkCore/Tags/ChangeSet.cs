@@ -20,7 +20,7 @@ internal sealed class ChangeSet(string database)
 
     /// <summary>The keys of the inserted or updated rows whose new values are still missing, by table.</summary>
     public IEnumerable<IGrouping<ITable, string>> UnreadRows => _tables.Values
-        .Where(table => _unknownTables is null && table.UnknownRows is null)
+        .Where(table => _unknownTables is null && table is { UnknownRows: null, HasUnknownValues: false })
         .SelectMany(table => table.UnreadRows)
         .GroupBy(row => row.Table, row => row.Key);
 
@@ -47,6 +47,12 @@ internal sealed class ChangeSet(string database)
 
     /// <summary>Records that a changed row has a new value that is unknown.</summary>
     public void AddUnknownValue(string table) => GetTable(table).HasUnknownValues = true;
+
+    /// <summary>Records that the changes so far may have been undone, so that their rows can have any value.</summary>
+    public void MarkUnconfirmed()
+    {
+        foreach (TableChanges table in _tables.Values) table.HasUnknownValues = true;
+    }
 
     /// <summary>Records that the values of all <see cref="UnreadRows"/> of a table have been added.</summary>
     public void MarkRead(ITable table) => GetTable(table.Name).UnreadRows.RemoveWhere(row => row.Table == table);

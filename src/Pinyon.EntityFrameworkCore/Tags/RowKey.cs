@@ -14,12 +14,12 @@ internal static class RowKey
     /// <summary>Returns the primary key's columns that a key's text contains, in the order of their values.</summary>
     public static IColumn[] GetColumns(ITable table) =>
     [
-        .. (table.PrimaryKey?.Columns ?? []).Where(MayBeTag)
+        .. (table.PrimaryKey?.Columns ?? []).Where(TagValue.MayQualify)
             .OrderBy(column => column.Name, StringComparer.OrdinalIgnoreCase),
     ];
 
     /// <summary>Returns whether the text of a table's key contains all columns of the primary key.</summary>
-    public static bool IdentifiesRow(ITable table) => table.PrimaryKey?.Columns.All(MayBeTag) is true;
+    public static bool IdentifiesRow(ITable table) => table.PrimaryKey?.Columns.All(TagValue.MayQualify) is true;
 
     /// <summary>Returns the text of a row's primary key, or null if it is unknown or empty.</summary>
     /// <param name="table">The row's table.</param>
@@ -36,8 +36,4 @@ internal static class RowKey
     /// <summary>Returns the columns and values in the text of a key.</summary>
     public static IEnumerable<(IColumn Column, string Value)> Split(ITable table, string key) =>
         GetColumns(table).Zip(key.Split(Separator));
-
-    // The store type counts too, because another model can use a column as a tag that this model converts to text.
-    private static bool MayBeTag(IColumn column) => TagValue.Qualifies(column.StoreTypeMapping)
-        || TagValue.IsQualifyingStoreType(column.StoreTypeMapping.StoreTypeNameBase);
 }

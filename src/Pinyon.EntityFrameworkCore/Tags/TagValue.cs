@@ -49,6 +49,11 @@ internal static class TagValue
 
     public static bool Qualifies(RelationalTypeMapping mapping) => Qualifies(GetProviderType(mapping));
 
+    /// <summary>Returns whether this model, or another one, can use a column as a tag.</summary>
+    /// <remarks>The store type counts too, because this model may convert the column to text.</remarks>
+    public static bool MayQualify(IColumn column) =>
+        Qualifies(column.StoreTypeMapping) || IsQualifyingStoreType(column.StoreTypeMapping.StoreTypeNameBase);
+
     /// <summary>Returns whether a database's name for a type stands for integers or GUIDs.</summary>
     public static bool IsQualifyingStoreType(string name) =>
         StoreTypes.Contains(name, StringComparer.OrdinalIgnoreCase);
