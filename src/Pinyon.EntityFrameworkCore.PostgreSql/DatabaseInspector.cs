@@ -10,6 +10,9 @@ internal sealed class DatabaseInspector(FollowedDatabase database) : IAsyncDispo
         SELECT CASE
             WHEN pg_is_in_recovery() THEN
                 'The server is a standby; set the listener''s ConnectionString to the primary.'
+            WHEN current_setting('wal_level') <> 'logical'
+                AND current_setting('rds.logical_replication', true) IS NOT NULL THEN
+                'The wal_level is too low; set rds.logical_replication to 1 in the parameter group, and reboot.'
             WHEN current_setting('wal_level') <> 'logical' THEN
                 'The wal_level is too low; run "ALTER SYSTEM SET wal_level = logical" and restart PostgreSQL.'
             WHEN current_setting('synchronous_standby_names') ~* '\*|\mpinyon\M' THEN
@@ -22,8 +25,15 @@ internal sealed class DatabaseInspector(FollowedDatabase database) : IAsyncDispo
         END
         """;
 
-    // Updates of a published table fail if the table, or one of its partitions, has no replica identity. ONLY excludes
-    // the tables that inherit from a table, which may have none.
+    // On Amazon RDS, nobody may grant the attribute REPLICATION.
+    private const string ReplicationGrantQuery = """
+        SELECT format(CASE WHEN to_regrole('rds_replication') IS NULL THEN 'ALTER ROLE %I REPLICATION;'
+            ELSE 'GRANT rds_replication TO %I;' END, session_user)
+        """;
+
+    // Updates of a published table fail if the table, or one of its partitions, has no replica identity. Since
+    // PostgreSQL 18, they also fail if that identity has a generated column that the publication omits. ONLY excludes
+    // the tables that inherit from a table, which may have no identity. to_jsonb reads columns that old versions lack.
     private const string PublicationProblemQuery = """
         WITH publication AS (SELECT * FROM pg_publication WHERE pubname = $1),
         model AS (
@@ -34,7 +44,17 @@ internal sealed class DatabaseInspector(FollowedDatabase database) : IAsyncDispo
                         AND CASE part.relreplident WHEN 'd' THEN indisprimary WHEN 'i' THEN indisreplident END)))
                     FROM pg_class part
                     WHERE part.oid = ANY (ARRAY(SELECT relid::oid FROM pg_partition_tree(c.oid)) || c.oid)
-                ) AS has_identity
+                ) AS has_identity,
+                current_setting('server_version_num')::int >= 180000 AND EXISTS (
+                    SELECT FROM pg_class part JOIN pg_attribute a ON a.attrelid = part.oid
+                    WHERE part.oid = ANY (ARRAY(SELECT relid::oid FROM pg_partition_tree(c.oid)) || c.oid)
+                    AND part.relkind = 'r' AND a.attgenerated <> '' AND NOT a.attisdropped
+                    AND (part.relreplident = 'f' OR EXISTS (
+                        SELECT FROM pg_index WHERE indrelid = part.oid AND a.attnum = ANY (indkey[:indnkeyatts - 1])
+                        AND CASE part.relreplident WHEN 'd' THEN indisprimary WHEN 'i' THEN indisreplident END))
+                    AND NOT coalesce(to_jsonb(p) -> 'attnames' ? a.attname::text, a.attgenerated = 's'
+                        AND EXISTS (SELECT FROM publication own WHERE to_jsonb(own) ->> 'pubgencols' = 's'))
+                ) AS omits_generated
             FROM unnest($2, $3) AS t(schema_name, table_name)
             JOIN pg_class c ON c.relname = table_name AND c.relkind IN ('r', 'p')
             JOIN pg_namespace n ON n.oid = c.relnamespace AND (n.nspname = schema_name OR schema_name IS NULL
@@ -42,7 +62,9 @@ internal sealed class DatabaseInspector(FollowedDatabase database) : IAsyncDispo
             LEFT JOIN pg_publication_tables p ON (p.pubname, p.schemaname, p.tablename) = ($1, n.nspname, c.relname)),
         problems AS (
             SELECT string_agg('ONLY ' || name, ', ' ORDER BY name)
-                    FILTER (WHERE has_identity AND NOT is_published) AS missing,
+                    FILTER (WHERE has_identity AND NOT omits_generated AND NOT is_published) AS missing,
+                string_agg(name, ', ' ORDER BY name) FILTER (WHERE omits_generated AND is_published) AS broken,
+                string_agg(name, ', ' ORDER BY name) FILTER (WHERE omits_generated) AS generated,
                 string_agg(name, ', ' ORDER BY name) FILTER (WHERE NOT has_identity AND NOT is_published) AS unfit,
                 string_agg(name, ', ' ORDER BY name) FILTER (WHERE is_filtered) AS filtered,
                 bool_or(relkind = 'p') AS has_partitions
@@ -51,6 +73,9 @@ internal sealed class DatabaseInspector(FollowedDatabase database) : IAsyncDispo
             WHEN NOT EXISTS (SELECT FROM publication) THEN
                 format('The publication %1$I does not exist; run: CREATE PUBLICATION %1$I%2$s%3$s;', $1,
                     ' FOR TABLE ' || missing, CASE WHEN has_partitions THEN ' WITH (publish_via_partition_root)' END)
+            WHEN broken IS NOT NULL THEN
+                format('PostgreSQL refuses updates and deletes of %s, because the replica identity has a generated '
+                    || 'column that the publication %I omits; %s', broken, $1, $4)
             WHEN has_partitions AND NOT (SELECT pubviaroot FROM publication) THEN
                 format('Partitioned tables are not followed; run: ALTER PUBLICATION %I SET '
                     || '(publish_via_partition_root);', $1)
@@ -62,9 +87,15 @@ internal sealed class DatabaseInspector(FollowedDatabase database) : IAsyncDispo
             WHEN unfit IS NOT NULL THEN
                 format('Changes to %s are not followed; a table must be logged, and have a primary key or another '
                     || 'replica identity, before it can be published.', unfit)
+            WHEN generated IS NOT NULL THEN
+                format('Changes to %s are not followed, and publishing them would make updates fail, because the '
+                    || 'replica identity has a generated column; %s', generated, $4)
         END
         FROM problems
         """;
+
+    private const string GeneratedColumnFix = "use REPLICA IDENTITY DEFAULT with a primary key that has no such "
+        + "column, or, for a stored column, set the publication's publish_generated_columns to stored.";
 
     // The row versions (xmin) of the catalogs reveal even a table that was removed and added again between two checks.
     private const string PublicationVersionQuery = """
@@ -88,6 +119,31 @@ internal sealed class DatabaseInspector(FollowedDatabase database) : IAsyncDispo
 
     private string Publication => database.Options.Publication;
 
+    /// <summary>Selects the server of all later queries, and returns a connection string with only that host.</summary>
+    /// <remarks>A replication connection refuses several hosts, and must reach the server that is inspected.</remarks>
+    public async Task<string> SelectPrimaryAsync(CancellationToken token)
+    {
+        var settings = new NpgsqlConnectionStringBuilder(database.ConnectionString);
+        if (settings.Host?.Contains(',', StringComparison.Ordinal) is true)
+        {
+            settings.TargetSessionAttributes = "primary";
+            settings.Pooling = false;
+            await using var connection = new NpgsqlConnection(settings.ConnectionString);
+            await connection.OpenAsync(token);
+            settings.Host = connection.Host;
+            settings.Port = connection.Port;
+            settings.Pooling = true;
+        }
+
+        settings.Remove("Target Session Attributes");
+        _source = NpgsqlDataSource.Create(settings);
+        return settings.ConnectionString;
+    }
+
+    /// <summary>Returns the SQL that lets the listener's role use replication.</summary>
+    public Task<string?> GetReplicationGrantAsync(CancellationToken token) =>
+        QueryAsync<string>(ReplicationGrantQuery, [], token);
+
     /// <summary>Returns a sentence with the fix for a setting that prevents listening, or null.</summary>
     public Task<string?> FindServerProblemAsync(CancellationToken token) =>
         QueryAsync<string>(ServerProblemQuery, [Publication], token);
@@ -97,7 +153,7 @@ internal sealed class DatabaseInspector(FollowedDatabase database) : IAsyncDispo
     {
         string?[] schemas = Array.ConvertAll(database.Tables, table => table.Schema);
         string[] names = Array.ConvertAll(database.Tables, table => table.Name);
-        return QueryAsync<string>(PublicationProblemQuery, [Publication, schemas, names], token);
+        return QueryAsync<string>(PublicationProblemQuery, [Publication, schemas, names, GeneratedColumnFix], token);
     }
 
     /// <summary>Returns a text that changes when the publication is altered, or null if it does not exist.</summary>
@@ -131,8 +187,7 @@ internal sealed class DatabaseInspector(FollowedDatabase database) : IAsyncDispo
     private async Task<T?> QueryAsync<T>(string sql, object[] arguments, CancellationToken token)
         where T : class
     {
-        _source ??= NpgsqlDataSource.Create(database.ConnectionString);
-        await using NpgsqlCommand command = _source.CreateCommand(sql);
+        await using NpgsqlCommand command = _source!.CreateCommand(sql);
         foreach (object argument in arguments) command.Parameters.AddWithValue(argument);
         return await command.ExecuteScalarAsync(token) as T;
     }

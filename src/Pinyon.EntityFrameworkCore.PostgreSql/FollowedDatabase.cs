@@ -24,9 +24,6 @@ internal sealed class FollowedDatabase
 
     public required string ConnectionString { get; init; }
 
-    /// <summary>The PostgreSQL role as which the listener connects.</summary>
-    public string Role => new NpgsqlConnectionStringBuilder(ConnectionString).Username ?? Environment.UserName;
-
     /// <summary>The tables of the context's model.</summary>
     public required ITable[] Tables { get; init; }
 

@@ -37,6 +37,7 @@ internal sealed class LogFollower(
 
     private readonly Channel<Commit> _commits = Channel.CreateBounded<Commit>(MaxQueuedTransactions);
     private LogicalReplicationConnection? _connection;
+    private string? _replicationGrant;
     private ulong _startPosition;
     private ulong _invalidatedPosition;
     private volatile bool _isCacheFailing;
@@ -89,8 +90,10 @@ internal sealed class LogFollower(
         try
         {
             // 1. Check the setup, and create the slot.
+            string primary = await inspector.SelectPrimaryAsync(token);
             PublicationVersion = await CheckSetupAsync(token);
-            await using var connection = new LogicalReplicationConnection(database.ConnectionString);
+            _replicationGrant = await inspector.GetReplicationGrantAsync(token);
+            await using var connection = new LogicalReplicationConnection(primary);
             _connection = connection;
             connection.WalReceiverStatusInterval = MonitorInterval;
             await connection.Open(token);
@@ -119,7 +122,7 @@ internal sealed class LogFollower(
     {
         ListenerException => exception.Message,
         PostgresException { SqlState: PostgresErrorCodes.InsufficientPrivilege } when _connection is not null =>
-            $"The role may not use replication; run: ALTER ROLE \"{database.Role}\" REPLICATION;",
+            $"The role may not use replication; run: {_replicationGrant}",
         PostgresException { SqlState: PostgresErrorCodes.ConfigurationLimitExceeded } =>
             "All replication slots are in use; raise max_replication_slots and restart PostgreSQL.",
 
