@@ -1,6 +1,7 @@
 using System.Security.Cryptography;
 using Microsoft.Extensions.Logging;
 using Pinyon.Membership.Polling;
+using Pinyon.Peering;
 using Pinyon.Peering.Identity;
 
 namespace Pinyon.AspNetCore.Discovery;
@@ -10,13 +11,14 @@ namespace Pinyon.AspNetCore.Discovery;
 /// in the application's database. See docs/internals/decisions/20-database-discovery.md.
 /// </summary>
 /// <remarks>While the table cannot be read, the latest rows stay in effect.</remarks>
-internal sealed class DatabaseMembership : PollingMembership, IMemberRegistry
+internal sealed class DatabaseMembership : PollingMembership, IMemberRegistry, IIntroductionReceiver
 {
     /// <summary>Stands for the table in the handshake, where an introduction needs a common address.</summary>
     public static readonly HostPort CommonAddress = new("database", 1);
 
     private readonly string _tableName;
     private readonly MemberTablePoller _poller;
+    private readonly RegisteredIntroducer _introducer;
     private readonly FingerprintCredentials? _credentials;
     private readonly CancellationTokenSource _portClosed = new();
     private readonly TimeProvider _time;
@@ -27,7 +29,7 @@ internal sealed class DatabaseMembership : PollingMembership, IMemberRegistry
     /// <param name="self">This node, with the address at which other members reach it.</param>
     /// <param name="cluster">The cluster's name.</param>
     /// <param name="table">The table.</param>
-    /// <param name="credentials">Receives the fingerprints, or is null if the members use a secret or a CA.</param>
+    /// <param name="identity">This node's credentials. Without a secret or a CA, they receive the fingerprints.</param>
     /// <param name="introducer">Identifies the member at an address, and introduces this node to it.</param>
     /// <param name="logger">Receives the failures.</param>
     /// <param name="time">The clock.</param>
@@ -35,22 +37,28 @@ internal sealed class DatabaseMembership : PollingMembership, IMemberRegistry
         Member self,
         string cluster,
         IMemberTable table,
-        FingerprintCredentials? credentials,
-        IMemberIntroducer introducer,
+        PeerIdentity identity,
+        RegisteredIntroducer introducer,
         ILogger logger,
         TimeProvider time)
         : base(self, introducer, logger, time)
     {
         string id = RandomNumberGenerator.GetHexString(32, lowercase: true);
-        var own = new MemberRow(id, cluster, self.Name, $"{self.Address}", credentials?.Fingerprint, Version: 0);
+        var own = new MemberRow(id, cluster, self.Name, $"{self.Address}", Fingerprint: null, Version: 0);
         _tableName = table.Name;
         _time = time;
 
         // Otherwise a forged row would suffice to receive entries, even through a firewall that admits nobody.
         Addresses.RequiresIntroductions = true;
-        _poller = new MemberTablePoller(table, own, Logger, time);
-        _credentials = credentials;
-        credentials?.OnUnknownCertificate = _poller.RequestRead;
+        _poller = new MemberTablePoller(table, own, Logger, time)
+        {
+            GetFingerprint = () =>
+                FingerprintCredentials.GetFingerprint(identity.Credentials.LocalCertificate.TargetCertificate),
+        };
+        _introducer = introducer;
+        _introducer.OnUnknownCertificate = _poller.RequestRead;
+        _credentials = identity.Credentials as FingerprintCredentials;
+        _credentials?.OnUnknownCertificate = _poller.RequestRead;
     }
 
     public IEnumerable<HostPort> ReportedAddresses => Addresses.ReportedAddresses;
@@ -81,6 +89,15 @@ internal sealed class DatabaseMembership : PollingMembership, IMemberRegistry
             ? $"This node waits for the row of an earlier process at {shared.Key}. {expiry} If the wait lasts, several "
                 + "instances have that address, and need an AdvertisedEndpoint."
             : null;
+    }
+
+    IReadOnlyList<HostPort> IIntroductionReceiver.OnIntroduction(Member sender)
+    {
+        if (_introducer.IsRegistered(sender)) return OnIntroduction(sender);
+
+        // The sender may have just written its row. A reply without addresses tells it that it was ignored.
+        _poller.RequestRead();
+        return null!;
     }
 
     /// <summary>Deletes this process's row. The peer port must be closed, or a newcomer could miss this node.</summary>
@@ -130,6 +147,7 @@ internal sealed class DatabaseMembership : PollingMembership, IMemberRegistry
 
     private void OnRead(MemberRow[] rows)
     {
+        _introducer.Register(rows);
         foreach (MemberRow row in rows.Where(row => row.Fingerprint is not null))
         {
             _credentials?.Trust(row.Fingerprint!, row.Name);

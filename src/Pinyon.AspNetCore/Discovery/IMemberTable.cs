@@ -17,7 +17,7 @@ internal interface IMemberTable : IDisposable
     /// <exception cref="Exception">The table cannot be used yet. The message says what to do.</exception>
     Task PrepareAsync(CancellationToken cancellationToken);
 
-    /// <summary>Sets the version of a row, and inserts the row if it is missing.</summary>
+    /// <summary>Sets the version and the fingerprint of a row, and inserts the row if it is missing.</summary>
     Task WriteAsync(MemberRow row, CancellationToken cancellationToken);
 
     /// <summary>Returns at most <paramref name="limit"/> rows, beginning with those of one cluster.</summary>
@@ -32,7 +32,7 @@ internal interface IMemberTable : IDisposable
 /// <param name="Cluster">The cluster's name.</param>
 /// <param name="Name">The node's name.</param>
 /// <param name="Address">The advertised address of the peer port, as <c>HOST:PORT</c>.</param>
-/// <param name="Fingerprint">The hash of the process's certificate, or null if it uses a secret or a CA.</param>
+/// <param name="Fingerprint">The hash of the process's certificate, or null if the row proves none.</param>
 /// <param name="Version">A number that the process raises while it runs.</param>
 internal sealed record MemberRow(
     string Id, string Cluster, string Name, string Address, string? Fingerprint, long Version);

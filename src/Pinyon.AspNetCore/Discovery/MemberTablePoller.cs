@@ -40,6 +40,9 @@ internal sealed class MemberTablePoller(IMemberTable table, MemberRow own, ILogg
     private int _failureCount;
     private bool _hasReportedOtherCluster;
 
+    /// <summary>Returns the fingerprint of this process's certificate, which a rotation replaces.</summary>
+    public Func<string?> GetFingerprint { get; init; } = static () => null;
+
     /// <summary>The unexpired rows of this cluster, including the own one, from the latest successful poll.</summary>
     public IReadOnlyList<MemberRow> Rows => _rows;
 
@@ -145,7 +148,7 @@ internal sealed class MemberTablePoller(IMemberTable table, MemberRow own, ILogg
         if (_failure is not null) await table.PrepareAsync(cancellationToken);
         if (_failure is not null || time.GetElapsedTime(_renewedAt) > RenewalInterval - MinPollInterval)
         {
-            _own = _own with { Version = _own.Version + 1 };
+            _own = _own with { Version = _own.Version + 1, Fingerprint = GetFingerprint() };
             await table.WriteAsync(_own, cancellationToken);
             Volatile.Write(ref _renewedAt, startedAt);
         }

@@ -165,8 +165,8 @@ internal static class NodeFactory
             CreateLocalMember(options),
             options.ClusterName,
             options.Database!.Table,
-            peering.Identity!.Credentials as FingerprintCredentials,
-            services.GetRequiredKeyedService<PeerTransport>(key),
+            peering.Identity!,
+            new RegisteredIntroducer(peering),
             services.GetRequiredService<ILoggerFactory>().CreateLogger<DatabaseMembership>(),
             services.GetTimeProvider());
         peering.Verifier.ListAddresses = static () => [DatabaseMembership.CommonAddress];

@@ -88,8 +88,11 @@ internal sealed partial class ContextMemberTable(IServiceProvider services, Type
 
     public async Task WriteAsync(MemberRow row, CancellationToken cancellationToken)
     {
-        int count = await Rows.Where(each => each.Id == row.Id)
-            .ExecuteUpdateAsync(update => update.SetProperty(each => each.Version, row.Version), cancellationToken);
+        int count = await Rows.Where(each => each.Id == row.Id).ExecuteUpdateAsync(
+            update => update
+                .SetProperty(each => each.Version, row.Version)
+                .SetProperty(each => each.Fingerprint, row.Fingerprint),
+            cancellationToken);
         if (count > 0) return;
 
         _context!.ChangeTracker.Clear();

@@ -31,6 +31,10 @@ internal sealed class FingerprintCredentials : PeerCredentials
     /// <summary>Called when a handshake is refused. It must not block.</summary>
     public Action? OnUnknownCertificate { get; set; }
 
+    /// <summary>Returns the SHA-256 hash of a certificate, in 64 hexadecimal digits.</summary>
+    public static string GetFingerprint(X509Certificate certificate) =>
+        certificate.GetCertHashString(HashAlgorithmName.SHA256);
+
     /// <summary>Accepts the certificate with a fingerprint as that of the member with a name.</summary>
     public void Trust(string fingerprint, string name)
     {
@@ -55,9 +59,6 @@ internal sealed class FingerprintCredentials : PeerCredentials
             IsRoutine = true,
         };
     }
-
-    private static string GetFingerprint(X509Certificate2 certificate) =>
-        certificate.GetCertHashString(HashAlgorithmName.SHA256);
 
     private static X509Certificate2 CreateCertificate(DateTimeOffset now)
     {
