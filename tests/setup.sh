@@ -9,7 +9,8 @@ usage() {
     cat <<'TEXT'
 Usage: tests/setup.sh [integration | all | release | fuzz]
 
-  integration  etcd, Redis, PostgreSQL, MariaDB, SQLite and clients (the default)
+  integration  etcd, Redis, PostgreSQL, PgBouncer, MariaDB, SQLite and clients
+               (the default); PostgreSQL 18 needs micromamba
   all          these, and Chromium, a C compiler, promtool, grpcurl, the test
                suite of Redis and frameworks that use Redis; needs micromamba
   release      those of "integration", and Chromium, a C compiler, Podman, Docker,
@@ -18,7 +19,8 @@ Usage: tests/setup.sh [integration | all | release | fuzz]
   fuzz         only AFL++, for tests/fuzz.sh
 
 Missing Debian packages are installed as root, with sudo if necessary. Other
-programs are unpacked into artifacts/test-tools, where ./test.sh finds them.
+programs are unpacked into artifacts/test-tools, where ./test.sh finds them, and
+PostgreSQL 18 into /opt/pinyon-tests.
 TEXT
 }
 
@@ -46,9 +48,10 @@ install_packages() {
     as_root apt-get update -qq
     as_root env DEBIAN_FRONTEND=noninteractive apt-get install -qq --no-install-recommends "${missing[@]}" </dev/null
     for package in "${missing[@]}"; do
-        if [[ $package =~ ^(etcd-server|redis-server|postgresql|.*-exporter)$ && -d /run/systemd/system ]]; then
+        [[ -d /run/systemd/system ]] || break
+        if [[ $package =~ ^(etcd-server|redis-server|postgresql|pgbouncer|.*-exporter)$ ]]; then
             as_root systemctl disable "${package/etcd-server/etcd}"
-        elif [[ $package == docker.io && -d /run/systemd/system ]]; then
+        elif [[ $package == docker.io ]]; then
             as_root systemctl disable docker.socket docker containerd
         fi
     done
@@ -106,6 +109,19 @@ install_from_conda() {
     micromamba "$action" --yes --quiet --prefix "$tools/deploy" --channel conda-forge "${@:2}" </dev/null
 }
 
+# Tests that run as root start PostgreSQL as another user, who may not be allowed to enter the checkout.
+install_postgresql_18() {
+    local folder=/opt/pinyon-tests
+    [[ ! -x $folder/postgresql-18/bin/postgres ]] || return 0
+    if ! command -v micromamba >/dev/null; then
+        echo "micromamba is missing, so the tests of PostgreSQL 18 cannot run." >&2
+        return 0
+    fi
+    as_root install -d -m 755 -o "$EUID" "$folder"
+    (umask 022 && micromamba create --yes --quiet --prefix "$folder/postgresql-18" --channel conda-forge \
+        postgresql=18.6 </dev/null)
+}
+
 # Debian has no Helm and no current Compose.
 install_deployment_tools() {
     install_from_conda helm docker-cli=28.3.1 docker-compose=5.5.1 kubernetes-helm=4.2.0 kubernetes-client=1.34.3 \
@@ -150,14 +166,18 @@ install_emulators() {
 }
 
 packages=(curl iproute2 openssl tmux python3 python3-grpcio python3-grpc-tools etcd-server etcd-client redis-server
-    sqlite3 postgresql mariadb-server-core mariadb-client-core)
+    sqlite3 postgresql pgbouncer mariadb-server-core mariadb-client-core)
 slow_packages=(chromium gcc libc6-dev zlib1g-dev iptables)
 case ${1-integration} in
-    integration) install_packages "${packages[@]}" ;;
+    integration)
+        install_packages "${packages[@]}"
+        install_postgresql_18
+        ;;
     all)
         install_packages "${packages[@]}" "${slow_packages[@]}" tcl ruby ruby-activesupport ruby-redis \
             prometheus-redis-exporter php-cli php-redis php-symfony-cache php-illuminate-cache php-illuminate-redis \
             php-illuminate-container
+        install_postgresql_18
         unpack_promtool
         unpack_redis_suite
         install_from_conda grpcurl grpcurl=1.9.3
@@ -166,6 +186,7 @@ case ${1-integration} in
     release)
         install_packages "${packages[@]}" "${slow_packages[@]}" podman runc netavark aardvark-dns systemd
         command -v dockerd >/dev/null || install_packages docker.io
+        install_postgresql_18
         install_deployment_tools
         install_emulators
         ;;

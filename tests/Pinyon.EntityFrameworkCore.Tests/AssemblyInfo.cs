@@ -1,1 +1,2 @@
 [assembly: Trait("Tier", "integration")]
+[assembly: AssemblyFixture(typeof(Pinyon.EntityFrameworkCore.Tests.MariaDbServer))]

@@ -18,7 +18,8 @@ namespace Pinyon.EntityFrameworkCore.Tests;
 /// Tests what database discovery does to an application and its database. The cluster tests have the network faults.
 /// </summary>
 [Collection(typeof(RunsAlone))]
-public sealed class DatabaseDiscoveryTests(PostgresServer postgres) : IClassFixture<PostgresServer>, IAsyncDisposable
+public sealed class DatabaseDiscoveryTests(PostgresServer postgres, MariaDbServer mariaDb)
+    : IClassFixture<PostgresServer>, IAsyncDisposable
 {
     private const string CountRows = "SELECT count(*) FROM pinyon_members";
     private const string CountTables = "SELECT count(*) FROM sqlite_master WHERE name = 'pinyon_members'";
@@ -33,6 +34,30 @@ public sealed class DatabaseDiscoveryTests(PostgresServer postgres) : IClassFixt
     }
 
     private string File => Path.Combine(_folder.FullName, "notes.db");
+
+    private string CopyFile => Path.Combine(_folder.FullName, "copy.db");
+
+    [Fact]
+    public async Task Instances_on_MariaDB_create_the_table_share_a_cache_and_delete_their_rows()
+    {
+        string database = await mariaDb.NewDatabaseAsync();
+        void UseMariaDb(DbContextOptionsBuilder options) => MariaDbServer.Use(options, database);
+        await CreateAsync(UseMariaDb);
+        IHost[] hosts = [Build(UseMariaDb), Build(UseMariaDb)];
+        await Task.WhenAll(hosts.Select(host => host.StartAsync()));
+        await WaitForClusterAsync(hosts);
+        (await CountNotesAsync(hosts[1])).ShouldBe(0);
+
+        await using (NoteContext db = Get<IDbContextFactory<NoteContext>>(hosts[0]).CreateDbContext())
+        {
+            db.Add(new Note());
+            await db.SaveChangesAsync();
+        }
+
+        (await CountNotesAsync(hosts[1])).ShouldBe(1);
+        await hosts[0].StopAsync();
+        (await ExecuteAsync(UseMariaDb, CountRows)).ShouldBe(1L);
+    }
 
     [Fact]
     public async Task Instances_on_SQLite_wait_for_EnsureCreated_and_then_share_a_cache_on_loopback()
@@ -195,7 +220,7 @@ public sealed class DatabaseDiscoveryTests(PostgresServer postgres) : IClassFixt
     }
 
     [Fact]
-    public async Task A_peer_secret_replaces_the_fingerprints()
+    public async Task A_row_does_not_admit_an_instance_with_another_peer_secret()
     {
         await CreateAsync(UseSqlite);
         IHost[] hosts = [.. "001".Select(digit =>
@@ -206,7 +231,77 @@ public sealed class DatabaseDiscoveryTests(PostgresServer postgres) : IClassFixt
         await hosts[2].StartAsync();
 
         (await CheckAsync(hosts[2])).Status.ShouldBe(HealthStatus.Unhealthy);
-        (await ExecuteAsync(UseSqlite, "SELECT count(fingerprint) FROM pinyon_members")).ShouldBe(0L);
+    }
+
+    [Fact]
+    public async Task An_instance_with_the_secret_and_a_restored_copy_forms_its_own_cluster_but_a_client_connects()
+    {
+        await CreateAsync(UseSqlite);
+        IHost production = Build(UseSqlite, UseSecret);
+        await production.StartAsync();
+        await WaitForClusterAsync(production);
+        await Get<HybridCache>(production).SetAsync("k", "production");
+        await ExecuteAsync(UseSqlite, $"VACUUM INTO '{CopyFile}'");
+        IHost staging = Build(UseCopy, UseSecret);
+
+        await staging.StartAsync();
+
+        Get<PinyonNode>(production).Members.Length.ShouldBe(1);
+        await ExecuteAsync(UseCopy, $"DELETE FROM pinyon_members WHERE address = '{GetOnlyAddress(production)}'");
+        await WaitForClusterAsync(staging);
+        await Get<HybridCache>(staging).SetAsync("k", "staging");
+        IHost client = Build(UseCopy, pinyon => UseSecret(pinyon.Configure(options =>
+        {
+            options.ClusterName = Assembly.GetEntryAssembly()!.GetName().Name!;
+            options.PeerEndpoint = null;
+            options.Servers = $"{GetOnlyAddress(production)}";
+        })));
+        await client.StartAsync();
+        await Wait.UntilAsync(async () => (await CheckAsync(client)).Status is HealthStatus.Healthy);
+        (await Get<PinyonHybridCache>(client).TryGetAsync<string>("k")).Value.ShouldBe("production");
+        await WaitForClusterAsync(production);
+    }
+
+    // Version 0.1.0 writes no fingerprint if it has a secret.
+    [Theory]
+    [InlineData("NULL", 2)]
+    [InlineData("hex(zeroblob(32))", 1)]
+    public async Task An_instance_with_the_secret_must_prove_the_fingerprint_of_its_row_if_the_row_has_one(
+        string fingerprint, int members)
+    {
+        await CreateAsync(UseSqlite);
+        IHost first = Build(UseSqlite, UseSecret);
+        await first.StartAsync();
+        await WaitForClusterAsync(first);
+        await ExecuteAsync(UseSqlite, $"""
+            CREATE TRIGGER inserted AFTER INSERT ON pinyon_members
+            BEGIN UPDATE pinyon_members SET version = version WHERE id = NEW.id; END;
+            CREATE TRIGGER updated AFTER UPDATE ON pinyon_members WHEN NEW.address <> '{GetOnlyAddress(first)}'
+            BEGIN UPDATE pinyon_members SET fingerprint = {fingerprint} WHERE id = NEW.id; END
+            """);
+        IHost second = Build(UseSqlite, UseSecret);
+
+        await second.StartAsync();
+
+        if (members == 2) await WaitForClusterAsync(first, second);
+        Get<PinyonNode>(first).Members.Length.ShouldBe(members);
+    }
+
+    [Fact]
+    public async Task An_instance_whose_secret_file_was_rotated_admits_a_newcomer()
+    {
+        string secrets = Path.Combine(_folder.FullName, "secret");
+        await System.IO.File.WriteAllLinesAsync(secrets, [new('0', 32)]);
+        await CreateAsync(UseSqlite);
+        IHost first = Build(UseSqlite, pinyon => pinyon.Configure(options => options.PeerSecretFile = secrets));
+        await first.StartAsync();
+        await WaitForClusterAsync(first);
+
+        await System.IO.File.WriteAllLinesAsync(secrets, [new('1', 32), new('0', 32)]);
+        IHost second = Build(UseSqlite, pinyon => pinyon.Configure(options => options.PeerSecret = new('1', 32)));
+        await second.StartAsync();
+
+        await WaitForClusterAsync(first, second);
     }
 
     [Theory]
@@ -272,6 +367,11 @@ public sealed class DatabaseDiscoveryTests(PostgresServer postgres) : IClassFixt
     private static T Get<T>(IHost host)
         where T : notnull => host.Services.GetRequiredService<T>();
 
+    private static void UseSecret(PinyonBuilder pinyon) =>
+        pinyon.Configure(options => options.PeerSecret = new string('7', 32));
+
+    private static HostPort GetOnlyAddress(IHost host) => Get<PinyonNode>(host).Members.Single().Address;
+
     private static async Task<HealthReportEntry> CheckAsync(IHost host) =>
         (await Get<HealthCheckService>(host).CheckHealthAsync()).Entries["pinyon"];
 
@@ -314,6 +414,8 @@ public sealed class DatabaseDiscoveryTests(PostgresServer postgres) : IClassFixt
     }
 
     private void UseSqlite(DbContextOptionsBuilder options) => options.UseSqlite($"Data Source={File};Pooling=false");
+
+    private void UseCopy(DbContextOptionsBuilder options) => options.UseSqlite($"Data Source={CopyFile};Pooling=false");
 
     private IHost Build(
         Action<DbContextOptionsBuilder> useDatabase,

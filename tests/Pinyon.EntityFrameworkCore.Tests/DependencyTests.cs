@@ -8,15 +8,16 @@ using Pinyon.Testing;
 namespace Pinyon.EntityFrameworkCore.Tests;
 
 /// <summary>Tests which entries stay cached, and which results are not cached at all.</summary>
-public sealed class DependencyTests(PostgresServer postgres) : IClassFixture<PostgresServer>
+public sealed class DependencyTests(Databases databases) : IClassFixture<Databases>
 {
-    public static MatrixTheoryData<bool, string> RowChanges => new([false, true], ["price", "owned", "update by key"]);
+    public static MatrixTheoryData<DatabaseKind, string> RowChanges =>
+        new(Enum.GetValues<DatabaseKind>(), ["price", "owned", "update by key"]);
 
     [Theory]
     [MemberData(nameof(RowChanges))]
-    public async Task A_change_to_one_row_keeps_the_entries_of_other_rows(bool usesPostgres, string change)
+    public async Task A_change_to_one_row_keeps_the_entries_of_other_rows(DatabaseKind kind, string change)
     {
-        await using Shop shop = await StartWarmAsync(usesPostgres);
+        await using Shop shop = await StartWarmAsync(kind);
 
         await ChangeAsync(shop, change, id: 1);
 
@@ -25,29 +26,27 @@ public sealed class DependencyTests(PostgresServer postgres) : IClassFixture<Pos
     }
 
     [Theory]
-    [InlineData(false)]
-    [InlineData(true)]
-    public async Task Rollbacks_refused_saves_and_changes_to_other_tables_remove_nothing(bool usesPostgres)
+    [InlineData(DatabaseKind.Sqlite)]
+    [InlineData(DatabaseKind.PostgreSql)]
+    public async Task Rollbacks_and_changes_to_other_tables_remove_nothing(DatabaseKind kind)
     {
-        await using Shop shop = await StartWarmAsync(usesPostgres);
+        await using Shop shop = await StartWarmAsync(kind);
         await using ShopContext db = shop.Open();
         await using (await db.Database.BeginTransactionAsync()) await db.Products.ExecuteDeleteAsync();
         await using (IDbContextTransaction empty = await db.Database.BeginTransactionAsync()) await empty.CommitAsync();
-        if (usesPostgres)
+        if (kind is DatabaseKind.PostgreSql)
         {
             using var ambient = new TransactionScope(TransactionScopeAsyncFlowOption.Enabled);
             await db.Products.ExecuteDeleteAsync();
         }
 
-        db.Add(new Product { Id = 1, CategoryId = 1 });
-        await Should.ThrowAsync<DbUpdateException>(() => db.SaveChangesAsync());
         await ChangeAsync(shop, "stock", id: 1);
         await db.Stocks.ExecuteDeleteAsync();
         await db.Products.Where(product => product.Cents < 0).ExecuteDeleteAsync();
         await db.Database.CanConnectAsync();
 
         // SQLite repeats the previous row count for DDL, so there even a call without migrations invalidates.
-        if (usesPostgres) await db.Database.MigrateAsync();
+        if (kind is DatabaseKind.PostgreSql) await db.Database.MigrateAsync();
 
         (await shop.HasPriceAsync(1)).ShouldBeTrue();
     }
@@ -70,11 +69,10 @@ public sealed class DependencyTests(PostgresServer postgres) : IClassFixture<Pos
     }
 
     [Theory]
-    [InlineData(false)]
-    [InlineData(true)]
-    public async Task A_result_from_a_transaction_that_EF_Core_does_not_know_is_not_cached(bool usesPostgres)
+    [MemberData(nameof(Databases.Kinds), MemberType = typeof(Databases))]
+    public async Task A_result_from_a_transaction_that_EF_Core_does_not_know_is_not_cached(DatabaseKind kind)
     {
-        await using Shop shop = await StartWarmAsync(usesPostgres);
+        await using Shop shop = await StartWarmAsync(kind);
         await using ShopContext db = shop.Open();
         await db.Database.OpenConnectionAsync();
         await using (await db.Database.GetDbConnection().BeginTransactionAsync())
@@ -91,11 +89,10 @@ public sealed class DependencyTests(PostgresServer postgres) : IClassFixture<Pos
     }
 
     [Theory]
-    [InlineData(false)]
-    [InlineData(true)]
-    public async Task A_commit_that_EF_Core_does_not_see_invalidates_when_its_connection_closes(bool usesPostgres)
+    [MemberData(nameof(Databases.Kinds), MemberType = typeof(Databases))]
+    public async Task A_commit_that_EF_Core_does_not_see_invalidates_when_its_connection_closes(DatabaseKind kind)
     {
-        await using Shop shop = await StartWarmAsync(usesPostgres);
+        await using Shop shop = await StartWarmAsync(kind);
         await using (ShopContext db = shop.Open())
         {
             await db.Database.OpenConnectionAsync();
@@ -113,7 +110,7 @@ public sealed class DependencyTests(PostgresServer postgres) : IClassFixture<Pos
     [Fact]
     public async Task A_function_with_a_custom_translation_depends_on_any_table_but_a_count_does_not()
     {
-        string database = await postgres.NewDatabaseAsync();
+        string database = await databases.Postgres.NewDatabaseAsync();
         await using Shop shop = await Shop.StartAsync(database, configure: pinyon => pinyon
             .AddEntityFrameworkCore<TranslatingContext>().Services
             .AddDbContextFactory<TranslatingContext>(db => db.AllowManyConfigurations().UseNpgsql(database)));
@@ -175,11 +172,10 @@ public sealed class DependencyTests(PostgresServer postgres) : IClassFixture<Pos
     }
 
     [Theory]
-    [InlineData(false)]
-    [InlineData(true)]
-    public async Task A_query_that_tracks_nothing_is_cached_although_its_context_tracks_entities(bool usesPostgres)
+    [MemberData(nameof(Databases.Kinds), MemberType = typeof(Databases))]
+    public async Task A_query_that_tracks_nothing_is_cached_although_its_context_tracks_entities(DatabaseKind kind)
     {
-        await using Shop shop = await Shop.StartAsync(usesPostgres ? await postgres.NewDatabaseAsync() : null);
+        await using Shop shop = await Shop.StartAsync(await databases.NewAsync(kind));
         for (int request = 0; request < 20; request++)
         {
             await using ShopContext db = shop.Open();
@@ -331,9 +327,11 @@ public sealed class DependencyTests(PostgresServer postgres) : IClassFixture<Pos
         await db.SaveChangesAsync();
     }
 
-    private async Task<Shop> StartWarmAsync(bool usesPostgres = false)
+    private async Task<Shop> StartWarmAsync(DatabaseKind kind = DatabaseKind.Sqlite)
     {
-        Shop shop = await Shop.StartAsync(usesPostgres ? await postgres.NewDatabaseAsync() : null);
+        // MySqlConnector refuses commands in a transaction that they do not name, unless it has this setting.
+        string settings = kind is DatabaseKind.MariaDb ? "IgnoreCommandTransaction=true" : "";
+        Shop shop = await Shop.StartAsync(await databases.NewAsync(kind, settings));
         await shop.ReadPriceAsync(1);
         await shop.ReadPriceAsync(2);
         return shop;

@@ -9,7 +9,7 @@ namespace Pinyon.EntityFrameworkCore.Tests;
 /// </summary>
 [Collection(typeof(RunsAlone))]
 [Trait("Seeds", "many")]
-public sealed class FreshnessTests(PostgresServer postgres) : IClassFixture<PostgresServer>
+public sealed class FreshnessTests(Databases databases) : IClassFixture<Databases>
 {
     private static readonly (string Name, int Id)[] Reads =
         [.. Workload.Queries.Keys.SelectMany(name => Enumerable.Range(1, 3).Select(id => (name, id)))];
@@ -24,17 +24,17 @@ public sealed class FreshnessTests(PostgresServer postgres) : IClassFixture<Post
         AdoNetCommit,
     }
 
-    public static MatrixTheoryData<bool, int> Runs =>
-        new([false, true], Enumerable.Range(1, Tier.Size(usual: 1, full: 1, release: 2)));
+    public static MatrixTheoryData<DatabaseKind, int> Runs =>
+        new(Enum.GetValues<DatabaseKind>(), Enumerable.Range(1, Tier.Size(usual: 1, full: 1, release: 2)));
 
     public static MatrixTheoryData<string, int> ListRuns =>
-        new(["SQLite", "PostgreSQL", "buffered"], Enumerable.Range(1, Tier.Size(usual: 1, full: 1, release: 5)));
+        new([.. Enum.GetNames<DatabaseKind>(), "buffered"], Enumerable.Range(1, Tier.Size(1, full: 1, release: 5)));
 
     [Theory]
     [MemberData(nameof(Runs))]
-    public async Task Every_cached_result_is_fresh_after_each_commit(bool usesPostgres, int seed)
+    public async Task Every_cached_result_is_fresh_after_each_commit(DatabaseKind kind, int seed)
     {
-        await using Shop shop = await Shop.StartAsync(usesPostgres ? await postgres.NewDatabaseAsync() : null, 3);
+        await using Shop shop = await Shop.StartAsync(await databases.NewAsync(kind), 3);
         var random = new Random(seed);
         (string Change, Ending Ending)[] steps =
         [
@@ -58,9 +58,9 @@ public sealed class FreshnessTests(PostgresServer postgres) : IClassFixture<Post
 
     [Theory]
     [MemberData(nameof(Runs))]
-    public async Task Every_cached_result_is_fresh_after_concurrent_commits_and_loads(bool usesPostgres, int seed)
+    public async Task Every_cached_result_is_fresh_after_concurrent_commits_and_loads(DatabaseKind kind, int seed)
     {
-        await using Shop shop = await Shop.StartAsync(usesPostgres ? await postgres.NewDatabaseAsync() : null, 3);
+        await using Shop shop = await Shop.StartAsync(await databases.NewAsync(kind), 3);
         Random[] randoms = [.. Enumerable.Range(0, 6).Select(i => new Random((10 * seed) + i))];
         int commits = 0;
 
@@ -112,15 +112,16 @@ public sealed class FreshnessTests(PostgresServer postgres) : IClassFixture<Post
     [MemberData(nameof(ListRuns))]
     public async Task Every_list_is_fresh_after_each_of_many_changes(string database, int seed)
     {
+        DatabaseKind kind = database is "buffered" ? DatabaseKind.PostgreSql : Enum.Parse<DatabaseKind>(database);
         await using Shop shop = await Shop.StartAsync(
-            database is "SQLite" ? null : await postgres.NewDatabaseAsync(),
+            await databases.NewAsync(kind),
             configure: pinyon => pinyon.Services.ConfigureDbContext<ShopContext>(options =>
             {
                 if (database is "buffered") options.UseNpgsql(npgsql => npgsql.EnableRetryOnFailure());
             }));
         var random = new Random(seed);
         string[] changes = [.. ListWorkload.Changes.Keys, "other model"];
-        int steps = Tier.Size(database is "SQLite" ? 150 : 40, 400);
+        int steps = Tier.Size(kind is DatabaseKind.Sqlite ? 150 : 40, 400);
         for (int step = 0; step < steps; step++)
         {
             string change = changes[random.Next(changes.Length)];

@@ -62,21 +62,7 @@ public sealed class ListenerTests(PostgresServer postgres) : IClassFixture<Postg
     {
         await using Shop shop = await StartListeningAsync();
         await ExecuteAsync(shop, $"""ALTER TABLE "Offers" REPLICA IDENTITY {identity}""");
-        var random = new Random(identity.Length);
-        for (int step = 1; step <= Tier.Size(20, 200); step++)
-        {
-            string change = ListWorkload.CreateSql(random);
-            await RunPsqlAsync(shop, change);
-
-            // The listener may remove the first marker's tags together with those of the change.
-            foreach (int marker in new[] { step, -step })
-            {
-                await ExecuteAsync(shop, SetPrice(1, marker));
-                await WaitForPricesAsync(shop, marker);
-            }
-
-            await ListWorkload.ShouldBeFreshAsync(shop, change);
-        }
+        await ShouldFollowRandomChangesAsync(shop, seed: identity.Length);
     }
 
     [Theory]
@@ -394,9 +380,104 @@ public sealed class ListenerTests(PostgresServer postgres) : IClassFixture<Postg
         await Wait.UntilAsync(() => shop.Log.Count(line => line.Contains(fix)) == 1);
     }
 
+    [Fact]
+    public async Task The_advice_on_RDS_names_its_parameter_and_its_role()
+    {
+        await using var server = new TestDatabase("postgres") { PostgresOptions = "--rds.logical_replication=off" };
+        await server.StartAsync();
+        await using Shop off = await Shop.StartAsync(
+            $"{server.Connection};Database=new", configure: pinyon => pinyon.AddPostgreSqlListener<ShopContext>());
+        await WaitForHealthAsync(off, "rds.logical_replication");
+
+        string database = await postgres.NewDatabaseAsync();
+        await using Shop shop = await Shop.StartAsync(database, configure: pinyon => pinyon
+            .AddPostgreSqlListener<ShopContext>(options => options.ConnectionString = $"{database};Username=lee"));
+        await ExecuteAsync(shop, $"CREATE ROLE rds_replication; CREATE USER lee PASSWORD '{TestDatabase.Password}'");
+        try
+        {
+            await FollowAdviceAsync(shop, "CREATE PUBLICATION");
+            await FollowAdviceAsync(shop, "GRANT rds_replication TO lee;");
+        }
+        finally
+        {
+            await ExecuteAsync(shop, "DROP ROLE rds_replication");
+        }
+    }
+
+    [Fact]
+    public async Task The_listener_finds_the_primary_among_several_hosts()
+    {
+        var settings = new NpgsqlConnectionStringBuilder(await postgres.NewDatabaseAsync());
+        settings.Host = $"127.0.0.1:{Ports.Next()},{settings.Host}:{settings.Port}";
+        settings.TargetSessionAttributes = "primary";
+        await using Shop shop = await Shop.StartAsync(
+            settings.ConnectionString, configure: pinyon => pinyon.AddPostgreSqlListener<ShopContext>());
+        await FollowAdviceAsync(shop, "CREATE PUBLICATION");
+        await WaitForHealthAsync(shop, "bytes of log behind");
+        await WaitForPricesAsync(shop, 0);
+
+        await ExecuteAsync(shop, SetPrice(1, 7));
+
+        await WaitForPricesAsync(shop, 7);
+    }
+
+    [Fact]
+    public async Task PostgreSQL_18_is_followed_and_its_advice_makes_no_update_fail()
+    {
+        await using var server = new TestDatabase("postgres")
+        {
+            PostgresFolder = TestDatabase.Postgres18,
+            PostgresOptions = "--wal_level=logical",
+        };
+        await server.StartAsync();
+        await using Shop shop = await Shop.StartAsync(
+            $"{server.Connection};Database=new", configure: pinyon => pinyon.AddPostgreSqlListener<ShopContext>());
+        const string update = """UPDATE "Labels" SET "Color" = 1; UPDATE "Brands" SET "Rank" = 1""";
+        await ExecuteAsync(shop, """
+            ALTER TABLE "Labels" ADD twice int GENERATED ALWAYS AS (2 * "Color") STORED, REPLICA IDENTITY FULL;
+            ALTER TABLE "Brands" ADD twice int GENERATED ALWAYS AS (2 * "Rank") VIRTUAL, REPLICA IDENTITY FULL;
+            ALTER TABLE "Offers" ADD twice int GENERATED ALWAYS AS (2 * "Cents") VIRTUAL;
+            CREATE PUBLICATION pinyon
+            """);
+
+        await FollowAdviceAsync(shop, "ADD TABLE");
+        await ExecuteAsync(shop, update);
+        await WaitForHealthAsync(shop, "Changes to \"Brands\", \"Labels\" are not followed");
+
+        await ExecuteAsync(shop, """ALTER PUBLICATION pinyon ADD TABLE "Brands", "Labels" """);
+        await Should.ThrowAsync<PostgresException>(() => ExecuteAsync(shop, update));
+        await WaitForHealthAsync(shop, "refuses updates and deletes of \"Brands\", \"Labels\",");
+        (await CheckAsync(shop)).Status.ShouldBe(HealthStatus.Degraded);
+
+        await ExecuteAsync(shop, "ALTER PUBLICATION pinyon SET (publish_generated_columns = stored)");
+        await WaitForHealthAsync(shop, "refuses updates and deletes of \"Brands\", because");
+        await ExecuteAsync(shop, $"""ALTER TABLE "Brands" REPLICA IDENTITY DEFAULT; {update}""");
+        await WaitForHealthAsync(shop, "bytes of log behind");
+        await ShouldFollowRandomChangesAsync(shop, seed: 18);
+    }
+
     // Returns the numbers of the instances that have listened, in order.
     private static int[] GetListeners(Shop shop) =>
         [.. shop.Log.Where(line => line.Contains("now follows")).Select(line => line[1] - '0')];
+
+    private static async Task ShouldFollowRandomChangesAsync(Shop shop, int seed)
+    {
+        var random = new Random(seed);
+        for (int step = 1; step <= Tier.Size(20, 200); step++)
+        {
+            string change = ListWorkload.CreateSql(random);
+            await RunPsqlAsync(shop, change);
+
+            // The listener may remove the first marker's tags together with those of the change.
+            foreach (int marker in new[] { step, -step })
+            {
+                await ExecuteAsync(shop, SetPrice(1, marker));
+                await WaitForPricesAsync(shop, marker);
+            }
+
+            await ListWorkload.ShouldBeFreshAsync(shop, change);
+        }
+    }
 
     private static async Task StopListenerAsync(Shop shop)
     {

@@ -7,7 +7,7 @@ using Microsoft.EntityFrameworkCore.Query;
 namespace Pinyon.EntityFrameworkCore.Tests;
 
 /// <summary>Tests that a change keeps the results that it cannot affect.</summary>
-public sealed class PrecisionTests(PostgresServer postgres) : IClassFixture<PostgresServer>
+public sealed class PrecisionTests(Databases databases) : IClassFixture<Databases>
 {
     // Offer 6 is on shelf 1, and has brand 1 and label 3. Every query concerns shelf 2, brand 2 or label 2.
     private static readonly string[] PreciseQueries =
@@ -17,11 +17,10 @@ public sealed class PrecisionTests(PostgresServer postgres) : IClassFixture<Post
     ];
 
     [Theory]
-    [InlineData(false)]
-    [InlineData(true)]
-    public async Task Changes_to_other_rows_and_values_keep_lists_lookups_and_their_joined_rows(bool usesPostgres)
+    [MemberData(nameof(Databases.Kinds), MemberType = typeof(Databases))]
+    public async Task Changes_to_other_rows_and_values_keep_lists_lookups_and_their_joined_rows(DatabaseKind kind)
     {
-        await using Shop shop = await Shop.StartAsync(usesPostgres ? await postgres.NewDatabaseAsync() : null);
+        await using Shop shop = await Shop.StartAsync(await databases.NewAsync(kind));
         await using ShopContext db = shop.Open();
         await db.Offers.Where(offer => offer.Id == 1).ExecuteUpdateAsync(set => set.SetProperty(o => o.BrandId, 2));
         foreach (string name in PreciseQueries) await ReadAsync(shop, name, 2);
@@ -33,18 +32,23 @@ public sealed class PrecisionTests(PostgresServer postgres) : IClassFixture<Post
         (await db.Labels.FindAsync(Label.IdOf(3)))!.Color = 7;
         await db.SaveChangesAsync();
 
-        foreach (string name in PreciseQueries) (await IsCachedAsync(shop, name)).ShouldBeTrue(name);
+        // MariaDB's provider stores GUIDs as text, which a writer with another model cannot recognize.
+        string[] imprecise = kind is DatabaseKind.MariaDb ? ["list by GUID"] : [];
+        foreach (string name in PreciseQueries)
+        {
+            (await IsCachedAsync(shop, name)).ShouldBe(!imprecise.Contains(name), name);
+        }
+
         shop.GetNotices().ShouldBeEmpty();
     }
 
     [Theory]
-    [InlineData(false)]
-    [InlineData(true)]
+    [MemberData(nameof(Databases.Kinds), MemberType = typeof(Databases))]
     public async Task A_change_to_a_key_with_a_text_part_keeps_the_queries_by_other_values_of_its_other_parts(
-        bool usesPostgres)
+        DatabaseKind kind)
     {
         string[] queries = ["keywords", "key with text", "joined keywords", "captions", "captions by line"];
-        await using Shop shop = await Shop.StartAsync(usesPostgres ? await postgres.NewDatabaseAsync() : null);
+        await using Shop shop = await Shop.StartAsync(await databases.NewAsync(kind));
         foreach (string name in queries) await ReadAsync(shop, name, 2);
 
         foreach (string change in new[] { "keyword", "keyword", "update by key part", "deleted keyword", "caption" })
@@ -80,7 +84,7 @@ public sealed class PrecisionTests(PostgresServer postgres) : IClassFixture<Post
     [Fact]
     public async Task A_save_of_many_tables_sends_one_more_command_after_its_commit()
     {
-        await using Shop shop = await Shop.StartAsync(await postgres.NewDatabaseAsync());
+        await using Shop shop = await Shop.StartAsync(await databases.Postgres.NewDatabaseAsync());
         await using ShopContext db = shop.Open();
         db.Attach(new Offer { Id = 6 }).Entity.Cents = 999;
         db.Attach(new Brand { Id = 1 }).Entity.Rank = 2;
@@ -105,7 +109,7 @@ public sealed class PrecisionTests(PostgresServer postgres) : IClassFixture<Post
     [Fact]
     public async Task A_commit_whose_rows_cannot_be_read_invalidates_lists_but_keeps_lookups()
     {
-        await using Shop shop = await Shop.StartAsync(await postgres.NewDatabaseAsync());
+        await using Shop shop = await Shop.StartAsync(await databases.Postgres.NewDatabaseAsync());
         await ReadAsync(shop, "list", 2);
         await shop.ReadAsync("lookup", db => $"{db.Offers.Find(1)}");
 

@@ -11,10 +11,10 @@ namespace Pinyon.EntityFrameworkCore.Tests;
 internal sealed class Shop : IAsyncDisposable
 {
     private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("pinyon-efcore-");
-    private readonly string? _postgres;
+    private readonly string? _connection;
     private readonly ConcurrentDictionary<HybridCacheEventKind, int> _events = [];
 
-    private Shop(string? postgres) => _postgres = postgres;
+    private Shop(string? connection) => _connection = connection;
 
     public List<IHost> Instances { get; } = [];
 
@@ -30,13 +30,13 @@ internal sealed class Shop : IAsyncDisposable
         [.. Get<DependencyReporter>(instance).Counts.Select(each => $"{each.Key.Cause} {each.Key.Table}".Trim())];
 
     /// <summary>Creates a database with three products, and starts the instances.</summary>
-    /// <param name="postgres">A connection string for PostgreSQL, or null for SQLite.</param>
+    /// <param name="connection">A connection string for PostgreSQL or MariaDB, or null for SQLite.</param>
     /// <param name="instances">The number of instances.</param>
     /// <param name="configure">Adds to the registration of each instance.</param>
     public static async Task<Shop> StartAsync(
-        string? postgres = null, int instances = 1, Action<PinyonBuilder>? configure = null)
+        string? connection = null, int instances = 1, Action<PinyonBuilder>? configure = null)
     {
-        var shop = new Shop(postgres);
+        var shop = new Shop(connection);
         await using (ShopContext db = shop.OpenUnobserved()) await db.CreateAsync();
         Member[] members =
             [.. Enumerable.Range(0, instances).Select(i => new Member($"n{i}", $"127.0.0.1:{Ports.Next()}"))];
@@ -88,7 +88,7 @@ internal sealed class Shop : IAsyncDisposable
         await Task.WhenAll(Instances.Select(host => host.StopAsync(new CancellationToken(canceled: true))))
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         foreach (IHost host in Instances) await ((IAsyncDisposable)host).DisposeAsync();
-        if (_postgres is null)
+        if (_connection is null || MariaDbServer.Owns(_connection))
         {
             await using ShopContext db = OpenUnobserved();
             await db.Database.EnsureDeletedAsync(); // This closes the pooled connections.
@@ -99,8 +99,9 @@ internal sealed class Shop : IAsyncDisposable
 
     public void UseDatabase(DbContextOptionsBuilder options)
     {
-        if (_postgres is not null) options.UseNpgsql(_postgres);
-        else options.UseSqlite($"Data Source={_folder.FullName}/shop.db");
+        if (_connection is null) options.UseSqlite($"Data Source={_folder.FullName}/shop.db");
+        else if (MariaDbServer.Owns(_connection)) MariaDbServer.Use(options, _connection);
+        else options.UseNpgsql(_connection);
         options.AllowManyConfigurations();
         options.ConfigureWarnings(warnings => warnings.Ignore(RelationalEventId.AmbientTransactionWarning));
     }

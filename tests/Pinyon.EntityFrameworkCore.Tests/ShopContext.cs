@@ -5,6 +5,25 @@ namespace Pinyon.EntityFrameworkCore.Tests;
 /// <summary>A model with every mapping feature that affects the rows that a query reads or a change writes.</summary>
 internal sealed class ShopContext(DbContextOptions<ShopContext> options) : DbContext(options)
 {
+    private const string SqliteSetup =
+        "CREATE TRIGGER restock AFTER INSERT ON Deliveries BEGIN UPDATE Stocks SET Count = Count + 1; END";
+
+    private const string PostgresSetup = """
+        CREATE FUNCTION "CountReviews"(id int) RETURNS int
+            RETURN (SELECT count(*) FROM "Reviews" WHERE "ProductId" = id);
+        CREATE FUNCTION restock() RETURNS trigger LANGUAGE plpgsql
+            AS 'BEGIN UPDATE "Stocks" SET "Count" = "Count" + 1; RETURN NULL; END';
+        CREATE TRIGGER restock AFTER INSERT ON "Deliveries" EXECUTE FUNCTION restock();
+        """;
+
+    // MariaDB has no filtered indexes, and would apply the uniqueness to all rows.
+    private const string MariaDbSetup = """
+        CREATE FUNCTION CountReviews(product int) RETURNS int
+            RETURN (SELECT count(*) FROM Reviews WHERE ProductId = product);
+        CREATE TRIGGER restock AFTER INSERT ON Deliveries FOR EACH ROW UPDATE Stocks SET Count = Count + 1;
+        DROP INDEX IX_Brands_Code ON Brands;
+        """;
+
     public DbSet<Category> Categories => Set<Category>();
 
     public DbSet<Product> Products => Set<Product>();
@@ -35,22 +54,15 @@ internal sealed class ShopContext(DbContextOptions<ShopContext> options) : DbCon
 
     public DbSet<Caption> Captions => Set<Caption>();
 
-    /// <summary>A PostgreSQL function that reads the reviews.</summary>
+    /// <summary>A function of PostgreSQL and MariaDB that reads the reviews.</summary>
     public static int CountReviews(int productId) => throw new NotSupportedException();
 
     public async Task CreateAsync()
     {
         await Database.EnsureCreatedAsync();
         await Database.ExecuteSqlRawAsync("""CREATE VIEW "Prices" AS SELECT "Id", "Cents" FROM "Products" """);
-        await Database.ExecuteSqlRawAsync(Database.IsSqlite()
-            ? "CREATE TRIGGER restock AFTER INSERT ON Deliveries BEGIN UPDATE Stocks SET Count = Count + 1; END"
-            : """
-              CREATE FUNCTION "CountReviews"(id int) RETURNS int
-                  RETURN (SELECT count(*) FROM "Reviews" WHERE "ProductId" = id);
-              CREATE FUNCTION restock() RETURNS trigger LANGUAGE plpgsql
-                  AS 'BEGIN UPDATE "Stocks" SET "Count" = "Count" + 1; RETURN NULL; END';
-              CREATE TRIGGER restock AFTER INSERT ON "Deliveries" EXECUTE FUNCTION restock();
-              """);
+        string serverSetup = Database.IsMySql() ? MariaDbSetup : PostgresSetup;
+        await Database.ExecuteSqlRawAsync(Database.IsSqlite() ? SqliteSetup : serverSetup);
         for (int id = 1; id <= 3; id++)
         {
             AddRange(new Product { Id = id, Category = new() { Id = id } }, new Label { Id = Label.IdOf(id) });
@@ -87,9 +99,9 @@ internal sealed class ShopContext(DbContextOptions<ShopContext> options) : DbCon
         modelBuilder.Entity<Keyword>().HasIndex(keyword => keyword.Weight);
         modelBuilder.Entity<Caption>().HasKey(caption => new { caption.Language, caption.LabelId, caption.Line });
 
-        // Both databases ignore trailing spaces in these keys.
+        // All three databases ignore trailing spaces in these keys.
         if (Database.IsSqlite()) modelBuilder.Entity<Coupon>().Property(coupon => coupon.Id).UseCollation("RTRIM");
-        else modelBuilder.Entity<Coupon>().Property(coupon => coupon.Id).HasColumnType("bpchar");
+        if (Database.IsNpgsql()) modelBuilder.Entity<Coupon>().Property(coupon => coupon.Id).HasColumnType("bpchar");
     }
 }
 

@@ -173,18 +173,17 @@ public sealed class SideQueryTests(PostgresServer postgres) : IClassFixture<Post
         await shop.ReadPriceAsync(1);
         await using ShopContext db = shop.Open();
         await using ShopContext blocker = shop.OpenUnobserved();
+        await InjectBeforeReadAsync(shop, "pg_advisory_xact_lock(1)");
         await using IDbContextTransaction transaction = await db.Database.BeginTransactionAsync();
         Workload.Changes["update by key"](db, 1, 7);
         db.Database.SetCommandTimeout(0);
         await using IDbContextTransaction blocking = await blocker.Database.BeginTransactionAsync();
-        Task locking = blocker.Database.ExecuteSqlAsync($"""LOCK "Products" """);
-        await WaitForSessionAsync(shop, "relation");
+        await blocker.Database.ExecuteSqlAsync($"SELECT pg_advisory_xact_lock(1)");
 
         Task commit = transaction.CommitAsync();
 
         await Wait.UntilAsync(async () => !await shop.HasPriceAsync(1));
         commit.IsCompleted.ShouldBeFalse();
-        await locking;
         await blocking.RollbackAsync();
         await commit;
     }
@@ -225,20 +224,15 @@ public sealed class SideQueryTests(PostgresServer postgres) : IClassFixture<Post
         await using Shop shop = await StartAsync();
         await shop.ReadPriceAsync(1);
         await using ShopContext db = shop.Open();
-        await using ShopContext blocker = shop.OpenUnobserved();
+        await InjectBeforeReadAsync(shop, breaks ? Break : Stall);
         await db.Database.OpenConnectionAsync();
-        var connection = (NpgsqlConnection)db.Database.GetDbConnection();
-        string fault = breaks ? $"pg_sleep(0.5), pg_terminate_backend({connection.ProcessID})" : Stall;
+        DbConnection connection = db.Database.GetDbConnection();
         await using (IDbContextTransaction transaction = await db.Database.BeginTransactionAsync())
         {
             Workload.Changes["update by key"](db, 1, 7);
-            Task blocking = blocker.Database.GetDbConnection()
-                .ExecuteAsync($"""BEGIN; LOCK "Products"; SELECT {fault}; COMMIT""");
-            await WaitForSessionAsync(shop, "relation");
 
             if (isAsync) await transaction.CommitAsync();
             else transaction.Commit();
-            await blocking;
         }
 
         (await shop.ReadPriceAsync(1)).ShouldBe(7);
@@ -283,6 +277,15 @@ public sealed class SideQueryTests(PostgresServer postgres) : IClassFixture<Post
         await using ShopContext db = shop.OpenUnobserved();
         await Wait.UntilAsync(() => db.Database.GetDbConnection().ExecuteScalarAsync<bool>(
             "SELECT count(*) > 0 FROM pg_stat_activity WHERE wait_event = @waitEvent", new { waitEvent }));
+    }
+
+    // Shadows the function with which the read after a commit begins.
+    private static async Task InjectBeforeReadAsync(Shop shop, string fault)
+    {
+        await using ShopContext db = shop.OpenUnobserved();
+        await db.Database.GetDbConnection().ExecuteAsync($"""
+            CREATE FUNCTION set_config(text, text, bool) RETURNS text LANGUAGE sql AS 'SELECT {fault}; SELECT $2'
+            """);
     }
 
     // Shadows a function of the proof query. A timeout breaks the connection, as it does if the whole server stalls.

@@ -1,24 +1,28 @@
 using System.Data.Common;
 using Dapper;
 using Microsoft.EntityFrameworkCore.Infrastructure;
+using Microsoft.EntityFrameworkCore.Storage;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Hosting;
+using MySqlConnector;
 using Npgsql;
 
 namespace Pinyon.EntityFrameworkCore.Tests;
 
 /// <summary>Tests factories whose data changes in ways that no registered relational context shows.</summary>
-public sealed class UnobservedDataTests(PostgresServer postgres) : IClassFixture<PostgresServer>
+public sealed class UnobservedDataTests(Databases databases) : IClassFixture<Databases>
 {
     private const string PriceQuery = """SELECT "Cents" FROM "Products" WHERE "Id" = 1""";
 
+    public static MatrixTheoryData<DatabaseKind, string> ForeignCommands =>
+        new([DatabaseKind.PostgreSql, DatabaseKind.MariaDb], ["Dapper", "ADO.NET", "new context"]);
+
     [Theory]
-    [InlineData("Dapper")]
-    [InlineData("ADO.NET")]
-    [InlineData("new context")]
-    public async Task A_command_that_no_registered_context_sent_depends_on_every_table_and_warns_once(string how)
+    [MemberData(nameof(ForeignCommands))]
+    public async Task A_command_that_no_registered_context_sent_depends_on_every_table_and_warns_once(
+        DatabaseKind kind, string how)
     {
-        string database = await postgres.NewDatabaseAsync();
+        string database = (await databases.NewAsync(kind))!;
         await using Shop shop = await Shop.StartAsync(database);
         await using ShopContext writer = shop.Open();
         foreach (int cents in new[] { 7, 8 })
@@ -39,7 +43,8 @@ public sealed class UnobservedDataTests(PostgresServer postgres) : IClassFixture
             await using ShopContext other = shop.OpenUnobserved();
             if (how is "new context") return other.Products.Find(1)!.Cents;
 
-            await using var source = NpgsqlDataSource.Create(database);
+            await using DbDataSource source =
+                kind is DatabaseKind.MariaDb ? new MySqlDataSource(database) : NpgsqlDataSource.Create(database);
             await using DbCommand command = source.CreateCommand(PriceQuery);
             return (int)command.ExecuteScalar()!;
         });
@@ -62,33 +67,40 @@ public sealed class UnobservedDataTests(PostgresServer postgres) : IClassFixture
         (await shop.HasPriceAsync(1)).ShouldBeFalse();
     }
 
-    [Fact]
-    public async Task A_Dapper_query_in_the_transaction_of_a_context_is_not_cached()
+    [Theory]
+    [InlineData(DatabaseKind.PostgreSql)]
+    [InlineData(DatabaseKind.MariaDb)]
+    public async Task A_Dapper_query_in_the_transaction_of_a_context_is_not_cached(DatabaseKind kind)
     {
-        await using Shop shop = await Shop.StartAsync(await postgres.NewDatabaseAsync());
+        await using Shop shop = await Shop.StartAsync(await databases.NewAsync(kind));
         await using ShopContext db = shop.Open();
         await using (await db.Database.BeginTransactionAsync())
         {
             await db.Products.ExecuteUpdateAsync(set => set.SetProperty(product => product.Cents, 7));
             DbConnection connection = db.Database.GetDbConnection();
-            (await shop.ReadAsync("price:1", _ => connection.QuerySingle<int>(PriceQuery))).ShouldBe(7);
+            DbTransaction transaction = db.Database.CurrentTransaction!.GetDbTransaction();
+            (await shop.ReadAsync("price:1", _ => connection.QuerySingle<int>(PriceQuery, null, transaction)))
+                .ShouldBe(7);
+            (await shop.HasPriceAsync(1)).ShouldBeFalse();
         }
 
         (await shop.ReadPriceAsync(1)).ShouldBe(0);
     }
 
     [Theory]
-    [InlineData(false, "LINQ", true)]
-    [InlineData(true, "LINQ", true)]
-    [InlineData(true, "raw", true)]
-    [InlineData(true, "Dapper", true)]
-    [InlineData(true, "ignored", false)]
-    [InlineData(true, "parameter", false)]
+    [InlineData(DatabaseKind.Sqlite, "LINQ", true)]
+    [InlineData(DatabaseKind.MariaDb, "LINQ", true)]
+    [InlineData(DatabaseKind.MariaDb, "Dapper", true)]
+    [InlineData(DatabaseKind.PostgreSql, "LINQ", true)]
+    [InlineData(DatabaseKind.PostgreSql, "raw", true)]
+    [InlineData(DatabaseKind.PostgreSql, "Dapper", true)]
+    [InlineData(DatabaseKind.PostgreSql, "ignored", false)]
+    [InlineData(DatabaseKind.PostgreSql, "parameter", false)]
     public async Task An_entry_that_reads_the_clock_of_the_database_lives_five_seconds(
-        bool usesPostgres, string how, bool isShort)
+        DatabaseKind kind, string how, bool isShort)
     {
-        const string sql = """SELECT count(*)::int FROM "Offers" WHERE "SaleEnds" > CURRENT_TIMESTAMP""";
-        await using Shop shop = await Shop.StartAsync(usesPostgres ? await postgres.NewDatabaseAsync() : null);
+        const string sql = """SELECT CAST(count(*) AS int) FROM "Offers" WHERE "SaleEnds" > CURRENT_TIMESTAMP""";
+        await using Shop shop = await Shop.StartAsync(await databases.NewAsync(kind));
         await using ShopContext db = shop.Open();
         PinyonHybridCache cache = shop.Get<PinyonHybridCache>();
         DateTime parameter = DateTime.UnixEpoch;

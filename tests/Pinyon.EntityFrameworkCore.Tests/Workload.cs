@@ -1,13 +1,11 @@
+using System.Collections.Concurrent;
+
 namespace Pinyon.EntityFrameworkCore.Tests;
 
 /// <summary>The queries and changes of <see cref="FreshnessTests"/>. Each one takes an ID from 1 to 3.</summary>
 internal static class Workload
 {
-    private static readonly Dictionary<bool, Func<ShopContext, int, int>> CompiledByIsSqlite = new()
-    {
-        [true] = CompilePriceQuery(),
-        [false] = CompilePriceQuery(),
-    };
+    private static readonly ConcurrentDictionary<string, Func<ShopContext, int, int>> CompiledByProvider = [];
 
     public static Dictionary<string, Func<ShopContext, int, object?>> Queries { get; } = new(ListWorkload.Queries)
     {
@@ -28,7 +26,7 @@ internal static class Workload
             db.Categories.Include(c => c.Products).SingleOrDefault(c => c.Id == id)?.Products.Count,
         ["split"] = (db, id) => db.Products.Include(p => p.Labels).Include(p => p.Reviews).AsSplitQuery()
             .SingleOrDefault(p => p.Id == id) is { } p ? (p.Labels.Sum(each => each.Color + 1), p.Reviews.Count) : null,
-        ["compiled"] = (db, id) => CompiledByIsSqlite[db.Database.IsSqlite()](db, id),
+        ["compiled"] = (db, id) => CompiledByProvider.GetOrAdd(db.Database.ProviderName!, CompilePriceQuery)(db, id),
         ["lazy"] = (db, id) => db.Products.Find(id)?.Category?.Rank,
         ["query filter"] = (db, id) => db.Reviews.Count(review => review.ProductId == id),
         ["generated key"] = (db, id) => db.Reviews.IgnoreQueryFilters().Any(review => review.Id == id),
@@ -85,14 +83,16 @@ internal static class Workload
         ["delete by key"] = (db, id, _) => db.Categories.Where(c => c.Id == id).ExecuteDelete(),
         ["delete by value"] = (db, _, n) => db.Stocks.Where(stock => stock.Count < n).ExecuteDelete(),
         ["raw"] = (db, _, n) => db.Database.ExecuteSql($"""UPDATE "Labels" SET "Color" = {n}"""),
-        ["raw query"] = (db, _, n) => db.Database
-            .SqlQuery<int>($"""UPDATE "Labels" SET "Color" = {n} RETURNING "Color" """).Load(),
-        ["asynchronous raw query"] = (db, _, n) => db.Labels
-            .FromSql($"""UPDATE "Labels" SET "Color" = {n} RETURNING *""").LoadAsync().GetAwaiter().GetResult(),
+        ["raw query"] = (db, _, n) => db.Database.SqlQueryRaw<int>(Recolor(db, "\"Color\""), n).Load(),
+        ["asynchronous raw query"] = (db, _, n) =>
+            db.Labels.FromSqlRaw(Recolor(db, "*"), n).LoadAsync().GetAwaiter().GetResult(),
     };
 
-    private static Func<ShopContext, int, int> CompilePriceQuery() =>
+    private static Func<ShopContext, int, int> CompilePriceQuery(string provider) =>
         EF.CompileQuery((ShopContext db, int id) => db.Products.Where(p => p.Id == id).Sum(p => p.Cents));
+
+    private static string Recolor(ShopContext db, string columns) => """UPDATE "Labels" SET "Color" = {0}"""
+        + (db.Database.IsMySql() ? $"; SELECT {columns} FROM Labels" : $" RETURNING {columns}");
 
     private static T GetOrAdd<T>(ShopContext db, T created, params object[] key)
         where T : class => db.Find<T>(key) ?? db.Add(created).Entity;

@@ -6,6 +6,9 @@ internal sealed class TestDatabase(string kind) : IAsyncDisposable
 {
     public const string Password = "cone-4711";
 
+    /// <summary>The folder into which tests/setup.sh installs PostgreSQL 18.</summary>
+    public const string Postgres18 = "/opt/pinyon-tests/postgresql-18";
+
     private const string MariaDb = "/usr/sbin/mariadbd";
     private const string PostgresVersions = "/usr/lib/postgresql";
 
@@ -26,6 +29,9 @@ internal sealed class TestDatabase(string kind) : IAsyncDisposable
     /// <summary>Further command-line options of the PostgreSQL server.</summary>
     public string PostgresOptions { get; init; } = "";
 
+    /// <summary>The installation of PostgreSQL, or null for that of the system.</summary>
+    public string? PostgresFolder { get; init; }
+
     /// <summary>The host of a PostgreSQL server that is not on this machine's loopback address.</summary>
     public Hosts.Host? Host { get; init; }
 
@@ -37,9 +43,11 @@ internal sealed class TestDatabase(string kind) : IAsyncDisposable
 
     private string Address => Host?.Address ?? "127.0.0.1";
 
-    private static string? Postgres => Directory.Exists(PostgresVersions)
-        ? Directory.GetDirectories(PostgresVersions).FirstOrDefault(version => File.Exists($"{version}/bin/postgres"))
-        : null;
+    private static string[] SystemPostgres =>
+        Directory.Exists(PostgresVersions) ? Directory.GetDirectories(PostgresVersions) : [];
+
+    private string? Postgres => (PostgresFolder is null ? SystemPostgres : [PostgresFolder])
+        .FirstOrDefault(folder => File.Exists($"{folder}/bin/postgres"));
 
     private string PostgresScript => $"""
         {Certificate}
@@ -76,7 +84,7 @@ internal sealed class TestDatabase(string kind) : IAsyncDisposable
             "mariadb" => (File.Exists(MariaDb), MariaDbScript, "ready for connections"),
             _ => (File.Exists("/usr/bin/sqlite3"), "sqlite3 db <table.sql; echo ready; exec sleep 1h", "ready"),
         };
-        Tier.Require(isInstalled, $"{kind} is not installed");
+        Tier.Require(isInstalled, $"{PostgresFolder ?? kind} is not installed");
         CancellationToken cancellation = TestContext.Current.CancellationToken;
         await File.WriteAllTextAsync(Path.Combine(_directory, "table.sql"), Table + "\n", cancellation);
 
