@@ -1,4 +1,5 @@
 using System.Globalization;
+using Pinyon.AspNetCore.Configuration;
 using Pinyon.Server.Api;
 using Pinyon.Server.Http.Requests;
 
