@@ -15,6 +15,8 @@ public sealed class SampleTests
         using Microsoft.Extensions.Caching.Hybrid; using Microsoft.Extensions.Caching.Memory; using Pinyon;
         using Pinyon.Advanced; using Pinyon.Batching; using Pinyon.Membership; using Pinyon.Monitoring;
 
+        internal sealed class AppDbContext : DbContext;
+
         internal static class Sample
         {
             internal static async Task RunAsync(
@@ -47,6 +49,8 @@ public sealed class SampleTests
     [
         .. Directory.EnumerateFiles(SourceTree.Current.Root, "*.md"),
         .. Directory.EnumerateFiles(Path.Combine(SourceTree.Current.Root, "docs"), "*.md", SearchOption.AllDirectories),
+        Path.Combine(SourceTree.Current.Root, "samples", "Shop", "README.md"),
+        Path.Combine(SourceTree.Current.Root, "src", "README.md"),
     ];
 
     public static TheoryData<string, string> Programs =>

@@ -54,12 +54,12 @@ public sealed class StoreSamplesTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task The_EF_Core_application_in_the_README_shares_one_cache_and_serves_no_old_price()
+    public async Task The_application_in_the_EF_Core_guide_shares_one_cache_and_serves_no_old_price()
     {
         // Discovery through the database is off if the application's name is not that of the running program.
         string name = typeof(StoreSamplesTests).Assembly.GetName().Name!;
         await StartAsync(
-            [.. Compile("README.md", 1), $"--applicationName={name}"],
+            [.. Compile("efcore.md", 0), $"--applicationName={name}"],
             instance => [$"--Pinyon:PeerEndpoint=127.0.0.1:{_ports[instance]}"]);
         await PutAsync(0, "/products/1/cents/100");
         (await GetAsync(0, "/products/1")).ShouldBe("""{"id":1,"cents":100}""");
