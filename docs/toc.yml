@@ -2,24 +2,40 @@
   href: README.md
 - name: Start
   items:
-    - name: .NET
-      href: start/dotnet.md
     - name: Server
       href: start/server.md
+    - name: .NET
+      href: start/dotnet.md
     - name: Tutorial
-      href: start/tutorial.md
-- name: Concepts
+      href: ../samples/Shop/README.md
+- name: The five designs
+  items:
+    - name: Overview
+      href: reference/compatibility/README.md
+    - name: SDCS
+      href: reference/compatibility/sdcs.md
+    - name: GeeCache
+      href: reference/compatibility/geecache.md
+    - name: The Python cache
+      href: reference/compatibility/python-cache.md
+    - name: LRUcache
+      href: reference/compatibility/lrucache.md
+    - name: springcache
+      href: reference/compatibility/springcache.md
+- name: How it works, and when not to use it
   items:
     - name: How Pinyon works
       href: concepts/how-it-works.md
-    - name: Guarantees
-      href: concepts/guarantees.md
-    - name: Comparison
+    - name: Comparison with other caches
       href: concepts/comparison.md
-    - name: Performance
-      href: concepts/performance.md
     - name: How Pinyon is tested
       href: concepts/testing.md
+- name: Guarantees and failures
+  items:
+    - name: Guarantees
+      href: concepts/guarantees.md
+    - name: Edge cases
+      href: reference/edge-cases.md
 - name: .NET
   items:
     - name: HybridCache
@@ -92,8 +108,6 @@
       href: reference/api.md
     - name: Limits
       href: reference/limits.md
-    - name: Edge cases
-      href: reference/edge-cases.md
     - name: Security reference
       href: reference/security.md
     - name: Telemetry
@@ -110,57 +124,21 @@
       href: reference/benchmarks.md
     - name: Benchmark details
       href: reference/benchmark-details.md
-    - name: Glossary
-      href: reference/glossary.md
-    - name: The five designs
-      href: reference/compatibility/README.md
     - name: Changelog
       href: ../CHANGELOG.md
 - name: Internals
   items:
     - name: Architecture
       href: ../ARCHITECTURE.md
-    - name: Routing
-      href: internals/routing.md
-    - name: Cluster views
-      href: internals/views.md
-    - name: Gossip
-      href: internals/gossip.md
-    - name: Consistency rules
+    - name: Ownership
+      href: internals/ownership.md
+    - name: Consistency
       href: internals/consistency.md
-    - name: The near cache
-      href: internals/near-cache.md
-    - name: Replication
-      href: internals/replication.md
-    - name: Fallback nodes
-      href: internals/fallback.md
-    - name: Returns
-      href: internals/returns.md
-    - name: Slot migration
-      href: internals/migration.md
-    - name: Updates, procedures and scans
-      href: internals/updates.md
-    - name: Scheduling
-      href: internals/scheduling.md
-    - name: Forwarding in shared frames
-      href: internals/forwarding.md
-    - name: Distributed transactions
-      href: internals/transactions.md
-    - name: The store
-      href: internals/store.md
-    - name: Eviction
-      href: internals/eviction.md
+    - name: Storage and scheduling
+      href: internals/storage.md
     - name: The peer protocol
       href: internals/peer-protocol.md
-    - name: Internal resource limits
-      href: internals/resource-limits.md
-    - name: The simulation
-      href: internals/simulation.md
-    - name: Stress tests and assertions
-      href: internals/stress-tests.md
     - name: Design decisions
-      href: internals/decisions/README.md
-    - name: Release checklist
-      href: internals/releasing.md
+      href: internals/decisions.md
     - name: Contributing to Pinyon
       href: ../CONTRIBUTING.md

@@ -7,6 +7,7 @@ namespace Pinyon.Resp.Monitoring;
 /// <summary>Retains the most recent commands whose duration reached a threshold.</summary>
 internal sealed class SlowLog(TimeProvider time)
 {
+    /// <summary>The number of commands that the log retains, unless <c>slowlog-max-len</c> is set.</summary>
     public const int DefaultCapacity = 128;
 
     /// <summary>The highest value of <see cref="Capacity"/>. A full log then uses at most 4 MB.</summary>

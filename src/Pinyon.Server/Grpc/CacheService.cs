@@ -29,6 +29,7 @@ internal sealed class CacheService(
     /// <summary>The maximum size of one result of a batch get, apart from its value and content type.</summary>
     private const int ResultOverheadBytes = 128;
 
+    /// <summary>The size of one message of a download, which bounds the memory that a slow reader occupies.</summary>
     private const int DownloadChunkBytes = 32 << 10;
 
     /// <summary>The maximum number of characters of a client's argument that an error message repeats.</summary>

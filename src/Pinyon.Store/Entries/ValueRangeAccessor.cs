@@ -17,7 +17,10 @@ internal sealed class ValueRangeAccessor(EntryMemory entries)
     // therefore subtracts the hashes of the old words and adds those of the new ones. The hash is the output function
     // of SplitMix64 (Steele, Lea and Flood, 2014). Members compare checksums, so they are part of the peer protocol.
     private const int MaxUnsummarizedLength = 64 << 10;
+
+    /// <summary>The length of the shortest value whose checksum is cached.</summary>
     private const int MinCachedChecksumLength = 8 << 10;
+
     private const int WordBytes = sizeof(ulong);
     private const int ChunkBytes = 1024;
 

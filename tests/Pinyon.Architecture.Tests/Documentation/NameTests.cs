@@ -54,7 +54,7 @@ public sealed partial class NameTests
 
     // The change log is excluded, because it uses historical names.
     private static IEnumerable<SourceFile> Pages => SourceTree.Current.Files.Where(file =>
-        file.HasExtension(".md") && (file.Folder.Length == 0 || file.IsUnder("docs"))
+        file.HasExtension(".md") && (file.Folder.Length == 0 || file.IsUnder("docs") || file.IsUnder("samples/Shop"))
         && file.Name != "CHANGELOG.md");
 
     [Fact]

@@ -7,7 +7,7 @@ public sealed partial class LimitPageTests
 {
     [Theory]
     [InlineData("docs/reference/limits.md")]
-    [InlineData("docs/internals/resource-limits.md")]
+    [InlineData("docs/internals/storage.md")]
     [InlineData("docs/concepts/guarantees.md")]
     [InlineData("docs/concepts/how-it-works.md")]
     public void Documented_numbers_match_the_code(string path)

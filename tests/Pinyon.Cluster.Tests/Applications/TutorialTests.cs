@@ -1,6 +1,6 @@
 namespace Pinyon.Cluster.Tests.Applications;
 
-/// <summary>Follows docs/start/tutorial.md with the shop that was built with the tests.</summary>
+/// <summary>Follows the tutorial in samples/Shop/README.md with the shop that was built with the tests.</summary>
 [Collection(typeof(RunsAlone))]
 [Trait("Tier", "full")]
 public sealed class TutorialTests
@@ -8,7 +8,7 @@ public sealed class TutorialTests
     [Fact]
     public Task Every_step_costs_the_documented_number_of_queries()
     {
-        var page = new GuidePage("start/tutorial.md")
+        var page = new GuidePage("../samples/Shop/README.md")
         {
             Preparation = $"""
                 ln -s '{RunScript.Root}/samples' samples

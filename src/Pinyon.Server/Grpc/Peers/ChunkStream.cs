@@ -17,6 +17,7 @@ internal sealed class ChunkStream : Stream
     /// <summary>The maximum size of an encoded <see cref="Chunk"/>: its data, a tag and a length.</summary>
     public const int MaxMessageBytes = MaxChunkBytes + 4;
 
+    /// <summary>The number of chunks that the queue of each direction holds.</summary>
     private const int MaxQueuedChunks = 2;
 
     private ReadOnlyMemory<byte> _unread;

@@ -23,7 +23,10 @@ internal sealed class WriteSequence : IDisposable
     //   4 replicate    send the changes to the replicas, and to the target of a migration
     //   5 end          let the keys be cached and migrated again; the caller then acknowledges the write
 
+    /// <summary>The number of finished sequences that are kept for reuse, in addition to one per thread.</summary>
     private const int MaxPooledSequences = 128;
+
+    /// <summary>A sequence that has grown beyond this many keys is not reused.</summary>
     private const int MaxPooledKeys = SharedFrame.MaxItems;
 
     // A write that waits ends on another thread than it began on, so a spare instance per thread is not enough.

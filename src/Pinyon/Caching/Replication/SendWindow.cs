@@ -31,6 +31,7 @@ internal sealed class SendWindow(ReplicationSender sender, SlotScan scan, Replic
     /// <summary>The message overhead of one entry in bytes, in addition to its key and stored value.</summary>
     private const int ItemOverheadBytes = 64;
 
+    /// <summary>The unacknowledged bytes that a scan may always have, however many scans share the memory.</summary>
     private const int MinWindowBytes = 2 * MaxBatchBytes;
     private const int MinWindowBytesWhileLeaving = 2 << 20;
 

@@ -7,6 +7,7 @@ namespace Pinyon.Requests;
 /// <summary>Collects the batches of a <see cref="SharedFrame"/>, sends it, and gives each caller its results.</summary>
 internal sealed class OpenFrame : IFrameSender
 {
+    /// <summary>The number of frame buffers that each thread retains for reuse.</summary>
     private const int MaxSpareBuffers = 6;
 
     /// <summary>The largest difference between the deadlines in one frame: the precision of request timeouts.</summary>

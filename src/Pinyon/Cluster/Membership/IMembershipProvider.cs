@@ -12,6 +12,11 @@ namespace Pinyon.Membership;
 /// provider should remove a member only after it has left or is confirmed dead, and report it as
 /// <see cref="MemberState.Suspect"/> until then.
 /// </para>
+/// <para>
+/// A provider must never modify a snapshot that it has published, and must stop watching when its token is cancelled.
+/// It implements <see cref="IJoinableMembershipProvider"/> if the node must register at startup and deregister at
+/// shutdown.
+/// </para>
 /// </remarks>
 public interface IMembershipProvider
 {

@@ -6,7 +6,7 @@ namespace Pinyon.Messages;
 
 /// <summary>
 /// Reads the items of a shared frame in place. A shared frame is a request that carries the small items of many callers
-/// to one owner, as the value of its only <see cref="PeerItem"/>. See docs/internals/forwarding.md.
+/// to one owner, as the value of its only <see cref="PeerItem"/>. See docs/internals/peer-protocol.md#shared-frames.
 /// </summary>
 internal ref struct SharedFrame(ReadOnlyMemory<byte> frame)
 {
@@ -16,6 +16,7 @@ internal ref struct SharedFrame(ReadOnlyMemory<byte> frame)
     /// <summary>The most items that one caller adds to a frame. A frame with this many takes no further ones.</summary>
     public const int MaxBatchItems = 128;
 
+    /// <summary>The most items in a frame, which can be almost full when it takes one more caller's items.</summary>
     public const int MaxItems = 2 * MaxBatchItems;
 
     /// <summary>The most bytes that one caller adds to a frame. A frame with this many takes no further ones.</summary>
