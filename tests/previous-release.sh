@@ -4,7 +4,7 @@
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
-# docs/internals/releasing.md says when to change this.
+# CONTRIBUTING.md#releases says when to change this.
 readonly revision=add38fa687a27d9280801f35bbf665da71e21a6c
 
 readonly folder=$PWD/artifacts/previous-release/$revision application=tests/Pinyon.UpgradeApp

@@ -279,7 +279,8 @@ def render_peers(page, data):
         HTTP request per key, and may keep a connection open for every caller. It is Debian's package, whose code dates
         from January 2020.
 
-        Pinyon's calls are `CacheGroup.GetAsync`, and concurrent callers [share frames](../internals/forwarding.md).
+        Pinyon's calls are `CacheGroup.GetAsync`, and concurrent callers [share
+        frames](../internals/peer-protocol.md#shared-frames).
         **The result does not apply to HybridCache**, whose reads do not use shared frames.""")
     render_remote(page, data, "peers")
 
@@ -759,7 +760,8 @@ def render_introduction(page, texts, setups, rounds):
 
     page.blocks += ["# Benchmarks", f"## {page_update.SUMMARY}"]
     page.prose(f"""
-        [Performance](../concepts/performance.md) explains these results. First, {link("a shop", "shop")} embeds Pinyon
+        [Performance](../concepts/how-it-works.md#performance) explains these results. First, {link("a shop", "shop")}
+        embeds Pinyon
         with automatic tags, and each alternative has Redis and hand-written tags. The two results compare Pinyon with
         each of them. The [details]({DETAILS_FILE}) have all phases and variants.""")
     page.table(["Shop", PINYON, "Microsoft's HybridCache", "FusionCache", "Result"], [

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs three instances of the shop on SQLite, and sends them customers. docs/start/tutorial.md uses this script.
+# Runs three instances of the shop on SQLite, and sends them customers. samples/Shop/README.md uses this script.
 set -eo pipefail # without -u, under which bash 3.2 refuses empty arrays
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 

@@ -170,6 +170,7 @@ internal sealed class ObservedCommand(RelationalCommandBuilderDependencies depen
         bool hasNoEffect = execution.CommandSource is CommandSource.Migrations
             ? rowCount is not > 0
             : rowCount == 0 && FootprintRecorder.Find(CommandText).NeedsAffectedRows;
+        if (rowCount is null) _changes?.MarkUnconfirmed();
         DbContext context = execution.Connection.Context;
         return context.GetService<TransactionTracker>()
             .CloseAndReportAsync(execution.Connection, hasNoEffect ? null : _changes, wasClosed, isAsync);

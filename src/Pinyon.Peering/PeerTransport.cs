@@ -106,6 +106,10 @@ internal sealed class PeerTransport : IPeerTransport, IMemberProbe, IMemberIntro
         Member self, HostPort address, CancellationToken cancellationToken) =>
         new HelloProbe(_connectionOptions).IntroduceAsync(self, address, cancellationToken);
 
+    /// <summary>Creates a probe with a condition of its own. See <see cref="HelloProbe.Admit"/>.</summary>
+    internal HelloProbe CreateProbe(Func<HostPort, Stream, Predicate<HelloMessage>?> admit) =>
+        new(_connectionOptions) { Admit = admit };
+
     /// <inheritdoc/>
     public Task<ProbedAddress[]> ProbeAddressesAsync(
         HostPort self,

@@ -8,7 +8,7 @@ namespace Pinyon.AspNetCore.Discovery;
 
 /// <summary>
 /// A membership provider that takes the members' addresses, and the fingerprints of their certificates, from a table
-/// in the application's database. See docs/internals/decisions/20-database-discovery.md.
+/// in the application's database. See docs/internals/decisions.md#database-discovery.
 /// </summary>
 /// <remarks>While the table cannot be read, the latest rows stay in effect.</remarks>
 internal sealed class DatabaseMembership : PollingMembership, IMemberRegistry, IIntroductionReceiver
@@ -91,13 +91,13 @@ internal sealed class DatabaseMembership : PollingMembership, IMemberRegistry, I
             : null;
     }
 
-    IReadOnlyList<HostPort> IIntroductionReceiver.OnIntroduction(Member sender)
+    IReadOnlyList<HostPort>? IIntroductionReceiver.OnIntroduction(Member sender)
     {
         if (_introducer.IsRegistered(sender)) return OnIntroduction(sender);
 
         // The sender may have just written its row. A reply without addresses tells it that it was ignored.
         _poller.RequestRead();
-        return null!;
+        return null;
     }
 
     /// <summary>Deletes this process's row. The peer port must be closed, or a newcomer could miss this node.</summary>

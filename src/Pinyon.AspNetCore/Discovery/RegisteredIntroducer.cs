@@ -1,6 +1,4 @@
 using System.Net.Security;
-using System.Net.Sockets;
-using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
 using Pinyon.Messages;
 using Pinyon.Peering;
@@ -17,8 +15,8 @@ namespace Pinyon.AspNetCore.Discovery;
 /// A peer secret does not suffice, because a system with a restored copy of the database may have it too. The peer
 /// port itself cannot require a row, because clients have none.
 /// </remarks>
-/// <param name="peering">The settings of peer connections, which must have an identity.</param>
-internal sealed class RegisteredIntroducer(PeeringOptions peering) : IMemberIntroducer
+/// <param name="transport">Opens the peer connections, and must have an identity.</param>
+internal sealed class RegisteredIntroducer(PeerTransport transport) : IMemberIntroducer
 {
     /// <summary>The most addresses to remember. The one that was read longest ago is forgotten first.</summary>
     private const int MaxAddresses = 10_000;
@@ -51,56 +49,26 @@ internal sealed class RegisteredIntroducer(PeeringOptions peering) : IMemberIntr
 
     /// <inheritdoc/>
     /// <remarks>Also returns null if the other process has ignored the introduction.</remarks>
-    public async ValueTask<IntroductionReply?> IntroduceAsync(
-        Member self, HostPort address, CancellationToken cancellationToken)
-    {
-        using var timeout = new CancellationTokenSource(2 * peering.ConnectTimeout, peering.TimeProvider);
-        using var cancellation = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, timeout.Token);
-        try
-        {
-            return await ExchangeAsync(self, address, cancellation.Token);
-        }
-        catch (Exception exception) when (exception is SocketException or IOException or AuthenticationException
-            || (exception is OperationCanceledException && !cancellationToken.IsCancellationRequested))
-        {
-            return null;
-        }
-    }
+    public ValueTask<IntroductionReply?> IntroduceAsync(
+        Member self, HostPort address, CancellationToken cancellationToken) =>
+        transport.CreateProbe(Admit).IntroduceAsync(self, address, cancellationToken);
 
     private MemberRow[] FindRows(HostPort address)
     {
         lock (_lock) return _registrations.GetValueOrDefault(address).Rows ?? [];
     }
 
-    private async Task<IntroductionReply?> ExchangeAsync(
-        Member self, HostPort address, CancellationToken cancellationToken)
+    // The certificate is verified before the introduction, which lets the other process count this one as a member.
+    private Predicate<HelloMessage>? Admit(HostPort address, Stream connection)
     {
-        // 1. Verify the certificate first, because the introduction lets the other process count this one as a member.
-        await using var stream = (SslStream)await PeerSocket.ConnectAsync(
-            address, peering.Resolver, peering.Identity, name: null, cancellationToken);
-        using X509Certificate certificate = stream.RemoteCertificate!;
+        using X509Certificate certificate = ((SslStream)connection).RemoteCertificate!;
         string fingerprint = FingerprintCredentials.GetFingerprint(certificate);
         MemberRow[] rows = Array.FindAll(FindRows(address), row => (row.Fingerprint ?? fingerprint) == fingerprint);
-        if (rows.Length == 0)
-        {
-            OnUnknownCertificate?.Invoke();
-            return null;
-        }
+        if (rows.Length > 0) return hello => !IsIgnored(hello) && rows.Any(row => row.Name == hello.Peer.Name);
 
-        // 2. Exchange the hello messages.
-        HelloMessage hello = await HelloExchange.RunAsync(
-            stream, peering.Verifier, new HelloRecipient(address), self, cancellationToken);
-        PeerHello peer = hello.Peer;
-        bool isRegistered = Member.IsValidName(peer.Name) && rows.Any(row => row.Name == peer.Name);
-        bool isIgnored = hello is { KnownAddresses: null, RejectionReason: "" };
-        if (!isRegistered || isIgnored) return null;
+        OnUnknownCertificate?.Invoke();
+        return null;
 
-        var member = new Member(peer.Name, address.ToString())
-        {
-            RunId = peer.RunId,
-            ProtocolVersion = peer.MaxVersion,
-            Zone = peer.Zone,
-        };
-        return new IntroductionReply(member, hello.KnownAddresses);
+        static bool IsIgnored(HelloMessage hello) => hello is { KnownAddresses: null, RejectionReason: "" };
     }
 }

@@ -166,7 +166,7 @@ internal static class NodeFactory
             options.ClusterName,
             options.Database!.Table,
             peering.Identity!,
-            new RegisteredIntroducer(peering),
+            new RegisteredIntroducer(services.GetRequiredKeyedService<PeerTransport>(key)),
             services.GetRequiredService<ILoggerFactory>().CreateLogger<DatabaseMembership>(),
             services.GetTimeProvider());
         peering.Verifier.ListAddresses = static () => [DatabaseMembership.CommonAddress];

@@ -6,7 +6,7 @@ namespace Pinyon.Peering.Identity;
 
 /// <summary>
 /// Credentials without a secret: a self-signed certificate of this process, and the fingerprints of the certificates
-/// that it trusts. See docs/internals/decisions/20-database-discovery.md.
+/// that it trusts. See docs/internals/decisions.md#database-discovery.
 /// </summary>
 /// <remarks>
 /// Trust is only ever added, so the instance need not be replaced, which would reopen every connection.

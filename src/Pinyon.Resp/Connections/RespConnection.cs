@@ -10,7 +10,7 @@ namespace Pinyon.Resp.Connections;
 /// <para>
 /// One asynchronous loop owns both buffers, so they need no lock, and it releases them before it waits. Other threads
 /// only set a flag or queue a push message, and then wake the loop. See
-/// docs/internals/decisions/12-redis-connections.md.
+/// docs/internals/decisions.md#redis-connections.
 /// </para>
 /// <para>
 /// Some clients write a whole pipeline before they read any reply, so a server that stopped reading at a full output

@@ -2,7 +2,7 @@ using Pinyon.Placement;
 
 namespace Pinyon.Tests.Placement;
 
-/// <summary>Prints and checks the figures of docs/internals/routing.md.</summary>
+/// <summary>Prints and checks the figures of docs/internals/ownership.md#routing.</summary>
 [Trait("Tier", "full")]
 public sealed class SlotTableReport(ITestOutputHelper output)
 {

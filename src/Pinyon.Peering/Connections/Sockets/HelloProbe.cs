@@ -13,6 +13,12 @@ namespace Pinyon.Peering.Connections.Sockets;
 /// <param name="options">Provides the connect timeout, the TLS identity and the verifier.</param>
 internal sealed class HelloProbe(PeerConnectionOptions options)
 {
+    /// <summary>
+    /// Judges a connection before this node sends its hello. It returns null to end the probe, or else the condition
+    /// that the other node's hello must meet.
+    /// </summary>
+    public Func<HostPort, Stream, Predicate<HelloMessage>?> Admit { get; init; } = static (_, _) => static _ => true;
+
     /// <inheritdoc cref="IMemberProbe.ProbeAsync"/>
     public async ValueTask<Member?> ProbeAsync(HostPort address, CancellationToken cancellationToken) =>
         (await IntroduceAsync(self: null, address, cancellationToken))?.Member;
@@ -39,10 +45,12 @@ internal sealed class HelloProbe(PeerConnectionOptions options)
     {
         await using Stream stream = await PeerSocket.ConnectAsync(
             address, options.Resolver, options.Identity, name: null, cancellationToken);
+        if (Admit(address, stream) is not { } isAcceptable) return null;
+
         HelloMessage hello = await HelloExchange.RunAsync(
             stream, options.Verifier, new HelloRecipient(address), self, cancellationToken);
         PeerHello peer = hello.Peer;
-        if (!Member.IsValidName(peer.Name)) return null;
+        if (!Member.IsValidName(peer.Name) || !isAcceptable(hello)) return null;
 
         var member = new Member(peer.Name, address.ToString())
         {

@@ -5,7 +5,7 @@ namespace Pinyon.Server.Grpc.Calls;
 /// <summary>
 /// Scans the frame headers that an HTTP/2 client sends (RFC 9113), to detect where streams start and which ones are
 /// reset.
-/// Kestrel has no hook for individual frames. See docs/internals/decisions/15-kestrel-limits.md.
+/// Kestrel has no hook for individual frames. See docs/internals/decisions.md#kestrel-limits.
 /// </summary>
 /// <param name="resetGuard">Notified of each HEADERS, DATA and RST_STREAM frame.</param>
 /// <param name="meter">Notified of the start and the end of each request, or null.</param>

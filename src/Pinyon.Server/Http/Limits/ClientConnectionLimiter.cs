@@ -3,7 +3,7 @@ namespace Pinyon.Server.Http.Limits;
 /// <summary>
 /// Limits the number of client connections, and their memory. At a limit, it evicts the connection that has been idle
 /// the longest.
-/// Kestrel's own limit would reject the new connection instead. See docs/internals/decisions/15-kestrel-limits.md.
+/// Kestrel's own limit would reject the new connection instead. See docs/internals/decisions.md#kestrel-limits.
 /// </summary>
 /// <param name="maxConnections">The maximum number of connections.</param>
 /// <param name="extraMemory">The budget for <see cref="Permit.Charge"/>, or null to ignore charges.</param>

@@ -7,7 +7,7 @@ namespace Pinyon.Transactions;
 
 /// <summary>
 /// Runs a series of procedure calls at any owners as one serializable transaction, and restarts it after a conflict.
-/// See docs/internals/transactions.md. Not thread-safe.
+/// See docs/internals/consistency.md#transactions. Not thread-safe.
 /// </summary>
 /// <param name="mode">How the transaction is isolated.</param>
 /// <param name="readerTurns">Lets read-only transactions that keep restarting take locks.</param>

@@ -6,7 +6,7 @@ namespace Pinyon.Transactions;
 /// <summary>
 /// One owner's part of a distributed transaction. It passes the coordinator's messages to a
 /// <see cref="ParticipantStateMachine"/>, which decides when the <see cref="TransactionWorkspace"/> is used and
-/// released. No method waits for another one's procedures. See docs/internals/transactions.md.
+/// released. No method waits for another one's procedures. See docs/internals/consistency.md#transactions.
 /// </summary>
 [SuppressMessage("Design", "CA1001", Justification = "The fields have no timers or wait handles to dispose.")]
 internal sealed class TransactionParticipant(TransactionWorkspace workspace, NodeContext node)

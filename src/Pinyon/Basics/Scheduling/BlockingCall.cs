@@ -6,7 +6,7 @@ namespace Pinyon.Scheduling;
 /// </summary>
 /// <remarks>
 /// An instance is installed as the request's synchronization context, so every continuation runs on the blocked thread.
-/// See docs/internals/decisions/11-caller-threads.md.
+/// See docs/internals/decisions.md#caller-threads.
 /// </remarks>
 internal sealed class BlockingCall : PinyonContext
 {

@@ -6,7 +6,7 @@ namespace Pinyon.Scheduling;
 /// </summary>
 /// <remarks>
 /// The call stays on its thread, with a context that posts to the thread pool. An <c>await</c> prefers that context to
-/// the current scheduler. See docs/internals/decisions/11-caller-threads.md.
+/// the current scheduler. See docs/internals/decisions.md#caller-threads.
 /// </remarks>
 internal readonly ref struct CallerContext
 {

@@ -5,7 +5,7 @@ namespace Pinyon.Scheduling;
 
 /// <summary>
 /// A thread that waits for the sockets of many connections, and runs each ready connection itself. A request therefore
-/// costs one read and one write, and no switch between threads. See docs/internals/scheduling.md.
+/// costs one read and one write, and no switch between threads. See docs/internals/storage.md#threads.
 /// </summary>
 /// <remarks>
 /// The thread is also a synchronization context, which decides where code continues after an <c>await</c>. Code that

@@ -5,6 +5,6 @@ internal interface IIntroductionReceiver
 {
     /// <summary>Records that a node has introduced itself. Does not block.</summary>
     /// <param name="sender">The node, with its run ID and the address that it advertises.</param>
-    /// <returns>The <see cref="IntroductionReply.KnownAddresses"/> for the reply.</returns>
-    IReadOnlyList<HostPort> OnIntroduction(Member sender);
+    /// <returns>The <see cref="IntroductionReply.KnownAddresses"/>, or null to ignore the sender.</returns>
+    IReadOnlyList<HostPort>? OnIntroduction(Member sender);
 }

@@ -21,7 +21,7 @@ internal abstract partial class PollingMembership
     //    nodes that start at once, the second one to reach a listed member therefore learns of the first.
     // 4. Unlisted members are probed every five seconds, and are removed when they do not reply.
     //
-    // See docs/internals/decisions/05-membership.md.
+    // See docs/internals/decisions.md#membership.
 
     private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(5);
 
