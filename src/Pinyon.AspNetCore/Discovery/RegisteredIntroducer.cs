@@ -1,6 +1,5 @@
 using System.Net.Security;
 using System.Security.Cryptography.X509Certificates;
-using Pinyon.Messages;
 using Pinyon.Peering;
 using Pinyon.Peering.Connections;
 using Pinyon.Peering.Identity;

@@ -3,7 +3,6 @@ using System.Reflection;
 using Pinyon.Membership.Gossip.Messages;
 using Pinyon.Messages;
 using Pinyon.Placement;
-using Pinyon.Values;
 using static System.FormattableString;
 
 namespace Pinyon.Peering.Tests.Protocol;

@@ -4,7 +4,6 @@ using Pinyon.Resp.Codec;
 using Pinyon.Resp.Collections;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Scripting;
-using Pinyon.Resp.Tests.Harness;
 using Pinyon.Resp.Transactions;
 using Pinyon.TestKit;
 using Pinyon.Values;
