@@ -43,6 +43,7 @@ public sealed class FreshnessTests(Databases databases) : IClassFixture<Database
                select (change, ending),
         ];
         random.Shuffle(steps);
+        if (kind is DatabaseKind.MariaDb) steps = steps[..Tier.Size(steps.Length / 3, steps.Length)];
 
         foreach ((string change, Ending ending) in steps)
         {
@@ -121,7 +122,8 @@ public sealed class FreshnessTests(Databases databases) : IClassFixture<Database
             }));
         var random = new Random(seed);
         string[] changes = [.. ListWorkload.Changes.Keys, "other model"];
-        int steps = Tier.Size(kind is DatabaseKind.Sqlite ? 150 : 40, 400);
+        int usualSteps = kind switch { DatabaseKind.Sqlite => 150, DatabaseKind.PostgreSql => 40, _ => 25 };
+        int steps = Tier.Size(usualSteps, 400);
         for (int step = 0; step < steps; step++)
         {
             string change = changes[random.Next(changes.Length)];

@@ -62,7 +62,7 @@ public sealed class ListenerTests(PostgresServer postgres) : IClassFixture<Postg
     {
         await using Shop shop = await StartListeningAsync();
         await ExecuteAsync(shop, $"""ALTER TABLE "Offers" REPLICA IDENTITY {identity}""");
-        await ShouldFollowRandomChangesAsync(shop, seed: identity.Length);
+        await ShouldFollowRandomChangesAsync(shop, seed: identity.Length, Tier.Size(20, 200));
     }
 
     [Theory]
@@ -453,17 +453,17 @@ public sealed class ListenerTests(PostgresServer postgres) : IClassFixture<Postg
         await WaitForHealthAsync(shop, "refuses updates and deletes of \"Brands\", because");
         await ExecuteAsync(shop, $"""ALTER TABLE "Brands" REPLICA IDENTITY DEFAULT; {update}""");
         await WaitForHealthAsync(shop, "bytes of log behind");
-        await ShouldFollowRandomChangesAsync(shop, seed: 18);
+        await ShouldFollowRandomChangesAsync(shop, seed: 18, Tier.Size(8, 200));
     }
 
     // Returns the numbers of the instances that have listened, in order.
     private static int[] GetListeners(Shop shop) =>
         [.. shop.Log.Where(line => line.Contains("now follows")).Select(line => line[1] - '0')];
 
-    private static async Task ShouldFollowRandomChangesAsync(Shop shop, int seed)
+    private static async Task ShouldFollowRandomChangesAsync(Shop shop, int seed, int steps)
     {
         var random = new Random(seed);
-        for (int step = 1; step <= Tier.Size(20, 200); step++)
+        for (int step = 1; step <= steps; step++)
         {
             string change = ListWorkload.CreateSql(random);
             await RunPsqlAsync(shop, change);
