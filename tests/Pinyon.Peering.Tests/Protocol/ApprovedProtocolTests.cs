@@ -11,7 +11,6 @@ using Pinyon.Peering.Connections;
 using Pinyon.Placement;
 using Pinyon.Procedures;
 using Pinyon.Reports;
-using Pinyon.Store.Eviction;
 using Pinyon.TestKit;
 
 namespace Pinyon.Peering.Tests.Protocol;

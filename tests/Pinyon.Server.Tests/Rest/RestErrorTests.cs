@@ -34,7 +34,7 @@ public sealed class RestErrorTests(RestServer server) : IClassFixture<RestServer
     [InlineData("GET /keys/100%", null, "hexadecimal")]
     [InlineData("GET /keys/k?keyEncoding=hex", null, "base64url")]
     [InlineData("GET /keys/a/b?keyEncoding=base64url", null, "base64url")]
-    [InlineData("GET /keys/k?load=no", null, "true or false")]
+    [InlineData("GET /keys/k?load=maybe", null, "true or false")]
     [InlineData("GET /keys/k?lease=1h", null, "100ms")]
     [InlineData("GET /keys/k", "Range: bytes=5-2", "Range")]
     [InlineData("GET /keys/k", "Range: bytes=-", "Range")]
