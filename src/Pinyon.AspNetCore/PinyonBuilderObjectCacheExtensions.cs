@@ -219,6 +219,7 @@ public static class PinyonBuilderObjectCacheExtensions
             ValueCodec<T> codec = codecs.GetCodec<T>();
             string text = key.ToString();
             if (await loader.LoadAsync(text, cancellationToken) is not { } value) return LoadResult.NotFound;
+            value = codec.Materialize(value);
             ReadOnlyMemory<byte> bytes = codec.ToBytes(value);
             return LoadResult.Found(bytes) with
             {

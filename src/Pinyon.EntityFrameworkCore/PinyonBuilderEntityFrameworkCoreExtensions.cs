@@ -8,6 +8,7 @@ using Microsoft.Extensions.Options;
 using Pinyon.AspNetCore.Distributed;
 using Pinyon.AspNetCore.Hybrid;
 using Pinyon.AspNetCore.Hybrid.Calls;
+using Pinyon.AspNetCore.Serialization;
 using Pinyon.Configuration;
 using Pinyon.EntityFrameworkCore;
 using Pinyon.EntityFrameworkCore.Commits;
@@ -58,6 +59,7 @@ public static class PinyonBuilderEntityFrameworkCoreExtensions
         services.TryAddSingleton<TransactionTracker>();
         services.TryAddSingleton<EntityInspector>();
         services.TryAddSingleton<IValueInspector>(static provider => provider.GetRequiredService<EntityInspector>());
+        services.TryAddSingleton<IDataModel>(static provider => provider.GetRequiredService<EntityInspector>());
         ObservePool<TContext>(services);
         services.AddSingleton(new ObservedContext(typeof(TContext))).TryAddEnumerable(
             ServiceDescriptor.Singleton(typeof(IDbContextOptionsConfiguration<>), typeof(ContextInstaller<>)));

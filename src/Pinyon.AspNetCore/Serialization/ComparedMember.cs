@@ -50,11 +50,13 @@ internal sealed class ComparedMember
         _property = property;
         Name = $"{stored.DeclaringType!.Name}.{(property ?? stored).Name}";
         IsStored = true;
+        IsAlwaysReference = classifier.IsReference(_type);
         IsInternalDetail = stored is FieldInfo { IsPublic: false }
+            && !classifier.IsMappedAsData
             && property?.GetMethod?.IsDefined(typeof(CompilerGeneratedAttribute)) is not true;
 
         Type target = ReferenceClassifier.GetTarget(_type);
-        if (target != typeof(object) && !target.IsAbstract) return;
+        if (classifier.IsMappedAsData || (target != typeof(object) && !target.IsAbstract)) return;
         _classifier = classifier;
         _isReferenceByType = new();
     }
@@ -65,7 +67,10 @@ internal sealed class ComparedMember
     /// <summary>Whether reading the member runs no code of the application.</summary>
     public bool IsStored { get; }
 
-    /// <summary>Whether the member is a field that is neither public nor that of an automatic property.</summary>
+    /// <summary>Whether the member refers to independent objects, whatever its value.</summary>
+    public bool IsAlwaysReference { get; }
+
+    /// <summary>Whether the member is a field that is not public, mapped or that of an automatic property.</summary>
     public bool IsInternalDetail { get; }
 
     /// <summary>The plan for the member's declared type.</summary>

@@ -74,8 +74,11 @@ internal sealed class ComparedType
     public ComparedMember[] Members => field ??=
     [
         .. WrittenProperties.Select(property => new ComparedMember(this, property)),
-        .. GetStoredMembers().Select(DescribeStored).OfType<ComparedMember>(),
+        .. StoredMembers.Where(member => !member.IsAlwaysReference),
     ];
+
+    /// <summary>The members that refer to independent objects, and that a copy may lack.</summary>
+    public ComparedMember[] References => field ??= [.. StoredMembers.Where(member => member.IsAlwaysReference)];
 
     /// <summary>Whether reflection does not show the type's state, so that only <c>Equals</c> can compare it.</summary>
     public bool HasHiddenState => Members.Length == 0 ? MayLackMetadata : _isInlineArray;
@@ -95,6 +98,9 @@ internal sealed class ComparedType
 
     private PropertyInfo[] Properties =>
         field ??= [.. Type.GetAllProperties().Where(each => each.CanRead && each.GetIndexParameters().Length == 0)];
+
+    private ComparedMember[] StoredMembers =>
+        field ??= [.. GetStoredMembers().Select(DescribeStored).OfType<ComparedMember>()];
 
     private IEnumerable<JsonPropertyInfo> WrittenProperties => Contract?.Properties.Where(IsWritten) ?? [];
 
@@ -167,7 +173,7 @@ internal sealed class ComparedType
             .Concat<MemberInfo>(fields);
     }
 
-    // Returns null for a member that is compared through its JSON property, or that holds no data.
+    // Returns null for a member that is compared through its JSON property, or that holds a collection's items.
     private ComparedMember? DescribeStored(MemberInfo stored)
     {
         PropertyInfo? property = stored is FieldInfo field ? FindProperty(field) : (PropertyInfo)stored;
@@ -178,9 +184,8 @@ internal sealed class ComparedType
         bool isRemovedFromContract =
             Contract is { Kind: JsonTypeInfoKind.Object } && property is { GetMethod.IsPublic: true };
         bool isIgnored = isRemovedFromContract || HasIgnoreAttribute(stored) || HasIgnoreAttribute(property);
-        var classifier = new ReferenceClassifier(Type, member, isIgnored || Method is CopyMethod.Omitted);
-        if (classifier.IsReference(stored.GetValueType())) return null;
-
+        MemberRole role = Detector.MappedMembers.GetRole(stored, member);
+        var classifier = new ReferenceClassifier(Type, member, isIgnored || Method is CopyMethod.Omitted, role);
         bool isSerialized = Method is CopyMethod.Serializer && !isIgnored;
         return new(this, stored, property, isSerialized ? CopyMethod.Serializer : CopyMethod.Omitted, classifier);
     }

@@ -21,8 +21,17 @@ internal sealed class GraphComparison(ComparedType root, ReadOnlyMemory<byte> by
 
     private object? _rootCopy;
 
-    /// <summary>Whether the original has a lazy sequence, which its serialization may have exhausted.</summary>
+    /// <summary>Whether the copy lacks a reference to an independent object, which is no loss for a hit.</summary>
+    private bool _lacksReference;
+
+    /// <summary>Whether an item was serialized that the comparison could not see.</summary>
+    private bool _hasUnprovenItem;
+
+    /// <summary>Whether a lazy sequence of the original now returns other items than were serialized.</summary>
     public bool HasConsumedSequence { get; private set; }
+
+    /// <summary>The name of a lazy sequence of the original that now returns fewer items, or null.</summary>
+    public string? ExhaustedSequence { get; private set; }
 
     private bool? HasSameJson => field ??= root.Contract is { } contract
         && JsonSerializer.SerializeToUtf8Bytes(_rootCopy, contract).AsSpan().SequenceEqual(bytes.Span);
@@ -31,7 +40,10 @@ internal sealed class GraphComparison(ComparedType root, ReadOnlyMemory<byte> by
     public string? FindLostPart(object? original, object? copy)
     {
         _rootCopy = copy;
-        return Compare(original, copy, root, "its contents");
+        string? lost = Compare(original, copy, root, "its contents");
+
+        // The copy must replace an exhausted original for the caller whose factory ran, so it may lack nothing.
+        return lost ?? (_hasUnprovenItem || _lacksReference ? ExhaustedSequence : null);
     }
 
     private static object? RoundTrip(object? value, JsonTypeInfo contract) =>
@@ -44,18 +56,11 @@ internal sealed class GraphComparison(ComparedType root, ReadOnlyMemory<byte> by
     private static bool IsUnchanged(object? before, object? after) =>
         ReferenceEquals(before, after) || (before is ValueType or string && before.Equals(after));
 
-    // A sequence that can be enumerated only once may throw at the second attempt.
-    private static bool TryMoveNext(IEnumerator items)
-    {
-        try
-        {
-            return items.MoveNext();
-        }
-        catch (Exception)
-        {
-            return false;
-        }
-    }
+    private static bool IsMissing(ComparedMember member, object original, object copy) =>
+        member.TryGet(original, out object? expected) && !IsEmpty(expected)
+        && member.TryGet(copy, out object? actual) && IsEmpty(actual);
+
+    private static bool IsEmpty(object? value) => value is null or ICollection { Count: 0 };
 
     private string? Compare(object? original, object? copy, ComparedType declared, string name)
     {
@@ -92,11 +97,21 @@ internal sealed class GraphComparison(ComparedType root, ReadOnlyMemory<byte> by
 
     private string? CompareMembers(object original, object copy, ComparedType type)
     {
+        foreach (ComparedMember reference in type.References)
+        {
+            _lacksReference = _lacksReference || IsMissing(reference, original, copy);
+        }
+
         foreach (ComparedMember member in type.Members)
         {
             if (!member.TryGet(original, out object? expected)) continue;
             if (!member.TryGet(copy, out object? actual)) return member.Name;
-            if (member.IsReference(expected) && member.IsReference(actual)) continue;
+            if (member.IsReference(expected) && member.IsReference(actual))
+            {
+                _lacksReference |= IsEmpty(actual) && !IsEmpty(expected);
+                continue;
+            }
+
             if (Compare(expected, actual, member.Plan, member.Name) is not { } lost) continue;
 
             bool isData = member.IsStored
@@ -161,14 +176,12 @@ internal sealed class GraphComparison(ComparedType root, ReadOnlyMemory<byte> by
             return isSameType && declared.Method is not CopyMethod.Omitted ? null : name;
         }
 
-        // Enumerating a lazy sequence can repeat a database query, so that is done only if its items can hide a loss.
         bool isLazy = declared.MayBeLazy && !originalType.HasCount;
         if (!isLazy) return CompareItems(items, copies, itemType, !copyType.IsOrderedByHash, name);
         if (declared.Method is CopyMethod.Omitted) return isSameType ? null : name;
 
-        HasConsumedSequence |= copyType.HasCount;
-        bool isShownByJson = itemType.IsScalar || !copyType.HasCount;
-        return isShownByJson && HasSameJson is true ? null : CompareLazyItems(items, copies, itemType, name);
+        // A sequence that the copy computes too has no data of its own.
+        return !copyType.HasCount && HasSameJson is true ? null : CompareLazyItems(items, copies, itemType, name);
     }
 
     private string? CompareEntries(IDictionary original, IDictionary copy, ComparedType valueType, string name)
@@ -200,14 +213,26 @@ internal sealed class GraphComparison(ComparedType root, ReadOnlyMemory<byte> by
     {
         using IEnumerator<object?> items = original.Cast<object?>().GetEnumerator();
         using IEnumerator<object?> copies = copy.Cast<object?>().GetEnumerator();
-        while (TryMoveNext(items))
+        while (LazySequence.TryMoveNext(items))
         {
-            if (!copies.MoveNext()) return name;
+            bool hasCopy = copies.MoveNext();
+            if (hasCopy && Compare(items.Current, copies.Current, type, name) is null) continue;
+
+            HasConsumedSequence = true;
+            if (!hasCopy) return IsShownByJson(type) ? null : name;
+            if (IsShownByJson(type)) continue;
             if (CompareItem(items.Current, copies.Current, type, isPaired: false, name) is { } lost) return lost;
         }
 
+        if (!copies.MoveNext()) return null;
+
+        HasConsumedSequence = true;
+        ExhaustedSequence = name;
+        _hasUnprovenItem |= !IsShownByJson(type);
         return null;
     }
+
+    private bool IsShownByJson(ComparedType itemType) => itemType.IsScalar && HasSameJson is true;
 
     // An item that cannot be paired by position is compared with a new copy of its own, if JSON can make one.
     private string? CompareItem(object? item, object? copy, ComparedType type, bool isPaired, string name)

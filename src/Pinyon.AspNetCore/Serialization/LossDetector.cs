@@ -9,11 +9,14 @@ namespace Pinyon.AspNetCore.Serialization;
 /// through both objects. It takes no samples, because any one value or item can be the first with a loss.
 /// </remarks>
 /// <param name="options">The options of the JSON serializer, or null for another serializer.</param>
-internal sealed class LossDetector(JsonSerializerOptions? options)
+/// <param name="mappedMembers">The members of the data models, for which the plans are made.</param>
+internal sealed class LossDetector(JsonSerializerOptions? options, MappedMembers mappedMembers)
 {
     private readonly ConcurrentDictionary<(Type Type, CopyMethod Method), ComparedType> _types = new();
 
     public JsonSerializerOptions? Options => options;
+
+    public MappedMembers MappedMembers => mappedMembers;
 
     /// <summary>Returns the plan for the values of a cached type.</summary>
     public ComparedType Describe(Type type) =>

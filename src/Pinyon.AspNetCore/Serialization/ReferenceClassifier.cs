@@ -12,10 +12,13 @@ namespace Pinyon.AspNetCore.Serialization;
 /// <param name="owner">The type of the objects that have the member.</param>
 /// <param name="member">The property, or else the field.</param>
 /// <param name="isIgnored">Whether the application has excluded the member from serialization.</param>
-internal sealed class ReferenceClassifier(Type owner, MemberInfo member, bool isIgnored)
+/// <param name="role">What the data models say about the member, which overrides all conventions.</param>
+internal sealed class ReferenceClassifier(Type owner, MemberInfo member, bool isIgnored, MemberRole role)
 {
     /// <summary>Ends the search for the items of a collection that contains its own type.</summary>
     private const int MaxCollectionDepth = 8;
+
+    public bool IsMappedAsData => role is MemberRole.Data;
 
     /// <summary>Returns the type, or the type of the innermost items if it is a collection.</summary>
     public static Type GetTarget(Type type)
@@ -33,6 +36,9 @@ internal sealed class ReferenceClassifier(Type owner, MemberInfo member, bool is
     /// <summary>Returns true if a member of the type refers to a service, a parent or another entity.</summary>
     public bool IsReference(Type type)
     {
+        if (IsMappedAsData) return false;
+        if (isIgnored && role is MemberRole.Navigation) return true;
+
         Type target = GetTarget(type);
         if (Scalars.Contains(target) || target.IsValueType) return false;
         if (IsService(target) || type.IsAssignableTo(typeof(IQueryable))) return true;
@@ -51,15 +57,16 @@ internal sealed class ReferenceClassifier(Type owner, MemberInfo member, bool is
         return IsReference(type) || !ExposesData(type);
     }
 
-    private static bool ExposesData(Type type) => type.GetAllFields().Any(field => field.IsPublic)
-        || type.GetAllProperties().Any(property => property.GetMethod is { IsPublic: true });
-
-    private static bool IsService(Type type) => type.IsAssignableTo(typeof(Delegate))
+    /// <summary>Returns true for a type whose objects do work instead of holding data.</summary>
+    public static bool IsService(Type type) => type.IsAssignableTo(typeof(Delegate))
         || type.IsAssignableTo(typeof(TimeProvider))
         || type.IsGeneric(typeof(Lazy<>))
         || (type.IsAssignableTo(typeof(IDisposable)) && !type.IsAssignableTo(typeof(Stream)))
         || type.IsInNamespace("System.Threading")
         || (type.IsInterface && type.IsInNamespace("Microsoft"));
+
+    private static bool ExposesData(Type type) => type.GetAllFields().Any(field => field.IsPublic)
+        || type.GetAllProperties().Any(property => property.GetMethod is { IsPublic: true });
 
     private static bool IsOwned(Type type) =>
         type.IsDefined(typeof(ComplexTypeAttribute)) || HasAttribute(type, "OwnedAttribute");

@@ -1,4 +1,5 @@
 using System.Buffers;
+using System.Collections;
 using System.Text;
 using System.Text.Json;
 
@@ -14,6 +15,8 @@ namespace Pinyon.AspNetCore.Serialization;
 internal sealed class ValueCodec<T>(
     string formatName, Action<T, IBufferWriter<byte>> write, Func<ReadOnlyMemory<byte>, T> read)
 {
+    private ComparedType? _plan;
+
     /// <summary>
     /// The hash of the format name. It is stored in each payload's header, so that a reader can detect a value that
     /// another serializer wrote.
@@ -27,7 +30,7 @@ internal sealed class ValueCodec<T>(
     public bool IsLossless { get; init; }
 
     /// <summary>Whether the values are serialized by Pinyon's JSON serializer.</summary>
-    public bool IsJson => LossDetector?.Options is not null;
+    public bool IsJson => JsonOptions is not null;
 
     /// <summary>
     /// How a cached value of this type is returned to multiple callers: as the same instance, as a shallow copy, or
@@ -35,33 +38,66 @@ internal sealed class ValueCodec<T>(
     /// </summary>
     public CloneStrategy CloneStrategy { get; } = CloneStrategySelector.Select<T>();
 
-    /// <summary>The detector of lost data, or null for strings and byte arrays that are stored as they are.</summary>
-    public LossDetector? LossDetector { get; init; }
+    /// <summary>Whether copies are compared. Strings and byte arrays that are stored as they are need not be.</summary>
+    public bool ComparesCopies { get; init; }
+
+    /// <summary>The options of the JSON serializer, or null for another serializer.</summary>
+    public JsonSerializerOptions? JsonOptions { get; init; }
+
+    /// <summary>Decides which members hold data, or is null if the application has no data model.</summary>
+    public IDataModel? DataModel { get; init; }
 
     /// <summary>The serialized members of <typeparamref name="T"/>, which a loaded entry records.</summary>
-    public TypeShape Shape => field ??= TypeShape.Of(typeof(T), LossDetector?.Options);
-
-    private ComparedType Plan => field ??= LossDetector!.Describe(typeof(T));
+    public TypeShape Shape => field ??= TypeShape.Of(typeof(T), JsonOptions);
 
     /// <summary>Returns true if no part of a value can be changed, so that callers can share the value.</summary>
     public bool IsImmutable(T value) =>
         CloneStrategy is CloneStrategy.SameInstance || ImmutabilityChecker.IsImmutable(value);
 
+    /// <summary>Runs a lazy sequence, so that the serializer, the comparison and the caller share its items.</summary>
+    /// <returns>The items of a lazy sequence, or any other value unchanged.</returns>
+    public T Materialize(T value)
+    {
+        bool mayBeLazy = typeof(T).IsInterface && value is IEnumerable and not ICollection;
+        return mayBeLazy && ComparesCopies ? (T)LazySequence.Materialize(value!, GetPlan()) : value;
+    }
+
     /// <summary>Deserializes the bytes of a value, and compares the copy with the value.</summary>
     public CheckedCopy<T> Copy(T value, ReadOnlyMemory<byte> bytes)
     {
-        if (LossDetector is null) return new(read(bytes));
+        if (!ComparesCopies) return new(read(bytes));
         try
         {
             T copy = read(bytes);
-            var comparison = new GraphComparison(Plan, bytes);
-            return comparison.FindLostPart(value, copy) is { } part
-                ? Lost($"A value of {typeof(T)} would lose data in the cache, because its copy lacks {part}.")
-                : new(copy) { IsOriginalConsumed = comparison.HasConsumedSequence };
+            ComparedType plan = GetPlan();
+            var comparison = new GraphComparison(plan, bytes);
+            if (comparison.FindLostPart(value, copy) is not { } part)
+            {
+                return new(copy) { IsOriginalConsumed = comparison.HasConsumedSequence };
+            }
+
+            return (comparison.ExhaustedSequence ?? LazySequence.FindExhausted(value, copy, plan)) is { } sequence
+                ? Exhausted(sequence)
+                : Lost($"A value of {typeof(T)} would lose data in the cache, because its copy lacks {part}.");
         }
         catch (Exception exception)
         {
-            return Lost($"The serializer cannot restore a value of {typeof(T)}: {exception.Message}");
+            return FindExhaustion(value)
+                ?? Lost($"The serializer cannot restore a value of {typeof(T)}: {exception.Message}");
+        }
+    }
+
+    /// <summary>Returns the loss if a failed serialization may have exhausted a sequence in the value.</summary>
+    public CheckedCopy<T>? FindExhaustion(T value)
+    {
+        try
+        {
+            if (!ComparesCopies) return null;
+            return LazySequence.FindExhausted(value, copy: null, GetPlan()) is { } name ? Exhausted(name) : null;
+        }
+        catch (Exception)
+        {
+            return null; // The serializer could not read that part of the value either.
         }
     }
 
@@ -85,6 +121,21 @@ internal sealed class ValueCodec<T>(
         if (!TypeIdentifier.HaveSameSimpleName(typeId, TypeId)) return false;
         if (TypeShape.IsAnyIn(contentType)) return Shape.IsIn(contentType);
         return typeId == TypeId || HasCompatibleContent(bytes);
+    }
+
+    private static CheckedCopy<T> Exhausted(string sequence) => new(default!)
+    {
+        IsOriginalConsumed = true,
+        Loss = $"Serializing a value of {typeof(T)} has exhausted the lazy sequence in {sequence}, and no copy is "
+            + "known to be equal. Call ToList on the sequence before you cache the value.",
+    };
+
+    // A plan leaves out references, so it is made again when another model becomes known.
+    private ComparedType GetPlan()
+    {
+        MappedMembers members = DataModel?.GetMappedMembers() ?? MappedMembers.None;
+        if (_plan is { } plan && plan.Detector.MappedMembers == members) return plan;
+        return _plan = new LossDetector(JsonOptions, members).Describe(typeof(T));
     }
 
     private CheckedCopy<T> Lost(string cause)
@@ -122,7 +173,10 @@ internal readonly record struct CheckedCopy<T>(T Value)
     /// <summary>The cause and the fix if the copy differs from the original, and otherwise null.</summary>
     public string? Loss { get; init; }
 
-    /// <inheritdoc cref="GraphComparison.HasConsumedSequence"/>
+    /// <summary>
+    /// Whether serialization has consumed a lazy sequence of the original. The caller must then receive the copy, or an
+    /// error if there is a <see cref="Loss"/>.
+    /// </summary>
     public bool IsOriginalConsumed { get; init; }
 }
 

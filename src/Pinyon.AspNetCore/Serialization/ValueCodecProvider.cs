@@ -61,10 +61,11 @@ internal sealed class ValueCodecProvider(IServiceProvider services)
 
     // Wraps a custom serializer in a codec. The format name is the serializer's simple type name, because the
     // assembly-qualified name contains a version, and every release would then make the cached values unreadable.
-    private static ValueCodec<T> CreateCustomCodec<T>(IHybridCacheSerializer<T> serializer) =>
+    private ValueCodec<T> CreateCustomCodec<T>(IHybridCacheSerializer<T> serializer) =>
         new(serializer.GetType().Name, serializer.Serialize, bytes => serializer.Deserialize(new(bytes)))
         {
-            LossDetector = new LossDetector(options: null),
+            ComparesCopies = true,
+            DataModel = services.GetService<IDataModel>(),
         };
 
     private static bool IsCustom(object serializer) => serializer.GetType().Namespace != MicrosoftSerializerNamespace;
@@ -108,7 +109,7 @@ internal sealed class ValueCodecProvider(IServiceProvider services)
 
     // Creates a codec that uses JSON. The type information is looked up on each use instead of here, so that an
     // unsupported type fails when a value is written, like any other serialization error.
-    private static ValueCodec<T> CreateJsonCodec<T>(JsonSerializerOptions options) => new(
+    private ValueCodec<T> CreateJsonCodec<T>(JsonSerializerOptions options) => new(
         "json",
         (value, target) =>
         {
@@ -117,6 +118,8 @@ internal sealed class ValueCodecProvider(IServiceProvider services)
         },
         bytes => JsonSerializer.Deserialize(bytes.Span, (JsonTypeInfo<T>)options.GetTypeInfo(typeof(T)))!)
     {
-        LossDetector = new LossDetector(options),
+        ComparesCopies = true,
+        JsonOptions = options,
+        DataModel = services.GetService<IDataModel>(),
     };
 }

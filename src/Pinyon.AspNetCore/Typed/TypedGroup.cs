@@ -68,6 +68,7 @@ internal sealed class TypedGroup<T>(
     private CacheValue Serialize(T value, TypedEntryOptions options)
     {
         ArgumentNullException.ThrowIfNull(value);
+        value = codec.Materialize(value);
         var serialized = new CacheValue(codec.ToBytes(value), codec.TypeId, options.TimeToLive) { Tags = options.Tags };
         if (codec.Copy(value, serialized.Bytes).Loss is { } loss) throw new NotSupportedException(loss);
         return serialized;
@@ -107,12 +108,13 @@ internal sealed class TypedGroup<T>(
 
         // 2. The owner loads another type, or objects without an equal copy, so load the object on this node.
         if (await load(key, cancellationToken) is not var (loaded, tags)) return null;
+        loaded = codec.Materialize(loaded);
         var value = new CacheValue(codec.ToBytes(loaded), codec.TypeId) { ContentType = codec.Shape.MediaType };
         CheckedCopy<T> copy = codec.Copy(loaded, value.Bytes);
         if (copy.Loss is { } loss)
         {
             mismatches.ReportLoss(loss);
-            return loaded;
+            return copy.IsOriginalConsumed ? throw new NotSupportedException(loss) : loaded;
         }
 
         // A tagged object is not stored, because this write would not notice the removal of a tag during the load.

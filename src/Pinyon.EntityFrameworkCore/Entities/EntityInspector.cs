@@ -7,6 +7,7 @@ using Microsoft.EntityFrameworkCore.Metadata;
 using Microsoft.EntityFrameworkCore.Storage;
 using Microsoft.Extensions.DependencyInjection;
 using Pinyon.AspNetCore.Hybrid;
+using Pinyon.AspNetCore.Serialization;
 using Pinyon.EntityFrameworkCore.Drivers;
 using Pinyon.EntityFrameworkCore.Tags;
 
@@ -14,15 +15,17 @@ namespace Pinyon.EntityFrameworkCore.Entities;
 
 /// <summary>
 /// Makes a value depend on the tables of the entities in it that its factory has not read. Such an entity may already
-/// be old, so the value lives as briefly as one that reads the clock.
+/// be old, so the value lives as briefly as one that reads the clock. Also tells the check for an equal copy
+/// which members the known models map.
 /// </summary>
 /// <remarks>An entity does not know its database, so it depends on every known one of its model.</remarks>
 /// <param name="contexts">The registered context types.</param>
 /// <param name="scopes">Creates the scope in which each context type is examined once.</param>
 internal sealed class EntityInspector(IEnumerable<ObservedContext> contexts, IServiceScopeFactory scopes)
-    : IValueInspector
+    : IValueInspector, IDataModel
 {
     private readonly ConcurrentDictionary<IModel, ImmutableHashSet<string>> _databases = new();
+    private readonly HashSet<IModel> _nonRelationalModels = [];
     private readonly Lock _lock = new();
     private volatile Catalog? _catalog;
     private volatile bool _hasExaminedContexts;
@@ -38,6 +41,8 @@ internal sealed class EntityInspector(IEnumerable<ObservedContext> contexts, ISe
             _databases[model] = (known ?? []).Add(database);
         }
     }
+
+    public MappedMembers GetMappedMembers() => GetCatalog().Members;
 
     public Dependency Inspect<T>(T value, EntryDependencies reads)
     {
@@ -79,7 +84,9 @@ internal sealed class EntityInspector(IEnumerable<ObservedContext> contexts, ISe
             ILookup<Type, IEntityType> types = _databases.Keys.SelectMany(model => model.GetEntityTypes())
                 .Where(type => !type.IsOwned() && !type.HasSharedClrType)
                 .ToLookup(type => type.ClrType);
-            return _catalog = new Catalog(types, new EntityFinder(types.Select(each => each.Key).ToFrozenSet()));
+            var finder = new EntityFinder(types.Select(each => each.Key).ToFrozenSet());
+            MappedMembers members = MappedMemberCollector.Collect(_databases.Keys.Concat(_nonRelationalModels));
+            return _catalog = new Catalog(types, finder, members);
         }
     }
 
@@ -92,7 +99,12 @@ internal sealed class EntityInspector(IEnumerable<ObservedContext> contexts, ISe
             {
                 using IServiceScope scope = scopes.CreateScope();
                 var context = (DbContext)scope.ServiceProvider.GetRequiredService(observed.Type);
-                if (!context.Database.IsRelational()) continue;
+                if (!context.Database.IsRelational())
+                {
+                    AddNonRelationalModel(context.Model);
+                    continue;
+                }
+
                 AddDatabase(context.Model, context.GetService<IRelationalConnection>().DbConnection.Database);
             }
             catch (Exception)
@@ -104,5 +116,13 @@ internal sealed class EntityInspector(IEnumerable<ObservedContext> contexts, ISe
         _hasExaminedContexts = true;
     }
 
-    private sealed record Catalog(ILookup<Type, IEntityType> EntityTypes, EntityFinder Finder);
+    private void AddNonRelationalModel(IModel model)
+    {
+        lock (_lock)
+        {
+            if (_nonRelationalModels.Add(model)) _catalog = null;
+        }
+    }
+
+    private sealed record Catalog(ILookup<Type, IEntityType> EntityTypes, EntityFinder Finder, MappedMembers Members);
 }

@@ -38,7 +38,7 @@ public sealed partial class EqualCopyTests
         ["ignored address"] = Ignoring(IPAddress.Loopback),
         ["ignored member with a default"] = Case(new Customer { Home = { Street = "Elm" } }),
         ["ignored member in a lazy sequence"] =
-            Case(Enumerable.Range(1, 2).Select(i => new Ignored<int> { Value = i })),
+            Case(new[] { Enumerable.Range(1, 2).Select(i => new Ignored<int> { Value = i }) }),
         ["private number"] = Case(new Private<int>().Set(1)),
         ["private list"] = Case(new Private<List<int>>().Set([1])),
         ["private entities"] = Case(new Private<List<Product>>().Set([new()])),

@@ -58,7 +58,8 @@ public sealed class ImmutableValueTests
         (await IsSharedAsync(trio, ImmutableDictionary<int, int[]>.Empty.Add(1, [1]))).ShouldBeFalse();
 
         // A boxed struct is mutable, and JSON cannot copy it.
-        await trio.A.SetAsync("boxed", new Holder<object>((1, 2)), OnlyInL1);
+        await Assert.ThrowsAsync<NotSupportedException>(
+            () => trio.A.SetAsync("boxed", new Holder<object>((1, 2)), OnlyInL1).AsTask());
         (await trio.A.TryGetAsync<Holder<object>>("boxed")).Found.ShouldBeFalse();
 
         var pair = default(Pair);

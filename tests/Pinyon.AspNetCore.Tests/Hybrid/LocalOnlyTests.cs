@@ -78,7 +78,7 @@ public sealed class LocalOnlyTests
     [InlineData(3_000_000, false)]
     public void Data_that_JSON_omits_counts_towards_the_size_limit(int length, bool isCached) => Trio.Run(async trio =>
     {
-        await trio.A.SetAsync(Key, new Opaque(new string('x', length)));
+        await trio.A.GetOrCreateAsync(Key, _ => ValueTask.FromResult(new Opaque(new string('x', length))));
 
         (await trio.A.TryGetAsync<Opaque>(Key)).Found.ShouldBe(isCached);
     });

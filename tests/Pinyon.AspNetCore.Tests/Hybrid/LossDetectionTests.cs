@@ -115,7 +115,7 @@ public sealed class LossDetectionTests
             (await trio.A.TryGetAsync<Page>(Key, evenIfStale)).Found.ShouldBeTrue();
 
             var page = new Page { Total = 5 };
-            if (how is "set") await trio.A.SetAsync(Key, page, options);
+            if (how is "set") await Assert.ThrowsAsync<NotSupportedException>(SetAsync);
             else if (how is "refresh") (await LoadAsync()).ShouldHaveSingleItem();
             else (await LoadAsync()).ShouldBeSameAs(page);
             await trio.PassAsync(1);
@@ -124,6 +124,8 @@ public sealed class LossDetectionTests
             {
                 (await cache.TryGetAsync<Page>(Key, evenIfStale)).Found.ShouldBeFalse();
             }
+
+            async Task SetAsync() => await trio.A.SetAsync(Key, page, options);
 
             async Task<Page> LoadAsync() => how is "batch"
                 ? (await trio.A.GetOrCreateAsync<Page>(
@@ -140,8 +142,8 @@ public sealed class LossDetectionTests
             {
                 for (int i = 0; i < 3; i++)
                 {
-                    await trio.A.SetAsync("page", new Page { Total = 5 });
-                    await trio.A.SetAsync("dates", new[] { Date });
+                    await trio.A.GetOrCreateAsync("page", _ => ValueTask.FromResult(new Page { Total = 5 }));
+                    await trio.A.GetOrCreateAsync("dates", _ => ValueTask.FromResult(new[] { Date }));
                     await trio.PassAsync(11);
                 }
             },
@@ -160,8 +162,11 @@ public sealed class LossDetectionTests
     {
         T loaded = await trio.A.GetOrCreateAsync(Key, _ => ValueTask.FromResult(value));
         bool isFound = (await trio.B.TryGetAsync<T>(Key)).Found;
-        if (!isFound) Equals(loaded, value).ShouldBeTrue();
-        return isFound;
+        if (isFound) return true;
+
+        if (typeof(T) == typeof(IEnumerable<LocalDate>)) Assert.Equal(value, loaded);
+        else Equals(loaded, value).ShouldBeTrue();
+        return false;
     };
 
     internal sealed class Page : List<int>

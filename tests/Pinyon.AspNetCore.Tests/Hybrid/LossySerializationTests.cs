@@ -66,11 +66,18 @@ public sealed partial class LossySerializationTests
         T[] results = await Task.WhenAll(trio.All.Concat(trio.All)
             .Select(cache => cache.GetOrCreateAsync(key, _ => ValueTask.FromResult(value)).AsTask()));
         results.Select(read).ShouldAllBe(number => number == 5, key);
+        if (!isCached && !isLocal) (await trio.A.TryGetAsync<T>(key)).Found.ShouldBeFalse(key);
+        if (isLocal)
+        {
+            await trio.A.GetOrCreateAsync(key, _ => ValueTask.FromResult(value));
+            (await trio.A.TryGetAsync<T>(key)).Found.ShouldBeTrue(key);
+        }
 
-        await trio.A.SetAsync(key, value);
+        if (isCached) await trio.A.SetAsync(key, value);
+        else await Assert.ThrowsAsync<NotSupportedException>(() => trio.A.SetAsync(key, value).AsTask());
         foreach (PinyonHybridCache cache in trio.All)
         {
-            (await cache.TryGetAsync<T>(key)).Found.ShouldBe(isCached || (isLocal && cache == trio.A), key);
+            (await cache.TryGetAsync<T>(key)).Found.ShouldBe(isCached, key);
         }
     }
 

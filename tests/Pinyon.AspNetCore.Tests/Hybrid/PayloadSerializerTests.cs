@@ -79,7 +79,8 @@ public sealed partial class PayloadSerializerTests
             {
                 await trio.WarmAsync("old");
 
-                await trio.B.SetAsync(Key, value);
+                Task set = trio.B.SetAsync(Key, value).AsTask();
+                await (kind is HybridCacheEventKind.TooLarge ? set : Assert.ThrowsAsync<FormatException>(() => set));
                 string[] got = await Task.WhenAll(trio.GetAsync(trio.A, value, 1), trio.GetAsync(trio.A, null));
 
                 got.ShouldBe([value, value]);

@@ -97,7 +97,7 @@ internal sealed class HybridCacheReader(HybridCacheComponents components, Factor
             // 4. Use the result, or start over if it is not valid for this caller.
             if (waiter.TakeResult() is not { } result) continue;
             outer?.Add(PrivateValue.ForOuterFactory(result.Dependency));
-            return GetValue(call, lookup, result, waiter.IsInitiator);
+            return GetValue(call, lookup, result);
         }
     }
 
@@ -123,12 +123,11 @@ internal sealed class HybridCacheReader(HybridCacheComponents components, Factor
         return waiter.IsInitiator;
     }
 
-    private T GetValue<T>(
-        HybridCall call, in TieredLookupResult<T> lookup, LocalFlightResult<T> result, bool isInitiator)
+    private T GetValue<T>(HybridCall call, in TieredLookupResult<T> lookup, LocalFlightResult<T> result)
     {
         call.Batch?.IsOmitted = result.IsOmitted;
         bool usesFailSafe = result.Error is not null && HasFailSafeValue(call, lookup);
-        return usesFailSafe ? UseFailSafeValue(call, lookup) : result.GetValue(isInitiator);
+        return usesFailSafe ? UseFailSafeValue(call, lookup) : result.GetValue();
     }
 
     private T HandleTimeout<T>(HybridCall call, in TieredLookupResult<T> lookup, EntryDependencies? outer)

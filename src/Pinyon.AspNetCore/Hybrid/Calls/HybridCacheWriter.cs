@@ -22,15 +22,16 @@ internal sealed class HybridCacheWriter(HybridCacheComponents components)
     private readonly RemovalReplayer _removals = components.Group.Api.Removals;
 
     /// <summary>
-    /// Stores a value. If the new value cannot be cached, for example because it is too large, removes the key's old
-    /// value instead.
+    /// Stores a value. If the new value cannot be cached, removes the key's old value instead, and throws unless the
+    /// cause is the value's size or expiration.
     /// </summary>
+    /// <exception cref="NotSupportedException">The value has no equal copy.</exception>
     public async ValueTask SetAsync<T>(HybridCall call, T value, CancellationToken cancellationToken)
     {
         CallerContext.LeaveInAsyncMethod();
         var lifetime = EntryLifetime.Create(call, components.InspectWithoutFactory(value, call), _tiers.Now);
-        (TypedL1Entry<T>? entry, CacheValue? item, _) =
-            _tiers.Serializer.Serialize(call, value, lifetime, _tiers.Now, isLoaded: false);
+        SerializedValue<T> serialized = _tiers.Serializer.Serialize(call, value, lifetime, _tiers.Now, isLoaded: false);
+        (TypedL1Entry<T>? entry, CacheValue? item, _) = serialized;
         if (item is not null && !call.WritesCluster)
         {
             components.Flights.DetachAndWrite(
@@ -41,6 +42,7 @@ internal sealed class HybridCacheWriter(HybridCacheComponents components)
             // Each instance creates its own local-only objects, so the others keep theirs.
             if (!call.IsLocalOnly) _removals.RemoveLater(call.Key);
             RemoveFromL1(call);
+            serialized.ThrowIfFailed();
             return;
         }
         else if (item is { } payload && await TrySetAsync(call, payload, cancellationToken) is { } version)
@@ -53,6 +55,7 @@ internal sealed class HybridCacheWriter(HybridCacheComponents components)
         {
             if (call.WritesCluster) await RemoveEverywhereAsync(call, cancellationToken);
             else RemoveFromL1(call);
+            if (call.WritesCluster || call.WritesL1) serialized.ThrowIfFailed();
             return;
         }
 

@@ -340,9 +340,16 @@ internal sealed record LocalFlightResult<T>(T Value, TypedL1Entry<T>? Entry, Exc
     /// <summary>The dependency of a factory that receives this result from a nested call.</summary>
     public Dependency Dependency { get; init; } = Dependency.Uncacheable;
 
-    public T GetValue(bool isInitiator)
+    /// <summary>Returns this result with its own value for a waiting caller, or null if copying fails.</summary>
+    public LocalFlightResult<T>? TryCopy()
+    {
+        if (Entry is null) return this;
+        return Entry.TryRead(out T copy) ? this with { Value = copy } : null;
+    }
+
+    public T GetValue()
     {
         Error?.Throw();
-        return !isInitiator && Entry is not null && Entry.TryRead(out T copy) ? copy : Value;
+        return Value;
     }
 }

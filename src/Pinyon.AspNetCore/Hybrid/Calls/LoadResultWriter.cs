@@ -119,6 +119,7 @@ internal sealed class LoadResultWriter<T>(
         EntryDependencies? lateReads = components.CreateDependencies();
         using FactoryScope? scope = lateReads is null ? null : FactoryScope.Enter(components, [], lateReads);
         SerializedValue<T> serialized = _tiers.Serializer.Serialize(call, value, lifetime, now, isLoaded: true);
+        if (serialized.IsConsumed) serialized.ThrowIfFailed();
         if (lateReads?.Combine() is null or { Tags: [], IsUnshareable: false }) return serialized;
 
         dependencies!.Add(Dependency.Unshareable(

@@ -106,7 +106,8 @@ internal sealed class LocalFlightWaiter<T>(
         }
 
         // A result that depends on its initiator, such as on its open transaction, makes each caller load for itself.
-        if (result.Dependency.IsUnshareable)
+        // So does a value that cannot be copied, because the original belongs to the initiator.
+        if (result.Dependency.IsUnshareable || result.TryCopy() is not { } copy)
         {
             _call = _call with { StartsOwnLoad = true };
             return null;
@@ -117,7 +118,7 @@ internal sealed class LocalFlightWaiter<T>(
         bool needsOtherFactory = result.HasFailedAsOrphan || (result.IsOmitted && _call.Batch is null);
         _hasWaitedForOrphan |= result.HasFailedAsOrphan;
         if (needsOtherFactory) _flight = null;
-        return needsOtherFactory ? null : result;
+        return needsOtherFactory ? null : copy;
     }
 
     public void Dispose()

@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.Numerics;
 using System.Runtime.CompilerServices;
+using System.Runtime.ExceptionServices;
 using System.Runtime.InteropServices;
 using System.Text;
 using Microsoft.Extensions.Caching.Hybrid;
@@ -83,12 +84,19 @@ internal sealed class PayloadSerializer(
     public SerializedValue<T> Serialize<T>(HybridCall call, T value, in EntryLifetime lifetime, long now, bool isLoaded)
     {
         if (call.IsLocalOnly) return CreateLocalOnly(call, value, EntryMarker.AnyType, size: 0, lifetime, now);
+
+        bool isConsumed = false;
         try
         {
+            // A lazy sequence that fails has lost the items before the failure.
+            ValueCodec<T> codec = codecs.GetCodec<T>();
+            isConsumed = true;
+            value = codec.Materialize(value);
+            isConsumed = false;
+
             // Callers share the original object only if it is immutable, and no other instance can deserialize a
             // different object. A shared object need not be serialized if it is not written to the cluster and has an
             // explicit LocalSize (its size need not be measured).
-            ValueCodec<T> codec = codecs.GetCodec<T>();
             bool isSameEverywhere = codec.IsLossless || !call.WritesCluster;
             bool isShared = value is null || (isSameEverywhere && codec.IsImmutable(value));
             bool needsSerialization =
@@ -98,9 +106,14 @@ internal sealed class PayloadSerializer(
             PayloadHeader header = new(codec.FormatId, codec.TypeId, schemaVersion, value is null, lifetime.ReloadInfo);
             header.Write(buffer);
             int start = buffer.WrittenCount;
-            if (needsSerialization) codec.Write(value, buffer);
-            CheckedCopy<T> copy = isShared ? new(value) : codec.Copy(value, buffer.WrittenMemory[start..]);
-            if (copy.Loss is { } loss) throw new LossyValueException(typeof(T), loss);
+            CheckedCopy<T>? exhausted = needsSerialization ? Write(codec, value, buffer) : null;
+            CheckedCopy<T> copy = exhausted ?? new(value);
+            if (exhausted is null && !isShared) copy = codec.Copy(value, buffer.WrittenMemory[start..]);
+            if (copy.Loss is { } loss)
+            {
+                isConsumed = copy.IsOriginalConsumed;
+                throw new LossyValueException(typeof(T), loss);
+            }
 
             long size = buffer.WrittenCount;
             foreach (string tag in lifetime.Tags) size += Encoding.UTF8.GetByteCount(tag);
@@ -108,9 +121,10 @@ internal sealed class PayloadSerializer(
             {
                 Checksum = ComputeChecksum(buffer.WrittenSpan),
             };
+            T unconsumed = value;
             if (isShared) entry.SetSharedValue(value);
-            else entry.SetSerializedValue(codec, buffer.WrittenSpan[start..].ToArray(), copy.Value);
-            if (copy.IsOriginalConsumed && entry.TryRead(out T unconsumed)) value = unconsumed;
+            else unconsumed = entry.SetSerializedValue(codec, buffer.WrittenSpan[start..].ToArray(), copy.Value);
+            if (copy.IsOriginalConsumed) value = unconsumed;
 
             bool fits = buffer.WrittenCount - start <= maxPayloadBytes;
             if (!fits) events.Report(HybridCacheEventKind.TooLarge, call.KeyText, call.Tags);
@@ -134,8 +148,11 @@ internal sealed class PayloadSerializer(
         catch (Exception error)
         {
             events.Report(HybridCacheEventKind.SerializationFailed, call.KeyText, call.Tags, error);
-            if (!IsImmutable(value)) return new(null, null, value) { IsPrivate = true };
-            if (error is not LossyValueException) return new(null, null, value);
+            var failed = new SerializedValue<T>(null, null, value) { Error = error, IsConsumed = isConsumed };
+            if (!IsImmutable(value)) return failed with { IsPrivate = true };
+
+            // Other instances can load their own object, but would never see one that was set only here.
+            if (error is not LossyValueException || !isLoaded || isConsumed) return failed;
 
             long size = call.Options.LocalSize ?? ObjectSizeEstimator.Estimate(value, maxPayloadBytes);
             return size <= maxPayloadBytes
@@ -147,6 +164,21 @@ internal sealed class PayloadSerializer(
     /// <summary>Returns whether a call's object is cached under a marker. If not, its value replaces it.</summary>
     public bool Accepts<T>(HybridCall call, EntryMarker marker) =>
         call.IsLocalOnly || marker.Header.TypeId == codecs.GetCodec<T>().TypeId;
+
+    // Returns null, or the loss if the serializer has failed after it exhausted a sequence of the value.
+    private static CheckedCopy<T>? Write<T>(ValueCodec<T> codec, T value, IBufferWriter<byte> target)
+    {
+        try
+        {
+            codec.Write(value, target);
+            return null;
+        }
+        catch (Exception)
+        {
+            if (codec.FindExhaustion(value) is { } exhausted) return exhausted;
+            throw;
+        }
+    }
 
     private static SerializedValue<T> CreateLocalOnly<T>(
         HybridCall call, T value, uint typeId, long size, in EntryLifetime lifetime, long now)
@@ -189,4 +221,17 @@ internal readonly record struct SerializedValue<T>(TypedL1Entry<T>? Entry, Cache
 {
     /// <summary>Whether the value is mutable and has no equal copy, so that only one caller may receive it.</summary>
     public bool IsPrivate { get; init; }
+
+    /// <summary>The reason why the value has no equal copy, or null.</summary>
+    public Exception? Error { get; init; }
+
+    /// <summary>Whether <see cref="Error"/> has also cost the original its items, so no caller may use it.</summary>
+    public bool IsConsumed { get; init; }
+
+    /// <summary>Throws the <see cref="Error"/>, if there is one.</summary>
+    public void ThrowIfFailed()
+    {
+        if (Error is LossyValueException) throw new NotSupportedException(Error.Message);
+        if (Error is not null) ExceptionDispatchInfo.Throw(Error);
+    }
 }
