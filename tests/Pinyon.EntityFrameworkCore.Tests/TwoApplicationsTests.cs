@@ -4,6 +4,8 @@ using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
+using Pinyon.EntityFrameworkCore.Tags;
+using Pinyon.Invalidation;
 using Pinyon.TestKit.Processes;
 
 namespace Pinyon.EntityFrameworkCore.Tests;
@@ -78,6 +80,29 @@ public sealed class TwoApplicationsTests : IAsyncLifetime
         await BuildApi(node => Gossip(node, seed, "api", _storefront)).StartAsync();
 
         await Wait.UntilAsync(async () => await GetAsync(storefront) == 7);
+    }
+
+    [Fact]
+    public async Task A_delivered_commit_adds_no_replay_while_another_removal_is_pending()
+    {
+        IHost api = BuildApi(node => Gossip(node, _api, "api"));
+        await api.StartAsync();
+        await SetPriceAsync(api, 1, 1);
+        RemovalReplayer removals = api.Services.GetRequiredService<DependentCaches>().OwnGroups.Single().Api.Removals;
+        var committed = new TaskCompletionSource();
+        int replays = 0;
+        removals.TagsReplayed += () =>
+        {
+            if (!committed.Task.IsCompleted) throw new IOException("The replay fails, so the removal stays pending.");
+            Interlocked.Increment(ref replays);
+        };
+        removals.RemoveTagLater("other");
+
+        await SetPriceAsync(api, 1, 2);
+        committed.SetResult();
+
+        await Wait.UntilAsync(() => !removals.HasPending);
+        replays.ShouldBe(1);
     }
 
     private static async Task SetPriceAsync(IHost writer, int id, int cents)

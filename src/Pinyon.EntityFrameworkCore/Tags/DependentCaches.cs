@@ -37,9 +37,11 @@ internal sealed class DependentCaches(IServiceProvider services)
     {
         string[] tags = changes.GetTags();
         Dictionary<CacheGroup, DependencyTracking> groups = FindGroups();
+        bool mayDefer = groups.Keys.Any(group => group.Api.Removals.MayDefer);
         bool isDelivered = false;
         try
         {
+            bool isDeferred = false;
             for (Dictionary<CacheGroup, DependencyTracking> reached = []; groups.Except(reached).Any();)
             {
                 reached = groups;
@@ -47,11 +49,13 @@ internal sealed class DependentCaches(IServiceProvider services)
                 IEnumerable<Task> pages = Select(groups, DependencyTracking.Pages)
                     .Select(group => new DependentPages(group).RemoveAfterAsync(entries, tags));
                 await Task.WhenAll([entries, .. pages]);
+
+                // A starting application defers its removals without an error.
+                isDeferred |= mayDefer && groups.Keys.Any(group => group.Api.Removals.HasPending);
                 groups = FindGroups();
             }
 
-            // A starting application defers its removals without an error.
-            isDelivered = !groups.Keys.Any(group => group.Api.Removals.HasPending);
+            isDelivered = !isDeferred;
         }
         finally
         {
@@ -85,7 +89,7 @@ internal sealed class DependentCaches(IServiceProvider services)
 
         foreach (CacheGroup group in groups.Keys.Where(group => _observed.TryAdd(group, null)))
         {
-            lock (_lock) group.Api.Removals.OnTagsReplayed += () => OnReplayed(group);
+            group.Api.Removals.TagsReplayed += () => OnReplayed(group);
         }
 
         return groups;

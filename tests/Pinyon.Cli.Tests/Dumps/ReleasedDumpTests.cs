@@ -27,7 +27,8 @@ public sealed class ReleasedDumpTests : IAsyncLifetime
     [Fact]
     public async Task Strings_keep_their_keys_values_and_metadata()
     {
-        (await LoadAsync(after: TimeSpan.Zero)).ShouldBe("""{"loaded":12,"expired":0,"existing":0,"failed":0,"dropped":0}""");
+        (await LoadAsync(after: TimeSpan.Zero))
+            .ShouldBe("""{"loaded":12,"expired":0,"existing":0,"failed":0,"dropped":0}""");
 
         (await DescribeAsync("default")).ShouldBe(
         [
@@ -58,7 +59,8 @@ public sealed class ReleasedDumpTests : IAsyncLifetime
     [Fact]
     public async Task Expiration_times_count_from_the_dump()
     {
-        (await LoadAsync(TimeSpan.FromHours(2))).ShouldBe("""{"loaded":11,"expired":1,"existing":0,"failed":0,"dropped":0}""");
+        (await LoadAsync(TimeSpan.FromHours(2)))
+            .ShouldBe("""{"loaded":11,"expired":1,"existing":0,"failed":0,"dropped":0}""");
 
         (await DescribeAsync("default")).Where(line => line.Contains("ttl", StringComparison.Ordinal))
             .ShouldBe(["hash type=hash ttl=1h", "large ttl=1h tags=big"]);

@@ -31,6 +31,15 @@ public sealed class MemberLinkTests : ILinkObserver, IPeerTransport
     }
 
     [Fact]
+    public void A_member_whose_version_is_not_known_counts_as_one_of_the_previous_release()
+    {
+        MemberLink link = Make(Links.NodeAt(_time));
+
+        link.Understands(ProtocolVersions.Previous).ShouldBeTrue();
+        link.Understands(ProtocolVersions.Current).ShouldBeFalse();
+    }
+
+    [Fact]
     public void A_link_reports_the_latest_hello_of_a_reconnected_member()
     {
         Make(Links.NodeAt(_time));

@@ -25,10 +25,13 @@ internal sealed class RemovalReplayer(
     private bool _isReplaying;
     private long _replayingSince;
 
+    /// <summary>Raised after the replay of a clear or a removal by tag, while it still counts as pending.</summary>
+    public event Action? TagsReplayed;
+
     public bool HasPending => Pending.Count > 0;
 
-    /// <summary>Runs after the replay of a clear or a removal by tag, while it still counts as pending.</summary>
-    public Action? OnTagsReplayed { get; set; }
+    /// <summary>Whether a removal that begins now can be left to its replay without an error.</summary>
+    public bool MayDefer => !StartGate.IsOpen;
 
     private StartGate StartGate => views.LocalState.StartGate;
 
@@ -167,7 +170,7 @@ internal sealed class RemovalReplayer(
         try
         {
             await SendAsync(removal, node.Tasks.Stopping);
-            if (removal.Operation.IsBroadcast()) OnTagsReplayed?.Invoke();
+            if (removal.Operation.IsBroadcast()) TagsReplayed?.Invoke();
             lock (_lock) Pending = Pending.Without(removal);
             return true;
         }

@@ -5,8 +5,8 @@ namespace Pinyon.Messages;
 /// </summary>
 internal interface IPeer : IDisposable
 {
-    /// <summary>The protocol version of the open connection, or zero while none is open.</summary>
-    int Version => ProtocolVersions.Current;
+    /// <summary>The protocol version of the open connection, or zero while it is not known.</summary>
+    int Version => 0;
 
     /// <summary>
     /// How long the member may stay silent from now on before a request fails as unresponsive, or null if that is

@@ -12,7 +12,16 @@ internal sealed record ClusterReport(string Self, IReadOnlyList<MemberStatus> Me
     public const int MaxClients = 10;
 
     /// <summary>The members that have failed recently, and are no longer listed. Set only for an analysis.</summary>
-    public IReadOnlyList<string> LostMembers { get; init; } = [];
+    public IReadOnlyList<string> LostMembers =>
+    [
+        .. Members.SelectMany(row => row.Report?.LostMembers ?? []).Except(
+            Members.Where(row => row.Report is not null).Select(row => row.Member.Name), StringComparer.Ordinal),
+    ];
+
+    /// <summary>Returns the problem that names members that have failed.</summary>
+    public static HealthProblem DescribeLostMembers(IEnumerable<string> names) => new(
+        HealthProblem.LostMembers,
+        $"Recently lost without a graceful leave: {string.Join(", ", names.Order(StringComparer.Ordinal))}.");
 
     /// <summary>Builds the analysis from the members' observations.</summary>
     public AnalysisReport Analyze(Func<string, bool> seesGroup, bool seesNodes)
@@ -62,7 +71,7 @@ internal sealed record ClusterReport(string Self, IReadOnlyList<MemberStatus> Me
     private IEnumerable<AnalysisFinding> FindLostMembers()
     {
         if (LostMembers.Count == 0) yield break;
-        (string code, string message) = LostMemberList.ToProblem(LostMembers);
+        (string code, string message) = DescribeLostMembers(LostMembers);
         yield return CreateFinding(code, LostMembers is [var only] ? only : null, message);
     }
 

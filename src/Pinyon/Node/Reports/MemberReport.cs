@@ -125,6 +125,9 @@ internal sealed record MemberReport
     /// <summary>The requests of the member's most active clients. Set only for an analysis.</summary>
     public IReadOnlyList<ClientLoad>? ClientLoads { get; init; }
 
+    /// <summary>The members that have failed recently. Set only for an analysis, and not in version 2.</summary>
+    public IReadOnlyList<string>? LostMembers { get; init; }
+
     /// <summary>The member's observations of keys and requests. Set only for an analysis.</summary>
     public NodeSnapshot? Analysis { get; init; }
 }

@@ -62,13 +62,16 @@ internal sealed class MemberReporter(
         bool diagnose = unreachableMembers is not null;
         ClusterView view = views.Current;
         GroupReport[] groupReports = CreateGroupReports(diagnose);
+
+        // A failed member soon disappears from the member list, and the remaining members are then healthy.
+        string[] lost = [.. outages.FindLostMembers().Where(name => view.FindLink(name) is null)];
         var report = new MemberReport
         {
             Name = view.Self.Name,
             Version = Version,
             Protocol = ProtocolVersions.Current,
             Status = views.LocalState.IsLeaving ? MemberReport.Draining : MemberReport.Ready,
-            Problems = diagnose ? DescribeLostMembers(view) : [],
+            Problems = diagnose && lost.Length > 0 ? [ClusterReport.DescribeLostMembers(lost)] : [],
             RunId = node.RunId,
             RingChecksum = view.RingChecksum,
             UptimeMs = node.Time.Now,
@@ -91,6 +94,7 @@ internal sealed class MemberReporter(
             UnreachableMembers = unreachableMembers,
             SlowLinks = LinkMonitor.SlowLinks,
             CrashLoops = diagnose || analysis is not null ? slots.Crashes.FindCrashLoops(node.Time.Now) : null,
+            LostMembers = analysis is null ? null : lost,
             Analysis = analysis,
             ClientLoads = analysis is null ? null : ClientLoads.GetRows(),
         };
@@ -176,13 +180,6 @@ internal sealed class MemberReporter(
         {
             return null;
         }
-    }
-
-    // A failed member soon disappears from the member list, and the remaining members are then healthy.
-    private HealthProblem[] DescribeLostMembers(ClusterView view)
-    {
-        string[] names = [.. outages.FindLostMembers().Where(name => view.FindLink(name) is null)];
-        return names.Length == 0 ? [] : [LostMemberList.ToProblem(names)];
     }
 
     private GroupReport[] CreateGroupReports(bool diagnose)

@@ -108,34 +108,12 @@ internal sealed class ReportCollector(MemberReporter reporter, ViewPublisher vie
             };
             MemberStatus[] all = [.. otherRows.Append(ownRow).OrderBy(row => row.Member.Name, StringComparer.Ordinal)];
             var cluster = new ClusterReport(view.Self.Name, SlowMemberJudge.Combine(all));
-            return kind switch
-            {
-                ReportKind.Diagnosis => cluster.WithClusterProblems(),
-                ReportKind.Analysis => cluster with { LostMembers = await FindLostMembersAsync(all, view) },
-                _ => cluster,
-            };
+            return kind is ReportKind.Diagnosis ? cluster.WithClusterProblems() : cluster;
         }
         finally
         {
             lock (_lock) _running.Remove(kind);
         }
-    }
-
-    // Only a diagnosis names lost members, and only those that failed while its author was running. A diagnosis of all
-    // members would make each of them ping every other, so only the member that has run the longest adds its own.
-    private async Task<string[]> FindLostMembersAsync(MemberStatus[] rows, ClusterView view)
-    {
-        MemberStatus? oldest = rows.Where(row => row.Report?.Analysis is not null).MaxBy(row => row.Report!.UptimeMs);
-        List<MemberReport?> diagnoses = [];
-        if (oldest is not null && oldest.Member.Name != view.Self.Name)
-        {
-            diagnoses.Add((await AskAsync(oldest.Member, view, ReportKind.Diagnosis)).Report);
-        }
-
-        diagnoses.Add(reporter.CreateReport(unreachableMembers: []));
-        IEnumerable<string> lost = diagnoses.OfType<MemberReport>().SelectMany(LostMemberList.Read);
-        IEnumerable<string> replied = rows.Where(row => row.Report is not null).Select(row => row.Member.Name);
-        return [.. lost.Except(replied, StringComparer.Ordinal)];
     }
 
     private async Task<MemberStatus> AskAsync(Member member, ClusterView view, ReportKind kind)
