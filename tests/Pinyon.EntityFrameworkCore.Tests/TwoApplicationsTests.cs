@@ -91,7 +91,7 @@ public sealed class TwoApplicationsTests : IAsyncLifetime
         RemovalReplayer removals = api.Services.GetRequiredService<DependentCaches>().OwnGroups.Single().Api.Removals;
         var committed = new TaskCompletionSource();
         int replays = 0;
-        removals.TagsReplayed += () =>
+        removals.TagsReplayed += (_, _) =>
         {
             if (!committed.Task.IsCompleted) throw new IOException("The replay fails, so the removal stays pending.");
             Interlocked.Increment(ref replays);

@@ -38,9 +38,9 @@ app.MapPut("/pages/{key}/{number:int}", SaveRowAsync);
 app.MapGet("/pages/{key}", GetRowAsync).CacheOutput(policy => policy.Expire(lifetime));
 
 app.MapPut("/objects/{key}/{number:int}", (string key, int number, HybridCache cache) =>
-    cache.SetAsync(key, new Item { Id = key, Number = number }));
+    cache.SetAsync(key, new Note(number)));
 app.MapGet("/objects/{key}", async (string key, PinyonHybridCache cache) =>
-    (await cache.TryGetAsync<Item>(key)).Value?.Number);
+    (await cache.TryGetAsync<Note>(key)).Value?.Number);
 
 app.MapPut("/bytes/{key}/{number:int}", (string key, int number, IDistributedCache cache) =>
     cache.SetAsync(key, JsonSerializer.SerializeToUtf8Bytes(number), new() { SlidingExpiration = lifetime }));

@@ -89,7 +89,7 @@ internal sealed class DependentCaches(IServiceProvider services)
 
         foreach (CacheGroup group in groups.Keys.Where(group => _observed.TryAdd(group, null)))
         {
-            group.Api.Removals.TagsReplayed += () => OnReplayed(group);
+            group.Api.Removals.TagsReplayed += (_, _) => OnReplayed(group);
         }
 
         return groups;

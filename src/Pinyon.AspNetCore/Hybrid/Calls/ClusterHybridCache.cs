@@ -69,7 +69,7 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
         if (options.TrackDependencies && services.GetService<DependentPages>() is { } pages && pages.Group != group)
         {
             _pages = pages;
-            group.Api.Removals.TagsReplayed += () => pages.RemoveLater(PageTag);
+            group.Api.Removals.TagsReplayed += (_, _) => pages.RemoveLater(PageTag);
         }
 
         _auditor = l2.Auditor is { } auditor ? new FactoryAuditor(auditor, codecs, _components) : null;

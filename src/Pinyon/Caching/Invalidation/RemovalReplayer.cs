@@ -26,7 +26,7 @@ internal sealed class RemovalReplayer(
     private long _replayingSince;
 
     /// <summary>Raised after the replay of a clear or a removal by tag, while it still counts as pending.</summary>
-    public event Action? TagsReplayed;
+    public event EventHandler? TagsReplayed;
 
     public bool HasPending => Pending.Count > 0;
 
@@ -170,7 +170,7 @@ internal sealed class RemovalReplayer(
         try
         {
             await SendAsync(removal, node.Tasks.Stopping);
-            if (removal.Operation.IsBroadcast()) TagsReplayed?.Invoke();
+            if (removal.Operation.IsBroadcast()) TagsReplayed?.Invoke(this, EventArgs.Empty);
             lock (_lock) Pending = Pending.Without(removal);
             return true;
         }
