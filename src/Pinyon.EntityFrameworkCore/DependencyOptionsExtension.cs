@@ -1,4 +1,5 @@
 using Microsoft.EntityFrameworkCore;
+using Microsoft.EntityFrameworkCore.Diagnostics;
 using Microsoft.EntityFrameworkCore.Infrastructure;
 using Microsoft.EntityFrameworkCore.Internal;
 using Microsoft.EntityFrameworkCore.Query;
@@ -64,8 +65,11 @@ internal sealed class DependencyOptionsExtension(TransactionTracker transactions
             return;
         }
 
-        Decorate<IRelationalDatabaseFacadeDependencies>(services, static (inner, provider) =>
-            new GuardedDatabaseFacade(inner, GetContext(provider)));
+        ConnectionObserver.AddTo(services);
+        Decorate<IRelationalDatabaseFacadeDependencies>(services, static (inner, provider) => new GuardedDatabaseFacade(
+            inner,
+            GetContext(provider),
+            provider.GetService<IRelationalConnectionDiagnosticsLogger>() as ConnectionObserver));
         Decorate<IQuerySqlGeneratorFactory>(services, static (inner, provider) =>
             new FootprintRecorder(inner, provider.GetRequiredService<QuerySqlGeneratorDependencies>()));
         Decorate<IBatchExecutor>(services, static (inner, provider) =>

@@ -152,6 +152,31 @@ public sealed class BorrowedContextTests(PostgresServer postgres) : IClassFixtur
         (await IsSleepingAsync()).ShouldBeFalse();
     }
 
+    [Theory]
+    [InlineData("Add")]
+    [InlineData("Attach")]
+    [InlineData("Update")]
+    [InlineData("Local")]
+    [InlineData("DetectChanges")]
+    [InlineData("Clear")]
+    public async Task A_request_takes_back_its_context_before_it_uses_the_change_tracker(string how)
+    {
+        await StartAsync("plain", usesPostgres: true);
+        await ExpireAsync();
+        await using Request request = Begin(tenant: 1);
+        (await GetAsync("single", () => SleepAsync(request.Db, isAsync: true), Soft)).ShouldBe(Stale);
+        await Wait.UntilAsync(IsSleepingAsync);
+
+        if (how is "Add") request.Db.Add(new PriceRow());
+        if (how is "Attach") request.Db.Attach(new PriceRow());
+        if (how is "Update") request.Db.Update(new PriceRow());
+        if (how is "Local") request.Db.Offers.Local.FindEntry(1);
+        if (how is "DetectChanges") request.Db.ChangeTracker.DetectChanges();
+        if (how is "Clear") request.Db.ChangeTracker.Clear();
+
+        (await IsSleepingAsync()).ShouldBeFalse();
+    }
+
     [Fact]
     public async Task A_caller_that_gives_up_waits_until_the_factory_has_closed_its_reader()
     {

@@ -84,11 +84,23 @@ public sealed class SqlServerTests
         command.Parameters["@p0"].Value.ShouldBe(42L);
     }
 
+    [Theory]
+    [InlineData(1000, false)]
+    [InlineData(1250, true)]
+    public async Task A_fraction_of_a_second_in_a_command_of_SqlClient_counts_as_the_clock(int time, bool isShort)
+    {
+        KeyExplanation entry = await ExplainAsync(_ => SendOnClosedConnection(
+            isAsync: false, new SqlParameter("time", DateTime.UnixEpoch.AddMilliseconds(time))));
+
+        (entry.TimeToLive > TimeSpan.FromSeconds(5)).ShouldBe(!isShort);
+    }
+
     // The driver reports a command before it notices that the connection is closed.
-    private static int SendOnClosedConnection(bool isAsync)
+    private static int SendOnClosedConnection(bool isAsync, params SqlParameter[] parameters)
     {
         using var connection = new SqlConnection(Connection);
         using var command = new SqlCommand("SELECT count(*) FROM Articles", connection);
+        command.Parameters.AddRange(parameters);
         Should.Throw<InvalidOperationException>(() =>
             isAsync ? command.ExecuteReaderAsync().GetAwaiter().GetResult() : command.ExecuteReader());
         return 0;

@@ -60,14 +60,6 @@ internal sealed class ContextLease
         return owner.RecallAsync(context);
     }
 
-    /// <summary>Takes a context from the background factory that owns it, if other code is about to use it.</summary>
-    /// <remarks>This blocks until the factory's command has been cancelled.</remarks>
-    public static void Reclaim(DbContext context)
-    {
-        Leases.TryGetValue(context, out ContextLease? lease);
-        if (lease?._owner?.HasLeft is true) ReleaseAsync(context).GetAwaiter().GetResult();
-    }
-
     /// <summary>Begins a command, or returns null outside of factories.</summary>
     /// <exception cref="OperationCanceledException">The context is borrowed from a caller that has left.</exception>
     public static ResourceUse? BeginCommand(DbContext context)
@@ -98,13 +90,26 @@ internal sealed class ContextLease
 
     /// <summary>Begins an access without a command. Returns null outside factories, and within another use.</summary>
     /// <inheritdoc cref="BeginCommand" path="/exception"/>
-    public static ResourceUse? BeginAccess(DbContext context) => IsIdleInFactory(context) ? Begin(context) : null;
+    public static ResourceUse? BeginAccess(DbContext context)
+    {
+        Reclaim(context);
+        return IsIdleInFactory(context) ? Begin(context) : null;
+    }
 
     /// <summary>Begins a use that lasts until the factory returns, because its commands cannot be observed.</summary>
     /// <inheritdoc cref="BeginCommand" path="/exception"/>
     public static void BeginUnobserved(DbContext context)
     {
+        Reclaim(context);
         if (IsIdleInFactory(context)) BeginCommand(context);
+    }
+
+    // Takes a context from the background factory that owns it, if other code is about to use it. This blocks until
+    // the factory's command has been cancelled.
+    private static void Reclaim(DbContext context)
+    {
+        Leases.TryGetValue(context, out ContextLease? lease);
+        if (lease?._owner?.HasLeft is true) ReleaseAsync(context).GetAwaiter().GetResult();
     }
 
     private static bool IsIdleInFactory(DbContext context) => FactoryScope.CurrentCaller?.IsUsing(context) is false;

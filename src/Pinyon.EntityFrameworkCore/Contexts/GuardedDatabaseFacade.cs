@@ -11,15 +11,16 @@ namespace Pinyon.EntityFrameworkCore.Contexts;
 /// Decorates the services behind <see cref="DbContext.Database"/>, so that a factory reaches the connection and the
 /// transactions of a borrowed context only while its caller waits.
 /// </summary>
-internal sealed class GuardedDatabaseFacade(IRelationalDatabaseFacadeDependencies inner, DbContext context)
+internal sealed class GuardedDatabaseFacade(
+    IRelationalDatabaseFacadeDependencies inner, DbContext context, ConnectionObserver? connections)
     : IRelationalDatabaseFacadeDependencies
 {
     public IRelationalConnection RelationalConnection
     {
         get
         {
-            ContextLease.Reclaim(context);
             ContextLease.BeginUnobserved(context);
+            connections?.Expose();
             return inner.RelationalConnection;
         }
     }
@@ -28,7 +29,6 @@ internal sealed class GuardedDatabaseFacade(IRelationalDatabaseFacadeDependencie
     {
         get
         {
-            ContextLease.Reclaim(context);
             using (ContextLease.BeginAccess(context)) return inner.TransactionManager;
         }
     }

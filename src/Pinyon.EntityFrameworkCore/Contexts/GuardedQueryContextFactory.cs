@@ -11,7 +11,6 @@ internal sealed class GuardedQueryContextFactory(IQueryContextFactory inner, DbC
 {
     public QueryContext Create()
     {
-        ContextLease.Reclaim(context);
         using (ContextLease.BeginAccess(context)) return inner.Create();
     }
 }

@@ -9,7 +9,7 @@ namespace Pinyon.EntityFrameworkCore.Drivers;
 /// <remarks>
 /// Knows only the connections of Npgsql, MySqlConnector and SQLite, and only if they are not wrapped. If a version of
 /// the first two lacks the members that this class reads, every open connection counts as having a transaction, so that
-/// its results are not cached.
+/// its results are not cached, and PostgreSQL itself is asked whether it has aborted a transaction.
 /// </remarks>
 internal static class ConnectionInspector
 {
@@ -21,6 +21,13 @@ internal static class ConnectionInspector
 
     private static readonly PropertyInfo? NpgsqlInTransaction =
         Type.GetType("Npgsql.Internal.NpgsqlConnector, Npgsql")?.GetProperty("InTransaction", Internal);
+
+    private static readonly PropertyInfo? NpgsqlStatus =
+        Type.GetType("Npgsql.Internal.NpgsqlConnector, Npgsql")?.GetProperty("TransactionStatus", Internal);
+
+    private static readonly object? NpgsqlFailedStatus =
+        NpgsqlStatus?.PropertyType is { IsEnum: true } type
+        && Enum.TryParse(type, "InFailedTransactionBlock", out object? status) ? status : null;
 
     private static readonly PropertyInfo? NpgsqlProcessId =
         Type.GetType("Npgsql.Internal.NpgsqlConnector, Npgsql")?.GetProperty("BackendProcessId", Internal);
@@ -60,16 +67,36 @@ internal static class ConnectionInspector
         if (IsNpgsql(connection)) return FindNpgsqlProcess(connection);
         if (!IsMySql(connection) || connection.State is not ConnectionState.Open) return null;
         if (MySqlTransaction is null) return UnknownProcess;
-        if (MySqlTransaction.GetValue(connection) is null) return null;
+        return MySqlTransaction.GetValue(connection) is null ? null : FindProcess(connection) ?? UnknownProcess;
+    }
 
+    /// <summary>Returns the ID of the PostgreSQL process or MySQL thread of an open connection, or null.</summary>
+    public static int? FindProcess(DbConnection connection)
+    {
         try
         {
-            return MySqlThread?.GetValue(connection) as int? ?? UnknownProcess;
+            if (IsNpgsql(connection) && NpgsqlConnector?.GetValue(connection) is { } connector)
+            {
+                return NpgsqlProcessId?.GetValue(connector) as int?;
+            }
+
+            bool isOpenMySql = IsMySql(connection) && connection.State is ConnectionState.Open;
+            return isOpenMySql ? MySqlThread?.GetValue(connection) as int? : null;
         }
         catch (TargetInvocationException)
         {
             return null; // Another thread has just closed the connection.
         }
+    }
+
+    /// <summary>Returns whether PostgreSQL would answer the commit of a connection with a rollback.</summary>
+    public static bool IsAbortedByPostgreSql(DbConnection connection)
+    {
+        if (!IsNpgsql(connection) || connection.State is ConnectionState.Closed) return false;
+        if (NpgsqlConnector is null || NpgsqlFailedStatus is null) return RefusesQueries(connection);
+
+        return NpgsqlConnector.GetValue(connection) is { } connector
+            && NpgsqlFailedStatus.Equals(NpgsqlStatus!.GetValue(connector));
     }
 
     /// <summary>Returns whether a SQLite connection has an open reader, whose snapshot all its queries share.</summary>
@@ -85,6 +112,22 @@ internal static class ConnectionInspector
         }
 
         return false;
+    }
+
+    private static bool RefusesQueries(DbConnection connection)
+    {
+        const string inFailedTransaction = "25P02";
+        using DbCommand command = connection.CreateCommand();
+        command.CommandText = "SELECT 1";
+        try
+        {
+            command.ExecuteNonQuery();
+            return false;
+        }
+        catch (DbException error) when (error.SqlState is inFailedTransaction)
+        {
+            return true;
+        }
     }
 
     private static bool IsNpgsql(DbConnection connection) => connection.GetType().FullName is "Npgsql.NpgsqlConnection";

@@ -3,6 +3,8 @@ using System.Diagnostics;
 using System.Transactions;
 using Pinyon.AspNetCore.Hybrid;
 using Pinyon.AspNetCore.Hybrid.Calls;
+using Pinyon.EntityFrameworkCore.Contexts;
+using Pinyon.EntityFrameworkCore.Entities;
 using Pinyon.EntityFrameworkCore.Queries;
 using Pinyon.EntityFrameworkCore.Tags;
 using static Pinyon.AspNetCore.Hybrid.EntryDependencies;
@@ -11,7 +13,7 @@ namespace Pinyon.EntityFrameworkCore.Drivers;
 
 /// <summary>
 /// Makes a factory depend on every table if it sends a command in another way than through a registered context, for
-/// example through Dapper.
+/// example through Dapper. Such a command also uses the context and the transaction of its connection.
 /// </summary>
 /// <remarks>
 /// Npgsql and MySqlConnector report such commands as activities, and SqlClient as diagnostic events. Neither is
@@ -20,6 +22,7 @@ namespace Pinyon.EntityFrameworkCore.Drivers;
 internal static class ForeignCommandDetector
 {
     private const string ReadProperty = "Pinyon.Read";
+    private const string UnseenOutcome = "A factory's command ended after its cache call, and may have failed.";
 
     /// <summary>The factory whose commands are ignored. An interceptor can start other factories meanwhile.</summary>
     private static readonly AsyncLocal<EntryDependencies?> Suppressed = new();
@@ -90,7 +93,7 @@ internal static class ForeignCommandDetector
     {
         if (Factory is not { } factory || !IsCommand(activity.Source, activity.OperationName)) return;
 
-        if (HasAmbientTransaction()) factory.Add(InTransaction);
+        EnterAmbientTransaction(factory);
         activity.SetCustomProperty(ReadProperty, (factory, factory.BeginRead(OpenReader)));
     }
 
@@ -99,9 +102,24 @@ internal static class ForeignCommandDetector
     {
         if (activity.GetCustomProperty(ReadProperty) is not (EntryDependencies factory, PendingRead read)) return;
 
-        bool hasProcess = int.TryParse(Find("db.npgsql.connection_id", "db.connection_id"), null, out int process);
-        if (hasProcess && OpenTransactions.ContainsProcess(process)) factory.Add(InTransaction);
-        read.Complete(Describe(factory, Find("db.namespace", "db.name"), Find("db.query.text", "db.statement")));
+        string? database = Find("db.namespace", "db.name");
+        if (int.TryParse(Find("db.npgsql.connection_id", "db.connection_id"), null, out int process))
+        {
+            DbConnection? connection = ExposedConnections.Find(process, database);
+            bool isInTransaction = OpenTransactions.ContainsProcess(process)
+                || (connection is not null && ConnectionInspector.HasTransaction(connection));
+            if (isInTransaction) EnterTransaction(factory, connection);
+
+            // A caller that has left does not see an error, which may have rolled back its transaction. PostgreSQL
+            // remembers that until the commit, but MySqlConnector does not even trace an error among the rows.
+            bool isRefused = connection is not null && !ExposedConnections.TryUse(connection, isInTransaction);
+            if (isRefused && isInTransaction && activity.Source.Name is "MySqlConnector")
+            {
+                OpenTransactions.Abort(connection!, new InvalidOperationException(UnseenOutcome));
+            }
+        }
+
+        read.Complete(Describe(factory, database, Find("db.query.text", "db.statement"), hasTimeParameter: false));
 
         string? Find(string tag, string alternative) =>
             (activity.GetTagItem(tag) ?? activity.GetTagItem(alternative))?.ToString();
@@ -112,17 +130,49 @@ internal static class ForeignCommandDetector
         if (Factory is not { } factory || payload is not IEnumerable<KeyValuePair<string, object>> fields) return;
         if (fields.FirstOrDefault(each => each.Key is "Command").Value is not DbCommand command) return;
 
-        if (command.Transaction is not null || HasAmbientTransaction()) factory.Add(InTransaction);
-        factory.Add(Describe(factory, command.Connection?.Database, command.CommandText));
+        EnterAmbientTransaction(factory);
+        bool isInTransaction = command.Transaction is not null;
+        if (isInTransaction) EnterTransaction(factory, command.Connection);
+        if (command.Connection is { } connection) ExposedConnections.TryUse(connection, isInTransaction);
+        bool hasTimeParameter = TimeParameterDetector.HasFraction(command.Parameters);
+        factory.Add(Describe(factory, command.Connection?.Database, command.CommandText, hasTimeParameter));
+    }
+
+    // A scope is the factory's own if its caller has none.
+    private static void EnterAmbientTransaction(EntryDependencies factory)
+    {
+        if (!HasAmbientTransaction()) return;
+
+        if (FactoryScope.CurrentCaller?.AmbientTransaction is null) factory.Add(InTransaction);
+        else EnterTransaction(factory, connection: null);
+    }
+
+    // Only the context of a connection knows who owns its transaction. Any other may belong to the factory's caller.
+    private static void EnterTransaction(EntryDependencies factory, DbConnection? connection)
+    {
+        factory.Add(InTransaction);
+        if (connection is not null && ExposedConnections.Contains(connection)) return;
+        if (FactoryScope.CurrentRun is not { } run) return;
+        try
+        {
+            using var use = ResourceUse.Begin(run, typeof(DbTransaction), owner: null);
+            use.EnterTransaction();
+        }
+        catch (OperationCanceledException)
+        {
+            // The refusal has revoked the factory, and the driver does not expect an exception.
+        }
     }
 
     // A driver omits the text of some commands, such as batches, which may then read the clock.
-    private static Dependency Describe(EntryDependencies factory, string? database, string? sql)
+    private static Dependency Describe(EntryDependencies factory, string? database, string? sql, bool hasTimeParameter)
     {
         if (string.IsNullOrEmpty(database)) return UnknownDatabase;
 
         var names = new DatabaseTags(database);
-        long expiresAt = DatabaseClock.GetExpiration(sql is null || FootprintRecorder.ChangesWithTime(sql), factory);
+        if (sql is not null) ReturnedEntities.Of(factory).AddCommand(sql);
+        bool readsClock = hasTimeParameter || sql is null || FootprintRecorder.ChangesWithTime(sql);
+        long expiresAt = DatabaseClock.GetExpiration(readsClock, factory);
         return new Dependency([names.WholeDatabase, names.AnyTable], expiresAt) { Notice = Notice };
     }
 

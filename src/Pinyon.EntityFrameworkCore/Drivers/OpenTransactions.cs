@@ -1,5 +1,4 @@
 using System.Data.Common;
-using System.Reflection;
 using System.Runtime.CompilerServices;
 using System.Transactions;
 using Microsoft.EntityFrameworkCore;
@@ -11,14 +10,6 @@ namespace Pinyon.EntityFrameworkCore.Drivers;
 /// <summary>Finds the transaction in which a command runs, and the time at which it began.</summary>
 internal static class OpenTransactions
 {
-    private const BindingFlags Internal = BindingFlags.Instance | BindingFlags.NonPublic;
-
-    private static readonly PropertyInfo? NpgsqlConnector =
-        Type.GetType("Npgsql.NpgsqlConnection, Npgsql")?.GetProperty("Connector", Internal);
-
-    private static readonly PropertyInfo? NpgsqlStatus =
-        Type.GetType("Npgsql.Internal.NpgsqlConnector, Npgsql")?.GetProperty("TransactionStatus", Internal);
-
     /// <summary>The latest transaction that a registered context has begun or joined on each connection.</summary>
     private static readonly ConditionalWeakTable<DbConnection, Start> Starts = [];
 
@@ -56,15 +47,21 @@ internal static class OpenTransactions
                 : null;
     }
 
+    /// <summary>Makes the commit of a connection's transaction throw, if EF Core has begun or joined one.</summary>
+    public static void Abort(DbConnection connection, Exception cause)
+    {
+        if (Starts.TryGetValue(connection, out Start? start)) start.AbortCause = cause;
+    }
+
     /// <summary>
-    /// Throws if the action from <see cref="FindAbort"/> has run for a connection's transaction, or if PostgreSQL has
-    /// aborted the transaction, and would answer its commit with a rollback.
+    /// Throws if <see cref="Abort"/> or the action from <see cref="FindAbort"/> has run for a connection's transaction,
+    /// or if PostgreSQL has aborted the transaction, and would answer its commit with a rollback.
     /// </summary>
     public static void ThrowIfAborted(DbConnection connection)
     {
         Starts.TryGetValue(connection, out Start? start);
         Exception? cause = start?.AbortCause;
-        if (cause is null && !IsAbortedByPostgreSql(connection)) return;
+        if (cause is null && !ConnectionInspector.IsAbortedByPostgreSql(connection)) return;
 
         // An execution strategy must not retry, because EF Core may have reconnected, and saved later changes alone.
         throw new InvalidOperationException("The transaction cannot commit, because a query in it has failed.", cause);
@@ -96,11 +93,6 @@ internal static class OpenTransactions
         var connection = context.GetService<IRelationalConnection>() as ITransactionEnlistmentManager;
         return connection?.EnlistedTransaction ?? connection?.CurrentAmbientTransaction;
     }
-
-    private static bool IsAbortedByPostgreSql(DbConnection connection) =>
-        NpgsqlConnector?.DeclaringType == connection.GetType()
-        && NpgsqlConnector.GetValue(connection) is { } connector
-        && NpgsqlStatus?.GetValue(connector)?.ToString() is "InFailedTransactionBlock";
 
     private sealed record Start(Guid Id, DateTimeOffset Time)
     {

@@ -2,11 +2,10 @@ using Microsoft.EntityFrameworkCore;
 using Microsoft.EntityFrameworkCore.Metadata;
 using Pinyon.AspNetCore.Hybrid;
 using Pinyon.EntityFrameworkCore.Tags;
-using Pinyon.Values;
 
 namespace Pinyon.EntityFrameworkCore.Entities;
 
-/// <summary>Decides from a factory's tags whether its queries have read the rows of one entity type.</summary>
+/// <summary>Decides whether a factory's queries can have returned the entities of one type.</summary>
 /// <remarks>
 /// Observing the materialized objects instead would slow down every query of the application, and would miss the
 /// entities that a projection constructs.
@@ -16,10 +15,10 @@ namespace Pinyon.EntityFrameworkCore.Entities;
 /// <param name="reads">The factory's dependencies.</param>
 internal sealed class EntityCoverage(IEntityType type, DatabaseTags names, EntryDependencies reads)
 {
-    private readonly bool _coversAllRows = reads.HasTag(TagList.Any) || reads.HasTag(names.AnyTable)
-        || type.GetTableMappings().Any(mapping => reads.HasTag(names.AnyRow(mapping.Table.Name)));
+    private readonly ReturnedEntities _returned = ReturnedEntities.Of(reads);
+    private readonly bool _coversAllRows = ReturnedEntities.Of(reads).HasAll(type);
 
-    /// <summary>Returns whether the factory depends on the row of an entity.</summary>
+    /// <summary>Returns whether a query of the factory can have returned an entity.</summary>
     public bool Covers(object entity) =>
         _coversAllRows || type.GetTableMappings().Any(mapping => CoversRow(mapping.Table, entity));
 
@@ -41,11 +40,11 @@ internal sealed class EntityCoverage(IEntityType type, DatabaseTags names, Entry
     private bool CoversRow(ITable table, object entity)
     {
         // Every query of certain rows has this tag, and nothing more is known of a key that the entity does not hold.
-        if (!reads.HasTag(names.WholeTable(table.Name))) return false;
+        if (!_returned.HasTag(names.WholeTable(table.Name))) return false;
         if (RowKey.TryFormat(table, column => FindKeyValue(column, entity)) is not { } key) return true;
 
-        return reads.HasTag(names.Row(table.Name, key)) || RowKey.Split(table, key)
-            .Any(part => reads.HasTag(names.Value(table.Name, part.Column.Name, part.Value)));
+        return _returned.HasTag(names.Row(table.Name, key)) || RowKey.Split(table, key)
+            .Any(part => _returned.HasTag(names.Value(table.Name, part.Column.Name, part.Value)));
     }
 
     private string? FindKeyValue(IColumn column, object entity)

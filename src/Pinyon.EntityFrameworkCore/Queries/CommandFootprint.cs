@@ -1,6 +1,7 @@
 using System.Data.Common;
 using Microsoft.EntityFrameworkCore.Metadata;
 using Pinyon.AspNetCore.Hybrid;
+using Pinyon.EntityFrameworkCore.Entities;
 using Pinyon.EntityFrameworkCore.Tags;
 
 namespace Pinyon.EntityFrameworkCore.Queries;
@@ -14,6 +15,9 @@ internal sealed record CommandFootprint(IReadOnlyList<TableAccess>? Reads)
 
     /// <summary>The target of an update or delete, or null if the statement has no known target.</summary>
     public TableAccess? Target { get; init; }
+
+    /// <summary>The result of <see cref="ReturnedTypeFinder"/>, or null if the statement is no LINQ query.</summary>
+    public Type[]? ReturnedTypes { get; init; }
 
     /// <summary>Whether the statement deletes rows or changes their keys.</summary>
     public bool Cascades { get; init; }
@@ -31,16 +35,27 @@ internal sealed record CommandFootprint(IReadOnlyList<TableAccess>? Reads)
     public string[] GetTableTags(DatabaseTags names) =>
         [names.WholeDatabase, .. Reads?.Select(read => names.AnyRow(read.Table.Name)) ?? [names.AnyTable]];
 
-    /// <summary>Gives a factory the tags on which one result of the statement depends.</summary>
+    /// <summary>Records the entities that any result of the statement can contain.</summary>
+    public void AddReturned(EntryDependencies factory, string sql)
+    {
+        if (ReturnedTypes is null) ReturnedEntities.Of(factory).AddCommand(sql);
+        else ReturnedEntities.Of(factory).AddTypes(ReturnedTypes);
+    }
+
+    /// <summary>Gives a factory the tags of one result of the statement, and the entities of known tables.</summary>
     /// <param name="factory">The factory. If it gets too many tags, the accesses with the most use their table.</param>
     /// <param name="names">The tags of the database.</param>
     /// <param name="execution">The values in the command and in its result.</param>
     public void AddTags(EntryDependencies factory, DatabaseTags names, ExecutionValues execution)
     {
         factory.Add(new Dependency(Reads is null ? GetTableTags(names) : [names.WholeDatabase]));
-        var accesses = (Reads ?? []).Select(read => (read.Table.Name, Tags: read.FindTags(names, execution)));
-        foreach ((string table, string[]? exact) in accesses.OrderBy(access => access.Tags?.Length))
+        var accesses = (Reads ?? []).Select(read => (Read: read, Tags: read.FindTags(names, execution)));
+        foreach ((TableAccess read, string[]? exact) in accesses.OrderBy(access => access.Tags?.Length))
         {
+            if (exact is null) ReturnedEntities.Of(factory).AddTypes(read.ReturnedTypes);
+            else if (read.ReturnedTypes.Any()) ReturnedEntities.Of(factory).AddRows(exact);
+
+            string table = read.Table.Name;
             if (factory.HasTag(names.AnyRow(table))) continue;
 
             if (factory.TagCount + exact?.Length <= DatabaseTags.MaxEntryTags) factory.Add(new Dependency(exact!));

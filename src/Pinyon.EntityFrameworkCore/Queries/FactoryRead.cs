@@ -26,6 +26,7 @@ internal sealed class FactoryRead
     private readonly DbContext _context;
     private readonly string _generatedSql;
     private readonly ResourceUse? _use;
+    private string _sentSql;
     private bool _hasTimeParameter;
     private bool _isInTransaction;
     private IDbContextTransaction? _transaction;
@@ -53,7 +54,7 @@ internal sealed class FactoryRead
         _hasTimeParameter = parameters?.Values.Any(TimeParameterDetector.HasFraction) is true;
         _factory = factory;
         _context = context;
-        _generatedSql = sql;
+        _generatedSql = _sentSql = sql;
         _footprint = FootprintRecorder.Find(sql);
         if (FootprintRecorder.IsBypassed(context, sql))
         {
@@ -77,7 +78,8 @@ internal sealed class FactoryRead
     /// <returns>False if the command was redirected to another connection, whose state is unknown.</returns>
     public bool TryRecord(DbCommand command, IReadOnlyList<ReaderColumn?>? bufferedColumns)
     {
-        _footprint = FootprintRecorder.Find(_generatedSql, command.CommandText);
+        _sentSql = command.CommandText;
+        _footprint = FootprintRecorder.Find(_generatedSql, _sentSql);
         _hasTimeParameter |= TimeParameterDetector.HasFraction(command.Parameters);
         EntryDependencies.PendingRead expected = _pending;
         _pending = _factory.BeginRead(Assess(command.Connection!));
@@ -96,7 +98,11 @@ internal sealed class FactoryRead
     }
 
     /// <summary>Gives the factory the dependency that covers any result.</summary>
-    public void Abandon() => _pending.Complete(_pending.WorstCase);
+    public void Abandon()
+    {
+        _footprint.AddReturned(_factory, _sentSql);
+        _pending.Complete(_pending.WorstCase);
+    }
 
     /// <summary>Returns whether rows may have been read unseen. Call this before a synchronous read.</summary>
     /// <remarks>
@@ -140,6 +146,7 @@ internal sealed class FactoryRead
             return;
         }
 
+        if (_footprint.Reads is null) _footprint.AddReturned(_factory, _sentSql);
         _footprint.AddTags(_factory, new DatabaseTags(connection.Database), _values!);
         _pending.Complete(Dependency.None with { ExpiresAt = _expiresAt });
     }

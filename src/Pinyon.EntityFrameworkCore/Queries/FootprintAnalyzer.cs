@@ -38,6 +38,7 @@ internal sealed class FootprintAnalyzer(ISqlGenerationHelper sql) : ExpressionVi
 
     /// <summary>The names of the seemingly built-in functions in the statement, and its literal fragments.</summary>
     private readonly HashSet<string> _terms = new(StringComparer.OrdinalIgnoreCase);
+    private ILookup<string, Type>? _returnedTypes;
     private bool _readsUnknownTables;
     private bool _hasUnknownNode;
 
@@ -58,7 +59,7 @@ internal sealed class FootprintAnalyzer(ISqlGenerationHelper sql) : ExpressionVi
         switch (node)
         {
             case TableExpression source when FindTable(source) is { } table: // In a source that is not known.
-                _reads.Add(AccessAllRows(table));
+                AddRead(AccessAllRows(table), source);
                 break;
             case SelectExpression select:
                 VisitSelect(select, _scope);
@@ -96,6 +97,12 @@ internal sealed class FootprintAnalyzer(ISqlGenerationHelper sql) : ExpressionVi
     private static ITable? FindTable(TableExpressionBase source) =>
         source is TableExpression { Table: ITable { PrimaryKey: not null } table } ? table : null;
 
+    private void AddRead(TableAccess read, TableExpressionBase source)
+    {
+        read.ReturnedTypes = _returnedTypes![source.Alias!];
+        _reads.Add(read);
+    }
+
     private void VisitSelect(SelectExpression select, SelectScope scope)
     {
         SelectScope previous = _scope;
@@ -110,7 +117,7 @@ internal sealed class FootprintAnalyzer(ISqlGenerationHelper sql) : ExpressionVi
                 continue;
             }
 
-            if (FindTable(joined) is { } table) _reads.Add(analysis.GetAccess(source, table));
+            if (FindTable(joined) is { } table) AddRead(analysis.GetAccess(source, table), joined);
             else Visit(joined, joined is SelectExpression ? analysis.GetScope(source) : hidden);
             Visit((source as PredicateJoinExpressionBase)?.JoinPredicate, hidden);
         }
@@ -134,14 +141,19 @@ internal sealed class FootprintAnalyzer(ISqlGenerationHelper sql) : ExpressionVi
 
     private CommandFootprint AnalyzeSelect(SelectExpression select)
     {
+        _returnedTypes = ReturnedTypeFinder.Find(select);
+        var unknown = CommandFootprint.Unknown with { ReturnedTypes = [.. _returnedTypes.SelectMany(types => types)] };
         Visit(select);
-        if (_readsUnknownTables || _reads.Count == 0) return CommandFootprint.Unknown;
+        if (_readsUnknownTables || _reads.Count == 0) return unknown;
 
         IModel model = _reads[0].Table.Model.Model;
-        if (model.GetDbFunctions().Any(MayBeCalled)) return CommandFootprint.Unknown;
+        if (model.GetDbFunctions().Any(MayBeCalled)) return unknown;
 
-        List<TableAccess> reads = _hasUnknownNode ? _reads.ConvertAll(read => AccessAllRows(read.Table)) : _reads;
-        return new CommandFootprint(reads) { IsOrdered = select.Orderings.Count > 0 };
+        List<TableAccess> reads = _hasUnknownNode ? _reads.ConvertAll(Widen) : _reads;
+        return unknown with { Reads = reads, IsOrdered = select.Orderings.Count > 0 };
+
+        static TableAccess Widen(TableAccess read) =>
+            new(read.Table, fixedColumns: [], returnedKey: null) { ReturnedTypes = read.ReturnedTypes };
     }
 
     // A custom translation can turn a function of the model into any SQL, which then looks built-in.

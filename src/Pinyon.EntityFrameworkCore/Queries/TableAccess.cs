@@ -38,6 +38,9 @@ internal sealed class TableAccess
 
     public ITable Table { get; }
 
+    /// <summary>The result of <see cref="ReturnedTypeFinder"/> for this use of the table.</summary>
+    public IEnumerable<Type> ReturnedTypes { get; set; } = [];
+
     /// <summary>The values that <see cref="FindKeys"/> and <see cref="FindTags"/> may need.</summary>
     public IEnumerable<ValueSource> Sources => _isUniqueLookup || _valueColumns.Length > 0 || IsKeyFixed
         ? _fixedColumns.Values.Append(_returnedKey).OfType<ValueSource>()

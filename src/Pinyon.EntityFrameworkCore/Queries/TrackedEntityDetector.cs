@@ -63,26 +63,40 @@ internal sealed class TrackedEntityDetector(StateManagerDependencies dependencie
         using (ContextLease.BeginAccess(Context)) return base.GetOrCreateEntry(entity, entityType);
     }
 
+    // Called by DetectChanges, with which a save and most members of ChangeTracker begin.
+    public override IEnumerable<InternalEntityEntry> GetEntriesForState(
+        bool added = false,
+        bool modified = false,
+        bool deleted = false,
+        bool unchanged = false,
+        bool returnDeletedSharedIdentity = false)
+    {
+        using ResourceUse? use = ContextLease.BeginAccess(Context);
+        return base.GetEntriesForState(added, modified, deleted, unchanged, returnDeletedSharedIdentity);
+    }
+
+    // A reset belongs to the release of the context, which must not be refused.
+    public override void Clear(bool resetting)
+    {
+        using (resetting ? null : ContextLease.BeginAccess(Context)) base.Clear(resetting);
+    }
+
     public override int SaveChanges(bool acceptAllChangesOnSuccess)
     {
-        ContextLease.Reclaim(Context);
         using (ContextLease.BeginAccess(Context)) return base.SaveChanges(acceptAllChangesOnSuccess);
     }
 
     public override Task<int> SaveChangesAsync(
-        bool acceptAllChangesOnSuccess, CancellationToken cancellationToken = default)
-    {
-        ContextLease.Reclaim(Context);
-        return FactoryScope.CurrentRun is null
-            ? base.SaveChangesAsync(acceptAllChangesOnSuccess, cancellationToken)
-            : SaveInFactoryAsync(acceptAllChangesOnSuccess, cancellationToken);
-    }
+        bool acceptAllChangesOnSuccess, CancellationToken cancellationToken = default) =>
+        ContextLease.BeginAccess(Context) is { } use
+            ? SaveInFactoryAsync(use, acceptAllChangesOnSuccess, cancellationToken)
+            : base.SaveChangesAsync(acceptAllChangesOnSuccess, cancellationToken);
 
-    private async Task<int> SaveInFactoryAsync(bool acceptAllChangesOnSuccess, CancellationToken cancellationToken)
+    private async Task<int> SaveInFactoryAsync(
+        ResourceUse use, bool acceptAllChangesOnSuccess, CancellationToken cancellationToken)
     {
         CallerContext.LeaveInAsyncMethod();
-        using ResourceUse? use = ContextLease.BeginAccess(Context);
-        return await base.SaveChangesAsync(acceptAllChangesOnSuccess, cancellationToken);
+        using (use) return await base.SaveChangesAsync(acceptAllChangesOnSuccess, cancellationToken);
     }
 
     private ResourceUse? BeginRead()
