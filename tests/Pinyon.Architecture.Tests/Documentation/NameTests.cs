@@ -12,7 +12,11 @@ public sealed partial class NameTests
         "ConfigureAwait", "HttpClient", "Random", "Socket.ReceiveAsync", "SocketsHttpHandler", "SslStream",
         "TimeProvider", "appsettings.json", "ServiceCollection", "WebApplicationFactory", "FakeTimeProvider",
         "IBufferWriter", "IHostEnvironment.ApplicationName", "IMemoryCache", "IChangeToken", "ImmutableArray",
-        "JsonElement",
+        "JsonElement", "OperationCanceledException", "NotSupportedException", "DateTime", "Lazy",
+        "ReferenceEqualityComparer",
+
+        // NodaTime
+        "LocalDate",
 
         // Lua
         "KeraLua", "liblua54.so", "encode_max_depth", "decode_max_depth", "encode_invalid_numbers",
@@ -30,7 +34,7 @@ public sealed partial class NameTests
         // EF Core and PostgreSQL
         "ExecuteDelete", "ExecuteUpdate", "ExecuteSql", "AsNoTracking", "IDbContextFactory", "UseTransaction",
         "HasTrigger", "HasTranslation", "ToTable", "Migrate", "idle_in_transaction_session_timeout",
-        "IQuerySqlGeneratorFactory", "SetLocking",
+        "IQuerySqlGeneratorFactory", "SetLocking", "PooledDbContextFactory",
         "Distinct", "ToList", "DateTime.UtcNow", "TransactionScope", "search_path",
 
         // The environment's proxy settings
