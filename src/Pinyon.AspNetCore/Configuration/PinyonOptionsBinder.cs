@@ -141,14 +141,6 @@ internal static class PinyonOptionsBinder
                 reader.Reject(node, $"names the group '{name}' twice");
             }
 
-            // Variables are usually in upper case, and would silently define a second group instead of changing one.
-            string[] names = [.. groups.Value.Select(group => group.Key)];
-            foreach (SettingNode group in all.Where(group => !names.Contains(group.Key)))
-            {
-                string? similar = Array.Find(names, name => name.Equals(group.Key, StringComparison.OrdinalIgnoreCase));
-                if (similar is not null) reader.Reject(group, $"must spell the group '{similar}', not '{group.Key}'");
-            }
-
             all.AddRange(groups.Value);
             if (node.Value is not null) break;
         }

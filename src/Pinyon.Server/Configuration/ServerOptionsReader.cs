@@ -106,7 +106,8 @@ internal sealed class ServerOptionsReader
             _groups.Add(new ConfiguredGroup(reader, group));
         });
         AddBuiltInGroups();
-        _settings.RejectMisspelledGroups([.. _node.Groups.Select(group => group.Name), .. DatabaseNames.All]);
+        _settings.RejectMisspelledGroups(
+            _settings.Read("--demo", Switch) ? DatabaseNames.All.Add(DemoScoresLoader.GroupName) : DatabaseNames.All);
         ProtectPeerPort();
         _node.ClientGroupDefaults = new GroupOptions { Name = PinyonNodeOptions.DefaultGroup };
         ApplyGroupDefaults(_node.ClientGroupDefaults);
@@ -424,7 +425,7 @@ internal sealed class ServerOptionsReader
 
     private void WarnAboutTokenSettings(bool allowsAnonymousLeave)
     {
-        if (_node is { AuthenticatesPeers: false, InsecurePeers: true })
+        if (_node is { AuthenticatesPeers: false, PeerEndpoint: not null })
         {
             _warnings.Add("--tokens does not protect the peer port: any process that can reach it can join the cluster "
                 + "and read and write all entries. Give all members --peer-secret-file or --peer-cert.");

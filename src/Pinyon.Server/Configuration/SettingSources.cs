@@ -17,6 +17,9 @@ internal sealed class SettingSources
     private const string DefaultFile = "appsettings.json";
     private const string TokensKey = "Tokens";
 
+    /// <summary>The prefixes of variables. As in .NET, a colon and two underscores both separate keys.</summary>
+    private static readonly string[] VariablePrefixes = [Setting.VariablePrefix, "PINYON:"];
+
     private readonly List<SettingNode> _explicit = [];
     private readonly SettingNode _variables;
     private readonly SettingNode _implied = new("", "");
@@ -50,7 +53,7 @@ internal sealed class SettingSources
     /// Whether clients need tokens, while members have neither credentials nor permission to connect without them.
     /// </summary>
     public bool HasTokensWithoutPeerSecurity => IsGiven("--tokens")
-        && !IsGiven("--peer-secret", "--peer-secret-file", "--generate-secret", "--peer-cert")
+        && !IsGiven("--peer-secret", "--peer-secret-file", "--peer-cert")
         && !Read("--insecure-peers", ValueParsers.Switch);
 
     /// <summary>Returns true if the user has set any of the flags in any source, even to an invalid value.</summary>
@@ -97,22 +100,35 @@ internal sealed class SettingSources
     }
 
     /// <summary>
-    /// Reports each variable that would create a second cache group instead of changing one of
-    /// <paramref name="groups"/>, because it differs from that name only in case, hyphens or underscores.
+    /// Reports each group that would be created beside the one that it is meant to change, because its name differs
+    /// only in case, hyphens or underscores from a built-in group, or from a group of a lower-priority source.
     /// </summary>
-    public void RejectMisspelledGroups(string[] groups)
+    public void RejectMisspelledGroups(IReadOnlyList<string> builtIn)
     {
-        SettingNode[] sections = [.. _variables.FindAll("Groups").SelectMany(node => node.Children)];
-        foreach (SettingNode section in sections.Where(each => !each.IsInvalid && groups.Contains(each.Key)))
+        // A source that gives the groups as a single string replaces all lower-priority sources.
+        List<SettingNode> sources = [.. Reader.FindAll("Groups").TakeWhile(node => !node.IsInvalid)];
+        int lowest = sources.FindIndex(node => node.Value is not null);
+        List<string> known = [];
+        foreach (SettingNode source in sources.Take(lowest < 0 ? sources.Count : lowest + 1).Reverse())
         {
-            // If variables spell one name in several ways, the last in ordinal order counts as right. It has the most
-            // letters in lower case.
-            string right = groups.Where(name => SettingNode.KeysEqual(name, section.Key))
-                .OrderBy(name => !sections.Any(each => each.Key == name))
-                .ThenBy(name => name, StringComparer.Ordinal)
-                .Last();
-            if (right != section.Key) Reader.Reject(section, $"must spell the group '{right}', not '{section.Key}'");
+            SettingNode[] groups =
+                source.Value is { } list ? GroupListParser.Parse(list, source.Subject).Value : [.. source.Children];
+
+            // Separate variables have no order. Of several spellings, the one with the most lower case counts as right.
+            bool areVariables = source.Value is null && _variables.Children.Contains(source);
+            List<string> accepted = [];
+            foreach (SettingNode group in groups.OrderByDescending(each => each.Key, StringComparer.Ordinal))
+            {
+                string right = FindSpelling(builtIn, group.Key) ?? FindSpelling(known, group.Key) ?? group.Key;
+                if (right == group.Key) (areVariables ? known : accepted).Add(right);
+                else if (!group.IsInvalid) Reader.Reject(group, $"must spell the group '{right}', not '{group.Key}'");
+            }
+
+            known.AddRange(accepted);
         }
+
+        static string? FindSpelling(IReadOnlyList<string> names, string name) =>
+            names.Contains(name) ? name : names.FirstOrDefault(each => SettingNode.KeysEqual(each, name));
     }
 
     private SettingNode LoadFlags(ILookup<string, string?> flags)
@@ -137,15 +153,17 @@ internal sealed class SettingSources
         foreach ((string variable, string value) in environment.OrderBy(pair => pair.Key, StringComparer.Ordinal))
         {
             string text = value.Trim();
-            if (!variable.StartsWith(Setting.VariablePrefix, StringComparison.OrdinalIgnoreCase))
+            string? prefix =
+                Array.Find(VariablePrefixes, each => variable.StartsWith(each, StringComparison.OrdinalIgnoreCase));
+            if (prefix is null)
             {
                 RejectSingleUnderscore(variable, text);
                 continue;
             }
 
-            string key = variable[Setting.VariablePrefix.Length..].Replace("__", ":", StringComparison.Ordinal);
+            string key = variable[prefix.Length..].Replace("__", ":", StringComparison.Ordinal);
             if (CountsAsUnset(key, text)) continue;
-            string origin = $"environment variable {SecretRedactor.RedactName(variable)}";
+            string origin = $"environment variable {SecretRedactor.RedactKeyPath(variable)}";
             string subject = FindSetting(key)?.Flag is { } flag ? $"{flag} ({origin})" : $"The {origin}";
             SettingNode node = Add(source, key, subject, text is "" ? null : text);
 

@@ -23,11 +23,12 @@ internal static partial class ConfigurationPage
         3. a key in the JSON file named by `--config`: `{"MemoryBytes": "1GB"}`;
         4. a key in the `Pinyon` section of `appsettings.json` in the working directory.
 
-        A variable's name is `PINYON__` followed by the key, with `__` in place of `:`. Case, `-` and `_` within a key
-        are ignored, but the name of a cache group must be spelled exactly. An empty value counts as not set, except
-        that an empty `Tokens` is an error. Other errors are an unknown key, an invalid value, a variable with one
-        underscore after `PINYON`, and quotes around a variable's value. The server prints every error, and exits with
-        code 2.
+        A variable's name is `PINYON__` followed by the key, with `__` in place of `:`. The form `Pinyon:Tokens` works
+        too. Case, `-` and `_` within a key are ignored, but the name of a cache group must be spelled exactly: a name
+        is an error if only these differ from a built-in group, or from a group of a lower-priority source. An empty
+        value counts as not set, except that an empty `Tokens` is an error. Other errors are an unknown key, an invalid
+        value, a variable with one underscore after `PINYON`, and quotes around a variable's value. The server prints
+        every error, and exits with code 2.
 
         Flags, variables and files share one grammar, which ignores white space around a value:
 
