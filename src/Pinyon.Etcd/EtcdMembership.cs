@@ -143,8 +143,7 @@ internal sealed class EtcdMembership : IJoinableMembershipProvider, IDiscoveryHe
     public bool TryAddPeer(string name)
     {
         if (_peers.IsEmpty || _registrations.Find(name) is not { IsLive: true }) return false;
-        bool isNew = ImmutableInterlocked.Update(ref _peers, peers => peers.Contains(name) ? peers : peers.Add(name));
-        if (isNew) _peerAdded.TrySetResult();
+        AddPeers([name]);
         return true;
     }
 
@@ -172,6 +171,13 @@ internal sealed class EtcdMembership : IJoinableMembershipProvider, IDiscoveryHe
 
     /// <inheritdoc cref="DisposeAsync"/>
     public void Dispose() => BlockingCall.Dispose(this);
+
+    private void AddPeers(string[] names)
+    {
+        bool hasGrown = ImmutableInterlocked.Update(
+            ref _peers, peers => names.Except(peers).ToArray() is [_, ..] added ? peers.AddRange(added) : peers);
+        if (hasGrown) _peerAdded.TrySetResult();
+    }
 
     private static ulong CreateRunId() => BinaryPrimitives.ReadUInt64LittleEndian(RandomNumberGenerator.GetBytes(8));
 
@@ -264,9 +270,24 @@ internal sealed class EtcdMembership : IJoinableMembershipProvider, IDiscoveryHe
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             cancellationToken.ThrowIfCancellationRequested();
             if (_isRegistrationLost) return;
-            if (_peerAdded.Task.IsCompleted) await PutRegistrationAsync(etcd, MemberState.Alive, cancellationToken);
+            if (!_peerAdded.Task.IsCompleted) continue;
+            await PutPeersAsync(etcd, cancellationToken);
+
+            // Every member watches every write, so nodes that start together are added in batches.
+            await Task.Delay(_leaseTime / 5, _time, cancellationToken);
         }
         while (await etcd.RenewLeaseAsync(_leaseId, cancellationToken));
+    }
+
+    /// <summary>
+    /// Writes the grown list of peers. A leave lets the write finish, because etcd could apply a cancelled write after
+    /// the one that marks this member as left.
+    /// </summary>
+    private async Task PutPeersAsync(EtcdConnection etcd, CancellationToken stopping)
+    {
+        using var timeout = new CancellationTokenSource(Timeout.InfiniteTimeSpan, _time);
+        await using CancellationTokenRegistration leave = stopping.Register(() => timeout.CancelAfter(LeaveTimeout));
+        await PutRegistrationAsync(etcd, MemberState.Alive, timeout.Token);
     }
 
     private async Task PutRegistrationAsync(EtcdConnection etcd, MemberState state, CancellationToken cancellationToken)
@@ -333,7 +354,7 @@ internal sealed class EtcdMembership : IJoinableMembershipProvider, IDiscoveryHe
             foreach (Wire.Event change in changes)
             {
                 if (change.Type is Wire.Event.Types.EventType.Put) Read(change.Kv);
-                else _registrations.Remove(_codec.GetMemberName(change.Kv.Key));
+                else Remove(_codec.GetMemberName(change.Kv.Key));
             }
 
             if (changes.Any(change => _codec.GetMemberName(change.Kv.Key) == _self.Name)) CheckOwnRegistration();
@@ -350,12 +371,24 @@ internal sealed class EtcdMembership : IJoinableMembershipProvider, IDiscoveryHe
         else EtcdLog.InvalidRegistration(_logger, name);
     }
 
+    private void Remove(string name)
+    {
+        // One batch of changes can mark a member as left and delete it. Without the first, it would become suspect.
+        if (_registrations.Find(name) is { IsLive: false }) PublishMembers();
+        _registrations.Remove(name);
+    }
+
     private void PublishMembers()
     {
         // A member that now belongs to another cluster is marked as left. If it merely disappeared from the list, it
         // would be probed, and stay a member for as long as it replies.
         MembershipSnapshot current = Current;
         ILookup<bool, Member> byMembership = _registrations.GroupByMembership(current.Members);
+
+        // Another run's registration under this name can have the list of another deployment.
+        bool hasOwnList = !_peers.IsEmpty && _registrations.Find(_self.Name)?.RunId == _self.RunId;
+        if (hasOwnList) AddPeers(_registrations.FindListedMembers());
+
         IEnumerable<Member> departed = byMembership[false]
             .Where(member => current.Members.Any(known => known.Name == member.Name && known.IsLive))
             .Select(member => member with { State = MemberState.Left });

@@ -13,7 +13,8 @@ internal sealed record Registration(Member Member, IReadOnlyList<string>? Peers)
 /// Several deployments of springcache can share an etcd, and only their lists of peers tell them apart. All members
 /// must compute the same member list, so the relation has to be symmetric and transitive: a cluster is a connected
 /// component of the graph that links each name to the names in its list. A listed name connects its neighbors even
-/// while it is not registered, so that a cluster does not split when that node stops.
+/// while it is not registered. A node's own list disappears with it, so every node also adds the other members to its
+/// list (<see cref="FindListedMembers"/>), and no member depends on a single list.
 /// </remarks>
 /// <param name="self">The name of this node.</param>
 /// <param name="initialPeers">The list of this node, which applies until etcd has this node's registration.</param>
@@ -64,17 +65,27 @@ internal sealed class RegistrationTable(string self, IReadOnlyList<string> initi
         lock (_lock)
         {
             foreach (string gone in _lists.Keys.Except(_registered.Keys).Except(live).ToList()) _lists.Remove(gone);
-            HashSet<string> connected = FindConnectedNames();
+            HashSet<string> connected = _lists.ContainsValue(null) ? [.. _lists.Keys] : FindConnectedNames();
             return _registered.Values.ToLookup(member => connected.Contains(member.Name));
+        }
+    }
+
+    /// <summary>
+    /// Returns the names of the running nodes that lists connect with this node. Nodes that are members only because
+    /// a registration has no list are omitted, so that separate deployments part again after an upgrade.
+    /// </summary>
+    public string[] FindListedMembers()
+    {
+        lock (_lock)
+        {
+            return [.. FindConnectedNames().Where(name => _registered.GetValueOrDefault(name) is { IsLive: true })];
         }
     }
 
     private HashSet<string> FindConnectedNames()
     {
-        if (_lists.ContainsValue(null)) return [.. _lists.Keys];
-
-        List<string[]> cliques =
-            [.. _lists.Select(list => (string[])[list.Key, .. list.Value!.DefaultIfEmpty(Unnamed)])];
+        List<string[]> cliques = [.. _lists.Where(list => list.Value is not null)
+            .Select(list => (string[])[list.Key, .. list.Value!.DefaultIfEmpty(Unnamed)])];
         HashSet<string> connected = [self];
         int count;
         do

@@ -65,6 +65,37 @@ public sealed class PeerListTests : IAsyncLifetime
         snapshot.Members.Count(member => member.IsLive).ShouldBe(3);
     }
 
+    [Fact]
+    public async Task A_grown_cluster_does_not_split_when_the_node_that_connected_it_restarts()
+    {
+        EtcdMembership a = await JoinAsync("a", "a", "b");
+        await JoinAsync("b", "a", "b");
+        EtcdMembership c = await JoinAsync("c", "c", "a");
+        EtcdMembership d = await JoinAsync("d", "d", "c");
+        await ShowsAsync(d, "a", "b", "c", "d");
+        await ShowsAsync(a, "a", "b", "c", "d");
+
+        await c.LeaveAsync();
+
+        await ShowsAsync(d, "a", "b", "d");
+        await ShowsAsync(a, "a", "b", "d");
+        await ShowsAsync(await JoinAsync("c", "c", "a"), "a", "b", "c", "d");
+    }
+
+    [Fact]
+    public async Task A_node_that_has_added_a_peer_returns_to_the_merged_cluster_after_a_restart()
+    {
+        EtcdMembership a = await JoinAsync("a", "a");
+        EtcdMembership b = await JoinAsync("b", "b");
+        b.TryAddPeer("a").ShouldBeTrue();
+        await ShowsAsync(a, "a", "b");
+
+        await b.LeaveAsync();
+        await ShowsAsync(a, "a");
+
+        await ShowsAsync(await JoinAsync("b", "b"), "a", "b");
+    }
+
     private async Task<EtcdMembership> JoinAsync(string name, params string[] peers)
     {
         EtcdMembership node = _members.Create(name, new EtcdOptions { Endpoints = [_etcd.Endpoint], Peers = peers });
