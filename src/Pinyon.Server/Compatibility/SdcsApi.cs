@@ -46,7 +46,7 @@ internal sealed class SdcsApi(
 
         if (path.IsEmpty)
         {
-            bool isForLrucache = isGet && context.Request.Query.ContainsKey("key");
+            bool isForLrucache = isGet && FormParser.HasField(context.Request.QueryString, "key");
             return HttpResponses.WriteErrorAsync(context, isForLrucache ? LrucacheRequestError : EmptyKeyError);
         }
 

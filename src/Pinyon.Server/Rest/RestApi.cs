@@ -93,7 +93,7 @@ internal sealed class RestApi(IEnumerable<IRestEndpoints> endpoints, ServedGroup
         if (!groups.IsForClients(group)) return null;
 
         // The holder of a lease could not store its value, and would only delay the application's loads.
-        bool isServed = operation.ServesClientGroups && !request.Query.ContainsKey("lease");
+        bool isServed = operation.ServesClientGroups && !FormParser.HasField(request.QueryString, "lease");
         if (isServed && !HasOpenAccess) return groups.FindUndeclared(group);
 
         string fix = isServed

@@ -50,6 +50,13 @@ internal static class FormParser
         return error;
     }
 
+    /// <summary>Returns whether a query string is well-formed and has the named field.</summary>
+    public static bool HasField(QueryString queryString, string name)
+    {
+        Span<Field> fields = [null];
+        return ReadFields(GetQueryBytes(queryString), [name], fields) is null && fields[0] is not null;
+    }
+
     /// <summary>Returns a copy of a query string's bytes without the question mark.</summary>
     public static byte[] GetQueryBytes(QueryString queryString) =>
         queryString.Value is { Length: > 1 } query ? Encoding.UTF8.GetBytes(query, 1, query.Length - 1) : [];

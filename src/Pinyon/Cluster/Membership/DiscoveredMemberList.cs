@@ -45,37 +45,24 @@ internal sealed class DiscoveredMemberList(
     /// </summary>
     public void Replace(IEnumerable<Member> listed)
     {
-        Dictionary<string, Member?> changes = [];
-        lock (_lock)
-        {
-            foreach (string name in _members.Keys) changes[name] = null;
-        }
+        Dictionary<string, Member> byName = [];
+        foreach (Member member in listed) byName[member.Name] = member;
 
-        foreach (Member member in listed) changes[member.Name] = member;
-        ApplyChanges(changes);
-    }
-
-    /// <summary>Applies a set of member changes and publishes them as a single snapshot.</summary>
-    /// <param name="changes">
-    /// The changed members by name. A null value means that the member has disappeared from service discovery.
-    /// </param>
-    public void ApplyChanges(IReadOnlyDictionary<string, Member?> changes)
-    {
         List<Member> dropped = [];
         lock (_lock)
         {
-            foreach ((string name, Member? member) in changes.Where(change => change.Key != self.Name))
+            foreach (string name in _members.Keys.Union(byName.Keys).Where(name => name != self.Name).ToList())
             {
-                if (member is not null)
+                if (byName.TryGetValue(name, out Member? member))
                 {
                     _members[name] = member;
                 }
-                else if (_members.GetValueOrDefault(name) is { State: MemberState.Alive } known)
+                else if (_members[name] is { State: MemberState.Alive } known)
                 {
                     _members[name] = known with { State = MemberState.Suspect };
                     dropped.Add(_members[name]);
                 }
-                else if (_members.GetValueOrDefault(name) is { IsLive: false })
+                else if (!_members[name].IsLive)
                 {
                     _members.Remove(name);
                 }
