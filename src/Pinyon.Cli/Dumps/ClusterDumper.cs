@@ -1,5 +1,8 @@
+using System.Text.Json.Serialization;
 using Pinyon.Cli.Client;
+using Pinyon.Cli.Doctor.Checks;
 using Pinyon.Cli.Output;
+using Pinyon.Reports;
 using Pinyon.Server.Rest.Contracts;
 
 namespace Pinyon.Cli.Dumps;
@@ -14,7 +17,8 @@ internal sealed class ClusterDumper(
 
     public async Task<DumpSummary> DumpAsync(CancellationToken cancellationToken)
     {
-        long estimate = await EstimateEntriesAsync(cancellationToken);
+        (ClusterInfo? cluster, int lostBefore) = await DiagnoseAsync(cancellationToken);
+        long estimate = cluster is null ? 0 : EstimateEntries(cluster);
         var header = new DumpHeader(time.GetUtcNow().ToUnixTimeMilliseconds(), [.. groups.Select(group => group.Name)]);
         using var writer = new DumpWriter(destination.Begin(), header);
         var exporter = new EntryExporter(client, time, writer);
@@ -27,25 +31,44 @@ internal sealed class ClusterDumper(
             await exporter.ExportAsync(group, index, cancellationToken);
         }
 
+        (_, int lostAfter) = await DiagnoseAsync(cancellationToken);
         writer.Complete();
-        bool isComplete = !exporter.UsedFallback && exporter.TooLarge == 0;
-        return new DumpSummary(
-            header.Groups, exporter.Entries, writer.Length, exporter.Changed, exporter.TooLarge, isComplete);
+        int lost = Math.Max(lostBefore, lostAfter);
+        bool lacksMember = exporter.UsedFallback || groups.Any(group => group.ReplicaCount < lost);
+        return new DumpSummary(header.Groups, exporter.Entries, writer.Length, exporter.Changed, exporter.TooLarge)
+        {
+            LacksMember = lacksMember,
+        };
     }
 
-    /// <summary>Estimates the number of entries from statistics that include replicas. 0 means unknown.</summary>
-    private async Task<long> EstimateEntriesAsync(CancellationToken cancellationToken)
+    // The message has the same form in all versions: "Recently lost without a graceful leave: a, b."
+    private static IEnumerable<string> GetLostMembers(NodeInfo report) => report.Problems
+        .Where(problem => problem.Code is HealthProblem.LostMembers)
+        .SelectMany(problem => problem.Message.Split(": ", 2)[^1].TrimEnd('.').Split(", "));
+
+    /// <summary>
+    /// Returns the members' diagnoses, or null if the token lacks the permission, and the number of lost members. A
+    /// scan cannot reveal these members once the cluster has reassigned their slots.
+    /// </summary>
+    private async Task<(ClusterInfo? Cluster, int LostMembers)> DiagnoseAsync(CancellationToken cancellationToken)
     {
-        ClusterInfo cluster;
         try
         {
-            cluster = await client.GetAsync("/v1/members", ClusterJsonContext.Default.ClusterInfo, cancellationToken);
+            ClusterInfo cluster = await client.GetAsync(
+                "/v1/members?diagnose=true", ClusterJsonContext.Default.ClusterInfo, cancellationToken);
+            return (cluster, cluster.GetReports().SelectMany(GetLostMembers).Distinct().Count());
         }
         catch (NodeException exception) when (exception.Status == 403)
         {
-            return 0;
+            GroupList list = await client.GetAsync(
+                "/v1/groups?statistics=false", ClusterJsonContext.Default.GroupList, cancellationToken);
+            return (null, list.LostMemberCount ?? 0);
         }
+    }
 
+    /// <summary>Estimates the number of entries from statistics that include replicas. 0 means unknown.</summary>
+    private long EstimateEntries(ClusterInfo cluster)
+    {
         int owners = cluster.Members.Count(member => member.Report is { ServedSlots: > 0 });
         return groups.Sum(group => (group.Statistics?.Entries ?? 0) / Math.Clamp(owners, 1, group.ReplicaCount + 1));
     }
@@ -55,8 +78,13 @@ internal sealed class ClusterDumper(
 /// <param name="Groups">The dumped groups.</param>
 /// <param name="Entries">The number of entries in the dump.</param>
 /// <param name="Bytes">The size of the dump.</param>
-/// <param name="Changed">The number of large values that were left out, because they changed or were removed.</param>
+/// <param name="Changed">The number of large values that were left out, because they kept changing.</param>
 /// <param name="TooLarge">The number of collections that were left out, because the node lacks the memory.</param>
-/// <param name="Complete">False if a member was down during the dump, or a collection was too large.</param>
-internal sealed record DumpSummary(
-    IReadOnlyList<string> Groups, long Entries, long Bytes, long Changed, long TooLarge, bool Complete);
+internal sealed record DumpSummary(IReadOnlyList<string> Groups, long Entries, long Bytes, long Changed, long TooLarge)
+{
+    /// <summary>Whether entries can be missing, because a member is down or was lost.</summary>
+    [JsonIgnore]
+    public bool LacksMember { get; init; }
+
+    public bool Complete => !LacksMember && Changed == 0 && TooLarge == 0;
+}

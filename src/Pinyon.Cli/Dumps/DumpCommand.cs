@@ -36,12 +36,22 @@ internal sealed class DumpCommand : CliCommand
             terminal.Warn(
                 $"Left out {Format.Count(summary.TooLarge, "collection", "collections")} that the node cannot export.",
                 "Dump again through a node that has more memory beyond its --memory.");
-            return ExitCode.ProblemsFound;
         }
 
-        terminal.Warn(
-            "Keys can be missing, because a member was down during the dump.",
-            "Dump again when 'pinyon members' shows no unreachable member.");
+        if (summary.Changed > 0)
+        {
+            terminal.Warn(
+                $"Left out {Format.Count(summary.Changed, "large value", "large values")} that kept changing.",
+                "Stop the writers, and dump again.");
+        }
+
+        if (summary.LacksMember)
+        {
+            terminal.Warn(
+                "Keys can be missing, because a member was down during the dump.",
+                "Dump again when 'pinyon doctor' reports no unreachable or lost member.");
+        }
+
         return ExitCode.ProblemsFound;
     }
 
@@ -70,9 +80,5 @@ internal sealed class DumpCommand : CliCommand
             ? $"the group '{SafeText.Escape(group)}'"
             : $"{summary.Groups.Count} groups";
         writer.WriteLine($"Dumped {entries} of {groups} ({Quantity.FormatSize(summary.Bytes)}).");
-        if (summary.Changed > 0)
-        {
-            writer.WriteLine($"Left out {Format.Count(summary.Changed, "large value", "large values")} that changed.");
-        }
     }
 }

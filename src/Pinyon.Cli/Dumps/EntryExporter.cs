@@ -1,3 +1,4 @@
+using System.Text;
 using Pinyon.Cli.Client;
 using Pinyon.Server.Rest.Contracts;
 
@@ -6,10 +7,16 @@ namespace Pinyon.Cli.Dumps;
 /// <summary>Scans groups through the REST API, and writes their entries to a dump.</summary>
 internal sealed class EntryExporter(NodeClient client, TimeProvider time, DumpWriter writer)
 {
+    /// <summary>How often a group is scanned again for large values that changed before their download.</summary>
+    private const int MaxRescans = 3;
+
+    /// <summary>The length limit of the key prefix that narrows such a scan, which keeps its URL short.</summary>
+    private const int MaxPrefixLength = 200;
+
     /// <summary>The number of entries written so far.</summary>
     public long Entries { get; private set; }
 
-    /// <summary>The number of large values that changed or were removed between the scan and their download.</summary>
+    /// <summary>The number of large values that changed between each scan and their download.</summary>
     public long Changed { get; private set; }
 
     /// <summary>The number of collections that the node has too little memory to export.</summary>
@@ -18,13 +25,43 @@ internal sealed class EntryExporter(NodeClient client, TimeProvider time, DumpWr
     /// <summary>Whether any page came from a fallback node, because a member was down.</summary>
     public bool UsedFallback { get; private set; }
 
-    /// <summary>
-    /// Writes all entries of a group. Requests the next page as soon as the headers of the current page have arrived,
-    /// so that the cluster scans one page while it sends another.
-    /// </summary>
+    /// <summary>Writes all entries of a group.</summary>
     public async Task ExportAsync(string group, int groupIndex, CancellationToken cancellationToken)
     {
-        string path = $"{ApiPath.Group(group)}/entries?count=10000&collections=true";
+        // Only a scan returns an entry's tags and time to idle, so a changed value needs another scan. A key that was
+        // deleted does not appear in it.
+        HashSet<string> changed = await ScanAsync(group, groupIndex, wanted: null, cancellationToken);
+        for (int i = 0; i < MaxRescans && changed.Count > 0; i++)
+        {
+            changed = await ScanAsync(group, groupIndex, changed, cancellationToken);
+        }
+
+        Changed += changed.Count;
+    }
+
+    /// <summary>Returns a key as text with one character for each byte, so that it can be in a set.</summary>
+    private static string ToText(ReadOnlySpan<byte> key) => Encoding.Latin1.GetString(key);
+
+    /// <summary>Returns the printable ASCII text with which all keys start, or null if there is none.</summary>
+    private static string? FindCommonPrefix(IEnumerable<string> keys)
+    {
+        string common = keys.Aggregate((one, other) => one[..one.AsSpan().CommonPrefixLength(other)]);
+        string prefix = string.Concat(common.Take(MaxPrefixLength).TakeWhile(each => each is > ' ' and <= '~'));
+        return prefix is "" ? null : prefix;
+    }
+
+    /// <summary>
+    /// Writes the entries of a group that have the <paramref name="wanted"/> keys, or all if that is null. Requests the
+    /// next page as soon as the headers of the current page have arrived, so that the cluster scans one page while it
+    /// sends another.
+    /// </summary>
+    /// <returns>The keys of the large values that changed or disappeared before their download.</returns>
+    private async Task<HashSet<string>> ScanAsync(
+        string group, int groupIndex, HashSet<string>? wanted, CancellationToken cancellationToken)
+    {
+        HashSet<string> changed = [];
+        string path = $"{ApiPath.Group(group)}/entries?count=10000&collections=true"
+            .With("prefix", wanted is null ? null : FindCommonPrefix(wanted));
         Task<PendingPage>? next = RequestPageAsync(path, cancellationToken);
         while (next is not null)
         {
@@ -39,16 +76,20 @@ internal sealed class EntryExporter(NodeClient client, TimeProvider time, DumpWr
             foreach (ScannedEntry scanned in page.Entries)
             {
                 DumpEntry entry = ToDumpEntry(scanned, groupIndex, pending.RequestedAt);
-                if (scanned.Value is null)
+                if (wanted?.Remove(ToText(entry.Key)) is false) continue;
+                if (scanned.Value is not null)
                 {
-                    await ExportLargeValueAsync(group, entry, scanned, cancellationToken);
-                    continue;
+                    writer.WriteEntry(entry);
+                    Entries++;
                 }
-
-                writer.WriteEntry(entry);
-                Entries++;
+                else if (!await ExportIfUnchangedAsync(group, entry, scanned, cancellationToken))
+                {
+                    changed.Add(ToText(entry.Key));
+                }
             }
         }
+
+        return changed;
 
         void RequestNextPage(string? cursor)
         {
@@ -88,7 +129,8 @@ internal sealed class EntryExporter(NodeClient client, TimeProvider time, DumpWr
         }
     }
 
-    private async Task ExportLargeValueAsync(
+    /// <summary>Downloads and writes a large value. Returns false if it is no longer the scanned one.</summary>
+    private async Task<bool> ExportIfUnchangedAsync(
         string group, DumpEntry entry, ScannedEntry scanned, CancellationToken cancellationToken)
     {
         // The condition prevents storing a new value with the tags and the expiration time of the scanned one.
@@ -107,14 +149,16 @@ internal sealed class EntryExporter(NodeClient client, TimeProvider time, DumpWr
             await writer.WriteEntryAsync(entry, (int)length!, response.CopyToAsync);
             Entries++;
         }
-        catch (NodeException exception) when (exception.ExitCode is ExitCode.NotFound or ExitCode.ConditionFailed)
+        catch (NodeException exception) when (exception.Status is 404 or 409 or 412)
         {
-            Changed++;
+            return false; // The status 409 means that a collection has replaced the value.
         }
         catch (NodeException exception) when (exception.Status == 413)
         {
             TooLarge++;
         }
+
+        return true;
     }
 }
 

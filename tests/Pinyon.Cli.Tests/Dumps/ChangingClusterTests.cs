@@ -133,22 +133,43 @@ public sealed class ChangingClusterTests : IAsyncLifetime
         result.ShouldSucceed().ShouldContain("\"complete\":true");
     }
 
-    [Fact]
-    [Trait("Tier", "integration")]
-    public async Task Dump_skips_and_reports_a_large_value_that_changed_after_the_scan()
+    [Theory]
+    [InlineData(100_000, 1)]
+    [InlineData(100_000, 3)]
+    [InlineData(1, 1)]
+    public async Task Dump_reads_a_large_value_again_that_changed_after_the_scan(int newLength, int changes)
     {
-        _direct.Input = new byte[100_000];
-        await _direct.RunAsync("set", "large");
-        var cli = new TestCli(async (request, token) =>
-        {
-            if (request.Headers.Contains("If-Match")) await _direct.RunAsync("set", "large");
-            return await ForwardAsync(request, token);
-        });
+        TestCli cli = await ChangeBeforeDownloadsAsync(changes, "set", "large", new('x', newLength), "--tag", "new");
 
-        string output = (await cli.RunAsync("dump", DumpFile)).ShouldSucceed();
+        (await cli.RunAsync("dump", DumpFile)).ShouldSucceed().ShouldStartWith("Dumped 4 entries");
 
-        output.ShouldStartWith("Dumped 2 entries");
-        output.ShouldEndWith("Left out 1 large value that changed.\n");
+        await _direct.RunAsync("invalidate", "--all", "--yes");
+        await _direct.RunAsync("load", DumpFile);
+        (await _direct.RunAsync("get", "large")).ShouldSucceed().Trim().ShouldBe(new string('x', newLength));
+        await _direct.RunAsync("invalidate", "--tag", "new", "--yes");
+        (await _direct.RunAsync("get", "large")).ExitCode.ShouldBe(ExitCode.NotFound);
+    }
+
+    [Fact]
+    public async Task A_dump_is_incomplete_if_a_large_value_keeps_changing()
+    {
+        TestCli cli = await ChangeBeforeDownloadsAsync(int.MaxValue, "set", "large");
+
+        CliResult result = await cli.RunAsync("dump", DumpFile);
+
+        result.ExitCode.ShouldBe(ExitCode.ProblemsFound);
+        result.Error.ShouldContain("Left out 1 large value that kept changing.");
+    }
+
+    [Fact]
+    public async Task A_dump_is_complete_without_a_large_value_that_was_deleted_after_the_scan()
+    {
+        TestCli cli = await ChangeBeforeDownloadsAsync(1, "delete", "large");
+
+        string output = (await cli.RunAsync("dump", DumpFile, "--json")).ShouldSucceed();
+
+        output.ShouldContain("\"entries\":3,");
+        output.ShouldContain("\"changed\":0,");
     }
 
     [Theory]
@@ -192,6 +213,19 @@ public sealed class ChangingClusterTests : IAsyncLifetime
         await _time.PassAsync(1);
 
         (await run).ShouldSucceed().ShouldStartWith("Loaded 1 entry.");
+    }
+
+    /// <summary>Stores a large value, and returns a command before whose first downloads another one runs.</summary>
+    private async Task<TestCli> ChangeBeforeDownloadsAsync(int count, params string[] change)
+    {
+        await _direct.RunAsync("set", "large-neighbor", "3");
+        _direct.Input = new byte[100_000];
+        await _direct.RunAsync("set", "large");
+        return new TestCli(async (request, token) =>
+        {
+            if (request.Headers.Contains("If-Match") && count-- > 0) (await _direct.RunAsync(change)).ShouldSucceed();
+            return await ForwardAsync(request, token);
+        });
     }
 
     /// <summary>Returns a command whose responses pass through <paramref name="alter"/> with their paths.</summary>
