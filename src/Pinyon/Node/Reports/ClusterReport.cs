@@ -19,6 +19,7 @@ internal sealed record ClusterReport(string Self, IReadOnlyList<MemberStatus> Me
     ];
 
     /// <summary>Returns the problem that names members that have failed.</summary>
+    /// <remarks>The command <c>pinyon dump</c> reads the names from the message, also of version 0.1.0.</remarks>
     public static HealthProblem DescribeLostMembers(IEnumerable<string> names) => new(
         HealthProblem.LostMembers,
         $"Recently lost without a graceful leave: {string.Join(", ", names.Order(StringComparer.Ordinal))}.");
