@@ -98,6 +98,17 @@ public sealed class MappedMemberTests : IAsyncLifetime
         _loads.ShouldBe(1);
     }
 
+    [Fact]
+    public async Task An_ignored_object_with_an_id_is_data_unless_a_model_has_it_as_an_entity()
+    {
+        await Cache.SetAsync("entity", new Login { Client = new Client() });
+
+        var error = await Assert.ThrowsAsync<NotSupportedException>(
+            () => Cache.SetAsync("roles", new Login { Roles = [new Role(7)] }).AsTask());
+
+        error.Message.ShouldContain("Login.Roles");
+    }
+
     private void Insert(Client client)
     {
         Use(db => db.Database.EnsureCreated());
@@ -146,6 +157,17 @@ public sealed class MappedMemberTests : IAsyncLifetime
         public string Describe() =>
             $"{Addresses.Count} {Card?.Number} {Level} {Rank} {Settings.Level} {Passport.Id}";
     }
+
+    internal sealed class Login
+    {
+        [JsonIgnore]
+        public Client? Client { get; set; }
+
+        [JsonIgnore]
+        public List<Role> Roles { get; set; } = [];
+    }
+
+    internal sealed record Role(int Id);
 
     internal abstract record Enumeration(int Id);
 

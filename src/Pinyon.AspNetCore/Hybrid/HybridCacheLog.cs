@@ -20,7 +20,6 @@ internal static partial class HybridCacheLog
             HybridCacheEventKind.FailSafe => FailSafe,
             HybridCacheEventKind.DeserializationFailed => DeserializationFailed,
             HybridCacheEventKind.TypeMismatch => TypeMismatch,
-            HybridCacheEventKind.SerializationFailed => SerializationFailed,
             HybridCacheEventKind.TooLarge => TooLarge,
             HybridCacheEventKind.InvalidKey => InvalidKey,
             HybridCacheEventKind.ClusterFailed => ClusterFailed,
@@ -31,10 +30,17 @@ internal static partial class HybridCacheLog
     }
 
     [LoggerMessage(EventId = Id, Message =
-        "HybridCache did not store a value in the cluster. {Reason} Alternatively, set "
+        "HybridCache did not store a value in the cluster, for the key '{Key}'. {Reason} Alternatively, set "
         + "PinyonEntryOptions.IsLocalOnly = true to cache the object itself in each instance. This message appears "
         + "once for each type.")]
-    public static partial void LossyValue(ILogger logger, LogLevel level, string reason);
+    public static partial void LossyValue(ILogger logger, LogLevel level, string key, string reason);
+
+    [LoggerMessage(EventId = Id, Message =
+        "HybridCache did not store a value in the cluster, for the key '{Key}'. The serializer cannot write this "
+        + "{Type}. If the exception names a cycle, put [JsonIgnore] on the reference to the parent. Otherwise change "
+        + "the type, register another serializer, or set IsLocalOnly. This message appears once for each type.")]
+    public static partial void SerializationFailed(
+        ILogger logger, LogLevel level, string key, Type type, Exception exception);
 
     [LoggerMessage(EventId = Id, Level = LogLevel.Warning, Message =
         "The result for '{Key}' was neither cached nor shared with other callers. {Reason} This message appears once "
@@ -70,14 +76,9 @@ internal static partial class HybridCacheLog
 
     [LoggerMessage(EventId = Id, Message =
         "HybridCache found a value of another type than the requested type for the key '{Key}', and treated the read "
-        + "as a miss. Use a different key for each type." + Total)]
+        + "as a miss. This is expected after a release has changed the type. Otherwise, use a different key for each "
+        + "type." + Total)]
     private static partial void TypeMismatch(
-        ILogger logger, LogLevel level, HybridCacheEventKind kind, string key, long count, Exception? exception);
-
-    [LoggerMessage(EventId = Id, Message =
-        "HybridCache could not serialize the value for the key '{Key}', and did not cache it. To cache such values, "
-        + "change their type as the exception describes, register another serializer, or set IsLocalOnly." + Total)]
-    private static partial void SerializationFailed(
         ILogger logger, LogLevel level, HybridCacheEventKind kind, string key, long count, Exception? exception);
 
     [LoggerMessage(EventId = Id, Message =

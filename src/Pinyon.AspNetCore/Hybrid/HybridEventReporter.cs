@@ -23,7 +23,7 @@ internal sealed class HybridEventReporter
 
     private readonly StripedCounter[] _counts = [.. Kinds.Select(_ => new StripedCounter())];
     private readonly long[] _nextLogTimes = new long[Kinds.Length];
-    private readonly ConcurrentDictionary<Type, bool> _lossyTypes = new();
+    private readonly ConcurrentDictionary<Type, bool> _failedTypes = new();
     private readonly LogLevel[] _logLevels;
     private readonly KeyValuePair<string, object?> _groupTag;
     private readonly Action<HybridCacheEvent>? _handler;
@@ -88,6 +88,20 @@ internal sealed class HybridEventReporter
         if (hasListeners) Publish(new() { Kind = kind, Key = key, Exception = exception }, tags ?? []);
     }
 
+    /// <summary>Reports that a value has no equal copy. The log gets the cause once for each type.</summary>
+    public void ReportSerializationFailure(Type type, string key, IEnumerable<string>? tags, Exception cause)
+    {
+        LogLevel level = _logLevels[(int)HybridCacheEventKind.SerializationFailed];
+        if (level is not LogLevel.None && _failedTypes.TryAdd(type, true))
+        {
+            string safeKey = Sanitize(key);
+            if (cause is LossyValueException) HybridCacheLog.LossyValue(_logger, level, safeKey, cause.Message);
+            else HybridCacheLog.SerializationFailed(_logger, level, safeKey, type, cause);
+        }
+
+        Report(HybridCacheEventKind.SerializationFailed, key, tags, cause);
+    }
+
     /// <summary>Truncates a key for the log, and escapes control characters to prevent log injection.</summary>
     public static string Sanitize(string key) => SafeText.Escape(key[..Math.Min(key.Length, MaxLoggedKeyLength)]);
 
@@ -118,13 +132,7 @@ internal sealed class HybridEventReporter
     private void LogIfDue(HybridCacheEvent cacheEvent)
     {
         var kind = (int)cacheEvent.Kind;
-        if (_logLevels[kind] is LogLevel.None) return;
-        if (cacheEvent.Exception is LossyValueException loss)
-        {
-            bool isFirst = _lossyTypes.TryAdd(loss.ValueType, true);
-            if (isFirst) HybridCacheLog.LossyValue(_logger, _logLevels[kind], loss.Message);
-            return;
-        }
+        if (_logLevels[kind] is LogLevel.None || cacheEvent.Kind is HybridCacheEventKind.SerializationFailed) return;
 
         long now = _time.Now;
         long due = Volatile.Read(ref _nextLogTimes[kind]);

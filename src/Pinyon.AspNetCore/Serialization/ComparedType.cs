@@ -185,7 +185,8 @@ internal sealed class ComparedType
             Contract is { Kind: JsonTypeInfoKind.Object } && property is { GetMethod.IsPublic: true };
         bool isIgnored = isRemovedFromContract || HasIgnoreAttribute(stored) || HasIgnoreAttribute(property);
         MemberRole role = Detector.MappedMembers.GetRole(stored, member);
-        var classifier = new ReferenceClassifier(Type, member, isIgnored || Method is CopyMethod.Omitted, role);
+        var classifier = new ReferenceClassifier(
+            Type, member, isIgnored || Method is CopyMethod.Omitted, role, Detector.MappedMembers);
         bool isSerialized = Method is CopyMethod.Serializer && !isIgnored;
         return new(this, stored, property, isSerialized ? CopyMethod.Serializer : CopyMethod.Omitted, classifier);
     }

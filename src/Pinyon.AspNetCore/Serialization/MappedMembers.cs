@@ -12,12 +12,17 @@ internal interface IDataModel
 /// <summary>An immutable snapshot of the fields and properties that data models map.</summary>
 /// <param name="data">The members that a database stores as a part of their object.</param>
 /// <param name="navigations">The members that refer to independent entities.</param>
-internal sealed class MappedMembers(IEnumerable<MemberInfo> data, IEnumerable<MemberInfo> navigations)
+/// <param name="entities">The classes of the independent entities.</param>
+internal sealed class MappedMembers(IEnumerable<MemberInfo> data, IEnumerable<MemberInfo> navigations, Type[] entities)
 {
     private readonly HashSet<(Type?, string)> _data = [.. data.Select(GetKey)];
     private readonly HashSet<(Type?, string)> _navigations = [.. navigations.Select(GetKey)];
 
-    public static MappedMembers None { get; } = new([], []);
+    public static MappedMembers None { get; } = new([], [], []);
+
+    /// <summary>Returns false if there are models, and none of their entities can have the type.</summary>
+    public bool MayBeEntity(Type type) =>
+        entities.Length == 0 || entities.Any(entity => entity.IsAssignableTo(type) || type.IsAssignableTo(entity));
 
     /// <summary>Returns the role of a field and of its property. If the models disagree, it holds data.</summary>
     public MemberRole GetRole(params MemberInfo[] members)

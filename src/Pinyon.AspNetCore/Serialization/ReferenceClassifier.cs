@@ -13,7 +13,9 @@ namespace Pinyon.AspNetCore.Serialization;
 /// <param name="member">The property, or else the field.</param>
 /// <param name="isIgnored">Whether the application has excluded the member from serialization.</param>
 /// <param name="role">What the data models say about the member, which overrides all conventions.</param>
-internal sealed class ReferenceClassifier(Type owner, MemberInfo member, bool isIgnored, MemberRole role)
+/// <param name="models">Tells which classes are entities.</param>
+internal sealed class ReferenceClassifier(
+    Type owner, MemberInfo member, bool isIgnored, MemberRole role, MappedMembers models)
 {
     /// <summary>Ends the search for the items of a collection that contains its own type.</summary>
     private const int MaxCollectionDepth = 8;
@@ -43,7 +45,7 @@ internal sealed class ReferenceClassifier(Type owner, MemberInfo member, bool is
         if (Scalars.Contains(target) || target.IsValueType) return false;
         if (IsService(target) || type.IsAssignableTo(typeof(IQueryable))) return true;
         if (target.IsFramework() || IsOwned(target)) return false;
-        if (isIgnored) return IsEntity(target) || HasForeignKey(target) || LeadsToOwner(target, []);
+        if (isIgnored) return LooksLikeEntity(target) || LeadsToOwner(target, []);
 
         // An object's children are its data even if they are entities, so only a parent may be missing.
         bool isPublic = member is FieldInfo { IsPublic: true } or PropertyInfo { GetMethod.IsPublic: true };
@@ -73,6 +75,9 @@ internal sealed class ReferenceClassifier(Type owner, MemberInfo member, bool is
 
     private static bool HasAttribute(Type type, string name) =>
         type.CustomAttributes.Any(attribute => attribute.AttributeType.Name == name);
+
+    private bool LooksLikeEntity(Type target) =>
+        models.MayBeEntity(target) && (IsEntity(target) || HasForeignKey(target));
 
     // A foreign key is named after its navigation and the other entity's key, such as CountryCode.
     private bool HasForeignKey(Type target) => member.IsDefined(typeof(ForeignKeyAttribute))

@@ -141,9 +141,9 @@ internal sealed class ValueCodec<T>(
     private CheckedCopy<T> Lost(string cause)
     {
         const string JsonFix = "Cache a type without that part, register a JsonConverter or another serializer, or "
-            + "keep the data in properties of a specific type that JSON writes and sets: public, with [JsonInclude] or "
-            + "in a [JsonConstructor], and not in a collection class. A comparer must be set by the constructor of a "
-            + "collection class. [JsonIgnore] can leave out only a reference to a parent or another entity.";
+            + "keep the data in members of a specific type that JSON writes and sets: public or with [JsonInclude], "
+            + "writable or in a [JsonConstructor], and not in a collection class. A comparer must be set by a "
+            + "collection's constructor. [JsonIgnore] can leave out only a reference to a parent or another entity.";
         const string OtherFix = "Cache a type without that part, or make the serializer write it exactly. An "
             + "attribute that ignores a member can leave out only a reference to a parent or another entity.";
         return new(default!) { Loss = $"{cause} {(IsJson ? JsonFix : OtherFix)}" };

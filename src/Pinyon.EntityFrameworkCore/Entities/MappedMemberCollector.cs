@@ -20,14 +20,15 @@ internal sealed class MappedMemberCollector
     {
         IEntityType[] types = [.. models.SelectMany(model => model.GetEntityTypes())];
         var collector = new MappedMemberCollector();
-        collector._visited.UnionWith(types.Where(type => !type.IsOwned()).Select(type => type.ClrType));
+        Type[] entities = [.. types.Where(type => !type.IsOwned()).Select(type => type.ClrType)];
+        collector._visited.UnionWith(entities);
         foreach (IEntityType type in types)
         {
             collector.AddColumns(type);
             collector.AddNavigations(type);
         }
 
-        return new MappedMembers(collector._data, collector._navigations);
+        return new MappedMembers(collector._data, collector._navigations, entities);
     }
 
     private static IEnumerable<MemberInfo> GetMembers(IPropertyBase property) =>

@@ -59,6 +59,28 @@ public sealed partial class LossySerializationTests
             .ShouldBe(3);
     }
 
+    [Fact]
+    public void The_log_names_a_key_for_each_type_that_is_not_cached()
+    {
+        using var log = new FakeLoggerProvider();
+        Trio.Run(
+            async trio =>
+            {
+                for (int i = 0; i < 2; i++)
+                {
+                    await trio.A.GetOrCreateAsync("nan", _ => ValueTask.FromResult(new[] { double.NaN }));
+                    await trio.A.GetOrCreateAsync("grid", _ => ValueTask.FromResult(new int[1, 1]));
+                    await trio.A.GetOrCreateAsync("basket", _ => ValueTask.FromResult(new Basket { Items = { 5 } }));
+                }
+            },
+            more: pinyon => pinyon.Services.AddSingleton<ILoggerProvider>(log));
+
+        foreach (string key in (string[])["'nan'", "'grid'", "'basket'"])
+        {
+            log.Collector.Lines.Count(line => line.Contains("did not store a value") && line.Contains(key)).ShouldBe(1);
+        }
+    }
+
     private static async Task ShouldReturnFiveAsync<T>(
         Trio trio, T value, Func<T, int> read, bool isCached = false, bool isLocal = false)
     {

@@ -112,7 +112,7 @@ internal sealed class PayloadSerializer(
             if (copy.Loss is { } loss)
             {
                 isConsumed = copy.IsOriginalConsumed;
-                throw new LossyValueException(typeof(T), loss);
+                throw new LossyValueException(loss);
             }
 
             long size = buffer.WrittenCount;
@@ -147,7 +147,7 @@ internal sealed class PayloadSerializer(
         }
         catch (Exception error)
         {
-            events.Report(HybridCacheEventKind.SerializationFailed, call.KeyText, call.Tags, error);
+            events.ReportSerializationFailure(typeof(T), call.KeyText, call.Tags, error);
             var failed = new SerializedValue<T>(null, null, value) { Error = error, IsConsumed = isConsumed };
             if (!IsImmutable(value)) return failed with { IsPrivate = true };
 
