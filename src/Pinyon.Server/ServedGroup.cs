@@ -265,7 +265,7 @@ internal sealed class ServedGroup(CacheGroup group, CancellationToken shutdown =
         {
             return await page;
         }
-        catch (CacheException exception)
+        catch (CacheException exception) when (exception.Failure is not CacheFailure.NotJoined)
         {
             throw new ApiException(ApiError.From(exception.Failure), FailedScanMessage, exception);
         }

@@ -77,12 +77,16 @@ internal sealed class NodeClient(
         TimeSpan remaining = timeout;
         while (true)
         {
+            NodeRequest request = createRequest();
             (NodeResponse response, HttpResponseMessage message) =
-                await SendOnceAsync(createRequest(), remaining, cancellationToken);
+                await SendOnceAsync(request, remaining, cancellationToken);
             if (message.IsSuccessStatusCode) return response;
 
             Problem? problem = await ReadProblemAsync(response);
             bool isRetryable = problem?.Retryable ?? message.StatusCode == HttpStatusCode.ServiceUnavailable;
+
+            // A write waits for a starting node. A read does not, because that node has no entries.
+            if (problem?.Code is "not_joined" && request.Method == HttpMethod.Get) isRetryable = false;
             TimeSpan delay = GetRetryDelay(message);
             remaining = timeout - time.GetElapsedTime(start) - delay;
             if (!isRetryable || remaining < MinRetryDelay)

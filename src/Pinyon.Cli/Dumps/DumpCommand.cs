@@ -30,7 +30,7 @@ internal sealed class DumpCommand : CliCommand
         // Unless the dump went to a file, it may occupy standard output.
         PrintSummary(context, summary, usesOutput: destination.IsFile);
         if (summary.Complete) return ExitCode.Success;
-        if (otherPath is not null) terminal.Warn($"Kept the earlier file, and saved this dump as {otherPath}.");
+        if (otherPath is not null) terminal.Warn($"The dump is incomplete, so it was saved as {otherPath}.");
         if (summary.TooLarge > 0)
         {
             terminal.Warn(

@@ -64,8 +64,8 @@ internal sealed class DumpDestination : IDisposable
     public Stream Begin() => new BufferedStream(_stream, DumpFormat.BufferBytes);
 
     /// <summary>Writes a regular file to disk, and gives it its final name.</summary>
-    /// <param name="isComplete">Whether the dump has all entries, so that it may replace an earlier file.</param>
-    /// <returns>The path at which an incomplete dump was saved to keep an earlier file, or null.</returns>
+    /// <param name="isComplete">Whether the dump has all entries, so that it may have the requested name.</param>
+    /// <returns>The path at which an incomplete dump was saved instead, or null.</returns>
     public string? Commit(bool isComplete)
     {
         if (_finalPath is null) return null;
@@ -73,8 +73,7 @@ internal sealed class DumpDestination : IDisposable
         var file = (FileStream)_stream;
         file.Flush(flushToDisk: true);
         file.Dispose();
-        bool keepsEarlierFile = !isComplete && new FileInfo(_finalPath) is { Exists: true, Length: > 0 };
-        string? otherPath = keepsEarlierFile ? $"{_finalPath}.incomplete" : null;
+        string? otherPath = isComplete ? null : $"{_finalPath}.incomplete";
         File.Move(file.Name, otherPath ?? _finalPath, overwrite: true);
         return otherPath;
     }

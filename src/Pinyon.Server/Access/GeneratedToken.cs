@@ -21,9 +21,9 @@ internal sealed record GeneratedToken(string Line, string Note)
         string name = parts[0];
         string permissions = parts.ElementAtOrDefault(1) ?? "";
         Parsed<TokenScope> scope = TokenScope.Parse(permissions);
-        if (!scope.IsValid || !StaticList.IsName(name))
+        if (!scope.IsValid || !StaticList.IsLineName(name))
         {
-            string rule = scope.IsValid ? $"NAME is {StaticList.NameForm}" : scope.Errors[0];
+            string rule = scope.IsValid ? $"NAME is {StaticList.LineNameForm}" : scope.Errors[0];
             return Parsed<GeneratedToken>.Invalid(
                 $"takes {ExpectedFormat}, not '{SecretRedactor.Redact(argument)}'; {rule}");
         }

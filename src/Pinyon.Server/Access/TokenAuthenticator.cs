@@ -41,6 +41,7 @@ internal sealed partial class TokenAuthenticator : IDisposable
         {
             OnUnusable = error => Replace(TokenList.FromError(error)),
         };
+        if (Problem is { } problem) LogWarning(_logger, problem);
     }
 
     /// <summary>Whether a token file is configured, so that clients must authenticate.</summary>
@@ -52,7 +53,7 @@ internal sealed partial class TokenAuthenticator : IDisposable
     /// <summary>The most recently loaded tokens, or null if no token file is configured.</summary>
     public TokenList? Tokens => _tokens?.Current;
 
-    /// <summary>The mistake in the changed token file, for health reports, or null.</summary>
+    /// <summary>What is wrong with the token file, for health reports, or null.</summary>
     public string? Problem => Tokens is { } tokens ? DescribeError(tokens) : null;
 
     /// <summary>A warning about groups that the token file names but the node does not have, or null.</summary>
@@ -102,8 +103,9 @@ internal sealed partial class TokenAuthenticator : IDisposable
 
     private string? DescribeError(TokenList tokens) => tokens switch
     {
+        { IsUnusable: true } =>
+            $"All tokens are refused, because the token file cannot be used: {tokens.Error ?? "it lists no token"}.",
         { Error: null } => null,
-        { IsUnusable: true } => $"All tokens are refused, because the token file cannot be used: {tokens.Error}.",
         _ => $"The malformed lines of the token file {_file} grant nothing: {tokens.Error}.",
     };
 

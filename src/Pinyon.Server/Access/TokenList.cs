@@ -1,6 +1,7 @@
 using System.Security.Cryptography;
 using System.Text;
 using Pinyon.AspNetCore.Configuration;
+using Pinyon.Server.Configuration.Values;
 
 namespace Pinyon.Server.Access;
 
@@ -57,8 +58,8 @@ internal sealed class TokenList
     /// <summary>The first mistake in the file, or null. The list has the tokens of all valid lines.</summary>
     public string? Error { get; }
 
-    /// <summary>Whether the file has mistakes and no valid token, so that even administrators are refused.</summary>
-    public bool IsUnusable => Error is not null && _tokens.Length == 0;
+    /// <summary>Whether the file has no valid token, so that even administrators are refused.</summary>
+    public bool IsUnusable => _tokens.Length == 0;
 
     /// <summary>The number of distinct names among the tokens that may read or write entries.</summary>
     public int DataClientCount { get; }
@@ -133,6 +134,7 @@ internal sealed class TokenList
             return Malformed("a line has three fields, separated by spaces");
         }
 
+        if (!StaticList.IsLineName(name)) return Malformed($"NAME is {StaticList.LineNameForm}");
         if (hash.Length != 2 * SHA256.HashSizeInBytes || !hash.All(char.IsAsciiHexDigit))
         {
             return Malformed("the hash has 64 hexadecimal digits");

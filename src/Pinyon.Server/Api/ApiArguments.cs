@@ -34,11 +34,13 @@ internal static class ApiArguments
     /// <summary>Parses a positive duration, in the forms that the configuration accepts.</summary>
     /// <param name="name">The name of the argument, for the error message.</param>
     /// <param name="text">A number with a unit, such as <c>60s</c>.</param>
-    public static TimeSpan Duration(string name, string text) =>
+    /// <param name="otherForms">The end of the error message, with further values that the caller accepts.</param>
+    public static TimeSpan Duration(string name, string text, string otherForms = "") =>
         Quantity.TryParseDuration(text, out TimeSpan duration) && duration > TimeSpan.Zero
             ? duration
             : throw ApiException.Invalid(
-                $"{name} is '{text}', but must be a number above 0 with a unit: 500ms, 60s, 5m, 12h or 7d.");
+                $"{name} is '{text}', but must be a number above 0 with a unit: "
+                    + $"500ms, 60s, 5m, 12h or 7d{otherForms}.");
 
     /// <summary>Converts an optional, positive number of milliseconds to a duration.</summary>
     public static TimeSpan? Duration(string name, long? milliseconds) => milliseconds switch

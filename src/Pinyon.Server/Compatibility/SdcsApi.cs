@@ -70,7 +70,7 @@ internal sealed class SdcsApi(
             {
                 if (!route.Matches(start[..length])) continue;
                 return RequestError.BadRequest(
-                    $"Key {i + 1} could not be read here, because /{route.Path} is an endpoint of the node. "
+                    $"Key {i + 1} is reserved here, because /{route.Path} is an endpoint of the node. "
                     + "Nothing was stored. POST to /sdcs/ instead, and read and delete the key at /sdcs/{key}.");
             }
         }

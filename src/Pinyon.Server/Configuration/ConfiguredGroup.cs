@@ -21,6 +21,8 @@ internal sealed partial class ConfiguredGroup
     public const string OriginForm =
         $"file:DIRECTORY, sqlite:FILE, postgres, mysql, mariadb or {OriginUrlTemplate.ExpectedFormat}";
 
+    public const string TimeToLiveForm = $"{Quantity.DurationForm}, or none for no limit";
+
     public const long DefaultMaxValueBytes = 16 << 20;
 
     /// <summary>
@@ -119,12 +121,19 @@ internal sealed partial class ConfiguredGroup
 
     /// <summary>
     /// Returns whether the time to live is <c>none</c>. If so, unsets it in all configuration sources, so that
-    /// <see cref="PinyonOptionsBinder"/> neither parses that word nor uses a source of lower priority.
+    /// <see cref="PinyonOptionsBinder"/> neither parses that word nor uses a source of lower priority. An invalid
+    /// value is reported here, so that the error can name that word.
     /// </summary>
     private bool TakeUnlimitedTimeToLive()
     {
         List<SettingNode> settings = Reader.FindAll(nameof(GroupOptions.TimeToLive));
-        if (!"none".Equals(settings.FirstOrDefault()?.Value?.Trim(), StringComparison.OrdinalIgnoreCase)) return false;
+        if (settings is not [{ IsInvalid: false, Value: { } text } first, ..]) return false;
+        if (!"none".Equals(text.Trim(), StringComparison.OrdinalIgnoreCase))
+        {
+            bool isValid = Quantity.TryParseDuration(text, out TimeSpan duration) && duration > TimeSpan.Zero;
+            if (Check(text, isValid, duration, TimeToLiveForm).Errors is [var error]) Reader.Reject(first, error);
+            return false;
+        }
 
         foreach (SettingNode setting in settings) setting.Value = null;
         return true;

@@ -313,8 +313,8 @@ internal sealed class ServerOptionsReader
         if (needsPeerPort)
         {
             _errors.Add($"{_settings.Describe("--tokens")} does not protect the peer port, where non-members could "
-                + "read and write all entries; give all members --peer-secret-file, or allow it with "
-                + "--insecure-peers.");
+                + "read and write all entries; give all members --peer-secret-file. Nodes with and without a secret "
+                + "cannot connect, so to replace running members that have none one at a time, use --insecure-peers.");
             return;
         }
 

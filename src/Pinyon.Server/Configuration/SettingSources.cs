@@ -20,6 +20,9 @@ internal sealed class SettingSources
     /// <summary>The prefixes of variables. As in .NET, a colon and two underscores both separate keys.</summary>
     private static readonly string[] VariablePrefixes = [Setting.VariablePrefix, "PINYON:"];
 
+    /// <summary>The endings that people add to the name of a setting whose value is a file.</summary>
+    private static readonly string[] FileSuffixes = ["FILE", "PATH"];
+
     private readonly List<SettingNode> _explicit = [];
     private readonly SettingNode _variables;
     private readonly SettingNode _implied = new("", "");
@@ -150,8 +153,10 @@ internal sealed class SettingSources
     private SettingNode LoadEnvironment(IReadOnlyDictionary<string, string> environment)
     {
         var source = new SettingNode("", "");
-        foreach ((string variable, string value) in environment.OrderBy(pair => pair.Key, StringComparer.Ordinal))
+        foreach ((string name, string value) in environment.OrderBy(pair => pair.Key, StringComparer.Ordinal))
         {
+            // An env file can leave spaces around a name, and a byte order mark before its first one.
+            string variable = name.TrimStart('\uFEFF').Trim();
             string text = value.Trim();
             string? prefix =
                 Array.Find(VariablePrefixes, each => variable.StartsWith(each, StringComparison.OrdinalIgnoreCase));
@@ -192,7 +197,10 @@ internal sealed class SettingSources
         if (text.Split("://") is ["tcp" or "udp" or "sctp", _]) return;
 
         string name = variable[Prefix.Length..];
-        string[] spellings = [name, name.Split("__")[0]];
+        IEnumerable<string> stems = FileSuffixes
+            .Where(suffix => name.EndsWith(suffix, StringComparison.OrdinalIgnoreCase))
+            .Select(suffix => name[..^suffix.Length]);
+        string[] spellings = [name, name.Split("__")[0], .. stems];
         Setting? meant = spellings.SelectMany(each => Settings.All.Where(row => row.IsNamed(each))).FirstOrDefault();
         if (meant is null || CountsAsUnset(name, text)) return;
         _errors.Add($"The environment variable {SecretRedactor.RedactName(variable)} is not a setting, because it has "

@@ -17,6 +17,7 @@ internal sealed class FileLoader(string directory, long maxBytes, TimeSpan? grou
     //   it changed during the read, or less than MinAge   not cached
     //   less than SettledAge                              cached for at most a tenth of that time
     //   more                                              cached for the group's lifetime
+    //   unknown, because the time is in the future        cached for UnknownAgeLifetime, and then read again
     //
     // The second rule is the heuristic of RFC 9111, section 4.2.2. If a writer pauses, its partial file is replaced
     // soon after it continues, however long the group's lifetime is. An unchanged file is not read again.
@@ -30,6 +31,7 @@ internal sealed class FileLoader(string directory, long maxBytes, TimeSpan? grou
     private static readonly TimeSpan MinAge = TimeSpan.FromSeconds(5);
 
     private static readonly TimeSpan SettledAge = TimeSpan.FromMinutes(10);
+    private static readonly TimeSpan UnknownAgeLifetime = TimeSpan.FromSeconds(1);
 
     private readonly string _directory = Path.GetFullPath(directory);
 
@@ -74,16 +76,17 @@ internal sealed class FileLoader(string directory, long maxBytes, TimeSpan? grou
             return LoadResult.Failed($"The file has {stamp.Length} bytes, more than the {maxBytes} allowed.");
         }
 
-        // A time far in the future was set on purpose, and is no sign of a recent write.
-        TimeSpan age = (time.GetUtcNow().UtcDateTime - stamp.ModifiedAt).Duration();
+        TimeSpan age = time.GetUtcNow().UtcDateTime - stamp.ModifiedAt;
         LoadResult result = stamp.Validator == validator
             ? LoadResult.NotModified
             : LoadResult.Found(Read(file, (int)stamp.Length, cancellationToken));
-        if (age < MinAge || FileStamp.Read(file) != stamp) return result with { IsCacheable = false };
+        if (age.Duration() < MinAge || FileStamp.Read(file) != stamp) return result with { IsCacheable = false };
 
-        TimeSpan limit = age / AgePerLifetime;
+        // A file of unknown age gets no validator, because a write in the same tick would not change its stamp.
+        bool isAgeKnown = age > TimeSpan.Zero;
+        TimeSpan limit = isAgeKnown ? age / AgePerLifetime : UnknownAgeLifetime;
         bool isLimited = age < SettledAge && limit < (groupLifetime ?? TimeSpan.MaxValue);
-        return result with { Validator = stamp.Validator, TimeToLive = isLimited ? limit : null };
+        return result with { Validator = isAgeKnown ? stamp.Validator : null, TimeToLive = isLimited ? limit : null };
     }
 
     // Returns null if the path does not name a regular file.

@@ -52,6 +52,31 @@ public sealed class ChangingClusterTests : IAsyncLifetime
         result.ExitCode.ShouldBe(ExitCode.ProblemsFound);
         result.Output.ShouldContain("\"complete\":false");
         result.Error.ShouldContain("a member was down");
+        _directory.GetFiles().ShouldHaveSingleItem().Name.ShouldBe("cache.dump.incomplete");
+    }
+
+    [Fact]
+    public async Task Dump_and_scan_say_at_once_that_the_node_has_not_joined()
+    {
+        await using TestServer waiting = await TestServer.StartAsync("--min-members", "2");
+        int refusals = 0;
+        var cli = new TestCli(async (request, token) =>
+        {
+            HttpResponseMessage response = await waiting.Http.GetAsync(request.RequestUri!.PathAndQuery, token);
+            if (!response.IsSuccessStatusCode) (++refusals).ShouldBe(1, "The request was repeated.");
+            return response;
+        });
+
+        foreach (string[] command in (string[][])[["dump", DumpFile], ["scan"]])
+        {
+            refusals = 0;
+            CliResult result = await cli.RunAsync(command);
+
+            result.ExitCode.ShouldBe(ExitCode.Unavailable);
+            result.Error.ShouldContain("has not joined");
+        }
+
+        _directory.GetFiles().ShouldBeEmpty();
     }
 
     [Fact]

@@ -48,6 +48,19 @@ public sealed class ExactTextTests : IAsyncLifetime
         (await _cli.RunAsync("explain", @"a\x0ab")).Output.ShouldStartWith("Key        a\\x5cx0ab\n");
     }
 
+    [Theory]
+    [InlineData("pine ", @"pine\x20")]
+    [InlineData(" pine", @"\x20pine")]
+    [InlineData(" ", @"\x20")]
+    [InlineData("pine\u00a0nut", @"pine\xc2\xa0nut")]
+    [InlineData("pine nut", "pine nut")]
+    public async Task Scan_escapes_the_spaces_that_a_reader_cannot_recognize(string key, string printed)
+    {
+        (await _cli.RunAsync("set", key, "v")).ShouldSucceed();
+
+        (await _cli.RunAsync("scan")).ShouldSucceed().ShouldBe($"{printed}\n");
+    }
+
     [Fact]
     public async Task JSON_output_escapes_terminal_controls_and_still_has_the_exact_key()
     {

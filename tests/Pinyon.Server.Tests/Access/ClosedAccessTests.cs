@@ -56,6 +56,35 @@ public sealed class ClosedAccessTests : IAsyncDisposable
     }
 
     [Theory]
+    [InlineData("//")]
+    [InlineData("// ")]
+    [InlineData(";")]
+    [InlineData("--")]
+    [InlineData("-- ")]
+    [InlineData("-")]
+    [InlineData("REM ")]
+    [InlineData("'")]
+    public void A_line_with_another_comment_marker_than_a_hash_sign_grants_nothing_and_is_reported(string marker)
+    {
+        string tokens = $"{_kept.Line}\n{marker}{_deleted.Line}\n";
+        _machine.WithFile("tokens", tokens).WithFile("secret", $"{Secret}\n{marker}{Secret}\n")
+            .WithFile("members", $"host7=127.0.0.1:7946\n{marker}b=127.0.0.1:7947\n");
+
+        TokenList.Parse(Encoding.UTF8.GetBytes(tokens)).GetGrant(_deleted.Token).Permissions().ShouldBeNull();
+        _machine.ErrorsOf("--tokens", "tokens").ShouldHaveSingleItem().ShouldContain("line 2 ");
+        GeneratedToken.Generate($"{marker}bob:read").IsValid.ShouldBeFalse();
+        _machine.ErrorsOf("--peer-secret-file", "secret").ShouldHaveSingleItem().ShouldContain("hexadecimal");
+        _machine.ErrorsOf("--members-file", "members").ShouldHaveSingleItem().ShouldContain("members");
+    }
+
+    [Fact]
+    public void The_refusal_to_join_without_a_secret_says_how_to_replace_running_members() =>
+        _machine.ErrorsOf("--tokens", "tokens", "--join", "127.0.0.1:7947").ShouldHaveSingleItem()
+            .ShouldContain("one at a time, use --insecure-peers");
+
+    [Theory]
+    [InlineData("empty")]
+    [InlineData("only comments")]
     [InlineData("missing")]
     [InlineData("too large")]
     [InlineData("too many tokens")]
@@ -67,6 +96,8 @@ public sealed class ClosedAccessTests : IAsyncDisposable
 
         File.Delete(TokenFile);
         string manyLines = string.Join('\n', Enumerable.Repeat(_kept.Line, 1_001));
+        if (fault is "empty") _machine.WithFile("tokens", "");
+        if (fault is "only comments") _machine.WithFile("tokens", $"# {_kept.Line}\n");
         if (fault is "too large") _machine.WithFile("tokens", new string('#', 2 << 20));
         if (fault is "too many tokens") _machine.WithFile("tokens", manyLines);
         if (fault.StartsWith('U')) _machine.WithFile("tokens", Encoding.Unicode.GetBytes(_kept.Line));

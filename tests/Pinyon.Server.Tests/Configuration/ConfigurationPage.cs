@@ -27,15 +27,15 @@ internal static partial class ConfigurationPage
         too. Case, `-` and `_` within a key are ignored, but the name of a cache group must be spelled exactly: a name
         is an error if only these differ from a built-in group, or from a group of a lower-priority source. An empty
         value counts as not set, except that an empty `Tokens` is an error. Other errors are an unknown key, an invalid
-        value, a variable with one underscore after `PINYON`, and quotes around a variable's value. The server prints
-        every error, and exits with code 2.
+        value, a variable with one underscore after `PINYON` such as `PINYON_TOKENS` or `PINYON_TOKENS_FILE`, and quotes
+        around a variable's value. The server prints every error, and exits with code 2.
 
         Flags, variables and files share one grammar, which ignores white space around a value:
 
         | Value | Forms |
         |---|---|
         | Size | A number with `B`, `KB`, `MB`, `GB` or `TB`, in powers of 1024: `256MB`, `256 MB`, `256Mi`, `0.5GB` |
-        | Duration | Numbers with `d`, `h`, `m`, `s` or `ms`: `7d`, `1m30s`, `1.5s`; or `00:01:30` |
+        | Duration | Numbers with `d`, `h`, `m`, `s` or `ms`: `7d`, `1m30s`, `1.5s`; or `00:01:30`. Not `M`. |
         | Switch | `on`, `true`, `yes` or `1`, and `off`, `false`, `no` or `0`. A flag without a value means `on`. |
         | Endpoint | `ADDR:PORT`. A port alone listens on 127.0.0.1, and `:8080` means `0.0.0.0:8080`. |
         | List | Items separated by commas, or a JSON array |

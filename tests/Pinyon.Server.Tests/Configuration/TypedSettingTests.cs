@@ -88,10 +88,30 @@ public sealed class TypedSettingTests : IDisposable
     [Theory]
     [InlineData("PINYON_TOKENS", "")]
     [InlineData("pinyon_tokens", "tokens")]
+    [InlineData("PINYON_TOKENS_FILE", "tokens")]
+    [InlineData("PINYON_TOKENS_PATH", "tokens")]
+    [InlineData("PINYON_TOKENS ", "tokens")]
+    [InlineData("PINYON_HTTP_CERT_FILE", "http.pem")]
+    [InlineData("PINYON_CONFIG_FILE", "cache.json")]
     [InlineData("PINYON_ETCD_ENDPOINTS", "127.0.0.1:2379")]
     [InlineData("PINYON_GROUPS__default__REPLICA_COUNT", "1")]
     public void Other_spellings_with_one_underscore_are_refused(string variable, string value) =>
         _machine.WithVariable(variable, value).ErrorsOf().ShouldHaveSingleItem().ShouldContain("PINYON__");
+
+    [Theory]
+    [InlineData("PINYON__TOKENS ")]
+    [InlineData(" PINYON__TOKENS")]
+    [InlineData("\uFEFFPINYON__TOKENS")]
+    public void White_space_and_a_byte_order_mark_around_the_name_of_a_variable_are_ignored(string variable) =>
+        _machine.WithFile("tokens", "").WithVariable(variable, "tokens").OptionsOf()
+            .HttpSecurity.TokensFile.ShouldBe(Path.Combine(_machine.Directory, "tokens"));
+
+    [Theory]
+    [InlineData("0")]
+    [InlineData("0s")]
+    [InlineData("never")]
+    public void The_refusal_of_a_time_to_live_names_the_word_for_no_limit(string text) =>
+        _machine.ErrorsOf("--groups", $"a;ttl={text}").ShouldHaveSingleItem().ShouldContain("none");
 
     [Theory]
     [InlineData("PINYON_NODE", "127.0.0.1:8000")]

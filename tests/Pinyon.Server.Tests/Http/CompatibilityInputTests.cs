@@ -26,7 +26,7 @@ public sealed class CompatibilityInputTests(RestServer server) : IClassFixture<R
 
         RestReply refusal = await Client.SendAsync("POST /", body);
 
-        refusal.ShouldHaveStatus(400).Text.ShouldContain("Key 2");
+        refusal.ShouldHaveStatus(400).Text.ShouldContain("Key 2 is reserved");
         refusal.Text.ShouldContain("/sdcs/");
         (await Client.SendAsync($"GET /beside%20{path}")).ShouldHaveStatus(404);
         (await Client.SendAsync("POST /sdcs/", body)).ShouldHaveStatus(200);

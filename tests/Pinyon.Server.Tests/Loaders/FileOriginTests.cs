@@ -119,7 +119,6 @@ public sealed class FileOriginTests : IDisposable
     [InlineData(";ttl=1h", 300, 30)]
     [InlineData(";ttl=10s", 300, 10)]
     [InlineData(";ttl=1h", 600, 3600)]
-    [InlineData(";ttl=1h", -Day, 3600)]
     public async Task A_file_whose_writer_may_be_pausing_is_cached_for_a_tenth_of_its_age(
         string options, int age, int seconds)
     {
@@ -127,6 +126,22 @@ public sealed class FileOriginTests : IDisposable
         Write("a", "ha", age);
 
         (await node.GetLifetimeAsync("a")).ShouldBe(seconds);
+    }
+
+    [Theory]
+    [InlineData("", 300)]
+    [InlineData(";ttl=1h", Day)]
+    [InlineData(";ttl=none", 3600)]
+    public async Task A_file_from_the_future_is_cached_for_a_second(string options, int secondsAhead)
+    {
+        await using OriginNode node = Start(options);
+        Write("a", "ha", -secondsAhead);
+        (await node.GetLifetimeAsync("a")).ShouldBe(1);
+
+        Write("a", "half", -secondsAhead);
+        _time.Advance(TimeSpan.FromSeconds(2));
+
+        (await node.GetAsync("a")).ShouldBe("half");
     }
 
     [Fact]

@@ -20,7 +20,8 @@ internal static class MemberFile
             .Where(entry => entry.Length > 0)];
         if (entries.Length == 0) return Invalid($"names {path}, in which there is no member");
 
-        Parsed<ImmutableArray<Member>> parsed = StaticList.Parse(string.Join(',', entries));
+        Parsed<ImmutableArray<Member>> parsed =
+            ValueParsers.MemberList(string.Join(',', entries), StaticList.IsLineName, StaticList.LineNameForm);
         return parsed with { Errors = [.. parsed.Errors.Select(error => $"{error}, in {path}")] };
     }
 

@@ -100,8 +100,12 @@ internal sealed class KeyWriteHandler(RequestBodyReader bodies, CollectionConver
             : throw ApiException.Invalid($"{RestHeaders.Lease} cannot be combined with If-Match or If-None-Match.");
     }
 
-    private static TimeSpan? ReadNewLimit(RestQuery query, RestParameter parameter) =>
-        query.GetString(parameter) is DataParameters.NoLimit ? ExpirationChange.Never : query.GetDuration(parameter);
+    private static TimeSpan? ReadNewLimit(RestQuery query, RestParameter parameter) => query.GetString(parameter) switch
+    {
+        null => null,
+        DataParameters.NoLimit => ExpirationChange.Never,
+        var text => ApiArguments.Duration(parameter.Name, text, $"; or {DataParameters.NoLimit} for no limit"),
+    };
 
     private static ValueTask<bool> RemoveAsync(RestRequest request, WriteCondition condition)
     {

@@ -26,7 +26,7 @@ internal static class Quantity
     {
         ReadOnlySpan<char> rest = text.AsSpan().Trim();
         bool isNumber = TryReadTerm(ref rest, out decimal number, out string unit);
-        int shift = unit switch
+        int shift = unit.ToLowerInvariant() switch
         {
             "" or "b" when number.Scale == 0 => 0,
             "k" or "kb" or "ki" or "kib" => 10,
@@ -43,6 +43,7 @@ internal static class Quantity
     /// <summary>
     /// Parses one or more numbers with descending time units, such as <c>1.5s</c> or <c>1h 30m</c>, or the
     /// <c>[d.]hh:mm:ss</c> format of <see cref="TimeSpan"/>. A bare number is rejected because its unit is ambiguous.
+    /// So is the unit <c>M</c>, which means months in other programs.
     /// </summary>
     public static bool TryParseDuration(string text, out TimeSpan duration)
     {
@@ -60,7 +61,8 @@ internal static class Quantity
         long previousUnit = long.MaxValue;
         do
         {
-            if (!TryReadTerm(ref rest, out decimal number, out string name)) return false;
+            if (!TryReadTerm(ref rest, out decimal number, out string name) || name is "M") return false;
+            name = name.ToLowerInvariant();
             long unit = name is "d" ? TimeSpan.TicksPerDay : Array.Find(TimeUnits, each => each.Name == name).Ticks;
             if (unit == 0 || unit >= previousUnit || !TryAdd(ref ticks, number, unit)) return false;
             previousUnit = unit;
@@ -107,7 +109,7 @@ internal static class Quantity
     private static bool TryReadTerm(ref ReadOnlySpan<char> text, out decimal number, out string unit)
     {
         ReadOnlySpan<char> digits = ReadWhile(ref text, static each => char.IsAsciiDigit(each) || each is '.');
-        unit = ReadWhile(ref text, char.IsAsciiLetter).ToString().ToLowerInvariant();
+        unit = ReadWhile(ref text, char.IsAsciiLetter).ToString();
         return decimal.TryParse(digits, NumberStyles.AllowDecimalPoint, CultureInfo.InvariantCulture, out number);
     }
 

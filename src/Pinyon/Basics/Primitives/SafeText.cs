@@ -29,11 +29,15 @@ internal static class SafeText
     public static string EscapeLines(string text) => EscapeLines(Encoding.UTF8.GetBytes(text));
 
     /// <summary>
-    /// Escapes a key so that different keys have different results. The method also escapes invisible characters, and
-    /// a backslash that would look like the start of an escape.
+    /// Escapes a key so that different keys have different results. The method also escapes invisible characters, a
+    /// space at either end, and a backslash that would look like the start of an escape.
     /// </summary>
-    public static string EscapeKey(ReadOnlySpan<byte> key) =>
-        Escape(key, static (rune, following) => IsInvisible(rune) || ResemblesEscape(rune, following));
+    public static string EscapeKey(ReadOnlySpan<byte> key)
+    {
+        string text = Escape(key, static (rune, following) =>
+            IsInvisible(rune) || ResemblesEscape(rune, following) || (rune.Value is ' ' && following.IsEmpty));
+        return text is [' ', .. var rest] ? $@"\x20{rest}" : text;
+    }
 
     /// <summary>Escapes a key that is printed between single quotes, which the key must not be able to close.</summary>
     public static string EscapeQuotedKey(ReadOnlySpan<byte> key) =>
@@ -80,8 +84,8 @@ internal static class SafeText
         || rune.Value is 0x061C or 0x200E or 0x200F or (>= 0x2028 and <= 0x202E) or (>= 0x2066 and <= 0x2069);
 
     // Ordinary text needs some format characters, such as the joiners of emoji and of Persian, so only keys use this.
-    private static bool IsInvisible(Rune rune) =>
-        IsUnsafe(rune) || Rune.GetUnicodeCategory(rune) is UnicodeCategory.Format;
+    private static bool IsInvisible(Rune rune) => IsUnsafe(rune)
+        || (!rune.IsAscii && Rune.GetUnicodeCategory(rune) is UnicodeCategory.Format or UnicodeCategory.SpaceSeparator);
 
     private static bool IsLayout(Rune rune, ReadOnlySpan<byte> following) =>
         rune.Value is '\n' or '\t' || (rune.Value is '\r' && following.StartsWith((byte)'\n'));

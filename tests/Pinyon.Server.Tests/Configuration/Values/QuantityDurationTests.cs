@@ -30,6 +30,8 @@ public sealed class QuantityDurationTests
     [InlineData("30s1m")]
     [InlineData("1 000s")]
     [InlineData("3mo")]
+    [InlineData("1M")]
+    [InlineData("1M 2s")]
     [InlineData("00:60:00")]
     [InlineData("24:00:00")]
     [InlineData("48:00:00.5")]
