@@ -195,7 +195,6 @@ public sealed class PinyonNode : IAsyncDisposable, IDisposable
             localState.Attach(LocalGroups, _connector);
             Api = new NodeApi(Reporter, Views, Context)
             {
-                FindLostMembers = Replication.Outages.FindLostMembers,
                 Groups = groups,
                 Databases = databases,
                 Health = new NodeHealth(StatisticsSource, membershipMonitor, LocalGroups, _slots, Views, Context)

@@ -13,7 +13,7 @@ public sealed partial class NameTests
         "TimeProvider", "appsettings.json", "ServiceCollection", "WebApplicationFactory", "FakeTimeProvider",
         "IBufferWriter", "IHostEnvironment.ApplicationName", "IMemoryCache", "IChangeToken", "ImmutableArray",
         "JsonElement", "OperationCanceledException", "NotSupportedException", "DateTime", "Lazy",
-        "ReferenceEqualityComparer",
+        "ReferenceEqualityComparer", "ReadOnlyCollection", "IReadOnlySet", "IEnumerable",
 
         // NodaTime
         "LocalDate",
@@ -30,11 +30,13 @@ public sealed partial class NameTests
         "DisableDistributedCacheWrite", "HybridCache", "HybridCacheEntryFlags", "HybridCacheEntryOptions",
         "HybridCacheEntryContext", "DistributedCacheServiceKey", "IncludeFields", "Dictionary", "ArgumentException",
         "TimeoutException", "Degraded", "appsettings.Production.json", "DisableCompression", "IReadOnlyList",
+        "MaximumPayloadBytes",
 
         // EF Core and PostgreSQL
         "ExecuteDelete", "ExecuteUpdate", "ExecuteSql", "AsNoTracking", "IDbContextFactory", "UseTransaction",
         "HasTrigger", "HasTranslation", "ToTable", "Migrate", "idle_in_transaction_session_timeout",
-        "IQuerySqlGeneratorFactory", "SetLocking", "PooledDbContextFactory",
+        "IQuerySqlGeneratorFactory", "SetLocking", "PooledDbContextFactory", "FromSql", "GetDbConnection",
+        "IRelationalConnectionDiagnosticsLogger",
         "Distinct", "ToList", "DateTime.UtcNow", "TransactionScope", "search_path",
 
         // The environment's proxy settings

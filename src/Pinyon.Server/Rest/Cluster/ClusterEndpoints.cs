@@ -11,11 +11,8 @@ namespace Pinyon.Server.Rest.Cluster;
 
 /// <summary>The REST operations on groups, members and this node. docs/reference/rest.md describes them.</summary>
 internal sealed class ClusterEndpoints(
-    PinyonNode node,
-    ReportCollector reports,
-    ServedGroupDirectory servedGroups,
-    ReportResponseLimiter limiter,
-    NodeLeaver leaver) : IRestEndpoints
+    ReportCollector reports, ServedGroupDirectory servedGroups, ReportResponseLimiter limiter, NodeLeaver leaver)
+    : IRestEndpoints
 {
     private const ClientPermissions Admin = ClientPermissions.Admin;
 
@@ -94,7 +91,7 @@ internal sealed class ClusterEndpoints(
         await WriteAsync(request, ClusterJsonContext.Default.GroupList, hasReports: cluster is not null, () => new()
         {
             Groups = Array.ConvertAll(groups, group => AddStatisticsIfAllowed(request, group, cluster)),
-            LostMemberCount = node.Api.FindLostMembers() is { Length: > 0 } lost ? lost.Length : null,
+            LostMemberCount = reports.FindLostMembers() is { Length: > 0 } lost ? lost.Length : null,
         });
     }
 

@@ -41,9 +41,6 @@ internal sealed class NodeApi(MemberReporter reporter, ViewPublisher views, Node
 
     public required ReplicaConfirmer Confirmer { get; init; }
 
-    /// <inheritdoc cref="OutageHistory.FindLostMembers"/>
-    public required Func<string[]> FindLostMembers { get; init; }
-
     /// <summary>Converts between the expiration times of this node's entries and Unix times.</summary>
     public required UnixClock UnixClock { get; init; }
 

@@ -52,6 +52,9 @@ internal sealed class MemberReporter(
     /// <summary>Adds a source that completes all later reports.</summary>
     public void AddSource(IReportSource source) => ImmutableInterlocked.Update(ref _sources, all => all.Add(source));
 
+    /// <inheritdoc cref="OutageHistory.FindLostMembers"/>
+    public string[] FindLostMembers() => outages.FindLostMembers();
+
     /// <summary>Creates this node's report without contacting other members.</summary>
     /// <param name="unreachableMembers">
     /// The result of <see cref="FindUnreachableMembersAsync"/> for a diagnosis, or null for a plain report.
@@ -64,7 +67,7 @@ internal sealed class MemberReporter(
         GroupReport[] groupReports = CreateGroupReports(diagnose);
 
         // A failed member soon disappears from the member list, and the remaining members are then healthy.
-        string[] lost = [.. outages.FindLostMembers().Where(name => view.FindLink(name) is null)];
+        string[] lost = [.. FindLostMembers().Where(name => view.FindLink(name) is null)];
         var report = new MemberReport
         {
             Name = view.Self.Name,

@@ -25,6 +25,9 @@ internal sealed class ReportCollector(MemberReporter reporter, ViewPublisher vie
     /// <summary>Creates this node's report without contacting other members.</summary>
     public MemberReport CreateLocalReport() => reporter.CreateReport();
 
+    /// <inheritdoc cref="MemberReporter.FindLostMembers"/>
+    public string[] FindLostMembers() => reporter.FindLostMembers();
+
     /// <inheritdoc cref="MemberStatus.DescribeState"/>
     public string DescribeState(Member member) => MemberStatus.DescribeState(member, views.Current);
 
