@@ -11,8 +11,6 @@ services:
       PINYON__MEMORY_BYTES: 256MB
       # A starting node serves only after it has reached a majority of the three nodes.
       PINYON__MIN_MEMBERS: "2"
-      # Each entry is stored on two nodes, so that it survives the loss of one node.
-      PINYON__GROUPS: default;replicas=1
     # The container engine's DNS server can start after the first container. With the default timeout, a lost query
     # would delay the node's startup by 5 s.
     dns_opt: ["timeout:1"]

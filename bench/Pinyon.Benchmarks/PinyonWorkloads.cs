@@ -35,7 +35,7 @@ internal sealed class PinyonWorkloads(IServiceProvider services, string nodeName
             .UseStatic(members)
             .AddHybridCache()
             .AddDistributedCache()
-            .AddGroup(LocalGroup)
+            .AddGroup(LocalGroup, group => group.ReplicaCount = 0)
             .AddGroup(RemoteGroup, group =>
             {
                 group.EnableNearCache = false;

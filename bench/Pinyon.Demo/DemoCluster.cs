@@ -34,7 +34,7 @@ internal sealed class DemoCluster(string origin) : IDisposable
             "--name", $"node{node}",
             "--http", $"{AddressOf(node).Port}", "--peer-listen", $"{7945 + node}", "--join", "127.0.0.1:7946",
             "--memory", "48MB", "--request-timeout", "30s", "--log-level", "information",
-            "--groups", $"default;replicas=1,products={origin}/{{key}};replicas=1;share=2;near-cache-min-reads=20,"
+            "--groups", $"products={origin}/{{key}};replicas=1;share=2;near-cache-min-reads=20,"
                 + $"shop={origin}/{{key}};replicas=1;audit-ratio=0.05;not-found-time-to-live=0s",
         ];
         ServerProcess process = _processes[node] = new ServerProcess(arguments);

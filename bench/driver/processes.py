@@ -91,8 +91,10 @@ class Processes:
         return self.start_workers(*(["dotnet", build.worker, "pinyon", name, *members] for name in names))
 
     def start_node(self, build, name, http_port, peer_port, *flags):
+        """Starts a server. Like its rivals, it stores each entry once, unless `flags` ask for replicas."""
         return self.start(*build.launch_command, "--name", name, "--http", http_port, "--peer-listen", peer_port,
-                          *(() if "--memory" in flags else ("--memory", "1GB")), *flags)
+                          *(() if "--memory" in flags else ("--memory", "1GB")),
+                          *(() if "--replicas" in flags else ("--replicas", 0)), *flags)
 
     def start_cluster(self, build, count, *flags, grpc_ports=(), resp_ports=(), relay=None):
         """Starts pinyon-server processes with a static member list, and returns them and their HTTP ports.

@@ -104,7 +104,6 @@ spec:
             - {name: PINYON__DRAIN_TIMEOUT, value: 5s}
             - {name: PINYON__MIN_MEMBERS, value: "2"}
             - {name: PINYON__ZONE, valueFrom: {fieldRef: {fieldPath: "spec.nodeName"}}}
-            - {name: PINYON__GROUPS, value: "default;replicas=1"}
             - {name: PINYON__MEMORY_BYTES, value: "256MB"}
           startupProbe:
             httpGet: {path: /healthz/live, port: http, scheme: HTTP}

@@ -178,7 +178,8 @@ public static class PinyonBuilderObjectCacheExtensions
         PinyonBuilder builder, object? key, string group, Action<PinyonHybridCacheOptions>? configure)
     {
         string name = $"{key}";
-        IServiceCollection services = builder.AddGroup(group).Services.AddLogging().AddMetrics();
+        builder.AddGroup(group, static options => options.IsReloadedByCallers = true);
+        IServiceCollection services = builder.Services.AddLogging().AddMetrics();
         services.TryAddSingleton<ValueCodecProvider>();
         services.TryAddSingleton<DependencyReporter>();
         if (configure is not null) services.Configure(name, configure);

@@ -63,7 +63,7 @@ public static class PinyonBuilderStoreExtensions
     {
         ArgumentNullException.ThrowIfNull(builder);
         var groupReference = new GroupReference(builder.Key, group);
-        groupReference.AddTo(builder.Services, static _ => { });
+        groupReference.AddTo(builder.Services, static options => options.IsReloadedByCallers = true);
         builder.Options.Configure<IOptions<PageTrackingOptions>>((node, tracking) =>
         {
             if (tracking.Value.TracksQueries) node.GetOrAddGroup(group).Tracking |= DependencyTracking.Pages;

@@ -114,7 +114,7 @@ internal sealed record Scenario(string Name)
     public TimeSpan MaxViewChangeDelay { get; init; } = TimeSpan.FromMilliseconds(200);
 
     /// <summary>Changes to the default options of the nodes.</summary>
-    public Action<PinyonNodeOptions> Configure { get; init; } = _ => { };
+    public Action<PinyonNodeOptions> Configure { get; init; } = options => options.Groups[0].ReplicaCount = 0;
 
     /// <summary>Checks the keys in the world after all clients have finished.</summary>
     public Func<World, IReadOnlyList<string>, Task> Settled { get; init; } = (_, _) => Task.CompletedTask;

@@ -389,7 +389,7 @@ public sealed class SharedFrameTests
 
     private void Start(Member member, Action<GroupOptions>? configure)
     {
-        var group = new GroupOptions { Name = "g", EnableNearCache = false };
+        var group = new GroupOptions { Name = "g", EnableNearCache = false, ReplicaCount = 0 };
         group.LoadScheduler = TaskScheduler.FromCurrentSynchronizationContext();
         group.Loader = async (key, _, _) =>
         {

@@ -169,7 +169,7 @@ internal sealed class StressCluster(Mishap mishap, ClusterLog log) : IAsyncDispo
             "--peer-listen", $"{peer}", "--advertise", $"127.0.0.1:{advertised}",
             "--http", $"{http}", "--grpc", $"{grpc}", "--resp", $"{resp}",
             "--memory", $"{MemoryMegabytes}MB", "--request-timeout", $"{RequestTimeout.TotalMilliseconds}ms",
-            "--groups", $"{PlainGroup};near-cache=off,{NearCacheGroup};replicas=1;near-cache-min-reads=1,{FullGroup}",
+            "--groups", $"{PlainGroup};near-cache=off;replicas=0,{NearCacheGroup};near-cache-min-reads=1,{FullGroup}",
         ];
         ConfigurationResult configuration = ServerOptionsReader.Read(ConfigurationInput.FromProcess(flags));
         configuration.Errors.ShouldBeEmpty();
@@ -188,7 +188,7 @@ internal sealed class StressCluster(Mishap mishap, ClusterLog log) : IAsyncDispo
                 .Configure(options => options.RequestTimeout = RequestTimeout)
                 .Configure(options => options.MemoryBytes = MemoryMegabytes << 20)
                 .AddGroup(PlainGroup, group => group.EnableNearCache = false)
-                .AddGroup(NearCacheGroup, group => group.ReplicaCount = 1)
+                .AddGroup(PlainGroup, group => group.ReplicaCount = 0)
                 .AddGroup(NearCacheGroup, group => group.NearCacheMinReadsPerSecond = 1)
                 .AddGroup(LoadedGroup, group => group.Loader = LoadAsync)
                 .AddGroup(FullGroup)

@@ -6,7 +6,8 @@ namespace Pinyon.Tests;
 
 public sealed class CacheGroupTests : IAsyncDisposable
 {
-    private readonly TestCluster _cluster = TestCluster.With(new GroupOptions { Name = "default", UseHashTags = true });
+    private readonly TestCluster _cluster =
+        TestCluster.With(new GroupOptions { Name = "default", UseHashTags = true, ReplicaCount = 0 });
 
     public ValueTask DisposeAsync() => _cluster.DisposeAsync();
 

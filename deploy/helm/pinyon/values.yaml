@@ -43,8 +43,6 @@ networkPolicy:
 # Node settings. Use any key from docs/reference/configuration.md, written in kebab case.
 settings:
   memory-bytes: 256MB
-  # This value overrides the groups in a configuration file. Set it to "" to use the groups from the file.
-  groups: default;replicas=1
 
 # How long a deleted pod continues to serve, so that the Service stops routing to it before the node leaves.
 preStopSeconds: 5

@@ -55,6 +55,9 @@ internal sealed class CompatibilityFlags(
     public string? Translation =>
         _implied.Count > 0 ? $"The flags of {_cache} stand for: {string.Join(' ', _implied)}" : null;
 
+    /// <summary>Whether another cache server's flags were given. Those servers store each entry once.</summary>
+    public bool ImitatesCache => _cache.Length > 0;
+
     private bool HasMembershipProvider => settings.IsGiven("--join", "--dns", "--etcd", "--static", "--members-file");
 
     private bool HasGoPortFlag => input.Arguments.Any(argument => argument.Split('=')[0] is "-port");

@@ -24,6 +24,7 @@ internal static class GroupOptionTable
     private static (string Key, string? Default, string Description) Describe(GroupSetting setting)
     {
         string value = setting.Format(GroupSettings.GetDefault(setting));
+        if (setting == GroupSettings.ReplicaCount) value = "1";
         string help = setting.Help;
         if (setting.Name is nameof(GroupOptions.MaxConcurrentLoads))
         {

@@ -280,7 +280,14 @@ internal sealed class ServerOptionsReader
         group.MidpointOldTime = _settings.Read("--midpoint-old-time", Duration, group.MidpointOldTime);
 
         // The Python cache, which --address selects, has a --replicas flag with another meaning.
-        if (!_settings.IsGiven("--address")) group.ReplicaCount = _settings.Read("--replicas", ParseReplicaCount);
+        if (_settings.IsGiven("--replicas") && !_settings.IsGiven("--address"))
+        {
+            group.ReplicaCount = _settings.Read("--replicas", ParseReplicaCount);
+        }
+        else if (_compatibility.ImitatesCache)
+        {
+            group.ReplicaCount = 0;
+        }
     }
 
     private static Parsed<int> ParseReplicaCount(string text)

@@ -252,7 +252,11 @@ internal static class Settings
         new("--replicas COUNT", "The number of members, 0 to 3, that store each entry in addition to its owner, in all "
             + "groups that do not set replicas themselves. With the Python cache's --address, the flag is ignored.",
             "With a replica, entries survive the crash of their owner, but use twice the memory, and writes wait for "
-            + "another member.") { DefaultText = "0" },
+            + "another member.")
+        {
+            DefaultText = "1; 0 for groups with an origin or with entries that may not be evicted, and with the flags "
+                + "of other caches",
+        },
         new("--placement NAME", "The default placement of groups, and thus of all Redis databases: sharded divides a "
             + "group's keys among all members, and single-owner keeps each group on one member.",
             "With one owner, scripts and transactions on many keys take one round trip, but the group must fit on one "

@@ -58,13 +58,13 @@ public sealed class ServerDefaultsTests
     });
 
     [Fact]
-    public void The_defaults_do_not_change_a_group_that_a_member_declares() => Run(1, async cluster =>
+    public void The_defaults_do_not_change_a_group_that_a_member_declares() => Run(2, async cluster =>
     {
         VirtualNode member = await cluster.AddAsync(pinyon => pinyon.AddGroup(Group));
 
         await member.GetGroup(Group).ClearAsync(Token);
 
-        cluster.Nodes[0].Node.GetLocalGroup(Group).Options.ReplicaCount.ShouldBe(0);
+        cluster.Nodes[0].Node.GetLocalGroup(Group).Options.ReplicaCount.ShouldBe(1);
     });
 
     private static void Run(int replicas, Func<VirtualCluster, Task> test) =>

@@ -182,7 +182,8 @@ public sealed class MemberReportTests
     [Fact]
     public void A_leaving_node_reports_its_progress_and_why_it_is_not_ready() => VirtualCluster.Run(
         2,
-        pinyon => pinyon.Configure(options => options.MigrationBytesPerSecond = 100 << 10),
+        pinyon => pinyon.Configure(options => options.MigrationBytesPerSecond = 100 << 10)
+            .AddGroup("default", group => group.ReplicaCount = 0),
         async cluster =>
         {
             for (int i = 0; i < 2_000; i++) await cluster.Nodes[0].GetGroup().SetAsync($"key{i}", Value);
@@ -247,7 +248,8 @@ public sealed class MemberReportTests
         for (int i = 0; i < 6; i++) options.AddGroup($"group{i}");
     });
 
-    private static void Run(Func<VirtualCluster, Task> test) => VirtualCluster.Run(3, _ => { }, test);
+    private static void Run(Func<VirtualCluster, Task> test) =>
+        VirtualCluster.Run(3, pinyon => pinyon.AddGroup("default", group => group.ReplicaCount = 0), test);
 
     private static Task<ClusterReport> CollectAsync(VirtualCluster cluster, bool diagnose = false) =>
         cluster.Nodes[0].Node.Api.Reports.CollectAsync(diagnose, CancellationToken.None);

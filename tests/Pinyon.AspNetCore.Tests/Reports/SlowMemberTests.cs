@@ -125,7 +125,8 @@ public sealed class SlowMemberTests
         (await AnalyzeAsync(cluster.Nodes[0])).ShouldBeEmpty();
     });
 
-    private static void Run(int size, Func<VirtualCluster, Task> test) => VirtualCluster.Run(size, _ => { }, test);
+    private static void Run(int size, Func<VirtualCluster, Task> test) =>
+        VirtualCluster.Run(size, pinyon => pinyon.AddGroup("default", group => group.ReplicaCount = 0), test);
 
     private static IReadOnlyList<HealthProblem> GetProblems(VirtualNode node) =>
         node.Node.Api.Reports.CreateLocalReport().Problems;

@@ -133,7 +133,7 @@ public sealed class VirtualClusterTests
         Should.Throw<FormatException>(() => Run((_, _, _) => throw new FormatException()));
 
     private static void Run(Func<VirtualCluster, VirtualNode, VirtualNode, Task> test) =>
-        VirtualCluster.Run(3, _ => { }, async cluster =>
+        VirtualCluster.Run(3, pinyon => pinyon.AddGroup("default", group => group.ReplicaCount = 0), async cluster =>
         {
             VirtualNode owner = cluster.GetOwner(Key);
             await SetAsync(owner, "one");

@@ -56,7 +56,8 @@ public sealed class DoctorCommandTests
             Healthy().WithGroup(0, group => group with { UnevictableUsage = 0.8 }),
         ["note leave duration: node2 needs about 1m 41s"] =
             Healthy().WithGroup(2, group => group with { Statistics = NoTraffic with { Entries = 15_000_000 } }),
-        ["warning replicas: The group 'default' needs 2 members"] = Healthy(members: 1),
+        ["warning replicas: The group 'default' needs 3 members"] =
+            Healthy(members: 2).WithGroup(0, group => group with { Settings = Setting("ReplicaCount", "2") }),
         ["warning replicas: All members are in the zone east"] =
             Healthy().WithMember(0, member => member with { Zone = "east" }),
         ["note replicas: node1 and node2 share the host 10.0.0.1"] =
@@ -114,12 +115,23 @@ public sealed class DoctorCommandTests
     [Trait("Tier", "integration")]
     public async Task Doctor_diagnoses_a_problem_on_a_real_server()
     {
-        await using TestServer server = await TestServer.StartAsync("--groups", "users;replicas=1");
+        await using TestServer server = await TestServer.StartAsync("--groups", "users;replicas=2");
 
         CliResult result = await new TestCli(server.Address).RunAsync("doctor");
 
         result.ExitCode.ShouldBe(ExitCode.ProblemsFound);
-        result.Output.ShouldContain("warning  replicas: The group 'users' needs 2 members");
+        result.Output.ShouldContain("warning  replicas: The group 'users' needs 3 members");
         result.Output.ShouldContain("         Fix: Add members");
+    }
+
+    [Fact]
+    [Trait("Tier", "integration")]
+    public async Task Doctor_finds_no_problem_on_a_single_server_with_the_default_replica()
+    {
+        await using TestServer server = await TestServer.StartAsync();
+
+        CliResult result = await new TestCli(server.Address).RunAsync("doctor");
+
+        result.ShouldSucceed().ShouldContain("ok       replicas");
     }
 }

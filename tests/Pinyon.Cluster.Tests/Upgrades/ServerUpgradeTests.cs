@@ -68,6 +68,16 @@ public sealed class ServerUpgradeTests : IClassFixture<PreviousRelease>, IAsyncD
     public Task A_roll_to_the_working_tree_and_back_fails_no_request_and_loses_no_write() =>
         new RollingUpgrade<Server>(_servers, Kinds).RunAsync([_previous.Build, Build.WorkingTree, _previous.Build]);
 
+    [Fact]
+    public async Task A_roll_that_adds_the_default_replica_and_its_rollback_report_no_differing_settings()
+    {
+        foreach (Server server in _servers) server.Groups = "default";
+
+        await A_roll_to_the_working_tree_and_back_fails_no_request_and_loses_no_write();
+
+        foreach (Server server in _servers) server.Log.ShouldNotContain("has different settings");
+    }
+
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
@@ -144,6 +154,11 @@ public sealed class ServerUpgradeTests : IClassFixture<PreviousRelease>, IAsyncD
         private ConnectionMultiplexer? _redis;
         private string _log = "";
 
+        public string Groups { get; set; } = "default;replicas=1";
+
+        /// <summary>The output of all runs of the server.</summary>
+        public string Log => node.IsStarted ? _log + node.Process.Output : _log;
+
         public RestClient Rest { get; } = new(node.Http);
 
         public Task<RedisResult> SendAsync(string command, params object[] arguments) =>
@@ -156,7 +171,7 @@ public sealed class ServerUpgradeTests : IClassFixture<PreviousRelease>, IAsyncD
             node.Variables = [$"PINYON__PEER_SECRET={new string('7', 64)}"];
             await node.StartAsync(
                 "--join", string.Join(',', cluster.Nodes.Select(seed => seed.Peer)), "--memory", "256MB",
-                "--groups", "default;replicas=1", "--resp", $"{_redisPort}");
+                "--groups", Groups, "--resp", $"{_redisPort}");
             await node.Process.LineAsync("Redis clients at", Token);
             _redis = await ConnectionMultiplexer.ConnectAsync(
                 $"127.0.0.1:{_redisPort},connectTimeout=20000,asyncTimeout=20000");
@@ -176,8 +191,7 @@ public sealed class ServerUpgradeTests : IClassFixture<PreviousRelease>, IAsyncD
 
         public void Dispose()
         {
-            if (node.IsStarted) _log += node.Process.Output;
-            TestContext.Current.TestOutputHelper?.WriteLine($"== {this}\n{_log}");
+            TestContext.Current.TestOutputHelper?.WriteLine($"== {this}\n{Log}");
             _redis?.Dispose();
             Rest.Dispose();
         }

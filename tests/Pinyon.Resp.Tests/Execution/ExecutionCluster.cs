@@ -5,9 +5,12 @@ namespace Pinyon.Resp.Tests.Execution;
 /// <summary>Starts clusters for the tests of forwarded commands, and measures their round trips.</summary>
 internal static class ExecutionCluster
 {
+    private static readonly Action<GroupOptions> WithoutReplica = group => group.ReplicaCount = 0;
+
     /// <summary>Runs a test against three nodes whose database 0 has the given options.</summary>
+    /// <remarks>It has no replica unless the options set one, so that a forwarded write takes one round trip.</remarks>
     public static void Run(Action<GroupOptions> configure, Func<RespCluster, Task> test, int nodes = 3) =>
-        RespCluster.Run(nodes, test, node => node.Configure(options => options.AddGroup("default", configure)));
+        RespCluster.Run(nodes, test, node => node.AddGroup("default", WithoutReplica + configure));
 
     public static string[] CreateKeys(int count) => [.. Enumerable.Range(0, count).Select(i => $"key{i}")];
 

@@ -1,5 +1,6 @@
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Scripting;
+using Pinyon.Resp.Tests.Execution;
 using Pinyon.Testing;
 using Pinyon.Transactions;
 
@@ -132,8 +133,9 @@ public sealed class IsolationTests
     });
 
     [Fact]
-    public void An_EXEC_across_two_owners_takes_two_round_trips() => Run(3, async cluster =>
+    public void An_EXEC_across_two_owners_takes_two_round_trips() => ExecutionCluster.Run(_ => { }, async cluster =>
     {
+        DelayAll(cluster);
         TestClient client = cluster.Connect();
         string[] sets = [$"SET {cluster.KeyOwnedBy(1)} 1", $"SET {cluster.KeyOwnedBy(2)} 2"];
         TimeSpan roundTrip = await TimeAsync(cluster, client.PipelineAsync(sets));
@@ -244,6 +246,7 @@ public sealed class IsolationTests
 
             (await read).ShouldBe("[1, 1]");
         },
+        node => node.AddGroup("default", group => group.ReplicaCount = 0),
         options: new RespOptions
         {
             Authenticator = new TestTokens()

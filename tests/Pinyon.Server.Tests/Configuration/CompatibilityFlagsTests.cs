@@ -121,6 +121,12 @@ public sealed class CompatibilityFlagsTests : IDisposable
 
     [Theory]
     [InlineData("--replicas 1 --demo --groups a,b;replicas=0", "default=1 a=1 b=0 scores=1")]
+    [InlineData("--demo --groups a,b;eviction-scope=none,c=file:.", "default=1 a=1 b=0 c=0 scores=0")]
+    [InlineData("--eviction-scope volatile", "default=0")]
+    [InlineData("--replicas 0", "default=0")]
+    [InlineData("-port 8080", "default=0")]
+    [InlineData("-port 8001", "default=0 scores=0")]
+    [InlineData("-port 8001 --replicas 1", "default=1 scores=1")]
     [InlineData("--replicas 1 --address 127.0.0.1", "default=0 scores=0")]
     [InlineData("--replicas 50 --address 127.0.0.1", "default=0 scores=0")]
     public void The_replicas_flag_sets_the_group_default_except_among_Python_cache_flags(

@@ -16,7 +16,12 @@ public sealed class RollingChangeTests
     private static readonly Dictionary<string, GroupOptions?> Versions = new(StringComparer.Ordinal)
     {
         ["none"] = null,
-        ["plain"] = UsersWith(group => group.NearCacheMinReadsPerSecond = 0),
+        ["default"] = UsersWith(),
+        ["plain"] = UsersWith(group =>
+        {
+            group.ReplicaCount = 0;
+            group.NearCacheMinReadsPerSecond = 0;
+        }),
         ["one replica"] = UsersWith(group => group.ReplicaCount = 1),
         ["two replicas"] = UsersWith(group => group.ReplicaCount = 2),
         ["loader"] = UsersWith(group => group.Loader = (_, _, _) => ValueTask.FromResult(LoadResult.NotFound)),
@@ -34,6 +39,7 @@ public sealed class RollingChangeTests
     [InlineData("none", "one replica")]
     [InlineData("none", "loader")]
     [InlineData("plain", "loader")]
+    [InlineData("loader", "default")]
     [InlineData("plain", "tuned")]
     [InlineData("plain", "one replica")]
     [InlineData("two replicas", "one replica")]
@@ -102,7 +108,11 @@ public sealed class RollingChangeTests
         {
             cluster['b'].FindProblem(HealthProblem.Groups).ShouldBeNull();
 
-            await cluster.RestartAsync('a', Members, UsersWith(group => group.TimeToLive = TimeSpan.FromMinutes(5)));
+            await cluster.RestartAsync('a', Members, UsersWith(group =>
+            {
+                group.ReplicaCount = 0;
+                group.TimeToLive = TimeSpan.FromMinutes(5);
+            }));
 
             string problem = cluster['b'].FindProblem(HealthProblem.Groups).ShouldNotBeNull();
             problem.ShouldContain(

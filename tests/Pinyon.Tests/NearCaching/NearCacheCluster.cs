@@ -19,7 +19,8 @@ internal sealed class NearCacheCluster : IAsyncDisposable
 
     public NearCacheCluster(GroupOptions? group = null)
     {
-        _group = group ?? new GroupOptions { Name = PinyonNodeOptions.DefaultGroup, NearCacheMinReadsPerSecond = 0 };
+        _group = group
+            ?? new() { Name = PinyonNodeOptions.DefaultGroup, NearCacheMinReadsPerSecond = 0, ReplicaCount = 0 };
         Transport = new InProcessTransport(Time);
         foreach (Member member in Members)
         {

@@ -159,7 +159,11 @@ public sealed class LocalAccessTests
 
     [Fact]
     public void A_local_TrySet_revokes_the_load_lease_and_wakes_the_waiters() => Run(
-        options => options.UseHashTags = true,
+        options =>
+        {
+            options.UseHashTags = true;
+            options.ReplicaCount = 0;
+        },
         async cluster =>
         {
             CacheGroup group = cluster.GetOwnerGroup("{a}k");

@@ -28,7 +28,7 @@ internal sealed class TestCluster : IAsyncDisposable
     /// <summary>The message budget of all nodes together; 0 = unlimited.</summary>
     public long TransportBudgetBytes { get; init; }
 
-    /// <summary>The group of nodes started from now on, instead of the default group.</summary>
+    /// <summary>The groups of nodes started from now on, instead of a default group without replicas.</summary>
     public IList<GroupOptions>? Groups { get; init; }
 
     /// <summary>The request timeout of the nodes that are started from now on.</summary>
@@ -67,7 +67,7 @@ internal sealed class TestCluster : IAsyncDisposable
             TimeProvider = time is null ? Time : new WatchedTimeProvider(time, static () => { }), // as virtual time
             RequestTimeout = RequestTimeout,
             LoggerFactory = LoggerFactory,
-            Groups = Groups ?? [new GroupOptions { Name = PinyonNodeOptions.DefaultGroup }],
+            Groups = Groups ?? [new GroupOptions { Name = PinyonNodeOptions.DefaultGroup, ReplicaCount = 0 }],
         });
         _nodes.Add(name, node);
         Transport.Listen(MemberNamed(name), node.Handler);

@@ -45,7 +45,7 @@ public sealed class WriteRaceTests
                 TimeProvider = new WatchedTimeProvider(TimeProvider.System, onClockRead),
 
                 // Invalidating near caches takes the keys' locks too, which would hide a missing drain.
-                Groups = [new GroupOptions { Name = PinyonNodeOptions.DefaultGroup, EnableNearCache = false }],
+                Groups = [new() { Name = PinyonNodeOptions.DefaultGroup, EnableNearCache = false, ReplicaCount = 0 }],
             });
             transport.Listen(member, node.Handler);
             return node;

@@ -100,20 +100,22 @@ public sealed class ProcedureIsolationTests
     }
 
     [Fact]
-    public void A_transaction_that_writes_a_key_revokes_its_load_lease() => GroupCluster.Run(async cluster =>
-    {
-        CacheGroup group = cluster.GetOwner("k", "files").GetGroup("files");
-        LoadLeaseToken lease = (await group.GetOrLeaseAsync("k", TimeSpan.FromSeconds(30))).Lease.ShouldNotBeNull();
-        Task<GetOrLeaseResult> waiter = group.GetOrLeaseAsync("k", TimeSpan.FromSeconds(30)).AsTask();
-        await cluster.AdvanceAsync(TimeSpan.FromMilliseconds(10));
+    public void A_transaction_that_writes_a_key_revokes_its_load_lease() => GroupCluster.Run(
+        options => options.ReplicaCount = 0,
+        async cluster =>
+        {
+            CacheGroup group = cluster.GetOwner("k", "files").GetGroup("files");
+            LoadLeaseToken lease = (await group.GetOrLeaseAsync("k", TimeSpan.FromSeconds(30))).Lease.ShouldNotBeNull();
+            Task<GetOrLeaseResult> waiter = group.GetOrLeaseAsync("k", TimeSpan.FromSeconds(30)).AsTask();
+            await cluster.AdvanceAsync(TimeSpan.FromMilliseconds(10));
 
-        group.TryRun("set k new").ShouldBe("Stored");
+            group.TryRun("set k new").ShouldBe("Stored");
 
-        await cluster.AdvanceAsync(TimeSpan.FromMilliseconds(10));
-        waiter.IsCompleted.ShouldBeTrue();
-        (await group.ReleaseLeaseAsync("k", lease)).ShouldBeFalse();
-        (await GetAsync(group, "k")).ShouldBe("new");
-    });
+            await cluster.AdvanceAsync(TimeSpan.FromMilliseconds(10));
+            waiter.IsCompleted.ShouldBeTrue();
+            (await group.ReleaseLeaseAsync("k", lease)).ShouldBeFalse();
+            (await GetAsync(group, "k")).ShouldBe("new");
+        });
 
     private static bool IsBlockedOrDone(Thread thread) =>
         (thread.ThreadState & (ThreadState.WaitSleepJoin | ThreadState.Stopped)) != ThreadState.Running;

@@ -60,15 +60,17 @@ public sealed class FullReplicaTests
     [Fact]
     public void An_entry_too_large_for_its_migration_target_is_counted() => VirtualCluster.Run(
         1,
-        pinyon => pinyon.Configure(options => options.MemoryBytes = 64 << 20),
+        pinyon => pinyon.Configure(options => options.MemoryBytes = 64 << 20)
+            .AddGroup(PinyonNodeOptions.DefaultGroup, group => group.ReplicaCount = 0),
         async cluster =>
         {
             CacheKey[] keys = [.. GroupCluster.CreateKeys(10)];
             var value = new CacheValue(new byte[3 << 20]);
             foreach (CacheKey key in keys) await cluster.Nodes[0].GetGroup().SetAsync(key, value);
 
-            VirtualNode small =
-                await cluster.AddAsync(pinyon => pinyon.Configure(options => options.MemoryBytes = 2 << 20));
+            VirtualNode small = await cluster.AddAsync(pinyon => pinyon
+                .Configure(options => options.MemoryBytes = 2 << 20)
+                .AddGroup(PinyonNodeOptions.DefaultGroup, group => group.ReplicaCount = 0));
             await cluster.AdvanceAsync(TimeSpan.FromSeconds(5));
 
             int moved = keys.Count(key => cluster.GetOwner(key) == small);

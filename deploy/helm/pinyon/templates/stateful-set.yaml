@@ -75,9 +75,6 @@ spec:
             - {name: PINYON__ZONE, valueFrom: {fieldRef: {fieldPath: {{ quote . }}}}}
             {{- end }}
             {{- $own := list "name" "zone" "http" "peer-endpoint" "seeds" "cluster-name" "peer-secret-file" }}
-            {{- if and .Values.settings.config (eq (toString .Values.settings.groups) "default;replicas=1") }}
-            {{- fail "settings.groups would replace the groups of settings.config; set it to an empty string" }}
-            {{- end }}
             {{- range $key, $value := .Values.settings }}
             {{- if has $key (concat $own (list "grpc" "resp" "migration-timeout" "drain-timeout")) }}
             {{- fail (printf "settings.%s is set by the chart; see values.yaml" $key) }}

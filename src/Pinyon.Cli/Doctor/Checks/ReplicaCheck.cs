@@ -17,6 +17,8 @@ internal static class ReplicaCheck
                 parts => parts.Key, parts => parts.Max(group => group.GetReplicaCount()), StringComparer.Ordinal);
         foreach ((string group, int replicas) in replicaCounts.Where(pair => pair.Value >= owners.Length))
         {
+            // One replica is the default, and a single node is a complete deployment.
+            if (replicas == 1) continue;
             yield return new Finding(
                 Severity.Warning,
                 $"The group '{group}' needs {replicas + 1} members for its replicas, but has only {owners.Length}.",

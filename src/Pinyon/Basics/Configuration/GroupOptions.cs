@@ -14,7 +14,7 @@ namespace Pinyon;
 /// builder.AddPinyon().AddGroup("sessions", group =>
 /// {
 ///     group.TimeToIdle = TimeSpan.FromMinutes(20);
-///     group.ReplicaCount = 1;
+///     group.ReplicaCount = 2;
 /// });
 /// </code>
 /// </example>
@@ -24,6 +24,8 @@ public sealed class GroupOptions
     private const double MaxJitterRatio = 0.1;
     internal const int MaxReplicaCount = 3;
     private const int ConcurrentLoadsLimit = 10_000;
+
+    private int? _replicaCount;
 
     /// <summary>The name of the group, 1 to 255 characters. It identifies the group on all members.</summary>
     public required string Name { get; set; }
@@ -110,8 +112,9 @@ public sealed class GroupOptions
     public double CapacityShare { get; set; } = 1;
 
     /// <summary>
-    /// The number of members that store each entry in addition to its owner, from 0 (the default) to 3. Replicas serve
-    /// reads while the owner is unreachable.
+    /// The number of members that store each entry in addition to its owner, from 0 to 3. Replicas take over when the
+    /// owner fails. The default is 1. It is 0 for a group with a loader, for the groups of <c>HybridCache</c> and the
+    /// output cache, and for a group whose <see cref="EvictionScope"/> does not include all entries.
     /// </summary>
     /// <remarks>
     /// Each replica costs another copy of the data and one more call per write. A write waits up to one second for an
@@ -120,8 +123,8 @@ public sealed class GroupOptions
     /// </remarks>
     public int ReplicaCount
     {
-        get;
-        set => field = MarkSet(InheritableOptions.ReplicaCount, value);
+        get => _replicaCount ?? (HasDefaultReplica && !IsDefaultReplicaWithheld ? 1 : 0);
+        set => _replicaCount = MarkSet(InheritableOptions.ReplicaCount, value);
     }
 
     /// <summary>
@@ -254,9 +257,28 @@ public sealed class GroupOptions
     /// <summary>The values in the group that commits invalidate, whichever application has declared that.</summary>
     internal DependencyTracking Tracking { get; set; }
 
+    /// <summary>Whether callers compute missing values themselves, as those of <c>HybridCache</c> do.</summary>
+    internal bool IsReloadedByCallers { get; set; }
+
+    /// <summary>
+    /// Whether the group lacks its default replica on this node, because another member's declaration has none, or
+    /// because this node is a client, which leaves the decision to the servers.
+    /// </summary>
+    internal bool IsDefaultReplicaWithheld { get; set; }
+
+    internal ReplicaChoice ReplicaChoice => this switch
+    {
+        { _replicaCount: not null } => ReplicaChoice.Explicit,
+        { HasDefaultReplica: true } => ReplicaChoice.OneByDefault,
+        _ => ReplicaChoice.NoneByDefault,
+    };
+
     internal bool HasLoader => Loader is not null || BatchLoader is not null;
 
     internal SlotSource SlotSource => GetSlotSource(Placement, UseHashTags);
+
+    // Entries that exist nowhere else get a replica.
+    private bool HasDefaultReplica => !HasLoader && !IsReloadedByCallers && AllowsDefaultReplica(EvictionScope);
 
     /// <summary>Returns a copy of these options. The copy shares the loader delegates.</summary>
     public GroupOptions Clone() => (GroupOptions)MemberwiseClone();
@@ -264,6 +286,11 @@ public sealed class GroupOptions
     /// <summary>Validates the options.</summary>
     /// <returns>One sentence per error, beginning with the option's name. Empty if the options are valid.</returns>
     public IReadOnlyList<string> Validate() => [.. FindErrors().Select(error => error.ToString())];
+
+    /// <summary>
+    /// Returns false if a group has unevictable entries. A replica would halve their space, and make writes fail.
+    /// </summary>
+    internal static bool AllowsDefaultReplica(EvictionScope scope) => scope is EvictionScope.All;
 
     internal static SlotSource GetSlotSource(GroupPlacement placement, bool usesHashTags)
     {

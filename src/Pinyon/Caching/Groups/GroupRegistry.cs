@@ -100,6 +100,7 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
         _tracking.Update(All, others: []);
         _joinedAt = hasJoined ? node.Clock.Now : 0;
         _repeatedAt = node.Time.Now;
+        AgreeOnDefaultReplicasLocked();
         _announcement = CreateAnnouncement(sequence: 1, All);
     }
 
@@ -140,6 +141,8 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
 
     /// <summary>Describes a difference between the members' groups that needs attention, or is null.</summary>
     public string? Problem => _problems.FirstOrDefault();
+
+    private DefaultReplicaPolicy DefaultReplicas => new(_directory, ClientGroupDefaults);
 
     private IEnumerable<IViewObserver> Observers => All.Select(group => group.Invalidator);
 
@@ -335,8 +338,8 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
     // Returns the options for the storage of an undeclared group, or null if the group is unknown.
     private GroupOptions? ChooseOptionsLocked(string name)
     {
-        GroupDefinition? definition = _directory.ChooseDefinition(name)?.WithDefaults(ClientGroupDefaults);
-        GroupOptions? announced = definition is null ? null : GroupSettings.ToOptions(name, definition);
+        GroupDefinition? definition = _directory.ChooseDefinition(name);
+        GroupOptions? announced = definition is null ? null : DefaultReplicas.ToOptions(name, definition);
         return FindLatestOptionsLocked(name, announced) ?? announced;
     }
 
@@ -347,26 +350,26 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
     {
         if (current is not null && _directory.FindDeclaration(name, current.SlotSource) is { } latest)
         {
-            return GroupSettings.ToOptions(name, latest.Definition.WithDefaults(ClientGroupDefaults));
+            return DefaultReplicas.ToOptions(name, latest.Definition);
         }
 
-        if (!DatabaseNames.IsNumbered(name) || FindDefaultOptionsLocked() is not { } defaults) return null;
+        if (!DatabaseNames.IsNumbered(name) || FindDefaultDefinitionLocked() is not { } definition) return null;
+        GroupOptions defaults = DefaultReplicas.ToOptions(PinyonNodeOptions.DefaultGroup, definition);
         GroupOptions inherited = CreateDatabaseOptions(name, defaults);
+        inherited.ReplicaCount = DefaultReplicas.GetDatabaseCount(definition, defaults);
         inherited.UseHashTags = current?.UseHashTags ?? true;
         inherited.Placement = (current ?? defaults).Placement;
         return inherited;
     }
 
-    private GroupOptions? FindDefaultOptionsLocked()
-    {
-        const string Name = PinyonNodeOptions.DefaultGroup;
-        if (_declared.TryGetValue(Name, out LocalGroup? own)) return own.Options;
-        return _directory.ChooseDefinition(Name) is { } definition ? GroupSettings.ToOptions(Name, definition) : null;
-    }
+    private GroupDefinition? FindDefaultDefinitionLocked() => FindDeclared(PinyonNodeOptions.DefaultGroup) is { } own
+        ? GroupSettings.ToDefinition(own.Options, isDeclared: true)
+        : _directory.ChooseDefinition(PinyonNodeOptions.DefaultGroup);
 
     // Applies the latest declaration to each undeclared group, and the members' replica counts to every group.
     private void ApplyDefinitionsLocked()
     {
+        if (AgreeOnDefaultReplicasLocked()) PublishLocked(All);
         foreach (LocalGroup group in _lastDeclaredAt.Keys)
         {
             if (FindLatestOptionsLocked(group.Name, group.Options) is not { } next) continue;
@@ -389,6 +392,23 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
 
         if (_sharing.Update(_announcement, _directory.Announcements)) PublishLocked(All);
         UpdateTrackingLocked();
+    }
+
+    // Returns true if a group's replica count has changed. A client announces no replica, which is also what servers of
+    // older versions then apply, and leaves the default to the servers.
+    private bool AgreeOnDefaultReplicasLocked()
+    {
+        bool hasChanged = false;
+        foreach (LocalGroup group in All.Where(each => each.Options.ReplicaChoice is ReplicaChoice.OneByDefault))
+        {
+            bool isWithheld = _node.IsClient || DefaultReplicas.IsWithheld(group.Name);
+            if (isWithheld == group.Options.IsDefaultReplicaWithheld) continue;
+            group.Options.IsDefaultReplicaWithheld = isWithheld;
+            group.SlotDropper.SetStoredSlots(_storedSlots[group.Options.ReplicaCount]);
+            hasChanged = true;
+        }
+
+        return hasChanged;
     }
 
     private void UpdateTrackingLocked()
@@ -543,7 +563,6 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
     private static GroupOptions CreateDatabaseOptions(string name, GroupOptions defaults) => new()
     {
         Name = name,
-        ReplicaCount = defaults.ReplicaCount,
         WaitForReplicas = defaults.WaitForReplicas,
         CapacityShare = defaults.CapacityShare,
         EnableNearCache = defaults.EnableNearCache,

@@ -11,7 +11,9 @@ internal static class GroupSettings
     /// <summary>The text of an optional setting without a value.</summary>
     public const string NotSet = "not set";
 
-    private static readonly GroupOptions Defaults = new() { Name = PinyonNodeOptions.DefaultGroup };
+    // The default replica depends on the kind of group, so it is not a default of this table.
+    private static readonly GroupOptions Defaults =
+        new() { Name = PinyonNodeOptions.DefaultGroup, IsReloadedByCallers = true };
 
     private static readonly SettingType<bool> Switch =
         new(isOn => isOn ? 1 : 0, number => number != 0, isOn => isOn ? "on" : "off");
@@ -49,7 +51,8 @@ internal static class GroupSettings
 
     public static GroupSetting ReplicaCount { get; } = Integer.Bind(nameof(GroupOptions.ReplicaCount),
         group => group.ReplicaCount, (group, value) => group.ReplicaCount = value,
-        "The number of members that store each entry in addition to its owner: 0 to 3.");
+        "The number of members that store each entry in addition to its owner: 0 to 3. The default is 0 for a group "
+        + "with an origin, or with entries that may not be evicted.");
 
     public static GroupSetting UseHashTags { get; } = Fixed(Switch.Bind(nameof(GroupOptions.UseHashTags),
         group => group.UseHashTags, (group, value) => group.UseHashTags = value,
@@ -68,6 +71,10 @@ internal static class GroupSettings
     /// <summary>Is combined among the members by <see cref="TrackingGroupTable"/>, and so never compared.</summary>
     public static GroupSetting Tracking { get; } = Fixed(Integer.Bind(nameof(GroupOptions.Tracking),
         group => (int)group.Tracking, (group, value) => group.Tracking = (DependencyTracking)value, help: ""));
+
+    /// <summary>Is read by <see cref="DefaultReplicaPolicy"/>. Only the resulting count is compared.</summary>
+    public static GroupSetting Choice { get; } = Fixed(Integer.Bind(nameof(GroupOptions.ReplicaChoice),
+        group => (int)group.ReplicaChoice, (_, _) => { }, help: ""));
 
     /// <summary>All settings. Their order is part of the wire format, so append new settings at the end.</summary>
     public static ImmutableArray<GroupSetting> All { get; } =
@@ -142,10 +149,11 @@ internal static class GroupSettings
             + "at most two hits per second."),
         Placement,
         Tracking,
+        Choice,
     ];
 
     /// <summary>The settings whose differences between members are reported.</summary>
-    public static IEnumerable<GroupSetting> Compared => All.Where(setting => setting != Tracking);
+    public static IEnumerable<GroupSetting> Compared => All.Where(setting => setting != Tracking && setting != Choice);
 
     /// <summary>The settings that have a configuration key.</summary>
     public static IEnumerable<GroupSetting> Configurable => Compared.Where(setting => setting != Loader);
@@ -184,8 +192,11 @@ internal static class GroupSettings
             bool isInheritable = Enum.TryParse(setting.Name, out InheritableOptions option);
             if (!isInheritable || !definition.Unset.HasFlag(option)) return announced;
 
-            // Sessions and FusionCache have a replica by default, even on servers without --replicas.
-            return setting == ReplicaCount ? Math.Max(announced, setting.Get(defaults)) : setting.Get(defaults);
+            if (setting != ReplicaCount) return setting.Get(defaults);
+
+            // Sessions and FusionCache announce a replica, which they keep even on servers with --replicas 0.
+            bool hasFlag = defaults.ReplicaChoice is ReplicaChoice.Explicit;
+            return hasFlag ? Math.Max(announced, defaults.ReplicaCount) : announced;
         }
     }
 
@@ -195,6 +206,10 @@ internal static class GroupSettings
         int index = All.IndexOf(setting, startIndex: 0, ReferenceEqualityComparer.Instance);
         return index < definition.Settings.Length ? definition.Settings[index] : GetDefault(setting);
     }
+
+    /// <summary>Returns where the replica count of a definition comes from.</summary>
+    public static ReplicaChoice GetReplicaChoice(this GroupDefinition definition) =>
+        (ReplicaChoice)definition.GetValue(Choice);
 
     /// <summary>Returns the value that a setting has unless it is configured.</summary>
     public static long GetDefault(GroupSetting setting) => setting.Get(Defaults);

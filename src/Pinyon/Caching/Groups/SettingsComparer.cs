@@ -48,12 +48,17 @@ internal static class SettingsComparer
     private static bool IsConfigured(GroupSetting setting, GroupOptions options) =>
         setting != GroupSettings.Loader && setting.Get(options) != GroupSettings.GetDefault(setting);
 
+    // Members agree on a default replica count by themselves, as soon as they have each other's announcements.
+    private static bool AreBothDefaults(GroupOptions options, GroupDefinition other) =>
+        options.ReplicaChoice is not ReplicaChoice.Explicit && other.GetReplicaChoice() is ReplicaChoice.OneByDefault;
+
     private static string? Describe(GroupOptions options, GroupDefinition other, IEnumerable<GroupSetting> settings)
     {
         string[] differences =
         [
             .. from setting in settings
             where setting.Name is not nameof(GroupOptions.AuditRatio) // Each node may audit as much as it likes.
+            where setting != GroupSettings.ReplicaCount || !AreBothDefaults(options, other)
             where setting.Get(options) != other.GetValue(setting)
             let here = setting.Format(setting.Get(options))
             let there = setting.Format(other.GetValue(setting))
