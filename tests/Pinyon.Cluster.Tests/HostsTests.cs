@@ -60,8 +60,8 @@ public sealed class HostsTests(ITestOutputHelper output)
     }
 
     [Theory]
+    [InlineData("default;replicas=0")]
     [InlineData("")]
-    [InlineData("default;replicas=1")]
     public async Task Both_sides_of_a_partition_serve_and_the_newest_writes_win_after_healing(string groups)
     {
         using var network = HostNetwork.Create(3);

@@ -17,7 +17,7 @@ public sealed class LostMemberDumpTests : IDisposable
         CancellationToken token = TestContext.Current.CancellationToken;
         await using var a = ServerNode.WithFreePorts("a");
         await using var b = ServerNode.WithFreePorts("b");
-        string[] flags = ["--memory", "64MB", "--join", a.Peer, "--groups", "copied;replicas=1"];
+        string[] flags = ["--memory", "64MB", "--join", a.Peer, "--groups", "default;replicas=0,copied"];
         await a.StartAsync(flags);
         await b.StartAsync(flags);
         await a.Process.LineAsync("Finished migrating to b", token);
