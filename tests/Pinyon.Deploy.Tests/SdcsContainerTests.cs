@@ -2,11 +2,11 @@ using Pinyon.Cluster.Tests;
 
 namespace Pinyon.Deploy.Tests;
 
-/// <summary>Runs the Docker commands of docs/reference/compatibility/sdcs.md, and SDCS's Compose setup.</summary>
+/// <summary>Runs the Docker commands of docs/designs/sdcs.md, and SDCS's Compose setup.</summary>
 [Collection(Engine.InTurn)]
 public sealed class SdcsContainerTests(Engine engine)
 {
-    private static string Page => File.ReadAllText(Path.Combine(Shell.Root, "docs/reference/compatibility/sdcs.md"));
+    private static string Page => File.ReadAllText(Path.Combine(Shell.Root, "docs/designs/sdcs.md"));
 
     [Fact]
     public async Task One_container_serves_the_SDCS_API()

@@ -8,7 +8,7 @@ public sealed class GeecacheTests(CompatibilityCluster nodes)
 {
     [Fact]
     public Task The_original_Geecache_commands_in_the_guide_work() =>
-        new GuidePage("reference/compatibility/geecache.md").TypeAsync();
+        new GuidePage("designs/geecache.md").TypeAsync();
 
     [Fact]
     [Trait("Tier", "full")]

@@ -4,7 +4,7 @@ namespace Pinyon.Cluster.Tests.Compatibility;
 public sealed class IndexPageTests
 {
     private static readonly string[] Lines =
-        File.ReadAllLines(Path.Combine(RunScript.Root, "docs/reference/compatibility/README.md"));
+        File.ReadAllLines(Path.Combine(RunScript.Root, "docs/designs/README.md"));
 
     /// <summary>The code in each row: the command that starts a node, a request, and its output.</summary>
     private static readonly string[][] Rows =

@@ -9,7 +9,7 @@ public sealed class LrucacheTests(CompatibilityCluster nodes)
 {
     [Fact]
     public Task The_original_LRUcache_commands_in_the_guide_work() =>
-        new GuidePage("reference/compatibility/lrucache.md").TypeAsync("The shell");
+        new GuidePage("designs/lrucache.md").TypeAsync("The shell");
 
     [Theory]
     [MemberData(nameof(CompatibilityCluster.OddKeys), MemberType = typeof(CompatibilityCluster))]

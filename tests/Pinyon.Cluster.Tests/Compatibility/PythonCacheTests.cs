@@ -6,7 +6,7 @@ public sealed class PythonCacheTests(CompatibilityCluster nodes)
 {
     [Fact]
     public Task The_original_Python_cache_commands_in_the_guide_work() =>
-        new GuidePage("reference/compatibility/python-cache.md").TypeAsync();
+        new GuidePage("designs/python-cache.md").TypeAsync();
 
     [Theory]
     [MemberData(nameof(CompatibilityCluster.OddKeys), MemberType = typeof(CompatibilityCluster))]

@@ -6,5 +6,5 @@ public sealed class SdcsPageTests
 {
     [Fact]
     public Task The_commands_print_the_documented_output() =>
-        new GuidePage("reference/compatibility/sdcs.md").TypeAsync();
+        new GuidePage("designs/sdcs.md").TypeAsync();
 }

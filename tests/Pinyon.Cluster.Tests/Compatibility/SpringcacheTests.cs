@@ -11,7 +11,7 @@ public sealed class SpringcacheTests(CompatibilityCluster nodes)
 {
     [Fact]
     public Task The_original_springcache_commands_in_the_guide_work() =>
-        new GuidePage("reference/compatibility/springcache.md").TypeAsync();
+        new GuidePage("designs/springcache.md").TypeAsync();
 
     [Theory]
     [MemberData(nameof(CompatibilityCluster.OddKeys), MemberType = typeof(CompatibilityCluster))]
