@@ -86,7 +86,7 @@ public sealed class StoreSamplesTests : IAsyncDisposable
 
     [Theory]
     [InlineData("aspnetcore.md", 2)]
-    [InlineData("fusioncache.md", 0)]
+    [InlineData("aspnetcore.md", 3)]
     public async Task One_instance_serves_and_removes_prices_that_the_other_cached(string page, int number)
     {
         await StartAsync(Compile(page, number));

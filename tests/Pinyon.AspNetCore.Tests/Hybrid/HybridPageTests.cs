@@ -116,14 +116,11 @@ public sealed class HybridPageTests
         }
     }
 
-    [Theory]
-    [InlineData("hybridcache")]
-    [InlineData("fail-safe")]
-    [InlineData("serialization")]
-    [InlineData("typed-groups")]
-    public void Every_sample_in_the_guide_after_the_first_is_in_this_test_file(string page)
+    [Fact]
+    public void Every_sample_of_HybridCache_and_of_typed_groups_is_in_this_test_file()
     {
-        string[] samples = [.. Read(page).Split("```csharp").Skip(1).Select(part => part.Split("```")[0])];
+        string text = Read("hybridcache") + Read("groups").Split("\n## Typed groups\n")[1].Split("\n## ")[0];
+        string[] samples = [.. text.Split("```csharp").Skip(1).Select(part => part.Split("```")[0])];
 
         samples.ShouldNotBeEmpty();
         foreach (string sample in samples) Bare(Read(nameof(HybridPageTests))).ShouldContain(Bare(sample));

@@ -7,7 +7,7 @@ using ZiggyCreatures.Caching.Fusion;
 
 namespace Pinyon.AspNetCore.Tests.Hybrid;
 
-/// <summary>Checks the comparison table in docs/reference/dotnet.md against the three implementations.</summary>
+/// <summary>Checks the comparison table in docs/dotnet/hybridcache.md against the three implementations.</summary>
 public sealed class SideBySideTests
 {
     public static TheoryData<string> Names => [.. Scenarios.All.Keys];
@@ -25,7 +25,8 @@ public sealed class SideBySideTests
             WhenAllWait = _ => trio.PassAsync(1),
         }));
 
-        HybridPageTests.Read("dotnet").Split('\n').SingleOrDefault(row => row.StartsWith($"| {name} |", default))
+        HybridPageTests.Read("hybridcache").Split('\n')
+            .SingleOrDefault(row => row.StartsWith($"| {name} |", default))
             .ShouldBe($"| {name} | {microsoft} | {fusion} | {ours} |");
     }
 

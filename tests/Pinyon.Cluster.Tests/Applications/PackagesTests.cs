@@ -77,7 +77,7 @@ public sealed class PackagesTests(NewApplication application) : IClassFixture<Ne
 
         string[] Blocks(string language) =>
         [
-            .. NewApplication.BlocksOf("dotnet/embedding.md", language)
+            .. NewApplication.BlocksOf("dotnet/connecting.md", language)
                 .Select(block => ports.Aggregate(block, (text, port) => text.Replace(port.Key, port.Value))),
         ];
     }
@@ -86,8 +86,8 @@ public sealed class PackagesTests(NewApplication application) : IClassFixture<Ne
     public async Task Following_the_client_guide_requires_no_code_change()
     {
         string url = $"http://127.0.0.1:{Ports.Next()}";
-        string[] terminals =
-            NewApplication.BlocksOf("dotnet/client.md", "sh")[0].Replace("7946", $"{Ports.Next()}").Split('\n');
+        string[] terminals = NewApplication.BlocksOf("dotnet/connecting.md", "sh")
+            .Single(block => block.Contains("--Pinyon:Servers=")).Replace("7946", $"{Ports.Next()}").Split('\n');
         string program = NewApplication.BlocksOf("start/dotnet.md", "csharp")[0];
         await File.WriteAllTextAsync(Path.Combine(application.Folder, "Program.cs"), program, Token);
         string command = $"'{string.Join("' '", ServerNode.Command)}' --http {Ports.Next()}";
