@@ -48,7 +48,7 @@ public sealed class GrpcClientTests
     {
         Tier.RequireProgram("grpcurl");
         await RequireGrpcioAsync();
-        var page = new GuidePage("reference/grpc.md")
+        var page = new GuidePage("server/grpc.md")
         {
             Preparation = $"ln -s '{ProtoDirectory}' proto; ln -s {Python} .bin/python3",
         };

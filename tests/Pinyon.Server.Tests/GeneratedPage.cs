@@ -16,6 +16,13 @@ internal static class GeneratedPage
         isCurrent.ShouldBeTrue($"docs/{page} is out of date. Run this test with PINYON_APPROVE=1 to regenerate it.");
     }
 
+    /// <summary>Checks the table between the comment that contains the marker and the next comment of a page.</summary>
+    public static void TableShouldBeCurrent(string page, string marker, string table) => ShouldBeCurrent(page, text =>
+    {
+        int start = text.IndexOf('\n', text.IndexOf(marker, StringComparison.Ordinal));
+        return $"{text[..start]}\n\n{table}\n{text[text.IndexOf("<!-- End", start, StringComparison.Ordinal)..]}";
+    });
+
     public static string Root()
     {
         string? directory = AppContext.BaseDirectory;

@@ -17,10 +17,10 @@ public sealed class HttpRouteTableTests
             $"| `/{route.Path}{(route.Path.EndsWith('/') ? "…" : "")}` | {route.GetRequiredPermission(isRead: true)} "
                 + $"| {(route.IsReadOnly ? "–" : route.GetRequiredPermission(isRead: false))} |\n")).ToLowerInvariant();
 
-        GeneratedPage.ShouldBeCurrent("reference/http.md", page =>
-            $"{page.Split("-->")[0]}-->\n\n| Path | Permission for GET and HEAD | Permission for other methods |\n"
-                + "|---|---|---|\n"
-                + $"{rows}\n<!-- End{page.Split("<!-- End")[1]}");
+        GeneratedPage.TableShouldBeCurrent(
+            "server/http.md",
+            "HttpRouteTable.cs",
+            $"| Path | Permission for GET and HEAD | Permission for other methods |\n|---|---|---|\n{rows}");
     }
 
     [Fact]

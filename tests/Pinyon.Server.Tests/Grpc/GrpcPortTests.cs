@@ -153,7 +153,7 @@ public sealed class GrpcPortTests
     public void The_reference_page_lists_the_actual_gRPC_status_of_each_error_code()
     {
         string[] httpOnly = ["path_not_found", "method_not_allowed", "lease_refused", "condition_failed"];
-        string[] rows = File.ReadAllLines(Path.Combine(GeneratedPage.Root(), "docs", "reference", "grpc.md"));
+        string[] rows = File.ReadAllLines(Path.Combine(GeneratedPage.Root(), "docs", "server", "grpc.md"));
 
         foreach (Api.ApiError error in Api.ApiError.All.Where(error => !httpOnly.Contains(error.Code)))
         {

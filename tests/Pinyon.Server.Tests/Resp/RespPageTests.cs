@@ -3,24 +3,23 @@ using Pinyon.Resp.Connections;
 
 namespace Pinyon.Server.Tests.Resp;
 
-/// <summary>Generates the table of commands in docs/reference/resp.md.</summary>
+/// <summary>Generates the table of commands in docs/server/redis.md.</summary>
 public sealed class RespPageTests
 {
     private const string TableHeader = "| Family | Permission | Commands |\n|---|---|---|\n";
 
     [Fact]
-    public void The_committed_RESP_reference_page_lists_every_command() =>
-        GeneratedPage.ShouldBeCurrent("reference/resp.md", page =>
-        {
-            IEnumerable<string> rows = RespServerFactory.Commands.All
-                .Where(command => !IsOnlyStructure(command))
-                .OrderBy(command => command.Family, StringComparer.Ordinal)
-                .ThenBy(FormatPermissions, StringComparer.Ordinal)
-                .GroupBy(command => (command.Family, Permissions: FormatPermissions(command)), FormatName)
-                .Select(names => $"| {names.Key.Family} | {names.Key.Permissions} | {string.Join(", ", names)} |\n");
-            return $"{page.Split("-->")[0]}-->\n\n{TableHeader}{string.Concat(rows)}\n"
-                + $"<!-- End{page.Split("<!-- End")[1]}";
-        });
+    public void The_committed_RESP_reference_page_lists_every_command()
+    {
+        IEnumerable<string> rows = RespServerFactory.Commands.All
+            .Where(command => !IsOnlyStructure(command))
+            .OrderBy(command => command.Family, StringComparer.Ordinal)
+            .ThenBy(FormatPermissions, StringComparer.Ordinal)
+            .GroupBy(command => (command.Family, Permissions: FormatPermissions(command)), FormatName)
+            .Select(names => $"| {names.Key.Family} | {names.Key.Permissions} | {string.Join(", ", names)} |\n");
+
+        GeneratedPage.TableShouldBeCurrent("server/redis.md", nameof(RespPageTests), TableHeader + string.Concat(rows));
+    }
 
     private static bool IsOnlyStructure(Command command) =>
         command.Name.EndsWith("|help", StringComparison.Ordinal)

@@ -105,8 +105,9 @@ public sealed class RestErrorTests(RestServer server) : IClassFixture<RestServer
         string rows = string.Concat(ApiError.All.Select(error =>
             $"| `{error.Code}` | {error.Status} | {(error.IsRetryable ? "yes" : "no")} | {error.Message} |\n"));
 
-        GeneratedPage.ShouldBeCurrent("reference/rest.md", page =>
-            $"{page.Split("-->")[0]}-->\n\n| Code | Status | Retryable | Typical detail |\n|---|---|---|---|\n"
-                + $"{rows}\n<!-- End{page.Split("<!-- End")[1]}");
+        GeneratedPage.TableShouldBeCurrent(
+            "server/http.md",
+            "ApiError.cs",
+            $"| Code | Status | Retryable | Typical detail |\n|---|---|---|---|\n{rows}");
     }
 }
