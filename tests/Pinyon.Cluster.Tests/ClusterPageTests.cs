@@ -1,11 +1,11 @@
 namespace Pinyon.Cluster.Tests;
 
 /// <summary>
-/// Runs every command of docs/operate/cluster.md unchanged, and checks the output that the page shows.
+/// Runs the commands of the example cluster in docs/operate/cluster.md unchanged, and checks their output.
 /// </summary>
 public sealed class ClusterPageTests
 {
-    private static readonly GuidePage Page = new("operate/cluster.md");
+    private static readonly GuidePage Page = new("operate/cluster.md", until: WithoutPersistencePageTests.Section);
 
     public static TheoryData<string> Titles => [.. Page.Titles];
 

@@ -16,8 +16,9 @@ internal sealed partial class GuidePage
 
     private readonly string[] _sections;
 
-    public GuidePage(string name)
-        : this(Headings().Split(File.ReadAllText(Path.Combine(RunScript.Root, "docs", name))))
+    /// <inheritdoc cref="Read" />
+    public GuidePage(string name, string? from = null, string? until = null)
+        : this(Headings().Split(Read(name, from, until)))
     {
     }
 
@@ -34,6 +35,18 @@ internal sealed partial class GuidePage
     public string Preparation { get; init; } = "";
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
+
+    /// <summary>Reads a page, or a part of it whose commands are independent of the other parts.</summary>
+    /// <param name="name">The page's path under docs/.</param>
+    /// <param name="from">The title of the part's first top-level section.</param>
+    /// <param name="until">The title of the first top-level section after the part.</param>
+    public static string Read(string name, string? from = null, string? until = null)
+    {
+        string text = File.ReadAllText(Path.Combine(RunScript.Root, "docs", name));
+        return text[(from is null ? 0 : StartOf(from))..(until is null ? text.Length : StartOf(until))];
+
+        int StartOf(string title) => text.IndexOf($"\n## {title}\n", StringComparison.Ordinal);
+    }
 
     /// <summary>Returns a page with one console block: commands after "$ ", each followed by its output.</summary>
     public static GuidePage FromConsole(string block, string preparation = "") =>

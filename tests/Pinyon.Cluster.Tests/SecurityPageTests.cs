@@ -2,14 +2,13 @@ using Pinyon.TestKit;
 
 namespace Pinyon.Cluster.Tests;
 
-/// <summary>Runs the commands of docs/operate/security.md and docs/reference/security.md unchanged.</summary>
+/// <summary>Runs the commands of docs/operate/security.md unchanged.</summary>
 [Trait("Program", "native")]
 public sealed class SecurityPageTests : IAsyncDisposable
 {
-    private static readonly GuidePage Guide = new("operate/security.md");
+    private const string Page = "operate/security.md";
 
-    private static readonly string Reference =
-        File.ReadAllText(Path.Combine(RunScript.Root, "docs", "reference", "security.md"));
+    private static readonly GuidePage Guide = new(Page, until: "Limit a token to groups");
 
     private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("pinyon-security-");
     private readonly ServerNode _node = ServerNode.WithFreePorts("node1");
@@ -29,22 +28,19 @@ public sealed class SecurityPageTests : IAsyncDisposable
     }
 
     [Fact]
-    public Task A_token_can_be_limited_to_groups() => new GuidePage("reference/security.md").TypeAsync();
+    public Task A_token_can_be_limited_to_groups() =>
+        new GuidePage(Page, from: "Limit a token to groups").TypeAsync();
 
     [Fact]
     public async Task A_node_starts_with_the_documented_member_certificate()
     {
-        await RunAsync(Scripts());
+        await RunAsync(ShownCommand.In(GuidePage.Read(Page, from: "Member certificates")).Single().Line);
 
         await _node.StartAsync(
             "--peer-cert", PathOf("node1.pem"), "--peer-key", PathOf("node1.key"), "--peer-ca", PathOf("ca.pem"));
 
         _node.Process.Output.ShouldNotContain("warn:");
     }
-
-    /// <summary>Returns the scripts of the reference page, concatenated.</summary>
-    private static string Scripts() => string.Concat(
-        Reference.Split("```bash\n").Skip(1).Select(part => part[..part.IndexOf("```", StringComparison.Ordinal)]));
 
     private string PathOf(string name) => Path.Combine(_directory.FullName, name);
 

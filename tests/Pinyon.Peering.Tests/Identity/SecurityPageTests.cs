@@ -3,7 +3,7 @@ using Pinyon.TestKit;
 
 namespace Pinyon.Peering.Tests.Identity;
 
-/// <summary>Runs the commands of the two security pages that create and rotate credentials.</summary>
+/// <summary>Runs the commands of the security page that create and rotate credentials.</summary>
 [Trait("Tier", "integration")]
 public sealed class SecurityPageTests
 {
@@ -17,11 +17,10 @@ public sealed class SecurityPageTests
         try
         {
             string guide = await File.ReadAllTextAsync(Path.Combine(Root(), "docs/operate/security.md"), Token);
-            string reference = await File.ReadAllTextAsync(Path.Combine(Root(), "docs/reference/security.md"), Token);
 
             // The commands that need a server run in Pinyon.Cluster.Tests.
             IEnumerable<string> commands =
-                from part in (guide + reference).Split("```bash\n").Skip(1)
+                from part in guide.Split("```bash\n").Skip(1)
                 let script = part.Split("```")[0]
                 where script.Contains("openssl", StringComparison.Ordinal)
                 from line in script.Split('\n')
