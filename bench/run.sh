@@ -1,3 +1,3 @@
 #!/usr/bin/env bash
-# Runs the benchmarks and writes the benchmark pages in docs/reference. See --help and bench/README.md.
+# Runs the benchmarks and writes the benchmark page in docs/reference. See --help and bench/README.md.
 exec python3 -B "$(dirname "${BASH_SOURCE[0]}")/driver" "$@"

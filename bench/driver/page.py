@@ -37,15 +37,14 @@ from rounds import per_round
 
 MAX_BACKGROUND_LOAD = 0.2
 MIN_GAP = 0.02
-DETAILS_FILE = "benchmark-details.md"
 HIGHER_IS_BETTER = {"rate", "gap"}
 
 
 class Page:
-    """Collects Markdown blocks and chart files. `details` collects the blocks for the second page."""
+    """Collects Markdown blocks and chart files."""
 
-    def __init__(self, details=None):
-        self.blocks, self.charts, self.details = [], {}, details
+    def __init__(self):
+        self.blocks, self.charts = [], {}
 
     def prose(self, text):
         for paragraph in inspect.cleandoc(text).split("\n\n"):
@@ -134,8 +133,8 @@ def render_shop(page, data):
     titles = {"queries": "Database queries", "stale": "Stale responses", "cpu_seconds": "CPU seconds"}
     page.chart("shop", charts.bar_chart, "A shop from its cold start to the end of a deployment (lower is better)",
                {title: medians(totals, field) for field, title in titles.items()}, whole)
-    render_shop_phases(page.details, data)
-    render_automatic_tags(page.details, totals)
+    render_shop_phases(page, data)
+    render_automatic_tags(page, totals)
 
 
 def render_shop_phases(page, data):
@@ -308,7 +307,7 @@ def render_resp(page, data):
         compare(case + name.removeprefix(PINYON), subjects, "cpu", pinyon=name)
         for name in (PINYON, resp.THREE_NODES) for case, subjects in cases.items() if name in subjects])
     names = next(iter(cases.values()))
-    page.details.table(["p99 latency", *cases], [
+    page.table(["p99 latency", *cases], [
         [name, *(figure(subjects[name], "p99") if name in subjects else "" for subjects in cases.values())]
         for name in names])
     if any(name.endswith(resp.TUNED) for name in names):
@@ -382,7 +381,7 @@ def render_workloads(page, data):
         Next, the group has a single owner, and the clients connect to another node. Redis is as far from its clients as
         that owner. The time of a save is the inverse of the throughput.""")
     page.comparisons("Time", [compare(case, subjects, "time") for case, subjects in data["one_owner"].items()])
-    page.details.table(["Case", "Server CPU time, Pinyon", "Redis", "Errors, Pinyon"], [
+    page.table(["Case", "Server CPU time, Pinyon", "Redis", "Errors, Pinyon"], [
         [case, *(figure(samples, "cpu") for samples in subjects.values()),
          whole(sum(sample["errors"] for sample in subjects[PINYON]))] for case, subjects in data["one_owner"].items()])
     page.prose(f"On one node, a script decodes and encodes {len(workloads.DOCUMENT) / 1000:.0f} KB of JSON.")
@@ -424,7 +423,7 @@ def render_startup(page, data):
 
 
 def render_outages(page, data):
-    page.details.prose(f"""
+    page.prose(f"""
         Instances of a minimal web application reach one server through a relay, which either resets all connections or
         silently holds back all data. The figures are counts from one run, and lower is better. Pinyon is a client with
         default settings. FusionCache has Redis as L2 and backplane, auto-recovery, and the timeouts that its guide
@@ -439,7 +438,7 @@ def render_outages(page, data):
     for title, columns in tables.items():
         counts = {cache.partition(",")[0] + suffix: rows
                   for suffix, caches in columns.items() for cache, rows in caches.items()}
-        page.details.table([title, *counts], [
+        page.table([title, *counts], [
             [row, *(whole(rows[row]) for rows in counts.values())] for row in next(iter(counts.values()))])
 
 
@@ -590,9 +589,9 @@ def render_eviction(page, data):
     def hit_ratio(policy, trace):
         return spread([1 - statistics.mean(ratios[trace].values()) for ratios in policies[policy]], percent)
 
-    page.details.prose("These hit ratios are averaged over the cache sizes. Pinyon was tuned on every unmarked trace.")
+    page.prose("These hit ratios are averaged over the cache sizes. Pinyon was tuned on every unmarked trace.")
     shown = [DEFAULT_POLICY, *(policy for policy in bars if not policy.startswith(PINYON)), OPTIMUM]
-    page.details.table(["Trace", *shown], [
+    page.table(["Trace", *shown], [
         [trace if trace in TUNING_TRACES else f"{trace} (not tuned)", *(hit_ratio(policy, trace) for policy in shown)]
         for trace in traces])
 
@@ -631,13 +630,13 @@ def render_failover(page, data):
 
 def render_join(page, data):
     counts = " or ".join(f"{count:,} values of {case}" for case, (_, count) in join.CASES.items())
-    page.details.prose(f"""
+    page.prose(f"""
         Two nodes store {counts}, and a third node joins. A Python client reads {join.READS_PER_SECOND:,} keys per
         second on schedule, and every read must hit. The table shows the p99 latency. An unrelated server starts first,
         which shows the cost of sharing the cores with a starting process. JIT nodes compile their
         code while they serve, and the mixed rows show on which side that matters.""")
     phases = {"before": "At rest", "unrelated": "Unrelated start", "starting": "Node starts", "migrating": "Migration"}
-    page.details.table(["Nodes", "Values", *phases.values(), "Entries moved"], [
+    page.table(["Nodes", "Values", *phases.values(), "Entries moved"], [
         [build, case,
          *(figure([sample[phase] for sample in samples], "p99") for phase in phases),
          figure(samples, "rate", rate)]
@@ -681,7 +680,7 @@ def render_scale(page, data):
         In a cluster of {rival["nodes"]} nodes of {rival["name"]}, without replicas or traffic, an idle node uses
         {rival["idle"]:.2%} of a core. A join that `redis-cli` rebalances takes {duration(rival["join"]["cpu"])} of the
         servers' CPU time, and {megabytes(rival["join"]["bytes"])}.""")
-    page.details.prose("""
+    page.prose("""
         These changes follow each other in one cluster. Requests are never retried, and go only to nodes that are ready
         and not stopping. A failover is one node marking another as down, which is correct only after the kill. On a
         saturated machine, the client falls behind its rate, as the request counts show. Embedded nodes are web
@@ -689,7 +688,7 @@ def render_scale(page, data):
     columns = {"seconds": duration, "requests": whole, "failed": whole, "missed": whole, "lost": whole,
                "failovers": whole, "slowest": duration}
     header = ["Nodes", "Change", "Duration", "Requests", "Failed", "Misses", "Keys lost", "Failovers", "Slowest"]
-    page.details.table(header, [
+    page.table(header, [
         [cluster, name, *(format_value(result[field]) for field, format_value in columns.items())]
         for cluster, changes in data["changes"].items() for name, result in changes.items()], text_columns=2)
 
@@ -726,13 +725,15 @@ def render_setup(page, setups, rounds):
     page.blocks.append(f"## {page_update.SETUP}")
     page.table(["Item", "Value", "Sections"], page_update.setup_rows(setups), text_columns=3)
     page.prose(f"""
-        All processes, including the load generator, share this machine and communicate over loopback. Compare figures
-        only within one table, and measure on your own hardware before you plan capacity.
+        All processes, including the load generator, share one machine and communicate over loopback. Each section is
+        measured separately, so compare figures only within one table. Measure on your own hardware before you plan
+        capacity.
 
         Unless a section says otherwise, servers have default settings and no TLS, persistence or replica. Pinyon is
         JIT-compiled, except where it is called native. Callers choose uniformly from {KEY_COUNT:,} keys of
         {len(KEY_FORMAT % 0)} bytes with values of {len(VALUE)} bytes, and wait for each response. CPU time is per
-        request. `bench/README.md` in the repository describes how to repeat the measurements.""")
+        request. Each section begins with its command, and [the benchmarks' README](../../bench/README.md) lists the
+        programs that it needs.""")
     page.blocks.append(f"## {page_update.GUIDE}")
     page.prose(f"""
         After a warm-up, the caches take turns for {rounds} rounds. Most measurements that need new processes
@@ -747,54 +748,49 @@ def render_setup(page, setups, rounds):
         worst.""")
 
 
-def link(text, name, file=""):
+def link(text, name):
     anchor = re.sub(r"[^\w -]", "", SECTIONS[name][0].lower()).replace(" ", "-")
-    return f"[{text}]({file}#{anchor})"
+    return f"[{text}](#{anchor})"
 
 
 def render_introduction(page, texts, setups, rounds):
-    """Adds everything before the first measured section, given {section name: its text on both pages}."""
-    def describe(description, row):
-        others = "; ".join(f"{name.removesuffix(', Redis')}: {median}" for name, median in row.others.items())
-        return [link(description, row.section), others, row.ours]
-
+    """Adds everything before the first measured section, given {section name: its text}."""
     page.blocks += ["# Benchmarks", f"## {page_update.SUMMARY}"]
     page.prose(f"""
-        [Performance](../concepts/how-it-works.md#performance) explains these results. First, {link("a shop", "shop")}
-        embeds Pinyon
-        with automatic tags, and each alternative has Redis and hand-written tags. The two results compare Pinyon with
-        each of them. The [details]({DETAILS_FILE}) have all phases and variants.""")
-    page.table(["Shop", PINYON, "Microsoft's HybridCache", "FusionCache", "Result"], [
-        [description, row.ours, *row.others.values(), row.result]
-        for description, row in summary.select(texts, summary.SHOP).items()])
-    page.prose("Fresh pages have further costs. The last three rows are from one run.")
-    page.table(["Cost", "Others", "Pinyon, embedded"], [
-        describe(*item) for item in summary.select(texts, summary.COSTS).items()], text_columns=2)
-    page.prose("These are a selection of single operations and of server costs.")
-    page.table(["Measurement", "Others", PINYON, "Result"], [
-        [*describe(description, row), row.result]
-        for description, row in summary.select(texts, summary.OPERATIONS).items()], text_columns=2)
+        This summary says where Pinyon wins and loses. Its links lead to the figures, and
+        [Performance](../concepts/how-it-works.md#performance) explains them.
+
+        In {link("a shop", "shop")}, embedded Pinyon with automatic tags is compared with two caches that have Redis and
+        hand-written tags.""")
+    page.table(["Shop", "Against Microsoft's HybridCache", "Against FusionCache"], [
+        [description, *row.result.split("; ")] for description, row in summary.select(texts, summary.SHOP).items()],
+        text_columns=3)
+    page.prose(f"""
+        Keeping pages fresh has further costs. {link("An EF Core save takes longer", "dependencies")} than without
+        Pinyon. Unlike in FusionCache, {link("a tag removal waits", "quiet")} for an instance that joins or is paused,
+        and the reads of an idle instance can take a round trip.
+
+        The next table is a selection of single operations and of server costs.""")
+    page.table(["Measurement", "Compared with", "Result"], [
+        [link(description, row.section), "; ".join(name.removesuffix(", Redis") for name in row.others), row.result]
+        for description, row in summary.select(texts, summary.OPERATIONS).items()], text_columns=3)
     render_setup(page, setups, rounds)
 
 
-def write_pages(target, sections, details, setups, rounds):
-    """Writes both pages and the overview chart. `sections` and `details` are {heading: text} for one page each."""
-    texts = {name: f"{sections.get(heading, '')}\n\n{details.get(heading, '')}"
-             for name, (heading, _) in SECTIONS.items()}
-    first, second = Page(), Page()
-    render_introduction(first, texts, setups, rounds)
-    second.blocks.append("# Benchmark details")
-    second.prose(f"[Benchmarks]({target.name}) has the summary, the setup and the methods for these tables.")
-    files = {target: page_update.join(first.blocks, sections),
-             target.with_name(DETAILS_FILE): page_update.join(second.blocks, details),
+def write_page(target, sections, setups, rounds):
+    """Writes the page and the overview chart, given {heading: text} for the measured sections."""
+    texts = {name: sections.get(heading, "") for name, (heading, _) in SECTIONS.items()}
+    introduction = Page()
+    render_introduction(introduction, texts, setups, rounds)
+    files = {target: page_update.join(introduction.blocks, sections),
              target.with_suffix("") / "overview.svg": summary.draw_overview(texts)}
     target.with_suffix("").mkdir(exist_ok=True)
     for path, content in files.items():
         path.write_text(content, encoding="utf-8")
 
 
-def describe_run(environment):
-    line = f"Revision {environment['revision']}, {environment['date']}."
+def describe_run(name, environment):
+    line = f"Measured with `bench/run.sh {name}`."
     load = environment["background_load"]
     if load > MAX_BACKGROUND_LOAD:
         line += f" **Other programs used {load:.0%} of the CPU at the start.**"
@@ -802,21 +798,15 @@ def describe_run(environment):
 
 
 def write_section(target, name, result):
-    """Replaces or appends one section on the page at `target` and on the second page, and updates the charts."""
+    """Replaces or appends one section on the page at `target`, and updates the charts."""
     heading, render = SECTIONS[name]
     environment = result["environment"]
-    page = Page(details=Page())
+    page = Page()
     render(page, result["data"])
 
     sections, setup_rows = page_update.read_page(target)
-    details, _ = page_update.read_page(target.with_name(DETAILS_FILE))
-    run = describe_run(environment)
-    if page.details.blocks:
-        details[heading] = "\n\n".join([run, *page.details.blocks])
-        run += f" {link('More tables', name, DETAILS_FILE)}."
-    if page.blocks:
-        sections[heading] = "\n\n".join([run, *page.blocks])
-    setups = {other: page_update.read_setup(setup_rows, other) for other in sections | details}
-    write_pages(target, sections, details, setups | {heading: environment}, environment["rounds"])
+    sections[heading] = "\n\n".join([describe_run(name, environment), *page.blocks])
+    setups = {other: page_update.read_setup(setup_rows, other) for other in sections}
+    write_page(target, sections, setups | {heading: environment}, environment["rounds"])
     for file_name, content in page.charts.items():
         (target.with_suffix("") / file_name).write_text(content, encoding="utf-8")

@@ -1,6 +1,6 @@
-"""Reads and joins the sections of the benchmark pages, and records in the Setup table where each section was measured.
+"""Reads and joins the sections of the benchmark page, and records in the Setup table where each section was measured.
 
-The pages are the only store of earlier results. For each item, such as the machine, the Setup table has one row per
+The page is the only store of earlier results. For each item, such as the machine, the Setup table has one row per
 value. The row of the most common value applies to all sections that the other rows do not name.
 """
 

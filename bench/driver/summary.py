@@ -1,6 +1,6 @@
-"""Derives the summary and the README's chart from the tables of the benchmark pages.
+"""Derives the summary and the README's chart from the tables of the benchmark page.
 
-A run has the data of only its own sections, so the functions here take the pages' text, as {section name: text}.
+A run has the data of only its own sections, so the functions here take the page's text, as {section name: text}.
 """
 
 from dataclasses import dataclass
@@ -14,7 +14,7 @@ from resp_servers import PINYON
 SHOP_PHASES = {"cold": "Cold start", "steady": "Steady state", "deployment": "Rolling deployment", "kill": "Kill"}
 STEADY, DEPLOYMENT, KILL = SHOP_PHASES["steady"], SHOP_PHASES["deployment"], SHOP_PHASES["kill"]
 
-# A selection maps a description to a row of the pages: its section, the first header cell of its table, and its label.
+# A selection maps a description to a row of the page: its section, the first header cell of its table, and its label.
 OVERVIEW = {
     "Stale pages": ("shop", STEADY, "Stale responses"),
     "Database queries": ("shop", STEADY, "Queries"),
@@ -41,12 +41,6 @@ OPERATIONS = {
     "Competing Lua scripts, three nodes against one": ("scripts", "Case", "three nodes: throughput"),
     "Memory overhead per entry": ("memory", "Memory", "Overhead per entry"),
     "Memory of an empty server": ("memory", "Memory", "Empty server"),
-}
-COSTS = {
-    "EF Core save on PostgreSQL": ("dependencies", "Time", "Save, PostgreSQL"),
-    "Slowest tag removal while one instance joins 16": ("quiet", "16 instances", "Join: slowest tag removal"),
-    "Slowest tag removal while one of 16 is paused": ("quiet", "16 instances", "Pause: slowest tag removal"),
-    "Reads that take a round trip, 16 idle instances": ("quiet", "16 instances", "Idle: reads that wait"),
 }
 
 

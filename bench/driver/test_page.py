@@ -1,4 +1,4 @@
-"""Tests that writing one section of the benchmark pages keeps the others, and keeps the summary and setup true."""
+"""Tests that writing one section of the benchmark page keeps the others, and keeps the summary and setup true."""
 
 import re
 import shutil
@@ -51,24 +51,21 @@ class WriteSectionTests(unittest.TestCase):
     def read(self, name="benchmarks.md"):
         return (self.target.parent / name).read_text(encoding="utf-8")
 
-    def read_rows(self, first_cell, name="benchmarks.md"):
-        return [line for line in self.read(name).splitlines() if line.startswith(f"| {first_cell}")]
+    def read_rows(self, first_cell):
+        return [line for line in self.read().splitlines() if line.startswith(f"| {first_cell}")]
 
-    def copy_committed_pages(self):
+    def copy_committed_page(self):
         shutil.copy(COMMITTED_PAGE, self.target)
-        shutil.copy(COMMITTED_PAGE.with_name(page.DETAILS_FILE), self.target.parent)
         shutil.copytree(COMMITTED_PAGE.with_suffix(""), self.target.with_suffix(""))
 
     def read_parts(self):
-        """Returns {name: content} for every chart, and for every section of both pages."""
+        """Returns {name: content} for every chart, and for every section of the page."""
         parts = {file.name: file.read_bytes() for file in self.target.with_suffix("").iterdir()}
-        for prefix, name in (("", self.target.name), ("Details ", page.DETAILS_FILE)):
-            parts |= {prefix + text.splitlines()[0]: text for text in re.split(r"\n(?=## )", self.read(name))}
-        return parts
+        return parts | {text.splitlines()[0]: text for text in re.split(r"\n(?=## )", self.read())}
 
     def find_changes(self, name):
-        """Writes a section into the committed pages, and returns the changed parts besides the derived text."""
-        self.copy_committed_pages()
+        """Writes a section into the committed page, and returns the changed parts besides the derived text."""
+        self.copy_committed_page()
         old = self.read_parts()
         self.write(name, NEW)
         new = self.read_parts()
@@ -79,16 +76,15 @@ class WriteSectionTests(unittest.TestCase):
     def test_only_the_written_section_and_its_chart_change(self):
         self.assertEqual(self.find_changes("hybrid"), {"## HybridCache and FusionCache", "hybrid.svg"})
 
-    def test_a_section_with_details_changes_on_both_pages_and_in_the_overview(self):
-        self.assertEqual(self.find_changes("shop"),
-                         {"## A shop on four caches", "Details ## A shop on four caches", "shop.svg", "overview.svg"})
+    def test_the_section_on_the_shop_changes_the_overview_too(self):
+        self.assertEqual(self.find_changes("shop"), {"## A shop on four caches", "shop.svg", "overview.svg"})
 
     def test_the_summary_and_the_overview_compare_automatic_tags_with_each_alternative(self):
         data = sample_data("shop", 1) | {shop.AUTOMATIC: [shop_round(3)] * 5, shop.FUSION: [shop_round(4)] * 5}
 
         page.write_section(self.target, "shop", {"environment": OLD, "data": data})
 
-        self.assertEqual(self.read_rows("p99 latency"), ["| p99 latency | 3.00 s | 2.00 s | 4.00 s | **loss**; win |"])
+        self.assertEqual(self.read_rows("p99 latency")[0], "| p99 latency | **loss** | win |")
         self.assertEqual(re.findall(r">(\S+ s)<", self.read("benchmarks/overview.svg")),
                          ["3.00 s", "2.00 s", "4.00 s"] * 3)
 
@@ -98,16 +94,13 @@ class WriteSectionTests(unittest.TestCase):
 
         page.write_section(self.target, "shop", {"environment": OLD, "data": data})
 
-        self.assertEqual(self.read_rows("Failed requests", page.DETAILS_FILE),
+        self.assertEqual(self.read_rows("Failed requests |"),
                          ["| Failed requests | 0 | 0 | 0 (0–1) | 0 | 0 | tie; tie |"])
 
-    def test_every_section_names_its_own_revision(self):
-        self.write("shop", OLD)
+    def test_every_section_begins_with_its_command(self):
         self.write("memory", NEW)
 
-        self.assertIn("## Memory\n\nRevision bbbb, 2020-02-02.\n", self.read())
-        for name in (self.target.name, page.DETAILS_FILE):
-            self.assertIn("## A shop on four caches\n\nRevision aaaa, 2020-01-01.", self.read(name))
+        self.assertIn("## Memory\n\nMeasured with `bench/run.sh memory`.\n", self.read())
 
     def test_the_setup_names_the_machine_of_every_section(self):
         for name in ("local", "memory", "hybrid"):
@@ -132,21 +125,20 @@ class WriteSectionTests(unittest.TestCase):
         self.assertEqual(self.read(), old_text)
 
     def test_the_committed_summary_and_overview_are_those_that_the_driver_derives(self):
-        self.copy_committed_pages()
+        self.copy_committed_page()
         committed = self.read_parts()
         sections, setup_rows = page_update.read_page(self.target)
-        details, _ = page_update.read_page(self.target.with_name(page.DETAILS_FILE))
-        setups = {heading: page_update.read_setup(setup_rows, heading) for heading in sections | details}
+        setups = {heading: page_update.read_setup(setup_rows, heading) for heading in sections}
 
-        page.write_pages(self.target, sections, details, setups, rounds=5)
+        page.write_page(self.target, sections, setups, rounds=5)
 
         self.assertEqual(set(setups), {heading for heading, _ in page.SECTIONS.values()})
         self.assertEqual(self.read_parts(), committed)
 
-    def test_the_committed_pages_have_every_row_of_the_summary_and_the_overview(self):
-        self.copy_committed_pages()
+    def test_the_committed_page_has_every_row_of_the_summary_and_the_overview(self):
+        self.copy_committed_page()
 
-        for description in summary.SHOP | summary.COSTS | summary.OPERATIONS:
+        for description in summary.SHOP | summary.OPERATIONS:
             self.assertRegex(self.read_parts()["## Summary"], rf"\| \[?{re.escape(description)}(\]| \|)")
         for description in summary.OVERVIEW:
             self.assertIn(f">{description}<", self.read("benchmarks/overview.svg"))
