@@ -65,9 +65,7 @@ public sealed partial class NameTests
 
     [Fact]
     public void Every_name_that_the_documentation_quotes_exists() =>
-        Pages.Where(page => page.Path != "docs/reference/configuration.md")   // its keys are generated from the code
-            .SelectMany(page => FindViolations(page, Ours.Value))
-            .ShouldBeNone();
+        Pages.Select(WithoutGeneratedSettings).SelectMany(page => FindViolations(page, Ours.Value)).ShouldBeNone();
 
     [Theory]
     [InlineData("`Flight`")]
@@ -103,6 +101,15 @@ public sealed partial class NameTests
     public void A_dead_link_is_reported_with_its_line() =>
         DeadLinks(new SourceFile("docs/a.md", "[a](../README.md#top) [b](https://b.org/c)\n[c](nowhere.md)"))
             .ShouldBe(["docs/a.md:2: nowhere.md does not exist"]);
+
+    // The keys of the settings are generated from the code. Their lines are emptied, so that line numbers stay right.
+    private static SourceFile WithoutGeneratedSettings(SourceFile page)
+    {
+        if (page.Path != "docs/reference/configuration.md")
+            return page;
+        int end = page.Text.IndexOf("\n## Limits\n", StringComparison.Ordinal);
+        return new SourceFile(page.Path, new string('\n', page.Text.AsSpan(0, end).Count('\n')) + page.Text[end..]);
+    }
 
     private static IEnumerable<string> DeadLinks(SourceFile page) =>
         from line in page.Lines.Index()

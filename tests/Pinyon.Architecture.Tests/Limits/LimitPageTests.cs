@@ -6,7 +6,8 @@ namespace Pinyon.Architecture.Tests.Limits;
 public sealed partial class LimitPageTests
 {
     [Theory]
-    [InlineData("docs/reference/limits.md")]
+    [InlineData("docs/reference/configuration.md")]
+    [InlineData("docs/server/redis.md")]
     [InlineData("docs/internals/storage.md")]
     [InlineData("docs/concepts/guarantees.md")]
     [InlineData("docs/concepts/how-it-works.md")]

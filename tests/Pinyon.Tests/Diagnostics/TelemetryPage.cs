@@ -29,7 +29,7 @@ internal static class TelemetryPage
         | `pinyon.result` of durations | The outcome, such as "found", "not_found", "stored" or "owner_unreachable". |
         | `pinyon.result` of reads | "hit", "expired", "evicted", "deleted", "invalidated" or "no_record". |
         | `pinyon.result` of audits | "fresh" or "stale". |
-        | `pinyon.pattern` | A [configured key pattern](../operate/analysis.md#key-patterns), or `*`. |
+        | `pinyon.pattern` | A [configured key pattern](../operate/monitoring.md#key-patterns), or `*`. |
         | `pinyon.state`, `pinyon.type` | The state of a link, and the type of a connection to the peer port. |
 
         """;
