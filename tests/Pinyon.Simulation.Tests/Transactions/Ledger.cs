@@ -4,7 +4,7 @@ namespace Pinyon.Simulation.Tests.Transactions;
 internal sealed class Ledger
 {
     // Transfer 7 adds the entry -7 to one account and 7 to another, so the accounts add up to zero, and an audit shows
-    // exactly which transfers it has seen. The rules come from guarantees.md and edge-cases.md:
+    // exactly which transfers it has seen. The rules come from guarantees.md and failures.md:
     //
     //   always                        no transfer is applied twice, or after it has reported that it wrote nothing
     //   unless a member may be down   an audit sees every acknowledged transfer, and no part of a transfer

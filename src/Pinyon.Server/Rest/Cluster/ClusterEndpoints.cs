@@ -9,7 +9,7 @@ using Pinyon.Server.Rest.Contracts;
 
 namespace Pinyon.Server.Rest.Cluster;
 
-/// <summary>The REST operations on groups, members and this node. docs/reference/rest.md describes them.</summary>
+/// <summary>The REST operations on groups, members and this node. docs/server/http.md describes them.</summary>
 internal sealed class ClusterEndpoints(
     ReportCollector reports, ServedGroupDirectory servedGroups, ReportResponseLimiter limiter, NodeLeaver leaver)
     : IRestEndpoints

@@ -7,7 +7,7 @@ using static Pinyon.Server.Rest.Data.DataParameters;
 
 namespace Pinyon.Server.Rest.Data;
 
-/// <summary>The table of the REST operations on a group's entries. docs/reference/rest.md describes them.</summary>
+/// <summary>The table of the REST operations on a group's entries. docs/server/http.md describes them.</summary>
 internal sealed class DataEndpoints(
     RequestBodyReader bodies,
     BatchLimiter batches,
