@@ -62,7 +62,7 @@
       href: server/cli.md
 - name: Operate
   items:
-    - name: Deploy
+    - name: Checklist and deployment
       href: operate/deploy.md
     - name: Run and upgrade a cluster
       href: operate/cluster.md
